@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { RumeurError, toRumeurError } from '../data/base/errors.js';
 import type { OpResult } from '../replica/step.js';
 import { namesOf } from './rows.js';
-import type { MemberRange, Page, Soon, WriteResult } from './service.js';
+import type { MemberRange, Page, Soon, WriteOp, WriteResult } from './service.js';
 
 /** Members that are removed in one commit; what holds up the event loop for no longer than a `setMany`. */
 const MEMBERS_A_COMMIT = 1000;
@@ -75,6 +75,20 @@ export class Deletions {
     } finally {
       if (this.#last.get(bucket) === ended) this.#last.delete(bucket);
       end();
+    }
+  }
+}
+
+/** @throws `POLICY` for what sets do not take */
+export function checkDeletes(bucket: string, ops: readonly WriteOp[]): void {
+  for (const op of ops) {
+    if (!('value' in op) || op.value !== null || op.context !== undefined || op.ifDot !== undefined) {
+      const message = `the bucket '${bucket}' has the policy "set": its keys hold members, not values`;
+      throw new RumeurError('POLICY', message, { hint: 'use sadd and srem' });
+    }
+    if (op.once !== undefined) {
+      const hint = 'name its members with srem, which is one commit';
+      throw new RumeurError('POLICY', 'a set is deleted in several commits, so not once', { hint });
     }
   }
 }

@@ -13,7 +13,7 @@ import { clockOffset } from '../replica/clock-offset.js';
 import type { Replica } from '../replica/replica.js';
 import type { Change, OpResult } from '../replica/step.js';
 import { withOnce } from './arguments.js';
-import { Deletions, deleteSet } from './delete-set.js';
+import { checkDeletes, Deletions, deleteSet } from './delete-set.js';
 import { Expiries } from './expiries.js';
 import type { Explanation } from './explanation.js';
 import { feed } from './feed/feed.js';
@@ -182,9 +182,9 @@ export class LocalData implements DataService {
     this.bucketWith('lww', bucket.name, 'or write without tags and a time to live');
     const now = this.now();
     return ops.map((op) => {
-      if (op.ttlMs === undefined || 'increment' in op || op.value === null) return op;
       const { ttlMs, ...rest } = op;
-      return { ...rest, endsAt: now + ttlMs };
+      const canEnd = 'touch' in op || ('value' in op && op.value !== null);
+      return ttlMs !== undefined && canEnd ? { ...rest, endsAt: now + ttlMs } : op;
     });
   }
 
@@ -237,14 +237,7 @@ export class LocalData implements DataService {
 
   /** A set is deleted by removing the members that it has here. */
   #deleteSets(bucket: Bucket, ops: readonly WriteOp[]): Promise<WriteResult[]> {
-    if (
-      ops.some(
-        (op) => !('value' in op) || op.value !== null || op.context !== undefined || op.ifDot !== undefined,
-      )
-    ) {
-      const message = `the bucket '${bucket.name}' has the policy "set": its keys hold members, not values`;
-      throw new RumeurError('POLICY', message, { hint: 'use sadd and srem' });
-    }
+    checkDeletes(bucket.name, ops);
     const remove = (key: string, members: readonly string[]): Promise<readonly OpResult[]> => {
       const removals = members.map((member) => ({ key: memberKey(key, member), value: null }));
       return this.levels.write(() => this.loop.write(bucket.name, removals));

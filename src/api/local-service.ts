@@ -2,13 +2,11 @@ import { RumeurError } from '../data/base/errors.js';
 import type { PeerId } from '../data/base/ids.js';
 import { parsePeerUrl } from '../data/base/url.js';
 import { dotFromText } from '../data/dot.js';
-import { VersionVector } from '../data/version-vector.js';
 import type { Config } from '../peer/config/config.js';
 import type { Place } from '../peer/place.js';
 import { VERSION } from '../peer/version.js';
 import { activeLinks } from '../replica/core.js';
-import type { Change, Delivery } from '../replica/step.js';
-import type { Quorum } from '../replica/waves/quorum.js';
+import type { Change, Delivery, Quorum } from '../replica/step.js';
 import type { Link } from '../wire/link.js';
 import type { BucketComparison, VerifyOptions } from './comparison.js';
 import { diskOf } from './disk-status.js';
@@ -43,6 +41,7 @@ export class LocalService extends LocalData implements PeerService {
   readonly #invalidations = new Invalidations({
     now: () => this.now(),
     view: () => this.surface.reader.whole(),
+    handled: () => this.loop.handled(),
     scan: (bucket, range) => this.scan(bucket, range),
     write: (bucket, ops) => this.write(bucket, ops),
   });
@@ -114,8 +113,7 @@ export class LocalService extends LocalData implements PeerService {
 
   async confirm(name: string, dot: string, wanted: Quorum, withinMs: number): Promise<Confirmation> {
     const { name: bucket } = this.bucket(name);
-    const dots = VersionVector.ofDots([dotFromText(dot)]);
-    const found = await this.loop.confirm({ bucket, dots, wanted, withinMs });
+    const found = await this.loop.confirm({ bucket, dot: dotFromText(dot), wanted, withinMs });
     return { ...found, holders: found.holders.map((peer) => this.surface.names.ofPeer(peer)) };
   }
 

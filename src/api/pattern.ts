@@ -5,6 +5,12 @@ export interface Invalid {
   readonly pattern?: string;
 }
 
+/** With which characters all keys begin that are meant. What stands before the first star is a prefix too. */
+export function prefixIn({ prefix = '', pattern = '*' }: Invalid): string {
+  const [first = ''] = pattern.split('*', 1);
+  return prefix.startsWith(first) ? prefix : first;
+}
+
 /**
  * Tells which texts a pattern means: `*` stands for any characters, none included, and everything else for itself. In linear time for each
  * text, whatever the pattern.

@@ -38,7 +38,6 @@ import type { BucketInfo, Counted, PeerService, WriteResult } from './service.js
 import type { Invalid } from './pattern.js';
 import type { RowChange } from './told.js';
 import { checkKey, checkKeyPart, decodeValue, encodeValue, type ValueLimits } from './values.js';
-import { touch } from './touch.js';
 import { feedItems } from './feed/items.js';
 import { watchEnded } from './watchers.js';
 import { WatchStream } from './watch-stream.js';
@@ -145,9 +144,11 @@ export class PeerData extends PeerReads {
 
   /** Gives a value a new time to live, or without `ttlMs` makes it stay; `found` says whether there was one. Errors as `set`. */
   touch(key: string, options: BucketOption & Pick<WriteOptions, 'ttlMs'> = NO_OPTIONS): Promise<Deleted> {
-    return this.#gate.attempt(options, () => {
+    return this.#gate.attempt(options, async () => {
       checkKey(key);
-      return touch(this.#service, bucketOf(options, ['bucket', 'ttlMs']), key, options.ttlMs);
+      const op = { key, touch: true, ...termsIn(options) } as const;
+      const [result] = await this.#service.write(bucketOf(options, ['bucket', 'ttlMs']), [op]);
+      return result ?? { found: false };
     });
   }
 

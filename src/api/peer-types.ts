@@ -71,7 +71,7 @@ export interface WriteOptions extends BucketOption, SafetyOptions {
 export interface SafetyOptions {
   /**
    * An id for this write alone, up to 255 characters: whoever asks again with it within ten minutes, at the same peer, gets the same answer, also
-   * after a restart, and nothing is written twice. Of 10,000 such writes it is remembered.
+   * after a restart, and nothing is written twice. It goes to other peers when it is on the disk here. The last 20,000 such writes are remembered.
    */
   readonly once?: string | undefined;
   /**

@@ -4,6 +4,7 @@ import type { BucketName } from '../data/base/ids.js';
 import type { Clock } from '../data/mortal.js';
 import type { PolicyName } from '../data/policy.js';
 import type { Change } from '../replica/step.js';
+import { ByPrefix } from './by-prefix.js';
 import { visibleOf } from './cells.js';
 import { rowChange } from './row-change.js';
 import type { RowChange } from './told.js';
@@ -21,47 +22,9 @@ export const watchEnded = ({ code, message }: RumeurError): RumeurError =>
     hint: 'watch again, then read the present values',
   });
 
-/** Who wants to hear of changes of a bucket, by the prefix of their keys: a change costs no more for all who want others. */
-class ByPrefix {
-  readonly #watchers = new Map<string, Set<Watcher>>();
-  /** Of the prefixes, and how many there are of each. */
-  readonly #lengths = new Map<number, number>();
-
-  add(watcher: Watcher): void {
-    const { prefix } = watcher;
-    const watchers = this.#watchers.get(prefix);
-    if (watchers) return void watchers.add(watcher);
-    this.#watchers.set(prefix, new Set([watcher]));
-    this.#lengths.set(prefix.length, (this.#lengths.get(prefix.length) ?? 0) + 1);
-  }
-
-  delete(watcher: Watcher): void {
-    const { prefix } = watcher;
-    const watchers = this.#watchers.get(prefix);
-    if (watchers?.delete(watcher) !== true || watchers.size > 0) return;
-    this.#watchers.delete(prefix);
-    const left = (this.#lengths.get(prefix.length) ?? 0) - 1;
-    if (left > 0) this.#lengths.set(prefix.length, left);
-    else this.#lengths.delete(prefix.length);
-  }
-
-  get isEmpty(): boolean {
-    return this.#watchers.size === 0;
-  }
-
-  *of(key: string): Iterable<Watcher> {
-    for (const length of this.#lengths.keys())
-      if (length <= key.length) yield* this.#watchers.get(key.slice(0, length)) ?? [];
-  }
-
-  all(): Watcher[] {
-    return [...this.#watchers.values()].flatMap((watchers) => [...watchers]);
-  }
-}
-
 /** Who wants to hear of changes, by bucket. */
 export class Watchers {
-  readonly #byBucket = new Map<BucketName, ByPrefix>();
+  readonly #byBucket = new Map<BucketName, ByPrefix<Watcher>>();
 
   /** @returns the way to stop it */
   add(bucket: BucketName, watcher: Watcher): () => void {

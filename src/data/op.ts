@@ -10,7 +10,7 @@ export interface WriteContext {
 }
 
 /** A local operation, as asked for; the policy of its bucket makes the content of a write of it. */
-export type LocalOp = PutOp | IncrementOp;
+export type LocalOp = PutOp | IncrementOp | TouchOp;
 
 export interface PutOp {
   readonly key: string;
@@ -39,9 +39,19 @@ export interface IncrementOp {
   readonly once?: string;
 }
 
+/** Gives the value that stands a new time to live. It keeps its tags. */
+export interface TouchOp {
+  readonly key: string;
+  readonly touch: true;
+  /** As of a `PutOp`; without it the value stays. */
+  readonly endsAt?: number;
+  /** As of a `PutOp`. */
+  readonly once?: string;
+}
+
 /** About what an operation takes in memory while it waits, in bytes: up to twice that where its text is not Latin. */
 export function sizeOfOp(op: LocalOp): number {
-  if ('increment' in op) return op.key.length + 8;
+  if (!('value' in op)) return op.key.length + 8;
   const context = op.context ? 24 * op.context.dots.intervalCount() : 0;
   return op.key.length + (op.value?.length ?? 0) + context;
 }

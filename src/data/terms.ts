@@ -2,7 +2,6 @@ import { Buffer } from 'node:buffer';
 import { digest128, utf8 } from './base/bytes.js';
 import type { OriginId } from './base/ids.js';
 import { END } from './check.js';
-import type { PutOp } from './op.js';
 import { VersionVector } from './version-vector.js';
 
 /*
@@ -17,9 +16,12 @@ export const markOf = (tag: string): OriginId =>
     .slice(0, 17)}` as OriginId;
 
 /** The context of a write with such terms; `undefined` where it has none, as nearly all. */
-export function termsOf({ endsAt, tags = [] }: PutOp): VersionVector | undefined {
-  if (endsAt === undefined && tags.length === 0) return undefined;
-  const rows = tags.map((tag) => [markOf(tag), [1, 1]] as const);
+export function termsOf(
+  endsAt: number | undefined,
+  marks: readonly OriginId[] = [],
+): VersionVector | undefined {
+  if (endsAt === undefined && marks.length === 0) return undefined;
+  const rows = marks.map((mark) => [mark, [1, 1]] as const);
   const end = Math.ceil(endsAt ?? 0);
   return new VersionVector(endsAt === undefined ? rows : [[END as OriginId, [end, end]], ...rows]);
 }

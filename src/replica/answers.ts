@@ -1,7 +1,7 @@
 /** How long it is remembered what a write with an id of its caller has come to, milliseconds. */
 const REMEMBERED_MS = 600_000;
-/** More are not remembered: each head of the log tells them. */
-const MOST = 10_000;
+/** Results of all of them together: more are not remembered, as each head of the log tells them. */
+const MOST = 20_000;
 
 /** What a write has come to, under the id that its caller gave it. */
 export interface Answer {
@@ -23,9 +23,10 @@ export interface AnswerRow {
   readonly sum?: number;
 }
 
-/** The answers of the last ten minutes, 10,000 at most. */
+/** The answers of the last ten minutes, as long as there are not too many. */
 export class Answers {
   readonly #byId = new Map<string, Answer>();
+  #size = 0;
 
   constructor(answers: Iterable<Answer> = []) {
     for (const answer of answers) this.add(answer);
@@ -37,12 +38,18 @@ export class Answers {
   }
 
   add(answer: Answer): void {
-    this.#byId.delete(answer.id);
+    this.#delete(answer.id);
     this.#byId.set(answer.id, answer);
+    this.#size += answer.results.length;
     for (const { id, at } of this.#byId.values()) {
-      if (this.#byId.size <= MOST && answer.at - at <= REMEMBERED_MS) return;
-      this.#byId.delete(id);
+      if (id === answer.id || (this.#size <= MOST && answer.at - at <= REMEMBERED_MS)) return;
+      this.#delete(id);
     }
+  }
+
+  #delete(id: string): void {
+    this.#size -= this.#byId.get(id)?.results.length ?? 0;
+    this.#byId.delete(id);
   }
 
   all(): Answer[] {

@@ -26,7 +26,7 @@ import type { Input, Now, Step } from './step.js';
 import { Trace } from './trace/trace.js';
 import { Turn } from './turn.js';
 import type { View } from './view.js';
-import { Holders } from './waves/holders.js';
+import { Quorums } from './waves/quorums.js';
 import { Topics } from './waves/topics.js';
 import { Waves } from './waves/waves.js';
 import { Writes } from './writes/writes.js';
@@ -85,7 +85,7 @@ export class Replica {
       new Writes(core, stored.answers),
       waves,
       new Topics(core, waves),
-      new Holders(core, waves),
+      new Quorums(core, waves),
       this.trace,
     ]);
     this.#receiver = new Receiver(core, this.#parts);

@@ -1,12 +1,11 @@
 import type { RumeurError } from '../data/base/errors.js';
 import type { BucketName, LinkId, PeerId } from '../data/base/ids.js';
 import type { Cell } from '../data/cell.js';
+import type { Dot } from '../data/dot.js';
 import type { Entry } from '../data/entry.js';
 import type { LocalOp } from '../data/op.js';
-import type { VersionVector } from '../data/version-vector.js';
 import type { Batch } from './batch.js';
 import type { Comparison } from './report.js';
-import type { Quorum } from './waves/quorum.js';
 
 /** One local write, or several in one commit: all of `ops` or, with an error, none. */
 export interface LocalWrite {
@@ -53,12 +52,12 @@ export type Input =
     }
   /** That was all. */
   | { readonly kind: 'restored' }
-  /** Waits until so many peers have these writes on their disks, this one included, or time is up. */
+  /** Waits until so many peers have this write on their disks, this one included, or time is up. */
   | {
       readonly kind: 'confirm';
       readonly request: number;
       readonly bucket: BucketName;
-      readonly dots: VersionVector;
+      readonly dot: Dot;
       readonly wanted: Quorum;
       readonly withinMs: number;
     }
@@ -75,6 +74,9 @@ export interface Received {
   readonly link: LinkId;
   readonly bytes: Uint8Array;
 }
+
+/** How many peers, the one that is asked included. */
+export type Quorum = number | 'majority' | 'all';
 
 /** What a request has come to. */
 export interface Reply {

@@ -114,6 +114,8 @@ const QUOTAS = {
   told: { most: MAX_ADDRESSES / 2, perMs: 1 / 100 },
   /** See `affords`. Of pings that is one in 10 ms at the utmost, of acknowledgements one for 256 KiB that came. */
   chatter: { most: 4_096, perMs: 4 },
+  /** What we pass on of that for others, well below what it takes: who floods us does not make us flood it. */
+  relayed: { most: 2_048, perMs: 2 },
   /** A sound peer tells of each origin that writes a few times a second. */
   haves: { most: 2 * MAX_ORIGINS, perMs: 50 },
   /**

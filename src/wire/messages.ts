@@ -80,6 +80,14 @@ const memberBy = (name: Field<OriginId>): Field<MemberRecord> =>
 /** What a message carries that goes to everybody: who has sent it, in which of its runs, and the links that it has come over. */
 const wave = { peer, sender: session, n: seq, hops: uint };
 
+/** Writes of an origin in a bucket, from one on. */
+const asked = setOf(
+  record({ bucket, origin, from: seq }),
+  MAX_BUCKETS,
+  'an origin of a bucket',
+  (each) => `${each.bucket} ${each.origin}`,
+);
+
 /** What is asked for is read from the disk. */
 const wanted = checked(vectors, (buckets) => {
   for (const [, dots] of buckets)
@@ -177,8 +185,8 @@ export const TABLE = {
   shuffle: [27, record({ id: uint, hops: uint, crowd: uint, addresses: listOf(address, MAX_SHUFFLED) })],
   shuffled: [28, record({ id: uint, crowd: uint, addresses: listOf(address, MAX_SHUFFLED) })],
   topic: [29, record({ ...wave, topic: key, message: content })],
-  ask: [30, record({ ...wave, buckets: vectors, patienceMs: uint })],
-  holds: [31, record({ to: session, n: seq, peer })],
+  ask: [30, record({ ...wave, writes: asked, patienceMs: uint })],
+  holds: [31, record({ to: session, peer, buckets: vectors })],
   heard: [32, record({ senders: setOf(pair(session, seq), MAX_SENDERS, 'a sender', ([name]) => name) })],
   follow: [33, record({ senders: setOf(session, MAX_SENDERS, 'a sender', (name) => name), wanted: flag })],
 } satisfies Record<string, [number, unknown]>;

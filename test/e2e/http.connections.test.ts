@@ -73,11 +73,34 @@ test('large bodies take room while they come, and give it back when they do not'
   await eventually('there is no room', async () => (await post()) === 503);
   for (const socket of slow) socket.destroy();
   await eventually('there is again', async () => (await post()) === 200);
+  // And no more than before.
+  const again = Array.from({ length: 100 }, () =>
+    send('POST /batch HTTP/1.1', 'host: localhost', 'content-length: 1400000', '', '['),
+  );
+  await eventually('there is none again', async () => (await post()) === 503);
+  for (const socket of again) socket.destroy();
 });
 
-test('another protocol than WebSocket is refused in words', async () => {
-  const headers = ['connection: Upgrade, HTTP2-Settings', 'upgrade: h2c', 'http2-settings: AAMAAABkAAQAAP__'];
-  const answer = await text(send('GET /status HTTP/1.1', 'host: localhost', ...headers, '', ''));
-  expect(answer).toMatch(/^HTTP\/1.1 400 /);
-  expect(answer).toContain('ARGUMENT_INVALID');
+test('an offer of another protocol than WebSocket is ignored, each time', async () => {
+  const offer = ['connection: Upgrade, HTTP2-Settings', 'upgrade: h2c', 'http2-settings: AAMAAABkAAQAAP__'];
+  const socket = send();
+  for (let i = 0; i < 20; i++) {
+    socket.write(request('PUT', '/key/offered', String(i), ...offer));
+    const [answer] = (await once(socket, 'data')) as [Buffer];
+    expect(answer.toString()).toMatch(/^HTTP\/1.1 200 /);
+  }
+  expect(await peer.get('offered')).toBe(19);
+});
+
+test('small bodies of unknown length take no room, and large ones what they have', async () => {
+  const chunked = (body: string): Promise<Response> =>
+    fetch(`${peer.url}/key/chunked`, { method: 'PUT', body: new Blob([body]).stream(), duplex: 'half' });
+  const slow = Array.from({ length: 100 }, () =>
+    send('PUT /key/slow HTTP/1.1', 'host: localhost', 'transfer-encoding: chunked', '', '1', '1', ''),
+  );
+  expect((await chunked('"small"')).status).toBe(200);
+  expect(await peer.get('chunked')).toBe('small');
+  for (const socket of slow) socket.destroy();
+  expect((await chunked(`"${'x'.repeat(99_000)}"`)).status).toBe(200);
+  expect((await chunked(`"${'x'.repeat(2_000_000)}"`)).status).toBe(413);
 });

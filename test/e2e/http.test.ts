@@ -114,7 +114,7 @@ describe('a key', () => {
     });
     expect((await bare('/key/n')).body).toContain('"value":{"a": 1.10, "b": 123456789012345678901}');
     await ask('POST', '/batch', '[{"key": "n", "value": {"a": 1.10, "b": 123456789012345678901}}]');
-    expect((await bare('/key/n?raw')).body).toBe('{"a":1.10,"b":123456789012345678901}');
+    expect((await bare('/key/n?raw')).body).toBe('{"a": 1.10, "b": 123456789012345678901}');
     await ask('PUT', '/key/marked', '\ufeffLyon', { 'content-type': 'text/plain' });
     expect(await peer.get('marked')).toBe('\ufeffLyon');
     await ask('PUT', '/key/page', '<script>alert(1)</script>', { 'content-type': 'text/plain' });
@@ -139,13 +139,29 @@ describe('a key', () => {
     expect((await ask('PUT', '/key/never', 3, { 'if-match': '*' })).status).toBe(412);
     const weak = { 'if-match': `W/${next.headers.get('etag') ?? ''}` };
     expect((await ask('DELETE', '/key/stock', undefined, weak)).status).toBe(200);
-    expect((await ask('PUT', '/key/stock', 3, { 'if-match': 'unquoted' })).status).toBe(400);
+    for (const unsound of ['unquoted', ''])
+      expect((await ask('PUT', '/key/fresh', 4, { 'if-match': unsound })).status).toBe(400);
+    expect((await ask('PUT', '/key/fresh', 4, { 'if-match': '', 'if-none-match': '*' })).status).toBe(400);
     expect((await ask('PUT', '/key/fresh', 3, { 'if-match': '"of another server"' })).status).toBe(412);
+  });
+
+  test('has a tag for each form, which both do for a write', async () => {
+    await ask('PUT', '/key/form', '"text"');
+    const asText = { accept: 'text/plain', origin: 'http://app.example' };
+    const [json, bare] = [await ask('GET', '/key/form'), await ask('GET', '/key/form', undefined, asText)];
+    expect(bare.headers.get('vary')).toBe('Origin, accept');
+    const [ofJson, ofBare] = [json, bare].map(({ headers }) => headers.get('etag') ?? '');
+    const known = async (tag = '', headers = {}): Promise<number> =>
+      (await ask('GET', '/key/form', undefined, { 'if-none-match': tag, ...headers })).status;
+    expect([await known(ofJson), await known(ofBare)]).toEqual([304, 200]);
+    expect([await known(ofJson, asText), await known(ofBare, asText)]).toEqual([200, 304]);
+    expect((await ask('PUT', '/key/form', 1, { 'if-match': ofBare ?? '' })).status).toBe(200);
   });
 
   test('with values side by side is resolved by the ETag of all of them', async () => {
     const path = '/key/cart?bucket=carts';
-    await ask('PUT', path, '"milk"');
+    const milk = await ask('PUT', path, '"water"');
+    await ask('PUT', path, '"milk"', { 'if-match': milk.headers.get('etag') ?? '' });
     const { headers } = await ask('GET', `${path}&siblings`);
     const seen = { 'if-match': headers.get('etag') ?? '' };
     await ask('PUT', path, '"bread"', seen);
@@ -269,7 +285,9 @@ describe('the peer and its cluster', () => {
       Object.values(path).map(({ operationId }) => operationId),
     );
     const operations = OPERATIONS.flatMap(({ http, name }) => (http ? name : []));
-    expect(described.sort()).toEqual(['changes', 'livez', 'metrics', 'readyz', 'subscribe', ...operations].sort());
+    expect(described.sort()).toEqual(
+      ['changes', 'livez', 'metrics', 'readyz', 'subscribe', ...operations].sort(),
+    );
   });
 
   test('is measured for Prometheus', async () => {
@@ -296,6 +314,9 @@ describe('what is wrong', () => {
     ['GET', '/key/%ff', undefined, 400, 'KEY_INVALID'],
     ['GET', '/key/%', undefined, 400, 'KEY_INVALID'],
     ['GET', '/key/k?bucket=none', undefined, 404, 'BUCKET_UNKNOWN'],
+    ['PUT', '/key/k?bucket=none', 1, 404, 'BUCKET_UNKNOWN'],
+    ['DELETE', '/key/k?bucket=none', undefined, 404, 'BUCKET_UNKNOWN'],
+    ['POST', '/key/k/incr?bucket=none', undefined, 404, 'BUCKET_UNKNOWN'],
     ['GET', '/key/k?bucket=a&bucket=b', undefined, 400, 'ARGUMENT_INVALID'],
     ['GET', '/keys?limit=0', undefined, 400, 'ARGUMENT_INVALID'],
     ['GET', '/keys?limt=1', undefined, 400, 'ARGUMENT_INVALID'],
@@ -305,13 +326,14 @@ describe('what is wrong', () => {
     ['DELETE', '/keys', undefined, 400, 'ARGUMENT_INVALID'],
     ['POST', '/batch', { key: 'a', value: 1 }, 400, 'ARGUMENT_INVALID'],
     ['POST', '/batch', [{ key: 'a' }], 400, 'ARGUMENT_INVALID'],
+    ['POST', '/batch', `[{"key":"k","value":${'['.repeat(257)}${']'.repeat(257)}}]`, 400, 'VALUE_INVALID'],
     ['POST', '/batch', undefined, 400, 'ARGUMENT_INVALID'],
     ['POST', '/peers', 'null', 400, 'ARGUMENT_INVALID'],
     ['GET', '/nowhere', undefined, 404, 'NOT_FOUND'],
     ['POST', '/status', undefined, 405, 'ARGUMENT_INVALID'],
     ['DELETE', '/peers/nobody', undefined, 404, 'NOT_FOUND'],
   ];
-  test.each(wrong)('%s %.30s with %.20j is %i %s', async (method, path, body, status, code) => {
+  test.each(wrong)('%s %s', async (method, path, body, status, code) => {
     const answer = await ask(method, path, body);
     expect(answer).toMatchObject({ status, body: { code, error: expect.any(String) } });
     expect(await peer.has('k')).toBe(false);

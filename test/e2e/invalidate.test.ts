@@ -31,6 +31,27 @@ test('values with a tag go at every peer, and no others', async () => {
   expect(await one.get('page:3')).toBe('new');
 });
 
+test('a tag stays with a value that is touched, and with the keys that another prefix left', async () => {
+  const [one] = peers;
+  const tags = ['user:9'];
+  await one.set('page:9', 'a', { tags, ttlMs: 60_000 });
+  await one.set('part:9', 'b', { tags });
+  await one.touch('page:9', { ttlMs: 90_000 });
+  expect(await one.invalidate({ tag: 'user:9', prefix: 'page:' })).toBe(1);
+  expect(await one.invalidate({ tag: 'user:9' })).toBe(1);
+  expect(await one.getMany(['page:9', 'part:9'])).toEqual([undefined, undefined]);
+});
+
+test('what was written just before it goes, and what was written without the tag just before it stays', async () => {
+  const [one] = peers;
+  await one.set('kept', 'old', { tags: ['user:10'] });
+  await one.invalidate({ tag: 'nobody' });
+  const written = [one.set('kept', 'new'), one.set('late', 'x', { tags: ['user:10'] })];
+  expect(await one.invalidate({ tag: 'user:10' })).toBe(1);
+  await Promise.all(written);
+  expect(await one.getMany(['kept', 'late'])).toEqual(['new', undefined]);
+});
+
 test('by a prefix, a pattern, and over HTTP', async () => {
   const [one] = peers;
   const keys = ['user:1:name', 'user:1:age', 'user:2:name', 'other'];

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
-import type { BucketName } from '../../src/data/base/ids.js';
+import type { LinkId, SessionId } from '../../src/data/base/ids.js';
 import { highest } from '../../src/data/intervals.js';
-import { VersionVector } from '../../src/data/version-vector.js';
-import type { Outcome } from '../../src/replica/step.js';
-import type { Quorum } from '../../src/replica/waves/quorum.js';
+import type { Outcome, Quorum } from '../../src/replica/step.js';
+import { encodeMessage } from '../../src/wire/codec.js';
+import type { Message } from '../../src/wire/messages.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import { BUCKET, urlOf, World } from '../../simulator/world.js';
 
@@ -97,8 +97,8 @@ describe('who has a write on the disk', () => {
     peer.take({
       kind: 'confirm',
       request,
-      bucket: BUCKET as BucketName,
-      dots: new VersionVector([[origin, [seq, seq]]]),
+      bucket: BUCKET,
+      dot: { origin, seq },
       wanted,
       withinMs,
     });
@@ -146,6 +146,24 @@ describe('who has a write on the disk', () => {
     expect(outcome()).toMatchObject({ isReached: true, members: 40 });
   });
 
+  test('one question a second serves all who wait', () => {
+    const peers = open(9, 5);
+    (peers[4] as SimPeer).crash();
+    const asked = (): number => world.network.sent.get('ask') ?? 0;
+    const told = (): number => world.network.sent.get('holds') ?? 0;
+    const waits: (() => Outcome | undefined)[] = [];
+    const before = { asked: asked(), told: told() };
+    for (let i = 0; i < 1_000; i++) {
+      waits.push(confirm(peers[0] as SimPeer, i % 2 === 0 ? 'all' : 4, 10_000));
+      world.run(world.now + 3);
+    }
+    world.run(world.now + 1_000);
+    const isReached = (wait: () => Outcome | undefined): boolean => wait()?.kind === 'confirmed';
+    expect(waits.filter(isReached)).toHaveLength(500);
+    expect(asked() - before.asked).toBeLessThanOrEqual(5 * 4);
+    expect(told() - before.told).toBeLessThanOrEqual(3 * 1_100);
+  });
+
   test('what a peer keeps in memory is on no disk', () => {
     const [writer] = open(7, 2) as [SimPeer];
     world.addPeer({ peers: [urlOf(0)], durable: false });
@@ -154,4 +172,33 @@ describe('who has a write on the disk', () => {
     world.run(world.now + 6_000);
     expect(outcome()).toMatchObject({ isReached: false, members: 2 });
   });
+});
+
+test('who is flooded by senders that are made up forgets nobody, and no message goes round for ever', () => {
+  const peers = open(8, 5);
+  const from = peers[4] as SimPeer;
+  const flood = (n: number): Message => ({
+    type: 'topic',
+    peer: from.replica.core.self.peer,
+    sender: `made-up-${String(n).padStart(13, '0')}` as SessionId,
+    n: 1,
+    hops: 2,
+    topic: 'news',
+    message: String(n),
+  });
+  const target = peers[0] as SimPeer;
+  const [link] = [...target.replica.core.links.values()].filter(({ hello }) => hello?.url === from.url);
+  for (let i = 0; i < 50; i++) {
+    const messages = Array.from({ length: 200 }, (_, j) => encodeMessage(flood(200 * i + j)));
+    target.take({
+      kind: 'received',
+      messages: messages.map((bytes) => ({ link: link?.id as LinkId, bytes })),
+    });
+    world.run(world.now + 10);
+  }
+  world.run(world.now + 1_000);
+  const sent = topicsSent();
+  world.run(world.now + 5_000);
+  expect(topicsSent()).toBe(sent);
+  for (const peer of peers) expect(new Set(heardBy(peer)).size).toBe(heardBy(peer).length);
 });

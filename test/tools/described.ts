@@ -28,7 +28,13 @@ export class Description {
   answerProblem(method: string, path: string, status: number, body: unknown): string | undefined {
     const http = find(method, path.split('?', 1)[0] ?? '')?.operation.http;
     if (!http) return undefined;
-    const answer = ['responses', status === 202 ? '202' : status < 400 ? '200' : 'default', 'content', 'application/json', 'schema'];
+    const answer = [
+      'responses',
+      status === 202 ? '202' : status < 400 ? '200' : 'default',
+      'content',
+      'application/json',
+      'schema',
+    ];
     return problem(this.#http, ['paths', http.path, method.toLowerCase(), ...answer], body);
   }
 

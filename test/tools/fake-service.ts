@@ -91,7 +91,7 @@ export class FakeService implements PeerService {
     const rows = this.#rows(bucket);
     await this.#disk;
     return ops.map((op) => {
-      if ('increment' in op) throw this.#refused(bucket);
+      if (!('value' in op)) throw this.#refused(bucket);
       return this.#apply(bucket, rows, op);
     });
   }

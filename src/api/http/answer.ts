@@ -25,8 +25,7 @@ export function sendJson(reply: FastifyReply, body: unknown, isDone = false): Fa
 }
 
 function sendText(reply: FastifyReply, type: string, text: string | Buffer, isDone = false): FastifyReply {
-  if (isDone) reply.server.room.keep(reply.raw, text.length);
-  else reply.server.room.take(reply.raw, text.length);
+  reply.server.room.answer(reply.raw, text.length, isDone);
   return reply.header('content-type', type).header('x-content-type-options', 'nosniff').send(text);
 }
 
@@ -91,18 +90,24 @@ function sendEntry(
   if (found !== true) return sendError(reply, NOT_FOUND, { key });
   const row = value as { readonly value?: JsonText | Uint8Array; readonly dot?: string };
   const held = row.value;
-  const etag = `"${context ?? row.dot}"`;
-  if (isOneWrite) reply.header('etag', etag);
-  if (isOneWrite && isKnown(request.headers['if-none-match'], etag)) return reply.code(304).send();
-  reply.header('vary', 'accept');
+  const isBare = isBareWanted(request, held instanceof Uint8Array ? BYTES_FORMS : JSON_FORMS);
+  reply.header('vary', [reply.getHeader('vary') ?? [], 'accept'].flat().join(', '));
+  if (isOneWrite) {
+    // Each form has a tag of its own, or a cache would take one for the other.
+    const etag = `"${context ?? row.dot}${isBare ? ';bare' : ''}"`;
+    reply.header('etag', etag);
+    if (isKnown(request.headers['if-none-match'], etag)) return reply.code(304).send();
+  }
   if (held instanceof Uint8Array)
-    return isBareWanted(request, [BYTES_TYPE, 'application/json'])
+    return isBare
       ? sendBare(reply, BYTES_TYPE, Buffer.from(held))
       : sendJson(reply, { ...row, value: undefined, bytes: held.length });
-  return held && isBareWanted(request, ['application/json', 'text/plain'])
-    ? sendRaw(reply, held.text)
-    : sendJson(reply, row);
+  return held && isBare ? sendRaw(reply, held.text) : sendJson(reply, row);
 }
+
+/** What may be sent of a value, what comes first to who does not mind. */
+const BYTES_FORMS = [BYTES_TYPE, 'application/json'];
+const JSON_FORMS = ['application/json', 'text/plain'];
 
 const isKnown = (tags: string | undefined, etag: string): boolean =>
   tags !== undefined &&

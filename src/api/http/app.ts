@@ -1,8 +1,14 @@
 import type { RequestListener } from 'node:http';
-import { Readable } from 'node:stream';
+import { pipeline, Readable } from 'node:stream';
 import cors from '@fastify/cors';
 import accepts from 'accepts';
-import { fastify, type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify';
+import {
+  fastify,
+  type FastifyInstance,
+  type FastifyReply,
+  type FastifyRequest,
+  type preParsingHookHandler,
+} from 'fastify';
 import { RumeurError } from '../../data/base/errors.js';
 import type { ValueLimits } from '../json.js';
 import { renderLine } from '../operations/json-text.js';
@@ -11,7 +17,7 @@ import type { Caller, Operation } from '../operations/operation.js';
 import { rangeIn } from '../operations/pages.js';
 import type { Page, PeerService, Row, Soon } from '../service.js';
 import { soon } from '../soon.js';
-import { isStreamed, send, sendError, sendJson } from './answer.js';
+import { isStreamed, send, sendError, sendJson, type Subject } from './answer.js';
 import { sendChanges } from './changes.js';
 import { NDJSON } from './live.js';
 import { sendTopics } from './topics.js';
@@ -65,13 +71,16 @@ export async function openApp(service: PeerService, options: HttpOptions): Promi
       exposedHeaders: ['etag', 'retry-after'],
     });
   }
-  const makeRoom = (request: FastifyRequest, reply: FastifyReply, next: () => void): void => {
-    const { 'content-length': length, 'transfer-encoding': encoding } = request.headers;
-    const { bodyLimit = 0 } = app.initialConfig;
-    const bytes = Number(length ?? (encoding === undefined ? 0 : bodyLimit));
+  const makeRoom: preParsingHookHandler = (request, reply, body, next) => {
+    const length = request.headers['content-length'];
+    if (length === undefined && request.headers['transfer-encoding'] !== undefined)
+      return next(
+        null,
+        pipeline(body, room.measured(reply.raw), () => undefined),
+      );
     // What is larger than any body may be is refused as such.
-    if (bytes <= bodyLimit) room.take(reply.raw, bytes);
-    next();
+    if (Number(length ?? 0) <= (app.initialConfig.bodyLimit ?? 0)) room.take(reply.raw, Number(length ?? 0));
+    next(null, body);
   };
   app.setErrorHandler((thrown, request, reply) => {
     const error = errorOf(thrown);
@@ -83,7 +92,7 @@ export async function openApp(service: PeerService, options: HttpOptions): Promi
     app.route({
       method,
       url,
-      onRequest: method === 'GET' ? [] : [makeRoom],
+      preParsing: method === 'GET' ? [] : [makeRoom],
       handler: (request, reply) => serve(caller, request, reply),
     });
   app.get('/changes', (request, reply) => sendChanges(service, request, reply));
@@ -114,13 +123,18 @@ function serve(caller: Metered, request: FastifyRequest, reply: FastifyReply): S
   if (isStreamWanted(operation, request)) return stream(caller, reply, operation, call);
   if (operation.name === 'status')
     return monitorStatus(caller.service).then((status) => sendJson(reply, status));
+  // First, as a bucket may be unknown: nobody would hear what becomes of something that has begun.
+  const about = aboutOf(caller.service, operation, call);
   const answer = caller.meter.run(operation.name, () => operation.run(caller, call.args, call.options));
-  const written = operation.name === 'set' ? { written: call.args[1] as string | Uint8Array } : {};
-  const policy =
-    call.subject === undefined ? 'lww' : caller.service.policyOf(call.options.bucket ?? 'default');
-  const isOneWrite = policy !== 'set' && policy !== 'counter';
-  const about = { subject: call.subject, isOneWrite, ...written };
   return soon(answer, (answered) => send(request, reply, operation, about, answered));
+}
+
+/** @throws `BUCKET_UNKNOWN` */
+function aboutOf(service: PeerService, { name }: Operation, { subject, args, options }: HttpCall): Subject {
+  const policy = subject === undefined ? 'lww' : service.policyOf(options.bucket ?? 'default');
+  const isOneWrite = policy !== 'set' && policy !== 'counter';
+  const written = name === 'set' ? { written: args[1] as string | Uint8Array } : {};
+  return { subject, isOneWrite, ...written };
 }
 
 const isStreamWanted = ({ name }: Operation, { raw }: FastifyRequest): boolean =>

@@ -1,8 +1,8 @@
-import { parse, stringify } from 'lossless-json';
 import { RumeurError } from '../../data/base/errors.js';
 import { isDot } from '../arguments.js';
 import type { BucketPolicy } from '../bucket-policy.js';
 import type { ArgumentName } from '../operations/argument-schemas.js';
+import { memberText, partsOf } from '../operations/json-parts.js';
 import type { Operation } from '../operations/operation.js';
 import { checkOption, OPTIONS, type OptionName, type Options } from '../operations/options.js';
 import type { Found } from './routes.js';
@@ -36,17 +36,15 @@ export function callOf(
   policyOf: (bucket: string) => BucketPolicy,
 ): HttpCall {
   const given = optionsOf(operation, asked.query);
-  const hasCondition = asked.headers['if-match'] ?? asked.headers['if-none-match'];
   const options = {
     ...given,
     ...onceIn(operation, asked.headers['idempotency-key']),
-    ...(hasCondition
-      ? conditionsOf(operation, asked.headers, policyOf(given.bucket ?? 'default'))
-      : undefined),
+    ...conditionsOf(operation, asked.headers, () => policyOf(given.bucket ?? 'default')),
   };
   const subject = argument === undefined ? undefined : subjectOf(argument, asked.query);
   const own = subject === undefined ? [] : [subject];
   const name = bodyArgumentOf(operation);
+  if (asked.body !== undefined) checkForm(asked);
   if (name === undefined) {
     if (textOf(asked) !== '')
       throw new RumeurError('ARGUMENT_INVALID', 'this takes no body', { hint: NO_BODY });
@@ -120,18 +118,18 @@ function millisOf(seconds: string | readonly string[]): number {
 /** What a parameter says of this type; what says nothing sensible stays a text, and is refused as one. */
 function valueOf(type: unknown, text: string | readonly string[]): unknown {
   if (type === 'boolean') return text === '' || text === 'true' || (text === 'false' ? false : text);
-  if (type === 'array') return typeof text === 'string' ? [text] : text;
+  if (type === 'array') return [text].flat().flatMap((one) => one.split(','));
   return String(type).includes('integer') && /^\d{1,15}$/.test(String(text)) ? Number(text) : text;
 }
 
-/** `"dot"`, as we give it in `ETag`; proxies that compress call it weak. */
-const TAG = /^(?:W\/)?"([^"]*)"$/;
+/** `"dot"`, as we give it in `ETag`, that of the bare value too; proxies that compress call it weak. */
+const TAG = /^(?:W\/)?"([^";]*)(?:;bare)?"$/;
 
-/** `If-Match` and `If-None-Match` of a write: of siblings the tag is the context of what was read, which the write replaces. */
+/** `If-Match` and `If-None-Match` of a write: where all siblings were read the tag is the context of them, which the write replaces. */
 function conditionsOf(
   { options, access }: Operation,
   headers: Asked['headers'],
-  policy: BucketPolicy,
+  policyOf: () => BucketPolicy,
 ): Options {
   const [match, noMatch] = [headers['if-match'], headers['if-none-match']];
   if (access === 'read' || (match === undefined && noMatch === undefined)) return {};
@@ -143,8 +141,8 @@ function conditionsOf(
   if (match === '*') return { ifDot: '*' };
   const tag = TAG.exec(String(match))?.[1];
   if (tag === undefined) throw unfit('If-Match is one ETag, in quotes, or *');
-  if (policy === 'siblings') return { context: tag };
   if (isDot(tag)) return { ifDot: tag };
+  if (policyOf() === 'siblings') return { context: tag };
   throw new RumeurError('CHANGED', 'no value ever had this ETag', {
     hint: 'read the key again, and decide anew',
   });
@@ -152,6 +150,22 @@ function conditionsOf(
 
 const unfit = (message: string): RumeurError =>
   new RumeurError('ARGUMENT_INVALID', message, { hint: 'take the ETag from the answer to a GET of the key' });
+
+/** What a body may not be, by header field. */
+const FORMS: readonly (readonly [name: string, isUnfit: RegExp, what: string])[] = [
+  ['content-encoding', /^(?!identity$)./i, 'the body is compressed'],
+  ['content-range', /./, 'the body is a part of a value'],
+  ['content-type', /charset=(?!"?(?:utf-8|us-ascii)\b)/i, 'the body has another character set than UTF-8'],
+];
+
+/** Stored as it stands it would be read as something else. @throws `ARGUMENT_INVALID` */
+function checkForm({ headers }: Asked): void {
+  for (const [name, isUnfit, what] of FORMS)
+    if (headers[name] !== undefined && isUnfit.test(String(headers[name])))
+      throw new RumeurError('ARGUMENT_INVALID', `${what}, says ${name}`, {
+        hint: 'send the whole value in UTF-8, or bytes with content-type: application/octet-stream',
+      });
+}
 
 /** The text of a body in UTF-8. */
 function textOf({ body }: Asked): string {
@@ -176,10 +190,10 @@ function valueOfBody(asked: Asked): string | Uint8Array {
 function changesIn(text: string): unknown {
   const changes: unknown = text === '' ? undefined : JSON.parse(text);
   if (!Array.isArray(changes)) return changes;
-  const exact = parse(text) as readonly { readonly value?: unknown }[];
+  const texts = partsOf(text);
   return changes.map((change: unknown, i) =>
     typeof change === 'object' && change !== null && 'value' in change
-      ? { ...change, value: stringify(exact[i]?.value) }
+      ? { ...change, value: memberText(texts[i] ?? '', 'value') }
       : change,
   );
 }

@@ -1,4 +1,5 @@
 import type { ServerResponse } from 'node:http';
+import { Transform } from 'node:stream';
 import { RumeurError } from '../../data/base/errors.js';
 
 /** Bytes of bodies and answers that all requests together may have under way. */
@@ -10,32 +11,63 @@ const UNREAD_MS = 30_000;
 
 /** Bounds what requests take in memory while they come in, and answers until they are read. */
 export class Room {
-  #taken = 0;
+  /** What each request has taken. */
+  readonly #taken = new Map<ServerResponse, number>();
+  #sum = 0;
 
   /** Takes room until the answer has left, or its connection has closed. @throws `OVERLOADED` when there is not enough */
   take(response: ServerResponse, bytes: number): void {
-    if (bytes > SMALL && this.#taken + bytes > MOST_BYTES) {
-      throw new RumeurError('OVERLOADED', `requests and answers of ${this.#taken} bytes are under way`, {
-        hint: 'send fewer large ones at a time',
-      });
-    }
-    this.keep(response, bytes);
+    if (bytes <= SMALL) return;
+    if (this.#sum + bytes <= MOST_BYTES) return this.#keep(response, bytes);
+    throw new RumeurError('OVERLOADED', `requests and answers of ${this.#sum} bytes are under way`, {
+      hint: 'send fewer large ones at a time',
+    });
   }
 
-  /** The same for what has to be answered in any case, as it is done. */
-  keep(response: ServerResponse, bytes: number): void {
+  /**
+   * Takes room for an answer that is about to leave. @param isDone what it tells of cannot be taken back: it is answered
+   * whatever room there is. @throws as `take`
+   */
+  answer(response: ServerResponse, bytes: number, isDone: boolean): void {
+    if (bytes <= SMALL) return;
+    if (isDone) this.#keep(response, bytes);
+    else this.take(response, bytes);
+    response.setTimeout(UNREAD_MS, () => response.req.socket.destroy());
+  }
+
+  #keep(response: ServerResponse, bytes: number): void {
     const { socket } = response.req;
     // An answer that was never begun hears nothing of the end of its connection.
-    if (bytes <= SMALL || socket.destroyed) return;
-    this.#taken += bytes;
+    if (socket.destroyed) return;
+    const before = this.#taken.get(response);
+    this.#taken.set(response, (before ?? 0) + bytes);
+    this.#sum += bytes;
+    if (before !== undefined) return;
+    // Either may come first, and both may come.
     const free = (): void => {
       response.off('close', free);
       socket.off('close', free);
-      this.#taken -= bytes;
+      this.#sum -= this.#taken.get(response) ?? 0;
+      this.#taken.delete(response);
     };
     response.once('close', free);
     socket.once('close', free);
-    response.setTimeout(UNREAD_MS, () => socket.destroy());
+  }
+
+  /** Takes room for a body of unknown length, as it comes. */
+  measured(response: ServerResponse): Transform {
+    let [came, taken] = [0, SMALL];
+    return new Transform({
+      transform: (chunk: Buffer, _encoding, done) => {
+        came += chunk.length;
+        try {
+          for (; came > taken; taken += 2 * SMALL) this.take(response, 2 * SMALL);
+          done(null, chunk);
+        } catch (error) {
+          done(error as RumeurError);
+        }
+      },
+    });
   }
 }
 

@@ -3,7 +3,6 @@ import { RumeurError } from '../../data/base/errors.js';
 import type { PutOp } from '../../data/op.js';
 import { changeOps, pairOps, termsIn, withOnce } from '../arguments.js';
 import type { ValueLimits } from '../json.js';
-import { touch } from '../touch.js';
 import { withQuorum } from '../quorum.js';
 import type { Row, WriteOp, WriteResult } from '../service.js';
 import type { Written } from '../peer-types.js';
@@ -67,9 +66,9 @@ export const set: Handler = async (caller, [key, value], options) => {
   return { value: await withQuorum(caller.service, bucketOf(options), { dot, stamp } as Written, options) };
 };
 
-export const renew: Handler = async ({ service }, [key], options) => {
+export const touch: Handler = async (caller, [key], options) => {
   checkKey(key);
-  return { value: await touch(service, bucketOf(options), key, options.ttlMs) };
+  return { value: await writeOne(caller, options, { key, touch: true, ...termsIn(options) }) };
 };
 
 export const remove: Handler = async (caller, [key], options) => {

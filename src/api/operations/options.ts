@@ -1,6 +1,5 @@
 import type { RumeurError } from '../../data/base/errors.js';
-import type { Quorum } from '../../replica/waves/quorum.js';
-import { MAX_KEY_BYTES } from '../../wire/limits.js';
+import type { Quorum } from '../../replica/step.js';
 import { describe } from '../json.js';
 import { didYouMean, quote } from '../suggest.js';
 
@@ -60,7 +59,6 @@ export interface Options {
 export type OptionName = keyof Options;
 
 const text = (description: string): Schema => ({ type: 'string', description });
-const keyText = (description: string): Schema => ({ ...text(description), maxLength: MAX_KEY_BYTES });
 const flag = (description: string): Schema => ({ type: 'boolean', description });
 
 const TAG: Schema = { type: 'string', minLength: 1, maxLength: 255 };
@@ -69,10 +67,10 @@ const TAG: Schema = { type: 'string', minLength: 1, maxLength: 255 };
 export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
   bucket: text('the bucket to work on; default: `default`'),
   raw: flag('values travel as JSON text in strings, with every digit'),
-  prefix: { ...keyText('only keys that start with this text'), examples: ['Vi'] },
-  from: keyText('only this key and those above it'),
-  to: keyText('only keys below this one'),
-  after: keyText('only what comes after this one: where the last page ended'),
+  prefix: { ...text('only keys that start with this text'), examples: ['Vi'] },
+  from: text('only this key and those above it'),
+  to: text('only keys below this one'),
+  after: text('only what comes after this one: where the last page ended'),
   reverse: flag('the last key comes first'),
   limit: {
     type: 'integer',
@@ -112,7 +110,7 @@ export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
     minLength: 1,
     maxLength: 255,
     description:
-      'an id for this write alone: whoever asks again with it within ten minutes gets the same answer, and nothing is written twice',
+      'an id for this write alone: whoever asks again with it within ten minutes gets the same answer, and nothing is written twice; of the last 20,000 writes of this kind',
   },
   waitFor: {
     type: ['integer', 'string'],
@@ -126,7 +124,8 @@ export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
     type: 'array',
     maxItems: 16,
     items: TAG,
-    description: 'by which the value can be invalidated, together with others',
+    description:
+      'by which the value can be invalidated, together with others; over HTTP with commas between them',
   },
   tag: { ...TAG, description: 'only values that were written with this tag', examples: ['user:7'] },
   pattern: text('only keys that this pattern means: `*` stands for any characters'),
@@ -177,4 +176,8 @@ export function checkOption(
   if (!accepts(schema, value)) throw misused(`option ${name} is ${shown(value)}, not ${expectedBy(schema)}`);
 }
 
-const shown = (value: unknown): string => (typeof value === 'number' ? String(value) : describe(value));
+function shown(value: unknown): string {
+  if (typeof value === 'number') return String(value);
+  const text = typeof value === 'string' || Array.isArray(value) ? JSON.stringify(value) : '';
+  return text !== '' && text.length <= 50 ? text : describe(value);
+}

@@ -45,7 +45,7 @@ const TABLE = [
     about: 'gives a value a new time to live; without one it stays',
     access: 'write',
     http: { method: 'POST', path: '/key/{key}/touch' },
-    run: data.renew,
+    run: data.touch,
   },
   {
     name: 'entry',

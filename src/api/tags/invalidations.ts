@@ -1,14 +1,16 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { RumeurError } from '../../data/base/errors.js';
-import type { BucketName } from '../../data/base/ids.js';
+import { getOrMake } from '../../data/base/get-or-make.js';
+import type { BucketName, OriginId } from '../../data/base/ids.js';
 import type { Cell } from '../../data/cell.js';
 import { dotToText } from '../../data/dot.js';
-import { type Clock, shownIn } from '../../data/mortal.js';
+import { type Clock, hasValue, shownIn } from '../../data/mortal.js';
 import { type Stamp, stampAt } from '../../data/stamp.js';
 import { markOf, marksIn } from '../../data/terms.js';
 import type { Change } from '../../replica/step.js';
 import type { View } from '../../replica/view.js';
-import { type Invalid, matcherOf } from '../pattern.js';
+import { ByPrefix } from '../by-prefix.js';
+import { type Invalid, matcherOf, prefixIn } from '../pattern.js';
 import type { DataService, WriteOp, WriteResult } from '../service.js';
 import { TagIndex } from './tag-index.js';
 
@@ -19,6 +21,8 @@ const LATE_MS = 60_000;
 
 interface Rule {
   readonly bucket: BucketName;
+  /** The mark of the tag that is meant, else what the keys begin with. */
+  readonly prefix: string;
   readonly isMeant: (cell: Cell) => boolean;
   /** Writes up to this are meant. */
   readonly upTo: Stamp;
@@ -30,6 +34,8 @@ interface Rule {
 export interface Place {
   readonly now: Clock;
   view(): View;
+  /** Resolves when the writes so far can be read; `undefined` where none is on its way. */
+  handled(): Promise<void> | undefined;
   readonly scan: DataService['scan'];
   write(bucket: string, ops: readonly WriteOp[]): Promise<WriteResult[]>;
 }
@@ -40,7 +46,9 @@ export interface Place {
 export class Invalidations {
   readonly #place: Place;
   readonly #indexes = new Map<BucketName, { readonly index: TagIndex; readonly loaded: Promise<void> }>();
-  #rules: Rule[] = [];
+  readonly #rules = new Map<BucketName, ByPrefix<Rule>>();
+  /** The same, the oldest first. */
+  readonly #inTurn = new Set<Rule>();
 
   constructor(place: Place) {
     this.#place = place;
@@ -54,20 +62,39 @@ export class Invalidations {
         hint: 'the pattern * is all keys of the bucket',
       });
     const isMeant = meaningOf(invalid);
-    const rule = {
+    const mark = tag === undefined ? undefined : markOf(tag);
+    this.#add({
       bucket,
+      prefix: mark ?? prefixIn(invalid),
       isMeant,
       upTo: stampAt(this.#place.now(), 0xffff),
       until: performance.now() + LATE_MS,
-    };
-    this.#rules.push(rule);
+    });
     let count = 0;
-    for await (const keys of tag === undefined ? this.#keysIn(bucket, invalid) : this.#keysWith(bucket, tag))
+    for await (const keys of mark === undefined
+      ? this.#keysIn(bucket, invalid)
+      : this.#keysWith(bucket, mark))
       count += await this.#delete(bucket, keys, isMeant);
     return count;
   }
 
+  #add(rule: Rule): void {
+    getOrMake(this.#rules, rule.bucket, () => new ByPrefix<Rule>()).add(rule);
+    this.#inTurn.add(rule);
+    this.#dropOld();
+  }
+
+  #dropOld(): void {
+    const now = performance.now();
+    for (const rule of this.#inTurn) {
+      if (rule.until > now) return;
+      this.#inTurn.delete(rule);
+      this.#rules.get(rule.bucket)?.delete(rule);
+    }
+  }
+
   async #delete(bucket: BucketName, keys: readonly string[], isMeant: Rule['isMeant']): Promise<number> {
+    await this.#caughtUp();
     const [view, { now }] = [this.#place.view(), this.#place];
     const there = keys.filter((key) => {
       const shown = shownIn(view.get(bucket, key), now);
@@ -81,10 +108,13 @@ export class Invalidations {
     return results.filter(({ found }) => found).length;
   }
 
-  async *#keysIn(bucket: BucketName, { prefix, pattern = '*' }: Invalid): AsyncGenerator<string[]> {
-    // What stands before the first star is a prefix too.
-    const [first = ''] = pattern.split('*', 1);
-    const range = { prefix: prefix?.startsWith(first) === true ? prefix : first };
+  /** From here on until the end of this turn all that was written is seen, and what is written later comes later. */
+  async #caughtUp(): Promise<void> {
+    for (let handled = this.#place.handled(); handled; handled = this.#place.handled()) await handled;
+  }
+
+  async *#keysIn(bucket: BucketName, invalid: Invalid): AsyncGenerator<string[]> {
+    const range = { prefix: prefixIn(invalid) };
     for (let after: string | undefined, more = true; more; more = after !== undefined) {
       const from = after === undefined ? range : { ...range, after };
       const page = await this.#place.scan(bucket, { ...from, limit: KEYS_A_COMMIT, keysOnly: true });
@@ -94,9 +124,17 @@ export class Invalidations {
     }
   }
 
-  async *#keysWith(bucket: BucketName, tag: string): AsyncGenerator<string[]> {
-    const keys = (await this.#indexOf(bucket)).take(markOf(tag));
-    for (let i = 0; i < keys.length; i += KEYS_A_COMMIT) yield keys.slice(i, i + KEYS_A_COMMIT);
+  async *#keysWith(bucket: BucketName, mark: OriginId): AsyncGenerator<string[]> {
+    const index = await this.#indexOf(bucket);
+    await this.#caughtUp();
+    const keys = index.keysWith(mark);
+    for (let i = 0; i < keys.length; i += KEYS_A_COMMIT) {
+      const some = keys.slice(i, i + KEYS_A_COMMIT);
+      yield some;
+      // By now most are deleted; where that has failed it is tried again.
+      const view = this.#place.view();
+      for (const key of some) if (!hasMark(view.get(bucket, key), mark)) index.forget(mark, key);
+    }
   }
 
   async #indexOf(bucket: BucketName): Promise<TagIndex> {
@@ -118,11 +156,12 @@ export class Invalidations {
   /** Called after each commit. */
   changed({ bucket, entry, cell, from }: Change): void {
     this.#indexes.get(bucket)?.index.note(cell);
-    if (this.#rules.length === 0) return;
-    this.#rules = this.#rules.filter(({ until }) => until > performance.now());
-    const isLate = (rule: Rule): boolean =>
-      rule.bucket === bucket && entry.stamp <= rule.upTo && rule.isMeant(cell);
-    if (!from || cell.length === 0 || !this.#rules.some(isLate)) return;
+    if (!from || this.#inTurn.size === 0 || !cell.some(hasValue)) return;
+    this.#dropOld();
+    const isLate = ({ upTo, isMeant }: Rule): boolean => entry.stamp <= upTo && isMeant(cell);
+    const rules = this.#rules.get(bucket);
+    const names = [entry.key, ...marksIn(cell.at(-1)?.context)];
+    if (!rules || !names.some((name) => [...rules.of(name)].some(isLate))) return;
     const op = { key: entry.key, value: null, ifDot: dotToText(entry) };
     // Whoever has replaced it meanwhile is right; and a peer that cannot write says so to everybody.
     this.#place.write(bucket, [op]).catch(() => undefined);
@@ -134,6 +173,8 @@ function meaningOf({ tag, prefix = '', pattern = '*' }: Invalid): Rule['isMeant'
   return (cell) => {
     const entry = cell.at(-1);
     if (!entry?.key.startsWith(prefix) || !matches(entry.key)) return false;
-    return mark === undefined || marksIn(entry.context).includes(mark);
+    return mark === undefined || hasMark(cell, mark);
   };
 }
+
+const hasMark = (cell: Cell, mark: OriginId): boolean => marksIn(cell.at(-1)?.context).includes(mark);

@@ -52,11 +52,16 @@ export class TagIndex {
     return this.#size > MOST_STALE + 2 * this.#sizeAtFirst;
   }
 
-  /** Those that had the tag; they are forgotten by that. */
-  take(mark: OriginId): string[] {
-    const keys = [...(this.#keys.get(mark) ?? [])];
-    this.#keys.delete(mark);
-    this.#size -= keys.length;
-    return keys;
+  /** Those that have the tag, or had it. */
+  keysWith(mark: OriginId): string[] {
+    return [...(this.#keys.get(mark) ?? [])];
+  }
+
+  /** A key has the tag no more. */
+  forget(mark: OriginId, key: string): void {
+    const keys = this.#keys.get(mark);
+    if (keys?.delete(key) !== true) return;
+    this.#size--;
+    if (keys.size === 0) this.#keys.delete(mark);
   }
 }

@@ -8,7 +8,7 @@ import type { Content, Policy, WriterState } from '../policy.js';
 import { VersionVector } from '../version-vector.js';
 import { admitBy, contentOf, contextWithoutOwn, greatestStamp, hasSeenAllOf, renewSeen } from './causal.js';
 import { exactSum, formatTotal, type OriginTotal, parseTotal, totalIn } from './counter-total.js';
-import { refuseContext } from './refusals.js';
+import { asPut, refuseContext } from './refusals.js';
 
 /**
  * Each origin keeps one running total under a key, whose value is their sum. Of one origin's totals the greatest seq
@@ -18,7 +18,7 @@ export const counter: Policy = {
   name: 'counter',
   superseder: 'newer',
   admit: admitBy(supersedes),
-  prepare: (cell, op, writer) => ('increment' in op ? increment(cell, op, writer) : remove(cell, op)),
+  prepare: (cell, op, writer) => ('increment' in op ? increment(cell, op, writer) : remove(cell, asPut(op))),
   renew,
 };
 

@@ -1,7 +1,9 @@
+import type { Cell } from '../cell.js';
 import { compareEntries } from '../entry.js';
 import { hasValue } from '../mortal.js';
-import type { Policy } from '../policy.js';
-import { termsOf } from '../terms.js';
+import type { TouchOp } from '../op.js';
+import type { Content, Policy } from '../policy.js';
+import { marksIn, markOf, termsOf } from '../terms.js';
 import { asPut, refuseContext } from './refusals.js';
 
 /** Last writer wins: the greatest write stands. */
@@ -12,14 +14,22 @@ export const lww: Policy = {
   admit: ([current], next) => (current && compareEntries(next, current) <= 0 ? undefined : [next]),
 
   prepare(cell, op, { droppedUpTo }) {
+    if ('touch' in op) return touch(cell, op);
     const put = asPut(op);
     refuseContext(put);
     if (put.value === null && !cell.some(hasValue)) return undefined;
     // A tombstone that was dropped here may still stand elsewhere, and would win over a lesser write.
     const above = cell[0]?.stamp ?? droppedUpTo;
-    const context = termsOf(put);
+    const context = termsOf(put.endsAt, put.tags?.map(markOf));
     return context ? { value: put.value, above, context } : { value: put.value, above };
   },
 
   renew: ({ value, stamp, context }) => ({ value, above: stamp, ...(context ? { context } : {}) }),
 };
+
+/** The same value with the same tags, written again: what has replaced it elsewhere meanwhile competes with that as with any write. */
+function touch([current]: Cell, { endsAt }: TouchOp): Content | undefined {
+  if (!current || !hasValue(current)) return undefined;
+  const context = termsOf(endsAt, marksIn(current.context));
+  return { value: current.value, above: current.stamp, ...(context ? { context } : {}) };
+}

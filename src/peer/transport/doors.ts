@@ -78,7 +78,7 @@ export abstract class Doors {
     }
     try {
       const mount = this.#mountFor(request);
-      if (mount && !mount.inner) return answerError(response, 503, NOT_READY);
+      if (mount && !mount.inner) return refuseForNow(request, response);
       if (mount?.inner?.emit('request', request, response) === true) return;
     } catch (error) {
       this.options.onError?.(toRumeurError(error));
@@ -131,12 +131,6 @@ const notFound = (request: IncomingMessage): ErrorBody => ({
   hint: 'clients connect with Socket.IO, at its default path',
 });
 
-const NO_UPGRADE: ErrorBody = {
-  code: 'ARGUMENT_INVALID',
-  message: 'this peer speaks HTTP/1.1 and WebSocket',
-  hint: 'ask without the header Upgrade, as curl does with --http1.1',
-};
-
 const NOT_READY: ErrorBody = {
   code: 'PEER_UNREACHABLE',
   message: 'this peer takes no links at present: it starts, stops or waits for its disk',
@@ -146,11 +140,38 @@ const NOT_READY: ErrorBody = {
 const jsonOf = ({ message, ...about }: ErrorBody): string =>
   `${JSON.stringify({ error: message, ...about })}\n`;
 
-/** Ends an upgrade that nobody takes. */
-export function refuseUpgrade(request: IncomingMessage, socket: Duplex): void {
-  const isWebSocket = /^websocket$/i.test(request.headers.upgrade ?? '');
-  endUpgrade(socket, isWebSocket ? 404 : 400, isWebSocket ? notFound(request) : NO_UPGRADE);
+/** An error would silence an `EventSource` of a browser for good; where the connection just ends it comes again. */
+function refuseForNow(request: IncomingMessage, response: ServerResponse): void {
+  if (request.headers.accept?.includes('text/event-stream') === true) response.destroy();
+  else answerError(response, 503, NOT_READY);
 }
+
+const isWebSocket = ({ headers }: IncomingMessage): boolean => /^websocket$/i.test(headers.upgrade ?? '');
+
+/**
+ * Any other protocol than WebSocket is an offer that may be ignored (RFC 9110, 7.8), as HTTP/2 that of `curl --http2` and of Java's
+ * client: the request is read anew without it. @returns whether it was one
+ */
+export function ignoreOffer(
+  server: Server,
+  request: IncomingMessage,
+  socket: Duplex,
+  head: Uint8Array,
+): boolean {
+  if (isWebSocket(request)) return false;
+  const { method = '', url = '', rawHeaders } = request;
+  let text = `${method} ${url} HTTP/1.1\r\n`;
+  for (let i = 0; i + 1 < rawHeaders.length; i += 2)
+    if (!/^(?:upgrade|connection|http2-settings)$/i.test(rawHeaders[i] ?? ''))
+      text += `${rawHeaders[i]}: ${rawHeaders[i + 1]}\r\n`;
+  socket.unshift(Buffer.concat([Buffer.from(`${text}\r\n`, 'latin1'), head]));
+  server.emit('setSecureContext' in server ? 'secureConnection' : 'connection', socket);
+  return true;
+}
+
+/** Ends an upgrade that nobody takes. */
+export const refuseUpgrade = (request: IncomingMessage, socket: Duplex): void =>
+  endUpgrade(socket, 404, notFound(request));
 
 function answerError(response: ServerResponse, status: number, error: ErrorBody): void {
   const body = jsonOf(error);

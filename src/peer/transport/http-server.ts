@@ -1,7 +1,7 @@
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { toRumeurError } from '../../data/base/errors.js';
-import { type Address, Doors, type DoorsOptions } from './doors.js';
+import { type Address, Doors, type DoorsOptions, ignoreOffer } from './doors.js';
 import { createGuard, MAX_HEADERS, type GuardOptions } from './guard.js';
 import { listenError } from './listen-error.js';
 import { Silent } from './silent.js';
@@ -49,7 +49,7 @@ export class GuardedHttpServer extends Doors {
     });
     this.#server.on('upgrade', (request, socket, head) => {
       this.#silent.forget(request.socket);
-      this.upgrade(request, socket, head);
+      if (!ignoreOffer(this.#server, request, socket, head)) this.upgrade(request, socket, head);
     });
   }
 
@@ -98,6 +98,8 @@ export class GuardedHttpServer extends Doors {
   }
 
   #track(socket: Socket): void {
+    // One whose request is read anew.
+    if (this.#sockets.has(socket)) return;
     // Every error is followed by close; without a listener one on an upgraded socket would end the process.
     socket.on('error', () => undefined);
     const isFull = this.#sockets.size >= this.#maxConnections;

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { isAnywhere, isLoopbackHost } from '../../data/base/addresses.js';
 import { RumeurError } from '../../data/base/errors.js';
-import { type Address, Doors, type DoorsOptions, refuseUpgrade } from './doors.js';
+import { type Address, Doors, type DoorsOptions, ignoreOffer, refuseUpgrade } from './doors.js';
 import { createGuard, type GuardOptions, type Verdict } from './guard.js';
 import { PEERS_PATH } from './peer-server.js';
 
@@ -74,8 +74,9 @@ export class SharedHttpServer extends Doors {
       (isOpen && this.#takes(event, args)) || emit(event, ...args);
     server.emit = sieve;
     // Where nobody listens to upgrades Node.js takes them for requests.
-    const refuse = (request: IncomingMessage, socket: Duplex): void => {
-      if (server.listenerCount('upgrade') === 1) refuseUpgrade(request, socket);
+    const refuse = (request: IncomingMessage, socket: Duplex, head: Buffer): void => {
+      const isOurs = server.listenerCount('upgrade') === 1;
+      if (isOurs && !ignoreOffer(server, request, socket, head)) refuseUpgrade(request, socket);
     };
     server.on('upgrade', refuse);
     this.#leave = () => {
@@ -95,6 +96,7 @@ export class SharedHttpServer extends Doors {
     const { url = '' } = request;
     const isBelow = url.startsWith(PEERS_PATH);
     if (!isBelow && !url.startsWith(CLIENTS_PATH)) return false;
+    if (event === 'upgrade' && ignoreOffer(this.#server, request, answer as Duplex, head)) return true;
     this.#underWay.add(answer);
     answer.once('close', () => this.#underWay.delete(answer));
     if (event === 'upgrade') {

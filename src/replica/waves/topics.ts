@@ -1,3 +1,4 @@
+import { isJson } from '../../data/base/is-json.js';
 import type { Core } from '../core.js';
 import type { Handlers, Inputs, Part } from '../part.js';
 import type { Waves } from './waves.js';
@@ -12,6 +13,10 @@ export class Topics implements Part {
     this.handlers = {
       topic: (turn, link, message) => {
         if (!waves.isNews(turn, link, message)) return;
+        if (!isJson(message.message)) {
+          turn.suspect(link, 'a message that is not JSON');
+          return;
+        }
         turn.deliver({ topic: message.topic, message: message.message, from: message.peer });
         waves.spread(turn, message, link);
       },

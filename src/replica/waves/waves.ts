@@ -1,6 +1,5 @@
 import type { SessionId } from '../../data/base/ids.js';
 import { add, has, type Intervals, NO_INTERVALS } from '../../data/intervals.js';
-import { RecentMap } from '../../data/base/recent-map.js';
 import { encodeMessage } from '../../wire/codec.js';
 import { MAX_HOPS } from '../../wire/limits.js';
 import { hasPushRoom, type Link } from '../../wire/link.js';
@@ -11,8 +10,12 @@ import type { Handlers, Listeners, Part } from '../part.js';
 import { spend } from '../quotas.js';
 import type { Turn } from '../turn.js';
 
-/** Senders that are remembered at least: those that were heard last. */
-const MOST_SENDERS = 1024;
+/**
+ * Senders that are remembered. Nobody is forgotten while something that they sent may be under way, or it would be news once more, and go round for
+ * ever: where there is no room for another one it is not heard.
+ */
+const MOST_SENDERS = 4_096;
+const REMEMBERED_MS = 60_000;
 /** Gaps in what was heard of one sender: what lies below the latest ones counts as heard. */
 const MOST_GAPS = 64;
 /** So often one neighbour is told what was heard, while there is anything to hear, milliseconds. */
@@ -38,11 +41,11 @@ interface Sender {
   readonly wanted: Map<Link, boolean>;
 }
 
-const newSender = (): Sender => ({
+const newSender = (at: number): Sender => ({
   numbers: NO_INTERVALS,
   last: 0,
   settled: 0,
-  at: 0,
+  at,
   parent: undefined,
   level: Infinity,
   refused: new Set(),
@@ -57,9 +60,10 @@ const newSender = (): Sender => ({
 export class Waves implements Part {
   readonly name = 'waves';
   readonly #core: Core;
-  readonly #senders = new RecentMap<SessionId, Sender>(MOST_SENDERS);
+  readonly #senders = new Map<SessionId, Sender>();
   #sent = 0;
   #compareAt = Infinity;
+  #forgetAt = 0;
   #turn = 0;
   readonly handlers: Handlers;
   readonly on: Listeners;
@@ -71,21 +75,30 @@ export class Waves implements Part {
         this.#follow(
           turn,
           link,
-          senders.filter(([id, last]) => last > this.#get(id).last).map(([id]) => id),
+          senders.filter(([id, last]) => last > (this.#senders.get(id)?.last ?? 0)).map(([id]) => id),
           true,
         ),
       follow: (_turn, link, { senders, wanted }) => {
-        for (const id of senders) this.#get(id).wanted.set(link, wanted);
+        for (const id of senders) this.#senders.get(id)?.wanted.set(link, wanted);
       },
     };
     this.on = { unlinked: (turn, { link }) => this.#lost(turn, link) };
   }
 
-  #get(id: SessionId): Sender {
-    const sender = this.#senders.get(id) ?? newSender();
-    // Who is heard is not forgotten.
-    this.#senders.set(id, sender);
+  /** `undefined`: there is no room for another one. */
+  #get(turn: Turn, id: SessionId): Sender | undefined {
+    let sender = this.#senders.get(id);
+    if (sender) return sender;
+    if (this.#senders.size >= MOST_SENDERS) this.#forgetQuiet(turn);
+    if (this.#senders.size >= MOST_SENDERS) return undefined;
+    this.#senders.set(id, (sender = newSender(turn.now)));
     return sender;
+  }
+
+  #forgetQuiet({ now }: Turn): void {
+    if (now < this.#forgetAt) return;
+    this.#forgetAt = now + COMPARE_MS;
+    for (const [id, { at }] of this.#senders) if (now - at > REMEMBERED_MS) this.#senders.delete(id);
   }
 
   /** Names the next one that we send. */
@@ -97,17 +110,16 @@ export class Waves implements Part {
   /** @returns whether it is heard for the first time */
   isNews(turn: Turn, link: Link, { sender: id, n, hops }: Wave): boolean {
     if (id === this.#core.self.session) return false;
-    const sender = this.#get(id);
+    const sender = this.#get(turn, id);
+    if (!sender) return false;
     const isNews = !has(sender.numbers, n);
-    if (!isNews && !spend(link.quotas.stale, turn.now, 1))
-      turn.suspect(link, 'endless messages without news');
     if (hops < sender.level || sender.parent?.closing !== false) {
       const former = sender.parent;
       [sender.parent, sender.level] = [link, hops];
       // What it was told last may still be on its way.
       if (sender.refused.has(link)) this.#follow(turn, link, [id], true);
-      if (former && former !== link) this.#refuse(turn, former, id);
-    } else if (!isNews && link !== sender.parent) this.#refuse(turn, link, id);
+      if (former && former !== link) this.#refuse(turn, former, id, sender);
+    } else if (!isNews && link !== sender.parent) this.#refuse(turn, link, id, sender);
     if (!isNews) return false;
     sender.numbers = add(sender.numbers, n, n);
     if (sender.numbers.length > 2 * MOST_GAPS) sender.numbers = [1, ...sender.numbers.slice(3)];
@@ -118,8 +130,7 @@ export class Waves implements Part {
   }
 
   /** Once: what is under way comes all the same. */
-  #refuse(turn: Turn, link: Link, id: SessionId): void {
-    const { refused } = this.#get(id);
+  #refuse(turn: Turn, link: Link, id: SessionId, { refused }: Sender): void {
     if (refused.has(link)) return;
     refused.add(link);
     turn.send(link, { type: 'follow', senders: [id], wanted: false });
@@ -127,14 +138,14 @@ export class Waves implements Part {
 
   #follow(turn: Turn, link: Link, senders: readonly SessionId[], wanted: true): void {
     if (senders.length === 0) return;
-    for (const id of senders) this.#get(id).refused.delete(link);
+    for (const id of senders) this.#senders.get(id)?.refused.delete(link);
     turn.send(link, { type: 'follow', senders, wanted });
   }
 
   /** What came over it is to come from all others, until it is known who is nearest. */
   #lost(turn: Turn, link: Link): void {
     const orphans: SessionId[] = [];
-    for (const [id, sender] of this.#senders.entries()) {
+    for (const [id, sender] of this.#senders) {
       sender.wanted.delete(link);
       sender.refused.delete(link);
       if (sender.parent !== link) continue;
@@ -146,14 +157,23 @@ export class Waves implements Part {
 
   /** Passes a message on, or sends one of ours. @param from over which link it came */
   spread(turn: Turn, message: Extract<Message, Wave>, from?: Link): void {
-    const { wanted } = this.#get(message.sender);
+    const wanted = this.#get(turn, message.sender)?.wanted;
     // Where all are linked to each other everybody gets it from the sender.
     const isForAll = !from || message.hops > 1 || this.#core.isCrowded || !isMesh(this.#core);
-    const hops = Math.min(message.hops + (from ? 1 : 0), MAX_HOPS);
+    const hops = message.hops + (from ? 1 : 0);
+    if (hops > MAX_HOPS) return;
     let bytes: Uint8Array | undefined;
-    for (const link of activeLinks(this.#core))
-      if (link !== from && (wanted.get(link) ?? isForAll) && hasPushRoom(link))
-        turn.sendBytes(link, (bytes ??= encodeMessage({ ...message, hops })));
+    for (const link of activeLinks(this.#core)) {
+      if (link === from || !(wanted?.get(link) ?? isForAll) || !hasPushRoom(link)) continue;
+      if (from && message.type === 'ask' && !spend(link.quotas.relayed, turn.now, 1)) continue;
+      turn.sendBytes(link, (bytes ??= encodeMessage({ ...message, hops })));
+    }
+  }
+
+  /** Answers whoever sends messages to everybody, over the way that they come. */
+  sendBack(turn: Turn, to: SessionId, answer: Message): void {
+    const way = this.#senders.get(to)?.parent;
+    if (way && !way.closing && spend(way.quotas.relayed, turn.now, 1)) turn.send(way, answer);
   }
 
   /** One neighbour after the other is told up to where we had heard each sender at the last comparison. */
@@ -163,7 +183,7 @@ export class Waves implements Part {
     const link = links[this.#turn++ % Math.max(1, links.length)];
     const senders: [SessionId, number][] = [];
     let isLoud = false;
-    for (const [id, sender] of this.#senders.entries()) {
+    for (const [id, sender] of this.#senders) {
       if (turn.now - sender.at > QUIET_MS || sender.last === 0) continue;
       isLoud = true;
       if (sender.settled > 0 && senders.length < MOST_COMPARED) senders.push([id, sender.settled]);

@@ -40,7 +40,8 @@ export class Once {
   }
 }
 
-const contentOf = (op: LocalOp): string | number | null => ('increment' in op ? op.increment : op.value);
+const contentOf = (op: LocalOp): unknown =>
+  'value' in op ? op.value : 'increment' in op ? op.increment : [op.endsAt];
 
 const rowOf = ({ found, entry, cell }: OpResult, isCounter: boolean): AnswerRow => ({
   found,

@@ -4,7 +4,7 @@ import type { Cell } from '../../data/cell.js';
 import { dotToText } from '../../data/dot.js';
 import { type Entry, sealEntry } from '../../data/entry.js';
 import { fromAscending, highest, type Intervals, NO_INTERVALS, subtract } from '../../data/intervals.js';
-import { shownIn } from '../../data/mortal.js';
+import { hasValue, shownIn } from '../../data/mortal.js';
 import type { LocalOp, PutOp, WriteContext } from '../../data/op.js';
 import type { Content, WriterState } from '../../data/policy.js';
 import type { Stamp } from '../../data/stamp.js';
@@ -23,10 +23,18 @@ interface Prepared {
   readonly content: Content | undefined;
 }
 
+/** New entries, by bucket. */
+type News = Map<Bucket, Entry[]>;
+
 /** Takes local writes: gives each a dot and a stamp, and hands what is new to gossip. */
 export class Writer {
   readonly #core: Core;
   readonly #once: Once;
+  /**
+   * Writes that are to be made once go out when they are on the disk, with what they have come to: would others bring them back after a crash, nobody here
+   * knew that they had been made.
+   */
+  readonly #promised: { readonly mark: number; readonly news: News }[] = [];
 
   /** @param answers those that the store held when it was opened */
   constructor(core: Core, answers: readonly Answer[]) {
@@ -45,18 +53,32 @@ export class Writer {
   }
 
   write(turn: Turn, writes: readonly LocalWrite[]): void {
-    const news = new Map<Bucket, Entry[]>();
+    const news: News = new Map();
+    const promised: News = new Map();
     const refusal = this.#clockRefusal(turn);
     // While it is our clock that is off, a last stamp in the future proves nothing.
     if (!refusal && !this.#isAlone && this.#core.clock.ranAhead(turn.wall)) {
       this.#changeOrigin(turn, 'the wall clock ran ahead and was set right');
     }
-    for (const write of writes) turn.answerWrite(refusal ?? this.#tryOne(turn, write, news));
+    for (const write of writes)
+      turn.answerWrite(
+        refusal ?? this.#tryOne(turn, write, write.ops[0]?.once === undefined ? news : promised),
+      );
     for (const [bucket, entries] of news) publish(turn, bucket, entries);
+    if (promised.size === 0) return;
+    for (const [bucket, entries] of promised) cover(turn, bucket, entries);
+    this.#promised.push({ mark: turn.requestFlush(this.#core), news: promised });
+  }
+
+  /** All that was persisted up to the request with this mark is on the disk. */
+  flushed(turn: Turn, upTo: number): void {
+    while ((this.#promised[0]?.mark ?? Infinity) <= upTo)
+      for (const [bucket, entries] of this.#promised.shift()?.news ?? [])
+        turn.tell({ kind: 'wrote', bucket, entries });
   }
 
   /** Also where a mistake of ours cuts it short, what has been written until then is covered and goes out. */
-  #tryOne(turn: Turn, write: LocalWrite, news: Map<Bucket, Entry[]>): Written {
+  #tryOne(turn: Turn, write: LocalWrite, news: News): Written {
     try {
       const id = write.ops[0]?.once;
       if (id === undefined) return this.#writeOne(turn, write, news);
@@ -69,7 +91,7 @@ export class Writer {
   }
 
   /** All ops of a write or, with an error, none: what they are worth is found out before the first is applied. */
-  #writeOne(turn: Turn, write: LocalWrite, news: Map<Bucket, Entry[]>): Written {
+  #writeOne(turn: Turn, write: LocalWrite, news: News): Written {
     const bucket = this.#core.buckets.get(write.bucket);
     if (!bucket) return new RumeurError('BUCKET_UNKNOWN', `there is no bucket '${write.bucket}'`);
     const { ops } = write;
@@ -122,6 +144,9 @@ export class Writer {
   /** @throws RumeurError */
   #prepare(turn: Turn, bucket: Bucket, op: LocalOp, cell = turn.get(bucket, op.key)): Prepared {
     if ('ifDot' in op) checkUnchanged(this.#shownIn(turn, cell), op);
+    // What has ended by itself is neither deleted nor renewed.
+    if (isForPresent(op) && cell.some(hasValue) && this.#shownIn(turn, cell).length === 0)
+      return { cell, content: undefined };
     return { cell, content: bucket.policy.prepare(cell, op, this.#stateIn(bucket)) };
   }
 
@@ -219,12 +244,18 @@ export class Writer {
 const hasKeyTwice = (ops: readonly LocalOp[]): boolean =>
   ops.length > 1 && new Set(ops.map(({ key }) => key)).size < ops.length;
 
+/** Whether it says something about a value that is there, and puts none. */
+const isForPresent = (op: LocalOp): boolean => 'touch' in op || ('value' in op && op.value === null);
+
 /** Our own new writes follow each other. */
 function publish(turn: Turn, bucket: Bucket, entries: readonly Entry[]): void {
-  const [first, last] = [entries[0], entries.at(-1)];
-  if (!first || !last) return;
-  turn.cover(bucket, first.origin, [first.seq, last.seq]);
-  turn.tell({ kind: 'wrote', bucket, entries });
+  cover(turn, bucket, entries);
+  if (entries.length > 0) turn.tell({ kind: 'wrote', bucket, entries });
+}
+
+function cover(turn: Turn, bucket: Bucket, entries: readonly Entry[]): void {
+  const [first] = entries;
+  if (first) turn.cover(bucket, first.origin, fromAscending(entries.map(({ seq }) => seq)));
 }
 
 /** @throws RumeurError `CHANGED` where the condition of the write does not hold */
@@ -238,7 +269,7 @@ function checkUnchanged(shown: Cell, { key, ifDot }: PutOp): void {
   });
 }
 
-const contextOf = (op: LocalOp): WriteContext | undefined => ('increment' in op ? undefined : op.context);
+const contextOf = (op: LocalOp): WriteContext | undefined => ('value' in op ? op.context : undefined);
 
 const futureError = (key: string): RumeurError =>
   new RumeurError(

@@ -45,6 +45,7 @@ export class Writes implements Part {
     };
     this.inputs = {
       writes: (turn, { writes }) => writer.write(turn, writes),
+      flushed: (turn, { mark }) => writer.flushed(turn, mark),
       restore: (turn, input) => restoration.take(turn, input),
       restored: () => void (core.isWhole = true),
     };

@@ -136,6 +136,10 @@ const fewDots = fc
   .map((dots) => VersionVector.ofDots(dots.map(([name, at]) => ({ origin: name, seq: at }))));
 
 const session = id.map((t) => t as SessionId);
+const asked = fc.uniqueArray(fc.record({ bucket, origin, from: seq }), {
+  selector: (each) => `${each.bucket} ${each.origin}`,
+  maxLength: 3,
+});
 const wave = { peer, sender: session, n: seq, hops: fc.nat(127) };
 
 /** Any sound message, by type. */
@@ -214,8 +218,8 @@ export const MESSAGES: Readonly<Record<Message['type'], fc.Arbitrary<Message>>> 
   shuffled: of('shuffled', { id: count, crowd: count, addresses }),
   probed: of('probed', { id: count, peer, heardMsAgo: fc.option(count) }),
   topic: of('topic', { ...wave, topic: key, message: fc.string({ unit: 'binary' }) }),
-  ask: of('ask', { ...wave, buckets: rows(vector), patienceMs: count }),
-  holds: of('holds', { to: session, n: seq, peer }),
+  ask: of('ask', { ...wave, writes: asked, patienceMs: count }),
+  holds: of('holds', { to: session, peer, buckets: rows(vector) }),
   heard: of('heard', {
     senders: fc.uniqueArray(fc.tuple(session, seq), { selector: ([name]) => name, maxLength: 3 }),
   }),
