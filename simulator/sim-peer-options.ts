@@ -95,6 +95,7 @@ export function settingsOf(
     buckets: Object.fromEntries(buckets.map(([name, policy]) => [name, { policy }])),
     peers: options.peers,
     addresses: 512,
+    leader: { heartbeatMs: 50, electionTimeoutMs: 200 },
     dialBackoffMs: [200, 5000],
     ...options.settings,
     durable: options.durable,

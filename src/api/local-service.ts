@@ -1,6 +1,6 @@
 import { RumeurError } from '../data/base/errors.js';
 import type { PeerId } from '../data/base/ids.js';
-import { parsePeerUrl } from '../data/base/url.js';
+import { isSamePlace, parsePeerUrl } from '../data/base/url.js';
 import { dotFromText } from '../data/dot.js';
 import type { Config } from '../peer/config/config.js';
 import type { Place } from '../peer/place.js';
@@ -14,7 +14,7 @@ import { Doctor } from './health.js';
 import type { Health } from './health-report.js';
 import { type Lives, LocalData } from './local-data.js';
 import { syncOf } from './peer-sync.js';
-import { isSamePlace, targetOf } from './peer-target.js';
+import { targetOf } from './peer-target.js';
 import type { Confirmation } from './quorum.js';
 import { Readiness } from './readiness.js';
 import type { Held, PeerInfo, PeerService, Status, SyncCheck } from './service.js';

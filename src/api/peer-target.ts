@@ -1,19 +1,8 @@
 import { RumeurError } from '../data/base/errors.js';
 import { isId, type PeerId } from '../data/base/ids.js';
-import { parsePeerUrl } from '../data/base/url.js';
+import { isSamePlace, parsePeerUrl } from '../data/base/url.js';
 import type { PeerInfo } from './service.js';
 import { quote } from './suggest.js';
-
-/** Three names of this machine: who asks for one of them may mean a peer that is known by another. */
-const THIS_MACHINE: ReadonlySet<string> = new Set(['localhost', '127.0.0.1', '[::1]']);
-
-/** Whether two canonical urls lead to the same port, as far as can be told without a network. */
-export function isSamePlace(a: string, b: string): boolean {
-  if (a === b) return true;
-  const [one, other] = [new URL(a), new URL(b)];
-  const isHere = THIS_MACHINE.has(one.hostname) && THIS_MACHINE.has(other.hostname);
-  return isHere && one.protocol === other.protocol && one.port === other.port;
-}
 
 /**
  * The peer that people name, by whatever `getPeers` shows of it: its id, its name or its url.

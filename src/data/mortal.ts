@@ -27,3 +27,6 @@ export function shownIn(cell: Cell, now: Clock): Cell {
 }
 
 const isStill = (end: number, now: Clock): boolean => end < Infinity && end > now();
+
+/** A value that has ended is kept for so long, milliseconds: a clock that is an hour ahead must not cost anybody a value. */
+export const KEPT_MS = 2 * 3_600_000;

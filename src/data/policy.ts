@@ -6,7 +6,7 @@ import type { Stamp } from './stamp.js';
 import type { VersionVector } from './version-vector.js';
 
 /** The conflict policies that a config may name, one module each. */
-export const POLICIES = ['lww', 'fww', 'siblings', 'counter', 'set'] as const;
+export const POLICIES = ['lww', 'fww', 'siblings', 'counter', 'set', 'leader'] as const;
 export type PolicyName = (typeof POLICIES)[number];
 
 /**
@@ -17,6 +17,8 @@ export interface Policy {
   readonly name: PolicyName;
   /** Which of two writes supersedes the other, if one does: always the newer or always the older, by the order of writes. */
   readonly superseder: 'newer' | 'older';
+  /** Where a bucket has keys of its own, which nobody is shown: whether this is one. */
+  isReserved?(key: string): boolean;
   /** Where several writes may stand: whether these, of one origin, are more under one key than a sound peer writes. */
   areTooMany?(writes: readonly Write[]): boolean;
   /** The cell once `next` has come, ascending; `undefined` when `next` is superseded by what stands, or stands already. */

@@ -1,5 +1,5 @@
 import type { LinkId } from '../data/base/ids.js';
-import type { Input, LocalWrite, Received } from '../replica/step.js';
+import type { AskedDeed, Input, LocalWrite, Received } from '../replica/step.js';
 import type { Transport } from './transport/transport.js';
 
 /** What is handled in one turn and one transaction at most: beyond, the event loop would stand still for too long. */
@@ -77,6 +77,14 @@ export class Inbox {
     this.#turnWrites = write.ops.length;
     this.#inputs.push({ kind: 'writes', writes: [write] });
     return true;
+  }
+
+  /** Deeds that come in a row are proposed together. */
+  deed(asked: AskedDeed): void {
+    const last = this.#inputs.at(-1);
+    if (last?.kind === 'deeds' && last.deeds.length < MAX_TURN_WRITES)
+      (last.deeds as AskedDeed[]).push(asked);
+    else this.#inputs.push({ kind: 'deeds', deeds: [asked] });
   }
 
   /** What is written from now on is not of one turn with what was written before. */

@@ -1,5 +1,9 @@
+import { crc32 } from 'node:zlib';
+import { RumeurError } from '../data/base/errors.js';
+import type { AnswerRow, LeaderOp } from '../data/deed.js';
+
 /** How long it is remembered what a write with an id of its caller has come to, milliseconds. */
-const REMEMBERED_MS = 600_000;
+export const REMEMBERED_MS = 600_000;
 /** Results of all of them together: more are not remembered, as each head of the log tells them. */
 const MOST = 20_000;
 
@@ -12,15 +16,6 @@ export interface Answer {
   readonly about: number;
   /** One for each op. */
   readonly results: readonly AnswerRow[];
-}
-
-export interface AnswerRow {
-  readonly found: boolean;
-  /** The write, as `origin.seq`, and its stamp; absent when nothing was written. */
-  readonly dot?: string;
-  readonly stamp?: string;
-  /** What a counter has come to. */
-  readonly sum?: number;
 }
 
 /** The answers of the last ten minutes, as long as there are not too many. */
@@ -56,3 +51,17 @@ export class Answers {
     return [...this.#byId.values()];
   }
 }
+
+/** See `Answer.about`. */
+export const aboutOf = (bucket: string, ops: readonly LeaderOp[]): number =>
+  ops.reduce((sum, op) => crc32(JSON.stringify([op.key, contentOf(op)]), sum), crc32(bucket));
+
+function contentOf(op: LeaderOp): unknown {
+  if ('members' in op) return [op.areIn, op.members];
+  return 'value' in op ? op.value : 'increment' in op ? op.increment : [op.endsAt];
+}
+
+export const misused = (id: string): RumeurError =>
+  new RumeurError('ARGUMENT_INVALID', `the id ${JSON.stringify(id)} was used for another write`, {
+    hint: 'take a new id for each write, and the same one only to ask again',
+  });

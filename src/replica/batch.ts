@@ -7,6 +7,7 @@ import type { Frame } from '../wire/frame/frame.js';
 import type { MemberRecord } from '../wire/members.js';
 import type { Answer } from './answers.js';
 import type { Sums } from './sums.js';
+import type { LedgerRow, StoredLedger } from './pledge.js';
 
 /** Everything one turn of the replica changes; the store applies it in one transaction, whole or not at all. */
 export interface Batch {
@@ -37,6 +38,8 @@ export interface Batch {
   readonly addresses?: readonly AddressRecord[] | undefined;
   /** What writes with an id of their caller have come to. */
   readonly answers?: readonly Answer[] | undefined;
+  /** What has changed of the votes and undecided writes of buckets with a leader, in order. */
+  readonly ledgers?: readonly LedgerRow[] | undefined;
 }
 
 /**
@@ -85,4 +88,6 @@ export interface StoredBucket {
   readonly sums: Sums;
   readonly vector: readonly (readonly [OriginId, Intervals])[];
   readonly floor: readonly (readonly [OriginId, Intervals])[];
+  /** Of a bucket with a leader. */
+  readonly ledger?: StoredLedger | undefined;
 }

@@ -5,6 +5,8 @@ import type { Link } from '../wire/link.js';
 import type { Hello } from '../wire/messages.js';
 import type { Bucket } from './bucket.js';
 import type { ReconcileReport } from './report.js';
+import type { Voter } from '../wire/founding.js';
+import type { Frame } from '../wire/frame/frame.js';
 
 /** What a part has made true or found out: the others act upon it at once, in the same turn. */
 export type Fact =
@@ -19,6 +21,17 @@ export type Fact =
   | { readonly kind: 'malformed'; readonly link: Link; readonly why: string }
   /** We have written; the entries ascend by seq. */
   | { readonly kind: 'wrote'; readonly bucket: Bucket; readonly entries: readonly Entry[] }
+  /** A majority has these writes, which are all new here. `from`: the link to their leader, unless we are it. */
+  | {
+      readonly kind: 'decided';
+      readonly bucket: Bucket;
+      readonly frame: Frame;
+      readonly from: Link | undefined;
+    }
+  /** For this bucket we must be linked to these peers, however many others there are. */
+  | { readonly kind: 'needed'; readonly bucket: Bucket; readonly peers: readonly Voter[] }
+  /** Somebody waits for writes that are missing here: the other side may have them. */
+  | { readonly kind: 'behind'; readonly link: Link }
   /** The other side has told all that it covers of a bucket. */
   | {
       readonly kind: 'told';

@@ -18,6 +18,9 @@ const CHATTER: ReadonlySet<Message['type']> = new Set([
   'holds',
   'heard',
   'follow',
+  'seat',
+  'ballot',
+  'vote',
 ]);
 
 /**

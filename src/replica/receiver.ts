@@ -15,6 +15,7 @@ const STUMBLE = 10;
 /** Messages with writes, and how these have come. */
 const BRINGS: Partial<Record<Message['type'], Source['how']>> = {
   push: 'push',
+  propose: 'push',
   chunk: 'delta',
   answer: 'repair',
 };

@@ -30,10 +30,21 @@ import { Quorums } from './waves/quorums.js';
 import { Topics } from './waves/topics.js';
 import { Waves } from './waves/waves.js';
 import { Writes } from './writes/writes.js';
+import type { Assembly } from './leader/assembly.js';
+import type { LeaderOptions } from './leader/hall.js';
+import { Leaders } from './leader/leaders.js';
+
+export interface BucketSettings {
+  readonly policy: PolicyName;
+  /** Of a bucket with a leader: canonical urls of its first voters, and whether followers forward writes. */
+  readonly voters?: readonly string[] | undefined;
+  readonly forward?: boolean | undefined;
+}
 
 export interface ReplicaSettings extends ReplicaOptions {
   readonly cluster: string;
-  readonly buckets: Readonly<Record<string, { readonly policy: PolicyName }>>;
+  readonly buckets: Readonly<Record<string, BucketSettings>>;
+  readonly leader: Pick<LeaderOptions, 'heartbeatMs' | 'electionTimeoutMs'>;
   /** Canonical urls of the config's peers. */
   readonly peers: readonly string[];
   readonly addresses: number;
@@ -55,6 +66,8 @@ const plumtree = (isMesh: () => boolean): Broadcast => new Plumtree(isMesh);
 export class Replica {
   readonly core: Core;
   readonly trace = new Trace();
+  /** The buckets that have a leader. */
+  readonly assemblies: ReadonlyMap<BucketName, Assembly>;
   readonly #links: Links;
   readonly #retention: Retention;
   readonly #parts: Parts;
@@ -73,11 +86,15 @@ export class Replica {
     const core = openCore(settings, stored, view, new Random(seed));
     const broadcast = (settings.broadcast ?? plumtree)(() => !core.isCrowded && isMesh(core));
     const waves = new Waves(core);
+    const leaders = new Leaders(core, stored, (bucket) => leaderOptions(settings, bucket));
     this.core = core;
+    this.assemblies = leaders.assemblies;
     this.#links = new Links(core);
     this.#retention = new Retention(core, stored.members);
     this.#parts = new Parts([
       this.#links,
+      // Before all that sends writes: a new link hears first under which founding they are.
+      ...(leaders.assemblies.size > 0 ? [leaders] : []),
       new Deltas(core),
       new News(core, broadcast),
       new Reconciliation(core),
@@ -143,8 +160,14 @@ export class Replica {
   }
 }
 
+function leaderOptions({ leader, buckets, peers }: ReplicaSettings, bucket: BucketName): LeaderOptions {
+  const { voters, forward = false } = buckets[bucket] ?? {};
+  return { ...leader, forward, founders: voters ?? peers, areNamed: voters !== undefined };
+}
+
 function openCore(settings: ReplicaSettings, stored: StoredState, view: View, random: Random): Core {
   const backoff = { ownUrl: settings.url, capacity: settings.addresses, backoffMs: settings.dialBackoffMs };
+  const founders = Object.values(settings.buckets).flatMap(({ voters = [] }) => voters);
   return {
     options: settings,
     self: {
@@ -159,7 +182,7 @@ function openCore(settings: ReplicaSettings, stored: StoredState, view: View, ra
     delay: new OwnDelay(),
     buckets: openBuckets(settings, stored),
     links: new Map(),
-    addresses: new AddressBook(settings.peers, stored.addresses, backoff, random),
+    addresses: new AddressBook([...settings.peers, ...founders], stored.addresses, backoff, random),
     counters: newCounters(),
     origin: stored.origin,
     burnt: undefined,

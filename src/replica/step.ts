@@ -6,6 +6,8 @@ import type { Entry } from '../data/entry.js';
 import type { LocalOp } from '../data/op.js';
 import type { Batch } from './batch.js';
 import type { Comparison } from './report.js';
+import type { Deed, Verdict } from '../data/deed.js';
+import type { Remains } from '../data/leadership.js';
 
 /** One local write, or several in one commit: all of `ops` or, with an error, none. */
 export interface LocalWrite {
@@ -63,12 +65,30 @@ export type Input =
     }
   /** Tells whoever listens, at any peer, and leaves no trace. */
   | { readonly kind: 'publish'; readonly topic: string; readonly message: string }
+  /** For the leaders of buckets. */
+  | { readonly kind: 'deeds'; readonly deeds: readonly AskedDeed[] }
+  /** Waits until a bucket with a leader may be read here. */
+  | {
+      readonly kind: 'catchUp';
+      readonly request: number;
+      readonly bucket: BucketName;
+      readonly withinMs: number;
+    }
+  /** Founds a bucket with a leader anew, from what is here. */
+  | { readonly kind: 'refound'; readonly request: number; readonly bucket: BucketName }
   /** Everything persisted up to the step with this mark is on the disk. */
   | { readonly kind: 'flushed'; readonly mark: number }
   /** The time that the last step asked for has come. */
   | { readonly kind: 'wake' }
   /** The process is about to leave. */
   | { readonly kind: 'leave' };
+
+export interface AskedDeed {
+  readonly request: number;
+  readonly bucket: BucketName;
+  readonly deed: Deed;
+  readonly withinMs: number;
+}
 
 export interface Received {
   readonly link: LinkId;
@@ -88,6 +108,8 @@ export interface Reply {
 export type Outcome =
   | { readonly kind: 'restored'; readonly count: number }
   | { readonly kind: 'verified'; readonly comparisons: readonly Comparison[] }
+  | { readonly kind: 'ruled'; readonly verdict: Verdict }
+  | { readonly kind: 'refounded'; readonly remains: Remains }
   /** `members`: of how many peers. */
   | {
       readonly kind: 'confirmed';

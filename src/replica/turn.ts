@@ -18,6 +18,7 @@ import type { Counters } from './core.js';
 import type { Fact } from './facts.js';
 import type { Change, Delivery, Note, Now, Reply, Source, Step, Written } from './step.js';
 import type { View } from './view.js';
+import type { LedgerRow } from './pledge.js';
 
 /** Entries of a cell from which on not every change of it is told to watchers. */
 const MANY = 64;
@@ -55,6 +56,7 @@ export class Turn {
   readonly #replies: Reply[] = [];
   #written: Written[] | undefined;
   #answers: Answer[] | undefined;
+  #ledgers: LedgerRow[] | undefined;
   #deliveries: Delivery[] | undefined;
   /** What watchers are told. */
   readonly changes: Change[] = [];
@@ -129,8 +131,9 @@ export class Turn {
     if (come.length !== 1 || after.length !== 1) this.#others++;
     else if (before.length === 0) this.#inserted++;
     else this.#replaced++;
-    bucket.keys += Number(hasLive(after)) - Number(hasLive(before));
     this.#put(bucket, entry.key, before, after);
+    if (bucket.policy.isReserved?.(entry.key) === true) return;
+    bucket.keys += Number(hasLive(after)) - Number(hasLive(before));
     // A value that has ended is no news when it is dropped.
     if (hasLive(gone) || (come.length > 0 && (gone.some(hasValue) || come.some(hasValue)))) {
       this.#noteChange({ bucket: bucket.name, entry, before, cell: after, from: this.source });
@@ -197,6 +200,10 @@ export class Turn {
 
   putMember(record: MemberRecord): void {
     (this.#members ??= new Map()).set(record.peer, record);
+  }
+
+  putLedger(row: LedgerRow): void {
+    (this.#ledgers ??= []).push(row);
   }
 
   forgetMember(peer: PeerId): void {
@@ -276,7 +283,15 @@ export class Turn {
 
   #batch(more: Pick<Batch, 'clock' | 'origin' | 'addresses'>): Batch | undefined {
     const puts = this.#puts;
-    const changed = [puts, this.#vectors, this.#floors, this.#dropped, this.#members, this.#answers];
+    const changed = [
+      puts,
+      this.#vectors,
+      this.#floors,
+      this.#dropped,
+      this.#members,
+      this.#answers,
+      this.#ledgers,
+    ];
     const isIdle = changed.every((part) => part === undefined);
     if (isIdle && (more.clock ?? more.origin ?? more.addresses) === undefined) return undefined;
     const members = [...(this.#members ?? [])];
@@ -301,6 +316,7 @@ export class Turn {
       origin: more.origin,
       addresses: more.addresses,
       answers: this.#answers,
+      ledgers: this.#ledgers,
     };
   }
 }

@@ -1,10 +1,11 @@
 import type { BucketName, OriginId, PeerId } from '../data/base/ids.js';
-import { hasLive, isLive } from '../data/cell.js';
+import { hasLive, isLive, keyOf } from '../data/cell.js';
 import type { StoredBucket, StoredState } from '../replica/batch.js';
 import { Sums } from '../replica/sums.js';
 import type { Index } from './index/index.js';
 import type { Replayed } from './log/replayed.js';
 import { rowsOf } from './state/notes.js';
+import { FIRST_KEY } from '../data/policies/leader.js';
 
 /** Keys that are counted in one go. */
 const PIECE = 1024;
@@ -15,9 +16,15 @@ export function* storedState(
   { peer, origin }: { readonly peer: PeerId; readonly origin: OriginId },
 ): Generator<undefined, StoredState, undefined> {
   const buckets = new Map<BucketName, StoredBucket>();
-  for (const [name, { vector, floor, droppedUpTo }] of state.buckets) {
-    const counts = yield* countsOf(index, name);
-    buckets.set(name, { vector: rowsOf(vector), floor: rowsOf(floor), droppedUpTo, ...counts });
+  for (const [name, { vector, floor, droppedUpTo, ledger }] of state.buckets) {
+    const counts = yield* countsOf(index, name, ledger ? FIRST_KEY : '');
+    buckets.set(name, {
+      vector: rowsOf(vector),
+      floor: rowsOf(floor),
+      droppedUpTo,
+      ...counts,
+      ...(ledger && { ledger }),
+    });
   }
   return {
     peerId: peer,
@@ -34,11 +41,12 @@ export function* storedState(
 function* countsOf(
   index: Index,
   name: BucketName,
+  firstKey: string,
 ): Generator<undefined, Pick<StoredBucket, 'keys' | 'tombstones' | 'sums'>, undefined> {
   const sums = new Sums();
   let [keys, tombstones] = [0, 0];
   for (const cell of index.all(name)) {
-    if (hasLive(cell)) keys++;
+    if (hasLive(cell) && keyOf(cell) >= firstKey) keys++;
     for (const entry of cell)
       if (isLive(entry)) sums.add(entry);
       else tombstones++;

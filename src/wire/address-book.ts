@@ -1,5 +1,7 @@
 import type { PeerId } from '../data/base/ids.js';
 import type { Random } from '../data/base/random.js';
+import { isCanonicalUrl } from '../data/base/url.js';
+import type { Voter } from './founding.js';
 
 /** How an address came to us: the config's `peers`, an `addPeer`, or another peer's word. */
 export type AddressSource = 'config' | 'added' | 'gossip';
@@ -57,6 +59,8 @@ export class AddressBook {
   readonly #options: AddressBookOptions;
   readonly #random: Random;
   #changed = false;
+  /** By the bucket that they vote in. */
+  readonly #needed = new Map<string, readonly Voter[]>();
 
   constructor(
     configured: readonly string[],
@@ -166,6 +170,18 @@ export class AddressBook {
     }
   }
 
+  /** From now on these are who we must be linked to for a bucket: they are dialled soon and often, and never forgotten. */
+  need(bucket: string, peers: readonly Voter[]): void {
+    this.#needed.set(bucket, peers);
+    for (const { url, peer, name } of peers)
+      if (url !== null && isCanonicalUrl(url)) this.learn(url, peer, name);
+  }
+
+  isNeeded(id: PeerId | undefined): boolean {
+    for (const peers of this.#needed.values()) if (peers.some(({ peer }) => peer === id)) return true;
+    return false;
+  }
+
   dialStarted(url: string): void {
     const known = this.#known.get(url);
     if (known) known.dialing = true;
@@ -177,7 +193,7 @@ export class AddressBook {
     if (!known) return;
     known.dialing = false;
     known.failures++;
-    known.dueAt = now + this.#pause(known.failures);
+    known.dueAt = now + this.#pause(this.isNeeded(known.record.id) ? 1 : known.failures);
   }
 
   /** A link that we dialled has finished its handshake: the address leads to this peer. */
@@ -256,7 +272,8 @@ export class AddressBook {
 
   /** Hearsay that led nowhere is forgotten; what was named stays. */
   forget(url: string): void {
-    if (this.#known.get(url)?.record.source !== 'gossip') return;
+    const record = this.#known.get(url)?.record;
+    if (record?.source !== 'gossip' || this.isNeeded(record.id)) return;
     this.#known.delete(url);
     this.#changed = true;
   }
@@ -266,7 +283,9 @@ export class AddressBook {
    * only where these are more than half: made-up ones drive out no more than each other.
    */
   #makeRoom(capacity: number, { isLinked = () => false }: SampleBound): boolean {
-    const idle = [...this.idle(isLinked)].filter(({ record }) => record.source === 'gossip');
+    const idle = [...this.idle(isLinked)].filter(
+      ({ record }) => record.source === 'gossip' && !this.isNeeded(record.id),
+    );
     const proven = idle.filter((known) => known.proven);
     const pool = proven.length > capacity / 2 ? proven : idle.filter((known) => !known.proven);
     const loser = this.#random.pick(pool);

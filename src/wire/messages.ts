@@ -45,9 +45,12 @@ import {
   MAX_ORIGINS,
   MAX_SENDERS,
   MAX_SHUFFLED,
+  MAX_VOTERS,
 } from './limits.js';
 import { MalformedMessage } from './malformed.js';
 import type { MemberRecord } from './members.js';
+import { deed, ruling } from './deeds.js';
+import { founding } from './founding.js';
 
 const eachBucket = <T extends { readonly bucket: string }>(item: Field<T>): Field<readonly T[]> =>
   setOf(item, MAX_BUCKETS, 'a bucket', ({ bucket: name }) => name);
@@ -189,6 +192,13 @@ export const TABLE = {
   holds: [31, record({ to: session, peer, buckets: vectors })],
   heard: [32, record({ senders: setOf(pair(session, seq), MAX_SENDERS, 'a sender', ([name]) => name) })],
   follow: [33, record({ senders: setOf(session, MAX_SENDERS, 'a sender', (name) => name), wanted: flag })],
+  seat: [34, record({ bucket, seat: text, wish: listOf(peer, MAX_VOTERS), founding: orNull(founding) })],
+  ballot: [35, record({ bucket, term: uint, trial: flag, tailTerm: uint, last: uint })],
+  vote: [36, record({ bucket, term: uint, trial: flag, yes: flag })],
+  propose: [37, record({ bucket, term: uint, round: uint, decided: uint, base: uint, frames })],
+  accepted: [38, record({ bucket, term: uint, round: uint, last: uint })],
+  forward: [39, record({ bucket, request: uint, withinMs: uint, deed })],
+  ruled: [40, record({ bucket, request: uint, upTo: uint, ruling })],
 } satisfies Record<string, [number, unknown]>;
 
 type Table = typeof TABLE;
@@ -236,4 +246,11 @@ export type Shuffle = Of<'shuffle'>;
 export type Shuffled = Of<'shuffled'>;
 export type Ask = Of<'ask'>;
 export type Holds = Of<'holds'>;
+export type Seat = Of<'seat'>;
+export type Ballot = Of<'ballot'>;
+export type Vote = Of<'vote'>;
+export type Propose = Of<'propose'>;
+export type Accepted = Of<'accepted'>;
+export type Forward = Of<'forward'>;
+export type Ruled = Of<'ruled'>;
 export type Wave = Pick<Ask, keyof typeof wave>;

@@ -60,6 +60,13 @@ const TYPES: Readonly<Record<Message['type'], number | undefined>> = {
   holds: 31,
   heard: 32,
   follow: 33,
+  seat: 34,
+  ballot: 35,
+  vote: 36,
+  propose: 37,
+  accepted: 38,
+  forward: 39,
+  ruled: 40,
 };
 
 const page = readPage('docs/PROTOCOL.md');

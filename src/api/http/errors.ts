@@ -28,6 +28,12 @@ export const STATUSES: Readonly<Record<ErrorCode, number>> = {
   POSITION_GONE: 410,
   // It is written, and goes on spreading.
   QUORUM_NOT_REACHED: 202,
+  NOT_LEADER: 503,
+  UNKNOWN: 504,
+  BUSY: 503,
+  CATCHING_UP: 503,
+  LOCKED: 423,
+  LOCK_LOST: 410,
   TIMEOUT: 504,
   FORBIDDEN: 403,
   CONFIG_INVALID: 500,

@@ -28,6 +28,12 @@ export const ERROR_CODES = [
   'WATCH_OVERFLOW',
   'POSITION_GONE',
   'QUORUM_NOT_REACHED',
+  'NOT_LEADER',
+  'UNKNOWN',
+  'BUSY',
+  'CATCHING_UP',
+  'LOCKED',
+  'LOCK_LOST',
   'TIMEOUT',
   'FORBIDDEN',
   'CONFIG_INVALID',
@@ -39,7 +45,15 @@ export const ERROR_CODES = [
 export type ErrorCode = (typeof ERROR_CODES)[number];
 
 /** What may go well when it is tried again later, as it is: nothing is wrong with what was asked. */
-const RETRYABLE: ReadonlySet<ErrorCode> = new Set(['OVERLOADED', 'DISK_FULL', 'DISK_FAILED', 'IN_USE']);
+const RETRYABLE: ReadonlySet<ErrorCode> = new Set([
+  'OVERLOADED',
+  'DISK_FULL',
+  'DISK_FAILED',
+  'IN_USE',
+  'NOT_LEADER',
+  'BUSY',
+  'CATCHING_UP',
+]);
 
 /** What an error looks like on the wire: `hint` says what to do about it. */
 export interface ErrorBody {
@@ -71,7 +85,7 @@ export class RumeurError extends Error {
     this.about = options.about;
   }
 
-  /** Whether the same may go well when it is tried again later: `OVERLOADED`, `DISK_FULL`, `DISK_FAILED`, `IN_USE`. */
+  /** Whether the same may go well when it is tried again later: `OVERLOADED`, `DISK_FULL`, `DISK_FAILED`, `IN_USE`, `NOT_LEADER`, `BUSY`, `CATCHING_UP`. */
   get retryable(): boolean {
     return RETRYABLE.has(this.code);
   }

@@ -67,3 +67,14 @@ const invalid = (text: string, what: string, hint: string = FORMS): RumeurError 
   new RumeurError('ARGUMENT_INVALID', `${JSON.stringify(text)} is no address of a peer: it has ${what}`, {
     hint,
   });
+
+/** Three names of this machine: who asks for one of them may mean a peer that is known by another. */
+const THIS_MACHINE: ReadonlySet<string> = new Set(['localhost', '127.0.0.1', '[::1]']);
+
+/** Whether two canonical urls lead to the same port, as far as can be told without a network. */
+export function isSamePlace(a: string, b: string): boolean {
+  if (a === b) return true;
+  const [one, other] = [new URL(a), new URL(b)];
+  const isHere = THIS_MACHINE.has(one.hostname) && THIS_MACHINE.has(other.hostname);
+  return isHere && one.protocol === other.protocol && one.port === other.port;
+}

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { parsePeerUrl } from '../../data/base/url.js';
+import { isSamePlace, parsePeerUrl } from '../../data/base/url.js';
 import { isHost, isLoopbackHost } from '../../data/base/addresses.js';
 import { Environment } from './environment.js';
 import { configError, problemsOf, show, type Problem } from './problems.js';
@@ -17,7 +17,11 @@ export type Durability = NonNullable<Fields['durability']>;
 export type LogConfig = Fields['log'];
 
 /** A checked config with every default filled in; `docs/CONFIG.md` tells what each field is. */
-export interface Config extends Omit<Fields, '$schema' | 'peers'> {
+export interface Config extends Omit<Fields, '$schema' | 'peers' | 'buckets'> {
+  /** Voters are canonical URLs. */
+  readonly buckets: Readonly<
+    Record<string, Omit<Fields['buckets'][string], 'voters'> & { readonly voters?: readonly string[] }>
+  >;
   readonly name: string;
   /** Canonical URL; undefined: `http://` with host and the port that is listened on. */
   readonly advertise: string | undefined;
@@ -46,11 +50,17 @@ export function parseConfig(
 ): Config {
   const input = environment.over(given);
   const checked = configSchema.safeParse(input, { reportInput: true });
-  const problems = checked.success ? [] : problemsOf(checked.error.issues, configSchema);
+  const problems = checked.success
+    ? leaderProblems(checked.data)
+    : problemsOf(checked.error.issues, configSchema);
   problems.push(...crossProblems(input));
   if (!checked.success || problems.length + environment.problems.length > 0)
     throw configError(source, [...environment.problems, ...problems.map((one) => environment.told(one))]);
   const fields = checked.data;
+  const buckets = Object.entries(fields.buckets).map(
+    ([bucket, { voters, ...rest }]) =>
+      [bucket, voters ? { ...rest, voters: voters.map(parsePeerUrl) } : rest] as const,
+  );
   const name = fields.name ?? defaultName ?? (fields.port === 0 ? 'peer' : `peer-${fields.port}`);
   return {
     ...fields,
@@ -59,8 +69,32 @@ export function parseConfig(
     peers: [...new Set(fields.peers.map(parsePeerUrl))],
     dataDir: fields.dataDir ?? `.rumeur/${name}`,
     durability: fields.durability ?? (fields.storage === 'memory' ? 'memory' : 'flushed'),
-    buckets: { default: { policy: 'lww' }, ...fields.buckets },
+    buckets: { default: { policy: 'lww' }, ...Object.fromEntries(buckets) },
   };
+}
+
+/** What is wrong with buckets that have a leader, or say what only those have. */
+function leaderProblems({ buckets, leader: { heartbeatMs, electionTimeoutMs } }: Fields): Problem[] {
+  const problems: Problem[] = [];
+  if (electionTimeoutMs < 2 * heartbeatMs) {
+    const text = `found ${electionTimeoutMs}, expected at least twice the heartbeat, which is ${heartbeatMs}`;
+    problems.push({ path: ['leader', 'electionTimeoutMs'], text });
+  }
+  for (const [name, { policy, voters, forward }] of Object.entries(buckets)) {
+    if (policy !== 'leader' && (voters ?? forward) !== undefined)
+      problems.push({
+        path: ['buckets', name, 'policy'],
+        text: `found ${show(policy)}, expected "leader" with voters or forward`,
+      });
+    const urls = voters?.map(parsePeerUrl) ?? [];
+    const twice = urls.find((url, i) => urls.slice(0, i).some((other) => isSamePlace(url, other)));
+    if (twice !== undefined)
+      problems.push({
+        path: ['buckets', name, 'voters'],
+        text: `found ${show(twice)} twice, expected each voter once`,
+      });
+  }
+  return problems;
 }
 
 /** What is wrong between fields that are each right. Looked up in the raw input, so that all comes in one report. */

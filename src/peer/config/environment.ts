@@ -14,6 +14,8 @@ const COMMON: Readonly<Record<string, string>> = {
   PORT: 'RUMEUR_PORT',
   NODE_ID: 'RUMEUR_NAME',
   PEERS: 'RUMEUR_PEERS',
+  HEARTBEAT_MS: 'RUMEUR_LEADER_HEARTBEAT_MS',
+  ELECTION_TIMEOUT_MS: 'RUMEUR_LEADER_ELECTION_TIMEOUT_MS',
 };
 /** What commands know, and the tests of this project, which start peers. */
 const OTHERS = /^RUMEUR_(URL|NODE|TEST|SEEDS?|CHAOS_\w+|CHROMIUM|MUTANTS_TABLE|WRITE_FIGURES)$/;

@@ -2,11 +2,12 @@ import * as z from 'zod';
 import { isHost, isOrigin, urlProblem } from '../../data/base/addresses.js';
 import { choice, flag, range, section, text, whole } from './fields.js';
 import { WHOLE_SENTENCE } from './problems.js';
+import { MAX_VOTERS } from '../../wire/limits.js';
 
 const STORAGES = ['disk', 'memory'] as const;
 const DURABILITIES = ['flushed', 'committed', 'memory'] as const;
 /** The same names as in `data/policy.ts`, which lies behind this room; a test keeps them equal. */
-export const BUCKET_POLICIES = ['lww', 'fww', 'siblings', 'counter', 'set'] as const;
+export const BUCKET_POLICIES = ['lww', 'fww', 'siblings', 'counter', 'set', 'leader'] as const;
 const LOG_LEVELS = ['silent', 'fatal', 'error', 'warn', 'info', 'debug', 'trace'] as const;
 const LOG_FORMATS = ['pretty', 'json'] as const;
 
@@ -41,12 +42,25 @@ const origin = z
 
 const advertise = z.string({ error: 'a URL such as "http://shop.example:3001"' }).superRefine(checkUrl);
 
+const VOTERS = `a list of 1 to ${MAX_VOTERS} addresses`;
+
 const bucket = section(
   {
     policy: choice(
       BUCKET_POLICIES,
-      'What becomes of concurrent writes of a key: lww, the last writer wins; fww, the first write stands and nothing replaces it; siblings, all values are kept until a write resolves them; counter, increments add up; set, keys hold sets of strings, and an add wins over a concurrent remove.',
+      'What becomes of concurrent writes of a key: lww, the last writer wins; fww, the first write stands and nothing replaces it; siblings, all values are kept until a write resolves them; counter, increments add up; set, keys hold sets of strings, and an add wins over a concurrent remove; leader, there are none, as an elected leader puts all writes into one order.',
     ).default('lww'),
+    voters: z
+      .array(peerAddress, { error: VOTERS })
+      .min(1, { error: VOTERS })
+      .max(MAX_VOTERS, { error: VOTERS })
+      .optional()
+      .describe(
+        'With the policy leader: the peers that found the bucket and elect its leader; later the command voters changes them. Default: this peer and its peers, if they are three or five.',
+      ),
+    forward: flag(
+      'With the policy leader: whether this peer, while it follows, hands writes to the leader. Default: it refuses them with NOT_LEADER.',
+    ).optional(),
   },
   'One bucket.',
 );
@@ -123,6 +137,22 @@ const gossip = section(
     ).default(7 * DAY_MS),
   },
   'How peers find and follow each other.',
+);
+
+const leader = section(
+  {
+    heartbeatMs: whole(
+      1,
+      HOUR_MS,
+      'How often a leader with nothing to say tells the voters that it lives, in milliseconds.',
+    ).default(100),
+    electionTimeoutMs: whole(
+      10,
+      HOUR_MS,
+      'A voter that has not heard its leader for so long, and by chance up to half as long again, stands for election, in milliseconds; at least twice heartbeatMs.',
+    ).default(500),
+  },
+  'The timing of buckets with a leader; the same at all voters.',
 );
 
 const limits = section(
@@ -222,6 +252,7 @@ export const configSchema = z
       ).default('rumeur'),
       buckets: buckets.default({ default: { policy: 'lww' } }),
       gossip: gossip.prefault({}),
+      leader: leader.prefault({}),
       limits: limits.prefault({}),
       log: log.prefault({}),
     },

@@ -54,6 +54,7 @@ export class Deltas implements Part {
         // With the younger link pushes may have gone: what the other side was known to cover is old.
         if (isOlder) rounds.ask(turn, link);
       },
+      behind: (turn, { link }) => rounds.ask(turn, link),
       mayFetch: (turn) => choice.consider(turn.now),
       reconciled: (turn, { link, report }) => {
         choice.consider(turn.now);

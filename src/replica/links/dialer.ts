@@ -72,9 +72,13 @@ export class Dialer {
     return [...wanted].slice(0, Math.max(0, MAX_DIALS - dialing.length));
   }
 
-  /** Added by hand just now, or in doubt: whether it can be reached tells whether it lives. */
+  /** Added by hand just now, a fellow voter, or in doubt: whether it can be reached tells whether it lives. */
   #isPressing({ record: { id, readmits } }: KnownAddress): boolean {
-    return readmits === true || (id !== undefined && this.#liveness.isSuspect(id));
+    return (
+      readmits === true ||
+      this.#core.addresses.isNeeded(id) ||
+      (id !== undefined && this.#liveness.isSuspect(id))
+    );
   }
 
   /** People named it and nobody was met there: who starts there later, and names nobody, waits for somebody to call. */

@@ -110,6 +110,11 @@ export class Links implements Part {
           this.#punish(turn, link, `repeated abuse: ${what}`);
       },
       malformed: (turn, { link, why }) => this.#punish(turn, link, `malformed message: ${why}`),
+      needed: (_turn, { bucket, peers }) =>
+        core.addresses.need(
+          bucket.name,
+          peers.filter(({ peer }) => peer !== core.self.peer),
+        ),
       barred: (turn, { peer }) => {
         for (const link of core.links.values())
           if (link.hello?.peer === peer && !link.closing)

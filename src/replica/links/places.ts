@@ -41,7 +41,8 @@ export class Places {
   /** Who makes room for somebody who has just come, if anybody does. */
   loserFor(link: Link, hello: Hello, active: readonly Link[], now: number): Link | undefined {
     const { random } = this.#core;
-    const isPressing = hello.links === 0 || link.direction === 'out';
+    const isPressing =
+      hello.links === 0 || link.direction === 'out' || this.#core.addresses.isNeeded(hello.peer);
     const { dialable, undialable } = this.#displaceable(active);
     if (undialable.length > 0 && (isPressing || canBeDialled(link, hello))) {
       return spend(this.#undialableDisplaced, now, 1) ? random.pick(undialable) : undefined;
@@ -79,7 +80,9 @@ export class Places {
   /** Oldest first. */
   #unnamed(active: readonly Link[]): ByDialling {
     const named = this.#namedPeers();
-    const links = active.filter(({ hello }) => hello && !named.has(hello.peer));
+    const links = active.filter(
+      ({ hello }) => hello && !named.has(hello.peer) && !this.#core.addresses.isNeeded(hello.peer),
+    );
     links.sort((a, b) => a.openedAt - b.openedAt);
     return {
       dialable: links.filter((link) => canBeDialled(link)),

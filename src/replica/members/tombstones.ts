@@ -1,6 +1,6 @@
 import type { Entry } from '../../data/entry.js';
 import { pairs } from '../../data/intervals.js';
-import { endOf } from '../../data/mortal.js';
+import { endOf, KEPT_MS } from '../../data/mortal.js';
 import { type Stamp, stampAt } from '../../data/stamp.js';
 import { VersionVector } from '../../data/version-vector.js';
 import { clockOffset } from '../clock-offset.js';
@@ -17,9 +17,6 @@ const SLICE = 1_000;
 const LOOKS = 4;
 /** What was looked at is looked at again after this: reconciliation may have brought a tombstone back, milliseconds. */
 const SWEEP_AGAIN_MS = 60_000;
-
-/** A value that has ended is kept for so long, milliseconds: a clock that is an hour ahead must not cost anybody a value. */
-const KEPT_MS = 2 * 3_600_000;
 
 /** What may go: tombstones of these dots, not above this stamp. */
 interface Consent {

@@ -39,6 +39,7 @@ export class News implements Part {
     };
     this.on = {
       wrote: (turn, { bucket, entries }) => pushes.publish(turn, bucket, entries),
+      decided: (turn, { bucket, frame, from }) => pushes.publishFrame(turn, bucket, frame, from),
       linked: (_turn, { link, hello }) => {
         for (const other of core.links.values())
           if (other !== link && other.hello?.peer === hello.peer) broadcast.linkDown(other.id);

@@ -48,11 +48,13 @@ export class Pushes {
 
   /** Sends our own new writes; `entries` ascend by seq. Each frame is encoded once: for the links and for the store. */
   publish(turn: Turn, bucket: Bucket, entries: readonly Entry[]): void {
-    for (const part of parts(entries)) {
-      const frame = Frame.of(bucket.name, part, 1);
-      turn.keep(frame);
-      this.#spread(turn, bucket, { frame, seqs: frame.seqs, hops: 0, from: undefined });
-    }
+    for (const part of parts(entries)) this.publishFrame(turn, bucket, Frame.of(bucket.name, part, 1));
+  }
+
+  /** The same of writes that are a frame already. @param from the link to their writer, unless we are it */
+  publishFrame(turn: Turn, bucket: Bucket, frame: Frame, from?: Link): void {
+    turn.keep(frame);
+    this.#spread(turn, bucket, { frame, seqs: frame.seqs, hops: from ? 1 : 0, from });
   }
 
   /**

@@ -1,10 +1,9 @@
-import { crc32 } from 'node:zlib';
 import { RumeurError } from '../../data/base/errors.js';
 import { dotFromText, dotToText } from '../../data/dot.js';
-import type { LocalOp } from '../../data/op.js';
+import type { AnswerRow } from '../../data/deed.js';
 import { counterValue } from '../../data/policies/counter.js';
 import { stampFromText, stampToText, STAMP_ZERO } from '../../data/stamp.js';
-import { type Answer, type AnswerRow, Answers } from '../answers.js';
+import { type Answer, aboutOf, Answers, misused } from '../answers.js';
 import type { LocalWrite, OpResult, Written } from '../step.js';
 import type { Turn } from '../turn.js';
 
@@ -27,7 +26,7 @@ export class Once {
     isCounter: boolean,
     act: () => Written,
   ): Written {
-    const about = ops.reduce((sum, op) => crc32(JSON.stringify([op.key, contentOf(op)]), sum), crc32(bucket));
+    const about = aboutOf(bucket, ops);
     const known = this.#answers.get(id, turn.wall);
     if (known && known.about !== about) return misused(id);
     if (known) return known.results.map((row, i) => resultOf(row, ops[i]?.key ?? ''));
@@ -39,9 +38,6 @@ export class Once {
     return written;
   }
 }
-
-const contentOf = (op: LocalOp): unknown =>
-  'value' in op ? op.value : 'increment' in op ? op.increment : [op.endsAt];
 
 const rowOf = ({ found, entry, cell }: OpResult, isCounter: boolean): AnswerRow => ({
   found,
@@ -56,8 +52,3 @@ function resultOf({ found, dot, stamp, sum }: AnswerRow, key: string): OpResult 
   const written = stampFromText(stamp ?? '') ?? STAMP_ZERO;
   return { ...again, entry: { ...dotFromText(dot), key, stamp: written, value: null, check: 0 } };
 }
-
-const misused = (id: string): RumeurError =>
-  new RumeurError('ARGUMENT_INVALID', `the id ${JSON.stringify(id)} was used for another write`, {
-    hint: 'take a new id for each write, and the same one only to ask again',
-  });

@@ -1,11 +1,11 @@
 import { RumeurError, toRumeurError } from '../../data/base/errors.js';
 import type { OriginId } from '../../data/base/ids.js';
 import type { Cell } from '../../data/cell.js';
-import { dotToText } from '../../data/dot.js';
+import { checkUnchanged } from '../../data/condition.js';
 import { type Entry, sealEntry } from '../../data/entry.js';
 import { fromAscending, highest, type Intervals, NO_INTERVALS, subtract } from '../../data/intervals.js';
 import { hasValue, shownIn } from '../../data/mortal.js';
-import type { LocalOp, PutOp, WriteContext } from '../../data/op.js';
+import type { LocalOp, WriteContext } from '../../data/op.js';
 import type { Content, WriterState } from '../../data/policy.js';
 import type { Stamp } from '../../data/stamp.js';
 import type { Answer } from '../answers.js';
@@ -256,17 +256,6 @@ function publish(turn: Turn, bucket: Bucket, entries: readonly Entry[]): void {
 function cover(turn: Turn, bucket: Bucket, entries: readonly Entry[]): void {
   const [first] = entries;
   if (first) turn.cover(bucket, first.origin, fromAscending(entries.map(({ seq }) => seq)));
-}
-
-/** @throws RumeurError `CHANGED` where the condition of the write does not hold */
-function checkUnchanged(shown: Cell, { key, ifDot }: PutOp): void {
-  const present = shown.at(-1);
-  const dot = present && dotToText(present);
-  if (ifDot === undefined || (ifDot === '*' ? dot !== undefined : dot === (ifDot ?? undefined))) return;
-  const found = dot === undefined ? 'there is no value' : `the value is that of ${dot}`;
-  throw new RumeurError('CHANGED', `'${key}' is not as the condition says: ${found}`, {
-    hint: 'read it again, and decide anew',
-  });
 }
 
 const contextOf = (op: LocalOp): WriteContext | undefined => ('value' in op ? op.context : undefined);

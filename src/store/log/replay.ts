@@ -9,6 +9,7 @@ import type { Port, Trace } from './port.js';
 import { type LogRecord, RecordReader } from './record.js';
 import type { Replayed } from './replayed.js';
 import { closedName, logName, numberOf, SegmentShelf, shelve } from './segments.js';
+import { NO_PLEDGE } from '../../replica/pledge.js';
 
 /** What is found in a directory. */
 export interface Found extends Replayed {
@@ -75,7 +76,12 @@ export class Replay {
     }
     const former = [...this.#state.buckets];
     this.#state.buckets.clear();
-    for (const [name, { policy }] of former) this.#state.bucket(name).policy = policy;
+    for (const [name, { policy, ledger }] of former) {
+      const bucket = this.#state.bucket(name);
+      bucket.policy = policy;
+      // Nor are its votes: the last one may be what cannot be read.
+      bucket.ledger = ledger && { pledge: { ...NO_PLEDGE, founding: ledger.pledge.founding }, tail: [] };
+    }
   }
 
   /** All that a life that ended by damage was made of, and what it had set aside itself, as far as it is there. */

@@ -5,6 +5,7 @@ import { VersionVector } from '../../data/version-vector.js';
 import type { Answer } from '../../replica/answers.js';
 import type { AddressRecord } from '../../wire/address-book.js';
 import { type MemberRecord, WORDS, type Words } from '../../wire/members.js';
+import type { LedgerRow, StoredLedger } from '../../replica/pledge.js';
 
 /*
  * What records say beside their frames, as JSON: so that anybody can read a log. docs/LOG.md explains each field.
@@ -35,6 +36,8 @@ export interface ChangeNote {
   forgotten?: readonly PeerId[];
   /** What writes with an id of their caller have come to. */
   answers?: readonly Answer[];
+  /** Votes and undecided writes of buckets with a leader. */
+  ledgers?: readonly LedgerRow[];
   /** All that was found in the segments that are set aside, and that nobody else had, is back. */
   restored?: true;
 }
@@ -56,6 +59,7 @@ export interface BucketNote {
   readonly floor: VectorRows;
   readonly droppedUpTo: string;
   readonly policy?: string;
+  readonly ledger?: StoredLedger;
 }
 
 /** Of a head: all that is known beside the writes, as of this place of the log, and which segments it is made of. */

@@ -16,6 +16,7 @@ import {
   rowsOf,
   stampOf,
 } from './notes.js';
+import { ledgerAfter, type StoredLedger } from '../../replica/pledge.js';
 
 export interface BucketState {
   readonly vector: VersionVector;
@@ -23,6 +24,8 @@ export interface BucketState {
   droppedUpTo: Stamp;
   /** Under which its writes were taken; `undefined` where no config has named it yet. */
   policy: string | undefined;
+  /** Of a bucket with a leader. */
+  ledger?: StoredLedger | undefined;
 }
 
 /** All that a store remembers beside the writes. Every head of the log tells it anew, so it never goes with an old segment. */
@@ -84,6 +87,7 @@ export class SmallState {
     if (members.length > 0) note.members = members.map(memberToNote);
     if (forgotten !== undefined) note.forgotten = forgotten;
     if (answers !== undefined) note.answers = answers;
+    if (batch.ledgers !== undefined) note.ledgers = batch.ledgers;
     return note;
   }
 
@@ -103,6 +107,8 @@ export class SmallState {
     for (const member of note.members ?? []) this.members.set(member.peer, member);
     for (const peer of note.forgotten ?? []) this.members.delete(peer);
     for (const answer of note.answers ?? []) this.answers.add(answer);
+    for (const row of note.ledgers ?? [])
+      this.bucket(row.bucket).ledger = ledgerAfter(this.bucket(row.bucket).ledger, row);
   }
 
   /** As a head tells it. */
@@ -111,12 +117,13 @@ export class SmallState {
     return {
       clock: stampToText(this.clock),
       ...(this.cluster === undefined ? {} : { cluster: this.cluster }),
-      buckets: [...this.buckets].map(([name, { vector, floor, droppedUpTo, policy }]) => ({
+      buckets: [...this.buckets].map(([name, { vector, floor, droppedUpTo, policy, ledger }]) => ({
         name,
         vector: rowsOf(vector),
         floor: rowsOf(floor),
         droppedUpTo: stampToText(droppedUpTo),
         ...(policy === undefined ? {} : { policy }),
+        ...(ledger === undefined ? {} : { ledger }),
       })),
       addresses: this.addresses,
       members: [...this.members.values()],
@@ -128,8 +135,9 @@ export class SmallState {
   reset(head: HeadNote): void {
     this.buckets.clear();
     this.members.clear();
-    for (const { name, vector, floor, droppedUpTo, policy } of head.buckets)
+    for (const { name, vector, floor, droppedUpTo, policy, ledger } of head.buckets)
       this.buckets.set(name, {
+        ledger,
         policy,
         vector: new VersionVector(vector),
         floor: new VersionVector(floor),

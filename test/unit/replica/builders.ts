@@ -125,6 +125,7 @@ const SETTINGS: ReplicaSettings = {
   maxClockDriftMs: 60_000,
   pingMs: 5000,
   pingTimeoutMs: 15_000,
+  leader: { heartbeatMs: 50, electionTimeoutMs: 200 },
   lazyMs: 100,
   links: 4,
   deltaChunkBytes: 1,

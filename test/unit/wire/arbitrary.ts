@@ -140,6 +140,20 @@ const asked = fc.uniqueArray(fc.record({ bucket, origin, from: seq }), {
   selector: (each) => `${each.bucket} ${each.origin}`,
   maxLength: 3,
 });
+const founding = fc.record({
+  origin,
+  voters: fc.uniqueArray(fc.record({ peer, seat: id, name: id, url: fc.option(id) }), {
+    selector: (voter) => voter.peer,
+    minLength: 1,
+    maxLength: 3,
+  }),
+  renewals: fc.array(fc.record({ id, upTo: count }), { maxLength: 2 }),
+});
+const deed = fc.record({
+  do: fc.constant('write' as const),
+  ops: fc.array(fc.record({ key, increment: count }), { maxLength: 3 }),
+  isHasty: fc.boolean(),
+});
 const wave = { peer, sender: session, n: seq, hops: fc.nat(127) };
 
 /** Any sound message, by type. */
@@ -220,6 +234,23 @@ export const MESSAGES: Readonly<Record<Message['type'], fc.Arbitrary<Message>>> 
   topic: of('topic', { ...wave, topic: key, message: fc.string({ unit: 'binary' }) }),
   ask: of('ask', { ...wave, writes: asked, patienceMs: count }),
   holds: of('holds', { to: session, peer, buckets: rows(vector) }),
+  seat: of('seat', {
+    bucket,
+    seat: id,
+    wish: fc.array(peer, { maxLength: 3 }),
+    founding: fc.option(founding),
+  }),
+  ballot: of('ballot', { bucket, term: count, trial: fc.boolean(), tailTerm: count, last: count }),
+  vote: of('vote', { bucket, term: count, trial: fc.boolean(), yes: fc.boolean() }),
+  propose: of('propose', { bucket, term: count, round: count, decided: count, base: count, frames }),
+  accepted: of('accepted', { bucket, term: count, round: count, last: count }),
+  forward: of('forward', { bucket, request: count, withinMs: count, deed }),
+  ruled: of('ruled', {
+    bucket,
+    request: count,
+    upTo: count,
+    ruling: fc.record({ held: fc.record({ token: count, ttlMs: count }) }),
+  }),
   heard: of('heard', {
     senders: fc.uniqueArray(fc.tuple(session, seq), { selector: ([name]) => name, maxLength: 3 }),
   }),

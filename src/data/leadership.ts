@@ -1,0 +1,54 @@
+import type { PeerId } from './base/ids.js';
+
+/** A peer that is no voter is always a `follower`. */
+export type Role = 'leader' | 'follower' | 'candidate';
+
+export interface LeaderInfo {
+  readonly id: PeerId;
+  readonly name: string;
+  readonly url: string | null;
+}
+
+export interface VoterInfo extends LeaderInfo {
+  /** Whether it is this peer or linked to it, and remembers its votes. */
+  readonly linked: boolean;
+}
+
+/** A bucket with a leader, as one peer sees it. */
+export interface Leadership {
+  readonly role: Role;
+  /** Counts the elections; each has one leader at most. */
+  readonly term: number;
+  /** `null` while none is known. */
+  readonly leader: LeaderInfo | null;
+  /** Empty until the bucket is founded. */
+  readonly voters: readonly VoterInfo[];
+  /** Only while a change is not decided. */
+  readonly nextVoters?: readonly VoterInfo[];
+  /** The number of the write up to which all are here and final, and how many wait for a majority behind it. */
+  readonly decided: number;
+  readonly undecided: number;
+  /** What a person should look at; absent when there is nothing. */
+  readonly warning?: string;
+}
+
+/** What was left of a bucket when it was founded anew. Whatever was acknowledged after these writes is lost. */
+export interface Remains {
+  /** The number of the write up to which all were here. */
+  readonly decided: number;
+  /** Writes behind it that were not known to be decided: they stand now. */
+  readonly undecided: number;
+  /** `false`: this peer was catching up, and holds some later writes without those before them. */
+  readonly isWhole: boolean;
+  /** The names of the voters that were not there. */
+  readonly missing: readonly string[];
+}
+
+/** `undefined` of an odd number. */
+export function evenVotersWarning(count: number): string | undefined {
+  if (count % 2 === 1) return undefined;
+  const rows = [count - 1, count, count + 1].map(
+    (n) => `of ${n}, ${(n >> 1) + 1} needed, ${(n - 1) >> 1} may fail`,
+  );
+  return `${count} voters survive no more failures than ${count - 1} (${rows.join('; ')}): take an odd number`;
+}

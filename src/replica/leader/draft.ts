@@ -1,0 +1,100 @@
+import { Buffer } from 'node:buffer';
+import { RumeurError } from '../../data/base/errors.js';
+import type { Cell } from '../../data/cell.js';
+import { type Entry, sealEntry } from '../../data/entry.js';
+import { stampOfWrite } from '../../data/policies/leader.js';
+import type { Content } from '../../data/policy.js';
+import type { Frame } from '../../wire/frame/frame.js';
+import { framesOf } from '../../wire/frame/group.js';
+import { MAX_KEY_BYTES } from '../../wire/limits.js';
+import type { Turn } from '../turn.js';
+import { MOST_TAIL_BYTES, MOST_VALUE_BYTES, WRITE_BYTES } from './bounds.js';
+import type { Ledger } from './ledger.js';
+
+/** The bucket as it will be when all is decided that its leader has written. */
+export class Draft {
+  /** The number of the last write. */
+  last: number;
+  /** Of the writes that are not proposed yet. */
+  bytes = 0;
+  readonly #ledger: Ledger;
+  readonly #undecided = new Map<string, Entry>();
+  #fresh: Entry[] = [];
+
+  constructor(ledger: Ledger) {
+    this.#ledger = ledger;
+    this.last = ledger.last;
+  }
+
+  get(turn: Turn, key: string): Cell {
+    const entry = this.#undecided.get(key);
+    return entry ? [entry] : turn.get(this.#ledger.bucket, key);
+  }
+
+  /** A write of the next transaction. @param place in that, from 0 */
+  entry(
+    place: number,
+    key: string,
+    { value, context }: Pick<Content, 'value'> & Pick<Entry, 'context'>,
+  ): Entry {
+    const seq = this.last + 1 + place;
+    return sealEntry({
+      origin: this.#ledger.origin,
+      seq,
+      stamp: stampOfWrite(seq, false),
+      key,
+      value,
+      context,
+    });
+  }
+
+  /** One transaction, or with an error none of it. @throws RumeurError `VALUE_TOO_LARGE`, `KEY_INVALID` */
+  commit(entries: readonly Entry[]): void {
+    const bytes = entries.reduce((sum, entry) => sum + checkedSize(entry), 0);
+    if (bytes > MOST_TAIL_BYTES) throw tooLarge('transaction', bytes, MOST_TAIL_BYTES);
+    this.bytes += bytes;
+    this.last += entries.length;
+    for (const one of entries) {
+      const entry = one.seq === this.last ? { ...one, stamp: stampOfWrite(one.seq, true) } : one;
+      this.#undecided.set(entry.key, entry);
+      this.#fresh.push(entry);
+    }
+  }
+
+  /** Writes a record of the bucket's own; `null` deletes it. */
+  record(key: string, record: object | null): void {
+    this.commit([this.entry(0, key, { value: record && JSON.stringify(record) })]);
+  }
+
+  /** What was written since the last call. */
+  takeFrames(): Frame[] {
+    if (this.#fresh.length === 0) return [];
+    const frames = framesOf(this.#ledger.bucket.name, this.#fresh);
+    [this.#fresh, this.bytes] = [[], 0];
+    return frames;
+  }
+
+  /** The store has these from now on. */
+  forget(frame: Frame): void {
+    for (const key of frame.keys())
+      if ((this.#undecided.get(key)?.seq ?? 0) <= frame.last) this.#undecided.delete(key);
+  }
+}
+
+/** What no voter would take must not come into the tail: nothing behind it could ever be decided. */
+function checkedSize({ key, value }: Entry): number {
+  const [keyBytes, valueBytes] = [Buffer.byteLength(key), Buffer.byteLength(value ?? '')];
+  if (keyBytes > MAX_KEY_BYTES || !key.isWellFormed())
+    throw new RumeurError('KEY_INVALID', 'a key, a name or an id is too long, or not well-formed Unicode');
+  if (valueBytes > MOST_VALUE_BYTES) throw tooLarge('value', valueBytes, MOST_VALUE_BYTES);
+  return WRITE_BYTES + keyBytes + valueBytes;
+}
+
+export const tooLarge = (what: string, bytes: number, most: number): RumeurError =>
+  new RumeurError(
+    'VALUE_TOO_LARGE',
+    `the ${what} has ${bytes} bytes; in a bucket with a leader the limit is ${most}`,
+    {
+      hint: 'nothing was written: keep large data in another bucket, and here its key',
+    },
+  );

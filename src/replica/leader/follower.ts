@@ -1,0 +1,95 @@
+import { VersionVector } from '../../data/version-vector.js';
+import { checkBucket } from '../../wire/frame/examine.js';
+import type { Frame } from '../../wire/frame/frame.js';
+import type { Link } from '../../wire/link.js';
+import { MalformedMessage } from '../../wire/malformed.js';
+import type { Propose } from '../../wire/messages.js';
+import { learn } from '../known.js';
+import type { Turn } from '../turn.js';
+import { MOST_TAIL_BYTES, weightOf } from './bounds.js';
+import type { Hall } from './hall.js';
+import type { Reign } from './records.js';
+
+/**
+ * A voter under the leader of one term. It mirrors the leader's tail, and accepts it as its own once it has all that comes before. One
+ * that is behind goes on mirroring while it fetches the rest: so it catches up however fast the leader writes.
+ */
+export class Follower {
+  readonly reign: Reign;
+  heardAt = -Infinity;
+  readonly #hall: Hall;
+  #mirror: readonly Frame[] = [];
+  /** As the leader has told them last. */
+  #last = 0;
+  #round = 0;
+  /** Up to where the mirror has gone into the ledger. */
+  #accepted = 0;
+
+  constructor(hall: Hall, reign: Reign) {
+    this.#hall = hall;
+    this.reign = reign;
+  }
+
+  /** @throws MalformedMessage */
+  take(turn: Turn, link: Link, proposal: Propose): void {
+    const { ledger } = this.#hall;
+    const { bucket, term, round, decided } = proposal;
+    // Over an older link: on each new one the leader begins with its whole tail.
+    if (round <= this.#round) return;
+    const known = this.#mirror;
+    this.#reflect(proposal);
+    this.heardAt = turn.now;
+    this.#decide(turn, link, known, decided);
+    if (ledger.decided >= decided) this.#accept(turn);
+    else this.#fetch(turn, link, decided);
+    const last = this.#accepted;
+    ledger.whenKept(turn, (later) => later.send(link, { type: 'accepted', bucket, term, last, round }));
+  }
+
+  #reflect({ bucket, base, frames, decided, round }: Propose): void {
+    checkBucket(frames, bucket);
+    const isWhole = base === decided;
+    if (!isWhole && (base !== this.#last || base < decided))
+      throw new MalformedMessage('a proposal out of order');
+    let last = base;
+    for (const frame of frames) {
+      const follows = frame.first <= last + 1 && frame.last > last && frame.seqs.length === 2;
+      if (!follows || frame.origin !== this.#hall.ledger.origin)
+        throw new MalformedMessage('a proposal with gaps');
+      ({ last } = frame);
+    }
+    const mirror = isWhole ? frames : [...this.#mirror.filter((frame) => frame.last > decided), ...frames];
+    if (weightOf(mirror) > 4 * MOST_TAIL_BYTES) throw new MalformedMessage('a tail without end');
+    [this.#mirror, this.#last, this.#round] = [mirror, last, round];
+  }
+
+  /** What a leader says is decided counts only for what it has sent itself. */
+  #decide(turn: Turn, link: Link, known: readonly Frame[], upTo: number): void {
+    const { ledger, company } = this.#hall;
+    const own = ledger.pledge.tailTerm === this.reign.term ? ledger.tail : [];
+    const frames = [...new Set([...own, ...known])].filter(({ last }) => last <= upTo);
+    if (frames.length === 0 || ledger.isBelowFloor) return;
+    const voters = ledger.voters.flatMap((voter) => company.linkToVoter(voter) ?? []);
+    for (const frame of frames) ledger.decide(turn, frame, voters, link);
+  }
+
+  #accept(turn: Turn): void {
+    const { ledger } = this.#hall;
+    const { term } = this.reign;
+    if (this.#accepted === this.#last) return;
+    this.#accepted = this.#last;
+    if (ledger.pledge.tailTerm !== term) return ledger.promise(turn, { tailTerm: term }, this.#mirror);
+    ledger.append(
+      turn,
+      this.#mirror.filter(({ last }) => last > ledger.last),
+    );
+  }
+
+  /** By an ordinary delta. */
+  #fetch(turn: Turn, link: Link, upTo: number): void {
+    const { bucket, origin } = this.#hall.ledger;
+    if (bucket.occupancy) return;
+    learn(link, bucket.name, new VersionVector([[origin, [1, upTo]]]));
+    turn.tell({ kind: 'mayFetch' });
+  }
+}

@@ -1,0 +1,22 @@
+import type { Core } from '../core.js';
+import type { Company } from './company.js';
+import type { Ledger } from './ledger.js';
+
+/** How a bucket with a leader is configured: docs/CONFIG.md tells what each does. */
+export interface LeaderOptions {
+  /** Canonical urls of those who found it. */
+  readonly founders: readonly string[];
+  /** Whether the config names them as voters; else they are its peers, and this one is among them. */
+  readonly areNamed: boolean;
+  readonly forward: boolean;
+  readonly heartbeatMs: number;
+  readonly electionTimeoutMs: number;
+}
+
+/** What all roles in one bucket share. */
+export interface Hall {
+  readonly core: Core;
+  readonly options: LeaderOptions;
+  readonly ledger: Ledger;
+  readonly company: Company;
+}

@@ -1,0 +1,93 @@
+import { RumeurError } from '../../data/base/errors.js';
+import type { BucketName } from '../../data/base/ids.js';
+import type { Link } from '../../wire/link.js';
+import type { StoredState } from '../batch.js';
+import type { Core } from '../core.js';
+import type { Handlers, Inputs, Listeners, Part } from '../part.js';
+import type { Turn } from '../turn.js';
+import { Assembly } from './assembly.js';
+import { Company } from './company.js';
+import type { LeaderOptions } from './hall.js';
+import { Ledger } from './ledger.js';
+
+/** The buckets that have a leader: hands to each what is meant for it. A peer without any does not have this part. */
+export class Leaders implements Part {
+  readonly name = 'leader';
+  readonly assemblies = new Map<BucketName, Assembly>();
+
+  readonly handlers: Handlers = {
+    seat: (turn, link, said) => this.#shared(link, said)?.founder.hear(turn, link, said),
+    ballot: (turn, link, ballot) => this.#founded(link, ballot)?.ballot(turn, link, ballot),
+    vote: (turn, link, vote) => this.#founded(link, vote)?.vote(turn, link, vote),
+    propose: (turn, link, proposal) => this.#founded(link, proposal)?.propose(turn, link, proposal),
+    accepted: (turn, link, accepted) => this.#founded(link, accepted)?.accepted(turn, link, accepted),
+    forward: (turn, link, forward) => this.#founded(link, forward)?.desk.forwarded(turn, link, forward),
+    ruled: (turn, link, ruled) => this.#founded(link, ruled)?.desk.ruled(turn, link, ruled),
+  };
+
+  readonly inputs: Inputs = {
+    deeds: (turn, { deeds }) => {
+      for (const asked of deeds)
+        this.#asked(turn, asked)?.desk.ask(turn, asked.request, asked.deed, asked.withinMs);
+    },
+    catchUp: (turn, asked) => this.#asked(turn, asked)?.readers.wait(turn, asked.request, asked.withinMs),
+    refound: (turn, asked) => this.#asked(turn, asked)?.refound(turn, asked.request),
+    flushed: (turn, { mark }) => this.#each(({ hall }) => hall.ledger.flushed(turn, mark)),
+    leave: (turn) => this.#each((assembly) => assembly.resign(turn)),
+  };
+
+  readonly on: Listeners = {
+    linked: (turn, { link }) => this.#each(({ founder }) => founder.introduce(turn, link)),
+    unlinked: (turn, { link }) => this.#each((assembly) => assembly.unlinked(turn, link)),
+  };
+
+  constructor(core: Core, stored: StoredState, optionsOf: (bucket: BucketName) => LeaderOptions) {
+    for (const [name, bucket] of core.buckets) {
+      if (bucket.policy.name !== 'leader') continue;
+      const ledger = new Ledger(core, bucket, stored.buckets.get(name)?.ledger);
+      this.assemblies.set(
+        name,
+        new Assembly({ core, ledger, options: optionsOf(name), company: new Company(core, ledger) }),
+      );
+    }
+  }
+
+  #stirred(bucket: BucketName): Assembly | undefined {
+    const assembly = this.assemblies.get(bucket);
+    if (assembly) assembly.isStirred = true;
+    return assembly;
+  }
+
+  #each(act: (assembly: Assembly) => void): void {
+    for (const bucket of this.assemblies.keys()) act(this.#stirred(bucket) as Assembly);
+  }
+
+  #shared(link: Link, { bucket }: { readonly bucket: BucketName }): Assembly | undefined {
+    return link.refused.has(bucket) ? undefined : this.#stirred(bucket);
+  }
+
+  /** Where the other side has told a founding, it is ours. */
+  #founded(link: Link, about: { readonly bucket: BucketName }): Assembly | undefined {
+    const assembly = this.#shared(link, about);
+    return assembly?.hall.company.saidOn(link)?.founding ? assembly : undefined;
+  }
+
+  #asked(
+    turn: Turn,
+    { bucket, request }: { readonly bucket: BucketName; readonly request: number },
+  ): Assembly | undefined {
+    const assembly = this.#stirred(bucket);
+    if (!assembly) turn.reply(request, new RumeurError('POLICY', `the bucket '${bucket}' has no leader`));
+    return assembly;
+  }
+
+  end(turn: Turn): void {
+    for (const assembly of this.assemblies.values()) assembly.settle(turn);
+  }
+
+  nextWakeAt(): number {
+    let next = Infinity;
+    for (const { dueAt } of this.assemblies.values()) next = Math.min(next, dueAt);
+    return next;
+  }
+}

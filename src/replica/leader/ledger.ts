@@ -1,0 +1,164 @@
+import { Buffer } from 'node:buffer';
+import type { OriginId } from '../../data/base/ids.js';
+import { type Intervals, NO_INTERVALS, prefix } from '../../data/intervals.js';
+import { endsTransaction } from '../../data/policies/leader.js';
+import type { Founding, Voter } from '../../wire/founding.js';
+import { Frame } from '../../wire/frame/frame.js';
+import { entriesIn } from '../../wire/frame/group.js';
+import type { Link } from '../../wire/link.js';
+import type { Bucket } from '../bucket.js';
+import type { Core } from '../core.js';
+import { know } from '../known.js';
+import { NO_PLEDGE, type Pledge, type StoredLedger } from '../pledge.js';
+import type { Turn } from '../turn.js';
+import type { Lists } from './majority.js';
+import { LEADER_KEY, recordIn, type Reign, VOTERS_KEY } from './records.js';
+
+/** Numbers that each founding has to itself: so none is given twice, and fencing tokens rise, whatever was lost before it. */
+const NUMBERS_A_FOUNDING = 2 ** 40;
+
+/** The writes of a founding come after this one. */
+export const baseOf = ({ renewals }: Founding): number => renewals.length * NUMBERS_A_FOUNDING;
+
+/** What one peer keeps of a bucket with a leader: its pledge, the tail of undecided writes, and in the store the decided ones. */
+export class Ledger {
+  readonly bucket: Bucket;
+  readonly seat: string;
+  /** The list in force and the last leader, as the store has them. */
+  voters: readonly Voter[] = [];
+  reign: Reign | undefined;
+  readonly #core: Core;
+  #pledge: Pledge;
+  #tail: readonly Frame[];
+  /** The mark of the flush that the last change waits for, and that of the last one done. */
+  #awaited = 0;
+  #flushed = 0;
+  #waiting: { readonly mark: number; readonly then: (turn: Turn) => void }[] = [];
+  /** The writes of which `voters` and `reign` were read. */
+  #readFrom = '';
+  /** A write that is known to end its transaction. */
+  #wholeAt = 0;
+
+  constructor(core: Core, bucket: Bucket, stored: StoredLedger | undefined) {
+    this.#core = core;
+    this.bucket = bucket;
+    this.#pledge = stored?.pledge ?? NO_PLEDGE;
+    this.#tail = stored?.tail.map(([, frame]) => Frame.open(Buffer.from(frame, 'base64'))) ?? [];
+    // Rule 13: who may have forgotten a vote is somebody else from now on.
+    const mayHaveForgotten = stored !== undefined || !core.isWhole;
+    this.seat = this.#pledge.seat ?? (mayHaveForgotten ? core.random.id() : core.self.peer);
+  }
+
+  get pledge(): Pledge {
+    return this.#pledge;
+  }
+
+  /** Of a bucket that is founded. */
+  get origin(): OriginId {
+    return (this.#pledge.founding as Founding).origin;
+  }
+
+  /** The decided writes that are here. */
+  get covered(): Intervals {
+    return this.#pledge.founding ? this.bucket.vector.get(this.origin) : NO_INTERVALS;
+  }
+
+  /** Up to which they all are. */
+  get decided(): number {
+    return prefix(this.covered);
+  }
+
+  /** What follows them; its first frame may begin among them. */
+  get tail(): readonly Frame[] {
+    const { decided } = this;
+    return (this.#tail = this.#tail.filter(({ last }) => last > decided));
+  }
+
+  get last(): number {
+    return Math.max(this.decided, this.#tail.at(-1)?.last ?? 0);
+  }
+
+  get lists(): Lists {
+    const coming = entriesIn(this.tail).filter(
+      (entry) => entry.key === VOTERS_KEY && !this.bucket.vector.covers(entry),
+    );
+    return [this.voters, ...coming.map((entry) => recordIn(entry) as Voter[])];
+  }
+
+  /** Others have forgotten deletes that are still to come here: an old write of the tail would bring back what they deleted. */
+  get isBelowFloor(): boolean {
+    return !this.bucket.floor.within(this.bucket.vector);
+  }
+
+  /** Rule 12: whether the store shows the bucket as it once was. It is not asked in a turn that has written. */
+  get isWhole(): boolean {
+    const { covered, decided } = this;
+    if (decided !== (covered.at(-1) ?? 0) || this.isBelowFloor) return false;
+    if (decided === this.#wholeAt) return true;
+    const [newest] = this.#core.view.dots(this.bucket.name, this.origin, decided, decided, 'rising');
+    if (newest && !endsTransaction(newest.stamp)) return false;
+    this.#wholeAt = decided;
+    return true;
+  }
+
+  /** Reads `voters` and `reign` anew, however they have come. @returns whether they are others */
+  refresh(turn: Turn): boolean {
+    const { founding } = this.#pledge;
+    if (!founding) return false;
+    const base = baseOf(founding);
+    const [voters, reign] = [VOTERS_KEY, LEADER_KEY].map((key) =>
+      turn.get(this.bucket, key).find(({ seq }) => seq > base),
+    );
+    const readFrom = `${base} ${voters?.seq} ${reign?.seq}`;
+    if (readFrom === this.#readFrom) return false;
+    this.#readFrom = readFrom;
+    this.voters = (recordIn(voters) as Voter[] | undefined) ?? founding.voters;
+    this.reign = recordIn(reign) as Reign | undefined;
+    return true;
+  }
+
+  /** @param tail takes the place of the former one, in the same transaction (rule 5) */
+  promise(turn: Turn, change: Partial<Pledge>, tail?: readonly Frame[]): void {
+    this.#pledge = { ...this.#pledge, seat: this.seat, ...change };
+    if (tail) this.#tail = tail;
+    this.#store(turn, tail ?? [], { pledge: this.#pledge, keepsAfter: tail ? null : this.decided });
+  }
+
+  append(turn: Turn, frames: readonly Frame[]): void {
+    this.#tail = [...this.tail, ...frames];
+    this.#store(turn, frames, { keepsAfter: this.decided });
+  }
+
+  #store(turn: Turn, frames: readonly Frame[], row: { pledge?: Pledge; keepsAfter: number | null }): void {
+    const appended = frames.map(({ last, bytes }) => [last, bytes.toString('base64')] as const);
+    turn.putLedger({ bucket: this.bucket.name, ...row, appended });
+    this.#awaited = turn.requestFlush(this.#core);
+  }
+
+  /** Rule 1: goes on when all that was promised and appended so far is on the disk. */
+  whenKept(turn: Turn, then: (turn: Turn) => void): void {
+    if (this.#awaited <= this.#flushed) then(turn);
+    else this.#waiting.push({ mark: this.#awaited, then });
+  }
+
+  flushed(turn: Turn, mark: number): void {
+    this.#flushed = mark;
+    while ((this.#waiting[0]?.mark ?? Infinity) <= mark) this.#waiting.shift()?.then(turn);
+  }
+
+  /**
+   * Rule 6: only now do writes come into the store, and to gossip.
+   * @param voters links to those who have them from the leader; @param from the link to the leader, unless we are it
+   */
+  decide(turn: Turn, frame: Frame, voters: readonly Link[], from?: Link): void {
+    const { bucket } = this;
+    const { origin, seqs, last, count } = frame;
+    const news = frame.entries.filter((entry) => !bucket.vector.covers(entry));
+    if (news.length === 0) return;
+    for (const entry of news) turn.apply(bucket, entry);
+    turn.cover(bucket, origin, seqs);
+    if (endsTransaction(frame.stamp(count - 1))) this.#wholeAt = last;
+    for (const link of voters) know(link, bucket, origin, seqs);
+    if (news.length === count) turn.tell({ kind: 'decided', bucket, frame, from });
+  }
+}

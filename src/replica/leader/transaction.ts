@@ -1,0 +1,125 @@
+import { compareUtf8 } from '../../data/base/bytes.js';
+import { RumeurError } from '../../data/base/errors.js';
+import { checkUnchanged } from '../../data/condition.js';
+import type { AnswerRow, LeaderOp, MembersOp } from '../../data/deed.js';
+import { dotToText } from '../../data/dot.js';
+import type { Entry } from '../../data/entry.js';
+import { type Clock, KEPT_MS, shownIn } from '../../data/mortal.js';
+import type { IncrementOp } from '../../data/op.js';
+import { FIRST_KEY, membersIn, stampOfWrite } from '../../data/policies/leader.js';
+import { stampToText } from '../../data/stamp.js';
+import { markOf, marksIn, termsOf } from '../../data/terms.js';
+import { aboutOf, type Answer, misused, REMEMBERED_MS } from '../answers.js';
+import type { Turn } from '../turn.js';
+import type { Draft } from './draft.js';
+import { ONCE_PREFIX, recordIn } from './records.js';
+
+/** What an op makes of a key; without a `value` nothing is written. */
+interface Effect extends Partial<Pick<Entry, 'value' | 'context'>> {
+  readonly sum?: number;
+}
+
+/**
+ * Drafts all of the ops, or with an error none. What a write with an id of its caller has come to is a part of it: so every later
+ * leader answers the same. @throws RumeurError `CHANGED`, `KEY_INVALID`, `VALUE_INVALID`, `VALUE_TOO_LARGE`, `ARGUMENT_INVALID`
+ */
+export function transact(
+  turn: Turn,
+  draft: Draft,
+  ops: readonly LeaderOp[],
+  now: Clock,
+): readonly AnswerRow[] {
+  const id = ops[0]?.once;
+  if (id === undefined) {
+    const { entries, rowsUpTo } = rehearse(turn, draft, ops, now);
+    draft.commit(entries);
+    return rowsUpTo(draft.last);
+  }
+  const [key, about] = [ONCE_PREFIX + id, aboutOf('', ops)];
+  const known = recordIn(draft.get(turn, key)[0]) as Pick<Answer, 'about' | 'results'> | undefined;
+  if (known && known.about !== about) throw misused(id);
+  if (known) return known.results;
+  const { entries, rowsUpTo } = rehearse(turn, draft, ops, now);
+  const results = rowsUpTo(Infinity);
+  // It counts for as long as it is kept, which is longer than any value is shown.
+  const context = termsOf(Math.max(1, now() + REMEMBERED_MS - KEPT_MS));
+  draft.commit([
+    ...entries,
+    draft.entry(entries.length, key, { value: JSON.stringify({ about, results }), context }),
+  ]);
+  return results;
+}
+
+interface Rehearsal {
+  readonly entries: readonly Entry[];
+  /** @param last the write that ends the transaction */
+  readonly rowsUpTo: (last: number) => AnswerRow[];
+}
+
+/** Each op meets what those before it have made. */
+function rehearse(turn: Turn, draft: Draft, ops: readonly LeaderOp[], now: Clock): Rehearsal {
+  const entries: Entry[] = [];
+  const written = new Map<string, Entry>();
+  const outcomes = ops.map((op) => {
+    if (op.key < FIRST_KEY) throw reserved();
+    const own = written.get(op.key);
+    const shown = shownIn(own ? [own] : draft.get(turn, op.key), now);
+    if ('ifDot' in op) checkUnchanged(shown, op);
+    const { value, context, sum } = effectOf(op, shown[0]);
+    const entry = value === undefined ? undefined : draft.entry(entries.length, op.key, { value, context });
+    if (entry) {
+      entries.push(entry);
+      written.set(op.key, entry);
+    }
+    return { found: shown.length > 0, entry, sum };
+  });
+  const rowsUpTo = (last: number): AnswerRow[] =>
+    outcomes.map(({ found, entry, sum }) => {
+      const row = entry
+        ? { found, dot: dotToText(entry), stamp: stampToText(stampOfWrite(entry.seq, entry.seq === last)) }
+        : { found };
+      return sum === undefined ? row : { ...row, sum };
+    });
+  return { entries, rowsUpTo };
+}
+
+function effectOf(op: LeaderOp, present: Entry | undefined): Effect {
+  if ('increment' in op) return count(op, present);
+  if ('members' in op) return changeMembers(op, present);
+  if ('touch' in op)
+    return present ? { value: present.value, context: termsOf(op.endsAt, marksIn(present.context)) } : {};
+  if (op.value === null) return present ? { value: null } : {};
+  return { value: op.value, context: termsOf(op.endsAt, op.tags?.map(markOf)) };
+}
+
+/** A counter is a value that is a whole number; as in Redis it keeps its time to live. */
+function count({ key, increment }: IncrementOp, present: Entry | undefined): Effect {
+  const before = Number(present?.value ?? 0);
+  const sum = before + increment;
+  if (Number.isSafeInteger(before) && Number.isSafeInteger(sum))
+    return { value: String(sum), context: present?.context, sum };
+  throw new RumeurError(
+    'VALUE_INVALID',
+    `'${key}' cannot be changed by ${increment}: its value and the sum must be safe integers`,
+    {
+      hint: 'set it to a whole number, or delete it',
+    },
+  );
+}
+
+function changeMembers({ key, members, areIn }: MembersOp, present: Entry | undefined): Effect {
+  const set = new Set(membersIn(key, present?.value ?? undefined));
+  const before = set.size;
+  for (const member of members)
+    if (areIn) set.add(member);
+    else set.delete(member);
+  const sum = Math.abs(set.size - before);
+  if (sum === 0) return { sum };
+  if (set.size === 0) return { value: null, sum };
+  return { value: JSON.stringify([...set].sort(compareUtf8)), context: present?.context, sum };
+}
+
+const reserved = (): RumeurError =>
+  new RumeurError('KEY_INVALID', 'in a bucket with a leader no key may begin with U+0000', {
+    hint: 'those are its own: begin with any other character',
+  });
