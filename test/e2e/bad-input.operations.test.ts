@@ -102,6 +102,15 @@ describe('an event', () => {
     return ack.ok;
   }
 
+  test.each([
+    ['set', ['k', 1], 'default'],
+    ['delete', ['k'], 'default'],
+    ['incr', ['k'], 'visits'],
+    ['decr', ['k'], 'visits'],
+  ])('%s names who has it as described', async (name, args, bucket) => {
+    expect(await isDone(name, [...args, { bucket, waitFor: 'all' }])).toBe(true);
+  });
+
   test.each(EVENTS.map((event) => [event.name, event] as const))(
     '%s is answered as described, and refused by name with one thing wrong',
     async (name, event) => {

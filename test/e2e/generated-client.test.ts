@@ -13,16 +13,19 @@ import type { components, paths } from './api.js';
 
 const { GET, PUT, POST, DELETE } = createClient<paths>({ baseUrl: process.argv[2] ?? '' });
 const path = { key: 'Villes/Lyon' };
+// A write may be answered with 202 too, and the types make one think of it.
+const done = <T extends { success: true }>(data: T | components['schemas']['Error'] | undefined) =>
+  data && 'success' in data ? data : undefined;
 
 const written = await PUT('/key/{key}', { params: { path, query: { ttl: 600 } }, body: { habitants: 522250 } });
-const dot: string | undefined = written.data?.dot;
+const dot: string | undefined = done(written.data)?.dot;
 const changed = await PUT('/key/{key}', { params: { path, header: { 'If-Match': '"' + dot + '"' } }, body: 'Lyon' });
 const late = await PUT('/key/{key}', { params: { path, header: { 'If-Match': '"' + dot + '"' } }, body: 'Paris' });
 const code: components['schemas']['Error']['code'] | undefined = late.error?.code;
 const page = await GET('/entries', { params: { query: { prefix: 'Villes/', limit: 10 } } });
 const rows = page.data?.entries.map(({ key, value }) => [key, value]);
 const sum = await POST('/key/{key}/incr', { params: { path, query: { bucket: 'visits' } }, body: { by: 4 } });
-const next: number = (sum.data?.value ?? 0) + 1;
+const next: number = (done(sum.data)?.value ?? 0) + 1;
 const status = await GET('/status');
 const buckets = Object.keys(status.data?.buckets ?? {}).sort();
 const gone = await DELETE('/key/{key}', { params: { path } });
@@ -32,7 +35,7 @@ await GET('/keys', { params: { query: { perfix: 'a' } } });
 // @ts-expect-error a counter counts whole numbers
 await POST('/key/{key}/incr', { params: { path }, body: 'four' });
 
-console.log(JSON.stringify({ stays: changed.response.ok, code, rows, next, buckets, gone: gone.data?.success }));
+console.log(JSON.stringify({ stays: changed.response.ok, code, rows, next, buckets, gone: done(gone.data)?.success }));
 `;
 
 const run = promisify(execFile);

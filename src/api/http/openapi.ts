@@ -197,9 +197,11 @@ function answerOf(operation: Operation): z.ZodType {
   if (list !== undefined) return z.strictObject({ ...subject, [list]: value, ...page });
   // What is missing is answered with 404.
   if (access === 'read') return value instanceof z.ZodNullable ? value.unwrap() : value;
-  const done: Record<string, z.core.$ZodType> = value instanceof z.ZodObject ? { ...value.shape } : {};
+  const { heldBy, ...done }: Record<string, z.core.$ZodType> =
+    value instanceof z.ZodObject ? value.shape : {};
   delete done['found'];
-  const all = z.strictObject({ success: z.literal(true), ...subject, ...done }).required();
+  const always = z.strictObject({ success: z.literal(true), ...subject, ...done }).required();
+  const all = heldBy ? always.extend({ heldBy }) : always;
   return name === 'set' ? all.extend(held) : all;
 }
 

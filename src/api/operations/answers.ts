@@ -227,12 +227,13 @@ const context = z
   .exactOptional()
   .describe('with `siblings`: what a write names that replaces them');
 const changed = { found, dot: written.dot.exactOptional(), stamp: written.stamp.exactOptional() };
+const heldBy = z.array(peerName).exactOptional().describe('with `waitFor`: who has it on the disk');
 
 /** What each operation answers, as `Reply`. */
 export const ANSWERS = {
   get: answer(value).extend({ found, context }),
-  set: answer(z.strictObject(written)),
-  delete: answer(z.strictObject(changed)),
+  set: answer(z.strictObject({ ...written, heldBy })),
+  delete: answer(z.strictObject({ ...changed, heldBy })),
   touch: answer(z.strictObject(changed)),
   entry: answer(z.union([row, siblings]).nullable()).extend({ found, context }),
   setMany: answer(z.strictObject({ count })),
@@ -242,8 +243,8 @@ export const ANSWERS = {
   clear: answer(z.strictObject({ count })),
   invalidate: answer(z.strictObject({ count })),
   publish: answer(z.null()),
-  incr: answer(z.strictObject({ value: z.int(), ...written })),
-  decr: answer(z.strictObject({ value: z.int(), ...written })),
+  incr: answer(z.strictObject({ value: z.int(), ...written, heldBy })),
+  decr: answer(z.strictObject({ value: z.int(), ...written, heldBy })),
   sadd: answer(z.strictObject({ added: count })),
   srem: answer(z.strictObject({ removed: count })),
   smembers: page(z.string()),

@@ -173,11 +173,15 @@ export function checkOption(
     throw misused(`there is no option ${quote(name)}`, didYouMean(name, known, names));
   }
   const schema = OPTIONS[option];
-  if (!accepts(schema, value)) throw misused(`option ${name} is ${shown(value)}, not ${expectedBy(schema)}`);
+  if (!accepts(schema, value))
+    throw misused(`option ${name} is ${shown(schema, value)}, not ${expectedBy(schema)}`);
 }
 
-function shown(value: unknown): string {
+/** Of the wrong kind the kind is told; of the right one what it says, where that is short. */
+function shown({ type = '' }: Schema, value: unknown): string {
   if (typeof value === 'number') return String(value);
-  const text = typeof value === 'string' || Array.isArray(value) ? JSON.stringify(value) : '';
+  // A list of anything but texts may be too deep to be written.
+  const isTexts = type === 'array' && Array.isArray(value) && value.every((item) => typeof item === 'string');
+  const text = isTexts || (typeof value === 'string' && type.includes('string')) ? JSON.stringify(value) : '';
   return text !== '' && text.length <= 50 ? text : describe(value);
 }
