@@ -9,13 +9,14 @@ import { evaluate, ROWS, tableOf, type Row } from './rows.js';
 import { catchUp } from './scenarios/catch-up.js';
 import { churn } from './scenarios/churn.js';
 import { cliGet } from './scenarios/cli-get.js';
+import { events } from './scenarios/events.js';
 import { http } from './scenarios/http.js';
 import { latency } from './scenarios/latency.js';
 import { limits } from './scenarios/limits.js';
 import type { Round, Scenario, Verdict } from './scenarios/scenario.js';
 import { write } from './scenarios/write.js';
 
-const SCENARIOS: readonly Scenario[] = [write, latency, catchUp, cliGet, limits, http, churn];
+const SCENARIOS: readonly Scenario[] = [write, latency, catchUp, cliGet, limits, http, events, churn];
 /** Above this share of the cores the figures are not to be trusted. */
 const QUIET = 0.05;
 /** The type of Linux's memory file system, as `statfs` tells it. */

@@ -27,8 +27,8 @@ Measures Rumeur beside a plain flooding peer on this machine, and what the machi
   --check           exit code 1 if anything has become slower than bench/budget.json says, beside the plain peer
   --keep            writes the ratios of this run there
   --report          writes the table and a chart into docs/BENCHMARKS.md
-  --only <names>    of write, latency, catch-up, cli-get, limits; separated by commas. And churn, which runs only when it is
-                    named: sets and deletes until a log would show what they leave behind
+  --only <names>    of write, latency, catch-up, cli-get, limits; separated by commas. Only when they are named run http and
+                    events, each beside its bare framework, and churn: what sets and deletes leave behind in a log
   --keys <n>        sets in write, keys in catch-up and rounds of churn (default 50000, 100000 and 1000000)
   --data <folder>   where the peers keep their data: a real disk, not a memory file system
   --profile <folder>  writes a CPU profile of every peer's process there

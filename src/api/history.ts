@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer';
-import { copyOf, utf8 } from '../data/base/bytes.js';
+import { StringDecoder } from 'node:string_decoder';
+import { copyOf } from '../data/base/bytes.js';
 import { RecentMap } from '../data/base/recent-map.js';
 import { without } from '../data/cell.js';
 import type { Dot } from '../data/dot.js';
@@ -74,7 +75,7 @@ export class History {
     let losers = this.#losers.get(bucket);
     if (!losers) this.#losers.set(bucket, (losers = new RecentMap(KEYS)));
     const key = copyOf(entry.key);
-    const replaced = gone.map((old) => ({ ...remembered(old, key), at }));
+    const replaced = gone.map((old) => remembered(old, key, at));
     losers.set(key, [...replaced, ...(losers.get(key) ?? [])].slice(0, MAX_LOSERS));
   }
 
@@ -109,11 +110,11 @@ export class History {
 }
 
 /** What lies in the log is read when somebody asks; unless it would keep much more than itself in memory until then. */
-function remembered(old: Entry, key: string): Pick<Replaced, 'entry' | 'value'> {
+function remembered(old: Entry, key: string, at: number): Replaced {
   const isLight = old instanceof FrameEntry && !(old.frame.isAtHand && old.frame.length > HEAVY_BYTES);
-  if (isLight) return { entry: old.under(key), value: undefined };
+  if (isLight) return { entry: old.under(key), value: undefined, at };
   const { origin, seq, stamp } = old;
-  return { entry: { origin, seq, stamp }, value: shownOf(old) };
+  return { entry: { origin, seq, stamp }, value: shownOf(old), at };
 }
 
 function shownOf(entry: Entry): Shown {
@@ -124,7 +125,7 @@ function shownOf(entry: Entry): Shown {
 /** A copy: a part of a string would keep all of it. */
 const beginningOf = (text: string): string =>
   // In a stream the rest of a character may still come: half of one is left out.
-  new TextDecoder().decode(utf8(text.slice(0, PREVIEW_BYTES)).subarray(0, PREVIEW_BYTES), { stream: true });
+  new StringDecoder().write(Buffer.from(text.slice(0, PREVIEW_BYTES)).subarray(0, PREVIEW_BYTES));
 
 function valueOf(entry: Entry): string | null | undefined {
   try {

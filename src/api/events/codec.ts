@@ -20,12 +20,11 @@ export class ClientEncoder extends Encoder {
   override encode(packet: Packet): (string | Uint8Array)[] {
     if (packet.type !== PacketType.EVENT && packet.type !== PacketType.ACK)
       return super.encode(packet) as string[];
-    const { data, ...head } = packet as Omit<Packet, 'data'> & { data: unknown };
-    const [prefix] = super.encode(head) as [string];
+    const address = `${packet.nsp === '/' ? '' : `${packet.nsp},`}${packet.id ?? ''}`;
     const attached: Uint8Array[] = [];
-    const text = renderJson(data, attached);
-    if (attached.length === 0) return [prefix + text];
-    return [`${packet.type + BINARY}${attached.length}-${prefix.slice(1)}${text}`, ...attached];
+    const text = renderJson(packet.data, attached);
+    if (attached.length === 0) return [`${packet.type}${address}${text}`];
+    return [`${packet.type + BINARY}${attached.length}-${address}${text}`, ...attached];
   }
 }
 

@@ -92,7 +92,8 @@ export class Connection implements Client {
     this.#shared.door.spoke(this.#socket.conn);
     const last = packet.at(-1);
     const ack = typeof last === 'function' ? (last as Ack) : undefined;
-    const [event, ...given] = ack === undefined ? packet : packet.slice(0, -1);
+    const event = packet[0];
+    const given = packet.slice(1, ack && -1);
     const name = typeof event === 'string' ? event.slice(0, 64) : String(event);
     try {
       this.#admit();

@@ -44,7 +44,7 @@ export interface Subject {
   /** The argument in the path: a key, of some a peer. */
   readonly subject: string | undefined;
   /** The value that was written: JSON text, or bytes. */
-  readonly written?: string | Uint8Array;
+  readonly written: string | Uint8Array | undefined;
   /** Whether the value under the key is that of one write, whose dot tells it from others: counters and sets are made of several. */
   readonly isOneWrite: boolean;
 }
@@ -64,12 +64,15 @@ export function send(
   if (isMissing) return sendError(reply, NOT_FOUND, { key: subject });
   const list = LISTS[operation.name];
   const name = subjectNameOf(operation);
-  const key = name === undefined ? {} : { [name]: subject };
-  if (list !== undefined) return sendJson(reply, { ...key, [list]: value, more, after });
-  if (operation.access === 'read') return sendJson(reply, value);
-  const done = { ...(value as { dot?: string } | null), found: undefined };
-  if (done.dot !== undefined && isOneWrite) reply.header('etag', `"${done.dot}"`);
-  return sendJson(reply, { success: true, ...key, ...contentOf(written), ...done }, true);
+  if (operation.access === 'read' && list === undefined) return sendJson(reply, value);
+  // Filled step by step: to spread objects of so many shapes is slow.
+  const body: Record<string, unknown> = list === undefined ? { success: true } : {};
+  if (name !== undefined) body[name] = subject;
+  if (list !== undefined) return sendJson(reply, Object.assign(body, { [list]: value, more, after }));
+  Object.assign(body, contentOf(written), value, { found: undefined });
+  const { dot } = body;
+  if (typeof dot === 'string' && isOneWrite) reply.header('etag', `"${dot}"`);
+  return sendJson(reply, body, true);
 }
 
 /** Of bytes only their number stands in JSON. */
@@ -91,7 +94,8 @@ function sendEntry(
   const row = value as { readonly value?: JsonText | Uint8Array; readonly dot?: string };
   const held = row.value;
   const isBare = isBareWanted(request, held instanceof Uint8Array ? BYTES_FORMS : JSON_FORMS);
-  reply.header('vary', [reply.getHeader('vary') ?? [], 'accept'].flat().join(', '));
+  const vary = reply.getHeader('vary');
+  reply.header('vary', vary === undefined ? 'accept' : `${String(vary)}, accept`);
   if (isOneWrite) {
     // Each form has a tag of its own, or a cache would take one for the other.
     const etag = `"${context ?? row.dot}${isBare ? ';bare' : ''}"`;
@@ -117,8 +121,9 @@ const isKnown = (tags: string | undefined, etag: string): boolean =>
 function isBareWanted({ query, raw }: FastifyRequest, types: readonly string[]): boolean {
   const { raw: flag } = query as { readonly raw?: string };
   if (flag !== undefined) return flag !== 'false';
-  // Most say nothing about it, and are spared the search.
-  const wanted = raw.headers.accept === undefined ? types[0] : accepts(raw).type([...types]);
+  const { accept = '*/*' } = raw.headers;
+  // Most do not mind, and are spared the search.
+  const wanted = accept === '*/*' ? types[0] : accepts(raw).type([...types]);
   return wanted !== 'application/json';
 }
 

@@ -9,7 +9,7 @@ import {
   type FastifyRequest,
   type preParsingHookHandler,
 } from 'fastify';
-import { RumeurError } from '../../data/base/errors.js';
+import { RumeurError, toRumeurError } from '../../data/base/errors.js';
 import type { ValueLimits } from '../json.js';
 import { renderLine } from '../operations/json-text.js';
 import { listedRow } from '../operations/data.js';
@@ -113,8 +113,16 @@ function pathOf({ raw: { url = '' } }: FastifyRequest): string {
   return end < 0 ? url : url.slice(0, end);
 }
 
-/** Answers at once where the operation does: a promise would cost a read a tenth of its time. */
-function serve(caller: Metered, request: FastifyRequest, reply: FastifyReply): Soon<FastifyReply> {
+/**
+ * Answers at once where the operation does. The framework gets neither a promise nor the reply, which looks like one: it would
+ * watch each answer to its end, with a dozen listeners.
+ */
+function serve(caller: Metered, request: FastifyRequest, reply: FastifyReply): void {
+  const answered = answer(caller, request, reply);
+  if (answered instanceof Promise) answered.catch((thrown: unknown) => void reply.send(thrown instanceof Error ? thrown : toRumeurError(thrown)));
+}
+
+function answer(caller: Metered, request: FastifyRequest, reply: FastifyReply): Soon<unknown> {
   const method = request.method === 'HEAD' ? 'GET' : request.method;
   const found = find(method, pathOf(request));
   if (!found) return notFound(request, reply);
@@ -122,19 +130,19 @@ function serve(caller: Metered, request: FastifyRequest, reply: FastifyReply): S
   const call = callOf(found, request as Asked, (bucket) => caller.service.policyOf(bucket));
   if (isStreamWanted(operation, request)) return stream(caller, reply, operation, call);
   if (operation.name === 'status')
-    return monitorStatus(caller.service).then((status) => sendJson(reply, status));
+    return monitorStatus(caller.service).then((status) => void sendJson(reply, status));
   // First, as a bucket may be unknown: nobody would hear what becomes of something that has begun.
   const about = aboutOf(caller.service, operation, call);
-  const answer = caller.meter.run(operation.name, () => operation.run(caller, call.args, call.options));
-  return soon(answer, (answered) => send(request, reply, operation, about, answered));
+  const result = caller.meter.run(operation.name, () => operation.run(caller, call.args, call.options));
+  return soon(result, (answered) => void send(request, reply, operation, about, answered));
 }
 
 /** @throws `BUCKET_UNKNOWN` */
 function aboutOf(service: PeerService, { name }: Operation, { subject, args, options }: HttpCall): Subject {
   const policy = subject === undefined ? 'lww' : service.policyOf(options.bucket ?? 'default');
   const isOneWrite = policy !== 'set' && policy !== 'counter';
-  const written = name === 'set' ? { written: args[1] as string | Uint8Array } : {};
-  return { subject, isOneWrite, ...written };
+  const written = name === 'set' ? (args[1] as string | Uint8Array) : undefined;
+  return { subject, isOneWrite, written };
 }
 
 const isStreamWanted = ({ name }: Operation, { raw }: FastifyRequest): boolean =>
@@ -146,7 +154,7 @@ async function stream(
   reply: FastifyReply,
   operation: Operation,
   { options }: HttpCall,
-): Promise<FastifyReply> {
+): Promise<void> {
   const keysOnly = operation.name === 'keys';
   const range = rangeIn(options);
   let left = options.limit ?? Infinity;
@@ -168,7 +176,7 @@ async function stream(
       if (page.after === undefined || left <= 0) return;
     }
   }
-  return reply.header('content-type', NDJSON).send(Readable.from(lines(), { objectMode: false }));
+  reply.header('content-type', NDJSON).send(Readable.from(lines(), { objectMode: false }));
 }
 
 function notFound(request: FastifyRequest, reply: FastifyReply): FastifyReply {

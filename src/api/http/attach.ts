@@ -32,10 +32,13 @@ export function attachHttp(server: Server, service: PeerService, options: HttpOp
   server.on('request', (request, response) => turns.take(request, response));
 }
 
+type Exchange = readonly [IncomingMessage, ServerResponse];
+
 /** What one connection sends without waiting is done one after the other: each request sees what those before it have done. */
 class Turns {
   readonly #handle: RequestListener;
-  readonly #waiting = new WeakMap<Socket, [IncomingMessage, ServerResponse][]>();
+  /** The first of each is being answered. */
+  readonly #waiting = new WeakMap<Socket, Exchange[]>();
 
   constructor(handle: RequestListener) {
     this.#handle = handle;
@@ -43,22 +46,23 @@ class Turns {
 
   take(request: IncomingMessage, response: ServerResponse): void {
     const { socket } = request;
-    const waiting = this.#waiting.get(socket);
-    if (!waiting) {
-      this.#waiting.set(socket, []);
-      this.#begin(request, response);
-    } else if (waiting.push([request, response]) > MOST_WAITING) {
-      waiting.length = 0;
+    let waiting = this.#waiting.get(socket);
+    if (!waiting) this.#waiting.set(socket, (waiting = []));
+    const count = waiting.push([request, response]);
+    if (count === 1) this.#begin(waiting);
+    else if (count > 1 + MOST_WAITING) {
+      waiting.length = 1;
       socket.destroy();
     }
   }
 
-  #begin(request: IncomingMessage, response: ServerResponse): void {
+  #begin(waiting: Exchange[]): void {
+    if (!waiting[0]) return;
+    const [request, response] = waiting[0];
     const { socket } = request;
-    response.once('close', () => {
-      const next = this.#waiting.get(socket)?.shift();
-      if (!next || socket.destroyed) this.#waiting.delete(socket);
-      else this.#begin(...next);
+    response.on('close', () => {
+      waiting.shift();
+      if (!socket.destroyed) this.#begin(waiting);
     });
     this.#handle(request, response);
   }

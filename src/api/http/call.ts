@@ -1,3 +1,4 @@
+import { Buffer, isUtf8 } from 'node:buffer';
 import { RumeurError } from '../../data/base/errors.js';
 import { isDot } from '../arguments.js';
 import type { BucketPolicy } from '../bucket-policy.js';
@@ -36,11 +37,10 @@ export function callOf(
   policyOf: (bucket: string) => BucketPolicy,
 ): HttpCall {
   const given = optionsOf(operation, asked.query);
-  const options = {
-    ...given,
-    ...onceIn(operation, asked.headers['idempotency-key']),
-    ...conditionsOf(operation, asked.headers, () => policyOf(given.bucket ?? 'default')),
-  };
+  const options = operation.access === 'read' ? given : Object.assign(given,
+    onceIn(operation, asked.headers['idempotency-key']),
+    conditionsOf(operation, asked.headers, () => policyOf(given.bucket ?? 'default')),
+  );
   const subject = argument === undefined ? undefined : subjectOf(argument, asked.query);
   const own = subject === undefined ? [] : [subject];
   const name = bodyArgumentOf(operation);
@@ -51,15 +51,15 @@ export function callOf(
     return { subject, args: own, options };
   }
   if (name === 'value' || name === 'message')
-    return { subject, args: [...own, valueOfBody(asked)], options: { ...options, raw: true } };
+    return { subject, args: [...own, valueOfBody(asked)], options: { raw: true, ...options } };
   if (operation.name === 'write')
-    return { subject, args: [changesIn(textOf(asked))], options: { ...options, raw: true } };
+    return { subject, args: [changesIn(textOf(asked))], options: { raw: true, ...options } };
   return { subject, args: [...own, memberOf(asked, name)], options };
 }
 
 /** `Idempotency-Key`, in quotes or without. @throws `ARGUMENT_INVALID` where nothing is written */
-function onceIn({ options, access }: Operation, key: string | readonly string[] | undefined): Options {
-  if (key === undefined || access === 'read') return {};
+function onceIn({ options }: Operation, key: string | readonly string[] | undefined): Options {
+  if (key === undefined) return {};
   const once = String(key).replace(/^"(.*)"$/, '$1');
   checkOption(options, 'once', once, refusal);
   return { once };
@@ -83,15 +83,18 @@ export const memberNameOf = (argument: ArgumentName): string | undefined =>
     : argument.match(/\w+/g)?.at(-1);
 
 /** What no path can carry, such as `..`, goes as a parameter. */
-const subjectOf = (argument: string, { key }: Asked['query']): string =>
-  argument === '' && typeof key === 'string' ? key : decodeURIComponent(argument);
+function subjectOf(argument: string, { key }: Asked['query']): string {
+  if (argument === '' && typeof key === 'string') return key;
+  return argument.includes('%') ? decodeURIComponent(argument) : argument;
+}
 
 export function optionsOf(
   operation: Pick<Operation, 'options'> & Partial<Pick<Operation, 'name' | 'http'>>,
   query: Asked['query'],
 ): Options {
   const options: Record<string, unknown> = {};
-  for (const [name, text] of Object.entries(query)) {
+  for (const name of Object.keys(query)) {
+    const text = query[name] ?? '';
     if (name === 'key' && operation.http?.path.includes('{')) continue;
     if (name === 'ttl' && operation.options.includes('ttlMs')) {
       options['ttlMs'] = millisOf(text);
@@ -127,12 +130,12 @@ const TAG = /^(?:W\/)?"([^";]*)(?:;bare)?"$/;
 
 /** `If-Match` and `If-None-Match` of a write: where all siblings were read the tag is the context of them, which the write replaces. */
 function conditionsOf(
-  { options, access }: Operation,
+  { options }: Operation,
   headers: Asked['headers'],
   policyOf: () => BucketPolicy,
 ): Options {
   const [match, noMatch] = [headers['if-match'], headers['if-none-match']];
-  if (access === 'read' || (match === undefined && noMatch === undefined)) return {};
+  if (match === undefined && noMatch === undefined) return {};
   if (!options.includes('ifDot')) throw unfit('this takes no condition');
   if (noMatch !== undefined) {
     if (noMatch !== '*' || match !== undefined) throw unfit('a write takes If-Match, or If-None-Match: *');
@@ -169,12 +172,9 @@ function checkForm({ headers }: Asked): void {
 
 /** The text of a body in UTF-8. */
 function textOf({ body }: Asked): string {
-  if (body === undefined || body === null) return '';
-  try {
-    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(body as Uint8Array);
-  } catch (cause) {
-    throw new RumeurError('VALUE_INVALID', 'the body is not UTF-8', { cause });
-  }
+  if (!Buffer.isBuffer(body)) return '';
+  if (!isUtf8(body)) throw new RumeurError('VALUE_INVALID', 'the body is not UTF-8');
+  return body.toString();
 }
 
 /** A value as JSON text, or bytes: of `text/plain` the string, of everything else the body as it stands. */

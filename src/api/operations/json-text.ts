@@ -31,14 +31,37 @@ export const renderLine = (value: unknown): string => renderJson(value).replace(
  * @param attached takes the bytes, which go beside the text
  */
 export function renderJson(value: unknown, attached: Uint8Array[] = []): string {
+  if (typeof value === 'string') return quoted(value);
+  if (typeof value === 'boolean') return value ? 'true' : 'false';
+  if (typeof value !== 'object' || value === null) return JSON.stringify(value);
   if (value instanceof JsonText) return value.text;
   if (value instanceof Uint8Array) return `{"_placeholder":true,"num":${attached.push(value) - 1}}`;
-  if (Array.isArray(value)) return `[${value.map((item) => renderJson(item, attached)).join(',')}]`;
-  if (typeof value !== 'object' || value === null) return JSON.stringify(value);
   let text = '';
-  for (const [name, member] of Object.entries(value)) {
-    if (member === undefined) continue;
-    text += `${text === '' ? '' : ','}${JSON.stringify(name)}:${renderJson(member, attached)}`;
+  if (Array.isArray(value)) {
+    for (const item of value) text += `${text === '' ? '' : ','}${renderJson(item ?? null, attached)}`;
+    return `[${text}]`;
+  }
+  for (const name of Object.keys(value)) {
+    const member = (value as Record<string, unknown>)[name];
+    if (member !== undefined) text += `${text === '' ? '' : ','}${labelOf(name)}${renderJson(member, attached)}`;
   }
   return `{${text}}`;
 }
+
+/** The names of members are mostly the same few; but ids of peers are among them. */
+const labels = new Map<string, string>();
+const MOST_LABELS = 1000;
+
+function labelOf(name: string): string {
+  let label = labels.get(name);
+  if (label !== undefined) return label;
+  if (labels.size >= MOST_LABELS) labels.clear();
+  labels.set(name, (label = `${JSON.stringify(name)}:`));
+  return label;
+}
+
+/** Anything but printable ASCII without quotes and backslashes. */
+const MAY_NEED_ESCAPES = /[^ !#-[\]-~]/;
+
+/** Most texts are short: it takes longer to call `JSON.stringify` than to look at them. */
+const quoted = (text: string): string => (MAY_NEED_ESCAPES.test(text) ? JSON.stringify(text) : `"${text}"`);
