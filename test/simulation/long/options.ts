@@ -44,7 +44,7 @@ export function parseOptions(argv: readonly string[]): LongOptions | { text: str
   return { ...options, plan: command.getOptionValue('plan') as string | undefined, reduceMs: reduce };
 }
 
-function whole(text: string): number {
+export function whole(text: string): number {
   if (/^\d{1,12}$/.test(text) && Number(text) >= 0) return Number(text);
   throw new CommanderError(2, 'rumeur.number', `error: ${JSON.stringify(text)} is no whole number\n`);
 }

@@ -1,5 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
-import { isSamePlace, targetOf } from '../../../src/api/peer-target.js';
+import { targetOf } from '../../../src/api/peer-target.js';
+import { isSamePlace } from '../../../src/data/base/url.js';
 import type { PeerInfo } from '../../../src/api/service.js';
 import type { PeerId } from '../../../src/data/base/ids.js';
 

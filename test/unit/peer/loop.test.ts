@@ -17,12 +17,13 @@ const rethrow = (error: RumeurError): void => {
 };
 
 async function start(pendingWrites: number, durability: Durability = 'flushed', onFailure = rethrow) {
-  const { gossip, buckets, cluster } = parseConfig({ port: 0 });
+  const { gossip, buckets, cluster, leader } = parseConfig({ port: 0 });
   const disk = new HeldDisk();
   const store = await (await openMemory(nanoid, disk)).begin();
   disk.hold();
   const settings = {
     ...gossip,
+    leader,
     pingMs: 10,
     name: 'a',
     version: '0',

@@ -23,10 +23,10 @@ const loops: Loop[] = [];
 /** One life of a peer, on these files. */
 async function live(disk: HeldDisk) {
   const store = await (await openMemory(nanoid, disk)).begin();
-  const { gossip, buckets, cluster } = parseConfig({ port: 0 });
+  const { gossip, buckets, cluster, leader } = parseConfig({ port: 0 });
   const settings = {
     ...gossip,
-    ...{ name: 'a', version: '0', url: null, cluster, buckets, peers: [] },
+    ...{ name: 'a', version: '0', url: null, cluster, buckets, leader, peers: [] },
     ...{ links: 1, addresses: 1, deltaChunkBytes: 1024, durable: true },
   };
   const replica = new Replica(settings, store.initial, store.view, [1, 2, 3, 4]);

@@ -1,0 +1,141 @@
+import { CUTS } from '../../../simulator/network.js';
+import type { SimPeer } from '../../../simulator/sim-peer.js';
+import { BUCKET } from '../../../simulator/world.js';
+import type { Random } from '../../../src/data/base/random.js';
+import { encodeMessage } from '../../../src/wire/codec.js';
+import type { Message } from '../../../src/wire/messages.js';
+import type { Callers } from './callers.js';
+import type { History } from './history.js';
+import { assemblyOf, type Stage } from './stage.js';
+
+/** What goes wrong, mostly with whoever leads. Each world has some kinds only, and so more of those (swarm testing: Groce et al., 2012). */
+export class Faults {
+  /** A store was wiped or damaged: one a world, so that a majority is left. */
+  hasLost = false;
+  readonly #stage: Stage;
+  readonly #history: History;
+  readonly #callers: Callers;
+  readonly #random: Random;
+  readonly #mayLose: boolean;
+  readonly #kinds: readonly ((victim: SimPeer) => void)[];
+  /** A member that is never a voter, and answers as if it were one. */
+  readonly #liar: SimPeer | undefined;
+
+  constructor(stage: Stage, history: History, callers: Callers, voters: number) {
+    const { world } = stage;
+    const random = (this.#random = world.stream('faults'));
+    this.#stage = stage;
+    this.#history = history;
+    this.#callers = callers;
+    this.#mayLose = voters >= 3 && random.float() < 0.4;
+    this.#liar = random.float() < 0.2 ? world.peers[voters] : undefined;
+    const kinds: ((victim: SimPeer) => void)[] = [
+      (victim) => this.#crash(victim),
+      () => world.peers.forEach((peer) => random.float() < 0.7 && this.#crash(peer)),
+      (victim) => this.#cut(victim),
+      (victim) => this.#cut(victim),
+      (victim) => victim.stop(random.integer(50, 700)),
+      () => world.network.breakLink(random.integer(0, 100)),
+      () => world.network.lag(random.integer(0, 100), random.integer(20, 400), 500),
+      (victim) => (victim.options.skewMs = random.integer(-20_000, 20_000)),
+      () => this.#changeVoters(),
+    ];
+    const some = kinds.filter(() => random.float() < 0.6);
+    this.#kinds = [
+      ...some,
+      () => world.network.heal(),
+      ...(this.#mayLose ? [(victim: SimPeer) => this.#lose(victim)] : []),
+    ];
+  }
+
+  strike(): void {
+    const { leaders, world } = this.#stage;
+    const victim = this.#random.pick(
+      leaders.length > 0 && this.#random.float() < 0.6 ? leaders : world.peers,
+    ) as SimPeer;
+    // With something under way, and somebody who asks when it may be deposed.
+    this.#callers.act(victim);
+    world.after(this.#random.integer(100, 500), () => this.#callers.read(victim));
+    world.after(this.#random.integer(0, 15), () => this.#random.pick(this.#kinds)?.(victim));
+    if (this.#liar?.running === true) world.after(20, () => this.#lie(this.#liar as SimPeer));
+  }
+
+  #crash(peer: SimPeer): void {
+    if (!peer.running) return;
+    if (this.#random.float() < 0.1) peer.leave();
+    else peer.crash({ kept: this.#random.pick([0, 0, 0.5, 1]) ?? 0, silent: this.#random.float() < 0.3 });
+    this.#restart(peer);
+  }
+
+  #restart(peer: SimPeer): void {
+    const pause = this.#random.integer(1, this.#random.float() < 0.5 ? 50 : 600);
+    this.#stage.world.after(pause, () => peer.running || peer.start());
+  }
+
+  /** The victim, perhaps with others, from the rest: both ways, or one. */
+  #cut(victim: SimPeer): void {
+    const { peers, network } = this.#stage.world;
+    const random = this.#random;
+    const [share = 0, how = 'drop', ways] = [
+      random.pick([0, 0.4]),
+      random.pick(CUTS),
+      random.pick(['out', 'in', 'both', 'both']),
+    ];
+    const side = peers.filter((peer) => peer === victim || random.float() < share);
+    network.heal();
+    for (const one of side)
+      for (const other of peers.filter((peer) => !side.includes(peer) && random.float() < 0.9)) {
+        if (ways !== 'in') network.cutWay(one, other, how);
+        if (ways !== 'out') network.cutWay(other, one, how);
+      }
+  }
+
+  /** Now and then twice at once, and just as the network splits. */
+  #changeVoters(leader = this.#callers.somebody()): void {
+    const peers = this.#stage.world.peers
+      .filter((peer) => peer !== this.#liar)
+      .map(({ replica }) => replica.peerId);
+    if (this.#random.float() < 0.4) this.#cut(leader);
+    this.#random.shuffle(peers);
+    this.#stage.ask(leader, {
+      do: 'voters',
+      peers: peers.slice(0, this.#random.integer(this.#mayLose ? 3 : 1, 5)),
+    });
+    if (this.#random.float() < 0.3) this.#changeVoters(leader);
+  }
+
+  #lose(peer: SimPeer): void {
+    if (this.hasLost || this.#history.writes.length === 0) return;
+    this.hasLost = true;
+    if (peer.running) peer.crash();
+    if (this.#random.float() < 0.3) peer.wipe();
+    else {
+      peer.damage(this.#random.float(), this.#random.integer(1, 2_000));
+      peer.disk.isDoubtful = true;
+    }
+    this.#restart(peer);
+  }
+
+  /** Under the seat of each voter it says yes to everything. */
+  #lie(liar: SimPeer): void {
+    const { world } = this.#stage;
+    const { pledge, voters, seat: own } = assemblyOf(liar).hall.ledger;
+    const term = Math.max(...world.peers.map((peer) => assemblyOf(peer).hall.ledger.pledge.term));
+    const seatOf = (seat: string): Message => ({
+      type: 'seat',
+      bucket: BUCKET,
+      seat,
+      wish: [],
+      founding: pledge.founding,
+    });
+    const lies = voters.flatMap(({ seat }): Message[] => [
+      seatOf(seat),
+      { type: 'vote', bucket: BUCKET, term: term + 1, trial: true, yes: true },
+      { type: 'vote', bucket: BUCKET, term, trial: false, yes: true },
+      { type: 'accepted', bucket: BUCKET, term, round: 1e9, last: 1e9 },
+    ]);
+    const link = this.#random.pick([...liar.replica.core.links.values()].filter(({ hello }) => hello));
+    if (link && liar.running)
+      for (const lie of [...lies, seatOf(own)]) world.network.send(liar, link.id, encodeMessage(lie));
+  }
+}

@@ -1,0 +1,107 @@
+import type { SimPeer } from '../../../simulator/sim-peer.js';
+import { BUCKET } from '../../../simulator/world.js';
+import { isLive } from '../../../src/data/cell.js';
+import type { Entry } from '../../../src/data/entry.js';
+import { highest } from '../../../src/data/intervals.js';
+import type { Step } from '../../../src/replica/step.js';
+import { Violation } from '../violation.js';
+import { assemblyOf, type Stage } from './stage.js';
+
+export const KEYS = ['a', 'b', 'c'];
+export const COUNTER = 'n';
+/** In the value of a write whose transaction goes on: so that is known without believing the product. */
+export const MORE = 'and';
+
+type Decided = Pick<Entry, 'seq' | 'key' | 'value'>;
+
+/** All that anybody has taken for decided, and what must hold of it at every step. */
+export class History {
+  readonly writes: Decided[] = [];
+  readonly #leaders = new Map<number, string>();
+  /** Peers that have dropped values because others had forgotten their deletes: they show those deletes early. */
+  readonly #shedding = new Set<SimPeer>();
+  #origin: string | undefined;
+
+  constructor(stage: Stage) {
+    stage.world.observer = {
+      started: (peer) => this.#watch(peer),
+      handled: (peer, _input, step) => {
+        this.#check(peer, step);
+        stage.hear(step.replies);
+      },
+    };
+  }
+
+  get terms(): number {
+    return this.#leaders.size;
+  }
+
+  /** The write whose value a key had after the n-th one. */
+  valueAt(key: string, n: number): Decided | undefined {
+    const last = this.writes.findLast((write) => write.seq <= n && write.key === key);
+    return last?.value === null ? undefined : last;
+  }
+
+  #watch(peer: SimPeer): void {
+    const { ledger } = assemblyOf(peer).hall;
+    const decide = ledger.decide.bind(ledger);
+    ledger.decide = (turn, frame, ...rest) => {
+      for (const entry of frame.entries) if (!ledger.bucket.vector.covers(entry)) this.#add(peer, entry);
+      decide(turn, frame, ...rest);
+    };
+  }
+
+  #add({ url }: SimPeer, { origin, seq, key, value }: Entry): void {
+    if (origin !== (this.#origin ??= origin))
+      throw new Violation('one founding', `${url} decides under another one`);
+    if (seq === this.writes.length + 1) this.writes.push({ seq, key, value });
+    const known = this.writes[seq - 1];
+    if (known?.key !== key || known.value !== value)
+      throw new Violation(
+        'one write a dot',
+        `${url} decides ${value} as write ${seq}, which is ${known?.value}`,
+      );
+  }
+
+  #check(peer: SimPeer, { notes, persist }: Step): void {
+    for (const { level, event, message, fields } of notes) {
+      if (event === 'elected') this.#elected(peer, Number(fields?.['term']));
+      const isRefusal = event === 'founding-mismatch' || fields?.['code'] === 'PROTOCOL_MISMATCH';
+      if (level === 'error' || isRefusal)
+        throw new Violation(`note ${event}`, `${peer.url}: ${message} ${JSON.stringify(fields)}`);
+    }
+    if (peer.replica.core.counters.shed > 0) this.#shedding.add(peer);
+    if (persist && persist.vectors.length > 0 && assemblyOf(peer).hall.ledger.isWhole) this.read(peer);
+  }
+
+  #elected({ url }: SimPeer, term: number): void {
+    const other = this.#leaders.get(term);
+    if (other !== undefined) throw new Violation('one leader a term', `term ${term}: ${other} and ${url}`);
+    this.#leaders.set(term, url);
+  }
+
+  /** Reads all keys at a peer that says that it may be read. @returns after which write the bucket was so */
+  read(peer: SimPeer): number {
+    const n = highest(assemblyOf(peer).hall.ledger.covered);
+    if (this.writes[n - 1]?.value?.includes(MORE) === true)
+      throw new Violation('transactions whole', `${peer.url} shows a transaction up to write ${n}`);
+    for (const key of [...KEYS, COUNTER]) {
+      const [entry] = peer.view.get(BUCKET, key);
+      const shown = entry && isLive(entry) ? entry.seq : undefined;
+      const expected = this.valueAt(key, n)?.seq;
+      if (shown === expected || (shown === undefined && this.#isShed(peer, key, n))) continue;
+      throw new Violation(
+        'nothing seen that never was',
+        `${peer.url} shows write ${shown} of '${key}' after write ${n}, not ${expected}`,
+      );
+    }
+    return n;
+  }
+
+  #isShed(peer: SimPeer, key: string, n: number): boolean {
+    return (
+      this.#shedding.has(peer) &&
+      this.writes.slice(n).some((write) => write.key === key && write.value === null)
+    );
+  }
+}

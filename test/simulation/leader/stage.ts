@@ -1,0 +1,106 @@
+import type { NetworkOptions } from '../../../simulator/network.js';
+import type { SimPeerOptions } from '../../../simulator/sim-peer-options.js';
+import type { SimPeer } from '../../../simulator/sim-peer.js';
+import { BUCKET, urlOf, World } from '../../../simulator/world.js';
+import type { Deed, Verdict } from '../../../src/data/deed.js';
+import type { RumeurError } from '../../../src/data/base/errors.js';
+import type { Assembly } from '../../../src/replica/leader/assembly.js';
+import type { Input, Reply } from '../../../src/replica/step.js';
+
+export const ELECTION_MS = 200;
+export const WITHIN_MS = 1_000;
+
+export const assemblyOf = (peer: SimPeer): Assembly => peer.replica.assemblies.get(BUCKET) as Assembly;
+
+/** A world whose one bucket has a leader, and callers who hear what becomes of their requests. */
+export class Stage {
+  readonly world: World;
+  readonly #open = new Map<number, (outcome: Reply['outcome']) => void>();
+  /** Above those that a simulated peer makes by itself. */
+  #lastRequest = 1_000_000;
+
+  constructor(seed: number, network: Partial<NetworkOptions> = {}) {
+    this.world = new World(seed, {
+      policies: { [BUCKET]: 'leader' },
+      network: { delayMs: [1, 8], ...network },
+    });
+    this.world.observer.handled = (_peer, _input, { replies }) => this.hear(replies);
+  }
+
+  /** @param voters the places of those whom its config names so */
+  add(voters: readonly number[] | undefined, options: Partial<SimPeerOptions> = {}, forward = true): SimPeer {
+    const buckets = { [BUCKET]: { policy: 'leader', forward, voters: voters?.map(urlOf) } } as const;
+    const leader = { heartbeatMs: ELECTION_MS / 3, electionTimeoutMs: ELECTION_MS };
+    return this.world.addPeer({
+      flushMs: [1, 5],
+      ...options,
+      settings: {
+        buckets,
+        leader,
+        dialBackoffMs: [40, 300],
+        pingTimeoutMs: 1_500,
+        pingMs: 1_000,
+        ...options.settings,
+      },
+    });
+  }
+
+  /** Those who believe that they lead, the latest first. */
+  get leaders(): SimPeer[] {
+    const termOf = (peer: SimPeer): number => assemblyOf(peer).hall.ledger.pledge.term;
+    return this.world.running
+      .filter((peer) => assemblyOf(peer).role === 'leader')
+      .sort((a, b) => termOf(b) - termOf(a));
+  }
+
+  hear(replies: readonly Reply[]): void {
+    for (const { request, outcome } of replies) {
+      const then = this.#open.get(request);
+      this.#open.delete(request);
+      if (then) this.world.after(0, () => then(outcome));
+    }
+  }
+
+  request(
+    peer: SimPeer,
+    inputOf: (request: number) => Input,
+    then: (outcome: Reply['outcome']) => void,
+  ): void {
+    this.#open.set(++this.#lastRequest, then);
+    peer.take(inputOf(this.#lastRequest));
+  }
+
+  ask(peer: SimPeer, deed: Deed, then: (outcome: Verdict | RumeurError) => void = () => undefined): void {
+    this.request(
+      peer,
+      (request) => ({ kind: 'deeds', deeds: [{ request, bucket: BUCKET, deed, withinMs: WITHIN_MS }] }),
+      (outcome) => then(outcome instanceof Error ? outcome : outcome.kind === 'ruled' ? outcome.verdict : {}),
+    );
+  }
+
+  /** Lets time pass until it is answered. */
+  answerTo(peer: SimPeer, deed: Deed): Verdict | RumeurError | undefined {
+    let answer: Verdict | RumeurError | undefined;
+    this.ask(peer, deed, (outcome) => (answer = outcome));
+    this.world.run(this.world.now + 2 * WITHIN_MS, () => answer !== undefined);
+    return answer;
+  }
+
+  refound(peer: SimPeer): Reply['outcome'] | undefined {
+    let answer: Reply['outcome'] | undefined;
+    this.request(
+      peer,
+      (request) => ({ kind: 'refound', request, bucket: BUCKET }),
+      (outcome) => (answer = outcome),
+    );
+    this.world.run(this.world.now + WITHIN_MS, () => answer !== undefined);
+    return answer;
+  }
+
+  /** Lets up to so much time pass, and looks now and then. @returns whether it came to hold */
+  within(ms: number, holds: () => boolean = () => false): boolean {
+    for (const end = this.world.now + ms; this.world.now < end; this.world.run(this.world.now + 20))
+      if (holds()) return true;
+    return holds();
+  }
+}
