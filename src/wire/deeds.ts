@@ -3,9 +3,9 @@ import * as z from 'zod';
 import { ERROR_CODES, type ErrorBody } from '../data/base/errors.js';
 import { isId, type PeerId } from '../data/base/ids.js';
 import { isJson } from '../data/base/is-json.js';
-import type { Deed, Verdict } from '../data/deed.js';
+import type { AnswerRow, Deed, LockMode, Verdict } from '../data/deed.js';
 import { bytes, type Field } from './codec/fields.js';
-import { MAX_KEY_BYTES, MAX_VOTERS } from './limits.js';
+import { MAX_KEY_BYTES, MAX_LOCK_ROWS, MAX_VOTERS } from './limits.js';
 import { MalformedMessage } from './malformed.js';
 
 /* What is forwarded to a leader, and what comes back, travels as JSON. The schemas are made when the first one comes. */
@@ -25,6 +25,20 @@ const asJson = <T>(what: string, schema: z.ZodType<T>): Field<T> => ({
   },
 });
 
+/** Of one that is too long no item is looked at. */
+export const boundedList = <T>(item: z.ZodType<T>, most: number): z.ZodType<T[]> =>
+  z.custom<unknown[]>((list) => Array.isArray(list) && list.length <= most).pipe(z.array(item));
+
+export const lockMode = (): z.ZodType<LockMode> => z.enum(['exclusive', 'shared']);
+
+export function answerRows(): z.ZodType<AnswerRow[]> {
+  const text = z.string().exactOptional();
+  return boundedList(
+    z.object({ found: z.boolean(), dot: text, stamp: text, sum: z.number().exactOptional() }),
+    MOST_LISTED,
+  );
+}
+
 function deedSchema(): z.ZodType<Deed> {
   const word = z.string().max(MAX_KEY_BYTES);
   const ms = z.number().min(0).max(Number.MAX_SAFE_INTEGER);
@@ -38,22 +52,22 @@ function deedSchema(): z.ZodType<Deed> {
         .refine((text) => text.isWellFormed() && isJson(text))
         .nullable(),
       ifDot: word.nullable().exactOptional(),
-      tags: z.array(word).max(16).exactOptional(),
+      tags: boundedList(word, 16).exactOptional(),
       endsAt,
     }),
     z.object({ ...about, increment: z.int() }),
     z.object({ ...about, touch: z.literal(true), endsAt }),
-    z.object({ ...about, members: z.array(word).max(MOST_LISTED), areIn: z.boolean() }),
+    z.object({ ...about, members: boundedList(word, MOST_LISTED), areIn: z.boolean() }),
   ]);
   const lock = { name: word, id: word };
-  const mode = z.enum(['exclusive', 'shared']);
+  const mode = lockMode();
   return z.discriminatedUnion('do', [
-    z.object({ do: z.literal('write'), ops: z.array(op).max(MOST_LISTED), isHasty: z.boolean() }),
+    z.object({ do: z.literal('write'), ops: boundedList(op, MOST_LISTED), isHasty: z.boolean() }),
     z.object({ do: z.literal('read') }),
     z.object({ do: z.literal('lock'), ...lock, mode, ttlMs: ms, waitMs: ms, waitedMs: ms, by: word }),
     z.object({ do: z.enum(['renew', 'unlock']), ...lock }),
     z.object({ do: z.literal('locks') }),
-    z.object({ do: z.literal('voters'), peers: z.array(z.custom<PeerId>(isId)).max(MAX_VOTERS) }),
+    z.object({ do: z.literal('voters'), peers: boundedList(z.custom<PeerId>(isId), MAX_VOTERS) }),
   ]);
 }
 
@@ -64,15 +78,15 @@ function rulingSchema(): z.ZodType<Ruling> {
   const [text, number] = [z.string().exactOptional(), z.number().exactOptional()];
   const lock = z.object({
     name: z.string(),
-    mode: z.enum(['exclusive', 'shared']),
+    mode: lockMode(),
     by: z.string(),
     token: number,
   });
-  const about = z.record(z.string(), z.string().or(z.number()).nullable()).exactOptional();
+  const about = z.record(z.string(), z.unknown()).exactOptional();
   return z.object({
-    rows: z.array(z.object({ found: z.boolean(), dot: text, stamp: text, sum: number })).exactOptional(),
+    rows: answerRows().exactOptional(),
     held: z.object({ token: z.number(), ttlMs: z.number() }).exactOptional(),
-    locks: z.array(lock).exactOptional(),
+    locks: boundedList(lock, MAX_LOCK_ROWS).exactOptional(),
     error: z.object({ code: z.enum(ERROR_CODES), message: z.string(), hint: text, about }).exactOptional(),
   });
 }

@@ -6,7 +6,7 @@ import { MalformedMessage } from './malformed.js';
 /** Who may vote in a bucket with a leader. */
 export interface Voter {
   readonly peer: PeerId;
-  /** Names the memory of its votes: at first the peer's id, and another one once a damaged store has lost them (rule 13). */
+  /** Names the memory of its votes: the peer's id, with another one behind it once a damaged store has lost them (rule 13). */
   readonly seat: string;
   readonly name: string;
   readonly url: string | null;

@@ -59,3 +59,5 @@ export const MAX_ORIGINS = 2 ** 16;
 /** Voters of a bucket with a leader, and how often it may be founded anew. */
 export const MAX_VOTERS = 15;
 export const MAX_RENEWALS = 1024;
+/** Holders and waiters of locks in one answer. */
+export const MAX_LOCK_ROWS = 2000;

@@ -15,8 +15,9 @@ import { type Lists, votersIn } from './majority.js';
 import { Office } from './office.js';
 import { Readers } from './readers.js';
 import type { Reign } from './records.js';
-import { foundAnew } from './refounding.js';
+import { Refounding } from './refounding.js';
 import { leadershipOf, notLeader } from './standing.js';
+import type { Voter } from '../../wire/founding.js';
 
 /** No peer has missed so many elections: who says so would use up the terms. */
 const MOST_TERMS_AHEAD = 2 ** 32;
@@ -32,6 +33,9 @@ export class Assembly {
   #leader: Leader | undefined;
   #follower: Follower | undefined;
   #office: Office | undefined;
+  #refounding: Refounding | undefined;
+  /** Whom it must be linked to, as that was last told. */
+  #needed: readonly Voter[] = [];
   /** What the store covered when its records were last read. */
   #seen: Intervals | undefined;
   /** Something has happened here in this turn. */
@@ -76,6 +80,7 @@ export class Assembly {
   ballot(turn: Turn, link: Link, ballot: Ballot): void {
     const { company, options } = this.hall;
     const seat = company.saidOn(link)?.seat;
+    this.#refounding?.hear(link, ballot);
     // Rule 16.
     const hearsLeader =
       this.#leader !== undefined ||
@@ -121,6 +126,7 @@ export class Assembly {
   unlinked(turn: Turn, link: Link): void {
     const { company } = this.hall;
     company.part(link);
+    this.desk.forget(turn, link);
     const follower = this.#hearing;
     if (!follower || company.linkTo(follower.reign.peer)) return;
     follower.heardAt = -Infinity;
@@ -159,18 +165,9 @@ export class Assembly {
   }
 
   refound(turn: Turn, request: number): void {
-    try {
-      if (this.#hearing)
-        throw new RumeurError('POLICY', `${this.#hearing.reign.name} leads the bucket: nothing is lost`, {
-          hint: 'change the voters instead',
-        });
-      const remains = foundAnew(this.hall, this.founder, turn);
-      this.resign(turn);
-      this.hall.ledger.whenKept(turn, (later) => later.reply(request, { kind: 'refounded', remains }));
-    } catch (error) {
-      if (!(error instanceof RumeurError)) throw error;
-      turn.reply(request, error);
-    }
+    if (this.#refounding)
+      turn.reply(request, new RumeurError('BUSY', 'somebody else is founding the bucket anew'));
+    else this.#refounding = new Refounding(this.hall, turn, request);
   }
 
   /** After each input: whatever has happened, what follows from it is done here. */
@@ -180,14 +177,16 @@ export class Assembly {
     this.isStirred = false;
     // Should a mistake end this, it is not tried again at once.
     this.dueAt = turn.now + options.heartbeatMs;
-    if (ledger.pledge.seat === null) ledger.promise(turn, {});
+    if (ledger.pledge.seat !== ledger.seat) ledger.promise(turn, {});
     if (!ledger.pledge.founding) this.founder.look(turn);
     this.#readRecords(turn);
+    if (!turn.wrote) this.#finishRefounding(turn);
     this.desk.wake(turn, this.#leader !== undefined);
     if (!this.#leader) this.#watchLeader(turn);
     if (this.#leader) this.#govern(turn, this.#leader);
     if (!this.#leader) this.desk.passOn(turn, this.reign && company.linkTo(this.reign.peer));
     this.#readRecords(turn);
+    this.#keepLinks(turn);
     this.readers.look(turn);
     const workAt = this.#office?.dueAt ?? (this.#leader?.isEstablished === true ? turn.now : Infinity);
     this.dueAt = Math.min(
@@ -195,7 +194,29 @@ export class Assembly {
       (this.#leader ?? this.#election).dueAt,
       this.desk.dueAt,
       this.readers.dueAt,
+      this.#refounding?.dueAt ?? Infinity,
     );
+  }
+
+  #finishRefounding(turn: Turn): void {
+    const refounding = this.#refounding;
+    if (!refounding || turn.now < refounding.dueAt) return;
+    this.#refounding = undefined;
+    refounding.finish(turn, this.founder, (this.#leader ?? this.#hearing) !== undefined);
+  }
+
+  /** Voters are linked to each other, however large the cluster; others to the leader while they want something of it. */
+  #keepLinks(turn: Turn): void {
+    const { ledger, company } = this.hall;
+    const voters = ledger.lists.flat();
+    const asked = this.desk.isEmpty ? undefined : this.reign?.peer;
+    const peers =
+      (this.#refounding ?? voters.some(company.isSelf))
+        ? voters
+        : voters.filter(({ peer }) => peer === asked && !company.linkTo(peer));
+    if (peers.length === this.#needed.length && peers.every((voter, i) => voter === this.#needed[i])) return;
+    this.#needed = peers;
+    turn.tell({ kind: 'needed', bucket: ledger.bucket, peers });
   }
 
   #watchLeader(turn: Turn): void {
@@ -217,13 +238,13 @@ export class Assembly {
   }
 
   #readRecords(turn: Turn): void {
-    const { ledger, company } = this.hall;
+    const { ledger } = this.hall;
     if (ledger.covered === this.#seen) return;
     this.#seen = ledger.covered;
     const before = ledger.voters.length;
     if (!ledger.refresh(turn)) return;
     const { voters, bucket } = ledger;
-    turn.tell({ kind: 'needed', bucket, peers: voters.some(company.isSelf) ? voters : [] });
+
     const warning = voters.length === before ? undefined : evenVotersWarning(voters.length);
     if (warning !== undefined) turn.note('warn', 'even-voters', `bucket '${bucket.name}': ${warning}`);
   }

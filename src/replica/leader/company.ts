@@ -35,9 +35,8 @@ export class Company {
     return found;
   }
 
-  /** Whether this voter is at the other side: a vote is that of whoever sends it, under whatever seat he claims. */
-  isAt(link: Link, { peer, seat }: Voter): boolean {
-    return link.hello?.peer === peer && this.#said.get(link)?.seat === seat;
+  isAt(link: Link, { seat }: Voter): boolean {
+    return this.#said.get(link)?.seat === seat;
   }
 
   linkToVoter(voter: Voter): Link | undefined {
@@ -45,8 +44,7 @@ export class Company {
     return link && this.isAt(link, voter) ? link : undefined;
   }
 
-  readonly isSelf = ({ peer, seat }: Voter): boolean =>
-    seat === this.#ledger.seat && peer === this.#core.self.peer;
+  readonly isSelf = ({ seat }: Voter): boolean => seat === this.#ledger.seat;
 
   readonly isPresent = (voter: Voter): boolean => this.isSelf(voter) || this.linkToVoter(voter) !== undefined;
 

@@ -1,11 +1,10 @@
-import { Buffer } from 'node:buffer';
 import { RumeurError } from '../../data/base/errors.js';
 import type { Deed } from '../../data/deed.js';
-import type { Link } from '../../wire/link.js';
+import { hasPushRoom, type Link } from '../../wire/link.js';
 import type { Forward, Ruled } from '../../wire/messages.js';
 import type { Turn } from '../turn.js';
-import { MOST_OPEN, MOST_OPEN_BYTES, MOST_TAIL_BYTES } from './bounds.js';
-import { tooLarge } from './draft.js';
+import { MOST_OPEN, MOST_OPEN_BYTES, MOST_TAIL_BYTES, roughly, tooLarge, weightOfWrite } from './bounds.js';
+
 import type { Hall } from './hall.js';
 import type { Petition } from './petition.js';
 import type { Readers } from './readers.js';
@@ -14,6 +13,7 @@ interface Open extends Petition {
   readonly until: number;
   /** The number of the request, where it was made at this peer: only those are forwarded. */
   readonly request: number | undefined;
+  readonly from: Link | undefined;
 }
 
 /** Those who have asked something of the leader at this peer: they wait for one, are with it, or were forwarded to it. */
@@ -34,6 +34,10 @@ export class Desk {
     this.#hall = hall;
     this.#readers = readers;
     this.#notLeader = notLeader;
+  }
+
+  get isEmpty(): boolean {
+    return this.#queued.size + this.#begun.size === 0;
   }
 
   /** A caller at this peer. */
@@ -59,13 +63,15 @@ export class Desk {
     const { deed, request, from, withinMs } = asked;
     const bytes = sizeOf(deed);
     if (bytes > MOST_TAIL_BYTES) return tell(turn, tooLarge('transaction', bytes, MOST_TAIL_BYTES));
-    if (this.#queued.size + this.#begun.size >= MOST_OPEN || this.#bytes + bytes > MOST_OPEN_BYTES)
+    if (this.#queued.size + this.#begun.size >= roomFor(deed) || this.#bytes + bytes > MOST_OPEN_BYTES)
       return tell(turn, busy());
+    if (from && deed.do === 'locks' && !hasPushRoom(from)) return tell(turn, busy());
     const open: Open = {
       deed,
+      from,
       request,
       until: turn.now + withinMs,
-      isOpen: () => this.#begun.has(open) && from?.closing !== true,
+      isOpen: () => this.#begun.has(open),
       answer: (later, outcome) => {
         if (!this.#begun.delete(open) && !this.#queued.delete(open)) return;
         if (request !== undefined) this.#forwarded.delete(request);
@@ -75,7 +81,7 @@ export class Desk {
     };
     this.#bytes += bytes;
     this.#queued.add(open);
-    this.dueAt = Math.min(this.dueAt, open.until);
+    this.dueAt = Math.min(this.dueAt, roughly(open.until));
   }
 
   /** For the leader here. */
@@ -126,28 +132,37 @@ export class Desk {
       );
   }
 
+  /** Nobody at the other side of this link hears an answer any more. */
+  forget(turn: Turn, link: Link): void {
+    for (const open of [...this.#queued, ...this.#begun]) if (open.from === link) open.answer(turn, {});
+  }
+
   /** @param isLeader whether this peer is */
   wake(turn: Turn, isLeader: boolean): void {
     if (turn.now < this.dueAt) return;
     this.dueAt = Infinity;
     for (const open of [...this.#queued, ...this.#begun]) {
-      if (open.until > turn.now) this.dueAt = Math.min(this.dueAt, open.until);
+      if (open.until > turn.now) this.dueAt = Math.min(this.dueAt, roughly(open.until));
       else if (this.#queued.has(open)) open.answer(turn, isLeader ? busy() : this.#notLeader());
       else open.answer(turn, mayHaveChanged(open) ? unknown('no majority has answered in time') : late());
     }
   }
 }
 
+/** What it takes while it waits, or its answer does. */
 function sizeOf(deed: Deed): number {
-  if (deed.do !== 'write') return 0;
+  if (deed.do !== 'write') return deed.do === 'locks' ? MOST_TAIL_BYTES : 0;
   let bytes = 0;
   for (const op of deed.ops) {
-    const texts =
-      'value' in op ? [op.key, op.value ?? '', ...(op.tags ?? [])] : 'members' in op ? op.members : [op.key];
-    for (const text of texts) bytes += Buffer.byteLength(text);
+    const { value = null, ...terms } = op as { readonly value?: string | null };
+    bytes += weightOfWrite({ key: '', value }) + JSON.stringify(terms).length;
   }
   return bytes;
 }
+
+/** Those who wait for locks leave room for writes, and both for those who hold one: it must not end for lack of room. */
+const roomFor = (deed: Deed): number =>
+  MOST_OPEN * (deed.do === 'lock' ? 1 / 2 : deed.do === 'renew' || deed.do === 'unlock' ? 2 : 1);
 
 const mayHaveChanged = ({ deed }: Open): boolean =>
   deed.do !== 'read' && deed.do !== 'locks' && deed.do !== 'renew';

@@ -8,7 +8,7 @@ import type { Frame } from '../../wire/frame/frame.js';
 import { framesOf } from '../../wire/frame/group.js';
 import { MAX_KEY_BYTES } from '../../wire/limits.js';
 import type { Turn } from '../turn.js';
-import { MOST_TAIL_BYTES, MOST_VALUE_BYTES, WRITE_BYTES } from './bounds.js';
+import { MOST_TAIL_BYTES, MOST_VALUE_BYTES, tooLarge, weightOfWrite } from './bounds.js';
 import type { Ledger } from './ledger.js';
 
 /** The bucket as it will be when all is decided that its leader has written. */
@@ -82,19 +82,11 @@ export class Draft {
 }
 
 /** What no voter would take must not come into the tail: nothing behind it could ever be decided. */
-function checkedSize({ key, value }: Entry): number {
+function checkedSize(entry: Entry): number {
+  const { key, value } = entry;
   const [keyBytes, valueBytes] = [Buffer.byteLength(key), Buffer.byteLength(value ?? '')];
   if (keyBytes > MAX_KEY_BYTES || !key.isWellFormed())
     throw new RumeurError('KEY_INVALID', 'a key, a name or an id is too long, or not well-formed Unicode');
   if (valueBytes > MOST_VALUE_BYTES) throw tooLarge('value', valueBytes, MOST_VALUE_BYTES);
-  return WRITE_BYTES + keyBytes + valueBytes;
+  return weightOfWrite(entry);
 }
-
-export const tooLarge = (what: string, bytes: number, most: number): RumeurError =>
-  new RumeurError(
-    'VALUE_TOO_LARGE',
-    `the ${what} has ${bytes} bytes; in a bucket with a leader the limit is ${most}`,
-    {
-      hint: 'nothing was written: keep large data in another bucket, and here its key',
-    },
-  );

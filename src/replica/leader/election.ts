@@ -65,10 +65,9 @@ export class Election {
   /** Answers a ballot; the term of a real one has been entered. @param seat of who stands */
   vote(turn: Turn, link: Link, seat: string, ballot: Ballot): void {
     const { ledger } = this.#hall;
-    const { term, votedFor, tailTerm } = ledger.pledge;
+    const { term, votedFor } = ledger.pledge;
     const { bucket, trial } = ballot;
-    // Rules 2 and 3.
-    const hasAll = (ballot.tailTerm - tailTerm || ballot.last - ledger.last) >= 0;
+    const hasAll = ledger.rank(ballot) >= 0;
     const isFree = trial ? ballot.term > term : ballot.term === term && (votedFor ?? seat) === seat;
     const yes = hasAll && isFree;
     if (yes && !trial) {

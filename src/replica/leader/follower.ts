@@ -48,8 +48,8 @@ export class Follower {
 
   #reflect({ bucket, base, frames, decided, round }: Propose): void {
     checkBucket(frames, bucket);
-    const isWhole = base === decided;
-    if (!isWhole && (base !== this.#last || base < decided))
+    const isAnew = base === decided;
+    if (!isAnew && (base !== this.#last || base < decided))
       throw new MalformedMessage('a proposal out of order');
     let last = base;
     for (const frame of frames) {
@@ -58,7 +58,7 @@ export class Follower {
         throw new MalformedMessage('a proposal with gaps');
       ({ last } = frame);
     }
-    const mirror = isWhole ? frames : [...this.#mirror.filter((frame) => frame.last > decided), ...frames];
+    const mirror = isAnew ? frames : [...this.#mirror.filter((frame) => frame.last > decided), ...frames];
     if (weightOf(mirror) > 4 * MOST_TAIL_BYTES) throw new MalformedMessage('a tail without end');
     [this.#mirror, this.#last, this.#round] = [mirror, last, round];
   }

@@ -26,6 +26,7 @@ export class Founder {
   /** One of our own making is not on the disk yet: nobody may hear of it, or after a crash there could be two. */
   #isSecret = false;
 
+  /** @param onFounded called when there is another founding, and with `isOurs` once more when one that we made may be told */
   constructor(hall: Hall, onFounded: (turn: Turn, isOurs: boolean) => void) {
     this.#hall = hall;
     this.#onFounded = onFounded;
@@ -52,13 +53,14 @@ export class Founder {
   hear(turn: Turn, link: Link, said: Seat): void {
     const { ledger, company } = this.#hall;
     const [ours, theirs] = [ledger.pledge.founding, said.founding];
+    // Rule 21: a vote is that of whoever sends it.
+    if (!said.seat.startsWith(link.hello?.peer ?? '')) return turn.suspect(link, 'the seat of another');
     company.meet(link, said);
     if (!theirs || (ours && nameOf(ours) === nameOf(theirs))) return;
     const objection = ours && objectionTo(theirs, ours, highest(ledger.covered));
     if (objection) return this.#refuse(turn, link, objection);
     this.#take(turn, theirs, []);
     this.#tellAll(turn);
-    this.#onFounded(turn, false);
   }
 
   #refuse(turn: Turn, link: Link, why: string): void {
@@ -76,6 +78,7 @@ export class Founder {
     if (ledger.pledge.founding)
       for (const link of core.links.values()) turn.close(link, 'a bucket was founded anew');
     ledger.promise(turn, { founding, tailTerm: 0 }, tail);
+    this.#onFounded(turn, false);
   }
 
   found(turn: Turn, founding: Founding, tail: readonly Frame[] = []): void {
@@ -116,8 +119,10 @@ export class Founder {
 
   /** The voters that the config means, or what is wrong. */
   #gather(): Voter[] | string {
-    const { core, options, company } = this.#hall;
+    const { core, options, ledger, company } = this.#hall;
     if (!core.isWhole) return 'what its damaged store held is being put back';
+    if (ledger.bucket.vector.size > 0)
+      return 'its founding was lost with a damaged store: unless another peer has it, found it anew';
     const voters = new Map<PeerId, Voter>();
     if (!options.areNamed) voters.set(core.self.peer, company.asVoter(core.self.peer) as Voter);
     for (const url of options.founders) {
@@ -141,9 +146,9 @@ const nameOf = ({ origin, renewals }: Founding): string =>
 function objectionTo(theirs: Founding, ours: Founding, newest: number): string | undefined {
   if (nameOf(ours).startsWith(nameOf(theirs)))
     return 'it was founded anew here, and the other peer has not followed';
-  const renewal = nameOf(theirs).startsWith(nameOf(ours)) ? theirs.renewals[ours.renewals.length] : undefined;
-  if (!renewal)
+  if (!nameOf(theirs).startsWith(nameOf(ours)))
     return 'it was founded twice, and the two histories cannot be joined: export one, and empty the data directories of its peers';
-  if (newest <= renewal.upTo) return undefined;
-  return `it was founded anew without the last ${newest - renewal.upTo} writes that are here: export it, and empty the data directory of this peer`;
+  const kept = Math.min(...theirs.renewals.slice(ours.renewals.length).map(({ upTo }) => upTo));
+  if (newest <= kept) return undefined;
+  return `it was founded anew without the last ${newest - kept} writes that are here: export it, and empty the data directory of this peer`;
 }

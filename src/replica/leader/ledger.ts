@@ -1,10 +1,10 @@
 import { Buffer } from 'node:buffer';
 import type { OriginId } from '../../data/base/ids.js';
-import { type Intervals, NO_INTERVALS, prefix } from '../../data/intervals.js';
+import { has, type Intervals, NO_INTERVALS, prefix } from '../../data/intervals.js';
 import { endsTransaction } from '../../data/policies/leader.js';
 import type { Founding, Voter } from '../../wire/founding.js';
 import { Frame } from '../../wire/frame/frame.js';
-import { entriesIn } from '../../wire/frame/group.js';
+
 import type { Link } from '../../wire/link.js';
 import type { Bucket } from '../bucket.js';
 import type { Core } from '../core.js';
@@ -12,13 +12,28 @@ import { know } from '../known.js';
 import { NO_PLEDGE, type Pledge, type StoredLedger } from '../pledge.js';
 import type { Turn } from '../turn.js';
 import type { Lists } from './majority.js';
-import { LEADER_KEY, recordIn, type Reign, VOTERS_KEY } from './records.js';
+import { LEADER_KEY, listIn, type Reign, reignIn, VOTERS_KEY } from './records.js';
+import type { Ballot } from '../../wire/messages.js';
 
 /** Numbers that each founding has to itself: so none is given twice, and fencing tokens rise, whatever was lost before it. */
 const NUMBERS_A_FOUNDING = 2 ** 40;
 
 /** The writes of a founding come after this one. */
 export const baseOf = ({ renewals }: Founding): number => renewals.length * NUMBERS_A_FOUNDING;
+
+interface Change {
+  readonly seq: number;
+  readonly voters: readonly Voter[];
+}
+
+const changesIn = (frames: readonly Frame[]): Change[] =>
+  frames
+    .filter((frame) => frame.keys().includes(VOTERS_KEY))
+    .flatMap(({ entries }) => entries)
+    .flatMap((entry) => {
+      const voters = entry.key === VOTERS_KEY ? listIn(entry) : undefined;
+      return voters ? { seq: entry.seq, voters } : [];
+    });
 
 /** What one peer keeps of a bucket with a leader: its pledge, the tail of undecided writes, and in the store the decided ones. */
 export class Ledger {
@@ -30,6 +45,8 @@ export class Ledger {
   readonly #core: Core;
   #pledge: Pledge;
   #tail: readonly Frame[];
+  /** The lists of voters in it. */
+  #changes: readonly Change[];
   /** The mark of the flush that the last change waits for, and that of the last one done. */
   #awaited = 0;
   #flushed = 0;
@@ -44,9 +61,12 @@ export class Ledger {
     this.bucket = bucket;
     this.#pledge = stored?.pledge ?? NO_PLEDGE;
     this.#tail = stored?.tail.map(([, frame]) => Frame.open(Buffer.from(frame, 'base64'))) ?? [];
-    // Rule 13: who may have forgotten a vote is somebody else from now on.
+    this.#changes = changesIn(this.#tail);
+    // Rule 13: who may have forgotten a vote, or runs from a copy of another, is somebody else from now on.
+    const [{ seat }, { peer }] = [this.#pledge, core.self];
     const mayHaveForgotten = stored !== undefined || !core.isWhole;
-    this.seat = this.#pledge.seat ?? (mayHaveForgotten ? core.random.id() : core.self.peer);
+    this.seat =
+      seat?.startsWith(peer) === true ? seat : mayHaveForgotten ? `${peer}/${core.random.id()}` : peer;
   }
 
   get pledge(): Pledge {
@@ -71,7 +91,7 @@ export class Ledger {
   /** What follows them; its first frame may begin among them. */
   get tail(): readonly Frame[] {
     const { decided } = this;
-    return (this.#tail = this.#tail.filter(({ last }) => last > decided));
+    return this.#tail.filter(({ last }) => last > decided);
   }
 
   get last(): number {
@@ -79,10 +99,13 @@ export class Ledger {
   }
 
   get lists(): Lists {
-    const coming = entriesIn(this.tail).filter(
-      (entry) => entry.key === VOTERS_KEY && !this.bucket.vector.covers(entry),
-    );
-    return [this.voters, ...coming.map((entry) => recordIn(entry) as Voter[])];
+    const coming = this.#changes.filter(({ seq }) => !has(this.covered, seq));
+    return [this.voters, ...coming.map(({ voters }) => voters)];
+  }
+
+  /** Above 0 where a candidate has more than we: the term of the tail counts first, and then its end (rules 2 and 3). */
+  rank({ tailTerm, last }: Ballot): number {
+    return tailTerm - this.#pledge.tailTerm || last - this.last;
   }
 
   /** Others have forgotten deletes that are still to come here: an old write of the tail would bring back what they deleted. */
@@ -112,20 +135,21 @@ export class Ledger {
     const readFrom = `${base} ${voters?.seq} ${reign?.seq}`;
     if (readFrom === this.#readFrom) return false;
     this.#readFrom = readFrom;
-    this.voters = (recordIn(voters) as Voter[] | undefined) ?? founding.voters;
-    this.reign = recordIn(reign) as Reign | undefined;
+    this.voters = listIn(voters) ?? founding.voters;
+    this.reign = reignIn(reign);
     return true;
   }
 
   /** @param tail takes the place of the former one, in the same transaction (rule 5) */
   promise(turn: Turn, change: Partial<Pledge>, tail?: readonly Frame[]): void {
     this.#pledge = { ...this.#pledge, seat: this.seat, ...change };
-    if (tail) this.#tail = tail;
+    if (tail) [this.#tail, this.#changes] = [tail, changesIn(tail)];
     this.#store(turn, tail ?? [], { pledge: this.#pledge, keepsAfter: tail ? null : this.decided });
   }
 
   append(turn: Turn, frames: readonly Frame[]): void {
     this.#tail = [...this.tail, ...frames];
+    this.#changes = [...this.#changes.filter(({ seq }) => seq > this.decided), ...changesIn(frames)];
     this.#store(turn, frames, { keepsAfter: this.decided });
   }
 

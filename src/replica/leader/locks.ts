@@ -3,23 +3,18 @@ import { getOrMake } from '../../data/base/get-or-make.js';
 import { Buffer } from 'node:buffer';
 import { type LockRow, type LockWish, MAX_LOCK_NAME_BYTES, type Verdict } from '../../data/deed.js';
 import type { Turn } from '../turn.js';
-import { MOST_LOCKS, MOST_SHARING } from './bounds.js';
+import { MOST_LOCKS, MOST_SHARING, MOST_WAITING, roughly } from './bounds.js';
 import type { Hall } from './hall.js';
 import type { Leader } from './leader.js';
 import type { Petition } from './petition.js';
-import { LOCK_PREFIX, recordIn } from './records.js';
-
-/** As it is written. */
-interface Holder extends Pick<LockWish, 'id' | 'mode' | 'ttlMs' | 'by'> {
-  /** The number of the write that gave it. */
-  readonly token: number;
-}
+import { type Holder, holdersIn, LOCK_PREFIX } from './records.js';
+import { MAX_LOCK_ROWS } from '../../wire/limits.js';
 
 interface Waiter {
   readonly wish: LockWish;
   readonly petition: Petition;
   readonly since: number;
-  until: number;
+  readonly until: number;
 }
 
 interface Lock {
@@ -43,7 +38,7 @@ export class Locks {
   constructor({ core, ledger }: Hall, leader: Leader, { now }: Turn) {
     this.#leader = leader;
     for (const [entry] of core.view.cells(ledger.bucket.name, { prefix: LOCK_PREFIX })) {
-      const holders = recordIn(entry) as Holder[] | undefined;
+      const holders = holdersIn(entry);
       if (!entry || !holders) continue;
       const timed = new Map(holders.map((holder) => [holder, now + holder.ttlMs]));
       this.#locks.set(entry.key.slice(LOCK_PREFIX.length), { holders: timed, waiters: [] });
@@ -58,14 +53,23 @@ export class Locks {
         'ARGUMENT_INVALID',
         `the name and the id of a lock are Unicode of at most ${MAX_LOCK_NAME_BYTES} bytes`,
       );
-    const renewed = this.renew(turn, name, id);
-    if (renewed.held) return this.#answer(petition, renewed);
+
     if (!this.#locks.has(name) && this.#locks.size >= MOST_LOCKS)
       throw new RumeurError('BUSY', `${MOST_LOCKS} locks are held, which is the limit`, {
         hint: 'wait until some are released',
       });
     const lock = getOrMake(this.#locks, name, (): Lock => ({ holders: new Map(), waiters: [] }));
-    dismiss(lock, id);
+    const holder = holderOf(lock, id);
+    if (holder?.mode === wish.mode) return this.#answer(petition, this.renew(turn, name, id));
+    if (holder)
+      throw new RumeurError('ARGUMENT_INVALID', `this id holds the lock as ${holder.mode}`, {
+        hint: 'release it first',
+      });
+    this.#dismiss(lock, id);
+    if (lock.waiters.length >= MOST_WAITING)
+      throw new RumeurError('BUSY', `${MOST_WAITING} wait for this lock, which is the limit`, {
+        hint: 'try again later',
+      });
     lock.waiters.push({ wish, petition, since: turn.now - waitedMs, until: turn.now + waitMs });
     lock.waiters.sort((a, b) => a.since - b.since);
     this.#settle(turn, name, lock);
@@ -83,19 +87,21 @@ export class Locks {
     const lock = this.#locks.get(name);
     if (!lock) return {};
     const holder = holderOf(lock, id);
-    if (holder) lock.holders.set(holder, -Infinity);
-    dismiss(lock, id);
+    if (holder) lock.holders.set(holder, turn.now);
+    this.#dismiss(lock, id);
     this.#settle(turn, name, lock);
     return verdictOf(holder);
   }
 
-  /** The first 10,000. */
+  /** The first 2,000. */
   rows(): LockRow[] {
-    const rows = [...this.#locks].flatMap(([name, { holders, waiters }]) => [
-      ...[...holders.keys()].map(({ mode, by, token }) => ({ name, mode, by, token })),
-      ...waiters.map(({ wish: { mode, by } }) => ({ name, mode, by })),
-    ]);
-    return rows.slice(0, MOST_LOCKS);
+    const rows: LockRow[] = [];
+    for (const [name, { holders, waiters }] of this.#locks) {
+      if (rows.length >= MAX_LOCK_ROWS) break;
+      for (const { mode, by, token } of holders.keys()) rows.push({ name, mode, by, token });
+      for (const { wish } of waiters) rows.push({ name, mode: wish.mode, by: wish.by });
+    }
+    return rows.slice(0, MAX_LOCK_ROWS);
   }
 
   wake(turn: Turn): void {
@@ -117,7 +123,7 @@ export class Locks {
     const waiting: Waiter[] = [];
     for (const waiter of lock.waiters.filter(({ petition }) => petition.isOpen())) {
       const { id, mode, ttlMs, by } = waiter.wish;
-      if (waiting.length === 0 && waiter.until > -Infinity && admits(lock, waiter.wish)) {
+      if (waiting.length === 0 && admits(lock, waiter.wish)) {
         const holder = { id, mode, ttlMs, by, token: draft.last + 1 };
         holders.set(holder, now + ttlMs);
         answers.set(waiter.petition, holder);
@@ -129,7 +135,16 @@ export class Locks {
       draft.record(LOCK_PREFIX + name, holders.size > 0 ? [...holders.keys()] : null);
     for (const [petition, holder] of answers) this.#answer(petition, verdictOf(holder));
     if (holders.size === 0) this.#locks.delete(name);
-    this.dueAt = Math.min(this.dueAt, ...holders.values(), ...waiting.map(({ until }) => until));
+    this.dueAt = Math.min(
+      this.dueAt,
+      roughly(Math.min(...holders.values(), ...waiting.map(({ until }) => until))),
+    );
+  }
+
+  /** Whoever waits under this id does so no longer, and does not get it. */
+  #dismiss({ waiters }: Lock, id: string): void {
+    const at = waiters.findIndex(({ wish }) => wish.id === id);
+    if (at >= 0) for (const { petition } of waiters.splice(at, 1)) this.#answer(petition, {});
   }
 
   #answer(petition: Petition, verdict: Verdict): void {
@@ -142,11 +157,6 @@ const holderOf = ({ holders }: Lock, id: string): Holder | undefined =>
 
 const verdictOf = (holder: Holder | undefined): Verdict =>
   holder ? { held: { token: holder.token, ttlMs: holder.ttlMs } } : {};
-
-/** Whoever waits under this id does so no longer, and does not get it. */
-function dismiss({ waiters }: Lock, id: string): void {
-  for (const waiter of waiters) if (waiter.wish.id === id) waiter.until = -Infinity;
-}
 
 function admits({ holders }: Lock, { mode }: LockWish): boolean {
   const [first] = holders.keys();

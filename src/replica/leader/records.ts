@@ -1,6 +1,13 @@
-import type { PeerId } from '../../data/base/ids.js';
+import * as z from 'zod';
+import { isId, type PeerId } from '../../data/base/ids.js';
 import type { Entry } from '../../data/entry.js';
 import { RESERVED } from '../../data/policies/leader.js';
+import type { LockWish } from '../../data/deed.js';
+import { answerRows, boundedList, lockMode } from '../../wire/deeds.js';
+import type { Voter } from '../../wire/founding.js';
+import { MAX_VOTERS } from '../../wire/limits.js';
+import type { Answer } from '../answers.js';
+import { MOST_SHARING } from './bounds.js';
 
 /* What a bucket with a leader knows of itself are ordinary writes, as JSON, under keys that no user sees. */
 
@@ -19,7 +26,41 @@ export interface Reign {
   readonly name: string;
 }
 
-export function recordIn(entry: Entry | undefined): unknown {
-  const value = entry?.value ?? null;
-  return value === null ? undefined : JSON.parse(value);
+export interface Holder extends Pick<LockWish, 'id' | 'mode' | 'ttlMs' | 'by'> {
+  /** The number of the write that gave it. */
+  readonly token: number;
 }
+
+/** Records come from peers too: what is none counts as absent, everywhere alike. */
+function reader<T>(make: () => z.ZodType<T>): (entry: Entry | undefined) => T | undefined {
+  let schema: z.ZodType<T> | undefined;
+  return (entry) => {
+    const value = entry?.value ?? null;
+    return value === null ? undefined : (schema ??= make()).safeParse(JSON.parse(value)).data;
+  };
+}
+
+export const listIn = reader<readonly Voter[]>(() => {
+  const voter = z.object({
+    peer: z.custom<PeerId>(isId),
+    seat: z.string(),
+    name: z.string(),
+    url: z.string().nullable(),
+  });
+  return boundedList(voter, MAX_VOTERS).refine(({ length }) => length > 0);
+});
+
+export const reignIn = reader<Reign>(() =>
+  z.object({ term: z.int(), peer: z.custom<PeerId>(isId), name: z.string() }),
+);
+
+export const holdersIn = reader<readonly Holder[]>(() =>
+  boundedList(
+    z.object({ id: z.string(), mode: lockMode(), ttlMs: z.number(), by: z.string(), token: z.int() }),
+    MOST_SHARING,
+  ),
+);
+
+export const answerIn = reader<Pick<Answer, 'about' | 'results'>>(() =>
+  z.object({ about: z.number(), results: answerRows() }),
+);

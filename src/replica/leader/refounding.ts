@@ -1,13 +1,16 @@
 import { RumeurError } from '../../data/base/errors.js';
 import type { OriginId } from '../../data/base/ids.js';
-import { sealEntry } from '../../data/entry.js';
+import { type Entry, sealEntry } from '../../data/entry.js';
+import { highest, NO_INTERVALS, prefix } from '../../data/intervals.js';
+import type { Remains } from '../../data/leadership.js';
 import { stampOfWrite } from '../../data/policies/leader.js';
-import type { Voter } from '../../wire/founding.js';
+import type { Founding, Voter } from '../../wire/founding.js';
 import { entriesIn, framesOf } from '../../wire/frame/group.js';
 import { MAX_RENEWALS } from '../../wire/limits.js';
+import type { Link } from '../../wire/link.js';
+import type { Ballot } from '../../wire/messages.js';
 import { activeLinks } from '../core.js';
 import { lacking } from '../known.js';
-import type { Remains } from '../../data/leadership.js';
 import type { Turn } from '../turn.js';
 import type { Founder } from './founder.js';
 import type { Hall } from './hall.js';
@@ -15,55 +18,99 @@ import { baseOf } from './ledger.js';
 import { isMajority, votersIn } from './majority.js';
 import { LEADER_KEY, VOTERS_KEY } from './records.js';
 
-/**
- * A majority is lost for good, says a person: the bucket goes on from what is here, with this peer as its only voter. The tail is
- * kept, as some of it may have been acknowledged. @throws RumeurError `POLICY`, `CATCHING_UP`
- */
-export function foundAnew(hall: Hall, founder: Founder, turn: Turn): Remains {
-  checkLost(hall);
-  const { core, ledger, company } = hall;
-  const { bucket, decided, isWhole } = ledger;
-  const former = ledger.pledge.founding;
-  const missing = votersIn(ledger.lists).filter((voter) => !company.isPresent(voter));
-  const origin = former?.origin ?? (core.random.id() as OriginId);
-  const renewals = former ? [...former.renewals, { id: core.random.id(), upTo: decided }] : [];
-  const founding = { origin, renewals, voters: [company.asVoter(core.self.peer) as Voter] };
-  const base = baseOf(founding);
-  const kept = entriesIn(ledger.tail)
-    .filter(({ key, seq }) => seq > decided && seq > (turn.get(bucket, key)[0]?.seq ?? 0))
-    .filter(({ key }) => key !== VOTERS_KEY && key !== LEADER_KEY);
-  const tail = kept.map(({ key, value, context }, i) => {
-    const seq = base + 1 + i;
-    return sealEntry({ key, value, context, origin, seq, stamp: stampOfWrite(seq, i === kept.length - 1) });
-  });
-  if (base > 0) turn.cover(bucket, origin, [1, base]);
-  founder.found(turn, founding, framesOf(bucket.name, tail));
-  return { decided, undecided: kept.length, isWhole, missing: missing.map(({ name }) => name) };
-}
+/** The voters are dialled and listened to for so many election time-outs, before they are taken for lost. */
+const LISTEN_TIMEOUTS = 3;
 
-function checkLost({ core, ledger, company }: Hall): void {
-  const { bucket, lists, pledge } = ledger;
-  // The first election takes all of them.
-  const canElect =
-    ledger.last === 0 ? ledger.voters.every(company.isPresent) : isMajority(lists, company.isPresent);
-  if (pledge.founding && canElect)
-    throw new RumeurError(
-      'POLICY',
-      `a majority of the voters of '${bucket.name}' is there: nothing is lost`,
-      {
-        hint: 'change the voters instead, which loses no write',
-      },
-    );
-  if (pledge.founding?.renewals.length === MAX_RENEWALS)
-    throw new RumeurError(
-      'POLICY',
-      `'${bucket.name}' was founded anew ${MAX_RENEWALS} times, which is the limit`,
-      {
-        hint: 'export it, and import it into a bucket of another name',
-      },
-    );
-  if (!core.isWhole || activeLinks(core).some((link) => lacking(link, bucket).size > 0))
-    throw new RumeurError('CATCHING_UP', `more of '${bucket.name}' is on its way to this peer`, {
+/** A majority is lost for good, says a person: unless it answers after all, the bucket goes on from what is here, with this peer as its only voter. */
+export class Refounding {
+  readonly dueAt: number;
+  readonly #hall: Hall;
+  readonly #request: number;
+  /** A voter that is left too, and has more. */
+  #better: string | undefined;
+
+  constructor(hall: Hall, { now }: Turn, request: number) {
+    this.#hall = hall;
+    this.#request = request;
+    this.dueAt = now + LISTEN_TIMEOUTS * hall.options.electionTimeoutMs;
+  }
+
+  /** Whoever is left stands for election again and again, and tells by that how much it has. */
+  hear(link: Link, ballot: Ballot): void {
+    if (this.#hall.ledger.rank(ballot) > 0) this.#better = link.hello?.name;
+  }
+
+  /** Does it or refuses, and answers. @param hearsLeader whether one is alive for all that this peer can tell */
+  finish(turn: Turn, founder: Founder, hearsLeader: boolean): void {
+    const { ledger, company } = this.#hall;
+    const refusal = this.#refusal(hearsLeader);
+    if (refusal) return turn.reply(this.#request, refusal);
+    const [founding, kept] = [this.#successor(), this.#undecided(turn)];
+    const [{ origin }, base] = [founding, baseOf(founding)];
+    const missing = votersIn(ledger.lists).flatMap((voter) => (company.isPresent(voter) ? [] : voter.name));
+    const isWhole = ledger.pledge.founding ? ledger.isWhole : base === 0;
+    const remains: Remains = {
+      decided: founding.renewals.at(-1)?.upTo ?? 0,
+      undecided: kept.length,
+      isWhole,
+      missing,
+    };
+    const tail = kept.map(({ key, value, context }, i) => {
+      const seq = base + 1 + i;
+      return sealEntry({ key, value, context, origin, seq, stamp: stampOfWrite(seq, i === kept.length - 1) });
+    });
+    if (base > 0) turn.cover(ledger.bucket, origin, [1, base]);
+    founder.found(turn, founding, framesOf(ledger.bucket.name, tail));
+    ledger.whenKept(turn, (later) => later.reply(this.#request, { kind: 'refounded', remains }));
+  }
+
+  /** Its writes come after all that are here, also where damage has left nothing else of the former one. */
+  #successor(): Founding {
+    const { core, ledger, company } = this.#hall;
+    const former = ledger.pledge.founding;
+    const [[stored, covered] = [undefined, NO_INTERVALS]] = ledger.bucket.vector.entries();
+    const origin = former?.origin ?? stored ?? (core.random.id() as OriginId);
+    const renewals = [...(former?.renewals ?? [])];
+    const founding = { origin, renewals, voters: [company.asVoter(core.self.peer) as Voter] };
+    while (renewals.length === former?.renewals.length || baseOf(founding) < highest(covered))
+      renewals.push({ id: core.random.id(), upTo: prefix(covered) });
+    return founding;
+  }
+
+  /** Some of the tail may have been acknowledged, so it is kept: unless later writes are known to have overtaken it. */
+  #undecided(turn: Turn): Entry[] {
+    const { bucket, tail, reign, pledge, isBelowFloor } = this.#hall.ledger;
+    if (isBelowFloor || (reign?.term ?? 0) > pledge.tailTerm) return [];
+    return entriesIn(tail)
+      .filter(
+        (entry) => !bucket.vector.covers(entry) && entry.seq > (turn.get(bucket, entry.key)[0]?.seq ?? 0),
+      )
+      .filter(({ key }) => key !== VOTERS_KEY && key !== LEADER_KEY);
+  }
+
+  #refusal(hearsLeader: boolean): RumeurError | undefined {
+    const { core, ledger, company } = this.#hall;
+    const { bucket, lists, pledge } = ledger;
+    // The first election takes all of them.
+    const canElect =
+      ledger.last === 0 ? ledger.voters.every(company.isPresent) : isMajority(lists, company.isPresent);
+    if (hearsLeader || (pledge.founding && canElect))
+      return refused(
+        `a majority of the voters of '${bucket.name}' is there: nothing is lost`,
+        'change the voters instead, which loses no write',
+      );
+    if (this.#better !== undefined)
+      return refused(`${this.#better} has later writes of '${bucket.name}'`, 'found it anew there');
+    if (pledge.founding?.renewals.length === MAX_RENEWALS)
+      return refused(
+        `'${bucket.name}' was founded anew ${MAX_RENEWALS} times, which is the limit`,
+        'export it, and import it into a bucket of another name',
+      );
+    if (core.isWhole && activeLinks(core).every((link) => lacking(link, bucket).size === 0)) return undefined;
+    return new RumeurError('CATCHING_UP', `more of '${bucket.name}' is on its way to this peer`, {
       hint: 'try again when it is in sync with the peers that are left',
     });
+  }
 }
+
+const refused = (message: string, hint: string): RumeurError => new RumeurError('POLICY', message, { hint });

@@ -4,9 +4,11 @@ import type { Voter } from '../../wire/founding.js';
 import type { Hall } from './hall.js';
 import type { Reign } from './records.js';
 
+const FLEETING = 'this voter keeps its data in memory: after a restart it is another peer, and votes no more';
+
 /** How a bucket stands, for people. @param obstacle what its founding waits for, as long as there is none */
 export function leadershipOf(
-  { ledger, company }: Hall,
+  { core, ledger, company }: Hall,
   role: Role,
   reign: Reign | undefined,
   obstacle: string,
@@ -18,8 +20,9 @@ export function leadershipOf(
     linked: company.isPresent(voter),
   });
   const [voters = [], nextVoters] = ledger.lists.map((list) => list.map(infoOf));
+  const isFleeting = !core.options.durable && ledger.voters.some(company.isSelf);
   const warning = ledger.pledge.founding
-    ? evenVotersWarning(voters.length)
+    ? (evenVotersWarning(voters.length) ?? (isFleeting ? FLEETING : undefined))
     : `it is not founded yet: ${obstacle}`;
   return {
     role,

@@ -9,10 +9,11 @@ import type { IncrementOp } from '../../data/op.js';
 import { FIRST_KEY, membersIn, stampOfWrite } from '../../data/policies/leader.js';
 import { stampToText } from '../../data/stamp.js';
 import { markOf, marksIn, termsOf } from '../../data/terms.js';
-import { aboutOf, type Answer, misused, REMEMBERED_MS } from '../answers.js';
+import { aboutOf, misused, REMEMBERED_MS } from '../answers.js';
 import type { Turn } from '../turn.js';
 import type { Draft } from './draft.js';
-import { ONCE_PREFIX, recordIn } from './records.js';
+import { answerIn, ONCE_PREFIX } from './records.js';
+import { MOST_TAIL_BYTES, tooLarge } from './bounds.js';
 
 /** What an op makes of a key; without a `value` nothing is written. */
 interface Effect extends Partial<Pick<Entry, 'value' | 'context'>> {
@@ -36,7 +37,7 @@ export function transact(
     return rowsUpTo(draft.last);
   }
   const [key, about] = [ONCE_PREFIX + id, aboutOf('', ops)];
-  const known = recordIn(draft.get(turn, key)[0]) as Pick<Answer, 'about' | 'results'> | undefined;
+  const known = answerIn(draft.get(turn, key)[0]);
   if (known && known.about !== about) throw misused(id);
   if (known) return known.results;
   const { entries, rowsUpTo } = rehearse(turn, draft, ops, now);
@@ -60,11 +61,15 @@ interface Rehearsal {
 function rehearse(turn: Turn, draft: Draft, ops: readonly LeaderOp[], now: Clock): Rehearsal {
   const entries: Entry[] = [];
   const written = new Map<string, Entry>();
+  let read = 0;
   const outcomes = ops.map((op) => {
     if (op.key < FIRST_KEY) throw reserved();
     const own = written.get(op.key);
     const shown = shownIn(own ? [own] : draft.get(turn, op.key), now);
     if ('ifDot' in op) checkUnchanged(shown, op);
+    // A few short ops must not have large values read and written again without end.
+    if (!('value' in op)) read += shown[0]?.value?.length ?? 0;
+    if (read > MOST_TAIL_BYTES) throw tooLarge('transaction', read, MOST_TAIL_BYTES);
     const { value, context, sum } = effectOf(op, shown[0]);
     const entry = value === undefined ? undefined : draft.entry(entries.length, op.key, { value, context });
     if (entry) {

@@ -1,12 +1,15 @@
 import { CUTS } from '../../../simulator/network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { BUCKET } from '../../../simulator/world.js';
+import { BUCKET, type Observer } from '../../../simulator/world.js';
 import type { Random } from '../../../src/data/base/random.js';
 import { encodeMessage } from '../../../src/wire/codec.js';
 import type { Message } from '../../../src/wire/messages.js';
 import type { Callers } from './callers.js';
 import type { History } from './history.js';
 import { assemblyOf, type Stage } from './stage.js';
+
+/** For how long things go wrong, milliseconds. */
+export const FAULTS_MS = 2_000;
 
 /** What goes wrong, mostly with whoever leads. Each world has some kinds only, and so more of those (swarm testing: Groce et al., 2012). */
 export class Faults {
@@ -40,6 +43,7 @@ export class Faults {
       (victim) => (victim.options.skewMs = random.integer(-20_000, 20_000)),
       () => this.#changeVoters(),
     ];
+    if (random.float() < 0.35) this.#lieInWait();
     const some = kinds.filter(() => random.float() < 0.6);
     this.#kinds = [
       ...some,
@@ -54,10 +58,31 @@ export class Faults {
       leaders.length > 0 && this.#random.float() < 0.6 ? leaders : world.peers,
     ) as SimPeer;
     // With something under way, and somebody who asks when it may be deposed.
-    this.#callers.act(victim);
-    world.after(this.#random.integer(100, 500), () => this.#callers.read(victim));
+    for (let i = this.#random.pick([0, 0, 1, 4]) ?? 0; i > 0; i--)
+      world.after(this.#random.integer(0, 20), () => this.#callers.act(victim));
+    world.after(this.#random.integer(280, 400), () => this.#callers.read(victim));
     world.after(this.#random.integer(0, 15), () => this.#random.pick(this.#kinds)?.(victim));
-    if (this.#liar?.running === true) world.after(20, () => this.#lie(this.#liar as SimPeer));
+    if (this.#liar?.running === true) world.after(20, () => this.#lie(this.#liar as SimPeer, victim));
+  }
+
+  /** The worst moments are short, and chance seldom hits them: just after a founding, an election, a vote, or a leader's first decision. */
+  #lieInWait(): void {
+    const { world } = this.#stage;
+    const [{ observer }, random] = [world, this.#random];
+    const handled: Observer['handled'] = (peer, input, step) => {
+      observer.handled?.(peer, input, step);
+      const hasPromised = step.persist?.ledgers?.some(({ pledge }) => pledge?.founding) === true;
+      if (!hasPromised || world.now > FAULTS_MS - 100) return;
+      const { role, hall } = assemblyOf(peer);
+      const isFounder = hall.ledger.pledge.term === 0 && peer.place === 0;
+      if (random.float() > (role === 'leader' || isFounder ? 0.7 : 0.04)) return;
+      world.after(random.integer(0, 40), () => {
+        if (role !== 'leader' || random.float() < 0.3) return this.#crash(peer);
+        this.#cut(peer);
+        for (let i = random.integer(0, 4); i > 0; i--) this.#callers.act(peer);
+      });
+    };
+    world.observer = { ...observer, handled };
   }
 
   #crash(peer: SimPeer): void {
@@ -84,7 +109,9 @@ export class Faults {
     const side = peers.filter((peer) => peer === victim || random.float() < share);
     network.heal();
     for (const one of side)
-      for (const other of peers.filter((peer) => !side.includes(peer) && random.float() < 0.9)) {
+      for (const other of peers.filter(
+        (peer) => !side.includes(peer) && peer !== this.#liar && random.float() < 0.9,
+      )) {
         if (ways !== 'in') network.cutWay(one, other, how);
         if (ways !== 'out') network.cutWay(other, one, how);
       }
@@ -104,9 +131,11 @@ export class Faults {
     if (this.#random.float() < 0.3) this.#changeVoters(leader);
   }
 
+  /** Often so that those who have all the writes are away when it is back. */
   #lose(peer: SimPeer): void {
     if (this.hasLost || this.#history.writes.length === 0) return;
     this.hasLost = true;
+    if (this.#random.float() < 0.7) this.#cut(this.#random.pick(this.#stage.world.peers) as SimPeer);
     if (peer.running) peer.crash();
     if (this.#random.float() < 0.3) peer.wipe();
     else {
@@ -117,7 +146,7 @@ export class Faults {
   }
 
   /** Under the seat of each voter it says yes to everything. */
-  #lie(liar: SimPeer): void {
+  #lie(liar: SimPeer, to: SimPeer): void {
     const { world } = this.#stage;
     const { pledge, voters, seat: own } = assemblyOf(liar).hall.ledger;
     const term = Math.max(...world.peers.map((peer) => assemblyOf(peer).hall.ledger.pledge.term));
@@ -134,7 +163,7 @@ export class Faults {
       { type: 'vote', bucket: BUCKET, term, trial: false, yes: true },
       { type: 'accepted', bucket: BUCKET, term, round: 1e9, last: 1e9 },
     ]);
-    const link = this.#random.pick([...liar.replica.core.links.values()].filter(({ hello }) => hello));
+    const link = [...liar.replica.core.links.values()].find(({ hello }) => hello?.url === to.url);
     if (link && liar.running)
       for (const lie of [...lies, seatOf(own)]) world.network.send(liar, link.id, encodeMessage(lie));
   }

@@ -67,7 +67,7 @@ export class History {
     for (const { level, event, message, fields } of notes) {
       if (event === 'elected') this.#elected(peer, Number(fields?.['term']));
       const isRefusal = event === 'founding-mismatch' || fields?.['code'] === 'PROTOCOL_MISMATCH';
-      if (level === 'error' || isRefusal)
+      if (level === 'error' || (isRefusal && !message.includes('the seat of another')))
         throw new Violation(`note ${event}`, `${peer.url}: ${message} ${JSON.stringify(fields)}`);
     }
     if (peer.replica.core.counters.shed > 0) this.#shedding.add(peer);

@@ -15,7 +15,7 @@ const mutant = (name: string, found: RegExp, ...patches: Mutant['patches']): Mut
   patches,
 });
 
-const RANK = '(ballot.tailTerm - tailTerm || ballot.last - ledger.last) >= 0';
+const RANK = 'ledger.rank(ballot) >= 0';
 
 export const MUTANTS: readonly Mutant[] = [
   mutant('1: answers before the disk has it', SPLIT, ['ledger', 'this.#awaited <= this.#flushed', 'true']),
@@ -76,17 +76,12 @@ export const MUTANTS: readonly Mutant[] = [
   ]),
   mutant('13: a damaged store votes on', SPLIT, ['ledger', 'stored !== undefined || !core.isWhole', 'false']),
   mutant('14: the new list alone decides', SPLIT, ['leader', '[...this.lists, voters]', '[voters]']),
-  mutant('14: the old list alone elects', SPLIT, [
-    'election',
-    'isMajority(lists, hasVoted)',
-    'isMajority(lists.slice(0, 1), hasVoted)',
-  ]),
+  mutant('14: a candidate goes by the old list alone', SPLIT, ['ledger', '!has(this.covered, seq)', 'false']),
   mutant(
-    '14: a second change takes the place of the first',
+    '14: a second change begins before the first is decided',
     SPLIT,
     ['office', 'if (coming)\n      throw', 'if (false) throw'],
-    ['leader', '[...this.lists, voters]', '[this.lists[0], voters]'],
-    ['ledger', '...coming.map(', '...coming.slice(-1).map('],
+    ['leader', '[...this.lists, voters]', '[this.lists.at(-1), voters]'],
   ),
   mutant('15: no trial', /a sound leader stays/, ['election', 'trial = true', 'trial = false']),
   mutant('16: votes while it hears a leader', /a sound leader stays/, ['assembly', ' || hearsLeader', '']),
@@ -113,9 +108,9 @@ export const MUTANTS: readonly Mutant[] = [
     'this.#tellAll(turn);',
   ]),
   mutant('21: a vote is that of whose seat is claimed', SPLIT, [
-    'company',
-    'link.hello?.peer === peer && this.#said.get(link)',
-    'this.#said.get(link)',
+    'founder',
+    "!said.seat.startsWith(link.hello?.peer ?? '')",
+    'false',
   ]),
   mutant('22: ids of callers are not looked up', /once/, [
     'transaction',

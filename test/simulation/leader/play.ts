@@ -2,12 +2,10 @@ import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { urlOf } from '../../../simulator/world.js';
 import { kindOf, messageOf, Violation } from '../violation.js';
 import { Callers } from './callers.js';
-import { Faults } from './faults.js';
+import { Faults, FAULTS_MS } from './faults.js';
 import { History } from './history.js';
 import { assemblyOf, ELECTION_MS, Stage } from './stage.js';
 
-/** For how long things go wrong, milliseconds. */
-const FAULTS_MS = 2_000;
 const VOTERS = [1, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5, 5, 7];
 
 /** What has happened in a world: a check that never meets its case proves nothing. */
