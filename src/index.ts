@@ -26,6 +26,7 @@ export type {
   OpenOptions,
   PeerChange,
   RangeOptions,
+  ReadOptions,
   SafetyOptions,
   SiblingValues,
   SpanOptions,
@@ -50,6 +51,7 @@ export type { ExplainedArrival, ExplainedWrite, PeerName, ReplacedWrite } from '
 export type { BucketComparison, DifferentWrite, VerifyOptions } from './api/comparison.js';
 export type { Invalid } from './api/pattern.js';
 export type { BucketPolicy } from './api/bucket-policy.js';
+export type { LeaderInfo, Leadership, Remains, Role, VoterInfo } from './data/leadership.js';
 export { VERSION } from './peer/version.js';
 export { type ErrorBody, type ErrorCode, RumeurError } from './data/base/errors.js';
 export type { PeerId } from './data/base/ids.js';

@@ -86,7 +86,9 @@ const origins = ({
   ...(expiresAt < Infinity
     ? [`  ${expiresAt > Date.now() ? 'ends ' : 'ended'}      ${timeText(expiresAt)}`]
     : []),
-  `  written    ${timeText(time)} by ${peer ? peerText(peer) : `a peer that nobody has named (origin ${origin})`}`,
+  time === null
+    ? '  written    by the leader, which numbers writes and keeps no time'
+    : `  written    ${timeText(time)} by ${peer ? peerText(peer) : `a peer that nobody has named (origin ${origin})`}`,
   `  came       ${came ? `${timeText(came.at)} ${CAME[came.how]}${came.peer ? peerText(came.peer) : ''}` : 'before this peer was started, or too long ago'}`,
   `  dot        ${dot}`,
   `  stamp      ${stamp}`,
@@ -94,6 +96,7 @@ const origins = ({
 
 const CAME = {
   written: 'written here',
+  decided: 'when a majority had it',
   push: 'at once from ',
   delta: 'in catching up, from ',
   repair: 'when differences were repaired, from ',

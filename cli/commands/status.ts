@@ -5,7 +5,6 @@ import { duration } from '../duration.js';
 import { gossipLines } from '../gossip-text.js';
 import { levelsTable } from '../levels-text.js';
 import { print, shownName } from '../output.js';
-import { ofBucket } from '../status-bucket.js';
 import { lagLines, peersTable, syncLine } from '../sync-text.js';
 import { shownSize } from '../sizes.js';
 import { table } from '../table.js';
@@ -23,9 +22,7 @@ it has. Two peers with the same hash of a bucket hold the same data. --bucket le
 
   async run({ session }) {
     const client = await session.connect();
-    const { value } = await client.call('status', {});
-    const { bucket } = session.options;
-    const status = bucket === undefined ? (value as Status) : ofBucket(value as Status, bucket);
+    const status = (await client.call('status', session.eventOptions())).value as Status;
     await print(session.json ? `${JSON.stringify(status)}\n` : statusText(status));
     return undefined;
   },

@@ -34,7 +34,13 @@ const OF_ONE_ENTRY: ReadonlySet<ErrorCode> = new Set([
   'POLICY',
 ]);
 /** May pass: a disk gets over most errors within seconds. */
-const PASSING: ReadonlySet<ErrorCode> = new Set(['OVERLOADED', 'RATE_LIMITED', 'DISK_FULL', 'DISK_FAILED']);
+const PASSING: ReadonlySet<ErrorCode> = new Set([
+  'OVERLOADED',
+  'RATE_LIMITED',
+  'DISK_FULL',
+  'DISK_FAILED',
+  'BUSY',
+]);
 
 interface Batch {
   readonly entries: readonly Entry[];

@@ -21,6 +21,7 @@ export async function clearRange(
       hint: 'an empty prefix is all keys of the bucket',
     });
   }
+  if (service.policyOf(bucket) === 'leader') await service.freshen(bucket);
   let count = 0;
   let after = range.after;
   do {

@@ -4,6 +4,7 @@ import type { BucketName, OriginId } from '../data/base/ids.js';
 import { copyOf } from '../data/base/bytes.js';
 import type { Cell } from '../data/cell.js';
 import { type Clock, endOf } from '../data/mortal.js';
+import type { PolicyName } from '../data/policy.js';
 import type { Bucket } from '../replica/bucket.js';
 import type { View } from '../replica/view.js';
 
@@ -20,6 +21,8 @@ interface End {
   /** Milliseconds since 1970. */
   readonly at: number;
 }
+
+export const canExpire = (policy: PolicyName): boolean => policy === 'lww' || policy === 'leader';
 
 const newHeap = (): Heap<End> => new Heap<End>((a, b) => a.at < b.at);
 
@@ -81,21 +84,27 @@ export class Expiries {
     this.#ends.clear();
     this.#tidy();
     for (const { name, policy, tombstones, vector } of [...buckets]) {
-      if (policy.name !== 'lww' || tombstones === 0) continue;
+      if (!canExpire(policy.name) || tombstones === 0) continue;
       for (const [origin] of vector.clone().entries())
         for (let next = 1; next > 0;) {
           await nextTurn();
           if (life !== this.#life || isOver()) return;
-          next = this.#look(view, name, origin, next);
+          next = this.#look(view, { name, policy }, origin, next);
         }
     }
   }
 
   /** @returns the seq to go on from, 0 at the end */
-  #look(view: View, bucket: BucketName, origin: OriginId, from: number): number {
+  #look(
+    view: View,
+    { name: bucket, policy }: Pick<Bucket, 'name' | 'policy'>,
+    origin: OriginId,
+    from: number,
+  ): number {
     let left = AT_ONCE;
     for (const entry of view.tombstones(bucket, origin, from, Number.MAX_SAFE_INTEGER)) {
       if (left-- === 0) return entry.seq;
+      if (policy.isReserved?.(entry.key) === true) continue;
       const at = endOf(entry);
       if (at < Infinity && at > this.#now()) this.#add({ bucket, key: copyOf(entry.key), at });
     }

@@ -65,7 +65,7 @@ export class Explainer {
     return cell.map((entry) => ({
       value: contentOf(bucket.policy.name, entry),
       ...(endOf(entry) < Infinity ? { expiresAt: endOf(entry) } : {}),
-      ...this.#write(entry, this.#history.arrivalOf(bucket.name, entry)),
+      ...this.#write(bucket, entry, this.#history.arrivalOf(bucket.name, entry)),
     }));
   }
 
@@ -77,21 +77,26 @@ export class Explainer {
       preview: shown === undefined ? '' : shown,
       bytes,
       replacedAt,
-      ...this.#write(loser, arrival),
+      ...this.#write(bucket, loser, arrival),
     };
   }
 
-  #write(entry: Pick<Entry, 'origin' | 'seq' | 'stamp'>, arrival: Arrival | undefined): ExplainedWrite {
+  #write(
+    { policy }: Bucket,
+    entry: Pick<Entry, 'origin' | 'seq' | 'stamp'>,
+    arrival: Arrival | undefined,
+  ): ExplainedWrite {
+    const isLed = policy.name === 'leader';
     return {
       ...namesOf(entry),
-      time: stampMillis(entry.stamp),
+      time: isLed ? null : stampMillis(entry.stamp),
       origin: entry.origin,
       peer: this.#names.ofOrigin(entry.origin),
-      came: arrival ? this.#came(arrival) : null,
+      came: arrival ? this.#came(arrival, isLed ? 'decided' : 'written') : null,
     };
   }
 
-  #came({ at, from }: Arrival): ExplainedArrival {
-    return from ? { at, how: from.how, peer: this.#names.ofPeer(from.peer) } : { at, how: 'written' };
+  #came({ at, from }: Arrival, how: 'written' | 'decided'): ExplainedArrival {
+    return from ? { at, how: from.how, peer: this.#names.ofPeer(from.peer) } : { at, how };
   }
 }

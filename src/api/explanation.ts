@@ -16,8 +16,8 @@ export interface ExplainedWrite {
   readonly stamp: string;
   /** When the value ends, milliseconds since 1970; only where it does. */
   readonly expiresAt?: number;
-  /** The time in the stamp, milliseconds since 1970. */
-  readonly time: number;
+  /** The time in the stamp, milliseconds since 1970; `null` in a bucket with a leader, whose stamps are numbers. */
+  readonly time: number | null;
   readonly origin: string;
   /** Which peer writes, or wrote, under that origin; `null` when nobody has told. */
   readonly peer: PeerName | null;
@@ -29,8 +29,8 @@ export interface ExplainedWrite {
 export interface ExplainedArrival {
   /** Milliseconds since 1970. */
   readonly at: number;
-  /** `written` here, or sent by `peer`: at once (`push`), in catching up (`delta`) or when differences were repaired (`repair`). */
-  readonly how: 'written' | 'push' | 'delta' | 'repair';
+  /** `written` here, `decided` by the voters of its bucket, or sent by `peer`: at once (`push`), in catching up (`delta`) or when differences were repaired (`repair`). */
+  readonly how: 'written' | 'decided' | 'push' | 'delta' | 'repair';
   readonly peer?: PeerName;
 }
 

@@ -15,6 +15,8 @@ export interface Signs {
   readonly links: readonly Link[];
   /** Why nothing can be written, and since when, milliseconds since 1970. */
   readonly failure: { readonly code: string; readonly since: number } | undefined;
+  /** Whether it knows the leader of each bucket that has one. */
+  readonly hasLeaders: boolean;
   /** Why nothing can be read. */
   readonly over: RumeurError | undefined;
   /** Milliseconds since 1970. */
@@ -31,14 +33,15 @@ export class Doctor {
     this.#startedAt = startedAt;
   }
 
-  examine({ core, links, failure, over, now }: Signs): Health {
+  examine({ core, links, failure, over, hasLeaders, now }: Signs): Health {
     const isBroken = failure?.code === 'INTERNAL' && now - failure.since > BROKEN_FOR_MS;
-    this.#hasSynced ||= now - this.#startedAt >= SYNC_WITHIN_MS || hasAll(core, links);
+    this.#hasSynced ||= now - this.#startedAt >= SYNC_WITHIN_MS || (hasLeaders && hasAll(core, links));
+    const awaited = hasLeaders ? 'it is still fetching what the others have' : 'it knows of no leader yet';
     return {
       life: isBroken ? 'the peer does not get over a mistake by itself' : undefined,
       store:
         over?.message ?? (core.isWhole ? undefined : 'what it had before it was damaged is being put back'),
-      sync: this.#hasSynced ? undefined : 'it is still fetching what the others have',
+      sync: this.#hasSynced ? undefined : awaited,
     };
   }
 }

@@ -17,12 +17,12 @@ export class LevelBook {
     this.#since = clock();
   }
 
-  /** Lets a write be made. Who has asked for what cannot be was served all the same. */
+  /** Lets a write be made. Who has asked for what cannot be, or a follower, was served all the same. */
   write<T>(act: () => Promise<T>): Promise<T> {
     const count = this.#writes.next();
     if (count === 0) return act();
     return timed(act, (outcome, seconds) => {
-      if (outcome !== 'ok' && STATUSES[outcome] >= 500) this.#writes.fail(count);
+      if (outcome !== 'ok' && outcome !== 'NOT_LEADER' && STATUSES[outcome] >= 500) this.#writes.fail(count);
       else this.#writes.add(1000 * seconds, count);
     });
   }

@@ -1,5 +1,6 @@
 import { RumeurError } from '../data/base/errors.js';
 import type { BucketName } from '../data/base/ids.js';
+import type { MembersOp } from '../data/deed.js';
 import { endOf } from '../data/mortal.js';
 import { counterValue } from '../data/policies/counter.js';
 import { memberKey, PRESENT } from '../data/policies/set.js';
@@ -14,18 +15,18 @@ import type { Replica } from '../replica/replica.js';
 import type { Change, OpResult } from '../replica/step.js';
 import { withOnce } from './arguments.js';
 import { checkDeletes, Deletions, deleteSet } from './delete-set.js';
-import { Expiries } from './expiries.js';
+import { canExpire, Expiries } from './expiries.js';
 import type { Explanation } from './explanation.js';
 import { feed } from './feed/feed.js';
 import { type Present, Reading } from './feed/reading.js';
 import { History } from './history.js';
 import { LevelBook } from './level-book.js';
+import type { SafetyOptions } from './peer-types.js';
 import type { Reader } from './reader.js';
 import { namesOf } from './rows.js';
 import type {
   BucketInfo,
   Counted,
-  DataService,
   MemberRange,
   Page,
   Row,
@@ -51,7 +52,7 @@ export interface Lives {
  * The data of the peer in this process: reads go to the store, writes through the loop of its present life. A read sees
  * what was written before it was asked for, also where that waits for its turn.
  */
-export class LocalData implements DataService {
+export class LocalData {
   protected readonly config: Config;
   protected readonly lives: Lives;
   protected readonly wallClock: () => number;
@@ -124,10 +125,17 @@ export class LocalData implements DataService {
     });
   }
 
+  /** For who reads it in this turn, or not at all. */
+  protected readable(name: string): Bucket {
+    return this.bucket(name);
+  }
+
   /** @throws `POLICY` with the buckets that will do, and what else can be done */
   protected bucketWith(policy: PolicyName, name: string, otherwise: string): Bucket {
     const bucket = this.bucket(name);
-    if (bucket.policy.name === policy) return bucket;
+    // A leader does all that the others do, but never has two values.
+    if (bucket.policy.name === policy || (bucket.policy.name === 'leader' && policy !== 'siblings'))
+      return bucket;
     const fit = [...this.replica.core.buckets.values()].filter((other) => other.policy.name === policy);
     const names = fit.length === 0 ? 'the config has none' : fit.map((other) => other.name).join(', ');
     throw new RumeurError('POLICY', `the bucket '${name}' has the policy "${bucket.policy.name}"`, {
@@ -136,33 +144,37 @@ export class LocalData implements DataService {
   }
 
   read(bucket: string, key: string): Soon<string | undefined> {
-    return this.#after(this.bucket(bucket), (found) => this.#reader.read(found, key));
+    return this.whenReadable(this.bucket(bucket), (found) => this.#reader.read(found, key));
+  }
+
+  readMany(bucket: string, keys: readonly string[]): Soon<(string | undefined)[]> {
+    return this.whenReadable(this.bucket(bucket), (found) => this.#reader.readMany(found, keys));
   }
 
   entry(bucket: string, key: string): Soon<Row | undefined> {
-    return this.#after(this.bucket(bucket), (found) => this.#reader.entry(found, key));
+    return this.whenReadable(this.bucket(bucket), (found) => this.#reader.entry(found, key));
   }
 
   siblings(bucket: string, key: string): Soon<Siblings> {
     const found = this.bucketWith('siblings', bucket, PLAIN_GET);
-    return this.#after(found, () => this.#reader.siblings(found, key));
+    return this.whenReadable(found, () => this.#reader.siblings(found, key));
   }
 
   members(bucket: string, key: string, range: MemberRange): Soon<Page<string>> {
     const found = this.bucketWith('set', bucket, PLAIN_GET);
-    return this.#after(found, () => this.#reader.members(found, key, range));
+    return this.whenReadable(found, () => this.#reader.members(found, key, range));
   }
 
   scan(bucket: string, range: ScanRange): Soon<Page<Row>> {
-    return this.#after(this.bucket(bucket), (found) => this.#reader.scan(found, range));
+    return this.whenReadable(this.bucket(bucket), (found) => this.#reader.scan(found, range));
   }
 
   explain(bucket: string, key: string): Soon<Explanation> {
-    return this.#after(this.bucket(bucket), (found) => this.surface.explainer.explain(found, key));
+    return this.whenReadable(this.bucket(bucket), (found) => this.surface.explainer.explain(found, key));
   }
 
   /** Reads when the writes that were asked for before can be read; at once where none is on its way. */
-  #after<T>(bucket: Bucket, read: (bucket: Bucket) => Soon<T>): Soon<T> {
+  protected whenReadable<T>(bucket: Bucket, read: (bucket: Bucket) => Soon<T>): Soon<T> {
     return this.#deletions.after(bucket.name, () => {
       const handled = this.lives.life.loop?.handled();
       return handled ? handled.then(() => read(bucket)) : read(bucket);
@@ -171,15 +183,16 @@ export class LocalData implements DataService {
 
   write(name: string, given: readonly WriteOp[]): Promise<WriteResult[]> {
     const bucket = this.bucket(name);
-    const ops = given.some(hasTerms) ? this.#timed(bucket, given) : given;
+    const ops = this.timed(name, given);
     if (bucket.policy.name === 'set') return this.#deleteSets(bucket, ops);
     if (bucket.policy.name === 'siblings') return this.#writeBounded(bucket, ops);
     return this.levels.write(() => this.loop.writeAs(bucket.name, ops, resultsOf));
   }
 
   /** @throws `POLICY` where values cannot end by themselves */
-  #timed(bucket: Bucket, ops: readonly WriteOp[]): WriteOp[] {
-    this.bucketWith('lww', bucket.name, 'or write without tags and a time to live');
+  protected timed(bucket: string, ops: readonly WriteOp[]): readonly WriteOp[] {
+    if (!ops.some(hasTerms)) return ops;
+    this.bucketWith('lww', bucket, 'or write without tags and a time to live');
     const now = this.now();
     return ops.map((op) => {
       const { ttlMs, ...rest } = op;
@@ -198,41 +211,33 @@ export class LocalData implements DataService {
     }
   }
 
-  async increment(name: string, key: string, by: number, once?: string): Promise<Counted> {
+  async increment(name: string, key: string, by: number, safety?: SafetyOptions): Promise<Counted> {
     const bucket = this.bucketWith('counter', name, 'or set a value that is a number');
-    const ops = withOnce([{ key, increment: by }], once);
+    const ops = withOnce([{ key, increment: by }], safety?.once);
     const [result] = await this.levels.write(() => this.loop.write(bucket.name, ops));
     if (!result?.entry) throw new RumeurError('INTERNAL', 'an increment without a result');
     return { value: result.sum ?? counterValue(result.cell), ...namesOf(result.entry) };
   }
 
-  async addMembers(name: string, key: string, members: readonly string[], once?: string): Promise<number> {
-    const results = await this.#writeMembers(name, key, members, PRESENT, once);
-    return results.filter(({ found }) => !found).length;
+  addMembers(name: string, key: string, members: readonly string[], once?: string): Promise<number> {
+    return this.changeMembers(name, { key, members, areIn: true }, once);
   }
 
-  async removeMembers(name: string, key: string, members: readonly string[], once?: string): Promise<number> {
-    const results = await this.#writeMembers(name, key, members, null, once);
-    return results.filter(({ found }) => found).length;
+  removeMembers(name: string, key: string, members: readonly string[], once?: string): Promise<number> {
+    return this.changeMembers(name, { key, members, areIn: false }, once);
   }
 
-  async #writeMembers(
-    name: string,
-    key: string,
-    members: readonly string[],
-    value: string | null,
-    once: string | undefined,
-  ): Promise<readonly OpResult[]> {
+  protected async changeMembers(name: string, op: MembersOp, once?: string): Promise<number> {
     const bucket = this.bucketWith('set', name, 'or set a value that is an array');
-    const ops = members.map((member) => {
-      const stored = memberKey(key, member);
-      const limits = value === null ? undefined : this.config.limits;
-      checkKeyPart(stored, 'the key together with the member', limits);
-      return { key: stored, value };
+    const ops = op.members.map((member) => {
+      const key = memberKey(op.key, member);
+      checkKeyPart(key, 'the key together with the member', op.areIn ? this.config.limits : undefined);
+      return { key, value: op.areIn ? PRESENT : null };
     });
-    return this.#deletions.after(bucket.name, () =>
+    const results = await this.#deletions.after(bucket.name, () =>
       ops.length === 0 ? [] : this.levels.write(() => this.loop.write(bucket.name, withOnce(ops, once))),
     );
+    return results.filter(({ found }) => found !== op.areIn).length;
   }
 
   /** A set is deleted by removing the members that it has here. */
@@ -268,7 +273,7 @@ export class LocalData implements DataService {
     const reading = new Reading(this.bucket(name), prefix, since);
     const present = (): Present => ({
       view: this.#reader.whole(),
-      bucket: this.bucket(name),
+      bucket: this.readable(name),
       uncoverings: this.replica.core.counters.uncoverings,
       shed: this.replica.core.counters.shed,
       now: () => this.now(),
@@ -287,7 +292,7 @@ export class LocalData implements DataService {
     // What a repair takes out is an old write.
     if (change.from && change.from.how !== 'repair') this.levels.arrived(change.entry.stamp, now);
     const policy = this.bucket(change.bucket).policy.name;
-    if (policy === 'lww') this.#expiries.note(change.bucket, change.entry.key, change.cell);
+    if (canExpire(policy)) this.#expiries.note(change.bucket, change.entry.key, change.cell);
     this.#watchers.tell(policy, change, () => this.now());
   }
 
@@ -329,7 +334,7 @@ export class LocalData implements DataService {
   }
 }
 
-/** What only values of the policy lww can have. */
+/** What only values of the policies lww and leader can have. */
 const hasTerms = (op: WriteOp): boolean => op.ttlMs !== undefined || 'tags' in op;
 
 const PLAIN_GET = 'a plain get reads this one';

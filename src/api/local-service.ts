@@ -12,7 +12,8 @@ import type { BucketComparison, VerifyOptions } from './comparison.js';
 import { diskOf } from './disk-status.js';
 import { Doctor } from './health.js';
 import type { Health } from './health-report.js';
-import { type Lives, LocalData } from './local-data.js';
+import { LedData } from './leader/led-data.js';
+import type { Lives } from './local-data.js';
 import { syncOf } from './peer-sync.js';
 import { targetOf } from './peer-target.js';
 import type { Confirmation } from './quorum.js';
@@ -27,8 +28,11 @@ import { quote } from './suggest.js';
 import { Subscribers } from './subscribers.js';
 import { comparisonOf } from './verify.js';
 
+/** So long a snapshot waits for buckets with a leader to be whole, milliseconds. */
+const SNAPSHOT_WITHIN_MS = 250;
+
 /** The service of the peer in this process: its data, and what it knows of the others. */
-export class LocalService extends LocalData implements PeerService {
+export class LocalService extends LedData implements PeerService {
   readonly #place: Place;
   readonly #startedAt = performance.now();
   readonly #doctor: Doctor;
@@ -63,12 +67,12 @@ export class LocalService extends LocalData implements PeerService {
   async addPeer(url: string): Promise<void> {
     const canonical = parsePeerUrl(url);
     if (isSamePlace(canonical, this.#place.url)) throw itself(url);
-    await this.loop.addPeer(canonical);
+    await this.loop.ask({ kind: 'addPeer', url: canonical });
   }
 
   async removePeer(peer: string, isEvicted: boolean): Promise<void> {
     const target = this.#other(peer);
-    await (isEvicted ? this.loop.evict(target) : this.loop.removePeer(target));
+    await this.loop.ask({ kind: isEvicted ? 'evict' : 'removePeer', target });
   }
 
   /** @throws `ARGUMENT_INVALID` for this peer itself, and for what no peer is called by */
@@ -80,15 +84,15 @@ export class LocalService extends LocalData implements PeerService {
   }
 
   async compare(): Promise<SyncCheck> {
-    const silent = await this.loop.compare();
+    const { silent = 0 } = await this.loop.ask({ kind: 'compare' });
     // What was sent to a peer that does not answer counts as received in the status.
     return silent > 0 ? { inSync: false, silent } : { inSync: this.status().inSync };
   }
 
   async verify({ peer, bucket: name }: VerifyOptions = {}): Promise<BucketComparison[]> {
-    const bucket = name === undefined ? undefined : this.bucket(name).name;
-    const target = peer === undefined ? undefined : this.#other(peer);
-    const comparisons = await this.loop.verify(target, bucket);
+    const bucket = name === undefined ? {} : { bucket: this.bucket(name).name };
+    const target = peer === undefined ? {} : { target: this.#other(peer) };
+    const { comparisons } = await this.loop.ask({ kind: 'verify', ...target, ...bucket });
     const peers = this.getPeers();
     return comparisons.map((one) => {
       const policy = this.replica.core.buckets.get(one.bucket)?.policy.name;
@@ -98,11 +102,18 @@ export class LocalService extends LocalData implements PeerService {
 
   async snapshot(): Promise<Held> {
     await this.loop.handled();
-    return this.#snapshots.take();
+    const all = [...this.ledBuckets.values()];
+    // One that is far behind is refused when it is read, and keeps nobody from the others.
+    if (all.length > 0)
+      await Promise.allSettled(all.map(async (led) => led.whenReady(() => undefined, SNAPSHOT_WITHIN_MS)));
+    return this.#snapshots.take(new Map(all.map(({ name, refusal }) => [name, refusal])));
   }
 
   invalidate(name: string, invalid: Invalid): Promise<number> {
-    return this.#invalidations.invalidate(this.bucketWith('lww', name, 'or delete by clear').name, invalid);
+    const { name: bucket } = this.bucketWith('lww', name, 'or delete by clear');
+    const led = this.ledBuckets.get(name);
+    const act = (): Promise<number> => this.#invalidations.invalidate(bucket, invalid, !led);
+    return led ? this.freshen(name).then(() => led.whenReady(act)) : act();
   }
 
   override changed(change: Change): void {
@@ -113,7 +124,7 @@ export class LocalService extends LocalData implements PeerService {
 
   async confirm(name: string, dot: string, wanted: Quorum, withinMs: number): Promise<Confirmation> {
     const { name: bucket } = this.bucket(name);
-    const found = await this.loop.confirm({ bucket, dot: dotFromText(dot), wanted, withinMs });
+    const found = await this.loop.ask({ kind: 'confirm', bucket, dot: dotFromText(dot), wanted, withinMs });
     return { ...found, holders: found.holders.map((peer) => this.surface.names.ofPeer(peer)) };
   }
 
@@ -148,6 +159,7 @@ export class LocalService extends LocalData implements PeerService {
       links: this.#links(),
       failure: diskOf(this.lives.disk).failure,
       over: this.closed ?? handle.over,
+      hasLeaders: [...this.ledBuckets.values()].every(({ leaderName }) => leaderName !== undefined),
       now: this.wallClock(),
     });
   }
@@ -169,6 +181,8 @@ export class LocalService extends LocalData implements PeerService {
       const expiring = this.expiring(name);
       bucket.keys += expiring;
       bucket.tombstones -= expiring;
+      const led = this.ledBuckets.get(name);
+      if (led) bucket.leadership = led.leadership;
     }
     const held = heldOf(core);
     return {

@@ -1,11 +1,13 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { checkCount } from './arguments.js';
 import type { Gate } from './gate.js';
+import { readAt } from './leader/read-at.js';
 import type { OptionName } from './operations/options.js';
 import { rangeIn } from './operations/pages.js';
-import { bucketOf } from './peer-input.js';
-import type { RangeOptions } from './peer-types.js';
+import { bucketOf, READ_OPTIONS } from './peer-input.js';
+import type { RangeOptions, ReadOptions } from './peer-types.js';
 import type { Page, Reads, Row, Soon } from './service.js';
+import { checkKey } from './values.js';
 
 /** What is read at once for an iteration: rows, and bytes of their keys and values. */
 const PAGE = 1000;
@@ -25,10 +27,11 @@ export async function* rowsIn(
   const options = given && rest;
   let left = limit;
   const rows = paged(gate, rest.after, (after) => {
-    const bucket = bucketOf(options as RangeOptions, [...SPAN_OPTIONS, 'after', 'reverse']);
+    const bucket = bucketOf(options as RangeOptions, [...SPAN_OPTIONS, 'after', 'reverse', 'at']);
     if (limit !== Infinity) checkCount(limit);
     const range = rangeIn({ ...options, ...above(after) });
-    return service.scan(bucket, { ...range, limit: Math.min(PAGE, left), maxBytes: PAGE_BYTES, keysOnly });
+    const page = { ...range, limit: Math.min(PAGE, left), maxBytes: PAGE_BYTES, keysOnly };
+    return readAt(service, rest, () => service.scan(bucket, page));
   });
   for await (const row of rows) {
     yield row;
@@ -36,14 +39,18 @@ export async function* rowsIn(
   }
 }
 
-/** The members of a set, read page by page. @param bucketIn checks what was asked for, and says where to look */
+/** The members of a set, read page by page. */
 export const membersIn = (
   service: Reads,
   gate: Gate,
   key: string,
-  bucketIn: () => string,
+  options: ReadOptions,
 ): AsyncGenerator<string> =>
-  paged(gate, undefined, (after) => service.members(bucketIn(), key, { limit: PAGE, ...above(after) }));
+  paged(gate, undefined, (after) => {
+    checkKey(key);
+    const bucket = bucketOf(options, READ_OPTIONS);
+    return readAt(service, options, () => service.members(bucket, key, { limit: PAGE, ...above(after) }));
+  });
 
 async function* paged<T>(
   gate: Gate,

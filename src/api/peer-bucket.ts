@@ -14,6 +14,8 @@ import type {
   KeyValue,
   PeerChange,
   RangeOptions,
+  ReadOptions,
+  SafetyOptions,
   SiblingValues,
   SpanOptions,
   WriteOptions,
@@ -51,24 +53,26 @@ export class PeerBucket<T = Json, Input = T> {
   }
 
   /** As `Peer.get`. */
-  async get(key: string, options?: WithoutBucket): Promise<T | undefined> {
+  async get(key: string, options?: WithoutBucket<ReadOptions>): Promise<T | undefined> {
     return (await this.#read({ key, value: await this.#peer.get<T>(key, this.#in(options)) })).value;
   }
 
   /** As `Peer.entry`. */
-  async entry(key: string, options?: WithoutBucket): Promise<KeyValue<T> | undefined> {
+  async entry(key: string, options?: WithoutBucket<ReadOptions>): Promise<KeyValue<T> | undefined> {
     const row = await this.#peer.entry<T>(key, this.#in(options));
     return row && this.#read(row);
   }
 
   /** As `Peer.has`: also where the value does not fit the schema. */
-  async has(key: string, options?: WithoutBucket): Promise<boolean> {
+  async has(key: string, options?: WithoutBucket<ReadOptions>): Promise<boolean> {
     return this.#peer.has(key, this.#in(options));
   }
 
   /** As `Peer.getMany`. */
-  async getMany(keys: Iterable<string>, options?: WithoutBucket): Promise<(T | undefined)[]> {
-    return Promise.all([...keys].map((key) => this.get(key, options)));
+  async getMany(keys: Iterable<string>, options?: WithoutBucket<ReadOptions>): Promise<(T | undefined)[]> {
+    const all = [...keys];
+    const values = await this.#peer.getMany<T>(all, this.#in(options));
+    return Promise.all(all.map(async (key, i) => (await this.#read({ key, value: values[i] })).value));
   }
 
   /** As `Peer.set`. */
@@ -79,7 +83,7 @@ export class PeerBucket<T = Json, Input = T> {
   /** As `Peer.setMany`. */
   async setMany(
     rows: Iterable<readonly [key: string, value: Input]>,
-    options?: WithoutBucket,
+    options?: WithoutBucket & Pick<SafetyOptions, 'once'>,
   ): Promise<Written[]> {
     const pairs = pairOps(rows, (key, value) => [key as string, value] as const);
     return soon(this.#fit(pairs), (values) =>
@@ -91,7 +95,10 @@ export class PeerBucket<T = Json, Input = T> {
   }
 
   /** As `Peer.write`. */
-  async write(changes: Iterable<KeyChange<Input>>, options?: WithoutBucket): Promise<Deleted[]> {
+  async write(
+    changes: Iterable<KeyChange<Input>>,
+    options?: WithoutBucket & Pick<SafetyOptions, 'once'>,
+  ): Promise<Deleted[]> {
     const list = listOf(changes, 'changes').map((change) => ({ ...(change as KeyChange) }));
     const sets = list.filter(({ value }) => value !== undefined);
     return soon(this.#fit(sets.map(({ key, value }) => [key, value])), (values) => {
@@ -134,7 +141,7 @@ export class PeerBucket<T = Json, Input = T> {
   }
 
   /** As `Peer.increment`. */
-  async increment(key: string, by?: number, options?: WithoutBucket): Promise<Counted> {
+  async increment(key: string, by?: number, options?: WithoutBucket & SafetyOptions): Promise<Counted> {
     return this.#peer.increment(key, by, this.#in(options));
   }
 
@@ -149,12 +156,12 @@ export class PeerBucket<T = Json, Input = T> {
   }
 
   /** As `Peer.members`. */
-  members(key: string, options?: WithoutBucket): Items<string> {
+  members(key: string, options?: WithoutBucket<ReadOptions>): Items<string> {
     return this.#peer.members(key, this.#in(options));
   }
 
   /** As `Peer.explain`: values are told as they were written. */
-  async explain(key: string, options?: WithoutBucket): Promise<KeyExplanation> {
+  async explain(key: string, options?: WithoutBucket<ReadOptions>): Promise<KeyExplanation> {
     return this.#peer.explain(key, this.#in(options));
   }
 

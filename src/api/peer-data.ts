@@ -4,6 +4,7 @@ import { changeOps, checkStep, membersOf, pairOps, termsIn, withOnce } from './a
 import { clearRange } from './clear.js';
 import type { Gate } from './gate.js';
 import { type Items, itemsOf } from './items.js';
+import { readAt } from './leader/read-at.js';
 import { rangeIn } from './operations/pages.js';
 import { SPAN_OPTIONS } from './paged.js';
 import {
@@ -12,6 +13,7 @@ import {
   DELETE_OPTIONS,
   NO_OPTIONS,
   ONCE_OPTIONS,
+  READ_OPTIONS,
   toChange,
   WRITE_OPTIONS,
 } from './peer-input.js';
@@ -26,6 +28,7 @@ import type {
   KeyExplanation,
   PeerChange,
   RangeOptions,
+  ReadOptions,
   SafetyOptions,
   SiblingValues,
   SpanOptions,
@@ -58,7 +61,8 @@ export class PeerData extends PeerReads {
   /**
    * Writes a value; resolves when the write is as durable as the config's `durability` says. An error from the disk does
    * not say that the write is undone: it may have gone to other peers before, and come back from them. Write it again.
-   * @throws those of `get`, and `VALUE_INVALID`, `VALUE_TOO_LARGE`, `CLOCK_DRIFT`, `OVERLOADED`, `DISK_FULL`, `DISK_FAILED`; `CHANGED` where `ifDot` does not hold, `EXISTS` where the first write stands, `POLICY` where keys hold counters or sets
+   * @throws those of `get`, and `VALUE_INVALID`, `VALUE_TOO_LARGE`, `CLOCK_DRIFT`, `OVERLOADED`, `DISK_FULL`, `DISK_FAILED`; `CHANGED` where `ifDot` does not hold, `EXISTS` where the first write stands, `POLICY` where keys hold counters or sets;
+   * with a leader `NOT_LEADER` and `BUSY` where nothing was written, and `UNKNOWN` where it may still be: ask again with the same `once`
    */
   set<T>(key: string, value: T & AsValue<T>, options: WriteOptions = NO_OPTIONS): Promise<Written> {
     const written = this.#gate.attempt(
@@ -67,7 +71,7 @@ export class PeerData extends PeerReads {
         checkKey(key, this.#limits);
         const bucket = bucketOf(options, WRITE_OPTIONS);
         const op = { key, value: encodeValue(value, this.#limits), ...termsIn(options) };
-        return this.#service.write(bucket, [op]);
+        return this.#service.write(bucket, [op], options);
       },
       firstWritten,
     );
@@ -132,7 +136,7 @@ export class PeerData extends PeerReads {
   }
 
   /**
-   * Deletes all values with a tag, a prefix or a pattern (`*` stands for any characters), in a bucket with the policy `lww`: those that are here at
+   * Deletes all values with a tag, a prefix or a pattern (`*` stands for any characters), in a bucket with the policy `lww` or `leader`: those that are here at
    * once, and those that others wrote before, up to a minute later. Resolves with how many were here. Errors as `delete`
    */
   invalidate(which: BucketOption & Invalid): Promise<number> {
@@ -162,7 +166,7 @@ export class PeerData extends PeerReads {
       checkKey(key);
       const bucket = bucketOf(options, DELETE_OPTIONS);
       const op = { key, value: null, ...termsIn(options) };
-      const [result = { found: false }] = await this.#service.write(bucket, [op]);
+      const [result = { found: false }] = await this.#service.write(bucket, [op], options);
       return result;
     });
     return this.#confirmed(deleted, options);
@@ -181,19 +185,19 @@ export class PeerData extends PeerReads {
   }
 
   /**
-   * Adds to a counter, in a bucket with the policy `counter`, and resolves with its sum as this peer knows it.
+   * Adds to a counter, in a bucket with the policy `counter` or `leader`, and resolves with its sum as this peer knows it.
    * @param by a whole number, default 1; negative to count down
    * @throws those of `set`, and `VALUE_INVALID` when the sum would not be a safe integer
    */
   increment(key: string, by = 1, options: BucketOption & SafetyOptions = NO_OPTIONS): Promise<Counted> {
     const counted = this.#gate.attempt(options, () => {
       checkKey(key, this.#limits);
-      return this.#service.increment(bucketOf(options, COUNT_OPTIONS), key, checkStep(by), options.once);
+      return this.#service.increment(bucketOf(options, COUNT_OPTIONS), key, checkStep(by), options);
     });
     return this.#confirmed(counted, options);
   }
 
-  /** Adds members, strings, 1,000 at most, to a set in a bucket with the policy `set`; resolves with how many of them were new. Errors as `set`. */
+  /** Adds members, strings, 1,000 at most, to a set in a bucket with the policy `set` or `leader`; resolves with how many of them were new. Errors as `set`. */
   add(
     key: string,
     members: string | Iterable<string>,
@@ -224,10 +228,13 @@ export class PeerData extends PeerReads {
   }
 
   /** Where what stands under a key came from: which peer wrote it, when and how it came here, what it replaced. Errors as `get`. */
-  explain<T = Json>(key: string, options: BucketOption = NO_OPTIONS): Promise<KeyExplanation<T>> {
+  explain<T = Json>(key: string, options: ReadOptions = NO_OPTIONS): Promise<KeyExplanation<T>> {
     return this.#gate.attempt(options, async () => {
       checkKey(key);
-      const { writes, ...about } = await this.#service.explain(bucketOf(options), key);
+      const bucket = bucketOf(options, READ_OPTIONS);
+      const { writes, ...about } = await readAt(this.#service, options, () =>
+        this.#service.explain(bucket, key),
+      );
       const shown = writes.map(({ value, ...write }) =>
         value === null
           ? ({ ...write, deleted: true } as const)

@@ -9,6 +9,7 @@ import { decodeValue } from './values.js';
 /** What a call without options has. */
 export const NO_OPTIONS = Object.freeze({});
 
+export const READ_OPTIONS: readonly OptionName[] = ['bucket', 'at'];
 const SAFETY_OPTIONS = ['once', 'waitFor', 'timeoutMs'] as const;
 export const COUNT_OPTIONS: readonly OptionName[] = ['bucket', ...SAFETY_OPTIONS];
 export const DELETE_OPTIONS: readonly OptionName[] = [...COUNT_OPTIONS, 'context', 'ifDot'];

@@ -1,9 +1,10 @@
 import { signalIn } from './abort.js';
 import type { Gate } from './gate.js';
 import { type Items, itemsOf } from './items.js';
+import { readAt } from './leader/read-at.js';
 import { membersIn, rowsIn } from './paged.js';
-import { bucketOf, NO_OPTIONS } from './peer-input.js';
-import type { BucketOption, Json, KeyValue, RangeOptions } from './peer-types.js';
+import { bucketOf, NO_OPTIONS, READ_OPTIONS } from './peer-input.js';
+import type { ReadOptions, Json, KeyValue, RangeOptions } from './peer-types.js';
 import type { Reads, Row } from './service.js';
 import { checkKey, decodeValue } from './values.js';
 
@@ -20,42 +21,45 @@ export class PeerReads {
   /**
    * The value under a key, `undefined` when there is none; `T` is what the caller expects, nothing checks it. Of values
    * side by side the greatest, of a counter its sum, of a set the array of its members.
-   * @throws `KEY_EMPTY`, `KEY_INVALID`, `KEY_TOO_LONG`, `BUCKET_UNKNOWN`, `DISK_FAILED`; of sets `VALUE_TOO_LARGE` (read it with `members`), `OVERLOADED`
+   * @throws `KEY_EMPTY`, `KEY_INVALID`, `KEY_TOO_LONG`, `BUCKET_UNKNOWN`, `DISK_FAILED`, `CATCHING_UP`; of sets `VALUE_TOO_LARGE` (read it with `members`), `OVERLOADED`
    */
-  get<T = Json>(key: string, options: BucketOption = NO_OPTIONS): Promise<T | undefined> {
+  get<T = Json>(key: string, options: ReadOptions = NO_OPTIONS): Promise<T | undefined> {
     return this.#gate.attempt(options, async () => {
       checkKey(key);
-      const text = await this.#service.read(bucketOf(options), key);
-      return text === undefined ? undefined : (decodeValue(text) as T);
+      const bucket = bucketOf(options, READ_OPTIONS);
+      const text = await readAt(this.#service, options, () => this.#service.read(bucket, key));
+      return decoded(text) as T | undefined;
     });
   }
 
   /** A value with the dot and stamp of the write that it came from, `undefined` when there is none. Errors as `get`. */
-  entry<T = Json>(key: string, options: BucketOption = NO_OPTIONS): Promise<KeyValue<T> | undefined> {
+  entry<T = Json>(key: string, options: ReadOptions = NO_OPTIONS): Promise<KeyValue<T> | undefined> {
     return this.#gate.attempt(options, async () => {
       checkKey(key);
-      const row = await this.#service.entry(bucketOf(options), key);
+      const bucket = bucketOf(options, READ_OPTIONS);
+      const row = await readAt(this.#service, options, () => this.#service.entry(bucket, key));
       return row && shown<T>(row);
     });
   }
 
   /** Whether there is a value under a key. Errors as `get`. */
-  async has(key: string, options: BucketOption = NO_OPTIONS): Promise<boolean> {
+  async has(key: string, options: ReadOptions = NO_OPTIONS): Promise<boolean> {
     return (await this.entry(key, options)) !== undefined;
   }
 
-  /** The values under several keys, in their order, `undefined` for each that has none. Errors as `get`. */
-  getMany<T = Json>(keys: Iterable<string>, options: BucketOption = NO_OPTIONS): Promise<(T | undefined)[]> {
-    return Promise.all([...keys].map((key) => this.get<T>(key, options)));
+  /** The values under several keys at one moment, in their order, `undefined` for each that has none. Errors as `get`. */
+  getMany<T = Json>(keys: Iterable<string>, options: ReadOptions = NO_OPTIONS): Promise<(T | undefined)[]> {
+    return this.#gate.attempt(options, async () => {
+      const [all, bucket] = [[...keys], bucketOf(options, READ_OPTIONS)];
+      for (const key of all) checkKey(key);
+      const texts = await readAt(this.#service, options, () => this.#service.readMany(bucket, all));
+      return texts.map(decoded) as (T | undefined)[];
+    });
   }
 
   /** The members of a set in the order of their UTF-8 bytes, read page by page. Errors as `get`. */
-  members(key: string, options: BucketOption = NO_OPTIONS): Items<string> {
-    const bucketIn = (): string => {
-      checkKey(key);
-      return bucketOf(options);
-    };
-    return itemsOf(membersIn(this.#service, this.#gate, key, bucketIn), signalIn(options), (name) => name);
+  members(key: string, options: ReadOptions = NO_OPTIONS): Items<string> {
+    return itemsOf(membersIn(this.#service, this.#gate, key, options), signalIn(options), (name) => name);
   }
 
   /** All keys in the order of their UTF-8 bytes, read page by page. */
@@ -68,5 +72,7 @@ export class PeerReads {
     return itemsOf(rowsIn(this.#service, this.#gate, range, false), signalIn(range), shown<T>);
   }
 }
+
+const decoded = (text: string | undefined): unknown => (text === undefined ? undefined : decodeValue(text));
 
 const shown = <T>({ value, ...about }: Row): KeyValue<T> => ({ ...about, value: decodeValue(value) as T });

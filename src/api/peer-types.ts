@@ -46,6 +46,15 @@ export interface BucketOption extends AbortOption {
   readonly bucket?: string | undefined;
 }
 
+/** How a key is read. */
+export interface ReadOptions extends BucketOption {
+  /**
+   * In a bucket with a leader, at any peer: nothing is read that is older than any answer before. It takes a majority of the voters,
+   * else it fails with `NOT_LEADER` or `TIMEOUT`. Default: what this peer has, which may be old.
+   */
+  readonly at?: 'leader' | undefined;
+}
+
 /** How a value is written or deleted. */
 export interface WriteOptions extends BucketOption, SafetyOptions {
   /**
@@ -55,15 +64,15 @@ export interface WriteOptions extends BucketOption, SafetyOptions {
   readonly context?: string | undefined;
   /**
    * Only if the present value is still that of this dot, as `entry` and each write give it; `null`: only if there is none; `'*'`: only if there is one.
-   * Else the write fails with `CHANGED`. As every peer takes writes, this is checked at this one alone: no lock among peers.
+   * Else the write fails with `CHANGED`. In a bucket with a leader that holds for the whole cluster; in others it is checked at this peer alone.
    */
   readonly ifDot?: string | null | undefined;
   /**
-   * How long the value is there, milliseconds; without it, until it is replaced. In buckets with the policy `lww`. Each peer stops showing it by itself, by
+   * How long the value is there, milliseconds; without it, until it is replaced. In buckets with the policy `lww` or `leader`. Each peer stops showing it by itself, by
    * the time that its neighbours agree on.
    */
   readonly ttlMs?: number | undefined;
-  /** By which the value can be invalidated, together with others: at most 16. In buckets with the policy `lww`. */
+  /** By which the value can be invalidated, together with others: at most 16. In buckets with the policy `lww` or `leader`. */
   readonly tags?: readonly string[] | undefined;
 }
 
@@ -72,14 +81,16 @@ export interface SafetyOptions {
   /**
    * An id for this write alone, up to 255 characters: whoever asks again with it within ten minutes, at the same peer, gets the same answer, also
    * after a restart, and nothing is written twice. It goes to other peers when it is on the disk here. The last 20,000 such writes are remembered.
+   * In a bucket with a leader it holds at any peer, and over an election.
    */
   readonly once?: string | undefined;
   /**
    * How many peers, this one included, are to have the write on their disks before it resolves; `majority` and `all` count peers that are away
    * too. It makes a write safe, and is no lock: others may write meanwhile. Else it fails with `QUORUM_NOT_REACHED`, and stands all the same.
+   * In a bucket with a leader the default is `majority`, of its voters; with `1` the leader's disk will do: such a write is read only when a majority has it, and may be lost.
    */
   readonly waitFor?: number | 'majority' | 'all' | undefined;
-  /** How long `waitFor` waits, milliseconds. Default 5,000. */
+  /** How long `waitFor` waits, milliseconds. Default 5,000; for a leader four election time-outs, if that is longer. */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -101,7 +112,7 @@ export interface SpanOptions extends BucketOption {
 }
 
 /** Which keys are read, and in which order. */
-export interface RangeOptions extends SpanOptions {
+export interface RangeOptions extends SpanOptions, ReadOptions {
   /** Only keys that come after this one: above it or, in reverse, below it. */
   readonly after?: string | undefined;
   /** The last key comes first. Default false. */

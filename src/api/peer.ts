@@ -137,7 +137,7 @@ export class Peer extends PeerData {
   }
 
   /**
-   * Resolves when this peer has fetched what the others had when it was opened, as `/readyz` sees it: at once where there are no
+   * Resolves when this peer has fetched what the others had when it was opened, and knows the leaders of its buckets, as `/readyz` sees it: at once where there are no
    * others, and after 10 seconds without those that do not answer.
    * @param options `timeoutMs`: how long to wait at most. Default: until it is so @throws `TIMEOUT`
    */

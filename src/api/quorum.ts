@@ -1,6 +1,7 @@
 import { RumeurError } from '../data/base/errors.js';
 import type { Quorum } from '../replica/step.js';
 import type { Given } from './arguments.js';
+import type { BucketPolicy } from './bucket-policy.js';
 import type { PeerName } from './explanation.js';
 
 /** How long is waited for a quorum, milliseconds, unless told otherwise. */
@@ -23,6 +24,7 @@ export interface QuorumTerms {
 
 /** Whoever knows who has what. */
 interface Witness {
+  policyOf(bucket: string): BucketPolicy;
   confirm(bucket: string, dot: string, wanted: Quorum, withinMs: number): Promise<Confirmation>;
 }
 
@@ -43,6 +45,8 @@ export async function withQuorum<W extends Dotted>(
 ): Promise<W & { readonly heldBy?: readonly PeerName[] }> {
   const { dot, stamp } = written;
   if (waitFor === undefined || dot === undefined) return written;
+  // For these a leader's answer is proof enough.
+  if ((waitFor === 1 || waitFor === 'majority') && witness.policyOf(bucket) === 'leader') return written;
   const { isReached, holders, members } = await witness.confirm(bucket, dot, waitFor, timeoutMs);
   if (isReached) return { ...written, heldBy: holders };
   const names = holders.map(({ id, name }) => name ?? id).join(', ');

@@ -1,9 +1,11 @@
 import { Buffer } from 'node:buffer';
+import { compareUtf8 } from '../data/base/bytes.js';
 import type { RumeurError } from '../data/base/errors.js';
 import { type Cell, keyOf } from '../data/cell.js';
 import { type Clock, endOf, shownIn } from '../data/mortal.js';
 import { contextOf } from '../data/policies/causal.js';
 import { contextToText } from '../data/policies/context-text.js';
+import { FIRST_KEY, membersIn } from '../data/policies/leader.js';
 import type { PolicyName } from '../data/policy.js';
 import type { Bucket } from '../replica/bucket.js';
 import type { View } from '../replica/view.js';
@@ -43,8 +45,8 @@ export class Reader {
   }
 
   /** What stands under a key of the store. */
-  cell(bucket: Bucket, key: string): Cell {
-    return this.#checked().get(bucket.name, key);
+  cell({ name, policy }: Bucket, key: string): Cell {
+    return policy.isReserved?.(key) === true ? [] : this.#checked().get(name, key);
   }
 
   read(bucket: Bucket, key: string): Soon<string | undefined> {
@@ -52,7 +54,11 @@ export class Reader {
     return this.#visible(bucket, key)?.value;
   }
 
-  /** The same with its dot and stamp. */
+  readMany(bucket: Bucket, keys: readonly string[]): Promise<(string | undefined)[]> {
+    return Promise.all(keys.map(async (key) => this.read(bucket, key)));
+  }
+
+  /** A value with its dot and stamp. */
   entry(bucket: Bucket, key: string): Soon<Row | undefined> {
     if (bucket.policy.name === 'set') return this.#set(bucket, key);
     const visible = this.#visible(bucket, key);
@@ -63,8 +69,9 @@ export class Reader {
     return this.#whole().#slow.run(this.#sets.entry(bucket, key));
   }
 
-  #visible({ name, policy }: Bucket, key: string): Visible | undefined {
-    const visible = visibleOf(policy.name, this.#checked().get(name, key), this.#now);
+  #visible(bucket: Bucket, key: string): Visible | undefined {
+    const { policy } = bucket;
+    const visible = visibleOf(policy.name, this.cell(bucket, key), this.#now);
     // Whoever is told that there is nothing may write a default, over what is back a moment later.
     if (!visible || policy.name === 'counter') this.#whole();
     return visible;
@@ -85,9 +92,16 @@ export class Reader {
     return { values, context };
   }
 
-  /** Of a bucket with the policy `set`. */
+  /** Of a bucket with the policy `set` or `leader`. */
   members(bucket: Bucket, key: string, range: MemberRange): Page<string> {
-    return this.#whole().#sets.members(bucket, key, range);
+    if (bucket.policy.name !== 'leader') return this.#whole().#sets.members(bucket, key, range);
+    const { after, limit } = range;
+    const page = new PageBuilder<string>(limit, Infinity);
+    // Any array of strings may have been set there.
+    for (const member of new Set(membersIn(key, this.#visible(bucket, key)?.value).sort(compareUtf8)))
+      if ((after === undefined || compareUtf8(member, after) > 0) && !page.add(member, member, 0))
+        return page.part;
+    return page.last;
   }
 
   /** The cells of a set's members, dead ones too. */
@@ -97,6 +111,8 @@ export class Reader {
 
   scan(bucket: Bucket, range: ScanRange): Soon<Page<Row>> {
     this.#whole();
+    if (bucket.policy.name === 'leader' && (range.from ?? '') < FIRST_KEY)
+      return this.#values(bucket, { ...range, from: FIRST_KEY });
     if (bucket.policy.name !== 'set') return this.#values(bucket, range);
     return range.keysOnly === true
       ? this.#sets.keys(bucket, range)

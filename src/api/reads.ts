@@ -70,6 +70,10 @@ export interface Reads {
   read(bucket: string, key: string): Soon<string | undefined>;
   /** The same with the dot and stamp of the write that it came from. */
   entry(bucket: string, key: string): Soon<Row | undefined>;
+  /** What several keys hold, read in one turn: of a transaction all is seen, or nothing. */
+  readMany(bucket: string, keys: readonly string[]): Soon<(string | undefined)[]>;
+  /** Reads from then on show all that the bucket's leader has acknowledged so far. @throws `POLICY`, `NOT_LEADER`, `TIMEOUT` */
+  freshen(bucket: string): Promise<unknown>;
   /** The members of a set in the order of their UTF-8 bytes. */
   members(bucket: string, key: string, range: MemberRange): Soon<Page<string>>;
   /** The keys of a bucket in the order of their UTF-8 bytes. @throws `VALUE_TOO_LARGE`, `OVERLOADED`, both for sets only */

@@ -1,5 +1,6 @@
 import { hasLive } from '../data/cell.js';
 import type { Clock } from '../data/mortal.js';
+import { FIRST_KEY } from '../data/policies/leader.js';
 import { splitMemberKey } from '../data/policies/set.js';
 import type { PolicyName } from '../data/policy.js';
 import type { Change } from '../replica/step.js';
@@ -23,7 +24,7 @@ export function rowChange(
     return { bucket, key, value: null, ...namesOf(entry), member: { name: member, added: hasLive(cell) } };
   }
   const { key } = entry;
-  if (!key.startsWith(prefix)) return undefined;
+  if (!key.startsWith(prefix) || (policy === 'leader' && key < FIRST_KEY)) return undefined;
   // Written out: a spread costs more than all the rest.
   const { dot, stamp } = namesOf(entry);
   const visible = visibleOf(policy, cell, now);

@@ -1,5 +1,6 @@
 import type { ErrorCode, RumeurError } from '../data/base/errors.js';
 import type { PeerId } from '../data/base/ids.js';
+import type { Leadership } from '../data/leadership.js';
 import type { LocalOp } from '../data/op.js';
 import type { Quorum } from '../replica/step.js';
 import type { AddressSource } from '../wire/address-book.js';
@@ -8,6 +9,8 @@ import type { BucketPolicy } from './bucket-policy.js';
 import type { BucketComparison, VerifyOptions } from './comparison.js';
 import type { Explanation } from './explanation.js';
 import type { Health } from './health-report.js';
+import type { Led } from './leader/led.js';
+import type { SafetyOptions } from './peer-types.js';
 import type { Confirmation } from './quorum.js';
 import type { Invalid } from './pattern.js';
 import type { Held, Reads, Siblings, Soon } from './reads.js';
@@ -21,7 +24,7 @@ export type * from './reads.js';
  * its writer had seen; or an increment. Members of sets go through `addMembers` and `removeMembers`.
  */
 export type WriteOp = LocalOp & {
-  /** How long the value is there, milliseconds; without it, until it is replaced. @throws `POLICY` where another policy than lww rules */
+  /** How long the value is there, milliseconds; without it, until it is replaced. @throws `POLICY` where another policy than lww or leader rules */
   readonly ttlMs?: number;
 };
 
@@ -89,6 +92,8 @@ export interface BucketStatus extends BucketInfo {
   hash: string;
   /** For each origin the covered intervals, `1-5,7-9`. */
   vector: Record<string, string>;
+  /** Only with the policy `leader`. */
+  leadership?: Leadership;
   inSync: boolean;
 }
 
@@ -199,7 +204,7 @@ export interface Status {
 
 /**
  * What a peer holds. Keys and values are validated by the caller with `api/values.ts`. Reads see what was written before,
- * whether or not that has been acknowledged.
+ * whether or not that has been acknowledged; in a bucket with a leader, once it is decided.
  *
  * Whatever names a bucket may fail with `BUCKET_UNKNOWN`, whatever its policy does not allow with `POLICY`, whatever reads
  * or writes the store with `DISK_FAILED`.
@@ -212,10 +217,11 @@ export interface DataService extends Reads {
    *
    * In a bucket of sets only deletes are taken. One removes the members that its set has here, in a commit for each 1,000 of
    * them, one after the other: after an error or a crash in between some are gone and some are left.
+   * @param safety how long a leader is waited for, and whether its disk alone will do
    */
-  write(bucket: string, ops: readonly WriteOp[]): Promise<WriteResult[]>;
+  write(bucket: string, ops: readonly WriteOp[], safety?: SafetyOptions): Promise<WriteResult[]>;
   /** @param by a safe integer, negative to decrement. @throws `VALUE_INVALID` when the sum would not be one */
-  increment(bucket: string, key: string, by: number, once?: string): Promise<Counted>;
+  increment(bucket: string, key: string, by: number, safety?: SafetyOptions): Promise<Counted>;
   /** One commit; resolves with how many of them were no members before. */
   addMembers(bucket: string, key: string, members: readonly string[], once?: string): Promise<number>;
   /** One commit; resolves with how many of them were members. */
@@ -237,6 +243,8 @@ export interface DataService extends Reads {
   changes(bucket: string, prefix: string, since: string, signal: AbortSignal): AsyncIterable<Told>;
   /** Where what stands under a key came from. */
   explain(bucket: string, key: string): Soon<Explanation>;
+  /** A bucket with a leader; without a name `locks`, else `default`, else the only one. @throws `POLICY` */
+  led(bucket?: string): Led;
   policyOf(bucket: string): BucketPolicy;
   buckets(): Record<string, BucketInfo>;
 }

@@ -1,7 +1,7 @@
 import { RumeurError, toRumeurError } from '../data/base/errors.js';
 import type { BucketName } from '../data/base/ids.js';
 import type { Durability } from './config/config.js';
-import type { Entry } from '../data/entry.js';
+import type { Deed } from '../data/deed.js';
 import { type LocalOp, sizeOfOp } from '../data/op.js';
 import type { Replica } from '../replica/replica.js';
 import type {
@@ -11,18 +11,16 @@ import type {
   Note,
   Now,
   OpResult,
-  Outcome,
   Received,
   Step,
   Written,
 } from '../replica/step.js';
-import type { Comparison } from '../replica/report.js';
 import type { Store } from '../store/store.js';
 import type { Transport } from './transport/transport.js';
 import { Backlog } from './backlog.js';
 import { slowNote, stalledError } from './disk-notes.js';
 import { Inbox } from './inbox.js';
-import { Requests } from './requests.js';
+import { type AnswerTo, type Question, Requests } from './requests.js';
 
 /** What was asked of a peer that has been closed. */
 export const closedError = (): RumeurError =>
@@ -32,9 +30,6 @@ export const closedError = (): RumeurError =>
 const OVERDUE_MS = 50;
 /** How long the loop runs before timers and sockets get their turn, milliseconds. */
 const SLICE_MS = 8;
-
-type ConfirmInput = Extract<Input, { kind: 'confirm' }>;
-type Confirmed = Extract<Outcome, { kind: 'confirmed' }>;
 
 /** Why nothing can be written for the time being. */
 export interface Stall {
@@ -148,53 +143,22 @@ export class Loop {
     return this.#requests.handled();
   }
 
-  async addPeer(url: string): Promise<void> {
-    await this.#request((request) => this.enqueue({ kind: 'addPeer', request, url }));
+  /** Asks the replica for anything but a write; `Input` tells what each question means. */
+  ask<Q extends Question>(question: Q): Promise<AnswerTo<Q['kind']>> {
+    return this.#request((request) => this.enqueue({ ...question, request }));
   }
 
-  async removePeer(target: string): Promise<void> {
-    await this.#request((request) => this.enqueue({ kind: 'removePeer', request, target }));
+  /** Asks the leader of a bucket, wherever it is. */
+  deed(bucket: BucketName, deed: Deed, withinMs: number): Promise<AnswerTo<'deed'>> {
+    return this.#request((request) => {
+      this.#inbox.deed({ request, bucket, deed, withinMs });
+      this.#schedule();
+    });
   }
 
-  /** A peer will not come back: no tombstone waits for it any more. */
-  async evict(target: string): Promise<void> {
-    await this.#request((request) => this.enqueue({ kind: 'evict', request, target }));
-  }
-
-  /** Resolves when every neighbour has been compared with, or is late: with how many are. */
-  async compare(): Promise<number> {
-    const outcome = await this.#request((request) => this.enqueue({ kind: 'compare', request }));
-    return outcome.kind === 'done' ? (outcome.silent ?? 0) : 0;
-  }
-
-  /** Compares buckets with linked peers entry by entry; `target` is a peer id or a canonical url. */
-  async verify(target?: string, bucket?: BucketName): Promise<readonly Comparison[]> {
-    const about = {
-      ...(target === undefined ? {} : { target }),
-      ...(bucket === undefined ? {} : { bucket }),
-    };
-    const outcome = await this.#request((request) => this.enqueue({ kind: 'verify', request, ...about }));
-    return outcome.kind === 'verified' ? outcome.comparisons : [];
-  }
-
-  /** Waits until enough peers have these writes on their disks, or for so long. */
-  async confirm(about: Omit<ConfirmInput, 'kind' | 'request'>): Promise<Confirmed> {
-    const outcome = await this.#request((request) => this.enqueue({ kind: 'confirm', request, ...about }));
-    if (outcome.kind === 'confirmed') return outcome;
-    throw new RumeurError('INTERNAL', 'an answer to another question');
-  }
-
-  /** Puts back what only a former life of the store held. @returns how many writes that were */
-  async restore(bucket: BucketName, entries: readonly Entry[]): Promise<number> {
-    const outcome = await this.#request((request) =>
-      this.enqueue({ kind: 'restore', request, bucket, entries }),
-    );
-    return outcome.kind === 'restored' ? outcome.count : 0;
-  }
-
-  #request(enqueue: (request: number) => void): Promise<Outcome> {
+  #request<T>(enqueue: (request: number) => void): Promise<T> {
     const refusal = this.#failure ?? this.#stalled?.error;
-    return refusal ? Promise.reject(refusal) : this.#requests.open(enqueue);
+    return refusal ? Promise.reject(refusal) : (this.#requests.open(enqueue) as Promise<T>);
   }
 
   received(message: Received): void {

@@ -22,7 +22,7 @@ export async function putBack(store: Store, loop: Loop): Promise<PutBack | undef
 async function restore(store: Store, loop: Loop, part: Salvaged): Promise<number> {
   for (;;)
     try {
-      return await loop.restore(part.bucket, part.entries);
+      return (await loop.ask({ kind: 'restore', bucket: part.bucket, entries: part.entries })).count;
     } catch (error) {
       if (loop.failure) throw error;
       await store.flushed();

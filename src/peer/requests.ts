@@ -1,8 +1,24 @@
 import { RumeurError } from '../data/base/errors.js';
-import type { OpResult, Outcome, Reply, Written } from '../replica/step.js';
+import type { Input, OpResult, Outcome, Reply, Written } from '../replica/step.js';
 
 /** Keys and values of unanswered writes beyond which further ones are refused, in bytes. */
 export const MAX_WRITE_BYTES = 64 * 2 ** 20;
+
+type Unnumbered<I> = I extends { readonly request: number } ? Omit<I, 'request'> : never;
+
+/** An input that is replied to, before it has its number. */
+export type Question = Unnumbered<Input>;
+
+/** Those that are answered with more than `done`. */
+interface Answers {
+  verify: 'verified';
+  confirm: 'confirmed';
+  restore: 'restored';
+  refound: 'refounded';
+  deed: 'ruled';
+}
+
+export type AnswerTo<K> = Extract<Outcome, { kind: K extends keyof Answers ? Answers[K] : 'done' }>;
 
 interface Open {
   readonly resolve: (outcome: Outcome) => void;

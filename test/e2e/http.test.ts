@@ -243,7 +243,7 @@ describe('the peer and its cluster', () => {
   test('status, with what monitors look for, buckets and peers', async () => {
     await peer.set('known', 1);
     const { body } = await ask('GET', '/status');
-    expect(body).toMatchObject({ id: peer.id, nodeId: peer.id, name: 'http', readOnly: false });
+    expect(body).toMatchObject({ id: peer.id, nodeId: 'http', name: 'http', readOnly: false });
     const { totalKeys, keys } = body as { totalKeys: number; keys: string[] };
     expect(keys).toContain('known');
     expect(totalKeys).toBeGreaterThanOrEqual(keys.length);

@@ -51,6 +51,18 @@ export class FakeService implements PeerService {
     return this.#rows(bucket).get(key)?.value;
   }
 
+  readMany(bucket: string, keys: readonly string[]): (string | undefined)[] {
+    return keys.map((key) => this.read(bucket, key));
+  }
+
+  freshen(bucket: string): never {
+    throw this.#refused(bucket);
+  }
+
+  led(bucket = 'default'): never {
+    throw this.#refused(bucket);
+  }
+
   changes(): never {
     throw new RumeurError('INTERNAL', 'this peer has no feed');
   }

@@ -6,6 +6,7 @@ import type { Meter } from '../meter.js';
 import type { PeerService, WriteOp, WriteResult } from '../service.js';
 import { parseCall } from './arguments.js';
 import type { Reply } from '../operations/operation.js';
+import type { Options } from '../operations/options.js';
 import type { Door } from './door.js';
 import { type EventLimits, hardBacklog, overloaded } from './limits.js';
 import { Outbox, type Outboxes } from './outbox.js';
@@ -62,9 +63,9 @@ export class Connection implements Client {
     socket.on('disconnect', () => this.watches.stopAll());
   }
 
-  write(bucket: string, ops: readonly WriteOp[]): Promise<WriteResult[]> {
+  write(bucket: string, ops: readonly WriteOp[], options?: Options): Promise<WriteResult[]> {
     const bytes = ops.reduce((total, op) => total + sizeOfOp(op), 0);
-    return this.underWay(bytes, () => this.service.write(bucket, ops));
+    return this.underWay(bytes, () => this.service.write(bucket, ops, options));
   }
 
   async underWay<T>(bytes: number, write: () => Promise<T>): Promise<T> {

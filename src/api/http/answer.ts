@@ -1,6 +1,8 @@
 import accepts from 'accepts';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { RumeurError } from '../../data/base/errors.js';
+import type { Role } from '../../data/leadership.js';
+import type { Led } from '../leader/led.js';
 import { JsonText, renderJson } from '../operations/json-text.js';
 import type { Operation, Reply } from '../operations/operation.js';
 import { subjectNameOf } from './call.js';
@@ -47,6 +49,8 @@ export interface Subject {
   readonly written: string | Uint8Array | undefined;
   /** Whether the value under the key is that of one write, whose dot tells it from others: counters and sets are made of several. */
   readonly isOneWrite: boolean;
+  /** Its bucket, where that has a leader. */
+  readonly led: Led | undefined;
 }
 
 /** What an operation has answered, as HTTP. */
@@ -54,11 +58,12 @@ export function send(
   request: FastifyRequest,
   reply: FastifyReply,
   operation: Operation,
-  { subject, written, isOneWrite }: Subject,
+  about: Subject,
   answer: Reply,
 ): FastifyReply {
+  const { subject, written, isOneWrite, led } = about;
   const { value, more, after } = answer;
-  if (operation.name === 'entry') return sendEntry(request, reply, subject ?? '', answer, isOneWrite);
+  if (operation.name === 'entry') return sendEntry(request, reply, about, answer);
   const isMissing =
     (operation.name === 'delete' || operation.name === 'touch') && !(value as { found: boolean }).found;
   if (isMissing) return sendError(reply, NOT_FOUND, { key: subject });
@@ -70,6 +75,7 @@ export function send(
   if (name !== undefined) body[name] = subject;
   if (list !== undefined) return sendJson(reply, Object.assign(body, { [list]: value, more, after }));
   Object.assign(body, contentOf(written), value, { found: undefined });
+  if (led && name === 'key') body['leaderId'] = led.leaderName ?? 'Unknown';
   const { dot } = body;
   if (typeof dot === 'string' && isOneWrite) reply.header('etag', `"${dot}"`);
   return sendJson(reply, body, true);
@@ -86,12 +92,12 @@ const NOT_FOUND = new RumeurError('NOT_FOUND', 'Key not found');
 function sendEntry(
   request: FastifyRequest,
   reply: FastifyReply,
-  key: string,
+  { subject: key, isOneWrite, led }: Subject,
   { value, found, context }: Reply,
-  isOneWrite: boolean,
 ): FastifyReply {
-  if (found !== true) return sendError(reply, NOT_FOUND, { key });
-  const row = value as { readonly value?: JsonText | Uint8Array; readonly dot?: string };
+  if (found !== true) return sendError(reply, NOT_FOUND, { key, nodeRole: led?.role });
+  const row = value as { readonly value?: JsonText | Uint8Array; readonly dot?: string; nodeRole?: Role };
+  if (led) row.nodeRole = led.role;
   const held = row.value;
   const isBare = isBareWanted(request, held instanceof Uint8Array ? BYTES_FORMS : JSON_FORMS);
   const vary = reply.getHeader('vary');

@@ -11,6 +11,7 @@ import {
 } from 'fastify';
 import { RumeurError, toRumeurError } from '../../data/base/errors.js';
 import type { ValueLimits } from '../json.js';
+import { readAt } from '../leader/read-at.js';
 import { renderLine } from '../operations/json-text.js';
 import { listedRow } from '../operations/data.js';
 import type { Caller, Operation } from '../operations/operation.js';
@@ -56,7 +57,7 @@ export async function openApp(service: PeerService, options: HttpOptions): Promi
     service,
     limits,
     meter,
-    write: (bucket, ops) => service.write(bucket, ops),
+    write: (bucket, ops, safety) => service.write(bucket, ops, safety),
     underWay: (_bytes, write) => write(),
   };
   const room = new Room();
@@ -119,7 +120,10 @@ function pathOf({ raw: { url = '' } }: FastifyRequest): string {
  */
 function serve(caller: Metered, request: FastifyRequest, reply: FastifyReply): void {
   const answered = answer(caller, request, reply);
-  if (answered instanceof Promise) answered.catch((thrown: unknown) => void reply.send(thrown instanceof Error ? thrown : toRumeurError(thrown)));
+  if (answered instanceof Promise)
+    answered.catch(
+      (thrown: unknown) => void reply.send(thrown instanceof Error ? thrown : toRumeurError(thrown)),
+    );
 }
 
 function answer(caller: Metered, request: FastifyRequest, reply: FastifyReply): Soon<unknown> {
@@ -130,7 +134,7 @@ function answer(caller: Metered, request: FastifyRequest, reply: FastifyReply): 
   const call = callOf(found, request as Asked, (bucket) => caller.service.policyOf(bucket));
   if (isStreamWanted(operation, request)) return stream(caller, reply, operation, call);
   if (operation.name === 'status')
-    return monitorStatus(caller.service).then((status) => void sendJson(reply, status));
+    return monitorStatus(caller.service, call.options.bucket).then((status) => void sendJson(reply, status));
   // First, as a bucket may be unknown: nobody would hear what becomes of something that has begun.
   const about = aboutOf(caller.service, operation, call);
   const result = caller.meter.run(operation.name, () => operation.run(caller, call.args, call.options));
@@ -142,7 +146,8 @@ function aboutOf(service: PeerService, { name }: Operation, { subject, args, opt
   const policy = subject === undefined ? 'lww' : service.policyOf(options.bucket ?? 'default');
   const isOneWrite = policy !== 'set' && policy !== 'counter';
   const written = name === 'set' ? (args[1] as string | Uint8Array) : undefined;
-  return { subject, isOneWrite, written };
+  const led = policy === 'leader' ? service.led(options.bucket ?? 'default') : undefined;
+  return { subject, isOneWrite, written, led };
 }
 
 const isStreamWanted = ({ name }: Operation, { raw }: FastifyRequest): boolean =>
@@ -167,7 +172,7 @@ async function stream(
       maxBytes: BYTES_AT_ONCE,
     });
   // What is wrong with the question is told before anything is sent.
-  const first = await read();
+  const first = await readAt(service, options, () => read());
   async function* lines(): AsyncGenerator<string> {
     for (let page = first; ; page = await read(page.after)) {
       left -= page.rows.length;

@@ -52,7 +52,8 @@ export interface HttpError {
 
 export function httpErrorOf(error: RumeurError): HttpError {
   const { message, ...rest } = error.toBody();
-  return { error: message, ...rest };
+  // Where the clients of the classic exercise look for the leader.
+  return { error: message, ...(error.code === 'NOT_LEADER' ? error.about : {}), ...rest };
 }
 
 /** Whatever a request has met with, in our words. */

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { FastifyInstance } from 'fastify';
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom-client';
+import type { Leadership } from '../../data/leadership.js';
 import type { Room } from '../../peer/recovery.js';
 import type { Meter } from '../meter.js';
 import type { PeerInfo, PeerService, PeerSync, Status } from '../service.js';
@@ -54,6 +55,25 @@ const GAUGES: readonly (readonly [
     'tombstones',
     'Deletes that are still remembered.',
     (seen) => byBucket(seen, ({ tombstones }) => tombstones),
+    'bucket',
+  ],
+  [
+    'is_leader',
+    'Whether it leads a bucket.',
+    (seen) => byLed(seen, ({ role }) => role === 'leader'),
+    'bucket',
+  ],
+  [
+    'has_leader',
+    'Whether it knows who does.',
+    (seen) => byLed(seen, ({ leader }) => leader !== null),
+    'bucket',
+  ],
+  ['leader_term', 'Rises with each election.', (seen) => byLed(seen, ({ term }) => term), 'bucket'],
+  [
+    'undecided_writes',
+    'Writes that wait for a majority of the voters.',
+    (seen) => byLed(seen, ({ undecided }) => undecided),
     'bucket',
   ],
   ['peers', 'Other peers, by state.', ({ known }) => countBy(STATES, known, ({ state }) => state), 'state'],
@@ -119,6 +139,11 @@ const percentiles = (times: ServiceTimes | undefined): Sample[] =>
 
 const byBucket = ({ buckets }: Seen, read: (bucket: Status['buckets'][string]) => number): Sample[] =>
   Object.entries(buckets).map(([bucket, status]) => [read(status), bucket]);
+
+const byLed = ({ buckets }: Seen, read: (leadership: Leadership) => number | boolean): Sample[] =>
+  Object.entries(buckets).flatMap(([bucket, { leadership }]) =>
+    leadership ? [[Number(read(leadership)), bucket]] : [],
+  );
 
 /** Of one that is alive without a link only an old announcement is known; and there may be thousands. */
 const byPeer = ({ peers }: Seen, read: (peer: PeerSync) => number): Sample[] =>

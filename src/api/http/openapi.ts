@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { VERSION } from '../../peer/version.js';
 import { ARGUMENTS } from '../operations/argument-schemas.js';
-import { ANSWERS, change, code, held, status } from '../operations/answers.js';
+import { ANSWERS, change, code, held, role, row, siblings, status } from '../operations/answers.js';
 import { type Components, componentsOf, refTo } from '../operations/components.js';
 import { type BucketOf, exampleOf, exampleOptions } from '../operations/examples.js';
 import type { Operation } from '../operations/operation.js';
@@ -169,6 +169,9 @@ function bodyOf(operation: Operation): Pick<DescribedRequest, 'requestBody'> {
   return { requestBody: { required: argument !== operation.optional, content } };
 }
 
+const nodeRole = role.exactOptional().describe('of this peer, in a bucket with a leader');
+const leaderId = z.string().exactOptional().describe('the name of the leader, or `Unknown`');
+
 const errorSchema = z.strictObject({
   error: z.string(),
   code,
@@ -176,10 +179,18 @@ const errorSchema = z.strictObject({
   retryable: z.literal(true).exactOptional(),
   about: z.record(z.string(), z.unknown()).exactOptional(),
   key: z.string().exactOptional(),
+  nodeRole,
+  currentRole: role.exactOptional(),
+  term: z.int().exactOptional(),
+  leaderId,
+  leaderUrl: z.string().nullable().exactOptional(),
 }) satisfies z.ZodType<HttpError>;
 
 const monitored = status.extend({
   nodeId: z.string(),
+  role: nodeRole,
+  term: z.int().exactOptional(),
+  leaderId: z.string().nullable().exactOptional(),
   totalKeys: z.int(),
   keys: z.array(z.string()),
 }) satisfies z.ZodType<MonitorStatus>;
@@ -190,18 +201,24 @@ const answerName = ({ name }: Operation): string => `${name}Answer`;
 function answerOf(operation: Operation): z.ZodType {
   const { name, access } = operation;
   if (name === 'status') return monitored;
+  // What is missing is answered with 404.
+  if (name === 'entry') return z.union([row.extend({ nodeRole }), siblings]);
   const { value, ...page } = ANSWERS[name as OperationName].shape;
   const called = subjectNameOf(operation);
   const subject = called === undefined ? {} : { [called]: z.string() };
   const list = LISTS[name];
   if (list !== undefined) return z.strictObject({ ...subject, [list]: value, ...page });
-  // What is missing is answered with 404.
-  if (access === 'read') return value instanceof z.ZodNullable ? value.unwrap() : value;
-  const { heldBy, ...done }: Record<string, z.core.$ZodType> =
-    value instanceof z.ZodObject ? value.shape : {};
+  if (access === 'read') return value;
+  const done: Record<string, z.core.$ZodType> = { ...(value instanceof z.ZodObject ? value.shape : {}) };
+  // Where something was found it was written, and has both.
+  if ('found' in done) Object.assign(done, { dot: row.shape.dot, stamp: row.shape.stamp });
   delete done['found'];
-  const always = z.strictObject({ success: z.literal(true), ...subject, ...done }).required();
-  const all = heldBy ? always.extend({ heldBy }) : always;
+  const all = z.strictObject({
+    success: z.literal(true),
+    ...subject,
+    ...done,
+    ...(called === 'key' ? { leaderId } : {}),
+  });
   return name === 'set' ? all.extend(held) : all;
 }
 

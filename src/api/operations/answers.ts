@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { ERROR_CODES } from '../../data/base/errors.js';
 import type { PeerId } from '../../data/base/ids.js';
+import type { Leadership } from '../../data/leadership.js';
 import { POLICIES } from '../../data/policy.js';
 import type { BucketComparison, DifferentWrite } from '../comparison.js';
 import type { ExplainedWrite } from '../explanation.js';
@@ -32,14 +33,14 @@ const written = {
   stamp: z.string().describe('its hybrid logical clock, 16 hex digits'),
 };
 const key = z.string();
-const row = z.strictObject({
+export const row = z.strictObject({
   key,
   ...held,
   ...written,
   siblings: count.exactOptional(),
   expiresAt: z.number().exactOptional(),
 });
-const siblings = z.strictObject({ key, values: z.array(z.strictObject({ ...held, ...written })) });
+export const siblings = z.strictObject({ key, values: z.array(z.strictObject({ ...held, ...written })) });
 
 const bucketInfo = z.strictObject({ policy, keys: count }) satisfies z.ZodType<BucketInfo>;
 
@@ -53,12 +54,27 @@ const peerInfo = z.strictObject({
   known: z.enum(['config', 'added', 'gossip', 'dialed-us']),
 }) satisfies z.ZodType<PeerInfo>;
 
+export const role = z.enum(['leader', 'follower', 'candidate']);
+const leader = z.strictObject({ id, name: z.string(), url: z.string().nullable() });
+const voters = z.array(leader.extend({ linked: z.boolean() }));
+const leadership = z.strictObject({
+  role,
+  term: count,
+  leader: leader.nullable(),
+  voters,
+  nextVoters: voters.exactOptional(),
+  decided: count,
+  undecided: count,
+  warning: z.string().exactOptional(),
+}) satisfies z.ZodType<Leadership>;
+
 const bucketStatus = z.strictObject({
   policy,
   keys: count,
   tombstones: count,
   heldBy: z.array(z.strictObject({ peer: id, name: z.string(), since: z.number() })),
   floor: z.record(z.string(), z.string()).exactOptional(),
+  leadership: leadership.exactOptional(),
   hash: z.string(),
   vector: z.record(z.string(), z.string()),
   inSync: z.boolean(),
@@ -164,13 +180,13 @@ const explained = {
   ...written,
   member: z.string().exactOptional(),
   expiresAt: z.number().exactOptional(),
-  time: z.number(),
+  time: z.number().nullable(),
   origin: z.string(),
   peer: peerName.nullable(),
   came: z
     .strictObject({
       at: z.number(),
-      how: z.enum(['written', 'push', 'delta', 'repair']),
+      how: z.enum(['written', 'decided', 'push', 'delta', 'repair']),
       peer: peerName.exactOptional(),
     })
     .nullable(),
@@ -206,6 +222,7 @@ export const NAMED = {
   Siblings: siblings,
   BucketInfo: bucketInfo,
   BucketStatus: bucketStatus,
+  Leadership: leadership,
   PeerInfo: peerInfo,
   PeerSync: peerSync,
   DiskStatus: disk,

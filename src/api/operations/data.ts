@@ -106,7 +106,7 @@ async function writeAll(caller: Caller, options: Options, ops: readonly WriteOp[
 export const bucketOf = ({ bucket }: Options): string => bucket ?? DEFAULT_BUCKET;
 
 async function writeOne(caller: Caller, options: Options, op: WriteOp): Promise<WriteResult> {
-  const [result] = await caller.write(bucketOf(options), [op]);
+  const [result] = await caller.write(bucketOf(options), [op], options);
   if (result === undefined) throw new RumeurError('INTERNAL', 'the write came back without a result');
   return result;
 }

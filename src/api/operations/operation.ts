@@ -9,7 +9,7 @@ export interface Caller {
   readonly service: PeerService;
   readonly limits: ValueLimits;
   /** One commit, within the bytes that one caller may have under way. @throws `OVERLOADED` and the service's */
-  write(bucket: string, ops: readonly WriteOp[]): Promise<WriteResult[]>;
+  write(bucket: string, ops: readonly WriteOp[], options?: Options): Promise<WriteResult[]>;
   /** Any other write of so many bytes, within the same bound. */
   underWay<T>(bytes: number, write: () => Promise<T>): Promise<T>;
 }

@@ -34,6 +34,7 @@ export interface Schema {
 /** Everything that an options object may hold; each operation says which of them it knows. */
 export interface Options {
   readonly bucket?: string;
+  readonly at?: 'leader';
   readonly raw?: boolean;
   readonly prefix?: string;
   readonly from?: string;
@@ -66,6 +67,10 @@ const TAG: Schema = { type: 'string', minLength: 1, maxLength: 255 };
 /** What each option is: for checks and for docs. */
 export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
   bucket: text('the bucket to work on; default: `default`'),
+  at: {
+    ...text('`leader`: nothing older than any answer before, at any peer; in a bucket with a leader'),
+    pattern: '^(leader)$',
+  },
   raw: flag('values travel as JSON text in strings, with every digit'),
   prefix: { ...text('only keys that start with this text'), examples: ['Vi'] },
   from: text('only this key and those above it'),
@@ -83,7 +88,7 @@ export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
   ifDot: {
     type: ['string', 'null'],
     description:
-      'only if the present value is still that of this dot; null: only if there is none; `*`: only if there is one. Checked at this peer alone',
+      'only if the present value is still that of this dot; null: only if there is none; `*`: only if there is one. Checked by the leader where the bucket has one, else at this peer alone',
   },
   ttlMs: {
     type: 'integer',
@@ -118,7 +123,7 @@ export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
     maximum: 1024,
     pattern: '^(majority|all)$',
     description:
-      'how many peers, this one included, are to have the write on their disks before it is answered; for 5 s, or `timeoutMs`',
+      'how many peers, this one included, are to have the write on their disks before it is answered; for 5 s, or `timeoutMs`. With a leader: by default a majority of the voters; 1 is faster, and may be lost',
   },
   tags: {
     type: 'array',

@@ -16,7 +16,7 @@ export const decrement: Handler = (caller, [key, by = 1], options) =>
 async function count(caller: Caller, key: unknown, by: number, options: Options): Promise<Reply> {
   checkKey(key, caller.limits);
   const [{ service }, bucket] = [caller, bucketOf(options)];
-  const counted = await caller.underWay(key.length, () => service.increment(bucket, key, by, options.once));
+  const counted = await caller.underWay(key.length, () => service.increment(bucket, key, by, options));
   return { value: await withQuorum(service, bucket, counted, options) };
 }
 

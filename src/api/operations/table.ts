@@ -1,3 +1,5 @@
+import { reading } from '../leader/operations.js';
+import { ofBucket } from '../status-bucket.js';
 import { addPeer, removePeer, verify } from './cluster.js';
 import * as data from './data.js';
 import { explain } from './explain.js';
@@ -15,10 +17,10 @@ const TABLE = [
   {
     name: 'get',
     args: ['key'],
-    options: ['bucket', 'raw', 'siblings'],
+    options: ['bucket', 'raw', 'siblings', 'at'],
     about: 'reads a value',
     access: 'read',
-    run: data.get,
+    run: reading(data.get),
   },
   {
     name: 'set',
@@ -50,11 +52,11 @@ const TABLE = [
   {
     name: 'entry',
     args: ['key'],
-    options: ['bucket', 'raw', 'siblings'],
+    options: ['bucket', 'raw', 'siblings', 'at'],
     about: 'reads a value with the dot and stamp of the write that it came from',
     access: 'read',
     http: { method: 'GET', path: '/key/{key}' },
-    run: data.entry,
+    run: reading(data.entry),
   },
   {
     name: 'setMany',
@@ -76,20 +78,20 @@ const TABLE = [
   {
     name: 'keys',
     args: [],
-    options: ['bucket', ...PAGE],
+    options: ['bucket', ...PAGE, 'at'],
     about: 'lists keys, in the order of their bytes',
     access: 'read',
     http: { method: 'GET', path: '/keys' },
-    run: keys,
+    run: reading(keys),
   },
   {
     name: 'entries',
     args: [],
-    options: ['bucket', ...PAGE, 'raw'],
+    options: ['bucket', ...PAGE, 'raw', 'at'],
     about: 'lists keys with their values',
     access: 'read',
     http: { method: 'GET', path: '/entries' },
-    run: entries,
+    run: reading(entries),
   },
   {
     name: 'clear',
@@ -156,12 +158,12 @@ const TABLE = [
   {
     name: 'smembers',
     args: ['key'],
-    options: ['bucket', 'after', 'limit'],
+    options: ['bucket', 'after', 'limit', 'at'],
     about: 'lists the members of a set',
     access: 'read',
     policy: 'set',
     http: { method: 'GET', path: '/members/{key}' },
-    run: members,
+    run: reading(members),
   },
   {
     name: 'buckets',
@@ -175,11 +177,11 @@ const TABLE = [
   {
     name: 'explain',
     args: ['key'],
-    options: ['bucket', 'raw'],
+    options: ['bucket', 'raw', 'at'],
     about: 'tells which peer wrote a value, when and how it came, and what it replaced',
     access: 'read',
     http: { method: 'GET', path: '/explain/{key}' },
-    run: explain,
+    run: reading(explain),
   },
   {
     name: 'publish',
@@ -238,11 +240,11 @@ const TABLE = [
   {
     name: 'status',
     args: [],
-    options: [],
+    options: ['bucket'],
     about: 'tells how this peer and its cluster are: in sync, or how far behind whom',
     access: 'read',
     http: { method: 'GET', path: '/status' },
-    run: ({ service }) => ({ value: service.status() }),
+    run: ({ service }, _args, { bucket }) => ({ value: ofBucket(service.status(), bucket) }),
   },
 ] as const satisfies readonly Operation[];
 

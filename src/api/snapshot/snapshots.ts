@@ -1,3 +1,4 @@
+import { RumeurError } from '../../data/base/errors.js';
 import type { Clock } from '../../data/mortal.js';
 import type { Bucket } from '../../replica/bucket.js';
 import type { Change } from '../../replica/step.js';
@@ -22,8 +23,13 @@ export class Snapshots {
     this.#present = present;
   }
 
-  take(): Held {
-    const bucket = (name: string): Bucket => this.#present.bucket(name);
+  /** @param refusals why buckets cannot be read as they are now */
+  take(refusals: ReadonlyMap<string, RumeurError | undefined>): Held {
+    const bucket = (name: string): Bucket => {
+      const refusal = refusals.get(name);
+      if (refusal) throw refusal;
+      return this.#present.bucket(name);
+    };
     const view = new FormerView(() => this.#present.view());
     const at = this.#present.now();
     const reader = new Reader(view, () => at);
@@ -31,6 +37,11 @@ export class Snapshots {
     return {
       reads: {
         read: (name, key) => reader.read(bucket(name), key),
+        readMany: (name, keys) => reader.readMany(bucket(name), keys),
+        freshen: () =>
+          Promise.reject(
+            new RumeurError('ARGUMENT_INVALID', 'a snapshot is read as it was taken, not at the leader'),
+          ),
         entry: (name, key) => reader.entry(bucket(name), key),
         members: (name, key, range) => reader.members(bucket(name), key, range),
         scan: (name, range) => reader.scan(bucket(name), range),

@@ -54,8 +54,11 @@ export class Invalidations {
     this.#place = place;
   }
 
-  /** @returns how many values. @throws `ARGUMENT_INVALID` when nothing is named, as a variable may be empty */
-  async invalidate(bucket: BucketName, invalid: Invalid): Promise<number> {
+  /**
+   * @param mayComeLate whether earlier writes may be on their way; of a leader none is, and its stamps are no times
+   * @returns how many values. @throws `ARGUMENT_INVALID` when nothing is named, as a variable may be empty
+   */
+  async invalidate(bucket: BucketName, invalid: Invalid, mayComeLate: boolean): Promise<number> {
     const { tag, prefix, pattern } = invalid;
     if ((tag ?? prefix ?? pattern) === undefined)
       throw new RumeurError('ARGUMENT_INVALID', 'invalidate needs a tag, a prefix or a pattern', {
@@ -63,13 +66,14 @@ export class Invalidations {
       });
     const isMeant = meaningOf(invalid);
     const mark = tag === undefined ? undefined : markOf(tag);
-    this.#add({
-      bucket,
-      prefix: mark ?? prefixIn(invalid),
-      isMeant,
-      upTo: stampAt(this.#place.now(), 0xffff),
-      until: performance.now() + LATE_MS,
-    });
+    if (mayComeLate)
+      this.#add({
+        bucket,
+        prefix: mark ?? prefixIn(invalid),
+        isMeant,
+        upTo: stampAt(this.#place.now(), 0xffff),
+        until: performance.now() + LATE_MS,
+      });
     let count = 0;
     for await (const keys of mark === undefined
       ? this.#keysIn(bucket, invalid)

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { statusText } from '../../../cli/commands/status.js';
 import { gossipLines } from '../../../cli/gossip-text.js';
-import { ofBucket } from '../../../cli/status-bucket.js';
+import { ofBucket } from '../../../src/api/status-bucket.js';
 import type { BucketStatus, PeerSync, Status } from '../../../src/api/service.js';
 import type { PeerId } from '../../../src/data/base/ids.js';
 

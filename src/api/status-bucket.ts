@@ -1,8 +1,10 @@
-import { RumeurError } from '../src/data/base/errors.js';
-import type { PeerSync, Status } from '../src/api/service.js';
+import { RumeurError } from '../data/base/errors.js';
+import type { PeerSync, Status } from './service.js';
 
-/** What a status says of one bucket. @throws RumeurError `BUCKET_UNKNOWN` */
-export function ofBucket({ heldUntil, ...status }: Status, bucket: string): Status {
+/** What a status says of one bucket, if one is named. @throws RumeurError `BUCKET_UNKNOWN` */
+export function ofBucket(whole: Status, bucket: string | undefined): Status {
+  if (bucket === undefined) return whole;
+  const { heldUntil, ...status } = whole;
   const only = Object.hasOwn(status.buckets, bucket) ? status.buckets[bucket] : undefined;
   if (!only) {
     const hint = `it has: ${Object.keys(status.buckets).join(', ')}`;

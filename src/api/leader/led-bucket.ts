@@ -1,0 +1,83 @@
+import { RumeurError } from '../../data/base/errors.js';
+import type { BucketName } from '../../data/base/ids.js';
+import type { Deed, Verdict } from '../../data/deed.js';
+import type { Leadership, Remains, Role } from '../../data/leadership.js';
+import type { Loop } from '../../peer/loop.js';
+import type { Assembly } from '../../replica/leader/assembly.js';
+import type { Soon } from '../reads.js';
+import type { Led } from './led.js';
+
+/** The peer in its present life. */
+export interface Host {
+  /** @throws why nothing can be written */
+  loop(): Loop;
+  assembly(bucket: BucketName): Assembly;
+  /** Why nothing can be read. */
+  over(): RumeurError | undefined;
+}
+
+/** A bucket with a leader, over all lives of its peer. */
+export class LedBucket implements Led {
+  readonly name: BucketName;
+  readonly patienceMs: number;
+  readonly #host: Host;
+
+  constructor(name: BucketName, host: Host, patienceMs: number) {
+    this.name = name;
+    this.#host = host;
+    this.patienceMs = patienceMs;
+  }
+
+  get #assembly(): Assembly {
+    return this.#host.assembly(this.name);
+  }
+
+  get role(): Role {
+    return this.#assembly.role;
+  }
+
+  get leaderName(): string | undefined {
+    return this.#assembly.reign?.name;
+  }
+
+  get leadership(): Leadership {
+    return this.#assembly.leadership;
+  }
+
+  async ask(deed: Deed, withinMs = this.patienceMs): Promise<Verdict> {
+    return (await this.#host.loop().deed(this.name, deed, withinMs)).verdict;
+  }
+
+  async refound(): Promise<Remains> {
+    return (await this.#host.loop().ask({ kind: 'refound', bucket: this.name })).remains;
+  }
+
+  /** Why it must not be read in this turn (rule 12). */
+  get refusal(): RumeurError | undefined {
+    return this.#host.over() ?? (this.#assembly.hall.ledger.isWhole ? undefined : catchingUp(this.name));
+  }
+
+  /** Reads when it is whole, and has all that its leader has told anybody here: mostly at once. @throws `CATCHING_UP` */
+  whenReady<T>(read: () => Soon<T>, withinMs = this.patienceMs): Soon<T> {
+    const over = this.#host.over();
+    if (over) throw over;
+    return this.#assembly.readers.isReady ? read() : this.#later(read, performance.now() + withinMs);
+  }
+
+  async #later<T>(read: () => Soon<T>, until: number): Promise<T> {
+    for (;;) {
+      await this.#host
+        .loop()
+        .ask({ kind: 'catchUp', bucket: this.name, withinMs: until - performance.now() });
+      // The loop may have taken in half of the next transaction since it replied.
+      const { refusal } = this;
+      if (!refusal) return read();
+      if (performance.now() >= until) throw refusal;
+    }
+  }
+}
+
+const catchingUp = (bucket: string): RumeurError =>
+  new RumeurError('CATCHING_UP', `this peer would show some writes of '${bucket}' without those before`, {
+    hint: 'try again, with a new snapshot if it is one, or ask another peer',
+  });
