@@ -28,6 +28,8 @@ const WITH_VALUE: ReadonlySet<string> = new Set([
   '--format',
   '--context',
   '--ttl',
+  '--at',
+  '--if-dot',
 ]);
 
 interface Words {

@@ -1,3 +1,5 @@
+import { RumeurError } from '../src/data/base/errors.js';
+import { millisOf } from './duration.js';
 import type { Session } from './session.js';
 
 /** How a command is written; the help is made from it. */
@@ -65,4 +67,33 @@ export function waitOption({ options, session }: CommandContext): {
 export function contextOption(context: CommandContext): { context?: string } {
   const text = textOption(context, 'context');
   return text === undefined ? {} : { context: text };
+}
+
+/** The option `--ttl` as the events take it. */
+export function ttlOption(context: CommandContext): { ttlMs?: number } {
+  const text = textOption(context, 'ttl');
+  if (text === undefined) return {};
+  const ttlMs = millisOf(text);
+  if (ttlMs) return { ttlMs };
+  throw new RumeurError('ARGUMENT_INVALID', `--ttl ${JSON.stringify(text)} is no time`, {
+    hint: 'write 30s, 10m, 2h or 7d',
+  });
+}
+
+/** For commands that read: the session passes it on. */
+export const AT = ['--at <leader>'] as const;
+
+export const IF_DOT = [
+  '--if-dot <dot>',
+  'only if the value is still that of this write, as explain and set --json tell it',
+] as const;
+
+/** The options `--if-dot` and `--if-absent` as the events take them. */
+export function conditionOption(context: CommandContext): { ifDot?: string | null } {
+  const ifDot = textOption(context, 'ifDot');
+  if (context.options['ifAbsent'] !== true) return ifDot === undefined ? {} : { ifDot };
+  if (ifDot === undefined) return { ifDot: null };
+  throw new RumeurError('ARGUMENT_INVALID', '--if-dot and --if-absent exclude each other', {
+    hint: 'leave out one of the two',
+  });
 }

@@ -17,6 +17,6 @@ const USAGE: ReadonlySet<ErrorCode> = new Set([
 export function exitCodeOf(code: ErrorCode): number {
   if (code === 'NOT_FOUND') return EXIT.notFound;
   if (code === 'PEER_UNREACHABLE') return EXIT.unreachable;
-  if (code === 'TIMEOUT' || code === 'QUORUM_NOT_REACHED') return EXIT.timedOut;
+  if (code === 'TIMEOUT' || code === 'UNKNOWN' || code === 'QUORUM_NOT_REACHED') return EXIT.timedOut;
   return USAGE.has(code) ? EXIT.usage : EXIT.refused;
 }

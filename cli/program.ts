@@ -35,6 +35,7 @@ const WITHOUT_BUCKET: ReadonlySet<CommandName> = new Set([
   'buckets',
   'publish',
   'subscribe',
+  'voters',
   'wait',
 ]);
 
@@ -181,7 +182,7 @@ const DEFAULT_TIMEOUT_MS = 10_000;
 const LONGEST_TIMEOUT_MS = 3_600_000;
 
 function globalsOf(options: Readonly<Record<string, unknown>>): GlobalOptions {
-  const { timeout, bucket, url, json } = options;
+  const { timeout, bucket, url, json, at } = options;
   const timeoutMs = timeout === undefined ? DEFAULT_TIMEOUT_MS : Number(timeout);
   if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > LONGEST_TIMEOUT_MS) {
     throw new RumeurError(
@@ -197,5 +198,6 @@ function globalsOf(options: Readonly<Record<string, unknown>>): GlobalOptions {
     bucket: typeof bucket === 'string' ? bucket : undefined,
     url: typeof url === 'string' ? url : undefined,
     timeoutMs,
+    ...(typeof at === 'string' ? { at } : {}),
   };
 }

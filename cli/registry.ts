@@ -39,6 +39,12 @@ export const COMMANDS = {
     summary: 'prints what is published to topics',
     load: () => import('./commands/subscribe.js'),
   },
+  lock: {
+    aliases: [],
+    summary: 'runs a program while it holds a lock',
+    load: () => import('./commands/lock.js'),
+  },
+  locks: { aliases: [], load: () => import('./commands/locks.js') },
   import: {
     aliases: [],
     summary: 'writes many values from a file',
@@ -48,6 +54,11 @@ export const COMMANDS = {
   addPeer: { aliases: ['join'], load: () => import('./commands/add-peer.js') },
   removePeer: { aliases: [], load: () => import('./commands/remove-peer.js') },
   getPeers: { aliases: ['members'], load: () => import('./commands/get-peers.js') },
+  voters: {
+    aliases: [],
+    summary: 'shows or changes who elects the leader of a bucket',
+    load: () => import('./commands/voters.js'),
+  },
   status: { aliases: [], load: () => import('./commands/status.js') },
   wait: {
     aliases: [],

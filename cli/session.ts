@@ -18,6 +18,8 @@ export interface GlobalOptions {
   readonly bucket: string | undefined;
   readonly timeoutMs: number;
   readonly url: string | undefined;
+  /** Only of commands that read. */
+  readonly at?: string;
 }
 
 /** One run of one command: which peer it is for, and the connection to it. */
@@ -60,8 +62,8 @@ export class Session {
 
   /** The options of an event that works on a bucket. */
   eventOptions(more: Readonly<Record<string, unknown>> = {}): Record<string, unknown> {
-    const { bucket } = this.options;
-    return bucket === undefined ? { ...more } : { bucket, ...more };
+    const { bucket, at } = this.options;
+    return { ...(bucket === undefined ? {} : { bucket }), ...(at === undefined ? {} : { at }), ...more };
   }
 
   /** The same where values travel: as JSON text, so that every digit survives. */

@@ -52,6 +52,9 @@ export type { BucketComparison, DifferentWrite, VerifyOptions } from './api/comp
 export type { Invalid } from './api/pattern.js';
 export type { BucketPolicy } from './api/bucket-policy.js';
 export type { LeaderInfo, Leadership, Remains, Role, VoterInfo } from './data/leadership.js';
+export type { LockMode, LockRow } from './data/deed.js';
+export type { LeaderOption, Lock, LockOptions, LockState } from './api/leader/lock-types.js';
+export type { PeerLocks } from './api/leader/peer-locks.js';
 export { VERSION } from './peer/version.js';
 export { type ErrorBody, type ErrorCode, RumeurError } from './data/base/errors.js';
 export type { PeerId } from './data/base/ids.js';

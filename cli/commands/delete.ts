@@ -1,6 +1,14 @@
 import { RumeurError } from '../../src/data/base/errors.js';
 import { isRecord } from '../client.js';
-import { contextOption, required, WAIT_FOR, waitOption, type CommandModule } from '../command.js';
+import {
+  conditionOption,
+  contextOption,
+  IF_DOT,
+  required,
+  WAIT_FOR,
+  waitOption,
+  type CommandModule,
+} from '../command.js';
 import { print } from '../output.js';
 
 export const command: CommandModule = {
@@ -9,6 +17,7 @@ export const command: CommandModule = {
     options: [
       ['--context <text>', 'delete the values that get --siblings has shown with this context'],
       WAIT_FOR,
+      IF_DOT,
     ],
     details: 'Prints OK; when there was nothing to delete, a message on stderr and exit code 1.',
     examples: ['config1 delete Ville', 'config1 rm Ville'],
@@ -21,7 +30,11 @@ export const command: CommandModule = {
     const { value } = await client.call(
       'delete',
       key,
-      session.eventOptions({ ...contextOption(context), ...waitOption(context) }),
+      session.eventOptions({
+        ...contextOption(context),
+        ...conditionOption(context),
+        ...waitOption(context),
+      }),
     );
     if (session.json) await print(`${JSON.stringify(value)}\n`);
     if (!isRecord(value) || value['found'] !== true) {

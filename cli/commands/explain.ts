@@ -1,6 +1,6 @@
 import { RumeurError } from '../../src/data/base/errors.js';
 import type { ExplainedWrite, PeerName, ReplacedWrite } from '../../src/api/explanation.js';
-import { required, type CommandModule } from '../command.js';
+import { AT, required, type CommandModule } from '../command.js';
 import { print, shownName } from '../output.js';
 
 /** As the event answers it with `raw`: values are JSON text. */
@@ -20,6 +20,7 @@ export interface Explained {
 export const command: CommandModule = {
   usage: {
     arguments: [['<key>', 'the key']],
+    options: [AT],
     details: `Of what was replaced it knows the last few since this peer was started. A key that was deleted has a write
 too, until the delete itself is forgotten. Exit code 1 when nothing is known of the key.`,
     examples: ['config1 explain Ville', 'config1 explain Ville --json'],

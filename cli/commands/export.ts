@@ -1,6 +1,6 @@
 import { RumeurError } from '../../src/data/base/errors.js';
 import { isRecord, type PeerClient } from '../client.js';
-import { required, textOption, type CommandModule } from '../command.js';
+import { AT, required, textOption, type CommandModule } from '../command.js';
 import { note, print } from '../output.js';
 import { entryPages, keyPages, memberPages, type EntryRow } from '../pages.js';
 import type { Session } from '../session.js';
@@ -10,7 +10,7 @@ import { Progress, shownSeconds } from '../transfer/progress.js';
 export const command: CommandModule = {
   usage: {
     arguments: [['<file>', 'the file; - is stdout']],
-    options: [['--format <format>', 'ndjson or json (default: by the name; stdout is ndjson)']],
+    options: [['--format <format>', 'ndjson or json (default: by the name; stdout is ndjson)'], AT],
     details: `All keys of the bucket in the order of their bytes, values exactly as stored: NDJSON with
 {"key":...,"value":...} a line, or one JSON object. Of values that stand side by side each has a line,
 those after the first with "beside":true; JSON holds the greatest alone. A large set has several lines.

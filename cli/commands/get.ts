@@ -1,6 +1,6 @@
 import { RumeurError } from '../../src/data/base/errors.js';
 import type { PeerClient } from '../client.js';
-import { required, type CommandModule } from '../command.js';
+import { AT, required, type CommandModule } from '../command.js';
 import { note, print } from '../output.js';
 import type { Session } from '../session.js';
 import { shownValue } from '../values.js';
@@ -8,7 +8,7 @@ import { shownValue } from '../values.js';
 export const command: CommandModule = {
   usage: {
     arguments: [['<key>', 'the key']],
-    options: [['--siblings']],
+    options: [['--siblings'], AT],
     details: `Strings are printed bare, bytes as they are, everything else as JSON exactly as stored; with --json
 strings as JSON too, and of bytes their number. A missing key is a message on stderr and exit code 1. With --siblings one value a line, as
 JSON, and last a line context <text>, which set --context takes; with --json one document.`,

@@ -3,15 +3,17 @@ import { readFile } from 'node:fs/promises';
 import { checkKey, encodeRaw } from '../../src/api/values.js';
 import { RumeurError } from '../../src/data/base/errors.js';
 import {
+  conditionOption,
   contextOption,
+  IF_DOT,
   required,
   textOption,
+  ttlOption,
   WAIT_FOR,
   waitOption,
   type CommandContext,
   type CommandModule,
 } from '../command.js';
-import { millisOf } from '../duration.js';
 import { readStdin } from '../input.js';
 import { note, print } from '../output.js';
 import { valueText, withoutLastNewline, type ValueMode } from '../values.js';
@@ -29,6 +31,8 @@ export const command: CommandModule = {
       ['--bytes', 'keep the bytes of the file or of stdin as they are, whatever they look like'],
       ['--ttl <time>', 'how long the value is there: 30s, 10m, 2h, 7d (default: until it is replaced)'],
       WAIT_FOR,
+      IF_DOT,
+      ['--if-absent', 'only if there is no value'],
       ['--context <text>', 'replace the values that get --siblings has shown with this context'],
     ],
     details: `Prints OK when the write is as durable as the peer is configured. The value is JSON if it
@@ -56,7 +60,12 @@ same rule, without its last line break.`,
     const { limits } = await session.target();
     checkKey(key, limits);
     encodeRaw(value, limits);
-    const terms = { ...contextOption(context), ...ttlOption(context), ...waitOption(context) };
+    const terms = {
+      ...contextOption(context),
+      ...conditionOption(context),
+      ...ttlOption(context),
+      ...waitOption(context),
+    };
     const client = await session.connect();
     const answer = await client.call('set', key, value, session.rawOptions(terms));
     await print(session.json ? `${JSON.stringify(answer.value)}\n` : 'OK\n');
@@ -72,16 +81,6 @@ const isQuoted = (value: string | Uint8Array): boolean => typeof value === 'stri
 const STORED_AS_TEXT =
   `it was stored as a text, as it is not JSON whose every digit JavaScript keeps; JSON needs quotes of the
 shell around its own, '{"a": 1}', and --json-value for long numbers`.replace('\n', ' ');
-
-function ttlOption(context: CommandContext): { ttlMs?: number } {
-  const text = textOption(context, 'ttl');
-  if (text === undefined) return {};
-  const ttlMs = millisOf(text);
-  if (ttlMs) return { ttlMs };
-  throw new RumeurError('ARGUMENT_INVALID', `--ttl ${JSON.stringify(text)} is no time`, {
-    hint: 'write 30s, 10m, 2h or 7d',
-  });
-}
 
 function modeOf({ options }: CommandContext): ValueMode {
   if (options['string'] === true && options['jsonValue'] === true) {

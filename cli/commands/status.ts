@@ -3,6 +3,7 @@ import type { Status } from '../../src/api/service.js';
 import type { CommandModule } from '../command.js';
 import { duration } from '../duration.js';
 import { gossipLines } from '../gossip-text.js';
+import { leaderText } from '../leader-text.js';
 import { levelsTable } from '../levels-text.js';
 import { print, shownName } from '../output.js';
 import { lagLines, peersTable, syncLine } from '../sync-text.js';
@@ -49,7 +50,10 @@ export function statusText(status: Status, now = Date.now()): string {
   if (peers !== '') parts.push(peers);
   const levels = levelsTable(status.serviceLevels);
   if (levels !== '') parts.push(levels);
-  const remarks = [...lagLines(status, now), ...bucketLines(status, now)];
+  const leaders = Object.entries(status.buckets).flatMap(([bucket, { leadership }]) =>
+    leadership ? [`bucket ${bucket}: ${leaderText(leadership)}`] : [],
+  );
+  const remarks = [...leaders, ...lagLines(status, now), ...bucketLines(status, now)];
   if (remarks.length > 0) parts.push(remarks.join('\n'));
   const gossip = gossipLines(status.counters);
   if (gossip.length > 0) parts.push(gossip.join('\n'));

@@ -1,11 +1,15 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { PeerId } from '../data/base/ids.js';
+import type { Leadership, Remains } from '../data/leadership.js';
 import type { ConfigInput } from '../peer/config/config.js';
 import { loadConfig } from '../peer/load-config.js';
 import { type AbortOption, signalIn } from './abort.js';
 import type { BucketComparison, VerifyOptions } from './comparison.js';
 import { Gate } from './gate.js';
 import { type Items, itemsOf } from './items.js';
+import type { LeaderOption } from './leader/lock-types.js';
+import { PeerLocks } from './leader/peer-locks.js';
+import { refound, setVoters } from './leader/voters.js';
 import { PeerNode } from './node.js';
 import { Snapshot } from './snapshot/snapshot.js';
 import { PeerBucket } from './peer-bucket.js';
@@ -32,6 +36,8 @@ import { WatchStream } from './watch-stream.js';
  * Every method fails with a `RumeurError`, whose `code` is stable; one that was given up by its `signal`, with the signal's reason.
  */
 export class Peer extends PeerData {
+  /** Locks over the whole cluster: `await peer.locks.request('backup', async (lock) => ...)`. */
+  readonly locks: PeerLocks;
   readonly #node: PeerNode;
   readonly #gate: Gate;
 
@@ -40,6 +46,7 @@ export class Peer extends PeerData {
     super(node.service, node.config.limits, gate);
     this.#gate = gate;
     this.#node = node;
+    this.locks = new PeerLocks(node.service, gate);
   }
 
   /**
@@ -112,6 +119,36 @@ export class Peer extends PeerData {
       checkString(peer, 'the url, name or id of a peer');
       checkOptions(options, ['evict']);
       return this.#node.service.removePeer(peer, options.evict === true);
+    });
+  }
+
+  /** Who leads a bucket and who votes, as far as this peer knows. @throws `POLICY`, `BUCKET_UNKNOWN` */
+  voters(options: Pick<LeaderOption, 'bucket'> = NO_OPTIONS): Leadership {
+    checkOptions(options, ['bucket']);
+    return this.#node.service.led(options.bucket).leadership;
+  }
+
+  /**
+   * Makes these peers, by url, name or id, the voters of a bucket. It takes a majority of the old ones and of the new, and loses nothing.
+   * @throws those of `voters`, and `ARGUMENT_INVALID`, `NOT_FOUND`, `PEER_UNREACHABLE`, `NOT_LEADER`, `BUSY`, `UNKNOWN`
+   */
+  setVoters(peers: Iterable<string>, options: LeaderOption = NO_OPTIONS): Promise<Leadership> {
+    return this.#gate.attempt(options, () => {
+      checkOptions(options, ['bucket']);
+      return setVoters(this.#node.service, peers, options);
+    });
+  }
+
+  /**
+   * Founds a bucket anew from what is here, with this peer as its only voter, when most of its voters are lost for good. Acknowledged
+   * writes that only they had are lost. @throws `ARGUMENT_INVALID`, `POLICY` while a majority is there, `CATCHING_UP`
+   */
+  refound(
+    options: AbortOption & { readonly bucket: string; readonly acceptDataLoss: true },
+  ): Promise<Remains> {
+    return this.#gate.attempt(options, () => {
+      checkOptions(options, ['bucket', 'acceptDataLoss']);
+      return refound(this.#node.service, options);
     });
   }
 

@@ -15,6 +15,7 @@ export type LeaderOp = Omit<PutOp, 'context'> | IncrementOp | TouchOp | MembersO
 /** Of the name of a lock, and of its id. */
 export const MAX_LOCK_NAME_BYTES = 256;
 
+/** Whether a lock is held by one alone, or together with others who say so. */
 export type LockMode = 'exclusive' | 'shared';
 
 export interface LockWish {

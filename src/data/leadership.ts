@@ -3,12 +3,14 @@ import type { PeerId } from './base/ids.js';
 /** A peer that is no voter is always a `follower`. */
 export type Role = 'leader' | 'follower' | 'candidate';
 
+/** Who leads, and where it is reached if that is known. */
 export interface LeaderInfo {
   readonly id: PeerId;
   readonly name: string;
   readonly url: string | null;
 }
 
+/** One of those who elect the leader, and decide its writes. */
 export interface VoterInfo extends LeaderInfo {
   /** Whether it is this peer or linked to it, and remembers its votes. */
   readonly linked: boolean;

@@ -19,6 +19,7 @@ const BUCKETS = {
   tags: { policy: 'set' },
   carts: { policy: 'siblings' },
   orders: { policy: 'fww' },
+  locks: { policy: 'leader' },
   kept: { policy: 'lww' },
 } as const;
 
@@ -30,6 +31,8 @@ const misheard: string[] = [];
 
 beforeAll(async () => {
   peer = await Peer.open({ port: 0, storage: 'memory', buckets: BUCKETS, log: { level: 'silent' } });
+  await peer.refound({ bucket: 'locks', acceptDataLoss: true });
+  await peer.whenSynced();
   [socket, description] = await Promise.all([connect(peer.url), Description.of(peer.url)]);
   socket.onAny((name: string, ...heard) => {
     const problem = description.messageProblem(name, heard);
@@ -57,13 +60,20 @@ type Schemas = Readonly<Record<string, Schema>>;
 function someOf(schemas: Schemas, { options, policy }: Event): fc.Arbitrary<Record<string, unknown>> {
   const others = Object.fromEntries(Object.entries(schemas).filter(([name]) => name !== 'bucket'));
   const buckets = Object.entries(BUCKETS)
-    .filter(([name, bucket]) => (policy ? bucket.policy === policy : name !== 'kept'))
+    .filter(([name, bucket]) => (policy ? [policy, 'leader'].includes(bucket.policy) : name !== 'kept'))
     .map(([bucket]) => ({ bucket }));
   const bucket = options.includes('bucket') ? fc.constantFrom({}, ...buckets) : fc.constant({});
   const some = fc.oneof(fc.constant({}), recordOf(others));
   // Nobody else is there to be waited for.
-  const brief = (record: object): object => ('waitFor' in record ? { timeoutMs: 1 } : {});
-  return fc.tuple(some, bucket).map(([record, where]) => ({ ...record, ...brief(record), ...where }));
+  const brief = (record: object, where: object): object => {
+    const isLed = 'bucket' in where && where.bucket === 'locks';
+    // A leader needs its time, and a lock that ran out would be a write that nobody has asked for.
+    if (options.includes('mode'))
+      return { timeoutMs: 1, ...('ttl' in schemas ? { ttl: 3600 } : { ttlMs: 3_600_000 }) };
+    if (isLed && 'waitFor' in schemas) return { timeoutMs: 5000, waitFor: 'majority' };
+    return 'waitFor' in record ? { timeoutMs: 1 } : {};
+  };
+  return fc.tuple(some, bucket).map(([record, where]) => ({ ...record, ...brief(record, where), ...where }));
 }
 
 describe('an event', () => {

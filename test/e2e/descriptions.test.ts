@@ -16,8 +16,14 @@ let description: Description;
 let page: string;
 let policy: string;
 beforeAll(async () => {
-  const buckets = { visits: { policy: 'counter' }, tags: { policy: 'set' } } as const;
+  const buckets = {
+    visits: { policy: 'counter' },
+    tags: { policy: 'set' },
+    locks: { policy: 'leader' },
+  } as const;
   peer = await Peer.open({ port: 0, name: '<i>&', storage: 'memory', buckets, log: { level: 'silent' } });
+  await peer.refound({ bucket: 'locks', acceptDataLoss: true });
+  await peer.whenSynced();
   description = await Description.of(peer.url);
   const answer = await fetch(`${peer.url}/docs`);
   policy = answer.headers.get('content-security-policy') ?? '';
@@ -62,7 +68,8 @@ describe('the page for people', () => {
     const examples = [...page.matchAll(/<pre><code>([^]*?)<\/code>/g)].map(([, text = '']) =>
       text
         .replace(/&#(\d+);/g, (_, code) => String.fromCharCode(Number(code)))
-        .replaceAll('localhost:3002', '127.0.0.1:1'),
+        .replaceAll('localhost:3002', '127.0.0.1:1')
+        .replace('"node1","node2","node4"', `"${peer.id}"`),
     );
     const socket = await connect(peer.url);
     const tried = new Set<string>();
@@ -70,8 +77,8 @@ describe('the page for people', () => {
       await peer.set('Ville', 'Lyon');
       if (example.includes('"removePeer"')) await peer.addPeer('127.0.0.1:1');
       const event = /emitWithAck\((.*)\)$/.exec(example)?.[1];
-      // A feed has no end, and there is no such watch.
-      if (/\/changes|curl .*\/topics\/orders\.\*|"un(watch|subscribe)"/.test(example)) continue;
+      // A feed has no end, no voter is lost, and there is no such watch.
+      if (/refound|\/changes|curl .*\/topics\/orders\.\*|"un(watch|subscribe)"/.test(example)) continue;
       if (event === undefined) {
         const { stdout } = await run('sh', ['-c', `${example} -s -o /dev/null -w '%{http_code}'`]);
         expect([example, stdout]).toEqual([example, '200']);
@@ -85,7 +92,7 @@ describe('the page for people', () => {
       }
     }
     socket.disconnect();
-    expect(tried.size).toBe(EVENTS.length - 2);
+    expect(tried.size).toBe(EVENTS.length - 3);
   });
 });
 

@@ -148,6 +148,8 @@ export class PeerProcess {
   launcher: readonly string[] = [];
   /** What Node runs, with the config as its argument, in the place of the command line. */
   program: string | undefined;
+  /** Whether `env` says all, and the config is for commands alone. */
+  isOfEnv = false;
   #child: ChildProcess | undefined;
   #socket: Socket | undefined;
 
@@ -167,7 +169,10 @@ export class PeerProcess {
 
   async start(): Promise<void> {
     const env = { ...process.env, ...this.env };
-    const program = this.program === undefined ? [CLI, this.config, 'start'] : [this.program, this.config];
+    const program =
+      this.program === undefined
+        ? [CLI, ...(this.isOfEnv ? [] : [this.config]), 'start']
+        : [this.program, this.config];
     const words = [...this.launcher, NODE, ...program];
     const child = spawn(words[0] ?? NODE, words.slice(1), { env, stdio: ['ignore', 'pipe', 'pipe'] });
     this.#child = child;

@@ -103,7 +103,9 @@ function describe(operation: Operation, path: string, bucketOf: BucketOf): Descr
   const { name, about, access, policy, options } = operation;
   const examples = exampleOptions(operation, bucketOf);
   const notes = [
-    ...(policy ? [`In buckets with the policy \`${policy}\`.`] : []),
+    ...(policy
+      ? [`In buckets with the policy \`${policy}\`${policy === 'leader' ? '' : ' or `leader`'}.`]
+      : []),
     ...(isStreamed(name) ? [`With \`accept: ${NDJSON}\` all of it comes, a row a line.`] : []),
   ];
   return {
@@ -270,7 +272,8 @@ const RAW: Parameter = {
 const TTL: Parameter = {
   name: 'ttl',
   in: 'query',
-  description: 'how long the value is there, in seconds; without it, until it is replaced',
+  description:
+    'how long the value is there, in seconds; without it, until it is replaced. Of a lock, how long it is held',
   schema: { type: 'number' },
 };
 

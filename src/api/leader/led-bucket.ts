@@ -5,10 +5,13 @@ import type { Leadership, Remains, Role } from '../../data/leadership.js';
 import type { Loop } from '../../peer/loop.js';
 import type { Assembly } from '../../replica/leader/assembly.js';
 import type { Soon } from '../reads.js';
+import { BucketLocks } from './bucket-locks.js';
 import type { Led } from './led.js';
 
 /** The peer in its present life. */
 export interface Host {
+  readonly name: string;
+  isClosed(): boolean;
   /** @throws why nothing can be written */
   loop(): Loop;
   assembly(bucket: BucketName): Assembly;
@@ -20,12 +23,18 @@ export interface Host {
 export class LedBucket implements Led {
   readonly name: BucketName;
   readonly patienceMs: number;
+  readonly locks: BucketLocks;
   readonly #host: Host;
 
   constructor(name: BucketName, host: Host, patienceMs: number) {
     this.name = name;
     this.#host = host;
     this.patienceMs = patienceMs;
+    this.locks = new BucketLocks(this, host.name);
+  }
+
+  get isClosed(): boolean {
+    return this.#host.isClosed();
   }
 
   get #assembly(): Assembly {
@@ -57,7 +66,6 @@ export class LedBucket implements Led {
     return this.#host.over() ?? (this.#assembly.hall.ledger.isWhole ? undefined : catchingUp(this.name));
   }
 
-  /** Reads when it is whole, and has all that its leader has told anybody here: mostly at once. @throws `CATCHING_UP` */
   whenReady<T>(read: () => Soon<T>, withinMs = this.patienceMs): Soon<T> {
     const over = this.#host.over();
     if (over) throw over;

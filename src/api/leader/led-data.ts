@@ -19,6 +19,8 @@ export class LedData extends LocalData implements DataService {
   #open(): Map<string, LedBucket> {
     const patienceMs = Math.max(QUORUM_WITHIN_MS, 4 * this.config.leader.electionTimeoutMs);
     const host: Host = {
+      name: this.config.name,
+      isClosed: () => this.closed !== undefined,
       loop: () => this.loop,
       assembly: (bucket) => this.replica.assemblies.get(bucket) as Assembly,
       over: () => this.closed ?? this.lives.life.handle.over,

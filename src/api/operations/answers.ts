@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { ERROR_CODES } from '../../data/base/errors.js';
 import type { PeerId } from '../../data/base/ids.js';
-import type { Leadership } from '../../data/leadership.js';
+import type { Leadership, Remains } from '../../data/leadership.js';
 import { POLICIES } from '../../data/policy.js';
 import type { BucketComparison, DifferentWrite } from '../comparison.js';
 import type { ExplainedWrite } from '../explanation.js';
@@ -246,6 +246,20 @@ const context = z
 const changed = { found, dot: written.dot.exactOptional(), stamp: written.stamp.exactOptional() };
 const heldBy = z.array(peerName).exactOptional().describe('with `waitFor`: who has it on the disk');
 
+const grant = {
+  token: count.describe(
+    'only rises: what the lock guards should refuse one that is lower than any it has seen',
+  ),
+  ttlMs: count.describe('how long it is held, counted from before it was asked for'),
+};
+const waiter = z.strictObject({ name: z.string(), mode: z.enum(['exclusive', 'shared']), by: z.string() });
+const remains = z.strictObject({
+  decided: count,
+  undecided: count,
+  isWhole: z.boolean(),
+  missing: z.array(z.string()),
+}) satisfies z.ZodType<Remains>;
+
 /** What each operation answers, as `Reply`. */
 export const ANSWERS = {
   get: answer(value).extend({ found, context }),
@@ -275,4 +289,11 @@ export const ANSWERS = {
   ),
   verify: answer(z.array(comparison)),
   status: answer(status),
+  lock: answer(z.strictObject({ id: z.string(), ...grant })),
+  renewLock: answer(z.strictObject(grant)),
+  unlock: answer(z.strictObject({ released: z.boolean() })),
+  locks: answer(z.strictObject({ held: z.array(waiter.extend({ token: count })), pending: z.array(waiter) })),
+  voters: answer(leadership),
+  setVoters: answer(leadership),
+  refound: answer(remains),
 } satisfies Readonly<Record<OperationName, z.ZodObject<{ value: z.ZodType }>>>;

@@ -1,4 +1,5 @@
-import { MAX_KEY_BYTES } from '../../wire/limits.js';
+import { MAX_LOCK_NAME_BYTES } from '../../data/deed.js';
+import { MAX_KEY_BYTES, MAX_VOTERS } from '../../wire/limits.js';
 import { OPTIONS, type Schema } from './options.js';
 
 /** Values of one `setMany` or `write`, and members of one `sadd` or `srem`: what holds up the event loop for a few milliseconds. */
@@ -76,6 +77,21 @@ export const ARGUMENTS = {
     type: ['string', 'integer'],
     description: 'the url, name or id of a peer',
     examples: ['localhost:3002'],
+  },
+  '[peers]': {
+    type: 'array',
+    minItems: 1,
+    maxItems: MAX_VOTERS,
+    items: { type: ['string', 'integer'] },
+    description: 'the url, name or id of each',
+    examples: [['node1', 'node2', 'node4']],
+  },
+  name: {
+    type: 'string',
+    minLength: 1,
+    maxLength: MAX_LOCK_NAME_BYTES,
+    description: `of a lock: at most ${MAX_LOCK_NAME_BYTES} bytes of UTF-8`,
+    examples: ['backup'],
   },
   topic: {
     type: 'string',

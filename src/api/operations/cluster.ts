@@ -19,7 +19,7 @@ export const verify: Handler = async ({ service }, _args, { peer, bucket }) => {
 };
 
 /** Ports may come as numbers. */
-function textOf(value: unknown, name: 'url' | 'peer'): string {
+export function textOf(value: unknown, name: 'url' | 'peer'): string {
   if (typeof value === 'string') return value;
   if (Number.isInteger(value)) return String(value);
   const { description } = ARGUMENTS[name];

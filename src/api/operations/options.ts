@@ -1,4 +1,5 @@
 import type { RumeurError } from '../../data/base/errors.js';
+import { type LockMode, MAX_LOCK_NAME_BYTES } from '../../data/deed.js';
 import type { Quorum } from '../../replica/step.js';
 import { describe } from '../json.js';
 import { didYouMean, quote } from '../suggest.js';
@@ -55,6 +56,11 @@ export interface Options {
   readonly tags?: readonly string[];
   readonly tag?: string;
   readonly pattern?: string;
+  readonly id?: string;
+  readonly mode?: LockMode;
+  readonly ifAvailable?: boolean;
+  readonly waitedMs?: number;
+  readonly acceptDataLoss?: boolean;
 }
 
 export type OptionName = keyof Options;
@@ -66,7 +72,7 @@ const TAG: Schema = { type: 'string', minLength: 1, maxLength: 255 };
 
 /** What each option is: for checks and for docs. */
 export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
-  bucket: text('the bucket to work on; default: `default`'),
+  bucket: text('the bucket to work on; default: `default`, for locks and voters one with a leader'),
   at: {
     ...text('`leader`: nothing older than any answer before, at any peer; in a bucket with a leader'),
     pattern: '^(leader)$',
@@ -94,7 +100,8 @@ export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
     type: 'integer',
     minimum: 1,
     maximum: LONGEST_TTL_MS,
-    description: 'how long the value is there, milliseconds; without it, until it is replaced',
+    description:
+      'how long the value is there, milliseconds; without it, until it is replaced. Of a lock, how long it is held',
   },
   evict: flag('the peer will not come back: no other peer lets it in, and no tombstone waits for it'),
   peer: text('the url, name or id of a peer'),
@@ -134,6 +141,26 @@ export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
   },
   tag: { ...TAG, description: 'only values that were written with this tag', examples: ['user:7'] },
   pattern: text('only keys that this pattern means: `*` stands for any characters'),
+  id: {
+    type: 'string',
+    minLength: 1,
+    maxLength: MAX_LOCK_NAME_BYTES,
+    description:
+      'of one holder alone: with it a lock is renewed, released or asked for again; without one `lock` makes one up',
+    examples: ['job-7'],
+  },
+  mode: {
+    ...text('`exclusive` (default), or `shared` with others who say so'),
+    pattern: '^(exclusive|shared)$',
+  },
+  ifAvailable: flag('does not wait while others hold the lock'),
+  waitedMs: {
+    type: 'integer',
+    minimum: 0,
+    maximum: LONGEST_TTL_MS,
+    description: 'how long earlier requests for the lock have waited: whoever has waited longest is next',
+  },
+  acceptDataLoss: flag('the voters that are away will never come back, and what only they had may be lost'),
 };
 
 /** What a schema wants, in words. */

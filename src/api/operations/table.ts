@@ -1,4 +1,4 @@
-import { reading } from '../leader/operations.js';
+import { LEADER_OPERATIONS, reading } from '../leader/operations.js';
 import { ofBucket } from '../status-bucket.js';
 import { addPeer, removePeer, verify } from './cluster.js';
 import * as data from './data.js';
@@ -246,6 +246,7 @@ const TABLE = [
     http: { method: 'GET', path: '/status' },
     run: ({ service }, _args, { bucket }) => ({ value: ofBucket(service.status(), bucket) }),
   },
+  ...LEADER_OPERATIONS,
 ] as const satisfies readonly Operation[];
 
 export type OperationName = (typeof TABLE)[number]['name'];

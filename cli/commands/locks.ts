@@ -1,0 +1,27 @@
+import type { LockState } from '../../src/api/leader/lock-types.js';
+import type { CommandModule } from '../command.js';
+import { print } from '../output.js';
+import { table } from '../table.js';
+
+export const command: CommandModule = {
+  usage: {
+    arguments: [],
+    details:
+      'As the leader has them, each with the peer that was asked. Of those who wait, the next one comes first.',
+    examples: ['config1 locks', 'config1 locks --json'],
+  },
+
+  async run({ session }) {
+    const client = await session.connect();
+    const { value } = await client.call('locks', session.eventOptions());
+    const { held, pending } = value as LockState;
+    const rows = [...held, ...pending].map(({ name, mode, by, token }) => [
+      name,
+      mode,
+      by,
+      String(token ?? 'waits'),
+    ]);
+    await print(session.json ? `${JSON.stringify(value)}\n` : table(['lock', 'mode', 'peer', 'token'], rows));
+    return undefined;
+  },
+};

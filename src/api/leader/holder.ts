@@ -1,0 +1,103 @@
+import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { toRumeurError } from '../../data/base/errors.js';
+import { unlessAborted } from '../abort.js';
+import { Lease, type Stopwatch, stopwatch } from './lease.js';
+import { insist, LOCK_TTL_MS, type LockDoor, lockLost, type Wish } from './lock-door.js';
+import type { Lock, LockOptions } from './lock-types.js';
+
+/** So long one request waits at the leader, milliseconds; the next one takes its place in the queue. */
+const POLL_MS = 30_000;
+/** So long a caller waits for his lock to be released, milliseconds: without a leader that goes on behind him. */
+const RELEASE_MS = 1_000;
+/** After so many answers that came too late to be of use, the time of the lock is too short for this cluster. */
+const MOST_LATE = 5;
+
+interface Granted {
+  readonly token: number;
+  readonly age: Stopwatch;
+}
+
+/** One request for a lock, from the asking to the release: for the library and the command line alike. */
+export class Holder {
+  readonly #door: LockDoor;
+  readonly #options: LockOptions;
+  readonly #wish: Omit<Wish, 'waitMs' | 'waitedMs'>;
+  readonly #waited = stopwatch();
+  #lease: Lease | undefined;
+  #isShut = false;
+
+  constructor(door: LockDoor, name: string, options: LockOptions) {
+    const { mode = 'exclusive', ttlMs = LOCK_TTL_MS } = options;
+    this.#door = door;
+    this.#options = options;
+    this.#wish = { name, id: randomUUID(), mode, ttlMs };
+  }
+
+  /** Holds the lock while `work` runs, which gets `null` where it was not available. */
+  async hold<T>(work: (lock: Lock | null) => T | PromiseLike<T>): Promise<T> {
+    const { signal } = this.#options;
+    let granted: Granted | null | undefined;
+    signal?.throwIfAborted();
+    try {
+      granted = await (signal ? unlessAborted(signal, () => this.#acquire()) : this.#acquire());
+      return await work(granted && this.#keep(granted));
+    } finally {
+      // Also where no answer has come: it may be ours all the same.
+      if (granted !== null) await this.#release();
+    }
+  }
+
+  /** The door is closed for good. The lock is left to run out, as the work may still go on. */
+  shut(): void {
+    this.#isShut = true;
+    this.#lease?.lose('this peer has been closed');
+  }
+
+  async #acquire(): Promise<Granted | null> {
+    const { ifAvailable = false, signal } = this.#options;
+    const isWanted = (): boolean => !this.#isShut && (!ifAvailable || this.#waited() < this.#door.patienceMs);
+    const ask = async (): Promise<Granted> => {
+      signal?.throwIfAborted();
+      const age = stopwatch();
+      const wish = { ...this.#wish, waitMs: ifAvailable ? 0 : POLL_MS, waitedMs: Math.floor(this.#waited()) };
+      return { token: (await this.#door.lock(wish)).token, age };
+    };
+    for (let late = 0; late < MOST_LATE;)
+      try {
+        const granted = await insist(ask, isWanted);
+        if (granted.age() < this.#wish.ttlMs / 3) return granted;
+        // Nobody knows when in a long wait it was given. To ask again renews it.
+        late++;
+      } catch (error) {
+        if (toRumeurError(error).code !== 'LOCKED' || signal?.aborted === true) throw error;
+        if (ifAvailable) return null;
+      }
+    throw lockLost(this.#wish.name, 'its time to live is too short for an answer to come');
+  }
+
+  #keep({ token, age }: Granted): Lock {
+    const { name, mode } = this.#wish;
+    const lease = (this.#lease = new Lease(this.#door, this.#wish, age));
+    if (this.#isShut) this.shut();
+    return {
+      name,
+      mode,
+      token,
+      get signal() {
+        return lease.signal;
+      },
+    };
+  }
+
+  async #release(): Promise<void> {
+    const [{ name, id }, age] = [this.#wish, stopwatch()];
+    this.#lease?.end();
+    const released = insist(
+      () => this.#door.unlock(name, id),
+      () => !this.#isShut && age() < this.#door.patienceMs,
+    );
+    // What cannot be released runs out, and the work is done either way.
+    await Promise.race([released.catch(() => undefined), sleep(RELEASE_MS, undefined, { ref: false })]);
+  }
+}

@@ -1,0 +1,69 @@
+import { RumeurError } from '../../data/base/errors.js';
+import { signalIn } from '../abort.js';
+import type { Gate } from '../gate.js';
+import { describe } from '../json.js';
+import { checkOptions, NO_OPTIONS } from '../peer-input.js';
+import type { DataService } from '../service.js';
+import { lockWord } from './bucket-locks.js';
+import { Holder } from './holder.js';
+import type { LeaderOption, Lock, LockOptions, LockState } from './lock-types.js';
+
+/** Locks over the whole cluster, in the shape of the Web Locks API. They live in a bucket with a leader, and work at any peer. */
+export class PeerLocks {
+  readonly #service: DataService;
+  readonly #gate: Gate;
+
+  /** @internal */
+  constructor(service: DataService, gate: Gate) {
+    this.#service = service;
+    this.#gate = gate;
+  }
+
+  /**
+   * Waits for a lock, also while there is no leader, holds it until the callback has ended, and resolves or fails as that does.
+   * Whoever has waited longest is next. The callback is not stopped when the lock is lost: see `Lock` for what is promised.
+   *
+   * ```ts
+   * await peer.locks.request('backup', ({ token, signal }) => upload({ token, signal }));
+   * ```
+   * @param name 1 to 256 bytes
+   * @throws `ARGUMENT_INVALID`, `POLICY` without a bucket with a leader, `LOCK_LOST` where `ttlMs` is too short for an answer; with `ifAvailable`
+   * `NOT_LEADER` or `UNKNOWN` when no leader answers in time
+   */
+  request<T>(name: string, callback: (lock: Lock) => T | PromiseLike<T>): Promise<T>;
+  request<T>(
+    name: string,
+    options: LockOptions & { readonly ifAvailable?: false },
+    callback: (lock: Lock) => T | PromiseLike<T>,
+  ): Promise<T>;
+  request<T>(
+    name: string,
+    options: LockOptions,
+    callback: (lock: Lock | null) => T | PromiseLike<T>,
+  ): Promise<T>;
+  async request(name: string, ...rest: readonly unknown[]): Promise<unknown> {
+    const [options = {}, callback] = (rest.length < 2 ? [undefined, ...rest] : rest) as [
+      LockOptions?,
+      unknown?,
+    ];
+    this.#gate.check();
+    checkOptions(options, ['bucket', 'mode', 'ifAvailable', 'ttlMs']);
+    signalIn(options);
+    if (typeof callback !== 'function')
+      throw new RumeurError(
+        'ARGUMENT_INVALID',
+        `a lock is held for a function, not for ${describe(callback)}`,
+      );
+    const holder = new Holder(this.#service.led(options.bucket).locks, lockWord(name, 'name'), options);
+    const forget = this.#gate.whenShut(() => holder.shut());
+    return holder.hold(callback as (lock: Lock | null) => unknown).finally(forget);
+  }
+
+  /** Who holds which lock, and who waits. @throws `POLICY`, `NOT_LEADER`, `TIMEOUT` */
+  query(options: LeaderOption = NO_OPTIONS): Promise<LockState> {
+    return this.#gate.attempt(options, () => {
+      checkOptions(options, ['bucket']);
+      return this.#service.led(options.bucket).locks.query();
+    });
+  }
+}
