@@ -264,6 +264,10 @@ export class LocalData implements DataService {
     return this.#watchers.add(this.bucket(bucket).name, { prefix, listener, ended });
   }
 
+  position(bucket: string, prefix: string): string {
+    return new Reading(this.bucket(bucket), prefix, 'now').position;
+  }
+
   changes(name: string, prefix: string, since: string, signal: AbortSignal): AsyncIterable<Told> {
     const reading = new Reading(this.bucket(name), prefix, since);
     const present = (): Present => ({
@@ -296,7 +300,13 @@ export class LocalData implements DataService {
     const { handle, view } = this.lives.life;
     const entry = handle.over ? undefined : view.get(bucket, key).at(-1);
     if (entry && endOf(entry) < Infinity)
-      this.#watchers.tellRow(bucket, { bucket, key, value: null, ...namesOf(entry) });
+      this.#watchers.tellRow(bucket, {
+        bucket,
+        key,
+        value: null,
+        expiresAt: endOf(entry),
+        ...namesOf(entry),
+      });
   }
 
   /** Values of a bucket that will end by themselves. */

@@ -169,7 +169,10 @@ export class PeerBucket<T = Json, Input = T> {
   }
 
   /** As `Peer.watch`. */
-  watch(options?: WithoutBucket<Pick<RangeOptions, 'prefix' | 'signal'>>): Items<PeerChange<T>> {
+  watch(options?: WithoutBucket<FeedOptions> & { readonly since?: undefined }): Items<PeerChange<T>>;
+  /** With `since` it is `changes`. */
+  watch(options: WithoutBucket<FeedOptions>): Items<FeedItem<T>>;
+  watch(options?: WithoutBucket<FeedOptions>): Items<FeedItem<T>> {
     return itemsOf(this.#peer.watch<T>(this.#in(options)), undefined, (change) => this.#read(change));
   }
 

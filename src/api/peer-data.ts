@@ -25,7 +25,6 @@ import type {
   KeyChange,
   KeyExplanation,
   PeerChange,
-  RangeOptions,
   SafetyOptions,
   SiblingValues,
   SpanOptions,
@@ -38,6 +37,7 @@ import type { BucketInfo, Counted, PeerService, WriteResult } from './service.js
 import type { Invalid } from './pattern.js';
 import type { RowChange } from './told.js';
 import { checkKey, checkKeyPart, decodeValue, encodeValue, type ValueLimits } from './values.js';
+import { Bookmark } from './feed/bookmark.js';
 import { feedItems } from './feed/items.js';
 import { watchEnded } from './watchers.js';
 import { WatchStream } from './watch-stream.js';
@@ -247,12 +247,16 @@ export class PeerData extends PeerReads {
    * A change made here comes as soon as it is applied, before it is durable: before its `set` resolves, and even when that
    * fails with an error from the disk.
    * @throws `DISK_FULL`, `DISK_FAILED` when the disk fails, as what was told may be undone: watch again, then read the present
-   * values; `WATCH_OVERFLOW` when more than 64 MiB of changes have not been read, `INTERNAL` for a value of a faulty peer that is no JSON
+   * values; `WATCH_OVERFLOW` when more than 64 MiB of changes have not been read, with `about.position` to go on from; `INTERNAL` for a value of a faulty peer that is no JSON
    */
-  watch<T = Json>(options: Pick<RangeOptions, 'bucket' | 'prefix' | 'signal'> = {}): Items<PeerChange<T>> {
+  watch<T = Json>(options?: FeedOptions & { readonly since?: undefined }): Items<PeerChange<T>>;
+  /** With `since` it is `changes`. */
+  watch<T = Json>(options: FeedOptions): Items<FeedItem<T>>;
+  watch<T = Json>(options: FeedOptions = {}): Items<FeedItem<T>> {
     this.#gate.check();
     try {
-      const bucket = bucketOf(options, ['bucket', 'prefix']);
+      const bucket = bucketOf(options, ['bucket', 'prefix', 'since']);
+      if (options.since !== undefined) return this.changes<T>(options);
       const { prefix = '' } = options;
       checkKeyPart(prefix, 'the prefix');
       return itemsOf(this.#watch<T>(bucket, prefix), signalIn(options), (change) => change);
@@ -278,7 +282,7 @@ export class PeerData extends PeerReads {
   }
 
   #watch<T>(bucket: string, prefix: string): WatchStream<PeerChange<T>> {
-    const stream = new WatchStream<PeerChange<T>>((push) => {
+    const start = (push: (change: PeerChange<T>, bytes: number) => void): (() => void) => {
       const tell = (change: RowChange): void => {
         // A faulty peer may send what is no JSON: that is this reader's to hear, not the loop's to stop for.
         try {
@@ -292,7 +296,9 @@ export class PeerData extends PeerReads {
         forget();
         stop();
       };
-    });
+    };
+    const bookmark = new Bookmark(() => this.#service.position(bucket, prefix));
+    const stream = new WatchStream(start, undefined, bookmark);
     const forget = this.#gate.whenShut(() => stream.end());
     return stream;
   }

@@ -235,6 +235,8 @@ export interface DataService extends Reads {
    * @throws `ARGUMENT_INVALID`; in the feed `POSITION_GONE`
    */
   changes(bucket: string, prefix: string, since: string, signal: AbortSignal): AsyncIterable<Told>;
+  /** The position in these changes that covers all that is here now. */
+  position(bucket: string, prefix: string): string;
   /** Where what stands under a key came from. */
   explain(bucket: string, key: string): Soon<Explanation>;
   policyOf(bucket: string): BucketPolicy;

@@ -10,7 +10,7 @@ export interface RowChange {
   readonly stamp: string;
   /** How many values stand side by side; only when there are several. */
   readonly siblings?: number;
-  /** When the value ends, milliseconds since 1970; only where it does. */
+  /** When the value ends, milliseconds since 1970; only where it does, or has just done so. */
   readonly expiresAt?: number;
   /** Of sets only: which member came or went. */
   readonly member?: { readonly name: string; readonly added: boolean };

@@ -1,4 +1,5 @@
 import { RumeurError } from '../data/base/errors.js';
+import type { Bookmark } from './feed/bookmark.js';
 
 /**
  * What a slow reader may leave waiting, in MiB: much more than comes in one turn of the event loop while a peer catches up,
@@ -24,19 +25,27 @@ export class WatchStream<T> implements AsyncIterableIterator<T> {
   #going: Buffered<T>[] = [];
   #bufferedBytes = 0;
   readonly #capacityMib: number;
+  /** Of what can be read again. */
+  readonly #bookmark: Bookmark | undefined;
   readonly #waiting: { resolve(result: IteratorResult<T>): void; reject(error: RumeurError): void }[] = [];
   #stop: (() => void) | undefined;
   #ended = false;
   #failure: RumeurError | undefined;
 
   /** @param start begins to call `push` and returns the way to stop it */
-  constructor(start: (push: (item: T, bytes: number) => void) => () => void, capacityMib = CAPACITY_MIB) {
+  constructor(
+    start: (push: (item: T, bytes: number) => void) => () => void,
+    capacityMib = CAPACITY_MIB,
+    bookmark?: Bookmark,
+  ) {
+    this.#bookmark = bookmark;
     this.#capacityMib = capacityMib;
     this.#stop = start((item, bytes) => this.#push(item, bytes + CHANGE_BYTES));
   }
 
   #push(item: T, bytes: number): void {
     if (this.#ended) return;
+    this.#bookmark?.told();
     const waiting = this.#waiting.shift();
     if (waiting) return waiting.resolve({ value: item, done: false });
     if (this.#bufferedBytes + bytes > this.#capacityMib * 2 ** 20) return this.#overflow();
@@ -45,12 +54,9 @@ export class WatchStream<T> implements AsyncIterableIterator<T> {
   }
 
   #overflow(): void {
-    const hint = 'watch again and read the present values; read faster or watch a narrower prefix';
-    this.fail(
-      new RumeurError('WATCH_OVERFLOW', `more than ${this.#capacityMib} MiB of changes were not read`, {
-        hint,
-      }),
-    );
+    const message = `more than ${this.#capacityMib} MiB of changes were not read`;
+    const hint = 'read faster, or listen to less';
+    this.fail(this.#bookmark?.overflow(message) ?? new RumeurError('WATCH_OVERFLOW', message, { hint }));
   }
 
   /** Ends the stream with an error; what is buffered can still be read before it. */

@@ -51,6 +51,10 @@ export class FakeService implements PeerService {
     return this.#rows(bucket).get(key)?.value;
   }
 
+  position(): string {
+    return 'start';
+  }
+
   changes(): never {
     throw new RumeurError('INTERNAL', 'this peer has no feed');
   }

@@ -72,3 +72,10 @@ export const sendRaw = (socket: Socket, packet: string | Uint8Array): void => {
 
 /** Resolves with the reason when the connection has ended. */
 export const disconnected = (socket: Socket): Promise<unknown> => next(socket, 'disconnect');
+
+/** Stops or goes on reading from the network: what a client does that is too slow or stuck. */
+export const reading = (socket: Socket, goesOn: boolean): void => {
+  const { ws } = socket.io.engine.transport as unknown as { ws: { pause(): void; resume(): void } };
+  if (goesOn) ws.resume();
+  else ws.pause();
+};

@@ -1,6 +1,7 @@
 import { nanoid } from 'nanoid';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ErrorBody, RumeurError, toRumeurError } from '../../data/base/errors.js';
+import { Bookmark } from '../feed/bookmark.js';
 import type { PeerService } from '../service.js';
 import type { RowChange, Told } from '../told.js';
 import { watchEnded } from '../watchers.js';
@@ -28,6 +29,8 @@ export class Watches {
   readonly #limits: EventLimits;
   readonly #listener: Listener;
   readonly #stops = new Map<string, () => void>();
+  /** Of those whose changes come without a position. */
+  readonly #bookmarks = new Map<string, Bookmark>();
 
   constructor(service: PeerService, limits: EventLimits, listener: Listener) {
     this.#service = service;
@@ -37,7 +40,8 @@ export class Watches {
 
   /** @throws `BUCKET_UNKNOWN`, `OVERLOADED` */
   start(bucket: string, prefix: string, raw: boolean): string {
-    return this.#add((id) =>
+    const bookmark = new Bookmark(() => this.#service.position(bucket, prefix));
+    const begun = this.#add((id) =>
       this.#service.watch(
         bucket,
         prefix,
@@ -45,6 +49,8 @@ export class Watches {
         (error) => this.#end(id, watchEnded(error).toBody()),
       ),
     );
+    this.#bookmarks.set(begun, bookmark);
+    return begun;
   }
 
   /** The same from a position on: nothing is lost, however slowly it is read. @throws `ARGUMENT_INVALID` too */
@@ -108,6 +114,7 @@ export class Watches {
   /** Whether there was such a watch. */
   stop(id: string): boolean {
     this.#stops.get(id)?.();
+    this.#bookmarks.delete(id);
     return this.#stops.delete(id);
   }
 
@@ -120,6 +127,7 @@ export class Watches {
     if (!this.#stops.has(id)) return;
     if (this.#listener.backlog > this.#limits.clientBufferBytes) return this.#overflow();
     this.#tell(id, change, raw, {});
+    this.#bookmarks.get(id)?.told();
   }
 
   #tell(id: string, change: RowChange, raw: boolean, more: { readonly position?: string }): void {
@@ -134,8 +142,9 @@ export class Watches {
 
   #overflow(): void {
     const message = `the client has more than ${this.#limits.clientBufferBytes} bytes to read: its watches end`;
-    const hint = 'watch a narrower prefix or read faster; then watch anew and read the entries again';
-    const error = new RumeurError('WATCH_OVERFLOW', message, { hint }).toBody();
-    for (const id of [...this.#stops.keys()]) this.#end(id, error);
+    const hint = 'read faster, or listen to less; a watch goes on from its last position';
+    const error = new RumeurError('WATCH_OVERFLOW', message, { hint });
+    for (const id of [...this.#stops.keys()])
+      this.#end(id, (this.#bookmarks.get(id)?.overflow(message) ?? error).toBody());
   }
 }

@@ -1,6 +1,7 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { toRumeurError } from '../../data/base/errors.js';
 import type { Told } from '../told.js';
+import { Ends, type Watch } from './ends.js';
 import { positionGone, type Present, type Read, type Reading } from './reading.js';
 
 /** So often at least a reader hears that there is nothing new, milliseconds: its position stays young, and proxies see life. */
@@ -17,8 +18,7 @@ const GATHER_MS = 10;
 export interface Source {
   /** @throws while the data cannot be read; retryable where that may end */
   present(): Present;
-  /** Calls `listener` when a key changes; returns the way to stop it. */
-  watch(listener: () => void): () => void;
+  readonly watch: Watch;
 }
 
 /**
@@ -31,11 +31,29 @@ export async function* feed(
   signal: AbortSignal,
   patienceMs = PATIENCE_MS,
 ): AsyncGenerator<Told> {
+  const ends = new Ends(source.watch);
+  // Who has given up may never ask for the next one.
+  signal.addEventListener('abort', ends.close);
+  try {
+    yield* tell(source, reading, ends, signal, patienceMs);
+  } finally {
+    signal.removeEventListener('abort', ends.close);
+    ends.close();
+  }
+}
+
+async function* tell(
+  source: Source,
+  reading: Reading,
+  ends: Ends,
+  signal: AbortSignal,
+  patienceMs: number,
+): AsyncGenerator<Told> {
   let isBehind = true;
   let toldAt = performance.now();
   let aheadSince: number | undefined;
   while (!signal.aborted) {
-    const read = attempt(source, reading);
+    const read = attempt(source, reading, ends);
     const now = performance.now();
     if (read === 'ahead') {
       aheadSince ??= now;
@@ -60,10 +78,10 @@ export async function* feed(
 }
 
 /** `undefined` while the data cannot be read, `ahead` while it is older than what was told. */
-function attempt(source: Source, reading: Reading): Read | 'ahead' | undefined {
+function attempt(source: Source, reading: Reading, ends: Ends): Read | 'ahead' | undefined {
   try {
     const present = source.present();
-    return reading.isAheadOf(present.bucket) ? 'ahead' : reading.read(present);
+    return reading.isAheadOf(present.bucket) ? 'ahead' : reading.read(present, ends.take());
   } catch (thrown) {
     const error = toRumeurError(thrown);
     if (error.retryable) return undefined;

@@ -1,7 +1,7 @@
 import { RumeurError } from '../../data/base/errors.js';
 import type { OriginId } from '../../data/base/ids.js';
 import type { Cell } from '../../data/cell.js';
-import type { Dot } from '../../data/dot.js';
+import { type Dot, dotFromText } from '../../data/dot.js';
 import type { Entry } from '../../data/entry.js';
 import type { Clock } from '../../data/mortal.js';
 import { VersionVector } from '../../data/version-vector.js';
@@ -67,14 +67,14 @@ export class Reading {
     return !this.#at.covered.within(vector) || !this.#at.former.within(vector);
   }
 
-  /** @throws `POSITION_GONE` */
-  read(present: Present): Read {
+  /** @param ended values that have ended by themselves meanwhile. @throws `POSITION_GONE` */
+  read(present: Present, ended: readonly RowChange[] = []): Read {
     const { view, bucket, uncoverings } = present;
     const { covered } = this.#at;
     if (!this.#hasHeardAll(present)) throw positionGone('deletes of that time are forgotten');
     if (uncoverings !== (this.#uncoverings ??= uncoverings))
       throw positionGone('two peers have written under one name');
-    const gone = this.#forgottenSince(present);
+    const gone = [...ended.filter((row) => this.#isNews(present, row)), ...this.#forgottenSince(present)];
     const [rows, dots]: [RowChange[], Dot[]] = [[], []];
     let left = MOST_CHARACTERS;
     let isLast = true;
@@ -94,6 +94,14 @@ export class Reading {
     covered.merge(told);
     covered.merge(claims);
     return { rows: [...gone, ...(bucket.policy.superseder === 'newer' ? rows.reverse() : rows)], isLast };
+  }
+
+  /** Of a value that it has not been told, or that is replaced, it hears as of any write. */
+  #isNews({ view, bucket }: Present, ended: RowChange): boolean {
+    const dot = dotFromText(ended.dot);
+    return (
+      this.#at.covered.covers(dot) && view.get(bucket.name, ended.key).every((entry) => isSame(entry, dot))
+    );
   }
 
   /** Whether every delete that it may have missed can still be told. */

@@ -119,7 +119,10 @@ function pathOf({ raw: { url = '' } }: FastifyRequest): string {
  */
 function serve(caller: Metered, request: FastifyRequest, reply: FastifyReply): void {
   const answered = answer(caller, request, reply);
-  if (answered instanceof Promise) answered.catch((thrown: unknown) => void reply.send(thrown instanceof Error ? thrown : toRumeurError(thrown)));
+  if (answered instanceof Promise)
+    answered.catch(
+      (thrown: unknown) => void reply.send(thrown instanceof Error ? thrown : toRumeurError(thrown)),
+    );
 }
 
 function answer(caller: Metered, request: FastifyRequest, reply: FastifyReply): Soon<unknown> {

@@ -37,10 +37,14 @@ export function callOf(
   policyOf: (bucket: string) => BucketPolicy,
 ): HttpCall {
   const given = optionsOf(operation, asked.query);
-  const options = operation.access === 'read' ? given : Object.assign(given,
-    onceIn(operation, asked.headers['idempotency-key']),
-    conditionsOf(operation, asked.headers, () => policyOf(given.bucket ?? 'default')),
-  );
+  const options =
+    operation.access === 'read'
+      ? given
+      : Object.assign(
+          given,
+          onceIn(operation, asked.headers['idempotency-key']),
+          conditionsOf(operation, asked.headers, () => policyOf(given.bucket ?? 'default')),
+        );
   const subject = argument === undefined ? undefined : subjectOf(argument, asked.query);
   const own = subject === undefined ? [] : [subject];
   const name = bodyArgumentOf(operation);

@@ -43,7 +43,8 @@ export function renderJson(value: unknown, attached: Uint8Array[] = []): string 
   }
   for (const name of Object.keys(value)) {
     const member = (value as Record<string, unknown>)[name];
-    if (member !== undefined) text += `${text === '' ? '' : ','}${labelOf(name)}${renderJson(member, attached)}`;
+    if (member !== undefined)
+      text += `${text === '' ? '' : ','}${labelOf(name)}${renderJson(member, attached)}`;
   }
   return `{${text}}`;
 }

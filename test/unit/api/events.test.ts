@@ -11,6 +11,7 @@ import {
   disconnected,
   errorOf,
   next,
+  reading,
   valueOf,
 } from '../../tools/socket-client.js';
 import { eventually } from '../../tools/eventually.js';
@@ -18,13 +19,6 @@ import { longTest } from '../../tools/long.js';
 
 const MEBIBYTE = 2 ** 20;
 const WEBSOCKET = { transports: ['websocket'] };
-
-/** Stops or goes on reading from the network: what a client does that is too slow or stuck. */
-const reading = (socket: Socket, goesOn: boolean): void => {
-  const { ws } = socket.io.engine.transport as unknown as { ws: { pause(): void; resume(): void } };
-  if (goesOn) ws.resume();
-  else ws.pause();
-};
 
 /** Lets the event loop turn until a state that no event tells of is reached. */
 async function until(holds: () => boolean): Promise<void> {
@@ -175,7 +169,12 @@ describe('bounds', () => {
     expect(server.service.watches.size).toBe(1);
     const failures = collect(slow, 'failed', 2);
     reading(slow, true);
-    const error = { code: 'WATCH_OVERFLOW', message: expect.any(String), hint: expect.any(String) };
+    const error = {
+      code: 'WATCH_OVERFLOW',
+      message: expect.any(String),
+      hint: expect.any(String),
+      about: { position: 'start' },
+    };
     expect(await failures).toEqual(ids.map((watch) => ({ event: 'watch', ...(watch as object), error })));
     expect(await call(slow, 'watch')).toMatchObject({ ok: true });
   });

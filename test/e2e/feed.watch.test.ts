@@ -1,0 +1,63 @@
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { type FeedItem, Peer, type RumeurError } from '../../src/index.js';
+import { call, connect, next, reading } from '../tools/socket-client.js';
+
+let peer: Peer;
+beforeEach(async () => {
+  peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
+});
+afterEach(() => peer.close());
+
+async function keysUpToNow(items: AsyncIterable<FeedItem>): Promise<string[]> {
+  const keys: string[] = [];
+  for await (const item of items) {
+    if (item.upToDate) break;
+    keys.push(item.key);
+  }
+  return keys;
+}
+
+test('a watch with since is the feed', async () => {
+  await peer.set('before', 1);
+  expect(await keysUpToNow(peer.watch({ since: 'start' }))).toEqual(['before']);
+  expect(await keysUpToNow(peer.bucket('default').watch({ since: 'start' }))).toEqual(['before']);
+});
+
+test('the feed tells once that a value has ended', async () => {
+  const items = peer.changes({ signal: AbortSignal.timeout(10_000) });
+  await items.next();
+  await peer.set('session', 1, { ttlMs: 200 });
+  // A reader that is late hears of the end alone.
+  while (((await items.next()).value as FeedItem).deleted !== true);
+  await peer.set('later', 2);
+  expect((await items.next()).value).toMatchObject({ key: 'later' });
+});
+
+test('a watch that is not read ends with a position, from which nothing is missed and little told again', async () => {
+  const socket = await connect(peer.url, { transports: ['websocket'] });
+  const [byEvent, inLoop]: [string[], string[]] = [[], []];
+  socket.on('change', ({ key }: { key: string }) => byEvent.push(key));
+  await call(socket, 'watch');
+  reading(socket, false);
+  const changes = peer.watch();
+  await peer.setMany(Array.from({ length: 1000 }, (_, i) => [`small${i}`, i] as const));
+  for (let i = 0; i < 70; i++) await peer.set(`large${i}`, 'x'.repeat(2 ** 20 - 2));
+
+  const failed = next(socket, 'failed') as Promise<{ error: RumeurError }>;
+  reading(socket, true);
+  const { error } = await failed;
+  socket.close();
+  const thrown = await (async () => {
+    for await (const { key } of changes) inLoop.push(key);
+  })().catch((one: unknown) => one);
+
+  for (const [{ code, about }, heard] of [
+    [error, byEvent],
+    [thrown as RumeurError, inLoop],
+  ] as const) {
+    expect(code).toBe('WATCH_OVERFLOW');
+    const rest = await keysUpToNow(peer.changes({ since: String(about?.['position']) }));
+    expect(new Set([...heard, ...rest]).size).toBe(1070);
+    expect(rest.length).toBeLessThanOrEqual(70);
+  }
+});
