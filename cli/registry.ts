@@ -18,6 +18,7 @@ export const COMMANDS = {
   set: { aliases: ['put'], load: () => import('./commands/set.js') },
   get: { aliases: [], load: () => import('./commands/get.js') },
   delete: { aliases: ['del', 'rm'], load: () => import('./commands/delete.js') },
+  touch: { aliases: [], load: () => import('./commands/touch.js') },
   clear: {
     aliases: [],
     summary: 'deletes all keys with a prefix, and tells how many',

@@ -11,9 +11,9 @@ import {
   type CommandContext,
   type CommandModule,
 } from '../command.js';
-import { millisOf } from '../duration.js';
 import { readStdin } from '../input.js';
 import { note, print } from '../output.js';
+import { TTL, ttlOption } from '../ttl.js';
 import { valueText, withoutLastNewline, type ValueMode } from '../values.js';
 
 export const command: CommandModule = {
@@ -27,7 +27,7 @@ export const command: CommandModule = {
       ['--json-value', 'the value is JSON; every digit is kept'],
       ['--file <file>', 'read the value from a file; what is no UTF-8 text is kept as bytes'],
       ['--bytes', 'keep the bytes of the file or of stdin as they are, whatever they look like'],
-      ['--ttl <time>', 'how long the value is there: 30s, 10m, 2h, 7d (default: until it is replaced)'],
+      TTL,
       WAIT_FOR,
       ['--context <text>', 'replace the values that get --siblings has shown with this context'],
     ],
@@ -72,16 +72,6 @@ const isQuoted = (value: string | Uint8Array): boolean => typeof value === 'stri
 const STORED_AS_TEXT =
   `it was stored as a text, as it is not JSON whose every digit JavaScript keeps; JSON needs quotes of the
 shell around its own, '{"a": 1}', and --json-value for long numbers`.replace('\n', ' ');
-
-function ttlOption(context: CommandContext): { ttlMs?: number } {
-  const text = textOption(context, 'ttl');
-  if (text === undefined) return {};
-  const ttlMs = millisOf(text);
-  if (ttlMs) return { ttlMs };
-  throw new RumeurError('ARGUMENT_INVALID', `--ttl ${JSON.stringify(text)} is no time`, {
-    hint: 'write 30s, 10m, 2h or 7d',
-  });
-}
 
 function modeOf({ options }: CommandContext): ValueMode {
   if (options['string'] === true && options['jsonValue'] === true) {

@@ -119,11 +119,14 @@ describe('commands on a running peer', () => {
     expect((await run('keys', 'nothing/', '--json')).stdout).toBe('[]\n');
   });
 
-  test('--ttl, and clear with a prefix', async () => {
+  test('--ttl, touch, and clear with a prefix', async () => {
     expect(await run('set', 'c/1', 'x', '--ttl', '10m')).toEqual(ok);
     expect(await run('set', 'c/2', 'x')).toEqual(ok);
     expect((await peer.value('entry', 'c/1')) as object).toHaveProperty('expiresAt');
     expect(await run('set', 'c/1', 'x', '--ttl', 'soon')).toMatchObject({ code: 2 });
+    expect(await run('touch', 'c/2', '--ttl', '10m')).toEqual(ok);
+    expect((await peer.value('entry', 'c/2')) as object).toHaveProperty('expiresAt');
+    expect(await run('touch', 'c/3', '--ttl', '10m')).toMatchObject({ code: 1 });
     expect(await run('clear', 'c/')).toEqual({ code: 0, stdout: '2\n', stderr: '' });
     expect((await run('clear', 'c/', '--json')).stdout).toBe('{"count":0}\n');
     expect((await run('clear')).code).toBe(2);

@@ -1,0 +1,28 @@
+import { RumeurError } from '../../src/data/base/errors.js';
+import { isRecord } from '../client.js';
+import { required, type CommandModule } from '../command.js';
+import { print } from '../output.js';
+import { TTL, ttlOption } from '../ttl.js';
+
+export const command: CommandModule = {
+  usage: {
+    arguments: [['<key>', 'the key']],
+    options: [TTL],
+    details: 'Prints OK; when there is no value, a message on stderr and exit code 1.',
+    examples: ['config1 touch session:7 --ttl 30m'],
+  },
+
+  async run(context) {
+    const { session } = context;
+    const key = required(context, 0);
+    const terms = ttlOption(context);
+    const client = await session.connect();
+    const { value } = await client.call('touch', key, session.eventOptions(terms));
+    if (session.json) await print(`${JSON.stringify(value)}\n`);
+    if (!isRecord(value) || value['found'] !== true) {
+      throw new RumeurError('NOT_FOUND', `no such key: ${JSON.stringify(key)}`);
+    }
+    if (!session.json) await print('OK\n');
+    return undefined;
+  },
+};

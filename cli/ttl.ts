@@ -1,0 +1,19 @@
+import { RumeurError } from '../src/data/base/errors.js';
+import { type CommandContext, textOption } from './command.js';
+import { millisOf } from './duration.js';
+
+export const TTL = [
+  '--ttl <time>',
+  'how long the value is there: 30s, 10m, 2h, 7d (default: until it is replaced)',
+] as const;
+
+/** What `--ttl` says, as events take it. @throws RumeurError `ARGUMENT_INVALID` */
+export function ttlOption(context: CommandContext): { ttlMs?: number } {
+  const text = textOption(context, 'ttl');
+  if (text === undefined) return {};
+  const ttlMs = millisOf(text);
+  if (ttlMs) return { ttlMs };
+  throw new RumeurError('ARGUMENT_INVALID', `--ttl ${JSON.stringify(text)} is no time`, {
+    hint: 'write 30s, 10m, 2h or 7d',
+  });
+}
