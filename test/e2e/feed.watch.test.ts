@@ -4,7 +4,12 @@ import { call, connect, next, reading } from '../tools/socket-client.js';
 
 let peer: Peer;
 beforeEach(async () => {
-  peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
+  peer = await Peer.open({
+    port: 0,
+    storage: 'memory',
+    buckets: { tags: { policy: 'set' } },
+    log: { level: 'silent' },
+  });
 });
 afterEach(() => peer.close());
 
@@ -21,6 +26,14 @@ test('a watch with since is the feed', async () => {
   await peer.set('before', 1);
   expect(await keysUpToNow(peer.watch({ since: 'start' }))).toEqual(['before']);
   expect(await keysUpToNow(peer.bucket('default').watch({ since: 'start' }))).toEqual(['before']);
+});
+
+test.each([3, 300])('a feed of a prefix misses none of %i changes among others', async (count) => {
+  const items = peer.changes({ bucket: 'tags', prefix: 'mine', signal: AbortSignal.timeout(10_000) });
+  await items.next();
+  const members = Array.from({ length: count }, (_, i) => `m${i}`);
+  for (const key of ['before', 'mine', 'after']) await peer.add(key, members, { bucket: 'tags' });
+  for (const member of members) expect((await items.next()).value).toMatchObject({ key: 'mine', member });
 });
 
 test('the feed tells once that a value has ended', async () => {

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { toRumeurError } from '../../data/base/errors.js';
 import type { Told } from '../told.js';
-import { Ends, type Watch } from './ends.js';
+import { Hearing, type Watch } from './hearing.js';
 import { positionGone, type Present, type Read, type Reading } from './reading.js';
 
 /** So often at least a reader hears that there is nothing new, milliseconds: its position stays young, and proxies see life. */
@@ -31,21 +31,21 @@ export async function* feed(
   signal: AbortSignal,
   patienceMs = PATIENCE_MS,
 ): AsyncGenerator<Told> {
-  const ends = new Ends(source.watch);
+  const hearing = new Hearing(source.watch);
   // Who has given up may never ask for the next one.
-  signal.addEventListener('abort', ends.close);
+  signal.addEventListener('abort', hearing.close);
   try {
-    yield* tell(source, reading, ends, signal, patienceMs);
+    yield* tell(source, reading, hearing, signal, patienceMs);
   } finally {
-    signal.removeEventListener('abort', ends.close);
-    ends.close();
+    signal.removeEventListener('abort', hearing.close);
+    hearing.close();
   }
 }
 
 async function* tell(
   source: Source,
   reading: Reading,
-  ends: Ends,
+  hearing: Hearing,
   signal: AbortSignal,
   patienceMs: number,
 ): AsyncGenerator<Told> {
@@ -53,7 +53,7 @@ async function* tell(
   let toldAt = performance.now();
   let aheadSince: number | undefined;
   while (!signal.aborted) {
-    const read = attempt(source, reading, ends);
+    const read = attempt(source, reading, hearing);
     const now = performance.now();
     if (read === 'ahead') {
       aheadSince ??= now;
@@ -78,10 +78,10 @@ async function* tell(
 }
 
 /** `undefined` while the data cannot be read, `ahead` while it is older than what was told. */
-function attempt(source: Source, reading: Reading, ends: Ends): Read | 'ahead' | undefined {
+function attempt(source: Source, reading: Reading, hearing: Hearing): Read | 'ahead' | undefined {
   try {
     const present = source.present();
-    return reading.isAheadOf(present.bucket) ? 'ahead' : reading.read(present, ends.take());
+    return reading.isAheadOf(present.bucket) ? 'ahead' : reading.read(present, hearing.take());
   } catch (thrown) {
     const error = toRumeurError(thrown);
     if (error.retryable) return undefined;

@@ -2,7 +2,7 @@ import { RumeurError } from '../../data/base/errors.js';
 import type { OriginId } from '../../data/base/ids.js';
 import type { Cell } from '../../data/cell.js';
 import { type Dot, dotFromText } from '../../data/dot.js';
-import type { Entry } from '../../data/entry.js';
+import { compareWrites, type Entry } from '../../data/entry.js';
 import type { Clock } from '../../data/mortal.js';
 import { VersionVector } from '../../data/version-vector.js';
 import type { Bucket } from '../../replica/bucket.js';
@@ -12,6 +12,7 @@ import type { Forgotten } from '../../replica/forgotten.js';
 import type { View } from '../../replica/view.js';
 import { rowChange } from '../row-change.js';
 import type { RowChange } from '../told.js';
+import type { Meanwhile } from './hearing.js';
 import { type Position, positionFromText, positionToText, type Subject } from './position.js';
 
 /** What is read in one turn of the event loop: writes that are looked at, and characters of what is told. */
@@ -44,6 +45,8 @@ export interface Read {
 export class Reading {
   readonly #subject: Subject;
   readonly #at: Position;
+  /** Where the last read left nothing. A store that is opened anew has other buckets. */
+  #toldAllOf: Bucket | undefined;
   #uncoverings: number | undefined;
   /** Deletes whose tombstones were gone when it read last. */
   #heard: { readonly of: Forgotten; readonly count: number; readonly shed: number } | undefined;
@@ -67,10 +70,14 @@ export class Reading {
     return !this.#at.covered.within(vector) || !this.#at.former.within(vector);
   }
 
-  /** @param ended values that have ended by themselves meanwhile. @throws `POSITION_GONE` */
-  read(present: Present, ended: readonly RowChange[] = []): Read {
+  /** @throws `POSITION_GONE` */
+  read(present: Present, { ended, keys }: Meanwhile = UNKNOWN): Read {
     const { view, bucket, uncoverings } = present;
     const { covered } = this.#at;
+    // Who follows a few keys must not pay for the writes of all others.
+    const isFew = keys && this.#subject.prefix !== '' && this.#toldAllOf === bucket;
+    this.#toldAllOf = undefined;
+    const writes = isFew ? writesOf(present, keys, covered) : scan(view, bucket, covered, NOWHERE);
     if (!this.#hasHeardAll(present)) throw positionGone('deletes of that time are forgotten');
     if (uncoverings !== (this.#uncoverings ??= uncoverings))
       throw positionGone('two peers have written under one name');
@@ -78,7 +85,7 @@ export class Reading {
     const [rows, dots]: [RowChange[], Dot[]] = [[], []];
     let left = MOST_CHARACTERS;
     let isLast = true;
-    for (const entry of scan(view, bucket, covered, NOWHERE)) {
+    for (const entry of writes) {
       if (dots.length === MOST_WRITES || left <= 0) {
         isLast = false;
         break;
@@ -93,6 +100,7 @@ export class Reading {
     const claims = claimsOf(bucket, covered, told, isLast);
     covered.merge(told);
     covered.merge(claims);
+    if (isLast) this.#toldAllOf = bucket;
     return { rows: [...gone, ...(bucket.policy.superseder === 'newer' ? rows.reverse() : rows)], isLast };
   }
 
@@ -146,6 +154,14 @@ export class Reading {
   }
 }
 
+/** What `scan` would find of these keys, in its order. */
+function writesOf({ view, bucket }: Present, keys: Iterable<string>, covered: VersionVector): Entry[] {
+  const all = [...keys].flatMap((key) => view.get(bucket.name, key));
+  const rising = all.filter((entry) => !covered.covers(entry)).sort(compareWrites);
+  return bucket.policy.superseder === 'newer' ? rising.reverse() : rising;
+}
+
+const UNKNOWN: Meanwhile = { ended: [], keys: undefined };
 const NOWHERE: ReadonlyMap<OriginId, number> = new Map();
 
 const isSame = (a: Dot | undefined, b: Dot): boolean => a?.seq === b.seq && a.origin === b.origin;

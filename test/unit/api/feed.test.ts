@@ -2,6 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import { feed } from '../../../src/api/feed/feed.js';
 import { positionFromText, positionToText } from '../../../src/api/feed/position.js';
 import { type Present, Reading } from '../../../src/api/feed/reading.js';
+import type { RowChange } from '../../../src/api/told.js';
 import type { BucketName, OriginId } from '../../../src/data/base/ids.js';
 import { VersionVector } from '../../../src/data/version-vector.js';
 import { STAMP_ZERO } from '../../../src/data/stamp.js';
@@ -84,6 +85,29 @@ describe('a reading', () => {
     for (let seq = 9; seq < 10_009; seq++) drop(seq);
     expect(() => late.read(present)).toThrow(expect.objectContaining({ code: 'POSITION_GONE' }));
     expect(after(upTo(10_007)).read(present).rows).toMatchObject([{ key: 'p10008' }]);
+  });
+
+  test('of a few keys does not go through the writes of all others', async () => {
+    let scans = 0;
+    const entry = { key: 'p1', origin: A, seq: 500, stamp: STAMP_ZERO, value: null, check: 0 };
+    const dots = (): never[] => {
+      scans++;
+      return [];
+    };
+    const present = { ...presentOf(upTo(4)), view: { ...EMPTY, get: () => [entry], dots } };
+    const listeners: ((row: RowChange) => void)[] = [];
+    const watch = (listener: (row: RowChange) => void): (() => void) => {
+      listeners.push(listener);
+      return () => undefined;
+    };
+    const told = feed({ present: () => present, watch }, after(upTo(4)), AbortSignal.timeout(5000));
+    await told.next();
+    present.bucket.vector.add(A, 5, 1000);
+    for (const listener of listeners)
+      listener({ bucket: 'b', key: 'p1', value: null, dot: `${A}.500`, stamp: '' });
+    const { value } = (await told.next()) as { value: unknown };
+    expect(scans).toBe(0);
+    expect(value).toMatchObject({ rows: [{ key: 'p1' }], position: after(upTo(1000)).position });
   });
 
   test('waits for a peer that has heard less, but not for ever', async () => {
