@@ -16,6 +16,7 @@ import {
 } from '../command.js';
 import { readStdin } from '../input.js';
 import { note, print } from '../output.js';
+import { TTL, ttlOption } from '../ttl.js';
 import { valueText, withoutLastNewline, type ValueMode } from '../values.js';
 
 export const command: CommandModule = {
@@ -29,7 +30,7 @@ export const command: CommandModule = {
       ['--json-value', 'the value is JSON; every digit is kept'],
       ['--file <file>', 'read the value from a file; what is no UTF-8 text is kept as bytes'],
       ['--bytes', 'keep the bytes of the file or of stdin as they are, whatever they look like'],
-      ['--ttl <time>', 'how long the value is there: 30s, 10m, 2h, 7d (default: until it is replaced)'],
+      TTL,
       WAIT_FOR,
       IF_DOT,
       ['--if-absent', 'only if there is no value'],
