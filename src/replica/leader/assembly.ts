@@ -151,11 +151,12 @@ export class Assembly {
     const leader = this.#leader;
     this.#leader = this.#follower = this.#office = undefined;
     this.#election.wait(turn);
+    // What was forwarded goes on as long as the way is the same: a new voter enters the term of the leader that it had.
+    if (!leader) return;
     this.desk.abandon(turn);
-    if (leader)
-      turn.note('info', 'stepped-down', `this peer leads bucket '${this.hall.ledger.bucket.name}' no more`, {
-        term: leader.reign.term,
-      });
+    turn.note('info', 'stepped-down', `this peer leads bucket '${this.hall.ledger.bucket.name}' no more`, {
+      term: leader.reign.term,
+    });
   }
 
   refound(turn: Turn, request: number): void {
