@@ -1,5 +1,4 @@
 import { RumeurError } from '../src/data/base/errors.js';
-import { millisOf } from './duration.js';
 import type { Session } from './session.js';
 
 /** How a command is written; the help is made from it. */
@@ -67,17 +66,6 @@ export function waitOption({ options, session }: CommandContext): {
 export function contextOption(context: CommandContext): { context?: string } {
   const text = textOption(context, 'context');
   return text === undefined ? {} : { context: text };
-}
-
-/** The option `--ttl` as the events take it. */
-export function ttlOption(context: CommandContext): { ttlMs?: number } {
-  const text = textOption(context, 'ttl');
-  if (text === undefined) return {};
-  const ttlMs = millisOf(text);
-  if (ttlMs) return { ttlMs };
-  throw new RumeurError('ARGUMENT_INVALID', `--ttl ${JSON.stringify(text)} is no time`, {
-    hint: 'write 30s, 10m, 2h or 7d',
-  });
 }
 
 /** For commands that read: the session passes it on. */

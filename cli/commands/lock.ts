@@ -1,8 +1,9 @@
 import { Holder } from '../../src/api/leader/holder.js';
 import { type Grant, type LockDoor, locked } from '../../src/api/leader/lock-door.js';
-import { type CommandModule, required, rest, ttlOption } from '../command.js';
+import { type CommandModule, required, rest } from '../command.js';
 import { exitCodeBy, PASSED_ON, runGuarded } from '../guarded.js';
 import type { Session } from '../session.js';
+import { ttlOption } from '../ttl.js';
 
 export const command: CommandModule = {
   usage: {

@@ -8,7 +8,6 @@ import {
   IF_DOT,
   required,
   textOption,
-  ttlOption,
   WAIT_FOR,
   waitOption,
   type CommandContext,

@@ -90,3 +90,12 @@ groups:
           summary: '{{ $labels.instance }} and a neighbour had the same writes and other data'
           action: They repair that by themselves. It should never happen, so please report it with both logs.
           runbook: docs/OPERATIONS.md#repair
+
+      - alert: RumeurNoLeader
+        expr: rumeur_has_leader == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} knows of no leader of the bucket {{ $labels.bucket }}'
+          action: It gets no writes and no locks there. The command voters tells who is missing; bring them back.
+          runbook: docs/OPERATIONS.md#voters

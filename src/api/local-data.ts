@@ -23,7 +23,7 @@ import { History } from './history.js';
 import { LevelBook } from './level-book.js';
 import type { SafetyOptions } from './peer-types.js';
 import type { Reader } from './reader.js';
-import { namesOf } from './rows.js';
+import { namesOf, resultsOf } from './rows.js';
 import type {
   BucketInfo,
   Counted,
@@ -304,14 +304,9 @@ export class LocalData {
   #ended(bucket: BucketName, key: string): void {
     const { handle, view } = this.lives.life;
     const entry = handle.over ? undefined : view.get(bucket, key).at(-1);
-    if (entry && endOf(entry) < Infinity)
-      this.#watchers.tellRow(bucket, {
-        bucket,
-        key,
-        value: null,
-        expiresAt: endOf(entry),
-        ...namesOf(entry),
-      });
+    const expiresAt = entry ? endOf(entry) : Infinity;
+    if (entry && expiresAt < Infinity)
+      this.#watchers.tellRow(bucket, { bucket, key, value: null, expiresAt, ...namesOf(entry) });
   }
 
   /** Values of a bucket that will end by themselves. */
@@ -348,8 +343,3 @@ export class LocalData {
 const hasTerms = (op: WriteOp): boolean => op.ttlMs !== undefined || 'tags' in op;
 
 const PLAIN_GET = 'a plain get reads this one';
-
-const resultOf = ({ found, entry }: OpResult): WriteResult =>
-  entry ? { found, ...namesOf(entry) } : { found };
-
-const resultsOf = (results: readonly OpResult[]): WriteResult[] => results.map(resultOf);

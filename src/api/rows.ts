@@ -1,7 +1,8 @@
 import { dotToText } from '../data/dot.js';
 import type { Entry } from '../data/entry.js';
 import { stampToText } from '../data/stamp.js';
-import type { Row } from './service.js';
+import type { OpResult } from '../replica/step.js';
+import type { Row, WriteResult } from './service.js';
 
 export const rowOf = (key: string, value: string, entry: Entry): Row => ({ key, value, ...namesOf(entry) });
 
@@ -10,3 +11,8 @@ export const namesOf = (entry: Pick<Entry, 'origin' | 'seq' | 'stamp'>): { dot: 
   dot: dotToText(entry),
   stamp: stampToText(entry.stamp),
 });
+
+const resultOf = ({ found, entry }: OpResult): WriteResult =>
+  entry ? { found, ...namesOf(entry) } : { found };
+
+export const resultsOf = (results: readonly OpResult[]): WriteResult[] => results.map(resultOf);

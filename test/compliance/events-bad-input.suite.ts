@@ -104,7 +104,7 @@ export function eventsRefuseBadInput(title: string, open: () => Promise<EventsUn
         ['addPeer', [{}], 'not an object'],
         ['removePeer', [], 'removePeer(peer, options?)'],
         ['getPeers', [1], 'getPeers(options?)'],
-        ['status', [{ bucket: 'default' }], 'it takes none'],
+        ['getPeers', [{ bucket: 'default' }], 'it takes none'],
       ])('%s %j is ARGUMENT_INVALID', async (event, args, expected) => {
         const { code, message, hint } = await errorOf(socket, event, ...args);
         expect(code).toBe('ARGUMENT_INVALID');

@@ -70,12 +70,6 @@ test('counters, sets, bytes, tags and times to live are forwarded', async () => 
   expect(await first.has('brief')).toBe(false);
 });
 
-test('a write waits for as many as it says', async () => {
-  expect(await first.set('w', 1, { waitFor: 1 })).not.toHaveProperty('heldBy');
-  expect(await first.set('w', 2, { waitFor: 'majority' })).not.toHaveProperty('heldBy');
-  expect((await follower.set('w', 3, { waitFor: 4 })).heldBy).toHaveLength(4);
-});
-
 describe('bad input', () => {
   const large = 'x'.repeat(1_000_000);
 

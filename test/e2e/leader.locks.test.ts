@@ -9,6 +9,8 @@ let one: Peer, two: Peer, three: Peer;
 
 beforeAll(async () => {
   peers = [one, two, three] = await openVoters();
+  // To load HTTP holds up this process for longer than the locks below last.
+  await http('GET', `${two.url}/locks`);
 });
 afterAll(() => Promise.all(peers.map((peer) => peer.close())));
 
@@ -67,7 +69,7 @@ test('over HTTP it runs out unless it is renewed; a program renews its own, also
 
 test('who has kept its timers from running learns at once that it may be lost', async () => {
   const blocked = (lock: Lock): void => {
-    while (!lock.signal.aborted);
+    for (const until = performance.now() + 2000; !lock.signal.aborted && performance.now() < until;);
     lock.signal.throwIfAborted();
   };
   expect(await codeOf(two.locks.request('b', { ttlMs: 200 }, blocked))).toBe('LOCK_LOST');

@@ -23,6 +23,8 @@ beforeAll(async () => {
       PORT: String(port),
       PEERS: ports.filter((other) => other !== port).join(),
       RUMEUR_BUCKETS: '{ "default": { "policy": "leader" } }',
+      // On a busy machine node1 is to lead until it is killed.
+      ELECTION_TIMEOUT_MS: '2000',
       RUMEUR_DATA_DIR: node.dataDir,
     };
   }
@@ -95,6 +97,22 @@ test('node1 leads and takes writes; the others answer reads, and name it', async
     expect(await ask(node, 'DELETE', '/key/a')).toMatchObject(refusal);
   }
   expect(await ask(node1, 'DELETE', '/key/a')).toMatchObject([200, { success: true, key: 'a', leaderId }]);
+});
+
+test('a write waits for as many as it says: for one, not even for a majority', async () => {
+  expect((await ask(node1, 'PUT', '/key/w?w=3', 1))[1]['heldBy']).toHaveLength(3);
+  expect((await ask(node1, 'PUT', '/key/w?w=majority', 2))[1]).not.toHaveProperty('heldBy');
+  const signal = (name: string): void =>
+    [node2, node3].forEach(({ pid }) => process.kill(pid as number, name));
+  signal('SIGSTOP');
+  const both = Promise.all(
+    ['w=1', 'timeoutMs=20'].map((query) => http('PUT', `${node1.url}/key/w?${query}`, 3)),
+  );
+  expect(await both.finally(() => signal('SIGCONT'))).toMatchObject([
+    [200, {}],
+    [504, { code: 'UNKNOWN' }],
+  ]);
+  await ask(node1, 'DELETE', '/key/w');
 });
 
 test('commands have conditions, read at the leader, and hand a token to a program', async () => {

@@ -28,11 +28,12 @@ const ENDLESS: readonly (readonly [command: RegExp, ready: string])[] = [
   [/^npm start$/, 'all 3 peers are connected'],
   [/^node cli\.js config4\.json start$/, 'ready config4 '],
   [/^node cli\.js policies start$/, 'ready policies '],
+  [/^npm start -- leader1 /, 'all 3 peers are connected'],
   [/^PORT=3006 .* node cli\.js start$/, 'ready shop '],
 ];
 
 /** The ports of the shipped configs and of the README's further peers. */
-const PORTS = [3001, 3002, 3003, 3004, 3005, 3006, 3011];
+const PORTS = [3001, 3002, 3003, 3004, 3005, 3006, 3011, 3021, 3022, 3023];
 
 interface Step {
   readonly kind: 'command' | 'program';

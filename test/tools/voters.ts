@@ -3,10 +3,7 @@ import { eventually } from './eventually.js';
 import { freePorts } from './ports.js';
 
 /** Peers in this process, `node1` and so on, whose bucket `default` has a leader; the first three vote. */
-export async function openVoters(
-  count = 3,
-  config: Partial<ConfigInput> = {},
-): Promise<[Peer, Peer, Peer, ...Peer[]]> {
+export async function openVoters(count = 3): Promise<[Peer, Peer, Peer, ...Peer[]]> {
   const ports = await freePorts(count);
   const buckets = {
     default: { policy: 'leader', voters: ports.slice(0, 3), forward: true },
@@ -16,8 +13,9 @@ export async function openVoters(
     storage: 'memory',
     log: { level: 'silent' },
     gossip: { dialBackoffMs: [10, 100] },
+    // A busy machine is no reason for an election.
+    leader: { electionTimeoutMs: 2000 },
     buckets,
-    ...config,
   } satisfies Partial<ConfigInput>;
   const peers = await Promise.all(
     ports.map((port, i) => Peer.open({ ...common, port, name: `node${i + 1}`, peers: ports })),

@@ -12,6 +12,8 @@ import type { Led } from './led.js';
 export interface Host {
   readonly name: string;
   isClosed(): boolean;
+  /** Its replica then hears of nothing any more, and may still take itself for the leader. */
+  hasFailed(): boolean;
   /** @throws why nothing can be written */
   loop(): Loop;
   assembly(bucket: BucketName): Assembly;
@@ -42,7 +44,7 @@ export class LedBucket implements Led {
   }
 
   get role(): Role {
-    return this.#assembly.role;
+    return this.#host.hasFailed() ? 'follower' : this.#assembly.role;
   }
 
   get leaderName(): string | undefined {
@@ -50,7 +52,8 @@ export class LedBucket implements Led {
   }
 
   get leadership(): Leadership {
-    return this.#assembly.leadership;
+    const { leadership } = this.#assembly;
+    return this.#host.hasFailed() ? { ...leadership, role: 'follower', leader: null } : leadership;
   }
 
   async ask(deed: Deed, withinMs = this.patienceMs): Promise<Verdict> {

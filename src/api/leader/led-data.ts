@@ -21,6 +21,7 @@ export class LedData extends LocalData implements DataService {
     const host: Host = {
       name: this.config.name,
       isClosed: () => this.closed !== undefined,
+      hasFailed: () => this.lives.life.failure !== undefined,
       loop: () => this.loop,
       assembly: (bucket) => this.replica.assemblies.get(bucket) as Assembly,
       over: () => this.closed ?? this.lives.life.handle.over,

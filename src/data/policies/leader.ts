@@ -22,8 +22,7 @@ export const endsTransaction = (stamp: Stamp): boolean => stamp % 2n === 0n;
 
 /** Here a set is a value like any other: an array of strings. @throws RumeurError `VALUE_INVALID` for another one */
 export function membersIn(key: string, value = '[]'): string[] {
-  // Bytes are no JSON.
-  const members: unknown = value.trimStart().startsWith('[') ? JSON.parse(value) : undefined;
+  const members: unknown = JSON.parse(value);
   if (Array.isArray(members) && members.every((member) => typeof member === 'string')) return members;
   throw new RumeurError('VALUE_INVALID', `'${key}' holds no set: its value is not an array of strings`, {
     hint: 'read it with get, or delete it',

@@ -29,7 +29,7 @@ test('every error code has its exit code', () => {
       'OVERLOADED',
       'IN_USE',
     ]),
-    5: ['QUORUM_NOT_REACHED', 'TIMEOUT'],
+    5: ['QUORUM_NOT_REACHED', 'UNKNOWN', 'TIMEOUT'],
   });
 });
 

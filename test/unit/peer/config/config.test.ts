@@ -46,6 +46,7 @@ describe('defaults', () => {
         announceMs: 5000,
         evictAfterMs: 604_800_000,
       },
+      leader: { heartbeatMs: 100, electionTimeoutMs: 500 },
       limits: {
         keyBytes: 1024,
         valueBytes: 1048576,
