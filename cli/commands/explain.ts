@@ -1,6 +1,6 @@
 import { RumeurError } from '../../src/data/base/errors.js';
 import type { ExplainedWrite, PeerName, ReplacedWrite } from '../../src/api/explanation.js';
-import { required, type CommandModule } from '../command.js';
+import { AT, required, type CommandModule } from '../command.js';
 import { print, shownName } from '../output.js';
 
 /** As the event answers it with `raw`: values are JSON text. */
@@ -20,6 +20,7 @@ export interface Explained {
 export const command: CommandModule = {
   usage: {
     arguments: [['<key>', 'the key']],
+    options: [AT],
     details: `Of what was replaced it knows the last few since this peer was started. A key that was deleted has a write
 too, until the delete itself is forgotten. Exit code 1 when nothing is known of the key.`,
     examples: ['config1 explain Ville', 'config1 explain Ville --json'],
@@ -86,7 +87,9 @@ const origins = ({
   ...(expiresAt < Infinity
     ? [`  ${expiresAt > Date.now() ? 'ends ' : 'ended'}      ${timeText(expiresAt)}`]
     : []),
-  `  written    ${timeText(time)} by ${peer ? peerText(peer) : `a peer that nobody has named (origin ${origin})`}`,
+  time === null
+    ? '  written    by the leader, which numbers writes and keeps no time'
+    : `  written    ${timeText(time)} by ${peer ? peerText(peer) : `a peer that nobody has named (origin ${origin})`}`,
   `  came       ${came ? `${timeText(came.at)} ${CAME[came.how]}${came.peer ? peerText(came.peer) : ''}` : 'before this peer was started, or too long ago'}`,
   `  dot        ${dot}`,
   `  stamp      ${stamp}`,
@@ -94,6 +97,7 @@ const origins = ({
 
 const CAME = {
   written: 'written here',
+  decided: 'when a majority had it',
   push: 'at once from ',
   delta: 'in catching up, from ',
   repair: 'when differences were repaired, from ',

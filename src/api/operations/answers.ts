@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { ERROR_CODES } from '../../data/base/errors.js';
 import type { PeerId } from '../../data/base/ids.js';
+import type { Leadership, Remains } from '../../data/leadership.js';
 import { POLICIES } from '../../data/policy.js';
 import type { BucketComparison, DifferentWrite } from '../comparison.js';
 import type { ExplainedWrite } from '../explanation.js';
@@ -32,14 +33,14 @@ const written = {
   stamp: z.string().describe('its hybrid logical clock, 16 hex digits'),
 };
 const key = z.string();
-const row = z.strictObject({
+export const row = z.strictObject({
   key,
   ...held,
   ...written,
   siblings: count.exactOptional(),
   expiresAt: z.number().exactOptional(),
 });
-const siblings = z.strictObject({ key, values: z.array(z.strictObject({ ...held, ...written })) });
+export const siblings = z.strictObject({ key, values: z.array(z.strictObject({ ...held, ...written })) });
 
 const bucketInfo = z.strictObject({ policy, keys: count }) satisfies z.ZodType<BucketInfo>;
 
@@ -53,12 +54,27 @@ const peerInfo = z.strictObject({
   known: z.enum(['config', 'added', 'gossip', 'dialed-us']),
 }) satisfies z.ZodType<PeerInfo>;
 
+export const role = z.enum(['leader', 'follower', 'candidate']);
+const leader = z.strictObject({ id, name: z.string(), url: z.string().nullable() });
+const voters = z.array(leader.extend({ linked: z.boolean() }));
+const leadership = z.strictObject({
+  role,
+  term: count,
+  leader: leader.nullable(),
+  voters,
+  nextVoters: voters.exactOptional(),
+  decided: count,
+  undecided: count,
+  warning: z.string().exactOptional(),
+}) satisfies z.ZodType<Leadership>;
+
 const bucketStatus = z.strictObject({
   policy,
   keys: count,
   tombstones: count,
   heldBy: z.array(z.strictObject({ peer: id, name: z.string(), since: z.number() })),
   floor: z.record(z.string(), z.string()).exactOptional(),
+  leadership: leadership.exactOptional(),
   hash: z.string(),
   vector: z.record(z.string(), z.string()),
   inSync: z.boolean(),
@@ -164,13 +180,13 @@ const explained = {
   ...written,
   member: z.string().exactOptional(),
   expiresAt: z.number().exactOptional(),
-  time: z.number(),
+  time: z.number().nullable(),
   origin: z.string(),
   peer: peerName.nullable(),
   came: z
     .strictObject({
       at: z.number(),
-      how: z.enum(['written', 'push', 'delta', 'repair']),
+      how: z.enum(['written', 'decided', 'push', 'delta', 'repair']),
       peer: peerName.exactOptional(),
     })
     .nullable(),
@@ -206,6 +222,7 @@ export const NAMED = {
   Siblings: siblings,
   BucketInfo: bucketInfo,
   BucketStatus: bucketStatus,
+  Leadership: leadership,
   PeerInfo: peerInfo,
   PeerSync: peerSync,
   DiskStatus: disk,
@@ -228,6 +245,20 @@ const context = z
   .describe('with `siblings`: what a write names that replaces them');
 const changed = { found, dot: written.dot.exactOptional(), stamp: written.stamp.exactOptional() };
 const heldBy = z.array(peerName).exactOptional().describe('with `waitFor`: who has it on the disk');
+
+const grant = {
+  token: count.describe(
+    'only rises: what the lock guards should refuse one that is lower than any it has seen',
+  ),
+  ttlMs: count.describe('how long it is held, counted from before it was asked for'),
+};
+const waiter = z.strictObject({ name: z.string(), mode: z.enum(['exclusive', 'shared']), by: z.string() });
+const remains = z.strictObject({
+  decided: count,
+  undecided: count,
+  isWhole: z.boolean(),
+  missing: z.array(z.string()),
+}) satisfies z.ZodType<Remains>;
 
 /** What each operation answers, as `Reply`. */
 export const ANSWERS = {
@@ -258,4 +289,11 @@ export const ANSWERS = {
   ),
   verify: answer(z.array(comparison)),
   status: answer(status),
+  lock: answer(z.strictObject({ id: z.string(), ...grant })),
+  renewLock: answer(z.strictObject(grant)),
+  unlock: answer(z.strictObject({ released: z.boolean() })),
+  locks: answer(z.strictObject({ held: z.array(waiter.extend({ token: count })), pending: z.array(waiter) })),
+  voters: answer(leadership),
+  setVoters: answer(leadership),
+  refound: answer(remains),
 } satisfies Readonly<Record<OperationName, z.ZodObject<{ value: z.ZodType }>>>;

@@ -1,4 +1,5 @@
 import type { RumeurError } from '../../data/base/errors.js';
+import { type LockMode, MAX_LOCK_NAME_BYTES } from '../../data/deed.js';
 import type { Quorum } from '../../replica/step.js';
 import { describe } from '../json.js';
 import { didYouMean, quote } from '../suggest.js';
@@ -34,6 +35,7 @@ export interface Schema {
 /** Everything that an options object may hold; each operation says which of them it knows. */
 export interface Options {
   readonly bucket?: string;
+  readonly at?: 'leader';
   readonly raw?: boolean;
   readonly prefix?: string;
   readonly from?: string;
@@ -54,6 +56,11 @@ export interface Options {
   readonly tags?: readonly string[];
   readonly tag?: string;
   readonly pattern?: string;
+  readonly id?: string;
+  readonly mode?: LockMode;
+  readonly ifAvailable?: boolean;
+  readonly waitedMs?: number;
+  readonly acceptDataLoss?: boolean;
 }
 
 export type OptionName = keyof Options;
@@ -65,7 +72,11 @@ const TAG: Schema = { type: 'string', minLength: 1, maxLength: 255 };
 
 /** What each option is: for checks and for docs. */
 export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
-  bucket: text('the bucket to work on; default: `default`'),
+  bucket: text('the bucket to work on; default: `default`, for locks and voters one with a leader'),
+  at: {
+    ...text('`leader`: nothing older than any answer before, at any peer; in a bucket with a leader'),
+    pattern: '^(leader)$',
+  },
   raw: flag('values travel as JSON text in strings, with every digit'),
   prefix: { ...text('only keys that start with this text'), examples: ['Vi'] },
   from: text('only this key and those above it'),
@@ -83,13 +94,14 @@ export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
   ifDot: {
     type: ['string', 'null'],
     description:
-      'only if the present value is still that of this dot; null: only if there is none; `*`: only if there is one. Checked at this peer alone',
+      'only if the present value is still that of this dot; null: only if there is none; `*`: only if there is one. Checked by the leader where the bucket has one, else at this peer alone',
   },
   ttlMs: {
     type: 'integer',
     minimum: 1,
     maximum: LONGEST_TTL_MS,
-    description: 'how long the value is there, milliseconds; without it, until it is replaced',
+    description:
+      'how long the value is there, milliseconds; without it, until it is replaced. Of a lock, how long it is held',
   },
   evict: flag('the peer will not come back: no other peer lets it in, and no tombstone waits for it'),
   peer: text('the url, name or id of a peer'),
@@ -118,7 +130,7 @@ export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
     maximum: 1024,
     pattern: '^(majority|all)$',
     description:
-      'how many peers, this one included, are to have the write on their disks before it is answered; for 5 s, or `timeoutMs`',
+      'how many peers, this one included, are to have the write on their disks before it is answered; for 5 s, or `timeoutMs`. With a leader: by default a majority of the voters; 1 is faster, and may be lost',
   },
   tags: {
     type: 'array',
@@ -129,6 +141,26 @@ export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
   },
   tag: { ...TAG, description: 'only values that were written with this tag', examples: ['user:7'] },
   pattern: text('only keys that this pattern means: `*` stands for any characters'),
+  id: {
+    type: 'string',
+    minLength: 1,
+    maxLength: MAX_LOCK_NAME_BYTES,
+    description:
+      'of one holder alone: with it a lock is renewed, released or asked for again; without one `lock` makes one up',
+    examples: ['job-7'],
+  },
+  mode: {
+    ...text('`exclusive` (default), or `shared` with others who say so'),
+    pattern: '^(exclusive|shared)$',
+  },
+  ifAvailable: flag('does not wait while others hold the lock'),
+  waitedMs: {
+    type: 'integer',
+    minimum: 0,
+    maximum: LONGEST_TTL_MS,
+    description: 'how long earlier requests for the lock have waited: whoever has waited longest is next',
+  },
+  acceptDataLoss: flag('the voters that are away will never come back, and what only they had may be lost'),
 };
 
 /** What a schema wants, in words. */
