@@ -3,7 +3,7 @@ import type { Intervals } from '../../data/intervals.js';
 import { evenVotersWarning, type Leadership, type Role } from '../../data/leadership.js';
 import type { Link } from '../../wire/link.js';
 import { MalformedMessage } from '../../wire/malformed.js';
-import type { Accepted, Ballot, Propose, Vote } from '../../wire/messages.js';
+import type { Accepted, Ballot, Forward, Propose, Vote } from '../../wire/messages.js';
 import type { Turn } from '../turn.js';
 import { Desk } from './desk.js';
 import { Election } from './election.js';
@@ -17,7 +17,7 @@ import { Readers } from './readers.js';
 import type { Reign } from './records.js';
 import { Refounding } from './refounding.js';
 import { leadershipOf, notLeader } from './standing.js';
-import type { Voter } from '../../wire/founding.js';
+import { Bonds } from './bonds.js';
 
 /** No peer has missed so many elections: who says so would use up the terms. */
 const MOST_TERMS_AHEAD = 2 ** 32;
@@ -34,8 +34,7 @@ export class Assembly {
   #follower: Follower | undefined;
   #office: Office | undefined;
   #refounding: Refounding | undefined;
-  /** Whom it must be linked to, as that was last told. */
-  #needed: readonly Voter[] = [];
+  readonly #bonds: Bonds;
   /** What the store covered when its records were last read. */
   #seen: Intervals | undefined;
   /** Something has happened here in this turn. */
@@ -45,6 +44,7 @@ export class Assembly {
 
   constructor(hall: Hall) {
     this.hall = hall;
+    this.#bonds = new Bonds(hall);
     this.readers = new Readers(hall);
     this.desk = new Desk(hall, this.readers, () => notLeader(this.leadership));
     this.#election = new Election(hall, (turn, lists) => this.#lead(turn, lists));
@@ -165,7 +165,13 @@ export class Assembly {
     });
   }
 
+  forwarded(turn: Turn, link: Link, forward: Forward): void {
+    if (this.#leader && link.hello) this.#bonds.use(turn, link.hello.peer);
+    this.desk.forwarded(turn, link, forward);
+  }
+
   refound(turn: Turn, request: number): void {
+    for (const { peer } of this.hall.ledger.voters) this.#bonds.use(turn, peer);
     if (this.#refounding)
       turn.reply(request, new RumeurError('BUSY', 'somebody else is founding the bucket anew'));
     else this.#refounding = new Refounding(this.hall, turn, request);
@@ -173,7 +179,7 @@ export class Assembly {
 
   /** After each input: whatever has happened, what follows from it is done here. */
   settle(turn: Turn): void {
-    const { ledger, company, options } = this.hall;
+    const { ledger, options } = this.hall;
     if (!this.isStirred && turn.now < this.dueAt && ledger.covered === this.#seen) return;
     this.isStirred = false;
     // Should a mistake end this, it is not tried again at once.
@@ -185,9 +191,9 @@ export class Assembly {
     this.desk.wake(turn, this.#leader !== undefined);
     if (!this.#leader) this.#watchLeader(turn);
     if (this.#leader) this.#govern(turn, this.#leader);
-    if (!this.#leader) this.desk.passOn(turn, this.reign && company.linkTo(this.reign.peer));
+    if (!this.#leader) this.#passOn(turn);
     this.#readRecords(turn);
-    this.#keepLinks(turn);
+    this.#bonds.tell(turn);
     this.readers.look(turn);
     const workAt = this.#office?.dueAt ?? (this.#leader?.isEstablished === true ? turn.now : Infinity);
     this.dueAt = Math.min(
@@ -206,25 +212,17 @@ export class Assembly {
     refounding.finish(turn, this.founder, (this.#leader ?? this.#hearing) !== undefined);
   }
 
-  /** Voters are linked to each other, however large the cluster; others to the leader while they want something of it. */
-  #keepLinks(turn: Turn): void {
-    const { ledger, company } = this.hall;
-    const voters = ledger.lists.flat();
-    const asked = this.desk.isEmpty ? undefined : this.reign?.peer;
-    const peers =
-      (this.#refounding ?? voters.some(company.isSelf))
-        ? voters
-        : voters.filter(({ peer }) => peer === asked && !company.linkTo(peer));
-    if (peers.length === this.#needed.length && peers.every((voter, i) => voter === this.#needed[i])) return;
-    this.#needed = peers;
-    turn.tell({ kind: 'needed', bucket: ledger.bucket, peers });
-  }
-
   #watchLeader(turn: Turn): void {
     if (this.#election.dueAt === Infinity) this.#election.wait(turn);
     if (turn.now < this.#election.dueAt) return;
     if (this.#follower) this.#follower.heardAt = -Infinity;
     this.#election.stand(turn);
+  }
+
+  #passOn(turn: Turn): void {
+    const { reign } = this;
+    this.desk.passOn(turn, reign && this.hall.company.linkTo(reign.peer));
+    if (reign && !this.desk.isEmpty) this.#bonds.use(turn, reign.peer);
   }
 
   #govern(turn: Turn, leader: Leader): void {

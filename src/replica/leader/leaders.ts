@@ -21,7 +21,7 @@ export class Leaders implements Part {
     vote: (turn, link, vote) => this.#founded(link, vote)?.vote(turn, link, vote),
     propose: (turn, link, proposal) => this.#founded(link, proposal)?.propose(turn, link, proposal),
     accepted: (turn, link, accepted) => this.#founded(link, accepted)?.accepted(turn, link, accepted),
-    forward: (turn, link, forward) => this.#founded(link, forward)?.desk.forwarded(turn, link, forward),
+    forward: (turn, link, forward) => this.#founded(link, forward)?.forwarded(turn, link, forward),
     ruled: (turn, link, ruled) => this.#founded(link, ruled)?.desk.ruled(turn, link, ruled),
   };
 

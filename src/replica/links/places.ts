@@ -32,8 +32,14 @@ export class Places {
     this.#bounds = bounds;
   }
 
+  /** Those that a bucket with a leader needs come on top of the others. */
+  free(active: readonly Link[]): Link[] {
+    return active.filter(({ hello }) => !this.#core.addresses.isNeeded(hello?.peer));
+  }
+
   /** How many of these links count towards what is wanted: in a sparse cluster none that cannot be dialled. */
-  counted(active: readonly Link[]): number {
+  counted(all: readonly Link[]): number {
+    const active = this.free(all);
     const undialable = active.filter((link) => !canBeDialled(link)).length;
     return active.length - Math.max(0, undialable - Math.floor(this.#bounds.degree / 4));
   }
@@ -60,7 +66,7 @@ export class Places {
     const { dialable, undialable } = this.#displaceable(active);
     const isTooMany = this.counted(active) > degree && dialable.length > 0;
     if (isTooMany) return random.pick(this.#grown(dialable, now));
-    return active.length > most ? random.pick(undialable) : undefined;
+    return this.free(active).length > most ? random.pick(undialable) : undefined;
   }
 
   #grown(links: Link[], now: number): Link[] {
@@ -80,9 +86,7 @@ export class Places {
   /** Oldest first. */
   #unnamed(active: readonly Link[]): ByDialling {
     const named = this.#namedPeers();
-    const links = active.filter(
-      ({ hello }) => hello && !named.has(hello.peer) && !this.#core.addresses.isNeeded(hello.peer),
-    );
+    const links = this.free(active).filter(({ hello }) => hello && !named.has(hello.peer));
     links.sort((a, b) => a.openedAt - b.openedAt);
     return {
       dialable: links.filter((link) => canBeDialled(link)),

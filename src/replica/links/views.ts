@@ -114,7 +114,7 @@ export class Views {
    */
   roomFor(link: Link, hello: Hello, now: number): boolean | Link {
     const active = activeLinks(this.#core);
-    if (active.length < this.most) return true;
+    if (active.length < this.#core.options.links && this.#places.free(active).length < this.most) return true;
     return this.#core.isCrowded && (this.#places.loserFor(link, hello, active, now) ?? false);
   }
 

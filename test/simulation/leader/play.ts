@@ -5,7 +5,10 @@ import { Callers } from './callers.js';
 import { Faults, FAULTS_MS } from './faults.js';
 import { History } from './history.js';
 import { assemblyOf, ELECTION_MS, Stage } from './stage.js';
+import { PLOTS } from './plots.js';
 
+/** One seed in so many plays a plot; all others are left to chance. */
+const PLOT_EVERY = 7;
 const VOTERS = [1, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5, 5, 7];
 
 /** What has happened in a world: a check that never meets its case proves nothing. */
@@ -35,19 +38,16 @@ function playOn(stage: Stage): Tally {
   const { world } = stage;
   const { random } = world;
   const history = new History(stage);
-  const voters = populate(stage);
+
   const callers = new Callers(stage, history);
-  const faults = new Faults(stage, history, callers, voters);
-  for (let at = random.integer(0, 400); at < FAULTS_MS; at += random.integer(20, 400))
-    world.at(at, () => faults.strike());
-  for (let at = 100; at < FAULTS_MS; at += random.integer(0, 120)) world.at(at, () => callers.act());
-  world.run(FAULTS_MS + 20);
+  const plot = world.seed % PLOT_EVERY === 0 ? PLOTS[(world.seed / PLOT_EVERY) % PLOTS.length] : undefined;
+  plot?.(stage, callers);
+  const hasLost = !plot && leaveToChance(stage, history, callers);
   world.heal();
   demand(stage, 'goes on after healing', 10_000, () => takesWrite(stage));
   demand(stage, 'all hold the same', 60_000, () => world.isEqual);
   for (const peer of world.peers) history.read(peer);
-  if (!faults.hasLost)
-    random.pick([keepsSoundLeader, replacesDeafLeader, ...new Array<undefined>(10)])?.(stage);
+  if (!hasLost) random.pick([keepsSoundLeader, replacesDeafLeader, ...new Array<undefined>(10)])?.(stage);
   callers.checkAll();
   const { acknowledged, reads, locks } = callers;
   const floors = world.peers.filter(({ bucket }) => bucket.floor.size > 0).length;
@@ -57,8 +57,21 @@ function playOn(stage: Stage): Tally {
     virtualMs: Math.round(world.now),
     ...done,
     floors,
-    lostStores: Number(faults.hasLost),
+    lostStores: Number(hasLost),
   };
+}
+
+/** @returns whether a store was lost */
+function leaveToChance(stage: Stage, history: History, callers: Callers): boolean {
+  const { world } = stage;
+  const { random } = world;
+  const voters = populate(stage);
+  const faults = new Faults(stage, history, callers, voters);
+  for (let at = random.integer(0, 400); at < FAULTS_MS; at += random.integer(20, 400))
+    world.at(at, () => faults.strike());
+  for (let at = 100; at < FAULTS_MS; at += random.integer(0, 120)) world.at(at, () => callers.act());
+  world.run(FAULTS_MS + 20);
+  return faults.hasLost;
 }
 
 /** @returns how many of the peers, the first ones, are voters */
