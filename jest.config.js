@@ -1,3 +1,6 @@
+// Node.js reads these at each start, which takes longer than all the rest of it; and no test of the short run leaves the machine.
+if (process.env.RUMEUR_TEST !== 'long') delete process.env.NODE_EXTRA_CA_CERTS;
+
 /** @type {import('jest').Config} */
 export default {
   testEnvironment: 'node',

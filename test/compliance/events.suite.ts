@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import fc, { tries } from '../tools/properties.js';
+import fc, { anyCharacter, tries } from '../tools/properties.js';
 import type { ManagerOptions, Socket, SocketOptions } from 'socket.io-client';
 import { compareUtf8 } from '../../src/data/base/bytes.js';
 import { call, collect, connect, errorOf, next, valueOf } from '../tools/socket-client.js';
@@ -181,7 +181,7 @@ export function eventsContract(title: string, open: () => Promise<EventsUnderTes
     });
 
     test('any JSON value comes back as it was', async () => {
-      const json = fc.jsonValue({ maxDepth: 6, stringUnit: 'binary' });
+      const json = fc.jsonValue({ maxDepth: 6, stringUnit: anyCharacter });
       await fc.assert(
         fc.asyncProperty(json, async (sent) => {
           await value('set', 'any value', sent);
@@ -217,7 +217,7 @@ export function eventsContract(title: string, open: () => Promise<EventsUnderTes
         '\ufffe',
         '\u{10ffff}',
       ]);
-      for (const name of fc.sample(fc.string({ unit: 'binary', minLength: 1, maxLength: 20 }), 200))
+      for (const name of fc.sample(fc.string({ unit: anyCharacter, minLength: 1, maxLength: 20 }), 200))
         names.add(name);
       const sorted = [...names].map((name) => prefix + name).sort(compareUtf8);
       await value(

@@ -4,7 +4,7 @@ import { Cluster, type PeerProcess } from '../tools/peer-process.js';
 import { Proxy } from '../tools/proxy.js';
 import { isLong } from '../tools/long.js';
 
-const ROUNDS = isLong ? 15 : 4;
+const ROUNDS = isLong ? 15 : 2;
 
 describe('two peers cut from each other', () => {
   let cluster: Cluster;

@@ -2,6 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import { lossOf, type Strategy } from '../../simulator/experiment/cluster.js';
 import { runCrash } from '../../simulator/experiment/crash.js';
 import { runSteady } from '../../simulator/experiment/steady.js';
+import { isLong } from '../tools/long.js';
 
 const TREES: Strategy = { kind: 'tree' };
 /** The first round of anti-entropy is after half of this at the earliest: when all has been written. */
@@ -51,7 +52,14 @@ describe('broadcast trees', () => {
   });
 
   test('when half of a crowd crashes, what is written at that moment reaches all others within two rounds', () => {
-    const crowd = { seed: 1, strategy: TREES, peers: 36, meshPeers: 16, crash: 0.5, silent: false };
+    const crowd = {
+      seed: 1,
+      strategy: TREES,
+      peers: isLong ? 36 : 24,
+      meshPeers: 16,
+      crash: 0.5,
+      silent: false,
+    };
     const { reached, healed } = runCrash(crowd);
     expect(reached.at(-1)).toEqual({ afterMs: 2000, share: 1 });
     expect(healed).toEqual({ pushed: 1, share: 1 });

@@ -6,6 +6,7 @@ import { encodeMessage } from '../../src/wire/codec.js';
 import type { Message } from '../../src/wire/messages.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import { BUCKET, urlOf, World } from '../../simulator/world.js';
+import { isLong } from '../tools/long.js';
 
 let world: World;
 /** By peer, what it has heard, in order. */
@@ -38,7 +39,7 @@ const topicsSent = (): number => world.network.sent.get('topic') ?? 0;
 describe('topics', () => {
   test.each([
     ['a mesh', 12, 50],
-    ['a crowd', 60, 12],
+    ['a crowd', isLong ? 60 : 24, 12],
   ])('everybody in %s hears each message once, and soon over one way only', (_what, count, meshPeers) => {
     const peers = open(1, count, meshPeers);
     for (let i = 0; i < 30; i++) {
@@ -136,14 +137,14 @@ describe('who has a write on the disk', () => {
   });
 
   test('in a crowd the answers of strangers come back, and one that comes back in time counts', () => {
-    const peers = open(6, 40, 10);
+    const peers = open(6, isLong ? 40 : 20, 10);
     (peers[7] as SimPeer).crash();
     const outcome = confirm(peers[0] as SimPeer, 'all', 60_000);
     world.run(world.now + 3_000);
     expect(outcome()).toBeUndefined();
     (peers[7] as SimPeer).start();
     expect(world.run(world.now + 30_000, () => outcome() !== undefined)).toBe(true);
-    expect(outcome()).toMatchObject({ isReached: true, members: 40 });
+    expect(outcome()).toMatchObject({ isReached: true, members: peers.length });
   });
 
   test('one question a second serves all who wait', () => {

@@ -1,5 +1,5 @@
 import type { Schema } from '../../src/api/operations/options.js';
-import fc from './properties.js';
+import fc, { anyCharacter } from './properties.js';
 
 /** What trips programs up, and is good text all the same. */
 const HARD = [
@@ -40,7 +40,7 @@ function ofType(type: string, schema: Schema): fc.Arbitrary<unknown> {
     return fc.array(right(items), { minLength: minItems, maxLength: Math.min(maxItems, 5) });
   if (type === 'object') return recordOf(properties, required);
   if (pattern !== undefined) return fc.constantFrom(...pattern.slice(2, -2).split('|'));
-  const text = fc.string({ unit: 'binary', minLength, maxLength: 30 });
+  const text = fc.string({ unit: anyCharacter, minLength, maxLength: 30 });
   return fc.oneof(text, fc.constantFrom(...HARD, 'k'.repeat(maxLength)));
 }
 

@@ -10,6 +10,7 @@ const NAMES = [
     'ArrayBuffer',
     'BigInt',
     'BigUint64Array',
+    'Blob',
     'Boolean',
     'DataView',
     'Error',

@@ -1,6 +1,6 @@
 import { runInNewContext } from 'node:vm';
 import { describe, expect, test } from '@jest/globals';
-import fc from '../../tools/properties.js';
+import fc, { anyCharacter } from '../../tools/properties.js';
 import { RumeurError } from '../../../src/data/base/errors.js';
 import { checkKey, decodeValue, encodeRaw, encodeValue, checkedText } from '../../../src/api/values.js';
 
@@ -56,7 +56,7 @@ class Point {
 describe('encodeValue', () => {
   test('any JSON value comes back as it was', () => {
     fc.assert(
-      fc.property(fc.jsonValue({ stringUnit: 'binary', maxDepth: 8 }), (value) => {
+      fc.property(fc.jsonValue({ stringUnit: anyCharacter, maxDepth: 8 }), (value) => {
         const text = JSON.stringify(value);
         expect(encodeValue(value, limits)).toBe(text);
         expect(JSON.stringify(decodeValue(encodeValue(value, limits)))).toBe(text);
@@ -213,7 +213,7 @@ describe('encodeRaw', () => {
 
   test('takes whatever encodeValue writes', () => {
     fc.assert(
-      fc.property(fc.jsonValue({ stringUnit: 'binary' }), (value) => {
+      fc.property(fc.jsonValue({ stringUnit: anyCharacter }), (value) => {
         const bytes = encodeValue(value, limits);
         expect(encodeRaw(bytes, limits)).toEqual(bytes);
       }),

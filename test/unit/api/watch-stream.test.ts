@@ -41,7 +41,8 @@ describe('WatchStream', () => {
     expect((await stream.next()).value).toBe(0);
     push(20_000);
     let last = 0;
-    while (last < 20_000) expect((await stream.next()).value).toBe(++last);
+    while (last < 20_000 && (await stream.next()).value === last + 1) last++;
+    expect(last).toBe(20_000);
     expect(stops).toBe(0);
   });
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from '../../tools/properties.js';
+import fc, { anyCharacter } from '../../tools/properties.js';
 import { isBad, parseLine, parseObject } from '../../../cli/transfer/record.js';
 
 const LIMITS = { keyBytes: 10, valueBytes: 100, valueDepth: 3 };
@@ -49,7 +49,7 @@ describe('a line', () => {
     const limits = { keyBytes: 1024, valueBytes: 1e6, valueDepth: 256 };
     fc.assert(
       fc.property(
-        fc.string({ unit: 'binary', minLength: 1 }),
+        fc.string({ unit: anyCharacter, minLength: 1 }),
         fc.json(),
         fc.boolean(),
         (key, json, spaced) => {

@@ -1,4 +1,4 @@
-import fc from '../../tools/properties.js';
+import fc, { anyCharacter } from '../../tools/properties.js';
 import { Buffer } from 'node:buffer';
 import type { BucketName, OriginId, PeerId, SessionId } from '../../../src/data/base/ids.js';
 import { sealEntry, type Write } from '../../../src/data/entry.js';
@@ -18,9 +18,9 @@ const count = fc.maxSafeNat();
 const seq = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });
 const stamp = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }).map((n) => n as Stamp);
 /** One printable line: others are refused or made so. */
-const text = fc.string({ unit: 'binary', maxLength: 40 }).filter((t) => !/[\p{Cc}\u2028\u2029]/u.test(t));
+const text = fc.string({ unit: anyCharacter, maxLength: 40 }).filter((t) => !/[\p{Cc}\u2028\u2029]/u.test(t));
 const key = fc
-  .string({ unit: 'binary', maxLength: 40 })
+  .string({ unit: anyCharacter, maxLength: 40 })
   .filter((t) => t.length > 0 && Buffer.byteLength(t) <= 1024);
 const value = fc.option(fc.json({ maxDepth: 2 }));
 const hash = fc.uint8Array({ minLength: 16, maxLength: 16 });
@@ -217,7 +217,7 @@ export const MESSAGES: Readonly<Record<Message['type'], fc.Arbitrary<Message>>> 
   shuffle: of('shuffle', { id: count, hops: count, crowd: count, addresses }),
   shuffled: of('shuffled', { id: count, crowd: count, addresses }),
   probed: of('probed', { id: count, peer, heardMsAgo: fc.option(count) }),
-  topic: of('topic', { ...wave, topic: key, message: fc.string({ unit: 'binary' }) }),
+  topic: of('topic', { ...wave, topic: key, message: fc.string({ unit: anyCharacter }) }),
   ask: of('ask', { ...wave, writes: asked, patienceMs: count }),
   holds: of('holds', { to: session, peer, buckets: rows(vector) }),
   heard: of('heard', {

@@ -1,11 +1,11 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from '../../../tools/properties.js';
+import fc, { anyCharacter } from '../../../tools/properties.js';
 import { Buffer } from 'node:buffer';
 import { compareUtf8, digest128, equalBytes, toHex, utf8 } from '../../../../src/data/base/bytes.js';
 
 /** Well-formed text with a bias to the places where UTF-16 and UTF-8 sort differently. */
 const text = fc.oneof(
-  fc.string({ unit: 'binary' }),
+  fc.string({ unit: anyCharacter }),
   fc.string({
     unit: fc.constantFrom('a', 'é', '\ud7ff', '\ue000', '\uffff', '\u{10000}', '\u{10ffff}'),
   }),

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from '../../../tools/properties.js';
+import fc, { anyCharacter } from '../../../tools/properties.js';
 import { hasLive } from '../../../../src/data/cell.js';
 import { memberKey, set, splitMemberKey } from '../../../../src/data/policies/set.js';
 import { type Replica, World } from './world.js';
@@ -39,9 +39,9 @@ describe('a set', () => {
   });
 
   test('keys of members say set and member', () => {
-    const key = fc.string({ unit: 'binary' }).filter((text) => !text.includes('\u0000'));
+    const key = fc.string({ unit: anyCharacter }).filter((text) => !text.includes('\u0000'));
     fc.assert(
-      fc.property(key, fc.string({ unit: 'binary' }), (k, member) => {
+      fc.property(key, fc.string({ unit: anyCharacter }), (k, member) => {
         expect(splitMemberKey(memberKey(k, member))).toEqual({ key: k, member });
       }),
     );

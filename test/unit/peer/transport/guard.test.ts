@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from '../../../tools/properties.js';
+import fc, { anyCharacter } from '../../../tools/properties.js';
 
 import { createGuard, MAX_HEADERS, type GuardOptions } from '../../../../src/peer/transport/guard.js';
 
@@ -179,7 +179,12 @@ test('too many header fields are refused, since more could hide behind them', ()
 
 test('whatever the headers hold, the guard answers, and passes no unknown origin', () => {
   const name = fc.constantFrom('Host', 'Origin', 'Sec-Fetch-Site', 'Referer', 'X');
-  const value = fc.oneof(fc.string({ unit: 'binary' }), fc.webUrl(), fc.domain(), fc.constant('localhost'));
+  const value = fc.oneof(
+    fc.string({ unit: anyCharacter }),
+    fc.webUrl(),
+    fc.domain(),
+    fc.constant('localhost'),
+  );
   fc.assert(
     fc.property(fc.array(fc.tuple(name, value)), (headers) => {
       const origins = headers.filter(([key]) => key === 'Origin');
