@@ -9,6 +9,8 @@ import type { View } from '../replica/view.js';
 
 /** Ends that are told of, and tombstones that are looked at, in one turn of the event loop. */
 const AT_ONCE = 1_000;
+/** And for no longer than this, milliseconds: each end may take a read of the disk. */
+const SLICE_MS = 10;
 /** A machine may sleep, and its clock be set: the time is looked at so often at least, milliseconds. */
 const LONGEST_MS = 60_000;
 /** Ends that may be out of date, at least. */
@@ -21,7 +23,12 @@ interface End {
   readonly at: number;
 }
 
-const newHeap = (): Heap<End> => new Heap<End>((a, b) => a.at < b.at);
+/** Of those that end at once, what was written together is told together: it lies together in the log. */
+interface Due extends End {
+  readonly order: number;
+}
+
+const newHeap = (): Heap<Due> => new Heap<Due>((a, b) => a.at < b.at || (a.at === b.at && a.order < b.order));
 
 /**
  * Knows which values end, and when: counts those that are there, and says so when one has ended. Nothing is written or sent for that: each peer
@@ -29,15 +36,16 @@ const newHeap = (): Heap<End> => new Heap<End>((a, b) => a.at < b.at);
  */
 export class Expiries {
   readonly #now: Clock;
-  readonly #onEnd: (bucket: BucketName, key: string) => void;
+  readonly #onEnd: (bucket: BucketName, key: string, at: number) => void;
   /** By bucket and key, milliseconds since 1970. */
   readonly #ends = new Map<BucketName, Map<string, number>>();
   #due = newHeap();
   #timer: NodeJS.Timeout | undefined;
   #timerAt = Infinity;
   #life = 0;
+  #order = 0;
 
-  constructor(now: Clock, onEnd: (bucket: BucketName, key: string) => void) {
+  constructor(now: Clock, onEnd: (bucket: BucketName, key: string, at: number) => void) {
     this.#now = now;
     this.#onEnd = onEnd;
   }
@@ -59,7 +67,7 @@ export class Expiries {
     let ends = this.#ends.get(end.bucket);
     if (!ends) this.#ends.set(end.bucket, (ends = new Map<string, number>()));
     ends.set(end.key, end.at);
-    this.#due.push(end);
+    this.#due.push({ bucket: end.bucket, key: end.key, at: end.at, order: this.#order++ });
     if (this.#due.size > MOST_STALE && this.#due.size > 2 * this.#size) this.#tidy();
     this.#wait();
   }
@@ -72,7 +80,7 @@ export class Expiries {
   #tidy(): void {
     this.#due = newHeap();
     for (const [bucket, ends] of this.#ends)
-      for (const [key, at] of ends) this.#due.push({ bucket, key, at });
+      for (const [key, at] of ends) this.#due.push({ bucket, key, at, order: this.#order++ });
   }
 
   /** A store was opened: what ends in it is looked for, little by little. @throws what the store does when it cannot be read */
@@ -114,7 +122,8 @@ export class Expiries {
   #wake(): void {
     this.#timerAt = Infinity;
     const now = this.#now();
-    for (let left = AT_ONCE; left > 0; left--) {
+    const until = performance.now() + SLICE_MS;
+    for (let left = AT_ONCE; left > 0 && performance.now() < until; left--) {
       const end = this.#due.peek();
       if (!end || end.at > now) break;
       this.#due.pop();
@@ -122,7 +131,7 @@ export class Expiries {
       // It may have been replaced since.
       if (ends?.get(end.key) !== end.at) continue;
       ends.delete(end.key);
-      this.#onEnd(end.bucket, end.key);
+      this.#onEnd(end.bucket, end.key, end.at);
     }
     this.#wait();
   }

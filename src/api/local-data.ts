@@ -1,6 +1,6 @@
 import { RumeurError } from '../data/base/errors.js';
 import type { BucketName } from '../data/base/ids.js';
-import { endOf } from '../data/mortal.js';
+import { isLive } from '../data/cell.js';
 import { counterValue } from '../data/policies/counter.js';
 import { memberKey, PRESENT } from '../data/policies/set.js';
 import type { PolicyName } from '../data/policy.js';
@@ -62,7 +62,7 @@ export class LocalData implements DataService {
   readonly #deletions = new Deletions();
   readonly #expiries = new Expiries(
     () => this.now(),
-    (bucket, key) => this.#ended(bucket, key),
+    (bucket, key, at) => this.#ended(bucket, key, at),
   );
   #present: Surface | undefined;
   protected closed: RumeurError | undefined;
@@ -295,16 +295,16 @@ export class LocalData implements DataService {
     this.#watchers.tell(policy, change, () => this.now());
   }
 
-  /** A value has ended by itself. */
-  #ended(bucket: BucketName, key: string): void {
+  /** A value has ended by itself. The entry is not asked when: it would unpack the ends of its whole frame. */
+  #ended(bucket: BucketName, key: string, expiresAt: number): void {
     const { handle, view } = this.lives.life;
     const entry = handle.over ? undefined : view.get(bucket, key).at(-1);
-    if (entry && endOf(entry) < Infinity)
+    if (entry && !isLive(entry))
       this.#watchers.tellRow(bucket, {
         bucket,
         key,
         value: null,
-        expiresAt: endOf(entry),
+        expiresAt,
         ...namesOf(entry),
       });
   }
