@@ -1,5 +1,5 @@
 import { RumeurError } from '../data/base/errors.js';
-import type { Quorum } from '../replica/step.js';
+import type { Quorum } from '../data/quorum.js';
 import type { Given } from './arguments.js';
 import type { PeerName } from './explanation.js';
 

@@ -1,7 +1,7 @@
 import type { ErrorCode, RumeurError } from '../data/base/errors.js';
 import type { PeerId } from '../data/base/ids.js';
 import type { LocalOp } from '../data/op.js';
-import type { Quorum } from '../replica/step.js';
+import type { Quorum } from '../data/quorum.js';
 import type { AddressSource } from '../wire/address-book.js';
 import type { Direction } from '../peer/transport/transport.js';
 import type { BucketPolicy } from './bucket-policy.js';

@@ -4,6 +4,7 @@ import type { Cell } from '../data/cell.js';
 import type { Dot } from '../data/dot.js';
 import type { Entry } from '../data/entry.js';
 import type { LocalOp } from '../data/op.js';
+import type { Quorum } from '../data/quorum.js';
 import type { Batch } from './batch.js';
 import type { Comparison } from './report.js';
 
@@ -75,8 +76,7 @@ export interface Received {
   readonly bytes: Uint8Array;
 }
 
-/** How many peers, the one that is asked included. */
-export type Quorum = number | 'majority' | 'all';
+export type { Quorum };
 
 /** What a request has come to. */
 export interface Reply {

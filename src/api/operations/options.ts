@@ -1,5 +1,5 @@
 import type { RumeurError } from '../../data/base/errors.js';
-import type { Quorum } from '../../replica/step.js';
+import type { Quorum } from '../../data/quorum.js';
 import { describe } from '../json.js';
 import { didYouMean, quote } from '../suggest.js';
 
