@@ -1,6 +1,6 @@
 import type { RumeurError } from '../../data/base/errors.js';
 import { type LockMode, MAX_LOCK_NAME_BYTES } from '../../data/deed.js';
-import type { Quorum } from '../../replica/step.js';
+import type { Quorum } from '../../data/quorum.js';
 import { describe } from '../json.js';
 import { didYouMean, quote } from '../suggest.js';
 
