@@ -30,7 +30,7 @@ export interface Lock {
   readonly signal: AbortSignal;
 }
 
-/** The locks of a bucket as its leader has them, 10,000 at most; `by` names the peer that was asked. */
+/** The locks of a bucket as its leader has them, 2,000 at most; `by` names the peer that was asked. */
 export interface LockState {
   readonly held: readonly LockRow[];
   /** Of each lock, whoever is next comes first. */

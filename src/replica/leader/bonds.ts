@@ -4,7 +4,7 @@ import type { Turn } from '../turn.js';
 import type { Hall } from './hall.js';
 
 /** For so long after a request its link is kept, milliseconds: longer than one waits for a lock before asking again. */
-const KEPT_MS = 30_000;
+const KEPT_MS = 60_000;
 
 /** Which links a bucket needs however large the cluster is: those between its voters, and those between its leader and who asks it. */
 export class Bonds {

@@ -33,7 +33,11 @@ export class Leaders implements Part {
     catchUp: (turn, asked) => this.#asked(turn, asked)?.readers.wait(turn, asked.request, asked.withinMs),
     refound: (turn, asked) => this.#asked(turn, asked)?.refound(turn, asked.request),
     flushed: (turn, { mark }) => this.#each(({ hall }) => hall.ledger.flushed(turn, mark)),
-    leave: (turn) => this.#each((assembly) => assembly.resign(turn)),
+    leave: (turn) =>
+      this.#each((assembly) => {
+        assembly.resign(turn);
+        assembly.desk.abandon(turn);
+      }),
   };
 
   readonly on: Listeners = {
