@@ -146,6 +146,8 @@ export class PeerProcess {
   env: NodeJS.ProcessEnv = {};
   /** What the command line begins with, for a process that is to run somewhere else. */
   launcher: readonly string[] = [];
+  /** Options of Node itself. */
+  flags: readonly string[] = [];
   /** What Node runs, with the config as its argument, in the place of the command line. */
   program: string | undefined;
   #child: ChildProcess | undefined;
@@ -168,7 +170,7 @@ export class PeerProcess {
   async start(): Promise<void> {
     const env = { ...process.env, ...this.env };
     const program = this.program === undefined ? [CLI, this.config, 'start'] : [this.program, this.config];
-    const words = [...this.launcher, NODE, ...program];
+    const words = [...this.launcher, NODE, ...this.flags, ...program];
     const child = spawn(words[0] ?? NODE, words.slice(1), { env, stdio: ['ignore', 'pipe', 'pipe'] });
     this.#child = child;
     child.stderr.setEncoding('utf8').on('data', (text: string) => (this.log += text));

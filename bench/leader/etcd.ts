@@ -1,0 +1,71 @@
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { eventually } from '../../test/tools/eventually.js';
+import { freePorts } from '../../test/tools/ports.js';
+import type { Contender, Line } from './contender.js';
+import { Grpc } from './grpc.js';
+
+const urlOf = (port = 0): string => `http://127.0.0.1:${port}`;
+
+/** @throws Error where that is no etcd */
+export function etcdVersion(program: string): string {
+  const { stdout } = spawnSync(program, ['--version'], { encoding: 'utf8' });
+  const version = /etcd Version: (\S+)/.exec(stdout)?.[1];
+  if (version === undefined) throw new Error(`'${program}' does not run: install etcd, or name it by --etcd`);
+  return version;
+}
+
+/** Three members as they come, with their data under `parent`. */
+export async function startEtcd(program: string, parent: string): Promise<Contender> {
+  const folder = mkdtempSync(join(parent, 'rumeur-etcd-'));
+  const ports = await freePorts(6);
+  const among = ports.splice(3).map((port) => urlOf(port));
+  const members = among.map((url, i) => {
+    const flags = [
+      `--name=m${i}`,
+      `--data-dir=${join(folder, `m${i}`)}`,
+      `--listen-client-urls=${urlOf(ports[i])}`,
+      `--advertise-client-urls=${urlOf(ports[i])}`,
+      `--listen-peer-urls=${url}`,
+      `--initial-advertise-peer-urls=${url}`,
+      `--initial-cluster=${among.map((other, j) => `m${j}=${other}`).join()}`,
+      '--logger=zap',
+      '--log-level=error',
+    ];
+    return spawn(program, flags, { stdio: 'ignore' });
+  });
+  const ended = Promise.all(members.map((member) => once(member, 'exit')));
+  let leader: Promise<number> | undefined;
+  return {
+    pids: members.flatMap(({ pid }) => pid ?? []),
+    connect: async () => lineTo(await (leader ??= eventually('etcd has a leader', () => leaderOf(ports)))),
+    async stop() {
+      for (const member of members) member.kill('SIGKILL');
+      await ended;
+      rmSync(folder, { recursive: true });
+    },
+  };
+}
+
+/** Its port, or 0. */
+async function leaderOf(ports: readonly number[]): Promise<number> {
+  const metrics = await Promise.all(
+    ports.map(async (port) => (await fetch(`${urlOf(port)}/metrics`)).text()),
+  );
+  return ports.find((_, i) => metrics[i]?.includes('\netcd_server_is_leader 1')) ?? 0;
+}
+
+function lineTo(port: number): Line {
+  const grpc = new Grpc(port);
+  return {
+    set: (key, json) => grpc.call('/etcdserverpb.KV/Put', Buffer.from(field(1, key) + field(2, json))),
+    get: (key) => grpc.call('/etcdserverpb.KV/Range', Buffer.from(field(1, key))),
+    close: () => grpc.close(),
+  };
+}
+
+/** Of Protocol Buffers, for fewer than 128 characters of ASCII. */
+const field = (number: number, text: string): string =>
+  String.fromCharCode(8 * number + 2, text.length) + text;

@@ -1,0 +1,108 @@
+import { connect, type Socket } from 'node:net';
+import { gather, type Waiting } from './contender.js';
+
+/** Of HTTP/2, RFC 9113. */
+const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
+const [DATA, HEADERS, RST_STREAM, SETTINGS, PING, GOAWAY, WINDOW_UPDATE] = [0, 1, 3, 4, 6, 7, 8];
+const [END_STREAM, ACK, END_HEADERS] = [1, 1, 4];
+const HEAD_BYTES = 9;
+const WIDE_WINDOW = Buffer.from([0x7f, 0, 0, 0]);
+/** Of HPACK, RFC 7541. */
+const [INDEXED, TO_BE_INDEXED, FIRST_INDEX] = [0x80, 0x40, 62];
+/** Before each message of gRPC: whether it is compressed, and its length. */
+const PREFIX_BYTES = 5;
+
+/**
+ * As much of gRPC as small unary calls need, which never fill a window. The frames are written by hand: `node:http2` makes a stream
+ * object of each call, and would take the cores from the server that it measures.
+ */
+export class Grpc {
+  readonly #socket: Socket;
+  readonly #waiting = new Map<number, Waiting & { answer?: Buffer }>();
+  #stream = -1;
+  #rest: Buffer = Buffer.alloc(0);
+  /** The last method, and its header fields as places in the server's table. */
+  #known: { readonly path: string; readonly fields: Buffer } | undefined;
+
+  constructor(port: number) {
+    this.#socket = connect({ port, host: '127.0.0.1', noDelay: true })
+      .on('data', (bytes: Buffer) => this.#read(bytes))
+      .on('error', (error) => this.#fail(error))
+      .on('close', () => this.#fail(new Error('the connection has ended')));
+    this.#socket.write(PREFACE);
+    this.#send(SETTINGS, 0, 0);
+    this.#send(WINDOW_UPDATE, 0, 0, WIDE_WINDOW);
+  }
+
+  call(path: string, message: Buffer): Promise<Buffer> {
+    const stream = (this.#stream += 2);
+    const prefix = Buffer.allocUnsafe(PREFIX_BYTES);
+    prefix.writeUIntBE(message.length, 0, PREFIX_BYTES);
+    this.#send(HEADERS, END_HEADERS, stream, this.#fieldsOf(path));
+    this.#send(DATA, END_STREAM, stream, prefix, message);
+    return new Promise((resolve, reject) => this.#waiting.set(stream, { resolve, reject }));
+  }
+
+  close(): void {
+    this.#socket.destroy();
+  }
+
+  #fieldsOf(path: string): Buffer {
+    if (this.#known?.path === path) return this.#known.fields;
+    const fields = Object.entries({
+      ':method': 'POST',
+      ':scheme': 'http',
+      ':path': path,
+      ':authority': 'localhost',
+      'content-type': 'application/grpc',
+      te: 'trailers',
+    });
+    this.#known = { path, fields: Buffer.from(fields.map((_, i) => INDEXED + FIRST_INDEX + i).reverse()) };
+    const spelled = (text: string): number[] => [text.length, ...Buffer.from(text)];
+    return Buffer.from(fields.flatMap((field) => [TO_BE_INDEXED, ...field.flatMap(spelled)]));
+  }
+
+  #send(type: number, flags: number, stream: number, ...parts: Buffer[]): void {
+    const frame = Buffer.concat([Buffer.allocUnsafe(HEAD_BYTES), ...parts]);
+    frame.writeUIntBE(frame.length - HEAD_BYTES, 0, 3);
+    frame[3] = type;
+    frame[4] = flags;
+    frame.writeUInt32BE(stream, 5);
+    gather(this.#socket);
+    this.#socket.write(frame);
+  }
+
+  #read(more: Buffer): void {
+    let bytes = this.#rest.length === 0 ? more : Buffer.concat([this.#rest, more]);
+    while (bytes.length >= HEAD_BYTES) {
+      const end = HEAD_BYTES + bytes.readUIntBE(0, 3);
+      if (end > bytes.length) break;
+      this.#take(
+        bytes.readUInt8(3),
+        bytes.readUInt8(4),
+        bytes.readUInt32BE(5),
+        bytes.subarray(HEAD_BYTES, end),
+      );
+      bytes = bytes.subarray(end);
+    }
+    this.#rest = bytes;
+  }
+
+  #take(type: number, flags: number, stream: number, payload: Buffer): void {
+    const call = this.#waiting.get(stream);
+    if (type === SETTINGS && flags !== ACK) this.#send(SETTINGS, ACK, 0);
+    else if (type === PING) this.#send(PING, ACK, 0, payload);
+    else if (type === GOAWAY) this.close();
+    else if (call && type === DATA) call.answer = payload.subarray(PREFIX_BYTES);
+    else if (call && (type === RST_STREAM || flags & END_STREAM)) {
+      this.#waiting.delete(stream);
+      // A unary call that fails has no message, so its status need not be unpacked.
+      if (call.answer) call.resolve(call.answer);
+      else call.reject(new Error('a call of gRPC has failed'));
+    }
+  }
+
+  #fail(error: Error): void {
+    for (const { reject } of this.#waiting.values()) reject(error);
+  }
+}

@@ -1,0 +1,80 @@
+import { readFileSync } from 'node:fs';
+import { keyOf, valueOf } from '../data.js';
+import { quantile } from '../stats.js';
+import type { Contender, Line } from './contender.js';
+
+const KEYS = 10_000;
+const ROWS = Array.from({ length: KEYS }, (_, i) => [keyOf('k', i), JSON.stringify(valueOf(i))] as const);
+const MOST_LINES = 16;
+/** In which Linux counts the time of a process. */
+const TICK_US = 10_000;
+
+export interface Load {
+  readonly kind: 'writes' | 'reads';
+  /** Each makes its next call when the last one is answered. */
+  readonly clients: number;
+}
+
+export interface Figures {
+  readonly perSecond: number;
+  readonly p50Ms: number;
+  readonly p99Ms: number;
+  /** CPU for each call: of the three servers together, and of this process. */
+  readonly serversUs: number;
+  readonly clientUs: number;
+}
+
+/** Writes all keys, often enough for the code to be compiled. */
+export const fill = (contender: Contender): Promise<unknown> =>
+  drive(contender, { kind: 'writes', clients: 64 }, (calls) => calls < 2 * KEYS);
+
+/** After half as long of the same load, which does not count. */
+export async function measure(contender: Contender, load: Load, seconds: number): Promise<Figures> {
+  await drive(contender, load, (_, ms) => ms < 500 * seconds);
+  return drive(contender, load, (_, ms) => ms < 1000 * seconds);
+}
+
+async function drive(
+  contender: Contender,
+  { kind, clients }: Load,
+  goesOn: (calls: number, ms: number) => boolean,
+): Promise<Figures> {
+  const lines = await Promise.all(
+    Array.from({ length: Math.min(clients, MOST_LINES) }, () => contender.connect()),
+  );
+  const [servers, own, begin] = [cpuUs(contender.pids), cpuUs([process.pid]), performance.now()];
+  const times: number[] = [];
+  let calls = 0;
+  const client = async (line: Line): Promise<void> => {
+    for (let at = performance.now(); goesOn(calls, at - begin); at = performance.now()) {
+      const [key, json] = ROWS[calls++ % KEYS] as (typeof ROWS)[number];
+      if (kind === 'writes') await line.set(key, json);
+      else if (!(await line.get(key)).includes(json)) throw new Error(`${key} is not what was written`);
+      times.push(performance.now() - at);
+    }
+  };
+  try {
+    await Promise.all(Array.from({ length: clients }, (_, i) => client(lines[i % lines.length] as Line)));
+    return {
+      perSecond: (1000 * calls) / (performance.now() - begin),
+      serversUs: (cpuUs(contender.pids) - servers) / calls,
+      clientUs: (cpuUs([process.pid]) - own) / calls,
+      p50Ms: quantile(times, 0.5),
+      p99Ms: quantile(times, 0.99),
+    };
+  } finally {
+    for (const line of lines) line.close();
+  }
+}
+
+/** With all their threads, and what the system did for them; only Linux tells. */
+function cpuUs(pids: readonly number[]): number {
+  if (process.platform !== 'linux') return NaN;
+  const ticks = pids.flatMap((pid) =>
+    readFileSync(`/proc/${pid}/stat`, 'utf8')
+      .replace(/^.*\) /, '')
+      .split(' ')
+      .slice(11, 13),
+  );
+  return TICK_US * ticks.reduce((sum, part) => sum + Number(part), 0);
+}

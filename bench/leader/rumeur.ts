@@ -1,0 +1,80 @@
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { WebSocket } from 'ws';
+import type { ConfigInput } from '../../src/index.js';
+import { eventually } from '../../test/tools/eventually.js';
+import { Cluster } from '../../test/tools/peer-process.js';
+import { freePorts } from '../../test/tools/ports.js';
+import { type Contender, gather, type Line, type Waiting } from './contender.js';
+
+/** How packets of Socket.IO begin. */
+const [PING, PONG, CONNECT, EVENT, ACK] = ['2', '3', '40', '42', '43'];
+
+/** Three peers as they come, with their data under `parent`. @param profile a folder for their CPU profiles */
+export async function startRumeur(
+  buckets: ConfigInput['buckets'],
+  parent: string,
+  profile?: string,
+): Promise<Contender> {
+  const cluster = new Cluster(parent);
+  const ports = await freePorts(3);
+  const peers = ports.map((port, i) =>
+    cluster.configure(`p${i}`, { port, peers: ports.filter((other) => other !== port), buckets }),
+  );
+  const stop = async (): Promise<void> => {
+    // A process that is killed writes no profile.
+    await Promise.all(peers.map((peer) => peer.kill('SIGTERM')));
+    await cluster.stop();
+  };
+  try {
+    if (profile !== undefined)
+      for (const peer of peers) peer.flags = ['--cpu-prof', `--cpu-prof-dir=${profile}`];
+    await Promise.all(peers.map((peer) => peer.start()));
+    await Promise.all(peers.map((peer) => peer.connected(2)));
+    const port = await eventually('a peer leads whatever has a leader', async () => {
+      const all = await Promise.all(peers.map(async (peer) => Object.values((await peer.status()).buckets)));
+      return (
+        ports.find((_, i) =>
+          all[i]?.every(({ leadership }) => !leadership || leadership.role === 'leader'),
+        ) ?? 0
+      );
+    });
+    return { pids: peers.flatMap(({ pid }) => pid ?? []), connect: () => lineTo(port), stop };
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+}
+
+/** By events, whose packets are written by hand as the frames for etcd are. */
+async function lineTo(port: number): Promise<Line> {
+  const tcp = connect(port, '127.0.0.1');
+  const socket = new WebSocket(`ws://127.0.0.1:${port}/socket.io/?EIO=4&transport=websocket`, {
+    createConnection: () => tcp,
+  });
+  await once(socket, 'message');
+  socket.send(CONNECT);
+  await once(socket, 'message');
+  const waiting = new Map<number, Waiting>();
+  const fail = (error: Error): void => waiting.forEach(({ reject }) => reject(error));
+  socket.on('error', fail).on('close', () => fail(new Error('the connection has ended')));
+  socket.on('message', (bytes: Buffer) => {
+    const text = bytes.toString();
+    if (text === PING) return socket.send(PONG);
+    if (!text.includes('[{"ok":true')) return fail(new Error(text));
+    const id = parseInt(text.slice(ACK.length));
+    waiting.get(id)?.resolve(bytes);
+    waiting.delete(id);
+  });
+  let calls = 0;
+  const call = (args: string): Promise<Buffer> => {
+    gather(tcp);
+    socket.send(`${EVENT}${++calls}[${args}]`);
+    return new Promise((resolve, reject) => waiting.set(calls, { resolve, reject }));
+  };
+  return {
+    set: (key, json) => call(`"set","${key}",${json}`),
+    get: (key) => call(`"get","${key}",{"at":"leader"}`),
+    close: () => socket.terminate(),
+  };
+}
