@@ -1,0 +1,46 @@
+name: rumeur
+
+x-node: &node
+  build: { context: .., dockerfile: deploy/Dockerfile }
+  restart: unless-stopped
+
+# Without a value they come from the shell, if it has them.
+x-timings: &timings
+  HEARTBEAT_MS:
+  ELECTION_TIMEOUT_MS:
+
+services:
+  node1:
+    <<: *node
+    environment:
+      <<: *timings
+      NODE_ID: node1
+      PORT: 4001
+      PEERS: node2:4002,node3:4003
+    ports: ['127.0.0.1:4001:4001']
+    volumes: ['node1:/data']
+
+  node2:
+    <<: *node
+    environment:
+      <<: *timings
+      NODE_ID: node2
+      PORT: 4002
+      PEERS: node1:4001,node3:4003
+    ports: ['127.0.0.1:4002:4002']
+    volumes: ['node2:/data']
+
+  node3:
+    <<: *node
+    environment:
+      <<: *timings
+      NODE_ID: node3
+      PORT: 4003
+      PEERS: node1:4001,node2:4002
+    ports: ['127.0.0.1:4003:4003']
+    volumes: ['node3:/data']
+
+volumes:
+  node1:
+  node2:
+  node3:

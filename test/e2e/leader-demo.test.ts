@@ -1,0 +1,33 @@
+import { expect, test } from '@jest/globals';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { eventually } from '../tools/eventually.js';
+import { ROOT } from '../tools/markdown.js';
+import { freePorts } from '../tools/ports.js';
+
+test('the demo tells who leads, lets a node go and come back, and ends all at Ctrl-C', async () => {
+  const ports = (await freePorts(3)).map(String);
+  const demo = spawn(process.execPath, [join(ROOT, 'dist/cli/leader-demo/main.js'), ...ports]);
+  const ended = once(demo, 'exit');
+  let said = '';
+  demo.stdout.setEncoding('utf8').on('data', (text: string) => (said += text));
+  const says = (words: RegExp): Promise<boolean> => eventually(String(words), () => words.test(said));
+  const seat = (port?: string, init?: RequestInit): Promise<Response> =>
+    fetch(`http://127.0.0.1:${port}/key/seat`, init);
+  try {
+    await says(/node1 \| this peer leads[^]*curl/);
+    const put = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: '"Ada"' };
+    expect((await seat(ports[0], put)).status).toBe(200);
+    expect((await seat(ports[1], put)).status).toBe(503);
+    demo.stdin.write('stop 1\n');
+    await says(/node[23] \| this peer leads/);
+    demo.stdin.write('start 1\n');
+    await says(/node1 \| node[23] leads/);
+    expect(await (await seat(ports[0])).json()).toMatchObject({ value: 'Ada', nodeRole: 'follower' });
+  } finally {
+    demo.kill('SIGINT');
+  }
+  expect(await ended).toEqual([0, null]);
+  for (const port of ports) await expect(seat(port)).rejects.toThrow();
+}, 60_000);
