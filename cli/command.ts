@@ -1,3 +1,4 @@
+import { RumeurError } from '../src/data/base/errors.js';
 import type { Session } from './session.js';
 
 /** How a command is written; the help is made from it. */
@@ -65,4 +66,22 @@ export function waitOption({ options, session }: CommandContext): {
 export function contextOption(context: CommandContext): { context?: string } {
   const text = textOption(context, 'context');
   return text === undefined ? {} : { context: text };
+}
+
+/** For commands that read: the session passes it on. */
+export const AT = ['--at <leader>'] as const;
+
+export const IF_DOT = [
+  '--if-dot <dot>',
+  'only if the value is still that of this write, as explain and set --json tell it',
+] as const;
+
+/** The options `--if-dot` and `--if-absent` as the events take them. */
+export function conditionOption(context: CommandContext): { ifDot?: string | null } {
+  const ifDot = textOption(context, 'ifDot');
+  if (context.options['ifAbsent'] !== true) return ifDot === undefined ? {} : { ifDot };
+  if (ifDot === undefined) return { ifDot: null };
+  throw new RumeurError('ARGUMENT_INVALID', '--if-dot and --if-absent exclude each other', {
+    hint: 'leave out one of the two',
+  });
 }

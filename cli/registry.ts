@@ -18,6 +18,7 @@ export const COMMANDS = {
   set: { aliases: ['put'], load: () => import('./commands/set.js') },
   get: { aliases: [], load: () => import('./commands/get.js') },
   delete: { aliases: ['del', 'rm'], load: () => import('./commands/delete.js') },
+  touch: { aliases: [], load: () => import('./commands/touch.js') },
   clear: {
     aliases: [],
     summary: 'deletes all keys with a prefix, and tells how many',
@@ -39,6 +40,12 @@ export const COMMANDS = {
     summary: 'prints what is published to topics',
     load: () => import('./commands/subscribe.js'),
   },
+  lock: {
+    aliases: [],
+    summary: 'runs a program while it holds a lock',
+    load: () => import('./commands/lock.js'),
+  },
+  locks: { aliases: [], load: () => import('./commands/locks.js') },
   import: {
     aliases: [],
     summary: 'writes many values from a file',
@@ -48,6 +55,11 @@ export const COMMANDS = {
   addPeer: { aliases: ['join'], load: () => import('./commands/add-peer.js') },
   removePeer: { aliases: [], load: () => import('./commands/remove-peer.js') },
   getPeers: { aliases: ['members'], load: () => import('./commands/get-peers.js') },
+  voters: {
+    aliases: [],
+    summary: 'shows or changes who elects the leader of a bucket',
+    load: () => import('./commands/voters.js'),
+  },
   status: { aliases: [], load: () => import('./commands/status.js') },
   wait: {
     aliases: [],

@@ -23,7 +23,7 @@ import { History } from './history.js';
 import { LevelBook } from './level-book.js';
 import type { SafetyOptions } from './peer-types.js';
 import type { Reader } from './reader.js';
-import { namesOf } from './rows.js';
+import { namesOf, resultsOf } from './rows.js';
 import type {
   BucketInfo,
   Counted,
@@ -269,6 +269,10 @@ export class LocalData {
     return this.#watchers.add(this.bucket(bucket).name, { prefix, listener, ended });
   }
 
+  position(bucket: string, prefix: string): string {
+    return new Reading(this.bucket(bucket), prefix, 'now').position;
+  }
+
   changes(name: string, prefix: string, since: string, signal: AbortSignal): AsyncIterable<Told> {
     const reading = new Reading(this.bucket(name), prefix, since);
     const present = (): Present => ({
@@ -300,8 +304,9 @@ export class LocalData {
   #ended(bucket: BucketName, key: string): void {
     const { handle, view } = this.lives.life;
     const entry = handle.over ? undefined : view.get(bucket, key).at(-1);
-    if (entry && endOf(entry) < Infinity)
-      this.#watchers.tellRow(bucket, { bucket, key, value: null, ...namesOf(entry) });
+    const expiresAt = entry ? endOf(entry) : Infinity;
+    if (entry && expiresAt < Infinity)
+      this.#watchers.tellRow(bucket, { bucket, key, value: null, expiresAt, ...namesOf(entry) });
   }
 
   /** Values of a bucket that will end by themselves. */
@@ -338,8 +343,3 @@ export class LocalData {
 const hasTerms = (op: WriteOp): boolean => op.ttlMs !== undefined || 'tags' in op;
 
 const PLAIN_GET = 'a plain get reads this one';
-
-const resultOf = ({ found, entry }: OpResult): WriteResult =>
-  entry ? { found, ...namesOf(entry) } : { found };
-
-const resultsOf = (results: readonly OpResult[]): WriteResult[] => results.map(resultOf);

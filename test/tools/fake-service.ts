@@ -63,6 +63,10 @@ export class FakeService implements PeerService {
     throw this.#refused(bucket);
   }
 
+  position(): string {
+    return 'start';
+  }
+
   changes(): never {
     throw new RumeurError('INTERNAL', 'this peer has no feed');
   }

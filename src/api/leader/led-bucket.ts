@@ -5,10 +5,15 @@ import type { Leadership, Remains, Role } from '../../data/leadership.js';
 import type { Loop } from '../../peer/loop.js';
 import type { Assembly } from '../../replica/leader/assembly.js';
 import type { Soon } from '../reads.js';
+import { BucketLocks } from './bucket-locks.js';
 import type { Led } from './led.js';
 
 /** The peer in its present life. */
 export interface Host {
+  readonly name: string;
+  isClosed(): boolean;
+  /** Its replica then hears of nothing any more, and may still take itself for the leader. */
+  hasFailed(): boolean;
   /** @throws why nothing can be written */
   loop(): Loop;
   assembly(bucket: BucketName): Assembly;
@@ -20,12 +25,18 @@ export interface Host {
 export class LedBucket implements Led {
   readonly name: BucketName;
   readonly patienceMs: number;
+  readonly locks: BucketLocks;
   readonly #host: Host;
 
   constructor(name: BucketName, host: Host, patienceMs: number) {
     this.name = name;
     this.#host = host;
     this.patienceMs = patienceMs;
+    this.locks = new BucketLocks(this, host.name);
+  }
+
+  get isClosed(): boolean {
+    return this.#host.isClosed();
   }
 
   get #assembly(): Assembly {
@@ -33,7 +44,7 @@ export class LedBucket implements Led {
   }
 
   get role(): Role {
-    return this.#assembly.role;
+    return this.#host.hasFailed() ? 'follower' : this.#assembly.role;
   }
 
   get leaderName(): string | undefined {
@@ -41,7 +52,8 @@ export class LedBucket implements Led {
   }
 
   get leadership(): Leadership {
-    return this.#assembly.leadership;
+    const { leadership } = this.#assembly;
+    return this.#host.hasFailed() ? { ...leadership, role: 'follower', leader: null } : leadership;
   }
 
   async ask(deed: Deed, withinMs = this.patienceMs): Promise<Verdict> {
@@ -57,7 +69,6 @@ export class LedBucket implements Led {
     return this.#host.over() ?? (this.#assembly.hall.ledger.isWhole ? undefined : catchingUp(this.name));
   }
 
-  /** Reads when it is whole, and has all that its leader has told anybody here: mostly at once. @throws `CATCHING_UP` */
   whenReady<T>(read: () => Soon<T>, withinMs = this.patienceMs): Soon<T> {
     const over = this.#host.over();
     if (over) throw over;
