@@ -24,9 +24,11 @@ export interface Figures {
   readonly clientUs: number;
 }
 
-/** Writes all keys, often enough for the code to be compiled. */
-export const fill = (contender: Contender): Promise<unknown> =>
-  drive(contender, { kind: 'writes', clients: 64 }, (calls) => calls < 2 * KEYS);
+/** Writes all keys. Then come single calls: what runs once for each batch is not compiled before there were thousands of batches. */
+export async function fill(contender: Contender): Promise<void> {
+  await drive(contender, { kind: 'writes', clients: 256 }, (calls) => calls < KEYS);
+  await drive(contender, { kind: 'writes', clients: 1 }, (calls) => calls < KEYS);
+}
 
 /** After half as long of the same load, which does not count. */
 export async function measure(contender: Contender, load: Load, seconds: number): Promise<Figures> {
