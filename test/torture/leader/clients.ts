@@ -13,8 +13,9 @@ const [MOST_CALLS, MOST_OPEN] = [200, 6];
 const LONGEST_PAUSE_MS = 400;
 const PATIENCE_MS = 1500;
 const MIXED = ['set', 'set', 'swap', 'swap', 'incr', 'incr', 'delete', 'read'] as const;
-/** The clients of each peer. One only reads: at a deposed leader the others are soon stuck in a write. */
-const CLIENTS = [MIXED, MIXED, ['read']] as const;
+const CLIENTS_PER_PEER = 3;
+/** For spells of this length those of a peer only read: at a deposed leader one write that hangs would hold up all stale reads. */
+const SPELL_MS = 3000;
 const SILENCE = 'no answer';
 const NOT_DONE = ['NOT_LEADER', 'BUSY', 'TIMEOUT'];
 /** All that a call may come to. */
@@ -51,14 +52,18 @@ export class Clients {
 
   async work({ name, url }: PeerProcess, goesOn: () => boolean): Promise<void> {
     const socket = io(url, { forceNew: true, transports: ['websocket'], reconnectionDelayMax: 200 });
-    const client = async (kinds: readonly Op['do'][]): Promise<void> => {
+    let kinds: readonly Op['do'][] = MIXED;
+    const spells = setInterval(() => (kinds = this.#random.float() < 1 / 2 ? MIXED : ['read']), SPELL_MS);
+    const client = async (): Promise<void> => {
       while (goesOn()) {
         if (socket.connected) await this.#call(name, socket, this.#key(), this.#random.pick(kinds) ?? 'read');
         // Every other call follows at once, so that calls overlap although they are few.
         await setTimeout(Math.max(0, this.#random.integer(-LONGEST_PAUSE_MS, LONGEST_PAUSE_MS)));
       }
     };
-    await Promise.all(CLIENTS.map(client)).finally(() => socket.disconnect());
+    await Promise.all(Array.from({ length: CLIENTS_PER_PEER }, client));
+    clearInterval(spells);
+    socket.disconnect();
   }
 
   /** The last call of each key: if an acknowledged write was lost, however long after, no order explains it. */
