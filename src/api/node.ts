@@ -91,6 +91,9 @@ export class PeerNode {
   }
 
   static async #open(config: Config, clock: () => number, server?: Server): Promise<PeerNode> {
+    // Loaded by the first request it would keep a leader silent, on a busy machine for long enough to be deposed.
+    if (Object.values(config.buckets).some(({ policy }) => policy === 'leader'))
+      await import('./http/app.js');
     const logger = await createLogger(config.name, config.log);
     const opener = new ConfiguredStore(config, (note) => logNote(logger, note));
     const complaints = new Complaints();
