@@ -81,6 +81,16 @@ export class Proxy {
     for (const [socket, { to, way }] of this.#flows) if (this.#held.has(way)) socket.unpipe(to).pause();
   }
 
+  /** Lets nothing through, and tells only the side that sends that way: the other one is left with dead connections. */
+  reset(which: Way): void {
+    this.hold('both');
+    for (const [socket, { way }] of this.#flows) {
+      if (way !== which) continue;
+      this.#flows.delete(socket);
+      socket.removeAllListeners('close').destroy();
+    }
+  }
+
   /** Breaks what is open and lets nothing through. */
   cut(): void {
     this.#isCut = true;

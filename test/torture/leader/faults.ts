@@ -19,6 +19,8 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   stopped: (_, victim) => send(victim, 'SIGSTOP'),
   'cut off': (voters, victim, others) => voters.cut([victim], others, 'broken'),
   'cut off silently': (voters, victim, others) => voters.cut([victim], others, 'silent'),
+  // The others elect at once while a leader suspects nothing: the longest time with two.
+  deserted: (voters, victim, others) => voters.cut(others, [victim], 'reset'),
   unheard: (voters, victim, others) => voters.cut([victim], others, 'one-way'),
   deaf: (voters, victim, others) => voters.cut(others, [victim], 'one-way'),
   'two against three': (voters, victim, others) =>
@@ -26,7 +28,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   'left with one link': (voters, victim, others) => voters.cut([victim], others.slice(1), 'broken'),
 };
 /** Shuffled and played through, so that a short run meets most kinds. */
-const DECK = [...Object.keys(FAULTS), 'killed', 'killed', 'stopped', 'stopped'];
+const DECK = [...Object.keys(FAULTS), 'killed', 'killed', 'stopped', 'deserted', 'deserted'];
 
 function send({ peer: { pid } }: Voter, signal: NodeJS.Signals): void {
   if (pid !== undefined) process.kill(pid, signal);

@@ -72,7 +72,7 @@ export class Voters {
   }
 
   /** Whichever of two has dialled. */
-  cut(senders: readonly Voter[], receivers: readonly Voter[], how: Cut): void {
+  cut(senders: readonly Voter[], receivers: readonly Voter[], how: Cut | 'reset'): void {
     for (const from of senders)
       for (const to of receivers)
         for (const [proxy, way] of [
@@ -80,6 +80,7 @@ export class Voters {
           [to.ways.get(from.port), 'back'],
         ] as const)
           if (how === 'broken') proxy?.cut();
+          else if (how === 'reset') proxy?.reset(way);
           else proxy?.hold(how === 'silent' ? 'both' : way);
   }
 
