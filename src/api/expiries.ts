@@ -86,8 +86,11 @@ export class Expiries {
   /** A store was opened: what ends in it is looked for, little by little. @throws what the store does when it cannot be read */
   async load(view: View, buckets: Iterable<Bucket>, isOver: () => boolean): Promise<void> {
     const life = ++this.#life;
-    this.#ends.clear();
-    this.#tidy();
+    // What was noted before the first look stays: it would count for nothing until it is found again.
+    if (life > 1) {
+      this.#ends.clear();
+      this.#tidy();
+    }
     for (const { name, policy, tombstones, vector } of [...buckets]) {
       if (policy.name !== 'lww' || tombstones === 0) continue;
       for (const [origin] of vector.clone().entries())
@@ -105,6 +108,7 @@ export class Expiries {
     for (const entry of view.tombstones(bucket, origin, from, Number.MAX_SAFE_INTEGER)) {
       if (left-- === 0) return entry.seq;
       const at = endOf(entry);
+      if (this.#ends.get(bucket)?.get(entry.key) === at) continue;
       if (at < Infinity && at > this.#now()) this.#add({ bucket, key: copyOf(entry.key), at });
     }
     return 0;

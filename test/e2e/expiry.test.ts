@@ -70,6 +70,12 @@ describe('a value with a time to live', () => {
     expect((await one.verify()).map(({ result }) => result)).toEqual(['equal']);
   });
 
+  test('counts as a key at the very first look', async () => {
+    const peer = await start('one');
+    await peer.set('session', 1, { ttlMs: LONG_MS });
+    expect(peer.status().buckets['default']).toMatchObject({ keys: 1, tombstones: 0 });
+  });
+
   test('stays when it is written without one, or renewed; and may be deleted before', async () => {
     const peer = await start('one', { storage: 'memory' });
     for (const key of ['plain', 'renewed', 'kept', 'deleted', 'gone'])
