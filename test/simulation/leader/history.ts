@@ -10,7 +10,7 @@ import { assemblyOf, type Stage } from './stage.js';
 export const KEYS = ['a', 'b', 'c'];
 export const COUNTER = 'n';
 /** In the value of a write whose transaction goes on: so that is known without believing the product. */
-export const MORE = 'and';
+export const MORE = ' and more';
 
 type Decided = Pick<Entry, 'seq' | 'key' | 'value'>;
 

@@ -115,7 +115,12 @@ function demand(stage: Stage, what: string, withinMs: number, holds: () => boole
 function calm(stage: Stage): SimPeer[] {
   const isQuick = stage.world.peers.every(({ options }) => options.flushMs[1] < ELECTION_MS / 10);
   if (!isQuick) return [];
+  // Links that are dead end by then, and a dial into a cut is given up later.
   stage.within(2_000);
+  demand(stage, 'voters find each other', 5_000, () =>
+    stage.world.peers.every((peer) => assemblyOf(peer).leadership.voters.every(({ linked }) => linked)),
+  );
+  stage.within(2 * ELECTION_MS);
   const [leader] = stage.leaders;
   if (!leader) throw new Violation('a sound leader stays', 'there is none, without any fault');
   const { voters } = assemblyOf(leader).leadership;
