@@ -48,8 +48,10 @@ async function hunt(mutant: Mutant): Promise<void> {
   const playMutant = await mutate(ROOT, mutant);
   for (let seed = from; seed < from + seeds; seed++) {
     const played = playMutant(seed);
-    if ('kind' in played && mutant.found.test(played.kind))
-      return say(`| ${mutant.name} | ${played.kind} | ${seed} |`);
+    if ('kind' in played && mutant.found.test(played.kind)) {
+      say(`| ${mutant.name} | ${played.kind} | ${seed} |`);
+      return;
+    }
   }
   say(`| ${mutant.name} | NOT FOUND | |`);
   process.exitCode = 1;
