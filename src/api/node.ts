@@ -29,6 +29,7 @@ export class PeerNode {
   readonly #http: Doors;
   readonly #keeper: Keeper;
   readonly #events: EventsServer;
+  readonly #prepareHttp: () => Promise<void>;
   #closed: Promise<void> | undefined;
   /** Lets this process open the peer again. */
   #leave: () => void = () => undefined;
@@ -60,7 +61,7 @@ export class PeerNode {
     const report = (error: RumeurError, event: string): void =>
       logger.error({ event, err: error }, `'${event}' failed: ${error.message}`);
     const meter = new Meter();
-    attachHttp(http.mount('/'), this.service, {
+    this.#prepareHttp = attachHttp(http.mount('/'), this.service, {
       ...config,
       meter,
       report,
@@ -91,9 +92,9 @@ export class PeerNode {
   }
 
   static async #open(config: Config, clock: () => number, server?: Server): Promise<PeerNode> {
-    // Loaded by the first request it would keep a leader silent, on a busy machine for long enough to be deposed.
-    if (Object.values(config.buckets).some(({ policy }) => policy === 'leader'))
-      await import('./http/app.js');
+    // Set up by the first request HTTP would keep a leader silent, on a busy machine for long enough to be deposed.
+    const mayLead = Object.values(config.buckets).some(({ policy }) => policy === 'leader');
+    if (mayLead) await import('./http/app.js');
     const logger = await createLogger(config.name, config.log);
     const opener = new ConfiguredStore(config, (note) => logNote(logger, note));
     const complaints = new Complaints();
@@ -111,7 +112,9 @@ export class PeerNode {
       const first = await openFirst(opener, () => http.listen(config.host, config.port));
       const provenance = 'storage' in first ? first.storage.provenance : 'untouched';
       if (provenance !== 'untouched') logger.info({ provenance }, PROVENANCE[provenance]);
-      return new PeerNode(config, opener, first, http, logger, clock);
+      const node = new PeerNode(config, opener, first, http, logger, clock);
+      if (mayLead) await node.#prepareHttp();
+      return node;
     } catch (error) {
       await http.close();
       throw error;

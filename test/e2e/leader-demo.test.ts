@@ -8,7 +8,9 @@ import { freePorts } from '../tools/ports.js';
 
 test('the demo tells who leads, lets a node go and come back, and ends all at Ctrl-C', async () => {
   const ports = (await freePorts(3)).map(String);
-  const demo = spawn(process.execPath, [join(ROOT, 'dist/cli/leader-demo/main.js'), ...ports]);
+  // Other tests may take the cores for longer than a leader may be silent by default.
+  const env = { ...process.env, ELECTION_TIMEOUT_MS: '2000' };
+  const demo = spawn(process.execPath, [join(ROOT, 'dist/cli/leader-demo/main.js'), ...ports], { env });
   const ended = once(demo, 'exit');
   let said = '';
   demo.stdout.setEncoding('utf8').on('data', (text: string) => (said += text));

@@ -10,26 +10,23 @@ const MOST_WAITING = 100;
 /**
  * Answers the requests that come to `server`, which itself listens nowhere. The framework is loaded with the first one: a
  * peer that nobody asks over HTTP is not held up by it.
+ * @returns the way to have that done now
  */
-export function attachHttp(server: Server, service: PeerService, options: HttpOptions): void {
+export function attachHttp(server: Server, service: PeerService, options: HttpOptions): () => Promise<void> {
   let handle: RequestListener | undefined;
   let opening: Promise<void> | undefined;
   const open = async (): Promise<void> => {
     const { openApp } = await import('./app.js');
     handle = await openApp(service, options);
   };
+  const prepare = (): Promise<void> =>
+    (opening ??= open().catch((thrown: unknown) => options.report(toRumeurError(thrown), 'http')));
   const turns = new Turns((request, response) => {
-    if (handle) return handle(request, response);
-    opening ??= open();
-    opening.then(
-      () => handle?.(request, response),
-      (thrown: unknown) => {
-        options.report(toRumeurError(thrown), 'http');
-        response.destroy();
-      },
-    );
+    if (handle) handle(request, response);
+    else void prepare().then(() => (handle ? handle(request, response) : response.destroy()));
   });
   server.on('request', (request, response) => turns.take(request, response));
+  return prepare;
 }
 
 type Exchange = readonly [IncomingMessage, ServerResponse];
