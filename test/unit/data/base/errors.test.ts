@@ -17,7 +17,15 @@ describe('errors', () => {
 
   test('what may go well later says so, and nothing else does', () => {
     const retryable = ERROR_CODES.filter((code) => new RumeurError(code, 'x').toBody().retryable === true);
-    expect(retryable).toEqual(['DISK_FULL', 'DISK_FAILED', 'OVERLOADED', 'IN_USE']);
+    expect(retryable).toEqual([
+      'DISK_FULL',
+      'DISK_FAILED',
+      'OVERLOADED',
+      'NOT_LEADER',
+      'BUSY',
+      'CATCHING_UP',
+      'IN_USE',
+    ]);
   });
 
   test('what is not ours becomes INTERNAL and keeps its cause', () => {
