@@ -83,7 +83,7 @@ export class PeerBucket<T = Json, Input = T> {
   /** As `Peer.setMany`. */
   async setMany(
     rows: Iterable<readonly [key: string, value: Input]>,
-    options?: WithoutBucket & Pick<SafetyOptions, 'once'>,
+    options?: WithoutBucket & SafetyOptions,
   ): Promise<Written[]> {
     const pairs = pairOps(rows, (key, value) => [key as string, value] as const);
     return soon(this.#fit(pairs), (values) =>
@@ -97,7 +97,7 @@ export class PeerBucket<T = Json, Input = T> {
   /** As `Peer.write`. */
   async write(
     changes: Iterable<KeyChange<Input>>,
-    options?: WithoutBucket & Pick<SafetyOptions, 'once'>,
+    options?: WithoutBucket & SafetyOptions,
   ): Promise<Deleted[]> {
     const list = listOf(changes, 'changes').map((change) => ({ ...(change as KeyChange) }));
     const sets = list.filter(({ value }) => value !== undefined);

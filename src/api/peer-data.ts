@@ -34,7 +34,7 @@ import type {
   WriteOptions,
   Written,
 } from './peer-types.js';
-import { withQuorum } from './quorum.js';
+import { allWithQuorum, withQuorum } from './quorum.js';
 import { PeerReads } from './peer-reads.js';
 import type { BucketInfo, Counted, PeerService, WriteResult } from './service.js';
 import type { Invalid } from './pattern.js';
@@ -97,16 +97,17 @@ export class PeerData extends PeerReads {
    */
   setMany<R extends readonly [key: string, value: unknown]>(
     rows: Iterable<R & readonly [key: string, value: AsValue<R[1]>]>,
-    options: BucketOption & Pick<SafetyOptions, 'once'> = NO_OPTIONS,
+    options: BucketOption & SafetyOptions = NO_OPTIONS,
   ): Promise<Written[]> {
     return this.#gate.attempt(options, async () => {
       const ops = pairOps(rows, (key, value) => {
         checkKey(key, this.#limits);
         return { key, value: encodeValue(value, this.#limits) };
       });
-      const bucket = bucketOf(options, ONCE_OPTIONS);
-      const results = await this.#service.write(bucket, withOnce(ops, options.once));
-      return results.map(({ dot = '', stamp = '' }) => ({ dot, stamp }));
+      const bucket = bucketOf(options, COUNT_OPTIONS);
+      const results = await this.#service.write(bucket, withOnce(ops, options.once), options);
+      const written = results.map(({ dot = '', stamp = '' }) => ({ dot, stamp }));
+      return allWithQuorum(this.#service, bucket, written, options);
     });
   }
 
@@ -116,14 +117,16 @@ export class PeerData extends PeerReads {
    */
   write<C extends KeyChange>(
     changes: Iterable<C & { readonly value?: AsValue<C['value']> }>,
-    options: BucketOption & Pick<SafetyOptions, 'once'> = NO_OPTIONS,
+    options: BucketOption & SafetyOptions = NO_OPTIONS,
   ): Promise<Deleted[]> {
-    return this.#gate.attempt(options, () => {
+    return this.#gate.attempt(options, async () => {
       const ops = changeOps(changes, (key, value) => {
         checkKey(key, value === undefined ? undefined : this.#limits);
         return { key, value: value === undefined ? null : encodeValue(value, this.#limits) };
       });
-      return this.#service.write(bucketOf(options, ONCE_OPTIONS), withOnce(ops, options.once));
+      const bucket = bucketOf(options, COUNT_OPTIONS);
+      const results = await this.#service.write(bucket, withOnce(ops, options.once), options);
+      return allWithQuorum(this.#service, bucket, results, options);
     });
   }
 

@@ -14,7 +14,7 @@ const SAFETY_OPTIONS = ['once', 'waitFor', 'timeoutMs'] as const;
 export const COUNT_OPTIONS: readonly OptionName[] = ['bucket', ...SAFETY_OPTIONS];
 export const DELETE_OPTIONS: readonly OptionName[] = [...COUNT_OPTIONS, 'context', 'ifDot'];
 export const WRITE_OPTIONS: readonly OptionName[] = [...DELETE_OPTIONS, 'ttlMs', 'tags'];
-/** Of a commit of several writes. */
+/** Of a change of a set's members. */
 export const ONCE_OPTIONS: readonly OptionName[] = ['bucket', 'once'];
 
 /** The bucket that the options name. @throws `ARGUMENT_INVALID` as `checkOptions` */

@@ -59,3 +59,14 @@ export async function withQuorum<W extends Dotted>(
     },
   );
 }
+
+/** The same for the writes of one commit. Each is waited for, as a peer may have the last without those before. */
+export function allWithQuorum<W extends Dotted>(
+  witness: Witness,
+  bucket: string,
+  written: W[],
+  terms: Given<QuorumTerms>,
+): W[] | Promise<W[]> {
+  if (terms.waitFor === undefined) return written;
+  return Promise.all(written.map((one) => withQuorum(witness, bucket, one, terms)));
+}

@@ -53,6 +53,18 @@ describe('a write that waits for others', () => {
     socket.disconnect();
   });
 
+  test('a batch does too', async () => {
+    const [peer] = peers as [Peer];
+    const written = [
+      ...(await peer.setMany(Object.entries({ x: 1, y: 2 }), { waitFor: 'all' })),
+      ...(await peer.write([{ key: 'x', value: 3 }], { waitFor: 'all' })),
+    ];
+    expect(written.map(({ heldBy }) => heldBy?.length)).toEqual([3, 3, 3]);
+    const batch = { method: 'POST', body: '[{ "key": "x", "value": 4 }]' };
+    expect((await fetch(`${peer.url}/batch?w=3`, batch)).status).toBe(200);
+    expect((await fetch(`${peer.url}/batch?w=4&timeoutMs=50`, batch)).status).toBe(202);
+  });
+
   test('one that not enough have in time says who has it, and stands', async () => {
     const [peer, other, away] = peers as [Peer, Peer, Peer];
     await away.close();

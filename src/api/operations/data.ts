@@ -3,7 +3,7 @@ import { RumeurError } from '../../data/base/errors.js';
 import type { PutOp } from '../../data/op.js';
 import { changeOps, pairOps, termsIn, withOnce } from '../arguments.js';
 import type { ValueLimits } from '../json.js';
-import { withQuorum } from '../quorum.js';
+import { allWithQuorum, withQuorum } from '../quorum.js';
 import type { Row, WriteOp, WriteResult } from '../service.js';
 import type { Written } from '../peer-types.js';
 import { checkKey, encodeRaw, encodeValue } from '../values.js';
@@ -99,7 +99,10 @@ export const write: Handler = (caller, [changes], options) =>
 async function writeAll(caller: Caller, options: Options, ops: readonly WriteOp[]): Promise<Reply> {
   // The bucket is looked up even when there is nothing to write to it.
   if (ops.length === 0) await caller.service.scan(bucketOf(options), { limit: 1, keysOnly: true });
-  else await caller.write(bucketOf(options), withOnce(ops, options.once));
+  else {
+    const results = await caller.write(bucketOf(options), withOnce(ops, options.once), options);
+    await allWithQuorum(caller.service, bucketOf(options), results, options);
+  }
   return { value: { count: ops.length } };
 }
 

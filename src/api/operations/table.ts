@@ -61,7 +61,7 @@ const TABLE = [
   {
     name: 'setMany',
     args: ['[[key, value], ...]'],
-    options: ['bucket', 'raw', 'once'],
+    options: ['bucket', 'raw', ...SAFETY],
     about: 'writes up to 1,000 values in one commit',
     access: 'write',
     run: data.setMany,
@@ -69,7 +69,7 @@ const TABLE = [
   {
     name: 'write',
     args: ['[{ key, value }, ...]'],
-    options: ['bucket', 'raw', 'once'],
+    options: ['bucket', 'raw', ...SAFETY],
     about: 'writes and deletes up to 1,000 keys in one commit: all of them or none',
     access: 'write',
     http: { method: 'POST', path: '/batch' },
