@@ -72,6 +72,7 @@ export class LocalService extends LedData implements PeerService {
 
   async removePeer(peer: string, isEvicted: boolean): Promise<void> {
     const target = this.#other(peer);
+    if (isEvicted) this.checkIsNoLinkedVoter(target);
     await this.loop.ask({ kind: isEvicted ? 'evict' : 'removePeer', target });
   }
 

@@ -109,7 +109,7 @@ export class Peer extends PeerData {
 
   /**
    * Forgets a peer, by its url, name or id, and keeps it out of here until `addPeer`. With `evict`, for one that will not come
-   * back, all peers do, and no tombstone waits for it any more. @throws `NOT_FOUND`, `ARGUMENT_INVALID`
+   * back, all peers do, and no tombstone waits for it any more. @throws `NOT_FOUND`, `ARGUMENT_INVALID`; `POLICY` for evicting a linked voter
    */
   removePeer(
     peer: string,

@@ -42,6 +42,14 @@ test('of all who want the last seat one gets it, and everybody reads who', async
   for (const peer of peers) expect(await peer.get('seat')).toBe(peers[codes.indexOf('done')]?.name);
 });
 
+test('a voter that is there is not evicted', async () => {
+  await eventually(
+    'all voters are linked',
+    () => first.voters().voters.filter((one) => one.linked).length === 3,
+  );
+  expect(await codeOf(first.removePeer('node3', { evict: true }))).toBe('POLICY');
+});
+
 test('a read at the leader shows the last transaction, at any peer', async () => {
   for (let n = 0; n < 8; n++) {
     await first.setMany([

@@ -54,6 +54,17 @@ export class LedData extends LocalData implements DataService {
     return names.length === 1 ? names[0] : ['locks', DEFAULT_BUCKET].find((name) => names.includes(name));
   }
 
+  /** A wiped voter's name has passed to its successor, who must not be evicted in its place. @throws `POLICY` */
+  protected checkIsNoLinkedVoter(peer: string): void {
+    for (const [bucket, { leadership }] of this.ledBuckets) {
+      const voter = leadership.voters.find(({ id, linked }) => id === peer && linked);
+      if (voter)
+        throw new RumeurError('POLICY', `${voter.name} is linked, and a voter of '${bucket}'`, {
+          hint: 'change the voters first; if an earlier peer of that name is meant, give its id',
+        });
+    }
+  }
+
   freshen(bucket: string): Promise<unknown> {
     return this.led(bucket).ask(READ);
   }
