@@ -33,6 +33,13 @@ export class Backlog {
     return this.#store.backlog > MAX_BYTES;
   }
 
+  /** Whether it is full; if so `room` follows, also where no commit has made it so: the store writes by itself too. */
+  mustWait(): boolean {
+    if (!this.isFull) return false;
+    this.#awaitRoom();
+    return true;
+  }
+
   /** @throws what the store throws: then nothing of the batch was taken */
   commit(batch: Batch): void {
     this.#store.commit(batch);

@@ -197,7 +197,7 @@ export class Loop {
         return;
       }
       // Back-pressure: the store has more to write than it should; the sockets' credits stop the other peers.
-      if (this.#backlog.isFull) this.#paused = true;
+      if (this.#backlog.mustWait()) this.#paused = true;
       if (performance.now() > until) break;
     }
     if (this.#inbox.length === 0) this.#whenIdle?.();

@@ -57,6 +57,15 @@ describe('the backlog of the store', () => {
     expect(events.room).toHaveBeenCalledTimes(1);
   });
 
+  test('tells of room also where the store has filled itself, as when it tidies up', async () => {
+    const { disk, store, events, backlog } = await start();
+    for (let i = 0; i < 10; i++) store.commit(batchOf(MEBIBYTE));
+    expect(backlog.mustWait()).toBe(true);
+    disk.release();
+    await settle();
+    expect(events.room).toHaveBeenCalledTimes(1);
+  });
+
   test('tells of each time that it was full', async () => {
     const { disk, events, backlog } = await start();
     for (const times of [1, 2]) {
