@@ -165,6 +165,13 @@ describe('who has a write on the disk', () => {
     expect(told() - before.told).toBeLessThanOrEqual(3 * 1_100);
   });
 
+  test('where nobody has a disk, none of them is not all', () => {
+    open(7, 1);
+    const outcome = confirm(world.addPeer({ durable: false }), 'all', 100);
+    world.run(world.now + 200);
+    expect(outcome()).toMatchObject({ isReached: false });
+  });
+
   test('what a peer keeps in memory is on no disk', () => {
     const [writer] = open(7, 2) as [SimPeer];
     world.addPeer({ peers: [urlOf(0)], durable: false });

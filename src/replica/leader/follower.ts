@@ -24,6 +24,9 @@ export class Follower {
   #round = 0;
   /** Up to where the mirror has gone into the ledger. */
   #accepted = 0;
+  /** What the last answer said of that, and when it was sent. */
+  #kept = 0;
+  #answeredAt = -Infinity;
 
   constructor(hall: Hall, reign: Reign) {
     this.#hall = hall;
@@ -32,8 +35,8 @@ export class Follower {
 
   /** @throws MalformedMessage */
   take(turn: Turn, link: Link, proposal: Propose): void {
-    const { ledger } = this.#hall;
-    const { bucket, term, round, decided } = proposal;
+    const { ledger, options } = this.#hall;
+    const { round, decided } = proposal;
     // Over an older link: on each new one the leader begins with its whole tail.
     if (round <= this.#round) return;
     const known = this.#mirror;
@@ -43,7 +46,21 @@ export class Follower {
     if (ledger.decided >= decided) this.#accept(turn);
     else this.#fetch(turn, link, decided);
     const last = this.#accepted;
-    ledger.whenKept(turn, (later) => later.send(link, { type: 'accepted', bucket, term, last, round }));
+    ledger.whenKept(turn, (later) => this.#answer(later, link, round, last));
+    // A slow disk must not look like a cut to the leader (rule 17).
+    if (turn.now - this.#answeredAt > options.electionTimeoutMs / 2)
+      this.#answer(turn, link, round, this.#kept);
+  }
+
+  #answer(turn: Turn, link: Link, round: number, last: number): void {
+    [this.#kept, this.#answeredAt] = [last, turn.now];
+    turn.send(link, {
+      type: 'accepted',
+      bucket: this.#hall.ledger.bucket.name,
+      term: this.reign.term,
+      round,
+      last,
+    });
   }
 
   #reflect({ bucket, base, frames, decided, round }: Propose): void {

@@ -105,7 +105,7 @@ export class Quorums implements Part {
   #closeReached(turn: Turn, row: Row, open: readonly Open[]): void {
     if (open.length === 0) return;
     const members = electorate(this.#core);
-    const least = { majority: Math.floor(members / 2) + 1, all: members };
+    const least = { majority: Math.floor(members / 2) + 1, all: Math.max(1, members) };
     for (const one of open) {
       const { wanted } = one.request;
       if (one.holders.size >= (typeof wanted === 'number' ? wanted : least[wanted]))

@@ -115,6 +115,14 @@ describe('a voter', () => {
     expect(stage.leaders.map(({ place }) => place)).toEqual([0]);
   });
 
+  test('whose disk is slow still backs its leader', () => {
+    const [one, ...others] = open(3);
+    for (const { options } of others) Object.assign(options, { flushMs: [700, 700] });
+    stage.ask(one, write({ key: 'k', value: '1' }));
+    stage.within(2_000);
+    expect([valueAt(one, 'k'), one.hasNoted('stepped-down')]).toEqual(['1', false]);
+  });
+
   test('that was away catches up while writes go on', () => {
     const [one, two, three] = open(3);
     three.crash();
