@@ -3,7 +3,9 @@ import { Buffer } from 'node:buffer';
 import { RumeurError } from '../../data/base/errors.js';
 import type { Entry } from '../../data/entry.js';
 
-/** A leader takes nothing more while so much is undecided, and no transaction that is larger, in bytes. */
+/** A leader takes nothing more while so much is undecided, in bytes: heartbeats wait behind it, and each head of the log tells it anew. */
+export const WINDOW_BYTES = 2 ** 19;
+/** What one transaction may add to that. */
 export const MOST_TAIL_BYTES = 4 * 2 ** 20;
 export const MOST_VALUE_BYTES = 2 ** 20;
 /** What a write counts for beside its bytes: so the whole tail has no more of them than go into one message. */

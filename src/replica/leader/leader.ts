@@ -4,7 +4,7 @@ import type { Frame } from '../../wire/frame/frame.js';
 import { hasPushRoom, type Link } from '../../wire/link.js';
 import type { Accepted } from '../../wire/messages.js';
 import type { Turn } from '../turn.js';
-import { MOST_TAIL_BYTES, weightOf } from './bounds.js';
+import { weightOf, WINDOW_BYTES } from './bounds.js';
 import { Draft } from './draft.js';
 import type { Hall } from './hall.js';
 import { type Lists, reachedBy, votersIn } from './majority.js';
@@ -69,7 +69,7 @@ export class Leader {
   }
 
   get hasRoom(): boolean {
-    return weightOf(this.#tail) + this.draft.bytes < MOST_TAIL_BYTES;
+    return weightOf(this.#tail) + this.draft.bytes < WINDOW_BYTES;
   }
 
   /** Rule 17: whether a majority still answers; and whether it is a voter still. */
