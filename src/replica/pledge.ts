@@ -11,6 +11,8 @@ export interface Pledge {
   readonly votedFor: string | null;
   /** The term whose leader has sent the tail. */
   readonly tailTerm: number;
+  /** Values were shed for deletes that are still to come: the store is not read before it has this write. */
+  readonly wholeFrom?: number;
 }
 
 export const NO_PLEDGE: Pledge = { seat: null, founding: null, term: 0, votedFor: null, tailTerm: 0 };

@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import type { OriginId } from '../../data/base/ids.js';
-import { has, type Intervals, NO_INTERVALS, prefix } from '../../data/intervals.js';
+import { has, highest, type Intervals, NO_INTERVALS, prefix } from '../../data/intervals.js';
 import { endsTransaction } from '../../data/policies/leader.js';
 import type { Founding, Voter } from '../../wire/founding.js';
 import { Frame } from '../../wire/frame/frame.js';
@@ -14,6 +14,7 @@ import type { Turn } from '../turn.js';
 import type { Lists } from './majority.js';
 import { LEADER_KEY, listIn, type Reign, reignIn, VOTERS_KEY } from './records.js';
 import type { Ballot } from '../../wire/messages.js';
+import type { VersionVector } from '../../data/version-vector.js';
 
 /** Numbers that each founding has to itself: so none is given twice, and fencing tokens rise, whatever was lost before it. */
 const NUMBERS_A_FOUNDING = 2 ** 40;
@@ -117,11 +118,18 @@ export class Ledger {
   get isWhole(): boolean {
     const { covered, decided } = this;
     if (decided !== (covered.at(-1) ?? 0) || this.isBelowFloor) return false;
+    if (decided < (this.#pledge.wholeFrom ?? 0)) return false;
     if (decided === this.#wholeAt) return true;
     const [newest] = this.#core.view.dots(this.bucket.name, this.origin, decided, decided, 'rising');
     if (newest && !endsTransaction(newest.stamp)) return false;
     this.#wholeAt = decided;
     return true;
+  }
+
+  /** The store shows deletes that lie among these writes. */
+  shed(turn: Turn, covered: VersionVector): void {
+    const wholeFrom = this.#pledge.founding ? highest(covered.get(this.origin)) : 0;
+    if (wholeFrom > (this.#pledge.wholeFrom ?? 0)) this.promise(turn, { wholeFrom });
   }
 
   /** Reads `voters` and `reign` anew, however they have come. @returns whether they are others */

@@ -18,8 +18,6 @@ type Decided = Pick<Entry, 'seq' | 'key' | 'value'>;
 export class History {
   readonly writes: Decided[] = [];
   readonly #leaders = new Map<number, string>();
-  /** Peers that have dropped values because others had forgotten their deletes: they show those deletes early. */
-  readonly #shedding = new Set<SimPeer>();
   #origin: string | undefined;
 
   constructor(stage: Stage) {
@@ -70,7 +68,7 @@ export class History {
       if (level === 'error' || (isRefusal && !message.includes('the seat of another')))
         throw new Violation(`note ${event}`, `${peer.url}: ${message} ${JSON.stringify(fields)}`);
     }
-    if (peer.replica.core.counters.shed > 0) this.#shedding.add(peer);
+
     if (persist && persist.vectors.length > 0 && assemblyOf(peer).hall.ledger.isWhole) this.read(peer);
   }
 
@@ -89,19 +87,12 @@ export class History {
       const [entry] = peer.view.get(BUCKET, key);
       const shown = entry && isLive(entry) ? entry.seq : undefined;
       const expected = this.valueAt(key, n)?.seq;
-      if (shown === expected || (shown === undefined && this.#isShed(peer, key, n))) continue;
+      if (shown === expected) continue;
       throw new Violation(
         'nothing seen that never was',
         `${peer.url} shows write ${shown} of '${key}' after write ${n}, not ${expected}`,
       );
     }
     return n;
-  }
-
-  #isShed(peer: SimPeer, key: string, n: number): boolean {
-    return (
-      this.#shedding.has(peer) &&
-      this.writes.slice(n).some((write) => write.key === key && write.value === null)
-    );
   }
 }

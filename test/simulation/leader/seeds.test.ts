@@ -19,6 +19,13 @@ test(
   10 * MINUTES,
 );
 
+test.each([
+  [11_190, 'is not read while it shows a delete before its time'],
+  [15_529, 'fetches nothing from who has missed a forgotten delete'],
+])('seed %i: a peer below a floor %s', (seed) => {
+  expect(play(seed)).toHaveProperty('tally');
+});
+
 test('each mutant still fits the source', () => {
   for (const mutant of MUTANTS)
     for (const [file] of mutant.patches) expect(() => patched(ROOT, mutant, file)).not.toThrow();
