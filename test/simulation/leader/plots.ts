@@ -65,4 +65,24 @@ const coup: Plot = (stage) => {
   stage.within(3 * ELECTION_MS);
 };
 
-export const PLOTS: readonly Plot[] = [longTail, deposedUnawares, forgetfulWitness, hastyFounder, coup];
+/** A successor gets one message out, to the voter that lacks what was acknowledged last. */
+const briefReign: Plot = (stage) => {
+  const [first, heir, absent] = three(stage);
+  absent.leave();
+  stage.ask(first, { do: 'write', ops: [{ key: 'b', value: '"before"' }], isHasty: false });
+  acknowledgeAndDie(stage, first);
+  absent.start();
+  stage.world.run(stage.world.now + 5 * ELECTION_MS, () => assemblyOf(heir).role === 'leader');
+  isolate(stage, heir);
+  first.start();
+  stage.within(4 * ELECTION_MS);
+};
+
+export const PLOTS: readonly Plot[] = [
+  longTail,
+  deposedUnawares,
+  forgetfulWitness,
+  hastyFounder,
+  coup,
+  briefReign,
+];
