@@ -1,3 +1,6 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { Socket } from 'socket.io-client';
 import { EVENTS } from '../../src/api/events/table.js';
@@ -23,6 +26,8 @@ const BUCKETS = {
   kept: { policy: 'lww' },
 } as const;
 
+/** Only who has a disk can be named as having a write. */
+const dataDir = mkdtempSync(join(tmpdir(), 'rumeur-operations-'));
 let peer: Peer;
 let socket: Socket;
 let description: Description;
@@ -30,7 +35,7 @@ let description: Description;
 const misheard: string[] = [];
 
 beforeAll(async () => {
-  peer = await Peer.open({ port: 0, storage: 'memory', buckets: BUCKETS, log: { level: 'silent' } });
+  peer = await Peer.open({ port: 0, dataDir, buckets: BUCKETS, log: { level: 'silent' } });
   await peer.refound({ bucket: 'locks', acceptDataLoss: true });
   await peer.whenSynced();
   [socket, description] = await Promise.all([connect(peer.url), Description.of(peer.url)]);
@@ -44,6 +49,7 @@ beforeAll(async () => {
 afterAll(async () => {
   socket.disconnect();
   await peer.close();
+  rmSync(dataDir, { recursive: true });
   expect(misheard).toEqual([]);
 });
 
