@@ -25,6 +25,8 @@ export interface Bucket {
   readonly vector: VersionVector;
   /** The version vector of what was dropped here: tombstones within it may be gone (rule 11). */
   readonly floor: VersionVector;
+  /** Under a leader: values were shed for deletes that lie up to this write. */
+  wholeFrom: number;
   /** Tombstones that were dropped lately. */
   readonly forgotten: Forgotten;
   /** Over the live entries. */
@@ -58,6 +60,7 @@ export function openBucket(name: BucketName, policy: PolicyName, stored: StoredB
     policy: policyOf(policy),
     vector: new VersionVector(stored?.vector),
     floor,
+    wholeFrom: stored?.ledger?.pledge.wholeFrom ?? 0,
     forgotten: new Forgotten(floor),
     fingerprint: sums.total,
     sums,
@@ -72,3 +75,7 @@ export function openBucket(name: BucketName, policy: PolicyName, stored: StoredB
     occupancy: undefined,
   };
 }
+
+/** Whether it shows deletes that its vector does not cover yet: another with that vector may hold more, and both are right. */
+export const isAhead = ({ wholeFrom, vector }: Bucket): boolean =>
+  wholeFrom > 0 && wholeFrom > vector.count();

@@ -5,7 +5,7 @@ import type { AddressBook } from '../wire/address-book.js';
 import type { Frame } from '../wire/frame/frame.js';
 import type { MemberRecord } from '../wire/members.js';
 import type { BucketDigest } from '../wire/messages.js';
-import type { Bucket } from './bucket.js';
+import { type Bucket, isAhead } from './bucket.js';
 import type { Clock } from './clock.js';
 import type { OwnDelay } from './own-delay.js';
 import type { View } from './view.js';
@@ -181,5 +181,5 @@ export const bucketOn = (core: Core, link: Link, name: BucketName): Bucket | und
 export const digestOf = (bucket: Bucket): BucketDigest => ({
   bucket: bucket.name,
   vectorHash: bucket.vector.hash(),
-  stateHash: bucket.fingerprint.toBytes(),
+  stateHash: isAhead(bucket) ? null : bucket.fingerprint.toBytes(),
 });

@@ -2,7 +2,7 @@ import type { PeerId } from '../data/base/ids.js';
 import type { Entry } from '../data/entry.js';
 import type { VersionVector } from '../data/version-vector.js';
 import type { Link } from '../wire/link.js';
-import type { Hello } from '../wire/messages.js';
+import type { Hello, Start } from '../wire/messages.js';
 import type { Bucket } from './bucket.js';
 import type { ReconcileReport } from './report.js';
 import type { Voter } from '../wire/founding.js';
@@ -44,8 +44,8 @@ export type Fact =
   | { readonly kind: 'diverged'; readonly link: Link; readonly bucket: Bucket }
   /** The other side has dropped tombstones of which we may hold what they deleted (rule 6): no delta before we have shed that. */
   | { readonly kind: 'below'; readonly link: Link; readonly bucket: Bucket }
-  /** Values were taken out here whose deletes are forgotten: those lie among what the other side covers. */
-  | { readonly kind: 'shed'; readonly bucket: Bucket; readonly covered: VersionVector }
+  /** Values were taken out here whose deletes are forgotten: those lie among what the other side shows. */
+  | { readonly kind: 'shed'; readonly bucket: Bucket; readonly there: Start }
   /** There may be something to fetch that was not there, or nobody could be asked for. */
   | { readonly kind: 'mayFetch' }
   /** A comparison entry by entry has ended, whatever came of it. */

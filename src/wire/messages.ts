@@ -51,6 +51,7 @@ import { MalformedMessage } from './malformed.js';
 import type { MemberRecord } from './members.js';
 import { deed, ruling } from './deeds.js';
 import { founding } from './founding.js';
+import type { VersionVector } from '../data/version-vector.js';
 
 const eachBucket = <T extends { readonly bucket: string }>(item: Field<T>): Field<readonly T[]> =>
   setOf(item, MAX_BUCKETS, 'a bucket', ({ bucket: name }) => name);
@@ -62,7 +63,15 @@ const eachOrigin = (name: Field<OriginId>, most: number): Field<readonly OriginI
   setOf(name, most, 'an origin', (each) => each);
 
 const vectors = byBucket(vector);
-const digest = record({ bucket, vectorHash: hash, stateHash: hash });
+/** How a bucket stood where a comparison began. */
+export interface Start {
+  readonly vector: VersionVector;
+  readonly floor: VersionVector;
+  /** Only where it shows deletes that the vector does not cover: they lie up to this write of its leader. */
+  readonly wholeFrom?: number | undefined;
+}
+
+const digest = record({ bucket, vectorHash: hash, stateHash: orNull(hash) });
 const address = record({ url: text, id: peer, name: text });
 const listedBy = (name: Field<OriginId>) => record({ origin: name, seq, stamp, key, check: word });
 
@@ -114,7 +123,7 @@ export const TABLE = {
       url: orNull(text),
       clock: uint,
       version: text,
-      buckets: eachBucket(record({ bucket, policy: text, vectorHash: hash, stateHash: hash })),
+      buckets: eachBucket(record({ bucket, policy: text, vectorHash: hash, stateHash: orNull(hash) })),
       // Version 2 had neither: it is told that it does not fit, as every version must.
       links: orElse(uint, 0),
       crowd: orElse(uint, 0),
@@ -159,7 +168,7 @@ export const TABLE = {
       request: uint,
       n: uint,
       blocks: places(MAX_BLOCKS),
-      start: orNull(inList(record({ vector, floor: vector }))),
+      start: orNull(inList(record<Start>({ vector, floor: vector, wholeFrom: orElse(uint, undefined) }))),
     }),
   ],
   listing: [

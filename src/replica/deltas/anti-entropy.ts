@@ -3,7 +3,7 @@ import type { BucketName } from '../../data/base/ids.js';
 import { PUSH_WINDOW_BYTES } from '../../wire/limits.js';
 import type { Link } from '../../wire/link.js';
 import type { BucketDigest, Digest, Same, Vectors } from '../../wire/messages.js';
-import type { Bucket } from '../bucket.js';
+import { type Bucket, isAhead } from '../bucket.js';
 import { activeLinks, bucketOn, type Core } from '../core.js';
 import { lacking } from '../known.js';
 import type { Turn } from '../turn.js';
@@ -75,6 +75,7 @@ export class AntiEntropy {
         continue;
       }
       noteEqual(link, bucket);
+      if (digest.stateHash === null || isAhead(bucket)) continue;
       if (equalBytes(digest.stateHash, bucket.fingerprint.toBytes())) {
         turn.tell({ kind: 'same', bucket });
         continue;

@@ -41,7 +41,7 @@ export class Leaders implements Part {
   };
 
   readonly on: Listeners = {
-    shed: (turn, { bucket, covered }) => this.#stirred(bucket.name)?.hall.ledger.shed(turn, covered),
+    shed: (turn, { bucket, there }) => this.#stirred(bucket.name)?.hall.ledger.shed(turn, there),
     linked: (turn, { link }) => this.#each(({ founder }) => founder.introduce(turn, link)),
     unlinked: (turn, { link }) => this.#each((assembly) => assembly.unlinked(turn, link)),
   };

@@ -13,8 +13,7 @@ import { NO_PLEDGE, type Pledge, type StoredLedger } from '../pledge.js';
 import type { Turn } from '../turn.js';
 import type { Lists } from './majority.js';
 import { LEADER_KEY, listIn, type Reign, reignIn, VOTERS_KEY } from './records.js';
-import type { Ballot } from '../../wire/messages.js';
-import type { VersionVector } from '../../data/version-vector.js';
+import type { Ballot, Start } from '../../wire/messages.js';
 
 /** Numbers that each founding has to itself: so none is given twice, and fencing tokens rise, whatever was lost before it. */
 const NUMBERS_A_FOUNDING = 2 ** 40;
@@ -118,7 +117,7 @@ export class Ledger {
   get isWhole(): boolean {
     const { covered, decided } = this;
     if (decided !== (covered.at(-1) ?? 0) || this.isBelowFloor) return false;
-    if (decided < (this.#pledge.wholeFrom ?? 0)) return false;
+    if (decided < this.bucket.wholeFrom) return false;
     if (decided === this.#wholeAt) return true;
     const [newest] = this.#core.view.dots(this.bucket.name, this.origin, decided, decided, 'rising');
     if (newest && !endsTransaction(newest.stamp)) return false;
@@ -126,10 +125,14 @@ export class Ledger {
     return true;
   }
 
-  /** The store shows deletes that lie among these writes. */
-  shed(turn: Turn, covered: VersionVector): void {
-    const wholeFrom = this.#pledge.founding ? highest(covered.get(this.origin)) : 0;
-    if (wholeFrom > (this.#pledge.wholeFrom ?? 0)) this.promise(turn, { wholeFrom });
+  /** The store shows deletes that it has from a peer that stood so. */
+  shed(turn: Turn, there: Start): void {
+    const wholeFrom = this.#pledge.founding
+      ? Math.max(highest(there.vector.get(this.origin)), there.wholeFrom ?? 0)
+      : 0;
+    if (wholeFrom <= this.bucket.wholeFrom) return;
+    this.bucket.wholeFrom = wholeFrom;
+    this.promise(turn, { wholeFrom });
   }
 
   /** Reads `voters` and `reign` anew, however they have come. @returns whether they are others */

@@ -8,7 +8,7 @@ import { framesOf } from '../../wire/frame/group.js';
 import { PUSH_WINDOW_BYTES } from '../../wire/limits.js';
 import type { Link } from '../../wire/link.js';
 import type { Answer, Compare, Differ, Listing } from '../../wire/messages.js';
-import type { Bucket } from '../bucket.js';
+import { type Bucket, isAhead } from '../bucket.js';
 import { bucketOn, type Core } from '../core.js';
 import type { Turn } from '../turn.js';
 import type { RangeLevel } from '../../wire/ranges.js';
@@ -92,7 +92,8 @@ export class Answerer {
       const block = blocks[place] as Compare['blocks'][number];
       return !equalBytes(this.#sumOf(bucket, block), block.sum);
     });
-    const start = n === 0 ? { vector: bucket.vector, floor: bucket.floor } : null;
+    const { vector, floor, wholeFrom } = bucket;
+    const start = n === 0 ? { vector, floor, ...(isAhead(bucket) && { wholeFrom }) } : null;
     return [{ type: 'differ', request, n, blocks: places, start }, 1 + blocks.length];
   }
 

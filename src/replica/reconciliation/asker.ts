@@ -1,7 +1,7 @@
 import { encodeMessage } from '../../wire/codec.js';
 import type { Link } from '../../wire/link.js';
 import { MalformedMessage } from '../../wire/malformed.js';
-import type { Answer, Compare, Differ, Listing } from '../../wire/messages.js';
+import type { Answer, Compare, Differ, Listing, Start } from '../../wire/messages.js';
 import type { Bucket } from '../bucket.js';
 import { checkCompact } from '../compactness.js';
 import { bucketOn, type Core } from '../core.js';
@@ -193,10 +193,10 @@ const overdueAt = ({ mode, startedAt }: Session): number =>
  * All of the floor is taken that there is room for, also what its owner has not covered again after it shed: else nobody could
  * ever pass it on.
  */
-function begin({ link, bucket }: Session, { vector, floor }: NonNullable<Differ['start']>): Session['start'] {
+function begin({ link, bucket }: Session, { vector, floor, wholeFrom }: Start): Start {
   checkCompact(bucket.floor, floor);
   link.vectors.set(bucket.name, vector.clone());
-  return { vector, floor: floor.minus(withoutRoom(bucket.floor, floor)) };
+  return { vector, wholeFrom, floor: floor.minus(withoutRoom(bucket.floor, floor)) };
 }
 
 /** Whether writes came in since it began, by other ways, that the other side covered then. */

@@ -3,6 +3,7 @@ import type { Bucket } from '../bucket.js';
 import type { Occupancy } from '../occupancy.js';
 import type { ReconcileMode, Tally } from '../report.js';
 import type { Question, Walk } from './walk.js';
+import type { Start } from '../../wire/messages.js';
 
 /** A comparison of one bucket with one peer, from our side: one way through all blocks, and one question. */
 export interface Session extends Occupancy {
@@ -17,7 +18,7 @@ export interface Session extends Occupancy {
   /** What we covered when it began, and what it brought since. */
   readonly known: VersionVector;
   /** What the other side covered, and had dropped tombstones of, when it began; known from the first answer on. */
-  start: { readonly vector: VersionVector; readonly floor: VersionVector } | undefined;
+  start: Start | undefined;
   /** A tombstone within the other side's floor could not be taken. */
   isDeferred: boolean;
   /** A dot was found to be used twice, of which people were told. */

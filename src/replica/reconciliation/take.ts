@@ -48,7 +48,7 @@ export function takeAnswer(
   // The other side's floor comes when the session is over: until then nobody must learn from us to cover what is missing.
   const { floor, vector } = session.bucket;
   turn.raiseFloor(session.bucket, floorFor(floor, VersionVector.ofDots(dropped), vector));
-  if (dropped.length > 0) turn.tell({ kind: 'shed', bucket: session.bucket, covered: session.start.vector });
+  if (dropped.length > 0) turn.tell({ kind: 'shed', bucket: session.bucket, there: session.start });
   return answered;
 }
 

@@ -22,6 +22,7 @@ test(
 test.each([
   [11_190, 'is not read while it shows a delete before its time'],
   [15_529, 'fetches nothing from who has missed a forgotten delete'],
+  [22_808, 'is not compared with who has the same writes, and has not shed yet'],
 ])('seed %i: a peer below a floor %s', (seed) => {
   expect(play(seed)).toHaveProperty('tally');
 });
