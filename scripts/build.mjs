@@ -58,6 +58,7 @@ async function bundleLibrary() {
     entryPoints: ['src/index.ts'],
     outfile: 'dist/index.cjs',
     supported: { 'dynamic-import': false },
+    define: { 'import.meta.url': '__filename' },
     bundle: true,
     format: 'cjs',
     platform: 'node',
@@ -69,6 +70,7 @@ async function bundleLibrary() {
 if (existsSync(`${ROOT}tsconfig.build.json`)) {
   await bundleCommands();
   await bundleLibrary();
+  await import('./build-console.mjs');
   process.exitCode = compileAll();
   copyFileSync(`${ROOT}${CLIENT}`, `${ROOT}dist/${CLIENT}`);
 }

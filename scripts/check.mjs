@@ -3,15 +3,11 @@ import { spawn } from 'node:child_process';
 import { createRequire } from 'node:module';
 
 const { resolve } = createRequire(import.meta.url);
+const TSC = resolve('typescript-7/package.json').replace('package.json', 'bin/tsc');
 const CHECKS = [
   // The native compiler: a fifth of the time. The one before it stays for those who use its API, such as the rules.
-  [
-    'types',
-    resolve('typescript-7/package.json').replace('package.json', 'bin/tsc'),
-    '--noEmit',
-    '-p',
-    'tsconfig.json',
-  ],
+  ['types', TSC, '-p', '.'],
+  ['types of the console', TSC, '-p', 'console'],
   ['rules', resolve('eslint/package.json').replace('package.json', 'bin/eslint.js'), '.'],
   ['style', resolve('prettier/bin/prettier.cjs'), '--check', '--log-level', 'warn', '.'],
 ];

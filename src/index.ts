@@ -49,6 +49,8 @@ export type {
 export type { ServiceLevels, ServiceTimes } from './api/service-levels.js';
 export type { ExplainedArrival, ExplainedWrite, PeerName, ReplacedWrite } from './api/explanation.js';
 export type { BucketComparison, DifferentWrite, VerifyOptions } from './api/comparison.js';
+export type * from './api/survey/types.js';
+export type { Actor, Scene, SceneLink } from './api/survey/scene.js';
 export type { Invalid } from './api/pattern.js';
 export type { BucketPolicy } from './api/bucket-policy.js';
 export type { LeaderInfo, Leadership, Remains, Role, VoterInfo } from './data/leadership.js';

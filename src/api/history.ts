@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { StringDecoder } from 'node:string_decoder';
 import { copyOf } from '../data/base/bytes.js';
+import type { BucketName, OriginId } from '../data/base/ids.js';
 import { RecentMap } from '../data/base/recent-map.js';
 import { without } from '../data/cell.js';
 import type { Dot } from '../data/dot.js';
@@ -30,8 +31,8 @@ export interface Arrival {
 
 /** Writes of one origin, one after the other, that came together. */
 interface Run extends Arrival {
-  readonly bucket: string;
-  readonly origin: string;
+  readonly bucket: BucketName;
+  readonly origin: OriginId;
   readonly first: number;
   last: number;
 }
@@ -79,7 +80,7 @@ export class History {
     losers.set(key, [...replaced, ...(losers.get(key) ?? [])].slice(0, MAX_LOSERS));
   }
 
-  #noteArrival(bucket: string, { origin, seq }: Entry, at: number, from: Source | undefined): void {
+  #noteArrival(bucket: BucketName, { origin, seq }: Entry, at: number, from: Source | undefined): void {
     const run = this.#runs.at(-1);
     const goesOn = run?.last === seq - 1 && run.at === at && run.from === from;
     if (goesOn && run.origin === origin && run.bucket === bucket) {
@@ -96,6 +97,12 @@ export class History {
       (one) => one.first <= seq && seq <= one.last && one.origin === origin && one.bucket === bucket,
     );
     return run && { at: run.at, from: run.from };
+  }
+
+  /** The last write of each of the last runs that were made here, the last first. */
+  madeLast(count: number): (Dot & Pick<Run, 'bucket' | 'at'>)[] {
+    const made = this.#runs.filter(({ from }) => !from).slice(-count);
+    return made.reverse().map(({ bucket, origin, last, at }) => ({ bucket, origin, seq: last, at }));
   }
 
   /** What was replaced under this key, the last first. */

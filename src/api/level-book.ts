@@ -27,12 +27,15 @@ export class LevelBook {
     });
   }
 
-  /** What was written before this peer was there was not on its way for so long. Stamps tell whole milliseconds. */
-  arrived(stamp: Stamp, now: number): void {
+  /** What was written before this peer was there was not on its way for so long. Stamps tell whole milliseconds. @returns how long it took, if it was timed */
+  arrived(stamp: Stamp, now: number): number | undefined {
     const count = this.#arrivals.next();
-    if (count === 0) return;
+    if (count === 0) return undefined;
     const madeAt = stampMillis(stamp);
-    if (madeAt >= this.#since) this.#arrivals.add(Math.max(1, now - madeAt), count);
+    if (madeAt < this.#since) return undefined;
+    const ms = Math.max(1, now - madeAt);
+    this.#arrivals.add(ms, count);
+    return ms;
   }
 
   read(): ServiceLevels {

@@ -58,7 +58,7 @@ export class LocalData {
   protected readonly wallClock: () => number;
   protected readonly levels: LevelBook;
   readonly #watchers = new Watchers();
-  readonly #history = new History();
+  protected readonly history = new History();
   readonly #bound: SiblingBound;
   readonly #deletions = new Deletions();
   readonly #expiries = new Expiries(
@@ -83,7 +83,7 @@ export class LocalData {
       this.#present = new Surface(
         life,
         this.config,
-        this.#history,
+        this.history,
         () => this.now(),
         () => this.closed,
       );
@@ -290,11 +290,8 @@ export class LocalData {
   }
 
   /** Called by the loop after each commit. */
-  changed(change: Change): void {
-    const now = this.wallClock();
-    this.#history.add(change, now);
-    // What a repair takes out is an old write.
-    if (change.from && change.from.how !== 'repair') this.levels.arrived(change.entry.stamp, now);
+  changed(change: Change, now: number): void {
+    this.history.add(change, now);
     const policy = this.bucket(change.bucket).policy.name;
     if (canExpire(policy)) this.#expiries.note(change.bucket, change.entry.key, change.cell);
     this.#watchers.tell(policy, change, () => this.now());

@@ -27,12 +27,18 @@ import { bucketsOf, heldOf, peersOf, surroundingsOf } from './status.js';
 import { quote } from './suggest.js';
 import { Subscribers } from './subscribers.js';
 import { comparisonOf } from './verify.js';
+import { Lookout } from './survey/lookout.js';
+import { Recorder } from './survey/recorder.js';
+import type { Present } from './survey/report.js';
+import type { Steward } from './survey/steward.js';
 
 /** So long a snapshot waits for buckets with a leader to be whole, milliseconds. */
 const SNAPSHOT_WITHIN_MS = 250;
 
 /** The service of the peer in this process: its data, and what it knows of the others. */
 export class LocalService extends LedData implements PeerService {
+  readonly overview: Lookout;
+  readonly #recorder = new Recorder(performance.now());
   readonly #place: Place;
   readonly #startedAt = performance.now();
   readonly #doctor: Doctor;
@@ -54,10 +60,17 @@ export class LocalService extends LedData implements PeerService {
     () => this.closed,
   );
 
-  constructor(config: Config, place: Place, lives: Lives, wallClock: () => number) {
+  constructor(config: Config, place: Place, lives: Lives, wallClock: () => number, steward?: Steward) {
     super(config, lives, wallClock);
     this.#place = place;
     this.#doctor = new Doctor(wallClock());
+    this.overview = new Lookout({
+      steward,
+      recorder: this.#recorder,
+      clock: () => Math.floor(wallClock()),
+      present: () => this.#present(),
+      enqueue: (input) => lives.life.loop?.enqueue(input),
+    });
   }
 
   get id(): PeerId {
@@ -117,8 +130,11 @@ export class LocalService extends LedData implements PeerService {
     return led ? this.freshen(name).then(() => led.whenReady(act)) : act();
   }
 
-  override changed(change: Change): void {
-    super.changed(change);
+  override changed(change: Change, at: number): void {
+    // What a repair takes out is an old write.
+    const hasTravelled = change.from !== undefined && change.from.how !== 'repair';
+    this.#recorder.changed(hasTravelled ? this.levels.arrived(change.entry.stamp, at) : undefined);
+    super.changed(change, at);
     this.#invalidations.changed(change);
     this.#snapshots.changed(change);
   }
@@ -141,7 +157,32 @@ export class LocalService extends LedData implements PeerService {
 
   /** Called by the loop. */
   delivered(delivery: Delivery): void {
-    this.#subscribers.tell(delivery);
+    if ('topic' in delivery) this.#subscribers.tell(delivery);
+    else this.overview.delivered(delivery);
+  }
+
+  override close(): void {
+    super.close();
+    this.overview.close();
+  }
+
+  #present(): Present {
+    const { replica, handle } = this.lives.life;
+    const { failure, disk } = diskOf(this.lives.disk);
+    return {
+      replica,
+      name: this.config.name,
+      url: this.#place.url,
+      clock: Math.floor(this.wallClock()),
+      version: VERSION,
+      uptimeMs: Math.round(performance.now() - this.#startedAt),
+      links: this.#links(),
+      view: handle.over ? undefined : replica.core.view,
+      history: this.history,
+      failure,
+      diskBytes: disk?.fileBytes ?? null,
+      buckets: () => this.buckets(),
+    };
   }
 
   getPeers(): PeerInfo[] {

@@ -52,7 +52,7 @@ export class PeerNode {
       server: http,
       wallClock: clock,
       opener,
-      onChange: (change) => this.service.changed(change),
+      onChange: (change, at) => this.service.changed(change, at),
       onDelivery: (delivery) => this.service.delivered(delivery),
       onNote: (note) => logNote(logger, note),
       onLoss: (error) => this.service.lost(error),

@@ -15,11 +15,13 @@ import { Snapshot } from './snapshot/snapshot.js';
 import { PeerBucket } from './peer-bucket.js';
 import { PeerData } from './peer-data.js';
 import { checkOptions, NO_OPTIONS } from './peer-input.js';
-import type { AsValue, Json, Message, OpenOptions } from './peer-types.js';
+import type { AsValue, BucketOption, Json, Message, OpenOptions } from './peer-types.js';
 import { checkSchema, type InputOf, type OutputOf, type StandardSchema } from './schema.js';
 import type { SharedConfig } from './shared-config.js';
 import { splitShared } from './split-shared.js';
 import type { PeerInfo, Status, SyncCheck } from './service.js';
+import { traceAt } from './survey/operations.js';
+import type { RecentHistory, Survey, Trace } from './survey/types.js';
 import type { TopicMessage } from './told.js';
 import { checkKey, checkString, decodeValue, encodeValue } from './values.js';
 import { WatchStream } from './watch-stream.js';
@@ -238,6 +240,30 @@ export class Peer extends PeerData {
   /** This peer and how far it is in sync with those that it is linked to. */
   status(): Status {
     return this.#node.service.status();
+  }
+
+  /** Asks all peers how they are, over the links that there are. It takes a round trip to the farthest, and a second where one does not answer. */
+  survey(options: AbortOption = NO_OPTIONS): Promise<Survey> {
+    return this.#gate.attempt(options, () => {
+      checkOptions(options, []);
+      return this.#node.service.overview.survey();
+    });
+  }
+
+  /**
+   * Who had a write after how many milliseconds, from whom, over how many hops. Each peer remembers that of its last 5,000 writes at least.
+   * @param dot as `set` answers it. @throws `ARGUMENT_INVALID`, `BUCKET_UNKNOWN`, `OVERLOADED`
+   */
+  trace(dot: string, options: BucketOption = NO_OPTIONS): Promise<Trace> {
+    return this.#gate.attempt(options, () => {
+      checkOptions(options, ['bucket']);
+      return traceAt(this.#node.service, dot, options.bucket);
+    });
+  }
+
+  /** The last ten minutes of this peer, a point for every two seconds. */
+  history(): RecentHistory {
+    return this.#node.service.overview.history();
   }
 
   /** Flushes, says goodbye to the others and releases port and store. May be called again. */

@@ -15,6 +15,7 @@ import type { Confirmation } from './quorum.js';
 import type { Invalid } from './pattern.js';
 import type { Held, Reads, Siblings, Soon } from './reads.js';
 import type { ServiceLevels } from './service-levels.js';
+import type { Overview } from './survey/overview.js';
 import type { RowChange, Told, TopicMessage } from './told.js';
 
 export type * from './reads.js';
@@ -256,6 +257,7 @@ export interface DataService extends Reads {
  * Every failure is a RumeurError.
  */
 export interface PeerService extends DataService {
+  readonly overview: Overview;
   /** @throws `ARGUMENT_INVALID` for what is no peer's url */
   addPeer(url: string): Promise<void>;
   /**

@@ -17,3 +17,6 @@ export function dotFromText(text: string): Dot {
   const [origin = '', seq] = text.split('.');
   return { origin: origin as OriginId, seq: Number(seq) };
 }
+
+/** Whether `dotToText` may have made it. */
+export const isDotText = (text: string): boolean => /^[\w-]{21}\.[1-9]\d{0,14}$/.test(text);

@@ -27,6 +27,10 @@ export interface Leadership {
   readonly voters: readonly VoterInfo[];
   /** Only while a change is not decided. */
   readonly nextVoters?: readonly VoterInfo[];
+  /** The name of who has got its vote in this term; absent while nobody has. */
+  readonly votedFor?: string;
+  /** Of a candidate: the names of those who have said yes so far. A `trial` comes first, and changes nothing. */
+  readonly ballot?: { readonly trial: boolean; readonly yes: readonly string[] };
   /** The number of the write up to which all are here and final, and how many wait for a majority behind it. */
   readonly decided: number;
   readonly undecided: number;

@@ -44,7 +44,8 @@ export interface LoopOptions {
   readonly pendingWrites: number;
   /** The wall clock, milliseconds since 1970. */
   readonly wallClock: () => number;
-  readonly onChange: (change: Change) => void;
+  /** @param at when its turn began, by the wall clock: before anybody else has heard of it from us */
+  readonly onChange: (change: Change, at: number) => void;
   readonly onDelivery: (delivery: Delivery) => void;
   readonly onNote: (note: Note) => void;
   /** The store or the replica failed: nothing more is handled. */
@@ -191,7 +192,8 @@ export class Loop {
       const input = this.#next();
       if (!input) break;
       try {
-        this.#perform(this.#replica.handle(input, this.#now()));
+        const now = this.#now();
+        this.#perform(this.#replica.handle(input, now), now);
       } catch (error) {
         this.fail(toRumeurError(error));
         return;
@@ -241,7 +243,7 @@ export class Loop {
     }, delay);
   }
 
-  #perform(step: Step): void {
+  #perform(step: Step, { wall }: Now): void {
     if (step.persist) this.#backlog.commit(step.persist);
     if (step.flushMark !== undefined) this.#tellWhenFlushed(step.flushMark);
     for (const { link, bytes } of step.sends) this.#transport?.send(link, bytes);
@@ -249,7 +251,7 @@ export class Loop {
     for (const url of step.dials) this.#transport?.dial(url);
     if (step.written) this.#answer(step.written);
     for (const reply of step.replies) this.#requests.reply(reply);
-    for (const change of step.changes) this.#options.onChange(change);
+    for (const change of step.changes) this.#options.onChange(change, wall);
     for (const delivery of step.deliveries ?? []) this.#options.onDelivery(delivery);
     for (const note of step.notes) this.#options.onNote(note);
     this.#wakeAt = step.wakeAt;

@@ -16,7 +16,7 @@ export interface SessionOptions extends ReplicaOptions {
   readonly server: LinkServer;
   /** The wall clock, milliseconds since 1970. */
   readonly wallClock: () => number;
-  readonly onChange: (change: Change) => void;
+  readonly onChange: (change: Change, at: number) => void;
   readonly onDelivery: (delivery: Delivery) => void;
   readonly onNote: (note: Note) => void;
   /** The store or the replica failed: nothing more is handled. */

@@ -21,6 +21,7 @@ const CHATTER: ReadonlySet<Message['type']> = new Set([
   'seat',
   'ballot',
   'vote',
+  'survey',
 ]);
 
 /**

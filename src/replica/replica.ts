@@ -27,6 +27,7 @@ import { Trace } from './trace/trace.js';
 import { Turn } from './turn.js';
 import type { View } from './view.js';
 import { Quorums } from './waves/quorums.js';
+import { Surveys } from './waves/surveys.js';
 import { Topics } from './waves/topics.js';
 import { Waves } from './waves/waves.js';
 import { Writes } from './writes/writes.js';
@@ -103,6 +104,7 @@ export class Replica {
       waves,
       new Topics(core, waves),
       new Quorums(core, waves),
+      new Surveys(core, waves),
       this.trace,
     ]);
     this.#receiver = new Receiver(core, this.#parts);

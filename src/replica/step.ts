@@ -1,5 +1,5 @@
 import type { RumeurError } from '../data/base/errors.js';
-import type { BucketName, LinkId, PeerId } from '../data/base/ids.js';
+import type { BucketName, LinkId, PeerId, SessionId } from '../data/base/ids.js';
 import type { Cell } from '../data/cell.js';
 import type { Dot } from '../data/dot.js';
 import type { Entry } from '../data/entry.js';
@@ -9,6 +9,7 @@ import type { Batch } from './batch.js';
 import type { Comparison } from './report.js';
 import type { Deed, Verdict } from '../data/deed.js';
 import type { Remains } from '../data/leadership.js';
+import type { Sought, SurveyReport, SurveyRequest } from '../wire/messages.js';
 
 /** One local write, or several in one commit: all of `ops` or, with an error, none. */
 export interface LocalWrite {
@@ -66,6 +67,9 @@ export type Input =
     }
   /** Tells whoever listens, at any peer, and leaves no trace. */
   | { readonly kind: 'publish'; readonly topic: string; readonly message: string }
+  /** Asks all peers how they are, and how these writes came to them; and answers who has asked so. */
+  | { readonly kind: 'survey'; readonly round: number; readonly sought: readonly Sought[] }
+  | { readonly kind: 'report'; readonly to: SessionId; readonly round: number; readonly text: string }
   /** For the leaders of buckets. */
   | { readonly kind: 'deeds'; readonly deeds: readonly AskedDeed[] }
   /** Waits until a bucket with a leader may be read here. */
@@ -153,12 +157,15 @@ export interface Change {
 }
 
 /** A message to whoever listens to its topic now. */
-export interface Delivery {
+export interface Published {
   readonly topic: string;
   /** As a value is stored. */
   readonly message: string;
   readonly from: PeerId;
 }
+
+/** What the replica only carries. */
+export type Delivery = Published | SurveyRequest | SurveyReport;
 
 /** The two times of an input. Deadlines live on the monotonic one, so that a wall clock that jumps stops nothing. */
 export interface Now {
@@ -190,7 +197,6 @@ export interface Step {
   /** Of an input of writes, what each of them has come to. */
   readonly written: readonly Written[] | undefined;
   readonly changes: readonly Change[];
-  /** Messages of topics. */
   readonly deliveries: readonly Delivery[] | undefined;
   readonly notes: readonly Note[];
   /** When given, `flushed` with this mark is to follow once all that was persisted up to this step is on the disk. */

@@ -2,7 +2,9 @@ import { MOST_INTERVALS } from '../data/policies/causal.js';
 
 /** The protocol versions that this build speaks, lowest and highest. */
 export const PROTOCOL_MIN = 4;
-export const PROTOCOL_MAX = 4;
+export const PROTOCOL_MAX = 5;
+/** The first version with surveys. */
+export const SURVEYS_SINCE = 5;
 
 /** Bounds of everything that comes from another peer. A peer's own `limits` only ever lower what it writes itself. */
 export const MAX_MESSAGE_BYTES = 17 * 2 ** 20;
@@ -61,3 +63,7 @@ export const MAX_VOTERS = 15;
 export const MAX_RENEWALS = 1024;
 /** Holders and waiters of locks in one answer. */
 export const MAX_LOCK_ROWS = 2000;
+
+/** Writes that one survey asks about, and the bytes of one answer. */
+export const MAX_SOUGHT = 64;
+export const MAX_REPORT_BYTES = 2 ** 20;

@@ -1,3 +1,4 @@
+import { Buffer } from 'node:buffer';
 import type { BucketName, OriginId } from '../data/base/ids.js';
 import { dotToText } from '../data/dot.js';
 import { count } from '../data/intervals.js';
@@ -43,8 +44,10 @@ import {
   MAX_MEMBER_ORIGINS,
   MAX_MEMBERS,
   MAX_ORIGINS,
+  MAX_REPORT_BYTES,
   MAX_SENDERS,
   MAX_SHUFFLED,
+  MAX_SOUGHT,
   MAX_VOTERS,
 } from './limits.js';
 import { MalformedMessage } from './malformed.js';
@@ -105,6 +108,11 @@ const wanted = checked(vectors, (buckets) => {
   for (const [, dots] of buckets)
     for (const [, set] of dots.entries())
       if (count(set) > MAX_GRAFT_DOTS) throw new MalformedMessage('a graft of too many writes');
+});
+
+const sought = record({ bucket, origin, seq });
+const reported = checked(content, (json) => {
+  if (Buffer.byteLength(json) > MAX_REPORT_BYTES) throw new MalformedMessage('a report without end');
 });
 
 /**
@@ -208,6 +216,8 @@ export const TABLE = {
   accepted: [38, record({ bucket, term: uint, round: uint, last: uint })],
   forward: [39, record({ bucket, request: uint, withinMs: uint, deed })],
   ruled: [40, record({ bucket, request: uint, upTo: uint, ruling })],
+  survey: [41, record({ ...wave, round: uint, sought: listOf(sought, MAX_SOUGHT) })],
+  report: [42, record({ to: session, round: uint, text: reported })],
 } satisfies Record<string, [number, unknown]>;
 
 type Table = typeof TABLE;
@@ -262,4 +272,7 @@ export type Propose = Of<'propose'>;
 export type Accepted = Of<'accepted'>;
 export type Forward = Of<'forward'>;
 export type Ruled = Of<'ruled'>;
+export type Sought = In<typeof sought>;
+export type SurveyRequest = Of<'survey'>;
+export type SurveyReport = Of<'report'>;
 export type Wave = Pick<Ask, keyof typeof wave>;

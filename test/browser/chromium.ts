@@ -1,6 +1,9 @@
 import { existsSync } from 'node:fs';
 import { chromium, type Browser } from 'playwright-core';
 
+const NONE =
+  'no Chromium found: install it (Debian: apt-get install chromium), or set RUMEUR_CHROMIUM to its executable';
+
 /** Where systems put Chromium or Chrome. */
 const USUAL_PLACES = [
   '/usr/bin/chromium',
@@ -13,10 +16,19 @@ const USUAL_PLACES = [
   'C:\\Program Files\\Google\\Chrome\\Application\\chrome.exe',
 ];
 
+/** Why tests that need a browser are skipped; it is said aloud. Never in CI, nor where one was named: there they fail without it. */
+export function whyNoBrowser(): string | undefined {
+  const { CI, RUMEUR_CHROMIUM } = process.env;
+  if (CI !== undefined || RUMEUR_CHROMIUM !== undefined || USUAL_PLACES.some((path) => existsSync(path)))
+    return undefined;
+  process.stderr.write(`SKIPPED, the tests in a browser: ${NONE}\n`);
+  return NONE;
+}
+
 /**
  * A real browser for tests. `RUMEUR_CHROMIUM` names its executable where it is in none of the usual places.
  *
- * @throws Error if there is none: a test that needs a browser fails without one, it does not pass by skipping.
+ * @throws Error if there is none
  */
 export async function launchChromium(moreArguments: readonly string[] = []): Promise<Browser> {
   const named = process.env['RUMEUR_CHROMIUM'];
@@ -24,11 +36,7 @@ export async function launchChromium(moreArguments: readonly string[] = []): Pro
     existsSync(path),
   );
   if (executablePath === undefined || (named !== undefined && executablePath !== named)) {
-    throw new Error(
-      named === undefined
-        ? 'no Chromium found: install it (Debian: apt-get install chromium), or set RUMEUR_CHROMIUM to its executable'
-        : `RUMEUR_CHROMIUM is set, but there is no ${named}`,
-    );
+    throw new Error(named === undefined ? NONE : `RUMEUR_CHROMIUM is set, but there is no ${named}`);
   }
   return chromium.launch({
     executablePath,

@@ -67,6 +67,8 @@ const TYPES: Readonly<Record<Message['type'], number | undefined>> = {
   accepted: 38,
   forward: 39,
   ruled: 40,
+  survey: 41,
+  report: 42,
 };
 
 const page = readPage('docs/PROTOCOL.md');

@@ -19,7 +19,8 @@ function open(seed: number, count: number, meshPeers = 50): SimPeer[] {
   outcomes = new Map();
   world.observer = {
     handled: (peer, _input, { deliveries = [], replies }) => {
-      for (const { message } of deliveries) heard.set(peer, [...(heard.get(peer) ?? []), message]);
+      for (const { message } of deliveries.filter((one) => 'topic' in one))
+        heard.set(peer, [...(heard.get(peer) ?? []), message]);
       for (const { request, outcome } of replies) if ('kind' in outcome) outcomes.set(request, outcome);
     },
   };

@@ -2,13 +2,14 @@ import * as z from 'zod';
 import type { ErrorBody } from '../../data/base/errors.js';
 import { VERSION } from '../../peer/version.js';
 import { ARGUMENTS } from '../operations/argument-schemas.js';
-import { ANSWERS, change, code, peerName } from '../operations/answers.js';
+import { ANSWERS, change, peerName } from '../operations/answers.js';
 import { type Components, componentsOf, refTo } from '../operations/components.js';
 import { type BucketOf, exampleCall } from '../operations/examples.js';
 import type { Signature } from '../operations/operation.js';
 import { OPTIONS, type Schema } from '../operations/options.js';
 import { type ConnectedName, EVENTS } from './table.js';
 import type { Listener } from './watches.js';
+import { code } from '../operations/shapes.js';
 
 const error = z.strictObject({
   code,

@@ -37,6 +37,8 @@ export interface HttpOptions extends MetricsOptions {
   readonly limits: ValueLimits;
   /** Other origins whose pages may ask. The guard of the server comes before. */
   readonly allowedOrigins: readonly string[];
+  /** In a demo: the urls of all its peers, to which the console talks too. */
+  readonly fellows?: readonly string[] | undefined;
   /** Told of errors that are no caller's fault. */
   readonly report: (error: RumeurError, operation: string) => void;
 }

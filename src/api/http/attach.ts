@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import { toRumeurError } from '../../data/base/errors.js';
 import type { PeerService } from '../service.js';
 import type { HttpOptions } from './app.js';
+import { ConsoleFiles } from './console.js';
 
 /** Requests of one connection that may wait behind the one that is being answered. */
 const MOST_WAITING = 100;
@@ -21,7 +22,9 @@ export function attachHttp(server: Server, service: PeerService, options: HttpOp
   };
   const prepare = (): Promise<void> =>
     (opening ??= open().catch((thrown: unknown) => options.report(toRumeurError(thrown), 'http')));
+  const files = new ConsoleFiles(options.fellows ?? [], options.report);
   const turns = new Turns((request, response) => {
+    if (files.serve(request, response)) return;
     if (handle) handle(request, response);
     else void prepare().then(() => (handle ? handle(request, response) : response.destroy()));
   });

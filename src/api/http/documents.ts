@@ -33,6 +33,7 @@ const urlOf = ({ headers, protocol, raw }: FastifyRequest): string =>
 
 const greeting = (name: string, url: string): string => `\
 This is Rumeur, a peer-to-peer gossip database; this peer is called ${name}.
+A browser shows its console at ${url}/
 Over HTTP, for example: curl ${url}/status; all that there is stands at ${url}/docs
 Clients connect with Socket.IO to ${url} (default path), for example: node cli.js --url ${url} status
 Other peers name ${url} in their config.

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { VERSION } from '../../peer/version.js';
 import { ARGUMENTS } from '../operations/argument-schemas.js';
-import { ANSWERS, change, code, held, role, row, siblings, status } from '../operations/answers.js';
+import { ANSWERS, change, held, row, siblings, status } from '../operations/answers.js';
 import { type Components, componentsOf, refTo } from '../operations/components.js';
 import { type BucketOf, exampleOf, exampleOptions } from '../operations/examples.js';
 import type { Operation } from '../operations/operation.js';
@@ -13,6 +13,7 @@ import { FEED_OPTIONS } from './changes.js';
 import { NDJSON } from './live.js';
 import type { HttpError } from './errors.js';
 import type { MonitorStatus } from './monitor.js';
+import { code, role } from '../operations/shapes.js';
 
 /** What is no operation on data or peers. */
 const PROBES = {

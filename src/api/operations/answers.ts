@@ -1,8 +1,5 @@
 import * as z from 'zod';
-import { ERROR_CODES } from '../../data/base/errors.js';
-import type { PeerId } from '../../data/base/ids.js';
-import type { Leadership, Remains } from '../../data/leadership.js';
-import { POLICIES } from '../../data/policy.js';
+import type { Remains } from '../../data/leadership.js';
 import type { BucketComparison, DifferentWrite } from '../comparison.js';
 import type { ExplainedWrite } from '../explanation.js';
 import type {
@@ -17,16 +14,14 @@ import type {
 import type { RowChange } from '../told.js';
 import type { OperationName } from './table.js';
 import type { ServiceLevels } from '../service-levels.js';
+import { history, survey, trace } from '../survey/schemas.js';
+import { code, count, id, leadership, policy } from './shapes.js';
 
 /* What is answered, as schemas: for the descriptions of the API, and for tests of what a peer answers. `satisfies` keeps them in step with the types. */
 
-const count = z.int().min(0);
-const id = z.string() as unknown as z.ZodType<PeerId>;
 const value = z.unknown().describe('any JSON');
 /** A value, or how many bytes it has where it is none that JSON can tell. */
 export const held = { value: value.optional(), bytes: count.exactOptional() };
-const policy = z.enum(POLICIES);
-export const code = z.enum(ERROR_CODES);
 const state = z.enum(['connected', 'connecting', 'suspect', 'down', 'alive']);
 const written = {
   dot: z.string().describe('the identity of the write'),
@@ -53,20 +48,6 @@ const peerInfo = z.strictObject({
   direction: z.enum(['in', 'out']).nullable(),
   known: z.enum(['config', 'added', 'gossip', 'dialed-us']),
 }) satisfies z.ZodType<PeerInfo>;
-
-export const role = z.enum(['leader', 'follower', 'candidate']);
-const leader = z.strictObject({ id, name: z.string(), url: z.string().nullable() });
-const voters = z.array(leader.extend({ linked: z.boolean() }));
-const leadership = z.strictObject({
-  role,
-  term: count,
-  leader: leader.nullable(),
-  voters,
-  nextVoters: voters.exactOptional(),
-  decided: count,
-  undecided: count,
-  warning: z.string().exactOptional(),
-}) satisfies z.ZodType<Leadership>;
 
 const bucketStatus = z.strictObject({
   policy,
@@ -289,6 +270,9 @@ export const ANSWERS = {
   ),
   verify: answer(z.array(comparison)),
   status: answer(status),
+  survey: answer(survey),
+  trace: answer(trace),
+  history: answer(history),
   lock: answer(z.strictObject({ id: z.string(), ...grant })),
   renewLock: answer(z.strictObject(grant)),
   unlock: answer(z.strictObject({ released: z.boolean() })),

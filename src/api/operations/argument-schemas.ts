@@ -100,6 +100,11 @@ export const ARGUMENTS = {
     description: `at most ${MAX_KEY_BYTES} bytes of UTF-8`,
     examples: ['orders.new'],
   },
+  dot: {
+    type: 'string',
+    description: 'the identity of a write, as `set`, `entries` and `explain` tell it',
+    examples: ['V1StGXR8_Z5jdHi6B-myT.1'],
+  },
   pattern: { type: 'string', description: '`*` stands for any characters', examples: ['orders.*'] },
   message: { description: 'any JSON, or bytes', examples: [{ id: 42 }] },
   id: { type: 'string', description: 'as `watch` has answered it', examples: ['V1StGXR8_Z5jdHi6B-myT'] },

@@ -1,5 +1,6 @@
 import { LEADER_OPERATIONS, reading } from '../leader/operations.js';
 import { ofBucket } from '../status-bucket.js';
+import { SURVEY_OPERATIONS } from '../survey/operations.js';
 import { addPeer, removePeer, verify } from './cluster.js';
 import * as data from './data.js';
 import { explain } from './explain.js';
@@ -246,6 +247,7 @@ const TABLE = [
     http: { method: 'GET', path: '/status' },
     run: ({ service }, _args, { bucket }) => ({ value: ofBucket(service.status(), bucket) }),
   },
+  ...SURVEY_OPERATIONS,
   ...LEADER_OPERATIONS,
 ] as const satisfies readonly Operation[];
 

@@ -74,7 +74,10 @@ export class Assembly {
   }
 
   get leadership(): Leadership {
-    return leadershipOf(this.hall, this.role, this.reign, this.founder.obstacle);
+    return {
+      ...leadershipOf(this.hall, this.role, this.reign, this.founder.obstacle),
+      ...this.#election.tally,
+    };
   }
 
   ballot(turn: Turn, link: Link, ballot: Ballot): void {

@@ -1,3 +1,4 @@
+import type { Leadership } from '../../data/leadership.js';
 import type { Voter } from '../../wire/founding.js';
 import type { Link } from '../../wire/link.js';
 import type { Ballot, Vote } from '../../wire/messages.js';
@@ -28,6 +29,14 @@ export class Election {
 
   get isStanding(): boolean {
     return this.#poll !== undefined;
+  }
+
+  /** How our ballot stands, for people. */
+  get tally(): Pick<Leadership, 'ballot'> {
+    if (!this.#poll) return {};
+    const { ballot, lists, yes } = this.#poll;
+    const voters = votersIn(lists).filter((voter) => yes.has(voter.seat));
+    return { ballot: { trial: ballot.trial, yes: voters.map(({ name }) => name) } };
   }
 
   /** Gives up standing for so many time-outs, and by chance up to half of one more (rule 18). */

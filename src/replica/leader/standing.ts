@@ -20,6 +20,7 @@ export function leadershipOf(
     linked: company.isPresent(voter),
   });
   const [voters = [], nextVoters] = ledger.lists.map((list) => list.map(infoOf));
+  const chosen = ledger.voters.find(({ seat }) => seat === ledger.pledge.votedFor);
   const isFleeting = !core.options.durable && ledger.voters.some(company.isSelf);
   const warning = ledger.pledge.founding
     ? (evenVotersWarning(voters.length) ?? (isFleeting ? FLEETING : undefined))
@@ -30,6 +31,7 @@ export function leadershipOf(
     leader: reign ? { id: reign.peer, name: reign.name, url: company.urlOf(reign.peer) } : null,
     voters,
     ...(nextVoters ? { nextVoters } : {}),
+    ...(chosen ? { votedFor: chosen.name } : {}),
     decided: ledger.decided,
     undecided: ledger.last - ledger.decided,
     ...(warning === undefined ? {} : { warning }),

@@ -234,6 +234,12 @@ export const MESSAGES: Readonly<Record<Message['type'], fc.Arbitrary<Message>>> 
   topic: of('topic', { ...wave, topic: key, message: fc.string({ unit: anyCharacter }) }),
   ask: of('ask', { ...wave, writes: asked, patienceMs: count }),
   holds: of('holds', { to: session, peer, buckets: rows(vector) }),
+  survey: of('survey', {
+    ...wave,
+    round: count,
+    sought: asked.map((all) => all.map(({ from, ...about }) => ({ ...about, seq: from }))),
+  }),
+  report: of('report', { to: session, round: count, text: fc.string({ unit: anyCharacter }) }),
   seat: of('seat', {
     bucket,
     seat: id,

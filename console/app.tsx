@@ -1,0 +1,160 @@
+import type { VNode } from 'preact';
+import { useLayoutEffect, useState } from 'preact/hooks';
+import type { Survey } from '../src/api/survey/types.js';
+import { Dialog } from './base/dialog.js';
+import { useKeys } from './base/hooks.js';
+import { amend, href, useRoute } from './base/route.js';
+import { Sign } from './base/sign.js';
+import { useCluster } from './cluster.js';
+import { DataPage } from './data/page.js';
+import { MeasuresPage } from './measures/page.js';
+import { NetworkPage } from './network/page.js';
+import { SimulatePage } from './simulate/page.js';
+
+const PAGES = [
+  { id: 'network', title: 'Network', Page: NetworkPage },
+  { id: 'data', title: 'Data', Page: DataPage },
+  { id: 'measures', title: 'Measures', Page: MeasuresPage },
+  { id: 'simulate', title: 'Simulate', Page: SimulatePage },
+] as const;
+
+const KEYS = [
+  ['1 2 3 4', 'Network, Data, Measures, Simulate'],
+  ['W', 'write something'],
+  ['/', 'find keys by their beginning'],
+  ['Space', 'play or pause the write that is shown'],
+  ['← →', 'one arrival back or on'],
+  ['Tab Enter', 'go through the peers, open one'],
+  ['Esc', 'close'],
+] as const;
+
+export function App(): VNode {
+  const route = useRoute();
+  const { value: seen, error } = useCluster(route.query['at']);
+  const { id, title, Page } = PAGES.find((page) => page.id === route.path[0]) ?? PAGES[0];
+  const [isHelping, setHelping] = useState(false);
+  useShortcuts(id, () => setHelping(true));
+  useLayoutEffect(() => void (document.title = `${title} · Rumeur`), [title]);
+  const isLost = error !== undefined && (id !== 'simulate' || !seen);
+  return (
+    <>
+      <header class="top">
+        <a class="brand" href={href(['network'])}>
+          <svg width="22" height="22" aria-hidden="true">
+            <circle cx="5" cy="11" r="4" />
+            <path d="M11.5 5.5a8 8 0 0 1 0 11M16 2.5a13 13 0 0 1 0 17" />
+          </svg>
+          Rumeur
+        </a>
+        <nav aria-label="Pages">
+          {PAGES.map((page) => (
+            <a key={page.id} href={href([page.id])} aria-current={page.id === id ? 'page' : undefined}>
+              {page.title}
+            </a>
+          ))}
+        </nav>
+        <div class="here">
+          {seen && <Whom survey={seen.survey} />}
+          <Theme />
+          <button class="icon" aria-label="Keys" onClick={() => setHelping(true)}>
+            ?
+          </button>
+        </div>
+      </header>
+      <main>
+        {isLost && <Lost why={error.message} />}
+        {/* What was typed there is kept. */}
+        <div hidden={isLost}>{seen && <Page route={route} {...seen} />}</div>
+      </main>
+      {isHelping && (
+        <Dialog title="Keys" onClose={() => setHelping(false)}>
+          <dl class="terms">
+            {KEYS.map(([keys, does]) => (
+              <>
+                <dt>
+                  {keys.split(' ').map((key) => (
+                    <kbd key={key}>{key}</kbd>
+                  ))}
+                </dt>
+                <dd>{does}</dd>
+              </>
+            ))}
+          </dl>
+          <button class="btn">Close</button>
+        </Dialog>
+      )}
+    </>
+  );
+}
+
+function useShortcuts(page: string, help: () => void): void {
+  const [wanted, setWanted] = useState<string | undefined>(undefined);
+  const go = (to: string, field?: string) => (): void => {
+    if (to !== page) location.assign(href([to]));
+    setWanted(field);
+  };
+  useKeys({
+    ...Object.fromEntries(PAGES.map(({ id }, i) => [i + 1, go(id)])),
+    w: go('network', '#write input'),
+    '/': go('data', '#find'),
+    '?': help,
+  });
+  useLayoutEffect(() => {
+    const field = wanted === undefined ? null : document.querySelector<HTMLInputElement>(wanted);
+    if (!field) return;
+    field.focus();
+    field.select();
+    setWanted(undefined);
+  });
+}
+
+function Whom({ survey: { self, peers, scene } }: { readonly survey: Survey }): VNode {
+  const own = peers.find(({ id }) => id === self)?.name;
+  if (!scene)
+    return (
+      <span>
+        at <b>{own}</b>
+      </span>
+    );
+  return (
+    <select
+      aria-label="The peer that this page asks"
+      value={own}
+      onChange={({ currentTarget }) => amend({ at: currentTarget.value })}
+    >
+      {scene.peers.map(({ name, state }) => (
+        <option key={name} value={name} disabled={state !== 'running'}>
+          at {name}
+        </option>
+      ))}
+    </select>
+  );
+}
+
+/** That of the system, until the other one is chosen. */
+function Theme(): VNode {
+  const { dataset } = document.documentElement;
+  useLayoutEffect(() => void (dataset['theme'] = localStorage.getItem('rumeur-theme') ?? ''), []);
+  const change = (): void => {
+    const other = matchMedia('(prefers-color-scheme: dark)').matches ? 'light' : 'dark';
+    localStorage.setItem('rumeur-theme', (dataset['theme'] = dataset['theme'] === other ? '' : other));
+  };
+  return (
+    <button class="icon" aria-label="Light or dark" onClick={change}>
+      <svg width="16" height="16" aria-hidden="true">
+        <path fill-rule="evenodd" d="M8 1a7 7 0 1 1 0 14A7 7 0 1 1 8 1zm0 1.5a5.5 5.5 0 0 0 0 11z" />
+      </svg>
+    </button>
+  );
+}
+
+/** What was true a while ago is not shown as if it were now. */
+const Lost = ({ why }: { readonly why: string }): VNode => (
+  <div class="headline" role="alert">
+    <Sign state="down" size={28} />
+    <div>
+      <h1>This page has lost its peer</h1>
+      <p>It keeps trying ({why}). Every other peer has the same console, at its own address.</p>
+    </div>
+  </div>
+);

@@ -1,0 +1,76 @@
+import { io, type Socket } from 'socket.io-client';
+import { getOrMake } from '../../src/data/base/get-or-make.js';
+import type { ErrorBody, ErrorCode } from '../../src/data/base/errors.js';
+
+const ANSWER_MS = 15_000;
+
+/** What a peer has refused, or that it could not be asked. */
+export class Refusal extends Error {
+  readonly code: ErrorCode;
+  readonly hint: string | undefined;
+
+  constructor({ code, message, hint }: ErrorBody) {
+    super(message);
+    this.code = code;
+    this.hint = hint;
+  }
+}
+
+export interface Answer<T> {
+  readonly value: T;
+  readonly found?: boolean;
+  readonly after?: string;
+  readonly context?: string | null;
+}
+
+/** One peer, by its events. It connects when it is called, and so again after the connection was lost. */
+export class Client {
+  static readonly #all = new Map<string, Client>();
+  readonly url: string;
+  readonly socket: Socket;
+  #connecting: Promise<void> | undefined;
+
+  static at(url: string): Client {
+    return getOrMake(Client.#all, url, () => new Client(url));
+  }
+
+  private constructor(url: string) {
+    this.url = url;
+    this.socket = io(url, {
+      transports: ['websocket'],
+      reconnection: false,
+      autoConnect: false,
+      timeout: 3_000,
+    });
+  }
+
+  /** @throws Refusal */
+  async call<T>(event: string, ...args: unknown[]): Promise<T> {
+    return (await this.ask<T>(event, ...args)).value;
+  }
+
+  /** With all that stands beside the value. @throws Refusal */
+  async ask<T>(event: string, ...args: unknown[]): Promise<Answer<T>> {
+    let answer: ({ ok: true } & Answer<T>) | { ok: false; error: ErrorBody };
+    try {
+      if (!this.socket.connected) await (this.#connecting ??= this.#connect());
+      answer = (await this.socket.timeout(ANSWER_MS).emitWithAck(event, ...args)) as typeof answer;
+    } catch {
+      throw new Refusal({ code: 'PEER_UNREACHABLE', message: `${new URL(this.url).host} does not answer` });
+    }
+    if (!answer.ok) throw new Refusal(answer.error);
+    return answer;
+  }
+
+  #connect(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const end = (why?: unknown): void => {
+        this.socket.off('connect', end).off('connect_error', end).off('disconnect', end);
+        this.#connecting = undefined;
+        if (why === undefined) resolve();
+        else reject(new Error('no connection', { cause: why }));
+      };
+      this.socket.on('connect', end).on('connect_error', end).on('disconnect', end).connect();
+    });
+  }
+}

@@ -1,0 +1,11 @@
+import type { Survey } from '../../src/api/survey/types.js';
+import type { Client } from './client.js';
+import type { Route } from './route.js';
+
+/** What each page gets. */
+export interface PageProps {
+  readonly route: Route;
+  /** The peer that the console talks to, and what it has last told of all. */
+  readonly client: Client;
+  readonly survey: Survey;
+}

@@ -1,0 +1,49 @@
+import { useMemo, useState } from 'preact/hooks';
+import { useWindowEvent } from './hooks.js';
+
+/** What the address says: `#/data/carts/panier:219?at=peer2`. */
+export interface Route {
+  /** The page first. */
+  readonly path: readonly string[];
+  readonly query: Query;
+}
+
+type Query = Readonly<Record<string, string | undefined>>;
+
+function present(): Route {
+  const [path = '', ...query] = location.hash.slice(2).split('?');
+  return {
+    path: path.split('/').map(decoded),
+    query: Object.fromEntries(new URLSearchParams(query.join('?'))),
+  };
+}
+
+/** An address that was typed may hold a bare %. */
+function decoded(part: string): string {
+  try {
+    return decodeURIComponent(part);
+  } catch {
+    return part;
+  }
+}
+
+/** Whom the console talks to (`at`) stays from page to page. */
+export function href(path: readonly string[], query: Query = {}): string {
+  const given = Object.entries({ at: present().query['at'], ...query }).filter(
+    (pair): pair is [string, string] => Boolean(pair[1]),
+  );
+  const rest = given.length > 0 ? `?${new URLSearchParams(given).toString()}` : '';
+  return `#/${path.map(encodeURIComponent).join('/')}${rest}`;
+}
+
+/** Changes a detail of the present address: that is no step to go back by. */
+export function amend(change: Query): void {
+  const { path, query } = present();
+  location.replace(href(path, { ...query, ...change }));
+}
+
+export function useRoute(): Route {
+  const [hash, setHash] = useState(location.hash);
+  useWindowEvent('hashchange', () => setHash(location.hash));
+  return useMemo(present, [hash]);
+}

@@ -1,0 +1,25 @@
+import type { VNode } from 'preact';
+import type { State } from './state.js';
+
+const circle = (r: number): string => `M10 ${10 - r}a${r} ${r} 0 1 1 0 ${2 * r}a${r} ${r} 0 1 1 0 ${-2 * r}`;
+
+const FORMS: Readonly<Record<State, readonly [outline: string, filled: string]>> = {
+  sync: [circle(8), circle(5)],
+  idle: [circle(8), ''],
+  behind: ['M10 2a8 8 0 1 1-8 8', circle(3.5)],
+  down: [circle(8), 'M6.5 9h7v2h-7z'],
+  both: ['M12 3a7.3 7.3 0 0 1 0 14z', 'M9 2a8 8 0 0 0 0 16z'],
+  cut: ['M7 2.6a8 8 0 0 0 0 14.8M13 2.6a8 8 0 0 1 0 14.8', 'M9.3 1h1.4v4H9.3zm0 7h1.4v4H9.3zm0 7h1.4v4H9.3z'],
+  fault: [circle(8), 'M9 5.5h2V11H9zm0 7h2v2H9z'],
+};
+
+/** The same in the headline and in the lists. The words beside it say what it means. */
+export function Sign({ state, size = 20 }: { readonly state: State; readonly size?: number }): VNode {
+  const [outline, filled] = FORMS[state];
+  return (
+    <svg class={`sign is-${state}`} width={size} height={size} viewBox="0 0 20 20" aria-hidden="true">
+      <path class="outline" d={outline} />
+      <path d={filled} />
+    </svg>
+  );
+}

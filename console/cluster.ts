@@ -1,0 +1,56 @@
+import { useRef, useState } from 'preact/hooks';
+import type { Survey } from '../src/api/survey/types.js';
+import { Client } from './base/client.js';
+import { type Polled, usePoll } from './base/hooks.js';
+
+const PAUSE_MS = 400;
+/** A survey takes a second where a peer is silent. After so long what is shown is old, milliseconds. */
+const OLD_MS = 4_000;
+
+interface Seen {
+  readonly client: Client;
+  readonly survey: Survey;
+}
+
+/**
+ * The cluster as a peer sees it: the one that has served the page. In a demo it is the one called `at`, and any other while that is
+ * stopped.
+ */
+export function useCluster(at: string | undefined): Polled<Seen> {
+  const last = useRef<Seen | undefined>(undefined);
+  const home = useRef<string | undefined>(undefined);
+  const [isOld, setOld] = useState(false);
+  const look = async (): Promise<Seen> => {
+    const running = last.current?.survey.scene?.peers.filter(({ state }) => state === 'running') ?? [];
+    const wanted = running.filter(({ name }) => name === (at ?? home.current));
+    const urls = [...wanted, ...running].map(({ name, url }) =>
+      name === home.current ? location.origin : url,
+    );
+    const isFirst = !last.current;
+    const { survey } = (last.current = await firstToAnswer([...new Set([...urls, location.origin])]));
+    home.current ??= survey.peers.find(({ id }) => id === survey.self)?.name;
+    return isFirst && at !== undefined ? look() : last.current;
+  };
+  const polled = usePoll(
+    () => {
+      const timer = setTimeout(() => setOld(true), OLD_MS + 40 * (last.current?.survey.peers.length ?? 0));
+      return look().finally(() => {
+        clearTimeout(timer);
+        setOld(false);
+      });
+    },
+    PAUSE_MS,
+    [at],
+  );
+  return isOld ? { ...polled, error: new Error('no answer so far') } : polled;
+}
+
+async function firstToAnswer([url, ...others]: readonly string[]): Promise<Seen> {
+  const client = Client.at(url as string);
+  try {
+    return { client, survey: await client.call<Survey>('survey') };
+  } catch (error) {
+    if (others.length === 0) throw error;
+    return firstToAnswer(others);
+  }
+}

@@ -1,0 +1,96 @@
+import type { VNode } from 'preact';
+import type { HistoryPoint } from '../../src/api/survey/types.js';
+
+const HEIGHT = 84;
+const LANE = 16;
+
+/** What all charts share: the points, and where each lies. */
+export interface Frame {
+  readonly points: readonly HistoryPoint[];
+  readonly width: number;
+  readonly x: (index: number) => number;
+}
+
+export interface Series {
+  readonly label: string;
+  readonly style: 'main' | 'thin' | 'other' | 'bound';
+  readonly of: (point: HistoryPoint) => number | null | undefined;
+}
+
+export interface Plot {
+  readonly series: readonly Series[];
+  readonly format: (value: number) => string;
+  readonly isLogarithmic?: boolean;
+}
+
+export function Lines({
+  frame: { points, width, x },
+  plot,
+}: {
+  readonly frame: Frame;
+  readonly plot: Plot;
+}): VNode {
+  const values = plot.series.map(({ of }) => points.map((point) => of(point) ?? NaN));
+  const most = Math.max(2, ...values.flat().filter(Number.isFinite));
+  const power = 10 ** Math.ceil(Math.log10(most));
+  const top = plot.isLogarithmic ? power : ([power / 5, (2 * power) / 5].find((one) => one >= most) ?? power);
+  const marks = plot.isLogarithmic
+    ? Array.from({ length: Math.log10(top) + 1 }, (_, i) => 10 ** i)
+    : [0, top / 2, top];
+  const y = (value: number): number =>
+    HEIGHT * (1 - (plot.isLogarithmic ? Math.log(Math.max(1, value)) / Math.log(top) : value / top));
+  // A point without neighbours is a dot.
+  const path = (all: readonly number[]): string =>
+    all
+      .map((value, i) =>
+        Number.isNaN(value)
+          ? ''
+          : `${Number.isFinite(all[i - 1]) ? 'L' : 'M'}${x(i).toFixed(1)} ${y(value).toFixed(1)}h.1`,
+      )
+      .join('');
+  return (
+    <svg height={HEIGHT + 4} aria-hidden="true">
+      {marks.map((mark) => (
+        <g key={mark} transform={`translate(0 ${y(mark)})`}>
+          <path class="grid" d={`M0 0H${width}`} />
+          <text x={width + 8} dy=".35em">
+            {plot.format(mark)}
+          </text>
+        </g>
+      ))}
+      {plot.series
+        .map(({ label, style }, i) => (
+          <path key={label} class={`series ${style}`} d={path(values[i] ?? [])} />
+        ))
+        .reverse()}
+    </svg>
+  );
+}
+
+/** A lane for each peer that was behind or away at some time. */
+export function Troubles({ frame: { points, width, x } }: { readonly frame: Frame }): VNode {
+  const names = [...new Set(points.flatMap(({ behind, away }) => [...Object.keys(behind), ...away]))].sort();
+  const spans = (is: (point: HistoryPoint) => boolean): string =>
+    points
+      .map((point, i) =>
+        !is(point)
+          ? ''
+          : `${i > 0 && is(points[i - 1] as HistoryPoint) ? '' : `M${Math.max(0, x(i - 1))} 0`}H${x(i)}`,
+      )
+      .join('');
+  return (
+    <svg height={Math.max(1, names.length) * LANE} aria-hidden="true">
+      {names.length === 0 && <text y="14">nobody, in all this time</text>}
+      {names.map((name, i) => (
+        <g key={name} transform={`translate(0 ${(i + 0.5) * LANE})`}>
+          <path class="grid" d={`M0 0H${width}`} />
+          <path class="span away" d={spans(({ away }) => away.includes(name))} />
+          <path class="span" d={spans(({ behind }) => Object.hasOwn(behind, name))} />
+          <text x={width + 8} dy=".35em">
+            {name}
+          </text>
+        </g>
+      ))}
+    </svg>
+  );
+}

@@ -1,0 +1,117 @@
+import type { Brief, Survey, SurveyedPeer } from '../../src/api/survey/types.js';
+import type { Leadership } from '../../src/data/leadership.js';
+import type { State } from '../base/state.js';
+import { duration, figure, lasting, sum } from '../base/words.js';
+
+/* What follows from a survey. The headline, the map and the lists all go by these, and so agree. */
+
+/** A write that takes less is on its way, milliseconds. */
+const BEHIND_MS = 1_000;
+/** From here on a clock decides which of two writes is taken for the later one, milliseconds. */
+const CLOCK_OFF_MS = 2_000;
+
+export type Answering = SurveyedPeer & { readonly status: Brief };
+
+export const answering = ({ peers }: Survey): Answering[] =>
+  peers.filter((peer): peer is Answering => peer.status !== null);
+export const namesOf = (peers: readonly { readonly name: string }[]): string[] =>
+  peers.map(({ name }) => name);
+export const namesById = ({ peers }: Survey): Map<string, string> =>
+  new Map(peers.map(({ id, name }) => [id, name]));
+export const lackOf = ({ lacks }: SurveyedPeer): number => sum(Object.values(lacks));
+export const isBehind = (peer: SurveyedPeer): boolean => peer.behindMs >= BEHIND_MS && lackOf(peer) > 0;
+export const hasWrongClock = ({ clockAheadMs }: SurveyedPeer): boolean =>
+  Math.abs(clockAheadMs) >= CLOCK_OFF_MS;
+export const clockOf = ({ clockAheadMs: ms }: SurveyedPeer): string =>
+  `${duration(1_000 * Math.round(Math.abs(ms) / 1_000))} ${ms > 0 ? 'ahead' : 'behind'}`;
+
+/** Those that can reach each other, the largest group first. A peer that has failed has no links, and that is no cut. */
+export function groupsOf(survey: Survey): Answering[][] {
+  let groups: Answering[][] = [];
+  const knows = (a: Answering, b: Answering): boolean => a.status.links.some(({ peer }) => peer === b.id);
+  const all = answering(survey).filter(({ status }) => !status.failure || status.links.length > 0);
+  for (const peer of all) {
+    const joined = groups.filter((group) => group.some((other) => knows(peer, other) || knows(other, peer)));
+    groups = [...groups.filter((group) => !joined.includes(group)), [...joined.flat(), peer]];
+  }
+  const byPlace = (a?: Answering, b?: Answering): number =>
+    all.indexOf(a as Answering) - all.indexOf(b as Answering);
+  return groups
+    .map((group) => group.sort(byPlace))
+    .sort((a, b) => b.length - a.length || byPlace(a[0], b[0]));
+}
+
+export interface Condition {
+  readonly state: State;
+  /** Absent where all is well. */
+  readonly note?: string;
+}
+
+/** @param groups as `groupsOf` makes them */
+export function conditionOf(
+  peer: SurveyedPeer,
+  { scene }: Survey,
+  groups: readonly (readonly SurveyedPeer[])[],
+): Condition {
+  const { status, name, silentMs } = peer;
+  const lack = lackOf(peer);
+  const played = scene?.peers.find((one) => one.name === name)?.state ?? 'running';
+  if (!status)
+    return { state: 'down', note: played === 'running' ? `silent for ${lasting(silentMs)}` : played };
+  if (status.failure)
+    return { state: 'fault', note: status.failure.code === 'DISK_FULL' ? 'disk full' : 'takes no writes' };
+  if (!groups[0]?.includes(peer))
+    return { state: 'cut', note: lack > 0 ? `cut off, lacks ${figure(lack)}` : 'cut off' };
+  if (hasWrongClock(peer)) return { state: 'fault', note: `clock ${clockOf(peer)}` };
+  if (isBehind(peer)) return { state: 'behind', note: `${figure(lack)} behind` };
+  const refused = status.links.filter((link) => link.refused);
+  return 2 * refused.length > status.links.length
+    ? { state: 'fault', note: 'a bucket differs' }
+    : { state: 'sync' };
+}
+
+/** A bucket with a leader, from what all say of it. */
+export interface Realm {
+  readonly bucket: string;
+  /** What each has said, by id, and who knows most. */
+  readonly views: ReadonlyMap<string, Leadership>;
+  readonly latest: Leadership;
+  readonly needed: number;
+  /** The names of the voters in each group that has some. */
+  readonly sides: readonly (readonly string[])[];
+  /** Only one that has a majority within reach, and how many of those may still fail. */
+  readonly leader: Answering | undefined;
+  readonly spare: number;
+}
+
+export function realmsOf(survey: Survey, groups: readonly (readonly Answering[])[]): Realm[] {
+  const peers = answering(survey);
+  const buckets = new Set(peers.flatMap(({ status }) => Object.keys(status.buckets)));
+  return [...buckets].flatMap((bucket) => {
+    const said = peers
+      .flatMap((peer) => {
+        const view = peer.status.buckets[bucket]?.leadership;
+        return view ? { peer, view } : [];
+      })
+      .sort(({ view: a }, { view: b }) => b.term - a.term || b.decided - a.decided);
+    if (!said[0]) return [];
+    const latest = said[0].view;
+    const needed = (latest.voters.length >> 1) + 1;
+    const spareAt = ({ voters }: Leadership): number =>
+      voters.filter(({ linked, id }) => linked && peers.some((peer) => peer.id === id)).length - needed;
+    const reign = said.find(({ view }) => view.role === 'leader' && spareAt(view) >= 0);
+    const sides = groups.map((group) =>
+      namesOf(group.filter(({ id }) => latest.voters.some((voter) => voter.id === id))),
+    );
+    const views = new Map(said.map(({ peer, view }) => [peer.id, view]));
+    return {
+      bucket,
+      views,
+      latest,
+      needed,
+      sides: sides.filter((side) => side.length > 0),
+      leader: reign?.peer,
+      spare: reign ? spareAt(reign.view) : 0,
+    };
+  });
+}

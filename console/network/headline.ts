@@ -1,0 +1,264 @@
+import type { Survey, SurveyedPeer } from '../../src/api/survey/types.js';
+import type { State } from '../base/state.js';
+import { duration, figure, lasting, listed, many, sum } from '../base/words.js';
+import {
+  type Answering,
+  answering,
+  clockOf,
+  groupsOf,
+  hasWrongClock,
+  isBehind,
+  lackOf,
+  namesOf,
+  realmsOf,
+} from './facts.js';
+
+/** What helps. */
+export type Remedy =
+  | { readonly do: 'heal' }
+  | { readonly do: 'start' | 'look'; readonly peer: string }
+  | { readonly do: 'settle'; readonly bucket: string };
+
+export interface Finding {
+  readonly state: State;
+  readonly sentence: string;
+  readonly detail: string;
+  readonly remedy?: Remedy | undefined;
+}
+
+interface Cluster {
+  readonly survey: Survey;
+  readonly up: readonly Answering[];
+  readonly groups: readonly (readonly Answering[])[];
+}
+
+type Check = (cluster: Cluster) => Finding | undefined;
+
+const lookAt = ({ name }: SurveyedPeer): Remedy => ({ do: 'look', peer: name });
+const verb = (subjects: readonly unknown[], one: string, several: string): string =>
+  subjects.length === 1 ? one : several;
+
+const cut: Check = ({ survey, groups }) => {
+  const [main = [], [apart, ...beside] = []] = groups;
+  if (!apart) return undefined;
+  const isAlone = groups.length === 2 && beside.length === 0 && main.length > 1;
+  const sizes = listed(
+    groups.map(({ length }) => String(length)),
+    Infinity,
+  );
+  return {
+    state: 'cut',
+    sentence: isAlone
+      ? `${apart.name} is cut off from the others`
+      : `The network is cut in ${groups.length === 2 ? 'two' : groups.length}: ${sizes} peers`,
+    detail:
+      'Each side goes on reading and writing. When they meet again each fetches what it lacks; where two have changed the same key, the policy of its bucket decides.',
+    remedy: survey.scene?.links.some((link) => link.cut) ? { do: 'heal' } : lookAt(apart),
+  };
+};
+
+const failed: Check = ({ up }) => {
+  const all = up.filter(({ status }) => status.failure);
+  const [first] = all;
+  if (!first) return undefined;
+  const areFull = all.every(({ status }) => status.failure?.code === 'DISK_FULL');
+  const who = listed(namesOf(all));
+  return {
+    state: 'fault',
+    sentence: areFull
+      ? verb(all, `The disk of ${who} is full`, `The disks of ${who} are full`)
+      : `${who} ${verb(all, 'takes', 'take')} no writes`,
+    detail: areFull
+      ? 'Nothing can be written there. Make room: it goes on by itself.'
+      : `${first.name} says: ${first.status.failure?.message}.`,
+    remedy: lookAt(first),
+  };
+};
+
+/** Who is silent may be down or beyond a cut: only a steward knows. */
+const silent: Check = ({ survey: { peers, scene } }) => {
+  const all = peers.filter(({ status }) => !status);
+  const [first] = all;
+  if (!first) return undefined;
+  const played = all.map(({ name }) => scene?.peers.find((one) => one.name === name)?.state);
+  const ended = all.find((_, i) => played[i] === 'stopped' || played[i] === 'killed');
+  const isKnown = played.every((state) => state !== undefined && state !== 'running');
+  const what = !isKnown ? 'out of reach' : ended ? 'down' : 'starting';
+  const comeBack = verb(
+    all,
+    'It fetches what it has missed when it is back.',
+    'They fetch what they have missed when they are back.',
+  );
+  return {
+    state: 'down',
+    sentence: verb(
+      all,
+      `${first.name} is ${what}${what === 'starting' ? '' : `, for ${lasting(first.silentMs)}`}`,
+      `${all.length} of ${peers.length} peers are ${what}: ${listed(namesOf(all))}`,
+    ),
+    detail: isKnown
+      ? comeBack
+      : `Down, beyond a cut, or without a disk to write on: from here these look the same. ${comeBack}`,
+    remedy: ended ? { do: 'start', peer: ended.name } : lookAt(first),
+  };
+};
+
+const leaderless: Check = ({ survey, groups }) => {
+  const realm = realmsOf(survey, groups).find(({ leader }) => !leader);
+  if (!realm) return undefined;
+  const { bucket, latest, needed, sides } = realm;
+  const most = Math.max(0, ...sides.map(({ length }) => length));
+  const why =
+    most >= needed
+      ? 'One is being elected'
+      : `It takes ${needed} of its ${latest.voters.length} voters, and no more than ${most} can reach each other`;
+  return {
+    state: 'both',
+    sentence: `The bucket ${bucket} has no leader${survey.scene || survey.peers.every(({ status }) => status) ? '' : ' within reach'}`,
+    detail: `${latest.voters.length === 0 ? `As it says, ${latest.warning}` : why}. Until then it is read, and takes no writes.`,
+  };
+};
+
+const refused: Check = ({ up }) => {
+  const refusals = (peer: Answering): [string, string][] =>
+    peer.status.links.flatMap((link) => Object.entries(link.refused ?? {}));
+  const share = (peer: Answering): number => refusals(peer).length / Math.max(1, peer.status.links.length);
+  const [odd] = up.toSorted((a, b) => share(b) - share(a));
+  const [refusal] = odd ? refusals(odd) : [];
+  if (!odd || !refusal) return undefined;
+  const [bucket, why] = refusal;
+  const policies = new Set(up.flatMap(({ status }) => status.buckets[bucket]?.policy ?? []));
+  return {
+    state: 'fault',
+    sentence:
+      policies.size > 1
+        ? `${odd.name} has another policy for the bucket ${bucket}`
+        : `${odd.name} does not share the bucket ${bucket}`,
+    detail: `Nothing of it is replicated between those who disagree. ${odd.name} says: ${why}.`,
+    remedy: lookAt(odd),
+  };
+};
+
+const wrongClock: Check = ({ up }) => {
+  const all = up.filter(hasWrongClock);
+  const [first] = all;
+  return (
+    first && {
+      state: 'fault',
+      sentence: verb(
+        all,
+        `The clock of ${first.name} is ${clockOf(first)}`,
+        `The clocks of ${listed(namesOf(all))} are off`,
+      ),
+      detail:
+        'Of two writes the wrong one may win, and writes from too far in the future are held back. Set it right, with NTP for instance.',
+      remedy: lookAt(first),
+    }
+  );
+};
+
+const behind: Check = ({ up }) => {
+  const all = up.filter(isBehind).sort((a, b) => b.behindMs - a.behindMs);
+  const [first] = all;
+  if (!first) return undefined;
+  const lacks = Object.entries(first.lacks).map(([bucket, count]) => `${figure(count)} in ${bucket}`);
+  return {
+    state: 'behind',
+    sentence: verb(
+      all,
+      `${first.name} is ${many(lackOf(first), 'write')} behind, for ${lasting(first.behindMs)}`,
+      `${listed(namesOf(all))} are behind, for up to ${lasting(first.behindMs)}`,
+    ),
+    detail: `${first.name} lacks ${listed(lacks)}. It fetches them by itself, as fast as its links and its disk allow.`,
+    remedy: lookAt(first),
+  };
+};
+
+/** The same writes must make the same data. */
+const diverged: Check = ({ up }) => {
+  for (const [bucket, { policy }] of Object.entries(up[0]?.status.buckets ?? {})) {
+    const level = up.filter(
+      ({ status, lacks }) => status.buckets[bucket]?.policy === policy && !Object.hasOwn(lacks, bucket),
+    );
+    const hashes = level.map(({ status }) => status.buckets[bucket]?.hash);
+    const alike = hashes.map((hash) => hashes.filter((other) => other === hash).length);
+    const odd = level[alike.indexOf(Math.min(...alike))];
+    if (!odd || alike[0] === level.length) continue;
+    const detail =
+      'It has the same writes as the others. The peers repair that by themselves; comparing names the keys.';
+    return {
+      state: 'fault',
+      sentence: `${odd.name} holds other data in ${bucket}`,
+      detail,
+      remedy: lookAt(odd),
+    };
+  }
+  return undefined;
+};
+
+const ownBuckets = ({ survey, up }: Cluster) =>
+  Object.entries(up.find(({ id }) => id === survey.self)?.status.buckets ?? {});
+
+const undecided: Check = (cluster) => {
+  const all = ownBuckets(cluster).filter(([, { conflicts = 0 }]) => conflicts > 0);
+  const keys = sum(all.map(([, { conflicts = 0 }]) => conflicts));
+  return (
+    all[0] && {
+      state: 'both',
+      sentence: `${keys === 1 ? 'One key has' : `${figure(keys)} keys have`} more than one value`,
+      detail: `In ${listed(all.map(([name]) => name))} values were written by those who had not seen each other’s. All are kept until somebody chooses.`,
+      remedy: { do: 'settle', bucket: all[0][0] },
+    }
+  );
+};
+
+function allIsWell(cluster: Cluster): Finding {
+  const { up, survey } = cluster;
+  const buckets = ownBuckets(cluster);
+  const keys = sum(buckets.map(([, bucket]) => bucket.keys));
+  const isMoving = up.some((peer) => lackOf(peer) > 0);
+  const held = `${many(keys, 'key')} in ${many(buckets.length, 'bucket')}.`;
+  if (up.length === 1)
+    return {
+      state: 'idle',
+      sentence: `${up[0]?.name} is running alone`,
+      detail: `${held} Name its address in the config of another peer, and they will share them.`,
+    };
+  if (keys === 0 && !isMoving && survey.writes.length === 0)
+    return {
+      state: 'idle',
+      sentence: `${up.length} peers are running, and hold nothing yet`,
+      detail: 'Write something, and watch it reach the others.',
+    };
+  const ms = survey.writes.find((write) => write.holders === up.length && write.ms !== null)?.ms ?? null;
+  const all = up.length === 2 ? 'Both peers' : `All ${up.length} peers`;
+  return {
+    state: 'sync',
+    // Under load they are equal for moments only: the sentence must not flicker.
+    sentence:
+      isMoving || survey.writesPerSecond >= 10
+        ? `${all} are linked, and writes are on their way`
+        : `${all} hold the same data`,
+    detail: ms === null ? held : `${held} A recent write was everywhere after ${duration(ms)}.`,
+  };
+}
+
+/** The worst first, and a cause before what follows from it. */
+const CHECKS: readonly Check[] = [
+  cut,
+  failed,
+  silent,
+  leaderless,
+  refused,
+  diverged,
+  wrongClock,
+  behind,
+  undecided,
+];
+
+/** All that is wrong with a cluster, or that nothing is. The first is the headline. */
+export function findingsOf(survey: Survey): [Finding, ...Finding[]] {
+  const cluster = { survey, up: answering(survey), groups: groupsOf(survey) };
+  const [worst = allIsWell(cluster), ...others] = CHECKS.flatMap((check) => check(cluster) ?? []);
+  return [worst, ...others];
+}

@@ -1,0 +1,39 @@
+import type { Survey } from '../../src/api/survey/types.js';
+import { duration, figure } from '../base/words.js';
+import type { MapLink } from '../picture/model.js';
+import { answering, namesById } from './facts.js';
+
+export interface NamedLink extends MapLink {
+  readonly names: readonly [string, string];
+  /** How it is, in a few words. */
+  readonly note: string;
+}
+
+/** Each once: those that peers tell of, and in a demo also those that are cut or lack an end. */
+export function linksOf(survey: Survey): NamedLink[] {
+  const names = namesById(survey);
+  const links = new Map<string, NamedLink>();
+  const keyOf = (a: string, b: string): string => (a < b ? `${a} ${b}` : `${b} ${a}`);
+  const put = (a: string, b: string, state: MapLink['state'], note: string): void => {
+    const [one, other] = [names.get(a), names.get(b)];
+    if (one === undefined || other === undefined) return;
+    links.set(keyOf(a, b), {
+      ends: [a, b],
+      names: [one, other],
+      state,
+      note,
+      title: `${one} – ${other}: ${note}`,
+    });
+  };
+  for (const { id, status } of answering(survey))
+    for (const { peer, rttMs } of status.links)
+      if (!links.has(keyOf(id, peer)))
+        put(id, peer, 'up', rttMs === null ? 'linked' : `${figure(rttMs)} ms round trip`);
+  for (const { ends, cut, delayMs } of survey.scene?.links ?? []) {
+    const [a = '', b = ''] = ends.map((end) => survey.peers.find(({ name }) => name === end)?.id);
+    if (cut) put(a, b, 'cut', 'cut');
+    else if (delayMs > 0) put(a, b, 'slow', `slowed by ${duration(delayMs)}`);
+    else if (!links.has(keyOf(a, b))) put(a, b, 'gone', 'not linked');
+  }
+  return [...links.values()];
+}

@@ -1,0 +1,89 @@
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import type { BucketComparison } from '../../src/api/comparison.js';
+import type { Move } from '../../src/api/survey/scene.js';
+import type { SurveyedPeer } from '../../src/api/survey/types.js';
+import { Problem, useAction } from '../base/action.js';
+import { Client } from '../base/client.js';
+import { Dialog } from '../base/dialog.js';
+import type { PageProps } from '../base/page.js';
+import { listed, many } from '../base/words.js';
+
+const LABELS = { start: 'Start', stop: 'Stop', kill: 'kill -9' };
+
+export function PeerActions({
+  peer,
+  survey,
+  client,
+  play,
+}: PageProps & { readonly peer: SurveyedPeer; readonly play: (move: Move) => void }): VNode {
+  const { id, name, status } = peer;
+  const action = useAction();
+  const [compared, setCompared] = useState<readonly BucketComparison[] | undefined>(undefined);
+  const [isEvicting, setEvicting] = useState(false);
+  const actor = survey.scene?.peers.find((one) => one.name === name);
+  const moves = !actor ? [] : actor.state === 'running' ? (['stop', 'kill'] as const) : (['start'] as const);
+  // Data are compared over a link. Where the page can talk to the peer itself, over all of its links.
+  const itself = id === survey.self ? client : actor && Client.at(actor.url);
+  const canCompare = status && (itself ?? status.links.some((link) => link.peer === survey.self));
+  const compare = async (): Promise<void> =>
+    setCompared(await (itself ?? client).call<BucketComparison[]>('verify', itself ? {} : { peer: id }));
+  return (
+    <>
+      <div class="actions">
+        {moves.map((move, i) => (
+          <button key={i} class="btn small" onClick={() => play({ do: move, peer: name })}>
+            {LABELS[move]}
+          </button>
+        ))}
+        {canCompare && (
+          <button class="btn small" onClick={() => action.run(compare)}>
+            {action.isBusy ? 'Comparing…' : 'Compare data'}
+          </button>
+        )}
+        {status && !canCompare && <small>No link to it from here: its own console compares its data.</small>}
+        {!status && !actor && (
+          <button class="btn small" onClick={() => setEvicting(true)}>
+            It will not come back…
+          </button>
+        )}
+      </div>
+      <div role="status">{compared && linesOf(compared).map((line) => <p key={line}>{line}</p>)}</div>
+      <Problem error={action.error} />
+      {isEvicting && (
+        <Dialog title={`Evict ${name}?`} onClose={() => setEvicting(false)}>
+          <p class="soft">
+            Deleted keys are remembered until every peer has heard of it: they will no longer wait for {name}.
+            No peer lets it in again until somebody adds it with addPeer.
+          </p>
+          <div class="actions">
+            <button class="btn">Keep waiting</button>
+            <button
+              class="btn main"
+              onClick={() => action.run(() => client.call('removePeer', id, { evict: id !== peer.url }))}
+            >
+              Evict
+            </button>
+          </div>
+        </Dialog>
+      )}
+    </>
+  );
+}
+
+function linesOf(all: readonly BucketComparison[]): string[] {
+  if (all.length === 0) return ['It has no link: there is nobody to compare with.'];
+  const odd = all.filter(({ result }) => result !== 'equal');
+  const whom = listed([...new Set(all.map(({ name, peer }) => name ?? peer))]);
+  if (odd.length === 0)
+    return [
+      `Equal with ${whom}, entry by entry, in ${many(new Set(all.map(({ bucket }) => bucket)).size, 'bucket')}.`,
+    ];
+  return odd.map(({ bucket, name, peer, result, reason, examples }) => {
+    const what =
+      result === 'lagging'
+        ? 'equal but for writes on their way'
+        : `${result}: ${reason ?? listed(examples.map(({ key }) => key))}`;
+    return `${bucket} with ${name ?? peer}: ${what}`;
+  });
+}

@@ -1,0 +1,55 @@
+import { useEffect, useState } from 'preact/hooks';
+import type { Trace, WriteName } from '../../src/api/survey/types.js';
+import { useLatest, usePoll } from '../base/hooks.js';
+import type { PageProps } from '../base/page.js';
+import { amend } from '../base/route.js';
+import { type Playhead, usePlay } from '../picture/playhead.js';
+
+/** So long a write is shown at least before a newer one takes its place, milliseconds. */
+const DWELL_MS = 4_000;
+
+/** As the address has it. */
+export const idOf = ({ bucket, dot }: WriteName): string => `${bucket}.${dot}`;
+
+interface Shown {
+  readonly trace: Trace | undefined;
+  readonly error: Error | undefined;
+  /** Plays this one now, and goes on with those that come later. */
+  readonly show: (write: WriteName) => void;
+}
+
+/** The write that is played: the one in the address, else the latest, as soon as the one before has been played to its end. */
+export function useShown({ client, survey, route }: PageProps, head: Playhead): Shown {
+  const latest = survey.writes[0] && idOf(survey.writes[0]);
+  const [followed, setFollowed] = useState({ id: latest, since: performance.now() });
+  useEffect(() => {
+    const isOver =
+      followed.id === undefined || (head.place === 1 && performance.now() - followed.since > DWELL_MS);
+    if (isOver && latest !== undefined && latest !== followed.id)
+      setFollowed({ id: latest, since: performance.now() });
+  }, [survey]);
+  const id = route.query['write'] ?? followed.id;
+  const { value: trace, error } = usePoll(
+    async (): Promise<Trace | undefined> => {
+      if (id === undefined) return undefined;
+      const known = last.current;
+      if (known && idOf(known) === id && known.holders >= survey.peers.length) return known;
+      const parts = id.split('.');
+      return client.call<Trace>('trace', parts.slice(-2).join('.'), { bucket: parts.slice(0, -2).join('.') });
+    },
+    400,
+    [id],
+  );
+  const last = useLatest(trace);
+  // Again when it has come further, as after a cut.
+  usePlay(
+    head,
+    trace && `${idOf(trace)} ${trace.holders}`,
+    trace?.arrivals.flatMap(({ ms }) => ms ?? []) ?? [],
+  );
+  const show = (write: WriteName): void => {
+    setFollowed({ id: idOf(write), since: performance.now() });
+    amend({ write: undefined });
+  };
+  return { trace, error, show };
+}

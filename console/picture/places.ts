@@ -1,0 +1,55 @@
+import { getOrMake } from '../../src/data/base/get-or-make.js';
+import type { Arrival, Point } from './model.js';
+
+/** Where peers are drawn, within a circle of radius 1; `rings`: the radius of each hop, where they are arranged so. */
+export interface Places {
+  readonly at: ReadonlyMap<string, Point>;
+  readonly rings: readonly number[];
+}
+
+const polar = (turns: number, radius: number): Point => [
+  radius * Math.sin(2 * Math.PI * turns),
+  -radius * Math.cos(2 * Math.PI * turns),
+];
+
+/** Like the hours of a clock: a peer stays where it is, whatever becomes of its links. */
+export const onRing = (ids: readonly string[]): Places => ({
+  at: new Map(ids.map((id, i) => [id, polar(i / ids.length, ids.length > 1 ? 1 : 0)])),
+  rings: [],
+});
+
+/** The writer in the middle, each hop a ring further out, each branch in a wedge as wide as its leaves are many. Who is in no branch is outside. */
+export function byHops(ids: readonly string[], arrivals: readonly Arrival[]): Places {
+  const root = arrivals.find(({ hops }) => hops === 0);
+  if (!root) return onRing(ids);
+  const children = new Map<string | null, string[]>();
+  const known = arrivals.filter(({ hops }) => hops !== null);
+  for (const { peer, from } of known) getOrMake(children, from, () => []).push(peer);
+  const leaves = (id: string): number =>
+    children.get(id)?.reduce((sum, child) => sum + leaves(child), 0) ?? 1;
+  const deepest = Math.max(...known.map(({ hops }) => hops ?? 0));
+  const radius = (hops: number): number =>
+    (hops / Math.max(1, deepest + Number(known.length < ids.length))) ** 0.8;
+  const at = new Map<string, Point>();
+  const put = (id: string, hops: number, from: number, width: number): void => {
+    at.set(id, polar(from + width / 2, radius(hops)));
+    let next = from;
+    for (const child of children.get(id) ?? []) {
+      const share = (width * leaves(child)) / leaves(id);
+      put(child, hops + 1, next, share);
+      next += share;
+    }
+  };
+  // The top is left to the numbers of the rings.
+  put(root.peer, 0, 0.03, 0.94);
+  const others = ids.filter((id) => !at.has(id));
+  for (const [i, id] of others.entries()) at.set(id, polar((i + 0.5) / others.length, 1));
+  return { at, rings: Array.from({ length: deepest }, (_, i) => radius(i + 1)) };
+}
+
+/** Whether the line from a to b crosses that from c to d. */
+export function crosses(a: Point, b: Point, c: Point, d: Point): boolean {
+  const side = (p: Point, q: Point, r: Point): number =>
+    Math.sign((q[0] - p[0]) * (r[1] - p[1]) - (q[1] - p[1]) * (r[0] - p[0]));
+  return side(a, b, c) !== side(a, b, d) && side(c, d, a) !== side(c, d, b);
+}

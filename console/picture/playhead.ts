@@ -1,0 +1,76 @@
+import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
+import { TimeScale } from './time-scale.js';
+
+/** The one handle that moves maps and time lines. Only what listens to it is drawn anew in each frame. */
+export class Playhead {
+  /** How long the whole line is played, milliseconds. */
+  readonly lastsMs: number;
+  scale = new TimeScale([]);
+  /** From 0 to 1. */
+  place = 1;
+  #frame: number | undefined;
+  readonly #listeners = new Set<() => void>();
+
+  constructor(lastsMs: number) {
+    this.lastsMs = lastsMs;
+  }
+
+  get isPlaying(): boolean {
+    return this.#frame !== undefined;
+  }
+
+  /** Stops there. */
+  seek(place: number): void {
+    if (this.#frame !== undefined) cancelAnimationFrame(this.#frame);
+    this.#frame = undefined;
+    this.#move(place);
+  }
+
+  /** Who wants no motion is shown the end, and steps. */
+  play(from: number): void {
+    if (matchMedia('(prefers-reduced-motion: reduce)').matches) return this.seek(1);
+    this.seek(from);
+    const begunAt = performance.now();
+    const advance = (now: number): void => {
+      const place = Math.min(1, from + Math.max(0, now - begunAt) / this.lastsMs);
+      this.#frame = place < 1 ? requestAnimationFrame(advance) : undefined;
+      this.#move(place);
+    };
+    advance(begunAt);
+  }
+
+  readonly toggle = (): void => (this.isPlaying ? this.seek(this.place) : this.play(this.place % 1));
+  readonly back = (): void =>
+    this.seek(
+      this.scale.places.findLast((place) => place < Math.min(this.place, this.scale.places.at(-1) ?? 1)) ?? 0,
+    );
+  readonly on = (): void => this.seek(this.scale.places.find((place) => place > this.place) ?? 1);
+
+  listen(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  #move(place: number): void {
+    this.place = place;
+    for (const listener of this.#listeners) listener();
+  }
+}
+
+export function usePlayhead(lastsMs: number): Playhead {
+  const head = useMemo(() => new Playhead(lastsMs), [lastsMs]);
+  useLayoutEffect(() => () => head.seek(1), [head]);
+  return head;
+}
+
+/** Lays these moments out, and plays them whenever `subject` is another. */
+export function usePlay(head: Playhead, subject: unknown, moments: readonly number[]): void {
+  head.scale = useMemo(() => new TimeScale(moments), [moments.join()]);
+  useLayoutEffect(() => (moments.length > 1 ? head.play(0) : head.seek(1)), [subject]);
+}
+
+/** Has a component drawn anew whenever the handle moves, or only when `watched` tells something else. */
+export function useMoves(head: Playhead, watched: () => unknown = () => head.place): void {
+  const [, setSeen] = useState<unknown>(undefined);
+  useLayoutEffect(() => head.listen(() => setSeen(watched())));
+}

@@ -1,0 +1,54 @@
+/** A silence is cut short where it is longer than this, milliseconds, and than twice all that came before it. */
+const SILENCE_MS = 300;
+/** Of the whole line, what the last arrival leaves free. */
+const MARGIN = 0.05;
+
+export interface Silence {
+  readonly from: number;
+  readonly to: number;
+  readonly ms: number;
+}
+
+/** Lays the moments of a write out on a line from 0 to 1. A minute behind a cut must not squeeze the 10 ms before it into a dot. */
+export class TimeScale {
+  /** The moments, rising from 0, and their places. */
+  readonly moments: readonly number[];
+  readonly places: readonly number[];
+  readonly silences: readonly Silence[];
+  /** Milliseconds that the whole line stands for, outside of silences. */
+  readonly length: number;
+
+  constructor(times: readonly number[]) {
+    this.moments = [...new Set([0, ...times])].sort((a, b) => a - b);
+    const steps = this.moments.map((ms, i) => ms - (this.moments[i - 1] ?? 0));
+    let busy = 0;
+    const areSilent = steps.map((step) => {
+      const isSilent = step > Math.max(SILENCE_MS, 2 * busy);
+      if (!isSilent) busy += step;
+      return isSilent;
+    });
+    let end = 0;
+    const ends = steps.map((step, i) => (end += areSilent[i] ? Math.max(1, busy / 2) : step));
+    this.length = Math.max(1, end) / (1 - MARGIN);
+    this.places = ends.map((at) => at / this.length);
+    this.silences = steps.flatMap((ms, i) =>
+      areSilent[i] ? { from: this.places[i - 1] ?? 0, to: this.places[i] ?? 0, ms } : [],
+    );
+  }
+
+  /** What has no time is at the end. */
+  placeOf(ms: number | null): number {
+    return ms === null ? 1 : between(this.moments, this.places, ms);
+  }
+
+  timeAt(place: number): number {
+    return between(this.places, this.moments, place);
+  }
+}
+
+function between(xs: readonly number[], ys: readonly number[], x: number): number {
+  const next = xs.findIndex((one) => one > x);
+  if (next <= 0) return ys.at(next) ?? 0;
+  const [x0 = 0, x1 = 0, y0 = 0, y1 = 0] = [xs[next - 1], xs[next], ys[next - 1], ys[next]];
+  return y0 + ((y1 - y0) * (x - x0)) / (x1 - x0);
+}

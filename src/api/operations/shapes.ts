@@ -1,0 +1,28 @@
+import * as z from 'zod';
+import { ERROR_CODES } from '../../data/base/errors.js';
+import type { PeerId } from '../../data/base/ids.js';
+import type { Leadership } from '../../data/leadership.js';
+import { POLICIES } from '../../data/policy.js';
+
+/* Parts of several answers. */
+
+export const count = z.int().min(0);
+export const id = z.string() as unknown as z.ZodType<PeerId>;
+export const policy = z.enum(POLICIES);
+export const code = z.enum(ERROR_CODES);
+
+export const role = z.enum(['leader', 'follower', 'candidate']);
+const leader = z.strictObject({ id, name: z.string(), url: z.string().nullable() });
+const voters = z.array(leader.extend({ linked: z.boolean() }));
+export const leadership = z.strictObject({
+  role,
+  term: count,
+  leader: leader.nullable(),
+  voters,
+  nextVoters: voters.exactOptional(),
+  votedFor: z.string().exactOptional(),
+  ballot: z.strictObject({ trial: z.boolean(), yes: z.array(z.string()) }).exactOptional(),
+  decided: count,
+  undecided: count,
+  warning: z.string().exactOptional(),
+}) satisfies z.ZodType<Leadership>;

@@ -1,0 +1,46 @@
+import { RumeurError } from '../../data/base/errors.js';
+import { isDotText } from '../../data/dot.js';
+import type { Operation } from '../operations/operation.js';
+import type { PeerService } from '../service.js';
+import type { Trace } from './types.js';
+
+/** @throws `ARGUMENT_INVALID`, `BUCKET_UNKNOWN`, `OVERLOADED` */
+export function traceAt(service: PeerService, dot: unknown, bucket = 'default'): Promise<Trace> {
+  if (typeof dot !== 'string' || !isDotText(dot))
+    throw new RumeurError('ARGUMENT_INVALID', 'that is no dot', {
+      hint: 'name a write as set, entries or explain tell it',
+    });
+  service.policyOf(bucket);
+  return service.overview.trace({ bucket, dot });
+}
+
+/** The rows of the table of operations that are about the whole cluster. */
+export const SURVEY_OPERATIONS = [
+  {
+    name: 'survey',
+    args: [],
+    options: [],
+    about: 'asks all peers how they are: their links, what they lack, their last writes',
+    access: 'read',
+    http: { method: 'GET', path: '/survey' },
+    run: async ({ service }) => ({ value: await service.overview.survey() }),
+  },
+  {
+    name: 'trace',
+    args: ['dot'],
+    options: ['bucket'],
+    about: 'tells who had a write after how many milliseconds, from whom, over how many hops',
+    access: 'read',
+    http: { method: 'GET', path: '/trace/{dot}' },
+    run: async ({ service }, [dot], { bucket }) => ({ value: await traceAt(service, dot, bucket) }),
+  },
+  {
+    name: 'history',
+    args: [],
+    options: [],
+    about: 'tells the last ten minutes of this peer: writes, delays, copies, lag, memory, disk',
+    access: 'read',
+    http: { method: 'GET', path: '/history' },
+    run: ({ service }) => ({ value: service.overview.history() }),
+  },
+] as const satisfies readonly Operation[];

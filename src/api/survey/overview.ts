@@ -1,0 +1,12 @@
+import type { Move, Scene } from './scene.js';
+import type { RecentHistory, Survey, Trace, WriteName } from './types.js';
+
+/** What a peer tells of the whole cluster. */
+export interface Overview {
+  survey(): Promise<Survey>;
+  /** @throws `OVERLOADED` */
+  trace(write: WriteName): Promise<Trace>;
+  history(): RecentHistory;
+  /** @throws `FORBIDDEN` outside a demo */
+  play(move: Move): Promise<Scene>;
+}

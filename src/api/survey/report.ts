@@ -1,0 +1,104 @@
+import type { OriginId } from '../../data/base/ids.js';
+import { dotToText } from '../../data/dot.js';
+import type { Intervals } from '../../data/intervals.js';
+import { splitMemberKey } from '../../data/policies/set.js';
+import type { Replica } from '../../replica/replica.js';
+import type { Source } from '../../replica/step.js';
+import type { View } from '../../replica/view.js';
+import type { Link } from '../../wire/link.js';
+import type { Sought } from '../../wire/messages.js';
+import type { History } from '../history.js';
+import type { Brief, BucketBrief, LinkBrief, OwnWrite } from './types.js';
+
+/** Of its own writes a peer tells so many. */
+const OWN_WRITES = 4;
+
+/** When a write came to a peer, by its clock, and from whom; at its writer, its key instead. */
+export interface Sighting {
+  readonly at: number;
+  readonly from?: { readonly peer: string; readonly how: Source['how'] } | undefined;
+  readonly key?: string | undefined;
+}
+
+/** What a peer answers to a survey, as JSON. */
+export interface Report {
+  readonly id: string;
+  readonly name: string;
+  readonly url: string;
+  /** Milliseconds since 1970. */
+  readonly clock: number;
+  readonly status: Brief;
+  /** By bucket. */
+  readonly vectors: Readonly<Record<string, readonly (readonly [OriginId, Intervals])[]>>;
+  /** One for each write that was sought. */
+  readonly sightings: readonly (Sighting | null)[];
+}
+
+/** A peer as it is now. */
+export interface Present extends Pick<Report, 'name' | 'url' | 'clock'>, Pick<Brief, 'version' | 'uptimeMs'> {
+  readonly replica: Replica;
+  readonly links: readonly Link[];
+  /** Absent while nothing can be read. */
+  readonly view: View | undefined;
+  readonly history: History;
+  readonly failure: Brief['failure'];
+  readonly diskBytes: number | null;
+  buckets(): Record<string, Omit<BucketBrief, 'hash' | 'leadership'>>;
+}
+
+/** Nothing is recorded for this: all is what the peer keeps anyway. */
+export function reportOf(present: Present, sought: readonly Sought[]): Report {
+  const { replica, name, url, clock, version, uptimeMs, failure, history } = present;
+  const [infos, all] = [present.buckets(), [...replica.core.buckets.values()]];
+  const buckets = all.map(({ name: bucket, fingerprint }) => {
+    const leadership = replica.assemblies.get(bucket)?.leadership;
+    return [
+      bucket,
+      { ...infos[bucket], hash: fingerprint.toText(), ...(leadership && { leadership }) } as BucketBrief,
+    ] as const;
+  });
+  return {
+    id: replica.peerId,
+    name,
+    url,
+    clock,
+    status: {
+      version,
+      uptimeMs,
+      ...(failure && { failure: { code: failure.code, message: failure.message } }),
+      buckets: Object.fromEntries(buckets),
+      links: linksOf(present),
+      writes: ownWrites(present),
+    },
+    vectors: Object.fromEntries(all.map((bucket) => [bucket.name, [...bucket.vector.entries()]])),
+    sightings: sought.map((write) => {
+      const arrival = history.arrivalOf(write.bucket, write);
+      return arrival && !arrival.from ? { at: arrival.at, key: keyOf(present, write) } : (arrival ?? null);
+    }),
+  };
+}
+
+const linksOf = ({ links, replica }: Present): LinkBrief[] =>
+  links.flatMap(({ hello, rttMs, refused }) => {
+    if (!hello || replica.liveness.isSuspect(hello.peer)) return [];
+    const rounded = rttMs === null ? null : Math.round(10 * rttMs) / 10;
+    return {
+      peer: hello.peer,
+      rttMs: rounded,
+      ...(refused.size > 0 && { refused: Object.fromEntries(refused) }),
+    };
+  });
+
+const ownWrites = (present: Present): OwnWrite[] =>
+  present.history.madeLast(OWN_WRITES).flatMap((write) => {
+    const key = keyOf(present, write);
+    return key === undefined ? [] : { bucket: write.bucket, dot: dotToText(write), key, at: write.at };
+  });
+
+/** Of a member, that of its set. */
+function keyOf({ view, replica }: Present, { bucket, origin, seq }: Sought): string | undefined {
+  const [entry] = view?.dots(bucket, origin, seq, seq, 'rising') ?? [];
+  return entry && replica.core.buckets.get(bucket)?.policy.name === 'set'
+    ? splitMemberKey(entry.key).key
+    : entry?.key;
+}

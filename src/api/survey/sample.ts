@@ -1,0 +1,56 @@
+import type { Heard } from './heard.js';
+import { Trail } from './trail.js';
+import type { WriteName } from './types.js';
+
+/** New writes that are taken up in one survey; as many are shown. */
+const LATEST = 8;
+/** Older ones that are followed until all have them: without the slow ones delays would look too short. */
+const STRAGGLERS = 24;
+
+export const idOf = ({ bucket, dot }: WriteName): string => `${bucket} ${dot}`;
+
+/** The writes that are followed while somebody looks: all of them where there are few. */
+export class Sample {
+  /** The last first. */
+  latest: readonly Trail[] = [];
+  #stragglers: readonly Trail[] = [];
+  /** What each peer told of its own writes last. */
+  #told = new Map<string, ReadonlySet<string>>();
+  readonly #timed = new WeakSet<Trail>();
+
+  get trails(): Trail[] {
+    return [...this.latest, ...this.#stragglers];
+  }
+
+  /** Takes up new writes. @returns how long those took that are everywhere since the last survey, milliseconds */
+  renew(heard: readonly Heard[]): number[] {
+    const done = this.trails.filter((trail) => trail.isComplete && !this.#timed.has(trail));
+    for (const trail of done) this.#timed.add(trail);
+    const all = [...this.#news(heard), ...this.trails];
+    this.latest = all.slice(0, LATEST);
+    this.#stragglers = all
+      .slice(LATEST)
+      .filter(({ isComplete }) => !isComplete)
+      .slice(-STRAGGLERS);
+    return done.flatMap(({ reach }) => (reach.holders > 1 ? (reach.ms ?? []) : []));
+  }
+
+  #news(heard: readonly Heard[]): Trail[] {
+    const followed = new Set(this.trails.map(({ name }) => idOf(name)));
+    const news = heard.flatMap((peer) =>
+      peer.status.writes
+        .filter((write) => !followed.has(idOf(write)) && this.#told.get(peer.id)?.has(idOf(write)) !== true)
+        .map((write) => ({ peer, write, at: write.at - peer.lead })),
+    );
+    this.#told = new Map(heard.map(({ id, status }) => [id, new Set(status.writes.map(idOf))]));
+    return news
+      .sort((a, b) => b.at - a.at)
+      .slice(0, LATEST)
+      .map(({ peer, write }) => {
+        const trail = new Trail(write);
+        trail.saw(peer, write);
+        trail.follow(heard, -1);
+        return trail;
+      });
+  }
+}

@@ -1,0 +1,133 @@
+import * as z from 'zod';
+import { isBucketName, isId, type OriginId } from '../../data/base/ids.js';
+import { isDotText } from '../../data/dot.js';
+import { code, count, leadership, policy } from '../operations/shapes.js';
+import type { Report } from './report.js';
+import type { Scene } from './scene.js';
+import type { Brief, RecentHistory, Survey, Trace } from './types.js';
+
+/* Not strict: other peers' reports are read by these too, and a later version may tell more. */
+
+const [text, number] = [z.string(), z.number()];
+const bucket = text.refine((name): boolean => isBucketName(name));
+const name = { bucket, dot: text.refine(isDotText) };
+const how = ['push', 'delta', 'repair'] as const;
+
+const brief = z.object({
+  version: text,
+  uptimeMs: number,
+  failure: z.object({ code, message: text }).exactOptional(),
+  buckets: z.record(
+    bucket,
+    z.object({
+      policy,
+      keys: count,
+      conflicts: count.exactOptional(),
+      hash: text,
+      leadership: z.object(leadership.shape).exactOptional(),
+    }),
+  ),
+  links: z.array(
+    z.object({ peer: text, rttMs: number.nullable(), refused: z.record(text, text).exactOptional() }),
+  ),
+  writes: z.array(z.object({ ...name, key: text, at: number })).max(16),
+}) satisfies z.ZodType<Brief>;
+
+/** Each begins beyond the one before, with a gap. */
+const intervals = z
+  .array(z.int().min(1))
+  .refine(
+    (ends) =>
+      ends.length % 2 === 0 && ends.every((end, i) => end >= (ends[i - 1] ?? -1) + (i % 2 === 0 ? 2 : 0)),
+  );
+
+export const report = z.object({
+  id: text.refine((id): boolean => isId(id)),
+  name: text.max(256),
+  url: text.regex(/^(https?:\/\/.*)?$/),
+  clock: z.int(),
+  status: brief,
+  vectors: z.record(bucket, z.array(z.tuple([z.custom<OriginId>(isId), intervals]))),
+  sightings: z.array(
+    z
+      .object({
+        at: number,
+        from: z.object({ peer: text, how: z.enum(how) }).optional(),
+        key: text.optional(),
+      })
+      .nullable(),
+  ),
+}) satisfies z.ZodType<Report>;
+
+export const scene = z.object({
+  peers: z.array(
+    z.object({ name: text, url: text, state: z.enum(['starting', 'running', 'stopped', 'killed']) }),
+  ),
+  links: z.array(
+    z.object({
+      ends: z.array(text).length(2) as unknown as z.ZodType<[string, string]>,
+      cut: z.boolean(),
+      delayMs: count,
+    }),
+  ),
+}) satisfies z.ZodType<Scene>;
+
+const reach = z.object({
+  ...name,
+  key: text.nullable(),
+  by: text.nullable(),
+  holders: count,
+  ms: number.nullable(),
+});
+
+export const survey = z.object({
+  self: text,
+  peers: z.array(
+    z.object({
+      id: text,
+      name: text,
+      url: text.nullable(),
+      status: brief.nullable().describe('null: it has not answered'),
+      silentMs: count,
+      lacks: z.record(text, number).describe('writes that another peer has, by bucket'),
+      behindMs: count.describe('how long ago a survey first saw a write that it still lacks'),
+      clockAheadMs: number,
+    }),
+  ),
+  writes: z.array(reach),
+  writesPerSecond: number,
+  scene: scene.exactOptional().describe('only in a demo'),
+}) satisfies z.ZodType<Survey>;
+
+export const trace = reach.extend({
+  arrivals: z.array(
+    z.object({
+      peer: text,
+      from: text.nullable(),
+      how: z.enum(['written', ...how]).nullable(),
+      hops: count.nullable(),
+      ms: number.nullable(),
+    }),
+  ),
+}) satisfies z.ZodType<Trace>;
+
+const delays = z.object({ count, p50Ms: number, p99Ms: number }).nullable();
+
+export const history = z.object({
+  everyMs: count,
+  points: z.array(
+    z.object({
+      at: number,
+      writesPerSecond: number,
+      untilHere: delays,
+      untilAll: delays,
+      copies: number.nullable(),
+      links: count,
+      behind: z.record(text, number),
+      away: z.array(text),
+      memoryBytes: count,
+      diskBytes: count.nullable(),
+    }),
+  ),
+  untilAll: delays,
+}) satisfies z.ZodType<RecentHistory>;
