@@ -61,6 +61,8 @@ export const COMMANDS = {
     load: () => import('./commands/voters.js'),
   },
   status: { aliases: [], load: () => import('./commands/status.js') },
+  survey: { aliases: [], load: () => import('./commands/survey.js') },
+  trace: { aliases: [], load: () => import('./commands/trace.js') },
   wait: {
     aliases: [],
     summary: 'waits until the peers are in sync',

@@ -1,3 +1,5 @@
+import { BEHIND_MS } from '../../src/api/survey/recorder.js';
+import { DIAL_FAILED } from '../../src/peer/transport/reasons.js';
 import type { Brief, Survey, SurveyedPeer } from '../../src/api/survey/types.js';
 import type { Leadership } from '../../src/data/leadership.js';
 import type { State } from '../base/state.js';
@@ -5,8 +7,6 @@ import { duration, figure, lasting, sum } from '../base/words.js';
 
 /* What follows from a survey. The headline, the map and the lists all go by these, and so agree. */
 
-/** A write that takes less is on its way, milliseconds. */
-const BEHIND_MS = 1_000;
 /** From here on a clock decides which of two writes is taken for the later one, milliseconds. */
 const CLOCK_OFF_MS = 2_000;
 
@@ -19,6 +19,8 @@ export const namesOf = (peers: readonly { readonly name: string }[]): string[] =
 export const namesById = ({ peers }: Survey): Map<string, string> =>
   new Map(peers.map(({ id, name }) => [id, name]));
 export const lackOf = ({ lacks }: SurveyedPeer): number => sum(Object.values(lacks));
+/** Its machine says so. */
+export const isDown = ({ silence }: SurveyedPeer): boolean => silence === DIAL_FAILED.refused;
 export const isBehind = (peer: SurveyedPeer): boolean => peer.behindMs >= BEHIND_MS && lackOf(peer) > 0;
 export const hasWrongClock = ({ clockAheadMs }: SurveyedPeer): boolean =>
   Math.abs(clockAheadMs) >= CLOCK_OFF_MS;
@@ -57,7 +59,10 @@ export function conditionOf(
   const lack = lackOf(peer);
   const played = scene?.peers.find((one) => one.name === name)?.state ?? 'running';
   if (!status)
-    return { state: 'down', note: played === 'running' ? `silent for ${lasting(silentMs)}` : played };
+    return {
+      state: 'down',
+      note: played === 'running' ? `${isDown(peer) ? 'down' : 'silent'} for ${lasting(silentMs)}` : played,
+    };
   if (status.failure)
     return { state: 'fault', note: status.failure.code === 'DISK_FULL' ? 'disk full' : 'takes no writes' };
   if (!groups[0]?.includes(peer))

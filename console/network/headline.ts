@@ -8,6 +8,7 @@ import {
   groupsOf,
   hasWrongClock,
   isBehind,
+  isDown,
   lackOf,
   namesOf,
   realmsOf,
@@ -75,15 +76,19 @@ const failed: Check = ({ up }) => {
   };
 };
 
-/** Who is silent may be down or beyond a cut: only a steward knows. */
+/** Who is silent may be down or beyond a cut: a steward knows, or its machine tells. */
 const silent: Check = ({ survey: { peers, scene } }) => {
   const all = peers.filter(({ status }) => !status);
   const [first] = all;
   if (!first) return undefined;
   const played = all.map(({ name }) => scene?.peers.find((one) => one.name === name)?.state);
   const ended = all.find((_, i) => played[i] === 'stopped' || played[i] === 'killed');
-  const isKnown = played.every((state) => state !== undefined && state !== 'running');
-  const what = !isKnown ? 'out of reach' : ended ? 'down' : 'starting';
+  const isKnown = all.every((peer, i) => isDown(peer) || (played[i] ?? 'running') !== 'running');
+  const what = !isKnown
+    ? 'out of reach'
+    : played.every((state) => state === 'starting')
+      ? 'starting'
+      : 'down';
   const comeBack = verb(
     all,
     'It fetches what it has missed when it is back.',
@@ -98,7 +103,7 @@ const silent: Check = ({ survey: { peers, scene } }) => {
     ),
     detail: isKnown
       ? comeBack
-      : `Down, beyond a cut, or without a disk to write on: from here these look the same. ${comeBack}`,
+      : `A machine that is off, a process that hangs and a cut in the network look the same from here. ${comeBack}`,
     remedy: ended ? { do: 'start', peer: ended.name } : lookAt(first),
   };
 };

@@ -83,7 +83,7 @@ function Opened(props: Props & { readonly peer: SurveyedPeer }): VNode {
       </a>
     ),
     Runs: status && `for ${lasting(status.uptimeMs)}, version ${status.version}`,
-    Failure: status?.failure?.message,
+    Failure: status?.failure?.message ?? peer.silence,
     Lacks: lacking.length > 0 ? listed(lacking, Infinity) : status && 'nothing',
     'This write':
       arrivals.length > 0 &&

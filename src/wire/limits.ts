@@ -2,9 +2,7 @@ import { MOST_INTERVALS } from '../data/policies/causal.js';
 
 /** The protocol versions that this build speaks, lowest and highest. */
 export const PROTOCOL_MIN = 4;
-export const PROTOCOL_MAX = 5;
-/** The first version with surveys. */
-export const SURVEYS_SINCE = 5;
+export const PROTOCOL_MAX = 4;
 
 /** Bounds of everything that comes from another peer. A peer's own `limits` only ever lower what it writes itself. */
 export const MAX_MESSAGE_BYTES = 17 * 2 ** 20;

@@ -3,36 +3,39 @@ import { blocksOf, readPage } from '../tools/markdown.js';
 import { Cluster } from '../tools/peer-process.js';
 import { freePorts } from '../tools/ports.js';
 import { launchChromium } from './chromium.js';
+import { withBrowser } from './with-browser.js';
 
 /** The script that README.md shows. */
 const script = blocksOf(readPage('README.md'))
   .map(({ text }) => /<script>([^]*EventSource[^]*)<\/script>/.exec(text)?.[1])
   .find((text) => text !== undefined);
 
-test('a page goes on by itself when its peer has died and is back', async () => {
-  expect(script).toBeDefined();
-  const cluster = new Cluster();
-  const [browser, [port = 0]] = await Promise.all([launchChromium(), freePorts(1)]);
-  try {
-    const peer = await cluster.start('one', { port });
-    const other = await cluster.start('two', { port: 0, peers: [peer.url] });
-    await other.connected(1);
-    await peer.set('a', 1);
-    const page = await browser.newPage();
-    await page.goto(peer.url);
-    await page.addScriptTag({ content: script ?? '' });
-    const shows = (state: string): Promise<unknown> =>
-      page.waitForFunction(`JSON.stringify([...state].sort()) === '${state}'`);
-    await shows('[["a",1]]');
-    await other.set('b', 2);
-    await shows('[["a",1],["b",2]]');
-    await peer.kill('SIGKILL');
-    await other.call('delete', 'a');
-    await other.set('c', 3);
-    await peer.start();
-    await shows('[["b",2],["c",3]]');
-  } finally {
-    await browser.close();
-    await cluster.stop();
-  }
-}, 60_000);
+withBrowser('the feed in a browser', () => {
+  test('a page goes on by itself when its peer has died and is back', async () => {
+    expect(script).toBeDefined();
+    const cluster = new Cluster();
+    const [browser, [port = 0]] = await Promise.all([launchChromium(), freePorts(1)]);
+    try {
+      const peer = await cluster.start('one', { port });
+      const other = await cluster.start('two', { port: 0, peers: [peer.url] });
+      await other.connected(1);
+      await peer.set('a', 1);
+      const page = await browser.newPage();
+      await page.goto(peer.url);
+      await page.addScriptTag({ content: script ?? '' });
+      const shows = (state: string): Promise<unknown> =>
+        page.waitForFunction(`JSON.stringify([...state].sort()) === '${state}'`);
+      await shows('[["a",1]]');
+      await other.set('b', 2);
+      await shows('[["a",1],["b",2]]');
+      await peer.kill('SIGKILL');
+      await other.call('delete', 'a');
+      await other.set('c', 3);
+      await peer.start();
+      await shows('[["b",2],["c",3]]');
+    } finally {
+      await browser.close();
+      await cluster.stop();
+    }
+  }, 60_000);
+});

@@ -211,3 +211,37 @@ test('who is flooded by senders that are made up forgets nobody, and no message 
   expect(topicsSent()).toBe(sent);
   for (const peer of peers) expect(new Set(heardBy(peer)).size).toBe(heardBy(peer).length);
 });
+
+test.each([
+  ['a mesh', 6, 50],
+  ['a crowd', 20, 8],
+])(
+  'everybody in %s answers each survey once, also who has just lost its link to who asks',
+  (_what, count, meshPeers) => {
+    const [asker, other] = open(3, count, meshPeers) as [SimPeer, SimPeer];
+    const answered: string[] = [];
+    world.observer = {
+      handled: (peer, _input, { deliveries = [] }) => {
+        for (const one of deliveries.filter((any) => 'type' in any)) {
+          if (one.type === 'report') answered.push(one.text);
+          else
+            world.after(1, () =>
+              peer.take({ kind: 'report', to: one.sender, round: one.round, text: peer.url }),
+            );
+        }
+      },
+    };
+    world.network.cut(asker, other, 'drop');
+    world.network.cut(other, asker, 'drop');
+    for (let round = 1; round <= 5; round++) {
+      asker.take({ kind: 'survey', round, sought: [] });
+      world.run(world.now + 500);
+      expect(answered.splice(0).sort()).toEqual(
+        world.peers
+          .slice(1)
+          .map(({ url }) => url)
+          .sort(),
+      );
+    }
+  },
+);

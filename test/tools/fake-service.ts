@@ -29,7 +29,7 @@ const ORIGIN = 'fake-origin-000000000';
 
 /** A peer without disk, network and other peers: what the Socket.IO events stand on, for their own tests. */
 export class FakeService implements PeerService {
-  readonly overview = { survey: none, trace: none, history: none, play: none };
+  readonly overview = { survey: none, trace: none, report: none, history: none, play: none };
   readonly watches = new Set<Watch>();
   readonly #buckets: Map<string, Map<string, Row>>;
   readonly #peers: PeerInfo[] = [];

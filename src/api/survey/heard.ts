@@ -1,4 +1,3 @@
-import { isJson } from '../../data/base/is-json.js';
 import { VersionVector } from '../../data/version-vector.js';
 import type { Report } from './report.js';
 import { report } from './schemas.js';
@@ -14,8 +13,8 @@ export interface Heard extends Omit<Report, 'vectors' | 'clock'> {
  * A clock is off only by what the way there and back cannot explain (Cristian, 1989): so good clocks are taken at their word.
  * @param askedAt and `now`: milliseconds since 1970. @returns `undefined` of what is no report
  */
-export function hear(text: string, askedAt: number, now: number): Heard | undefined {
-  const { data } = report.safeParse(isJson(text) ? JSON.parse(text) : undefined);
+export function hear(said: unknown, askedAt: number, now: number): Heard | undefined {
+  const { data } = report.safeParse(said);
   if (!data) return undefined;
   const { clock, vectors, ...rest } = data;
   return {

@@ -26,6 +26,14 @@ export const SURVEY_OPERATIONS = [
     run: async ({ service }) => ({ value: await service.overview.survey() }),
   },
   {
+    name: 'report',
+    args: [],
+    options: [],
+    about: 'tells what this peer answers to a survey: so it is heard where no link leads to it',
+    access: 'read',
+    run: ({ service }) => ({ value: JSON.parse(service.overview.report([])) as unknown }),
+  },
+  {
     name: 'trace',
     args: ['dot'],
     options: ['bucket'],

@@ -1,3 +1,4 @@
+import type { Sought } from '../../wire/messages.js';
 import type { Move, Scene } from './scene.js';
 import type { RecentHistory, Survey, Trace, WriteName } from './types.js';
 
@@ -6,6 +7,8 @@ export interface Overview {
   survey(): Promise<Survey>;
   /** @throws `OVERLOADED` */
   trace(write: WriteName): Promise<Trace>;
+  /** What this peer answers to a survey, as JSON. */
+  report(sought: readonly Sought[]): string;
   history(): RecentHistory;
   /** @throws `FORBIDDEN` outside a demo */
   play(move: Move): Promise<Scene>;

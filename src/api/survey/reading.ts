@@ -3,11 +3,12 @@ import { unconfirmedOn } from '../../replica/unconfirmed.js';
 import { aheadOf, behindOf } from '../distance.js';
 import { peersOf } from '../status.js';
 import type { Reading } from './recorder.js';
-import type { Present } from './report.js';
+import { awayFrom, type Present } from './report.js';
 import type { Expected } from './roll.js';
 
 /** What a peer can tell without asking anybody. Behind is who fetches, takes no more or does not answer: all else is on its way. */
-export function readingOf({ replica, links, name, clock, diskBytes }: Present): Reading {
+export function readingOf(present: Present): Reading {
+  const { replica, links, name, clock, diskBytes } = present;
   const { core } = replica;
   const buckets = [...core.buckets.values()];
   const own = buckets.reduce(
@@ -18,14 +19,13 @@ export function readingOf({ replica, links, name, clock, diskBytes }: Present): 
     const unsent = link.flow.lagging ? buckets.reduce((sum, bucket) => sum + aheadOf(bucket, link), 0) : 0;
     return [link.hello?.name ?? '', unsent + unconfirmedOn(core, link)] as const;
   });
-  const away = peersOf(core, links, replica).filter(({ state }) => state === 'down' || state === 'suspect');
   return {
     at: clock,
     received: core.counters.pushesReceived,
     duplicates: core.counters.pushesDuplicate,
     links: links.length,
     behind: Object.fromEntries([[name, own] as const, ...others].filter(([, writes]) => writes > 0)),
-    away: away.flatMap((peer) => peer.name ?? peer.url ?? []),
+    away: awayFrom(present).flatMap((peer) => peer.name ?? peer.url ?? []),
     memoryBytes: residentBytes(),
     diskBytes,
   };

@@ -2,10 +2,10 @@ import type { Delays, HistoryPoint, RecentHistory, SurveyedPeer } from './types.
 
 export const EVERY_MS = 2_000;
 const POINTS = 300;
-/** Peers that one point names as behind, and as away. */
-const MOST_NAMED = 16;
+/** Peers that one point or report names as behind, and as away. */
+export const MOST_NAMED = 16;
 /** A write that takes less is on its way, and nobody is behind for it, milliseconds. */
-const BEHIND_MS = 1_000;
+export const BEHIND_MS = 1_000;
 
 type Troubles = Pick<HistoryPoint, 'behind' | 'away'>;
 

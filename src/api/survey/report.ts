@@ -8,6 +8,8 @@ import type { View } from '../../replica/view.js';
 import type { Link } from '../../wire/link.js';
 import type { Sought } from '../../wire/messages.js';
 import type { History } from '../history.js';
+import { peersOf } from '../status.js';
+import { MOST_NAMED } from './recorder.js';
 import type { Brief, BucketBrief, LinkBrief, OwnWrite } from './types.js';
 
 /** Of its own writes a peer tells so many. */
@@ -28,6 +30,12 @@ export interface Report {
   /** Milliseconds since 1970. */
   readonly clock: number;
   readonly status: Brief;
+  /** Whom it knows and does not reach: who asks may never have heard of them. */
+  readonly away: readonly {
+    readonly id: string;
+    readonly name: string | null;
+    readonly url: string | null;
+  }[];
   /** By bucket. */
   readonly vectors: Readonly<Record<string, readonly (readonly [OriginId, Intervals])[]>>;
   /** One for each write that was sought. */
@@ -70,6 +78,7 @@ export function reportOf(present: Present, sought: readonly Sought[]): Report {
       links: linksOf(present),
       writes: ownWrites(present),
     },
+    away: awayFrom(present),
     vectors: Object.fromEntries(all.map((bucket) => [bucket.name, [...bucket.vector.entries()]])),
     sightings: sought.map((write) => {
       const arrival = history.arrivalOf(write.bucket, write);
@@ -77,6 +86,13 @@ export function reportOf(present: Present, sought: readonly Sought[]): Report {
     }),
   };
 }
+
+export const awayFrom = ({ replica, links }: Present): Report['away'] =>
+  peersOf(replica.core, links, replica)
+    .flatMap(({ id, name, url, state }) =>
+      id !== null && (state === 'down' || state === 'suspect') ? { id, name, url } : [],
+    )
+    .slice(0, MOST_NAMED);
 
 const linksOf = ({ links, replica }: Present): LinkBrief[] =>
   links.flatMap(({ hello, rttMs, refused }) => {

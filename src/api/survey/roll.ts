@@ -22,6 +22,7 @@ export interface Expected {
   readonly url: string | null;
   /** How long ago our link to it has ended, where that is known. */
   readonly goneMs: number;
+  readonly silence?: string;
 }
 
 interface Row {
@@ -64,7 +65,7 @@ export class Roll {
         clockAheadMs: lead - median,
       };
     });
-    const absent = missing(heard, expected).map(({ id, name, url, goneMs }): SurveyedPeer => {
+    const absent = missing(heard, expected).map(({ id, name, url, goneMs, ...why }): SurveyedPeer => {
       const { last, silentSince = now - goneMs, marks = [] } = former.get(id) ?? {};
       this.#rows.set(id, { last, silentSince, marks });
       const [lacks, silentMs] = [
@@ -76,6 +77,7 @@ export class Roll {
         name: name ?? last?.name ?? url ?? id,
         url,
         status: null,
+        ...why,
         silentMs,
         lacks,
         behindMs: 0,
@@ -89,7 +91,7 @@ export class Roll {
 const BY_NAME = new Intl.Collator('en', { numeric: true });
 
 /** Each once. Who answers at the address of another has taken its place. */
-function missing(heard: readonly Heard[], expected: readonly Expected[]): Expected[] {
+export function missing(heard: readonly Heard[], expected: readonly Expected[]): Expected[] {
   const seen = new Set(heard.flatMap(({ id, url }) => [id, url]));
   return expected.filter(({ id, url }) => {
     const isNew = !seen.has(id) && !seen.has(url ?? id);

@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { isBucketName, isId, type OriginId } from '../../data/base/ids.js';
 import { isDotText } from '../../data/dot.js';
 import { code, count, leadership, policy } from '../operations/shapes.js';
+import { MOST_NAMED } from './recorder.js';
 import type { Report } from './report.js';
 import type { Scene } from './scene.js';
 import type { Brief, RecentHistory, Survey, Trace } from './types.js';
@@ -9,6 +10,8 @@ import type { Brief, RecentHistory, Survey, Trace } from './types.js';
 /* Not strict: other peers' reports are read by these too, and a later version may tell more. */
 
 const [text, number] = [z.string(), z.number()];
+const id = text.refine((one): boolean => isId(one));
+const url = text.refine((one) => one === '' || (/^https?:/.test(one) && URL.canParse(one)));
 const bucket = text.refine((name): boolean => isBucketName(name));
 const name = { bucket, dot: text.refine(isDotText) };
 const how = ['push', 'delta', 'repair'] as const;
@@ -42,12 +45,13 @@ const intervals = z
   );
 
 export const report = z.object({
-  id: text.refine((id): boolean => isId(id)),
+  id,
   name: text.max(256),
-  url: text.regex(/^(https?:\/\/.*)?$/),
+  url,
+  away: z.array(z.object({ id, name: text.nullable(), url: url.nullable() })).max(MOST_NAMED),
   clock: z.int(),
   status: brief,
-  vectors: z.record(bucket, z.array(z.tuple([z.custom<OriginId>(isId), intervals]))),
+  vectors: z.record(bucket, z.array(z.tuple([id as unknown as z.ZodType<OriginId>, intervals]))),
   sightings: z.array(
     z
       .object({
@@ -88,6 +92,7 @@ export const survey = z.object({
       name: text,
       url: text.nullable(),
       status: brief.nullable().describe('null: it has not answered'),
+      silence: text.exactOptional(),
       silentMs: count,
       lacks: z.record(text, number).describe('writes that another peer has, by bucket'),
       behindMs: count.describe('how long ago a survey first saw a write that it still lacks'),

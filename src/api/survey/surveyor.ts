@@ -1,10 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RumeurError } from '../../data/base/errors.js';
-import { MAX_MEMBERS } from '../../wire/limits.js';
 import type { Sought } from '../../wire/messages.js';
-import { hear, type Heard } from './heard.js';
+import { Harvest } from './harvest.js';
+import type { Heard } from './heard.js';
+import { knock } from './knock.js';
 import type { Recorder } from './recorder.js';
-import { type Expected, Roll } from './roll.js';
+import { type Expected, missing, Roll } from './roll.js';
 import { idOf, Sample } from './sample.js';
 import type { Scene } from './scene.js';
 import type { Steward } from './steward.js';
@@ -17,8 +18,15 @@ const ANSWER_MS = 1_000;
 const [APART_MS, APART_MS_A_PEER] = [100, 20];
 /** Writes that callers may have traced in one round, beside the sample. */
 const MOST_TRACED = 32;
-/** Of all reports of a round together, in characters. */
-const MOST_HEARD = 2 ** 25;
+/** Peers that are called at their addresses in one round, as no link leads to them. */
+const MOST_KNOCKED = 16;
+
+interface Gathered {
+  /** Our own report first. */
+  readonly heard: readonly Heard[];
+  readonly expected: readonly Expected[];
+  readonly scene?: Scene;
+}
 
 /** What a surveyor needs of its peer. */
 export interface Base {
@@ -81,11 +89,10 @@ export class Surveyor {
     const trails = [...new Set([...this.#traced.values(), ...this.#sample.trails])];
     [this.#next, this.#traced] = [undefined, new Map<string, Trail>()];
     const begunAt = performance.now();
-    const { heard, scene } = await this.#gather(trails.map(({ sought }) => sought));
+    const { heard, expected, scene } = await this.#gather(trails.map(({ sought }) => sought));
     this.#readyAt = begunAt + Math.max(APART_MS, APART_MS_A_PEER * heard.length);
     for (const [place, trail] of trails.entries()) trail.follow(heard, place);
-    const cast = scene?.peers.map(({ name, url }) => ({ id: url, name, url, goneMs: 0 })) ?? [];
-    const peers = this.#roll.call(heard, [...this.#base.expected(), ...cast], begunAt);
+    const peers = this.#roll.call(heard, expected, begunAt);
     const { recorder } = this.#base;
     recorder.surveyed(peers, this.#sample.renew(heard));
     return {
@@ -97,15 +104,31 @@ export class Surveyor {
     };
   }
 
-  /** Our own report comes first. */
-  async #gather(sought: readonly Sought[]): Promise<{ heard: Heard[]; scene: Scene | undefined }> {
+  async #gather(sought: readonly Sought[]): Promise<Gathered> {
     const base = this.#base;
     const harvest = new Harvest(() => base.clock());
+    const heard = (): Heard[] => [...harvest.heard.values()];
     harvest.add(base.report(sought));
-    const gathered = await base.steward?.gather(sought);
-    if (gathered) for (const text of gathered.reports) harvest.add(text);
-    else await this.#askAll(harvest, sought);
-    return { heard: [...harvest.heard.values()], scene: gathered?.scene };
+    if (base.steward) {
+      const { scene, reports } = await base.steward.gather(sought);
+      for (const text of reports) harvest.add(text);
+      // A guest that has joined it is not his.
+      await this.#askAll(harvest, sought);
+      const cast = scene.peers.map(({ name, url }) => ({ id: url, name, url, goneMs: 0 }));
+      return { heard: heard(), expected: [...base.expected(), ...cast], scene };
+    }
+    await this.#askAll(harvest, sought);
+    // Hearsay is named, and not called.
+    const hearsay = heard().flatMap(({ away }) => away.map((peer) => ({ ...peer, goneMs: 0 })));
+    const calls = missing(heard(), base.expected()).map(async (peer, i): Promise<Expected> => {
+      if (peer.url === null || i >= MOST_KNOCKED) return peer;
+      const knocked = await knock(peer.url);
+      if ('silence' in knocked) return { ...peer, ...knocked };
+      harvest.take(knocked.report, peer.id);
+      return peer;
+    });
+    const expected = [...(await Promise.all(calls)), ...hearsay];
+    return { heard: heard(), expected };
   }
 
   async #askAll(harvest: Harvest, sought: readonly Sought[]): Promise<void> {
@@ -121,33 +144,5 @@ export class Surveyor {
     });
     clearTimeout(timer);
     this.#listen = undefined;
-  }
-}
-
-/** The reports of one round. It is complete when no link leads to somebody who has not answered: nobody waits for a peer that is down. */
-class Harvest {
-  readonly heard = new Map<string, Heard>();
-  readonly #awaited = new Set<string>();
-  readonly #clock: () => number;
-  readonly #askedAt: number;
-  #size = 0;
-
-  constructor(clock: () => number) {
-    this.#clock = clock;
-    this.#askedAt = clock();
-  }
-
-  get isComplete(): boolean {
-    return this.#awaited.size === 0;
-  }
-
-  /** Who sends what is no report has not answered. */
-  add(text: string): void {
-    if ((this.#size += text.length) > MOST_HEARD || this.heard.size >= MAX_MEMBERS) return;
-    const one = hear(text, this.#askedAt, this.#clock());
-    if (!one || this.heard.has(one.id)) return;
-    this.heard.set(one.id, one);
-    this.#awaited.delete(one.id);
-    for (const { peer } of one.status.links) if (!this.heard.has(peer)) this.#awaited.add(peer);
   }
 }

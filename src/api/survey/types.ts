@@ -58,6 +58,8 @@ export interface SurveyedPeer {
   readonly url: string | null;
   /** `null`: it has not answered. */
   readonly status: Brief | null;
+  /** What came of calling it at its address instead, as the log tells of a dial; absent where that was not tried. */
+  readonly silence?: string;
   /** For how long at least it has not, milliseconds. */
   readonly silentMs: number;
   /** Writes that another peer has and this one has not, by bucket; of a silent one, going by its last answer. */

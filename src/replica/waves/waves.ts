@@ -1,7 +1,7 @@
 import type { SessionId } from '../../data/base/ids.js';
 import { add, has, type Intervals, NO_INTERVALS } from '../../data/intervals.js';
 import { encodeMessage } from '../../wire/codec.js';
-import { MAX_HOPS, SURVEYS_SINCE } from '../../wire/limits.js';
+import { MAX_HOPS } from '../../wire/limits.js';
 import { hasPushRoom, type Link } from '../../wire/link.js';
 import type { Message, Wave } from '../../wire/messages.js';
 import { activeLinks, type Core } from '../core.js';
@@ -166,7 +166,6 @@ export class Waves implements Part {
     let bytes: Uint8Array | undefined;
     for (const link of activeLinks(this.#core)) {
       if (link === from || !(wanted?.get(link) ?? isForAll) || !hasPushRoom(link)) continue;
-      if (message.type === 'survey' && (link.hello?.protocol[1] ?? 0) < SURVEYS_SINCE) continue;
       if (from && message.type === 'ask' && !spend(link.quotas.relayed, turn.now, 1)) continue;
       turn.sendBytes(link, (bytes ??= encodeMessage({ ...message, hops })));
     }

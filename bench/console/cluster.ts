@@ -1,0 +1,38 @@
+// A child process with many real peers, in memory, that write in turn. Arguments: peers, writes a second.
+import { Peer } from '../../src/index.js';
+import { keyOf, valueOf } from '../data.js';
+
+const KEYS = 2_000;
+const EVERY_MS = 100;
+
+const [count = 0, rate = 0] = process.argv.slice(2).map(Number);
+const peers: Peer[] = [];
+process.on('disconnect', () => process.exit());
+for (let i = 1; i <= count; i++) {
+  const known = peers.slice(-2).map(({ url }) => url);
+  peers.push(
+    await Peer.open({
+      name: `peer${i}`,
+      port: 0,
+      storage: 'memory',
+      peers: known,
+      gossip: { meshPeers: 8, degree: 5 },
+      log: { level: 'error' },
+    }),
+  );
+}
+await Promise.all(peers.map((peer) => peer.whenSynced()));
+
+const begunAt = performance.now();
+let [written, turn] = [0, 0];
+setInterval(() => {
+  const peer = peers[turn++ % count] as Peer;
+  for (const due = (rate * (performance.now() - begunAt)) / 1_000; written < due; written++)
+    void peer.set(keyOf('k', written % KEYS), valueOf(written));
+}, EVERY_MS);
+
+process.on('message', () => {
+  globalThis.gc?.();
+  process.send?.(process.memoryUsage().heapUsed);
+});
+process.send?.(peers[0]?.url ?? '');

@@ -1,0 +1,103 @@
+import { type ChildProcess, fork } from 'node:child_process';
+import { once } from 'node:events';
+import { Command } from 'commander';
+import type { Browser } from 'playwright-core';
+import { launchChromium } from '../../test/browser/chromium.js';
+import { positive } from '../../test/tools/positive.js';
+import { describeMachine } from '../machine.js';
+import { quantile, shown, shownSummary, summary } from '../stats.js';
+
+const LOADS = 7;
+const ROWS = 6;
+
+const { peers, rate, minutes } = new Command('npm run bench:console --')
+  .description(
+    'Measures the console in Chromium: how soon it is ready, its frames and its memory under load.',
+  )
+  .option('--peers <n>', 'all in one process', positive, 50)
+  .option('--rate <n>', 'writes a second', positive, 1_000)
+  .option('--minutes <n>', 'how long the page stays open', positive, 1)
+  .parse()
+  .opts<{ peers: number; rate: number; minutes: number }>();
+
+const heard = async <T>(child: ChildProcess): Promise<T> => ((await once(child, 'message')) as [T])[0];
+
+async function withCluster<T>(
+  count: number,
+  writes: number,
+  use: (url: string, child: ChildProcess) => Promise<T>,
+): Promise<T> {
+  const child = fork(new URL('cluster.js', import.meta.url), [count, writes].map(String), {
+    execArgv: ['--expose-gc'],
+  });
+  try {
+    return await use(await heard<string>(child), child);
+  } finally {
+    child.kill();
+  }
+}
+
+/** From the address to the headline, with nothing in the browser's cache. */
+async function load(browser: Browser, url: string): Promise<{ ms: number; bytes: number }> {
+  const page = await browser.newPage();
+  await page.addInitScript(`window.ready = new Promise((resolve) =>
+    new MutationObserver(() => document.querySelector('.map') && resolve(performance.now())).observe(document, { childList: true, subtree: true }))`);
+  await page.goto(url, { waitUntil: 'commit' });
+  const ms = await page.evaluate<number>('window.ready');
+  const bytes = await page.evaluate<number>(
+    'performance.getEntries().reduce((sum, one) => sum + (one.encodedBodySize ?? 0), 0)',
+  );
+  await page.close();
+  return { ms, bytes };
+}
+
+/** The times between frames, over ten seconds. */
+const FRAMES = `new Promise((resolve) => {
+  const times = [];
+  const frame = (at) => (times.push(at), at - times[0] < 10_000 ? requestAnimationFrame(frame) : resolve(times.slice(1).map((one, i) => one - times[i])));
+  requestAnimationFrame(frame);
+})`;
+
+async function watch(browser: Browser, url: string, child: ChildProcess): Promise<void> {
+  const page = await browser.newPage();
+  const devtools = await page.context().newCDPSession(page);
+  await page.goto(url);
+  await page.locator('.lanes').waitFor({ timeout: 120_000 });
+  console.log(
+    '| minute | frames/s | p99 ms | page, heap MB | its nodes | all peers, heap MB | the page says |\n|---|---|---|---|---|---|---|',
+  );
+  for (let row = 1; row <= ROWS; row++) {
+    await page.waitForTimeout((60_000 * minutes) / ROWS - 10_000);
+    const gaps = await page.evaluate<number[]>(FRAMES);
+    await devtools.send('HeapProfiler.collectGarbage');
+    const [{ usedSize }, { nodes }] = await Promise.all([
+      devtools.send('Runtime.getHeapUsage'),
+      devtools.send('Memory.getDOMCounters'),
+    ]);
+    const says = (await page.locator('.side h2 span').allTextContents()).join('; ');
+    child.send('heap');
+    const figures = [
+      (row * minutes) / ROWS,
+      (1_000 * gaps.length) / gaps.reduce((sum, gap) => sum + gap),
+      quantile(gaps, 0.99),
+      usedSize / 1e6,
+      nodes,
+      (await heard<number>(child)) / 1e6,
+    ];
+    console.log(`| ${figures.map((figure) => shown(figure)).join(' | ')} | ${says} |`);
+  }
+}
+
+const browser = await launchChromium();
+try {
+  const { cpu, cores, node } = describeMachine();
+  console.log(`${cores} cores of ${cpu}, Node ${node}, Chromium ${browser.version()} without a GPU\n`);
+  const loads = [];
+  for (let i = 0; i < LOADS; i++) loads.push(await withCluster(3, 0, (url) => load(browser, url)));
+  console.log(
+    `The first page of three peers that have just started: ${loads[0]?.bytes} bytes, ready after ${shownSummary(summary(loads.map(({ ms }) => ms)))} ms\n`,
+  );
+  await withCluster(peers, rate, (url, child) => watch(browser, url, child));
+} finally {
+  await browser.close();
+}

@@ -1,0 +1,51 @@
+import { namesById } from '../../console/network/facts.js';
+import type { Explanation } from '../../src/api/explanation.js';
+import type { Survey, Trace } from '../../src/api/survey/types.js';
+import { RumeurError } from '../../src/data/base/errors.js';
+import { type CommandModule, required } from '../command.js';
+import { print } from '../output.js';
+import { table } from '../table.js';
+
+export const command: CommandModule = {
+  usage: {
+    arguments: [['<key>', 'its last write is followed']],
+    details: `A row for each peer, in the order in which they had it. Each remembers that of its last 5,000 writes at
+least, as long as it runs.`,
+    examples: ['config1 trace MonChamp'],
+  },
+
+  async run(context) {
+    const { session } = context;
+    const [client, key] = [await session.connect(), required(context, 0)];
+    const { bucket, writes } = (await client.call('explain', key, session.eventOptions()))
+      .value as Explanation;
+    const last = writes.toSorted((a, b) => (a.stamp < b.stamp ? -1 : 1)).at(-1);
+    if (!last) throw new RumeurError('NOT_FOUND', `this peer has no write of ${JSON.stringify(key)}`);
+    const [trace, survey] = await Promise.all([
+      client.call('trace', last.dot, { bucket }),
+      client.call('survey', {}),
+    ]);
+    await print(
+      session.json
+        ? `${JSON.stringify(trace.value)}\n`
+        : textOf(trace.value as Trace, survey.value as Survey),
+    );
+    return undefined;
+  },
+};
+
+function textOf({ arrivals }: Trace, survey: Survey): string {
+  const names = namesById(survey);
+  const nameOf = (id: string | null): string => (id === null ? '-' : (names.get(id) ?? id));
+  const rows = arrivals.map(({ peer, ms, how, from, hops }) => [
+    nameOf(peer),
+    ms === null ? '-' : `${ms} ms`,
+    how ?? 'has it',
+    nameOf(from),
+    String(hops ?? '-'),
+  ]);
+  const others = survey.peers
+    .filter(({ id }) => !arrivals.some(({ peer }) => peer === id))
+    .map(({ name, status }) => [name, '-', status ? 'not yet' : 'silent', '-', '-']);
+  return table(['peer', 'after', 'how', 'from', 'hops'], [...rows, ...others]);
+}

@@ -1,0 +1,109 @@
+import { afterAll, afterEach, expect, test } from '@jest/globals';
+import { findingsOf } from '../../console/network/headline.js';
+import { type ConfigInput, Peer } from '../../src/index.js';
+import { eventually } from '../tools/eventually.js';
+import { cli } from '../tools/peer-process.js';
+import { RawPeer } from '../tools/raw-peer.js';
+import { SmallDisk } from '../tools/small-disk.js';
+
+const peers: Peer[] = [];
+afterEach(() => Promise.all(peers.splice(0).map((peer) => peer.close())));
+
+/** Linked to these, and to no others. */
+async function open(
+  name: string,
+  to: Peer[] = [],
+  config: Partial<ConfigInput> = {},
+  clock = Date.now,
+): Promise<Peer> {
+  const peer = await Peer.open(
+    {
+      name,
+      port: 0,
+      storage: 'memory',
+      log: { level: 'fatal' },
+      gossip: { discovery: false },
+      peers: to.map(({ url }) => url),
+      ...config,
+    },
+    { clock },
+  );
+  peers.push(peer);
+  await eventually(
+    'it is linked',
+    () =>
+      to.every((other) => other.getPeers().some(({ id }) => id === peer.id)) &&
+      peer.getPeers().every(({ state }) => state === 'connected'),
+  );
+  return peer;
+}
+
+const says = (peer: Peer, sentence: RegExp): Promise<boolean> =>
+  eventually('the headline', async () => {
+    expect(findingsOf(await peer.survey())[0].sentence).toMatch(sentence);
+    return true;
+  });
+
+test('one end of a chain tells of all, and of a write from before anybody looked', async () => {
+  const a = await open('a');
+  const b = await open('b', [a]);
+  const c = await open('c', [b]);
+  const { dot } = await c.set('Ville', 'Lyon');
+  await eventually('it has come', () => a.get('Ville'));
+  expect(await a.trace(dot)).toMatchObject({
+    key: 'Ville',
+    by: c.id,
+    arrivals: [
+      { peer: c.id, how: 'written', hops: 0, ms: 0 },
+      { peer: b.id, from: c.id, hops: 1 },
+      { peer: a.id, from: b.id, hops: 2 },
+    ],
+  });
+  expect((await cli(['--url', a.url, 'survey'])).stdout).toMatch(
+    /^All 3 peers hold the same data\n[^]*\nb +\S+ +in sync +a c\n/,
+  );
+  expect((await cli(['--url', a.url, 'trace', 'Ville'])).stdout).toMatch(/\na +\d+ ms +\w+ +b +2\n/);
+  expect(await eventually('it is timed', () => a.history().untilAll)).toMatchObject({ count: 1 });
+  await expect(a.trace('Ville')).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+});
+
+test('a wrong clock and another policy are named, and so is who has ended', async () => {
+  const a = await open('a');
+  const b = await open('b', [a]);
+  await open('c', [a], {}, () => Date.now() + 300_000);
+  await says(b, /^The clock of c is 5 min ahead$/);
+  const d = await open('d', [a], { buckets: { default: { policy: 'fww' } } });
+  await says(b, /^d has another policy for the bucket default$/);
+  await a.addPeer(d.url);
+  await eventually('it is remembered', () =>
+    a.getPeers().some(({ id, known }) => id === d.id && known === 'added'),
+  );
+  await d.close();
+  await says(a, /^d is down, for/);
+  await says(b, /^d is out of reach, for/);
+});
+
+const disk = SmallDisk.mount(8);
+afterAll(() => disk?.unmount());
+
+(disk ? test : test.skip)('a peer whose disk is full has no links, and is heard all the same', async () => {
+  const a = await open('a');
+  const b = await open('b', [a], { storage: 'disk', dataDir: `${disk?.path}/b` });
+  disk?.fill(0);
+  await expect(b.set('large', 'x'.repeat(500_000))).rejects.toMatchObject({ code: 'DISK_FULL' });
+  await says(a, /^The disk of b is full$/);
+});
+
+test('a thousand callers share a round, and what is no report is silence', async () => {
+  const a = await open('a');
+  const raw = await RawPeer.join(a.url);
+  await eventually('it is linked', () => a.getPeers().length === 1);
+  const surveys = Promise.all(Array.from({ length: 1_000 }, () => a.survey()));
+  const { sender: to, round } = await raw.hears('survey');
+  for (const text of ['', 'null', '{"id":1}', '['.repeat(100_000)])
+    raw.send({ type: 'report', to, round, text });
+  const [survey, ...others] = new Set(await surveys);
+  expect(others).toEqual([]);
+  expect(survey?.peers.filter(({ status }) => !status)).toMatchObject([{ id: raw.id }]);
+  raw.destroy();
+});
