@@ -3,17 +3,24 @@ import { useState } from 'preact/hooks';
 import { useWidth } from '../base/hooks.js';
 import { type Leg, legsOf } from './legs.js';
 import type { Arrival, MapLink, MapPeer, Point } from './model.js';
-import { byHops, crosses, onRing } from './places.js';
+import { Needless } from './needless.js';
+import { byHops, crosses, onRing, type Places } from './places.js';
 import { type Playhead, useMoves } from './playhead.js';
 
 /** More peers than these have no names on the map, and are arranged by hops. */
 export const FEW = 16;
+/** More than these are too small for the number of their hops. */
+export const NUMBERED = 40;
 
 interface Props {
   readonly peers: readonly MapPeer[];
   readonly links: readonly MapLink[];
   readonly arrivals: readonly Arrival[];
   readonly head: Playhead;
+  /** Copies that came to who had the write. */
+  readonly needless?: readonly Arrival[];
+  /** Default: a few on a ring, a crowd by hops. */
+  readonly places?: Places | undefined;
   /** The id of the peer that is open. */
   readonly open?: string | undefined;
   readonly onPeer?: (peer: MapPeer) => void;
@@ -24,23 +31,19 @@ interface Props {
 type Where = (id: string) => Point;
 
 /** Over which links a write goes. It is for eyes and mouse: the lists beside it say and do the same. */
-export function PeerMap({ peers, links, arrivals, head, open, onPeer, onLinks }: Props): VNode {
+export function PeerMap(props: Props): VNode {
+  const { peers, links, arrivals, needless, head, open, onPeer, onLinks } = props;
   const [box, width] = useWidth();
-  const [isFew, isNarrow] = [peers.length <= FEW, width < 560];
+  const { isFew, isNarrow, height, radius, rx, ry } = sizesOf(peers.length, width);
   const ids = peers.map(({ id }) => id);
-  const places = isFew ? onRing(ids) : byHops(ids, arrivals);
-  const height = isNarrow ? 320 : 412;
-  const radius = isFew ? (peers.length > 8 || isNarrow ? 14 : 19) : peers.length > 40 ? 7 : 10;
-  const ry = height / 2 - (isFew ? 58 : 16);
-  const rx = Math.max(
-    1,
-    Math.min(width / 2 - (!isFew ? 16 : isNarrow ? 48 : 150), ry * Math.min(2.3, 0.3 * peers.length + 0.3)),
-  );
+  const places = props.places ?? (isFew ? onRing(ids) : byHops(ids, arrivals));
   const where: Where = (id) => {
     const [x, y] = places.at.get(id) ?? [0, 0];
     return [width / 2 + x * rx, height / 2 + y * ry];
   };
   const line = ({ ends: [a, b] }: MapLink): string => `M${where(a).join()}L${where(b).join()}`;
+  const wires = (state: MapLink['state']): string =>
+    links.map((link) => (link.state === state ? line(link) : '')).join('');
   const cut = (from: Point, to: Point): void =>
     onLinks?.(
       links.filter(({ ends: [a, b] }) => crosses(from, to, where(a), where(b))),
@@ -54,24 +57,9 @@ export function PeerMap({ peers, links, arrivals, head, open, onPeer, onLinks }:
     <div ref={box} class={isFew ? 'map' : 'map crowd'} role="img" aria-label="Peers and their links">
       <svg height={height}>
         {onLinks && <Knife onCut={cut} />}
-        {places.rings.map((r, i) => (
-          <g key={i} class="hop-ring">
-            <ellipse cx={width / 2} cy={height / 2} rx={r * rx} ry={r * ry} />
-            <text x={width / 2} y={height / 2 - r * ry + 4}>
-              {i + 1}
-              {i > 0 && i + 1 === places.rings.length && ' hops'}
-            </text>
-          </g>
-        ))}
+        <HopRings rings={places.rings} middle={[width / 2, height / 2]} radii={[rx, ry]} />
         {(['up', 'slow', 'cut', 'gone'] as const).map((state) => (
-          <path
-            key={state}
-            class={`wire is-${state}`}
-            d={links
-              .filter((link) => link.state === state)
-              .map(line)
-              .join('')}
-          />
+          <path key={state} class={`wire is-${state}`} d={wires(state)} />
         ))}
         {isFew &&
           links.map((link) => (
@@ -105,8 +93,46 @@ export function PeerMap({ peers, links, arrivals, head, open, onPeer, onLinks }:
           </g>
         ))}
       </svg>
+      {needless && <Needless legs={legsOf(needless, head.scale)} {...{ head, where, radius }} />}
       <Rumour legs={legs} head={head} where={where} radius={radius} />
     </div>
+  );
+}
+
+/** In pixels: `radius` of a peer, `rx` and `ry` of the ellipse that holds all. */
+function sizesOf(count: number, width: number) {
+  const [isFew, isNarrow] = [count <= FEW, width < 560];
+  const height = isNarrow ? 320 : isFew ? 412 : 380;
+  const [named, bare] = [count > 8 || isNarrow ? 14 : 19, isNarrow ? 4 : 6];
+  const radius = isFew ? named : count > NUMBERED ? bare : 10;
+  const ry = height / 2 - (isFew ? 58 : 16);
+  const rx = Math.max(
+    1,
+    Math.min(width / 2 - (!isFew ? 16 : isNarrow ? 48 : 150), ry * Math.min(2.3, 0.3 * count + 0.3)),
+  );
+  return { isFew, isNarrow, height, radius, rx, ry };
+}
+
+function HopRings(props: {
+  readonly rings: readonly number[];
+  readonly middle: Point;
+  readonly radii: Point;
+}): VNode {
+  const { rings, middle, radii } = props;
+  const [[x, y], [rx, ry]] = [middle, radii];
+  return (
+    <>
+      {' '}
+      {rings.map((r, i) => (
+        <g key={i} class="hop-ring">
+          <ellipse cx={x} cy={y} rx={r * rx} ry={r * ry} />
+          <text x={x} y={y - r * ry + 4}>
+            {i + 1}
+            {i > 0 && i + 1 === rings.length && ' hops'}
+          </text>
+        </g>
+      ))}
+    </>
   );
 }
 

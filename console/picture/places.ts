@@ -18,6 +18,13 @@ export const onRing = (ids: readonly string[]): Places => ({
   rings: [],
 });
 
+/** The first so many on a ring at the left, the others on one at the right. */
+export function inHalves(ids: readonly string[], half: number): Places {
+  const ring = (some: readonly string[], middle: number): [string, Point][] =>
+    [...onRing(some).at].map(([id, [x, y]]) => [id, [middle + 0.4 * x, 0.9 * y]]);
+  return { at: new Map([...ring(ids.slice(0, half), -0.6), ...ring(ids.slice(half), 0.6)]), rings: [] };
+}
+
 /** The writer in the middle, each hop a ring further out, each branch in a wedge as wide as its leaves are many. Who is in no branch is outside. */
 export function byHops(ids: readonly string[], arrivals: readonly Arrival[]): Places {
   const root = arrivals.find(({ hops }) => hops === 0);

@@ -2,7 +2,7 @@ import type { ComponentChildren, VNode } from 'preact';
 import { useKeys, useWidth } from '../base/hooks.js';
 import { duration, figure, many } from '../base/words.js';
 import { type Leg, legsOf } from './legs.js';
-import { FEW } from './map.js';
+import { FEW, NUMBERED } from './map.js';
 import type { Arrival, MapPeer } from './model.js';
 import { type Playhead, useMoves } from './playhead.js';
 import type { TimeScale } from './time-scale.js';
@@ -31,24 +31,22 @@ export function TimeLine({ peers, arrivals, head, children }: Props): VNode {
   );
   const order = [...new Set([...legs.map(({ peer }) => peer), ...names.keys()])];
   const isFew = order.length <= FEW;
-  const lane = isFew ? (order.length > 8 ? 18 : 22) : Math.min(9, 160 / order.length);
+  const lane = isFew ? (order.length > 8 ? 18 : 22) : 96 / order.length;
   const left = isFew ? Math.min(width / 3, 24 + 7 * Math.max(...peers.map(({ name }) => name.length))) : 8;
   const [length, bottom] = [Math.max(1, width - left - (isFew ? 56 : 8)), order.length * lane + 8];
   const x = (place: number): number => left + place * length;
   const y = (id: string): number => (order.indexOf(id) + 0.5) * lane;
   const way = ({ from, peer, left: sent, came }: Leg): string =>
     from !== null && names.has(from) ? `M${x(sent)} ${y(from)}L${x(came)} ${y(peer)}` : '';
+  const ways = (areLate: boolean): string =>
+    legs.map((leg) => ((leg.isLate ?? false) === areLate ? way(leg) : '')).join('');
   return (
     <div class={isFew ? 'time-line' : 'time-line crowd'}>
       <div class="caption">
         <p>
           {children} <Count legs={legs} of={peers.length} head={head} />
         </p>
-        <small>
-          {head.lastsMs > 2 * head.scale.length &&
-            `shown ${figure(Math.round(head.lastsMs / head.scale.length))} times slower; `}
-          the numbers are hops
-        </small>
+        <small>{noteOf(head, peers.length)} </small>
         <Buttons head={head} />
       </div>
       <div ref={box} class="lanes">
@@ -60,20 +58,8 @@ export function TimeLine({ peers, arrivals, head, children }: Props): VNode {
             stroke-width={Math.min(3, lane / 2)}
             d={legs.map(({ peer, came }) => `M${x(came)} ${y(peer)}H${x(1)}`).join('')}
           />
-          <path
-            class="way"
-            d={legs
-              .filter(({ isLate }) => !isLate)
-              .map(way)
-              .join('')}
-          />
-          <path
-            class="way late"
-            d={legs
-              .filter(({ isLate }) => isLate)
-              .map(way)
-              .join('')}
-          />
+          <path class="way" d={ways(false)} />
+          <path class="way late" d={ways(true)} />
           {isFew &&
             order.map((id, i) => (
               <g key={id} transform={`translate(0 ${y(id)})`}>
@@ -104,6 +90,14 @@ export function TimeLine({ peers, arrivals, head, children }: Props): VNode {
     </div>
   );
 }
+
+const noteOf = ({ lastsMs, scale }: Playhead, peers: number): string =>
+  [
+    lastsMs > 2 * scale.length && `shown ${figure(Math.round(lastsMs / scale.length))} times slower`,
+    peers <= NUMBERED && 'the numbers are hops',
+  ]
+    .filter(Boolean)
+    .join('; ');
 
 const whenOf = (leg: Arrival | undefined): string =>
   !leg ? 'not yet' : leg.ms === null ? 'has it' : leg.from === null ? '' : duration(leg.ms);
