@@ -1,4 +1,60 @@
 import type { VNode } from 'preact';
+import { useMemo } from 'preact/hooks';
+import type { Comparison } from '../../simulator/comparison/compare.js';
+import type { Spread } from '../../simulator/comparison/follower.js';
+import { scenarioOf } from '../../simulator/comparison/scenario.js';
+import { Problem } from '../base/action.js';
 import type { PageProps } from '../base/page.js';
+import { Sign } from '../base/sign.js';
+import { duration, many } from '../base/words.js';
+import { ScenarioForm } from './form.js';
+import { useRun } from './run.js';
+import { SideBySide } from './side-by-side.js';
+import { copies } from './view.js';
 
-export const SimulatePage = (_: PageProps): VNode => <h1>Simulate</h1>;
+export function SimulatePage({ route: { query } }: PageProps): VNode {
+  const scenario = useMemo(() => scenarioOf(query), [query]);
+  const { result, share, error, again } = useRun(scenario);
+  const isBusy = share !== undefined;
+  const answer = result && !isBusy ? answerOf(result) : undefined;
+  const lanes = query['lanes'] === 'flood' ? 'flood' : 'tree';
+  // Surveys and progress come all the time: they neither draw the pictures again, nor undo what is being typed.
+  const form = useMemo(() => <ScenarioForm scenario={scenario} />, [scenario]);
+  const pictures = useMemo(
+    () => result && <SideBySide key={JSON.stringify(result.scenario)} result={result} lanes={lanes} />,
+    [result, lanes],
+  );
+  return (
+    <div class="simulate">
+      <div class="headline">
+        <Sign state={error ? 'fault' : isBusy ? 'idle' : 'sync'} size={28} />
+        <div aria-live="polite">
+          <h1>
+            {error
+              ? 'The simulation has failed'
+              : (answer?.sentence ?? `Simulating ${scenario.peers} peers…`)}
+          </h1>
+          <p>Simulated in this page, with the code that peers run. {answer?.detail}</p>
+        </div>
+        {error && (
+          <button class="btn main" onClick={again}>
+            Try again
+          </button>
+        )}
+      </div>
+      <Problem error={error} />
+      {form}
+      {isBusy && <progress aria-label="Simulating" value={share} />}
+      <div aria-busy={isBusy}>{pictures}</div>
+    </div>
+  );
+}
+
+function answerOf({ scenario: { peers }, flood, tree }: Comparison): { sentence: string; detail: string } {
+  const count = ({ needed, needless }: Spread): number => needed.length + needless.length;
+  const time = ({ needed }: Spread): string => duration(needed.at(-1)?.ms ?? 0);
+  return {
+    sentence: `Trees reach all ${peers} peers with ${copies(count(tree))} of a write, flooding takes ${count(flood)}`,
+    detail: `Trees need ${time(tree)} and ${many(tree.announcements, 'small announcement')}, flooding ${time(flood)} and ${flood.announcements || 'none'}.`,
+  };
+}
