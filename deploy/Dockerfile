@@ -10,6 +10,7 @@ FROM node:24-slim
 WORKDIR /rumeur
 COPY --from=build /rumeur/node_modules node_modules
 COPY --from=build /rumeur/dist/bin dist/bin
+COPY --from=build /rumeur/dist/console dist/console
 COPY cli.js package.json LICENSE ./
 RUN mkdir /data && chown node:node /data
 USER node

@@ -67,7 +67,8 @@ describe('the package', () => {
     const inDist = packed
       .filter((path) => path.startsWith('dist/'))
       .map((path) => path.slice('dist/'.length));
-    expect(top(inDist)).toEqual(['bin', 'index.cjs', 'src']);
+    expect(top(inDist)).toEqual(['bin', 'console', 'index.cjs', 'src']);
+    expect(inDist).toEqual(expect.arrayContaining(['console/worker.js.gz', 'console/LICENSES.txt']));
     expect(packed.filter((path) => /test|\.tsbuildinfo|bench|\.rumeur/.test(path))).toEqual([]);
   });
 
