@@ -65,6 +65,9 @@ class Decoder extends EventEmitter {
     const data: unknown = JSON.parse(text.slice(1));
     const isObject = typeof data === 'object' && data !== null;
     if (!isObject || type === DISCONNECT) throw new Error('malformed control packet');
+    // Socket.IO makes an Error of it in a later tick, where nobody could catch what that throws.
+    if (type === CONNECT_ERROR && typeof (data as { message?: unknown }).message !== 'string')
+      throw new Error('a refusal without a text');
     return { type, nsp: '/', data };
   }
 }
