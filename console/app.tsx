@@ -55,7 +55,7 @@ export function App(): VNode {
         </nav>
         <div class="here">
           {seen && <Whom survey={seen.survey} />}
-          <Theme />
+          <Theme chosen={route.query['theme']} />
           <button class="icon" aria-label="Keys" onClick={() => setHelping(true)}>
             ?
           </button>
@@ -131,13 +131,12 @@ function Whom({ survey: { self, peers, scene } }: { readonly survey: Survey }): 
   );
 }
 
-/** That of the system, until the other one is chosen. */
-function Theme(): VNode {
-  const { dataset } = document.documentElement;
-  useLayoutEffect(() => void (dataset['theme'] = localStorage.getItem('rumeur-theme') ?? ''), []);
+/** That of the system, unless the address names one. */
+function Theme({ chosen = '' }: { readonly chosen: string | undefined }): VNode {
+  useLayoutEffect(() => document.documentElement.setAttribute('data-theme', chosen), [chosen]);
   const change = (): void => {
     const other = matchMedia('(prefers-color-scheme: dark)').matches ? 'light' : 'dark';
-    localStorage.setItem('rumeur-theme', (dataset['theme'] = dataset['theme'] === other ? '' : other));
+    amend({ theme: chosen === other ? undefined : other });
   };
   return (
     <button class="icon" aria-label="Light or dark" onClick={change}>

@@ -32,8 +32,11 @@ export function useCluster(at: string | undefined): Polled<Seen> {
     return isFirst && at !== undefined ? look() : last.current;
   };
   const polled = usePoll(
-    () => {
-      const timer = setTimeout(() => setOld(true), OLD_MS + 40 * (last.current?.survey.peers.length ?? 0));
+    (superseded) => {
+      const timer = setTimeout(
+        () => superseded.aborted || setOld(true),
+        OLD_MS + 40 * (last.current?.survey.peers.length ?? 0),
+      );
       return look().finally(() => {
         clearTimeout(timer);
         setOld(false);

@@ -45,7 +45,11 @@ export interface Polled<T> {
  * Asks now, whenever one of `inputs` changes, and again after each answer; not while the page is hidden.
  * @param pauseMs `Infinity`: not again
  */
-export function usePoll<T>(ask: () => Promise<T>, pauseMs: number, inputs: readonly unknown[]): Polled<T> {
+export function usePoll<T>(
+  ask: (superseded: AbortSignal) => Promise<T>,
+  pauseMs: number,
+  inputs: readonly unknown[],
+): Polled<T> {
   const [state, setState] = useState<Omit<Polled<T>, 'refresh'>>({ value: undefined, error: undefined });
   const [turn, setTurn] = useState(0);
   const latest = useLatest(ask);
@@ -55,7 +59,7 @@ export function usePoll<T>(ask: () => Promise<T>, pauseMs: number, inputs: reado
     const poll = (): void => {
       if (signal.aborted) return;
       if (document.hidden) return document.addEventListener('visibilitychange', poll, { once: true, signal });
-      latest.current().then(
+      latest.current(signal).then(
         (value) => take({ value, error: undefined }),
         (error: unknown) => take({ error: error as Error }),
       );

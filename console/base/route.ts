@@ -27,10 +27,11 @@ function decoded(part: string): string {
   }
 }
 
-/** Whom the console talks to (`at`) stays from page to page. */
+/** Whom the console talks to (`at`) and the theme stay from page to page. */
 export function href(path: readonly string[], query: Query = {}): string {
-  const given = Object.entries({ at: present().query['at'], ...query }).filter(
-    (pair): pair is [string, string] => Boolean(pair[1]),
+  const { at, theme } = present().query;
+  const given = Object.entries({ at, theme, ...query }).filter((pair): pair is [string, string] =>
+    Boolean(pair[1]),
   );
   const rest = given.length > 0 ? `?${new URLSearchParams(given).toString()}` : '';
   return `#/${path.map(encodeURIComponent).join('/')}${rest}`;

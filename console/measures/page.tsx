@@ -58,7 +58,7 @@ export function MeasuresPage({ client, survey, route }: PageProps): VNode {
           </h1>
           <p>
             The last {duration(Math.max(1, points.length) * everyMs)}, as {own} saw them. Writes are followed
-            to the last peer only while somebody looks
+            to the last peer that answers, and only while somebody looks
             {untilAll && `: ${many(untilAll.count, 'write')} so far`}.
           </p>
         </div>

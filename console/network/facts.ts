@@ -1,6 +1,7 @@
 import { BEHIND_MS } from '../../src/api/survey/recorder.js';
 import { DIAL_FAILED } from '../../src/peer/transport/reasons.js';
 import type { Brief, Survey, SurveyedPeer } from '../../src/api/survey/types.js';
+import { getOrMake } from '../../src/data/base/get-or-make.js';
 import type { Leadership } from '../../src/data/leadership.js';
 import type { State } from '../base/state.js';
 import { duration, figure, lasting, sum } from '../base/words.js';
@@ -9,6 +10,9 @@ import { duration, figure, lasting, sum } from '../base/words.js';
 
 /** From here on a clock decides which of two writes is taken for the later one, milliseconds. */
 const CLOCK_OFF_MS = 2_000;
+
+/** So long after its start a peer may be without a link, milliseconds. */
+const STARTS_MS = 3_000;
 
 export type Answering = SurveyedPeer & { readonly status: Brief };
 
@@ -27,20 +31,36 @@ export const hasWrongClock = ({ clockAheadMs }: SurveyedPeer): boolean =>
 export const clockOf = ({ clockAheadMs: ms }: SurveyedPeer): string =>
   `${duration(1_000 * Math.round(Math.abs(ms) / 1_000))} ${ms > 0 ? 'ahead' : 'behind'}`;
 
-/** Those that can reach each other, the largest group first. A peer that has failed has no links, and that is no cut. */
+export const isStarting = ({ status }: SurveyedPeer): boolean =>
+  status !== null && !status.failure && status.links.length === 0 && status.uptimeMs < STARTS_MS;
+
+/** Those that links join, also by way of one that has not answered; the largest group first. Who starts or has failed has no links, and that is no cut. */
 export function groupsOf(survey: Survey): Answering[][] {
-  let groups: Answering[][] = [];
-  const knows = (a: Answering, b: Answering): boolean => a.status.links.some(({ peer }) => peer === b.id);
-  const all = answering(survey).filter(({ status }) => !status.failure || status.links.length > 0);
-  for (const peer of all) {
-    const joined = groups.filter((group) => group.some((other) => knows(peer, other) || knows(other, peer)));
-    groups = [...groups.filter((group) => !joined.includes(group)), [...joined.flat(), peer]];
-  }
-  const byPlace = (a?: Answering, b?: Answering): number =>
-    all.indexOf(a as Answering) - all.indexOf(b as Answering);
-  return groups
-    .map((group) => group.sort(byPlace))
-    .sort((a, b) => b.length - a.length || byPlace(a[0], b[0]));
+  const all = answering(survey).filter(
+    (peer) => peer.status.links.length > 0 || !(peer.status.failure ?? isStarting(peer)),
+  );
+  const parents = new Map<string, string>();
+  const rootOf = (id: string): string => (parents.has(id) ? rootOf(parents.get(id) as string) : id);
+  for (const { id, status } of all)
+    for (const { peer } of status.links)
+      if (rootOf(peer) !== rootOf(id)) parents.set(rootOf(peer), rootOf(id));
+  const groups = new Map<string, Answering[]>();
+  for (const peer of all) getOrMake(groups, rootOf(peer.id), () => []).push(peer);
+  return [...groups.values()].sort((a, b) => b.length - a.length);
+}
+
+/** The same writes must make the same data. @returns a bucket in which this peer does not hold what most do who have all writes */
+export function oddBucketOf(peer: SurveyedPeer, { peers }: Survey): string | undefined {
+  const hashAt = ({ status, lacks }: SurveyedPeer, bucket: string): string | undefined => {
+    const { policy, hash } = status?.buckets[bucket] ?? {};
+    return policy !== peer.status?.buckets[bucket]?.policy || Object.hasOwn(lacks, bucket)
+      ? undefined
+      : (hash ?? undefined);
+  };
+  return Object.keys(peer.status?.buckets ?? {}).find((bucket) => {
+    const [own, all] = [hashAt(peer, bucket), peers.flatMap((one) => hashAt(one, bucket) ?? [])];
+    return own !== undefined && 2 * all.filter((hash) => hash === own).length <= all.length;
+  });
 }
 
 export interface Condition {
@@ -52,12 +72,12 @@ export interface Condition {
 /** @param groups as `groupsOf` makes them */
 export function conditionOf(
   peer: SurveyedPeer,
-  { scene }: Survey,
+  survey: Survey,
   groups: readonly (readonly SurveyedPeer[])[],
 ): Condition {
   const { status, name, silentMs } = peer;
   const lack = lackOf(peer);
-  const played = scene?.peers.find((one) => one.name === name)?.state ?? 'running';
+  const played = survey.scene?.peers.find((one) => one.name === name)?.state ?? 'running';
   if (!status)
     return {
       state: 'down',
@@ -65,12 +85,13 @@ export function conditionOf(
     };
   if (status.failure)
     return { state: 'fault', note: status.failure.code === 'DISK_FULL' ? 'disk full' : 'takes no writes' };
+  if (isStarting(peer)) return { state: 'idle', note: 'starting' };
   if (!groups[0]?.includes(peer))
     return { state: 'cut', note: lack > 0 ? `cut off, lacks ${figure(lack)}` : 'cut off' };
   if (hasWrongClock(peer)) return { state: 'fault', note: `clock ${clockOf(peer)}` };
   if (isBehind(peer)) return { state: 'behind', note: `${figure(lack)} behind` };
   const refused = status.links.filter((link) => link.refused);
-  return 2 * refused.length > status.links.length
+  return 2 * refused.length > status.links.length || oddBucketOf(peer, survey) !== undefined
     ? { state: 'fault', note: 'a bucket differs' }
     : { state: 'sync' };
 }
@@ -104,7 +125,9 @@ export function realmsOf(survey: Survey, groups: readonly (readonly Answering[])
     const needed = (latest.voters.length >> 1) + 1;
     const spareAt = ({ voters }: Leadership): number =>
       voters.filter(({ linked, id }) => linked && peers.some((peer) => peer.id === id)).length - needed;
-    const reign = said.find(({ view }) => view.role === 'leader' && spareAt(view) >= 0);
+    const isOver = ({ term }: Leadership): boolean =>
+      said.filter(({ view }) => view.term > term).length >= needed;
+    const reign = said.find(({ view }) => view.role === 'leader' && spareAt(view) >= 0 && !isOver(view));
     const sides = groups.map((group) =>
       namesOf(group.filter(({ id }) => latest.voters.some((voter) => voter.id === id))),
     );

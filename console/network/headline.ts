@@ -9,6 +9,8 @@ import {
   hasWrongClock,
   isBehind,
   isDown,
+  isStarting,
+  oddBucketOf,
   lackOf,
   namesOf,
   realmsOf,
@@ -179,26 +181,28 @@ const behind: Check = ({ up }) => {
   };
 };
 
-/** The same writes must make the same data. */
-const diverged: Check = ({ up }) => {
-  for (const [bucket, { policy }] of Object.entries(up[0]?.status.buckets ?? {})) {
-    const level = up.filter(
-      ({ status, lacks }) => status.buckets[bucket]?.policy === policy && !Object.hasOwn(lacks, bucket),
-    );
-    const hashes = level.map(({ status }) => status.buckets[bucket]?.hash);
-    const alike = hashes.map((hash) => hashes.filter((other) => other === hash).length);
-    const odd = level[alike.indexOf(Math.min(...alike))];
-    if (!odd || alike[0] === level.length) continue;
-    const detail =
-      'It has the same writes as the others. The peers repair that by themselves; comparing names the keys.';
-    return {
+const diverged: Check = ({ up, survey }) => {
+  const odd = up.map((peer) => oddBucketOf(peer, survey));
+  const bucket = odd.find((one) => one !== undefined);
+  const all = up.filter((_, i) => bucket !== undefined && odd[i] === bucket);
+  return (
+    all[0] && {
       state: 'fault',
-      sentence: `${odd.name} holds other data in ${bucket}`,
-      detail,
-      remedy: lookAt(odd),
-    };
-  }
-  return undefined;
+      sentence: `${listed(namesOf(all))} ${verb(all, 'holds other', 'hold different')} data in ${bucket}`,
+      detail: 'The writes are the same. The peers repair that by themselves; comparing names the keys.',
+      remedy: lookAt(all[0]),
+    }
+  );
+};
+
+const starting: Check = ({ up }) => {
+  const all = up.filter(isStarting);
+  if (all.length === 0 || up.length === 1) return undefined;
+  return {
+    state: 'idle',
+    sentence: `${listed(namesOf(all))} ${verb(all, 'is', 'are')} starting`,
+    detail: 'Links come in a moment.',
+  };
 };
 
 const ownBuckets = ({ survey, up }: Cluster) =>
@@ -241,8 +245,8 @@ function allIsWell(cluster: Cluster): Finding {
     state: 'sync',
     // Under load they are equal for moments only: the sentence must not flicker.
     sentence:
-      isMoving || survey.writesPerSecond >= 10
-        ? `${all} are linked, and writes are on their way`
+      isMoving || survey.writesPerSecond >= 2
+        ? `${all} are linked, and keep up with the writes`
         : `${all} hold the same data`,
     detail: ms === null ? held : `${held} A recent write was everywhere after ${duration(ms)}.`,
   };
@@ -253,6 +257,7 @@ const CHECKS: readonly Check[] = [
   cut,
   failed,
   silent,
+  starting,
   leaderless,
   refused,
   diverged,

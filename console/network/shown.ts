@@ -1,5 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { Trace, WriteName } from '../../src/api/survey/types.js';
+import type { Survey, Trace, WriteName } from '../../src/api/survey/types.js';
 import { useLatest, usePoll } from '../base/hooks.js';
 import type { PageProps } from '../base/page.js';
 import { amend } from '../base/route.js';
@@ -10,6 +10,9 @@ const DWELL_MS = 4_000;
 
 /** As the address has it. */
 export const idOf = ({ bucket, dot }: WriteName): string => `${bucket}.${dot}`;
+
+const isEverywhere = ({ bucket, arrivals }: Trace, { peers }: Survey): boolean =>
+  peers.every(({ id, status }) => !status?.buckets[bucket] || arrivals.some(({ peer }) => peer === id));
 
 interface Shown {
   readonly trace: Trace | undefined;
@@ -29,17 +32,18 @@ export function useShown({ client, survey, route }: PageProps, head: Playhead): 
       setFollowed({ id: latest, since: performance.now() });
   }, [survey]);
   const id = route.query['write'] ?? followed.id;
-  const { value: trace, error } = usePoll(
+  const { value, error } = usePoll(
     async (): Promise<Trace | undefined> => {
       if (id === undefined) return undefined;
       const known = last.current;
-      if (known && idOf(known) === id && known.holders >= survey.peers.length) return known;
+      if (known && idOf(known) === id && isEverywhere(known, survey)) return known;
       const parts = id.split('.');
       return client.call<Trace>('trace', parts.slice(-2).join('.'), { bucket: parts.slice(0, -2).join('.') });
     },
     400,
     [id],
   );
+  const trace = error && value && idOf(value) !== id ? undefined : value;
   const last = useLatest(trace);
   // Again when it has come further, as after a cut.
   usePlay(

@@ -1,8 +1,12 @@
 import { afterAll, afterEach, expect, test } from '@jest/globals';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { WebSocketServer } from 'ws';
 import { findingsOf } from '../../console/network/headline.js';
 import { type ConfigInput, Peer } from '../../src/index.js';
 import { eventually } from '../tools/eventually.js';
-import { cli } from '../tools/peer-process.js';
+import { cli, Cluster } from '../tools/peer-process.js';
 import { RawPeer } from '../tools/raw-peer.js';
 import { SmallDisk } from '../tools/small-disk.js';
 
@@ -106,4 +110,29 @@ test('a thousand callers share a round, and what is no report is silence', async
   expect(others).toEqual([]);
   expect(survey?.peers.filter(({ status }) => !status)).toMatchObject([{ id: raw.id }]);
   raw.destroy();
+});
+
+test('whatever answers at the address of a peer ends nobody who dials or asks it', async () => {
+  const server = createServer((_request, response) => response.write('['.repeat(2 ** 21))).listen(
+    0,
+    '127.0.0.1',
+  );
+  let dials = 0;
+  new WebSocketServer({ server }).on('connection', (socket) => {
+    dials++;
+    socket.send('0{"sid":"a","upgrades":[],"pingInterval":9000,"pingTimeout":9000}');
+    socket.on('message', () => socket.send('44{"message":{"toString":1}}'));
+  });
+  await once(server, 'listening');
+  const cluster = new Cluster();
+  try {
+    const peer = await cluster.start('peer', { port: 0, peers: [(server.address() as AddressInfo).port] });
+    await eventually('it dials again', () => dials > 1);
+    expect(await peer.value('survey')).toMatchObject({
+      peers: [{ status: null, silence: expect.any(String) }, { name: 'peer' }],
+    });
+  } finally {
+    await cluster.stop();
+    server.close().closeAllConnections();
+  }
 });

@@ -1,39 +1,46 @@
 import { isJson } from '../../data/base/is-json.js';
 import { MAX_MEMBERS } from '../../wire/limits.js';
-import { hear, type Heard } from './heard.js';
+import { hear, type Heard, heardOf } from './heard.js';
+import type { Report } from './report.js';
 
 /** Of all reports of a round together, in characters. */
-const MOST_HEARD = 2 ** 25;
+const MOST_HEARD = 2 ** 24;
 
 /** The reports of one round. It is complete when no link leads to somebody who has not answered: nobody waits for a peer that is down. */
 export class Harvest {
-  readonly heard = new Map<string, Heard>();
+  readonly #heard = new Map<string, Heard>();
   readonly #awaited = new Set<string>();
   readonly #clock: () => number;
-  readonly #askedAt: number;
+  readonly #own: Report;
   #size = 0;
 
-  constructor(clock: () => number) {
+  constructor(own: Report, clock: () => number) {
     this.#clock = clock;
-    this.#askedAt = clock();
+    this.#own = own;
+    this.#keep(heardOf(own, own.clock, own.clock));
+  }
+
+  /** Our own first. */
+  get heard(): Heard[] {
+    return [...this.#heard.values()];
   }
 
   get isComplete(): boolean {
     return this.#awaited.size === 0;
   }
 
-  /** Who sends what is no report has not answered. */
-  add(text: string): void {
-    if ((this.#size += text.length) > MOST_HEARD || this.heard.size >= MAX_MEMBERS) return;
-    if (isJson(text)) this.take(JSON.parse(text));
+  /** @returns whether it is a report of a peer of our cluster */
+  add(text: string): boolean {
+    if ((this.#size += text.length) > MOST_HEARD || this.#heard.size >= MAX_MEMBERS) return false;
+    const one = isJson(text) ? hear(JSON.parse(text), this.#own.clock, this.#clock()) : undefined;
+    if (one?.cluster !== this.#own.cluster) return false;
+    if (!this.#heard.has(one.id)) this.#keep(one);
+    return true;
   }
 
-  /** @param from whose it must be */
-  take(said: unknown, from?: string): void {
-    const one = hear(said, this.#askedAt, this.#clock());
-    if (!one || this.heard.has(one.id) || one.id !== (from ?? one.id)) return;
-    this.heard.set(one.id, one);
+  #keep(one: Heard): void {
+    this.#heard.set(one.id, one);
     this.#awaited.delete(one.id);
-    for (const { peer } of one.status.links) if (!this.heard.has(peer)) this.#awaited.add(peer);
+    for (const { peer } of one.status.links) if (!this.#heard.has(peer)) this.#awaited.add(peer);
   }
 }

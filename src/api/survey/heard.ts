@@ -11,15 +11,16 @@ export interface Heard extends Omit<Report, 'vectors' | 'clock'> {
 
 /**
  * A clock is off only by what the way there and back cannot explain (Cristian, 1989): so good clocks are taken at their word.
- * @param askedAt and `now`: milliseconds since 1970. @returns `undefined` of what is no report
+ * @param askedAt and `now`: milliseconds since 1970.
  */
+export const heardOf = ({ clock, vectors, ...rest }: Report, askedAt: number, now: number): Heard => ({
+  ...rest,
+  vectors: new Map(Object.entries(vectors).map(([bucket, rows]) => [bucket, new VersionVector(rows)])),
+  lead: clock - Math.min(Math.max(clock, askedAt), now),
+});
+
+/** The same of what another has said; `undefined` where that is no report. */
 export function hear(said: unknown, askedAt: number, now: number): Heard | undefined {
   const { data } = report.safeParse(said);
-  if (!data) return undefined;
-  const { clock, vectors, ...rest } = data;
-  return {
-    ...rest,
-    vectors: new Map(Object.entries(vectors).map(([bucket, rows]) => [bucket, new VersionVector(rows)])),
-    lead: clock - Math.min(Math.max(clock, askedAt), now),
-  };
+  return data && heardOf(data, askedAt, now);
 }

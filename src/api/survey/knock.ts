@@ -1,28 +1,39 @@
-import { tamedWebSocket } from '../../peer/transport/peer-dial.js';
-import type { RawSocket } from '../../peer/transport/peer-link.js';
+import { once } from 'node:events';
+import http, { type IncomingMessage } from 'node:http';
+import https from 'node:https';
+import { PEERS_PATH } from '../../peer/transport/peer-server.js';
 import { DIAL_FAILED, dialFailureOf } from '../../peer/transport/reasons.js';
-import { Manager } from '../../peer/transport/socket-io-client.cjs';
 import { MAX_REPORT_BYTES } from '../../wire/limits.js';
 
 const WITHIN_MS = 700;
 
 /** What was answered, not checked yet; or why nothing was. */
-export type Knocked = { readonly report: unknown } | { readonly silence: string };
+export type Knocked = { readonly text: string } | { readonly silence: string };
 
 /** Asks a peer for its report as any client would. One whose disk is full has no links, and is the one that people must hear of. */
-export function knock(url: string): Promise<Knocked> {
-  return new Promise((resolve) => {
-    let raw: RawSocket | undefined;
-    const transports = [tamedWebSocket(MAX_REPORT_BYTES, (made) => (raw = made))];
-    const socket = new Manager(url, { transports, reconnection: false }).socket('/');
-    const timer = setTimeout(() => end({ silence: DIAL_FAILED.timeout }), WITHIN_MS);
-    const end = (knocked: Knocked): void => {
-      resolve(knocked);
-      clearTimeout(timer);
-      socket.disconnect();
-      raw?.terminate();
-    };
-    socket.on('connect_error', (error) => end({ silence: dialFailureOf(error) }));
-    socket.emit('report', (answer?: { value?: unknown } | null) => end({ report: answer?.value }));
-  });
+export async function knock(url: string): Promise<Knocked> {
+  const signal = AbortSignal.timeout(WITHIN_MS);
+  try {
+    // First where it is at a server that is shared: the other paths there are not ours.
+    const text = (await read(`${url}${PEERS_PATH}report`, signal)) ?? (await read(`${url}/report`, signal));
+    return text === undefined ? { silence: DIAL_FAILED.notAPeer } : { text };
+  } catch (error) {
+    return { silence: signal.aborted ? DIAL_FAILED.timeout : dialFailureOf(error) };
+  }
+}
+
+async function read(url: string, signal: AbortSignal): Promise<string | undefined> {
+  const request = (url.startsWith('https') ? https : http).get(url, { signal, agent: false });
+  // Whatever goes wrong after the head has come, the body tells too.
+  request.on('error', () => undefined);
+  try {
+    const [response] = (await once(request, 'response', { signal })) as [IncomingMessage];
+    if (response.statusCode !== 200) return undefined;
+    let text = '';
+    for await (const part of response.setEncoding('utf8'))
+      if ((text += part as string).length > MAX_REPORT_BYTES) return undefined;
+    return text;
+  } finally {
+    request.destroy();
+  }
 }

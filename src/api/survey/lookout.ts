@@ -69,7 +69,7 @@ export class Lookout implements Overview {
     const host = this.#host;
     return (this.#surveyor ??= new Made({
       ...host,
-      report: (sought) => this.report(sought),
+      report: (sought) => reportOf(host.present(), sought),
       ask: (round, sought) => host.enqueue({ kind: 'survey', round, sought }),
       expected: () => expectedBy(host.present()),
     }));

@@ -31,6 +31,7 @@ export const SURVEY_OPERATIONS = [
     options: [],
     about: 'tells what this peer answers to a survey: so it is heard where no link leads to it',
     access: 'read',
+    http: { method: 'GET', path: '/report' },
     run: ({ service }) => ({ value: JSON.parse(service.overview.report([])) as unknown }),
   },
   {

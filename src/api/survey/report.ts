@@ -2,6 +2,7 @@ import type { OriginId } from '../../data/base/ids.js';
 import { dotToText } from '../../data/dot.js';
 import type { Intervals } from '../../data/intervals.js';
 import { splitMemberKey } from '../../data/policies/set.js';
+import { isAhead } from '../../replica/bucket.js';
 import type { Replica } from '../../replica/replica.js';
 import type { Source } from '../../replica/step.js';
 import type { View } from '../../replica/view.js';
@@ -27,6 +28,7 @@ export interface Report {
   readonly id: string;
   readonly name: string;
   readonly url: string;
+  readonly cluster: string;
   /** Milliseconds since 1970. */
   readonly clock: number;
   readonly status: Brief;
@@ -58,15 +60,14 @@ export interface Present extends Pick<Report, 'name' | 'url' | 'clock'>, Pick<Br
 export function reportOf(present: Present, sought: readonly Sought[]): Report {
   const { replica, name, url, clock, version, uptimeMs, failure, history } = present;
   const [infos, all] = [present.buckets(), [...replica.core.buckets.values()]];
-  const buckets = all.map(({ name: bucket, fingerprint }) => {
+  const buckets = all.map((one) => {
+    const [bucket, hash] = [one.name, isAhead(one) ? null : one.fingerprint.toText()];
     const leadership = replica.assemblies.get(bucket)?.leadership;
-    return [
-      bucket,
-      { ...infos[bucket], hash: fingerprint.toText(), ...(leadership && { leadership }) } as BucketBrief,
-    ] as const;
+    return [bucket, { ...infos[bucket], hash, ...(leadership && { leadership }) } as BucketBrief] as const;
   });
   return {
     id: replica.peerId,
+    cluster: replica.core.self.cluster,
     name,
     url,
     clock,

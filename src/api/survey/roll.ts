@@ -1,6 +1,7 @@
 import { getOrMake } from '../../data/base/get-or-make.js';
 import { VersionVector } from '../../data/version-vector.js';
 import { ownClockOffset } from '../../replica/clock-offset.js';
+import { NUMBERS_A_FOUNDING } from '../../replica/leader/ledger.js';
 import type { Heard } from './heard.js';
 import type { SurveyedPeer } from './types.js';
 
@@ -9,10 +10,10 @@ const MOST_MARKS = 8;
 /** A survey that is older says nothing of how long somebody has been silent, milliseconds. */
 const FRESH_MS = 10_000;
 
-/** All that anybody had in one survey, by bucket and policy: under another policy it is another bucket. */
+/** All that anybody had in one survey, by kind of bucket, and how many writes that is. */
 interface Mark {
   readonly at: number;
-  readonly all: ReadonlyMap<string, VersionVector>;
+  readonly all: ReadonlyMap<string, { readonly dots: VersionVector; readonly count: number }>;
 }
 
 /** Somebody who should answer. */
@@ -44,7 +45,7 @@ export class Roll {
     const median = ownClockOffset(heard.slice(1).map(({ lead }) => lead));
     const present = heard.map((last): SurveyedPeer => {
       const { id, name, url, status, lead } = last;
-      const marks = [...(former.get(id)?.marks ?? []), mark].filter((one) => lacksOf(last, one).length > 0);
+      const marks = [...(former.get(id)?.marks ?? []), mark].filter((one) => !covers(last, one));
       this.#rows.set(id, {
         last,
         silentSince: undefined,
@@ -100,20 +101,29 @@ export function missing(heard: readonly Heard[], expected: readonly Expected[]):
   });
 }
 
-const kindOf = ({ status }: Heard, bucket: string): string => `${bucket} ${status.buckets[bucket]?.policy}`;
+/** Under another policy, or another founding, it is another bucket. */
+function kindOf({ status }: Heard, bucket: string): string {
+  const { policy, leadership } = status.buckets[bucket] ?? {};
+  return `${bucket} ${policy} ${Math.floor((leadership?.decided ?? 0) / NUMBERS_A_FOUNDING)}`;
+}
 
 function unionOf(heard: readonly Heard[]): Mark['all'] {
   const all = new Map<string, VersionVector>();
   for (const one of heard)
     for (const [bucket, vector] of one.vectors)
       getOrMake(all, kindOf(one, bucket), () => new VersionVector()).merge(vector);
-  return all;
+  return new Map([...all].map(([kind, dots]) => [kind, { dots, count: dots.count() }]));
 }
 
+const covers = (peer: Heard, { all }: Mark): boolean =>
+  [...peer.vectors].every(([bucket, own]) => all.get(kindOf(peer, bucket))?.dots.within(own) ?? true);
+
+/** It costs what this peer has told, however much another one has. */
 const lacksOf = (peer: Heard, { all }: Mark): [bucket: string, writes: number][] =>
   [...peer.vectors].flatMap(([bucket, own]) => {
     const whole = all.get(kindOf(peer, bucket));
-    return !whole || whole.within(own) ? [] : [[bucket, whole.minus(own).count()]];
+    const lacks = whole ? whole.count - own.intersect(whole.dots).count() : 0;
+    return lacks > 0 ? [[bucket, lacks]] : [];
   });
 
 function toldApart(peers: readonly SurveyedPeer[]): SurveyedPeer[] {

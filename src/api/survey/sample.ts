@@ -7,6 +7,9 @@ const LATEST = 8;
 /** Older ones that are followed until all have them: without the slow ones delays would look too short. */
 const STRAGGLERS = 24;
 
+/** A write that is older when it is taken up is shown, and not timed: its last peer may have joined long after it. Milliseconds. */
+const RECENT_MS = 10_000;
+
 export const idOf = ({ bucket, dot }: WriteName): string => `${bucket} ${dot}`;
 
 /** The writes that are followed while somebody looks: all of them where there are few. */
@@ -22,11 +25,11 @@ export class Sample {
     return [...this.latest, ...this.#stragglers];
   }
 
-  /** Takes up new writes. @returns how long those took that are everywhere since the last survey, milliseconds */
-  renew(heard: readonly Heard[]): number[] {
+  /** Takes up new writes. @param now by the wall clock. @returns how long those took that are everywhere since the last survey, milliseconds */
+  renew(heard: readonly Heard[], now: number): number[] {
     const done = this.trails.filter((trail) => trail.isComplete && !this.#timed.has(trail));
     for (const trail of done) this.#timed.add(trail);
-    const all = [...this.#news(heard), ...this.trails];
+    const all = [...this.#news(heard, now), ...this.trails];
     this.latest = all.slice(0, LATEST);
     this.#stragglers = all
       .slice(LATEST)
@@ -35,7 +38,7 @@ export class Sample {
     return done.flatMap(({ reach }) => (reach.holders > 1 ? (reach.ms ?? []) : []));
   }
 
-  #news(heard: readonly Heard[]): Trail[] {
+  #news(heard: readonly Heard[], now: number): Trail[] {
     const followed = new Set(this.trails.map(({ name }) => idOf(name)));
     const news = heard.flatMap((peer) =>
       peer.status.writes
@@ -46,8 +49,9 @@ export class Sample {
     return news
       .sort((a, b) => b.at - a.at)
       .slice(0, LATEST)
-      .map(({ peer, write }) => {
+      .map(({ peer, write, at }) => {
         const trail = new Trail(write);
+        if (now - at > RECENT_MS) this.#timed.add(trail);
         trail.saw(peer, write);
         trail.follow(heard, -1);
         return trail;

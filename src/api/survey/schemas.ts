@@ -7,7 +7,7 @@ import type { Report } from './report.js';
 import type { Scene } from './scene.js';
 import type { Brief, RecentHistory, Survey, Trace } from './types.js';
 
-/* Not strict: other peers' reports are read by these too, and a later version may tell more. */
+/* Other peers' reports are read by these too: fields that are unknown here are left aside. */
 
 const [text, number] = [z.string(), z.number()];
 const id = text.refine((one): boolean => isId(one));
@@ -26,7 +26,7 @@ const brief = z.object({
       policy,
       keys: count,
       conflicts: count.exactOptional(),
-      hash: text,
+      hash: text.nullable(),
       leadership: z.object(leadership.shape).exactOptional(),
     }),
   ),
@@ -39,6 +39,7 @@ const brief = z.object({
 /** Each begins beyond the one before, with a gap. */
 const intervals = z
   .array(z.int().min(1))
+  .max(2 ** 16)
   .refine(
     (ends) =>
       ends.length % 2 === 0 && ends.every((end, i) => end >= (ends[i - 1] ?? -1) + (i % 2 === 0 ? 2 : 0)),
@@ -49,6 +50,7 @@ export const report = z.object({
   name: text.max(256),
   url,
   away: z.array(z.object({ id, name: text.nullable(), url: url.nullable() })).max(MOST_NAMED),
+  cluster: text,
   clock: z.int(),
   status: brief,
   vectors: z.record(bucket, z.array(z.tuple([id as unknown as z.ZodType<OriginId>, intervals]))),

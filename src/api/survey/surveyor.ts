@@ -5,6 +5,7 @@ import { Harvest } from './harvest.js';
 import type { Heard } from './heard.js';
 import { knock } from './knock.js';
 import type { Recorder } from './recorder.js';
+import type { Report } from './report.js';
 import { type Expected, missing, Roll } from './roll.js';
 import { idOf, Sample } from './sample.js';
 import type { Scene } from './scene.js';
@@ -34,7 +35,7 @@ export interface Base {
   readonly recorder: Recorder;
   /** Milliseconds since 1970. */
   clock(): number;
-  report(sought: readonly Sought[]): string;
+  report(sought: readonly Sought[]): Report;
   /** Asks all others, over the links. */
   ask(round: number, sought: readonly Sought[]): void;
   expected(): Expected[];
@@ -94,7 +95,7 @@ export class Surveyor {
     for (const [place, trail] of trails.entries()) trail.follow(heard, place);
     const peers = this.#roll.call(heard, expected, begunAt);
     const { recorder } = this.#base;
-    recorder.surveyed(peers, this.#sample.renew(heard));
+    recorder.surveyed(peers, this.#sample.renew(heard, this.#base.clock()));
     return {
       self: (heard[0] as Heard).id,
       peers,
@@ -106,29 +107,28 @@ export class Surveyor {
 
   async #gather(sought: readonly Sought[]): Promise<Gathered> {
     const base = this.#base;
-    const harvest = new Harvest(() => base.clock());
-    const heard = (): Heard[] => [...harvest.heard.values()];
-    harvest.add(base.report(sought));
+    const harvest = new Harvest(base.report(sought), () => base.clock());
     if (base.steward) {
       const { scene, reports } = await base.steward.gather(sought);
       for (const text of reports) harvest.add(text);
       // A guest that has joined it is not his.
       await this.#askAll(harvest, sought);
       const cast = scene.peers.map(({ name, url }) => ({ id: url, name, url, goneMs: 0 }));
-      return { heard: heard(), expected: [...base.expected(), ...cast], scene };
+      return { heard: harvest.heard, expected: [...base.expected(), ...cast], scene };
     }
     await this.#askAll(harvest, sought);
     // Hearsay is named, and not called.
-    const hearsay = heard().flatMap(({ away }) => away.map((peer) => ({ ...peer, goneMs: 0 })));
-    const calls = missing(heard(), base.expected()).map(async (peer, i): Promise<Expected> => {
-      if (peer.url === null || i >= MOST_KNOCKED) return peer;
+    const hearsay = harvest.heard.flatMap(({ away }) => away.map((peer) => ({ ...peer, goneMs: 0 })));
+    const calls = missing(harvest.heard, base.expected()).map(async (peer, i): Promise<Expected[]> => {
+      if (peer.url === null || i >= MOST_KNOCKED) return [peer];
       const knocked = await knock(peer.url);
-      if ('silence' in knocked) return { ...peer, ...knocked };
-      harvest.take(knocked.report, peer.id);
-      return peer;
+      if ('silence' in knocked) return [{ ...peer, ...knocked }];
+      return harvest.add(knocked.text)
+        ? []
+        : [{ ...peer, silence: 'it answers, but not as a peer of this cluster' }];
     });
-    const expected = [...(await Promise.all(calls)), ...hearsay];
-    return { heard: heard(), expected };
+    const expected = [...(await Promise.all(calls)).flat(), ...hearsay];
+    return { heard: harvest.heard, expected };
   }
 
   async #askAll(harvest: Harvest, sought: readonly Sought[]): Promise<void> {

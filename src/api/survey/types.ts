@@ -9,8 +9,8 @@ export interface BucketBrief {
   readonly keys: number;
   /** Keys with several values; absent when there are none. */
   readonly conflicts?: number;
-  /** As in `status`: equal where the same data are held. */
-  readonly hash: string;
+  /** As in `status`: equal where the same data are held. `null` while it is not to be compared. */
+  readonly hash: string | null;
   readonly leadership?: Leadership;
 }
 

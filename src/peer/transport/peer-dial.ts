@@ -75,10 +75,7 @@ export function dialPeer(url: string, options: DialOptions, events: DialEvents):
 type Base = InstanceType<typeof NodeWebSocket>;
 
 /** Engine.IO's WebSocket with bounds, and with its errors caught: a malformed handshake would throw in the event loop. */
-export function tamedWebSocket(
-  maxMessageBytes: number,
-  created: (ws: RawSocket) => void,
-): typeof NodeWebSocket {
+function tamedWebSocket(maxMessageBytes: number, created: (ws: RawSocket) => void): typeof NodeWebSocket {
   return class extends NodeWebSocket {
     override createSocket(
       uri: string,

@@ -16,7 +16,7 @@ import { LEADER_KEY, listIn, type Reign, reignIn, VOTERS_KEY } from './records.j
 import type { Ballot, Start } from '../../wire/messages.js';
 
 /** Numbers that each founding has to itself: so none is given twice, and fencing tokens rise, whatever was lost before it. */
-const NUMBERS_A_FOUNDING = 2 ** 40;
+export const NUMBERS_A_FOUNDING = 2 ** 40;
 
 /** The writes of a founding come after this one. */
 export const baseOf = ({ renewals }: Founding): number => renewals.length * NUMBERS_A_FOUNDING;

@@ -13,7 +13,7 @@ function cluster(count: number): Survey {
     const links = ids.filter((peer) => peer !== id).map((peer) => ({ peer, rttMs: 1 }));
     const status: Brief = {
       version: '1',
-      uptimeMs: 1,
+      uptimeMs: 60_000,
       buckets: { carts: { policy: 'siblings', keys: 2, hash: 'a' } },
       links,
       writes: [],
@@ -90,7 +90,7 @@ test.each<[string, Event, ...string[]]>([
   ['all is well', led, 'All 8 peers hold the same data'],
   ['nothing is written', carts(1, { keys: 0 }), '8 peers are running, and hold nothing yet'],
   ['a single peer', () => cluster(1), 'peer1 is running alone'],
-  ['a write is on its way', behind(3, 400), 'All 8 peers are linked, and writes are on their way'],
+  ['a write is on its way', behind(3, 400), 'All 8 peers are linked, and keep up with the writes'],
   ['one is down', down(4), 'peer4 is down, for 2 min'],
   ['three are down', down(2, 4, 7), '3 of 8 peers are down: peer2, peer4 and peer7'],
   [
@@ -105,6 +105,27 @@ test.each<[string, Event, ...string[]]>([
     'a chain is no cut',
     each(({ links }, n) => ({ links: links.filter(({ peer }) => Math.abs(+peer - n) === 1) })),
     'All 8 peers hold the same data',
+  ],
+  [
+    'nor is a late report in its middle',
+    all(
+      each(({ links }, n) => ({ links: links.filter(({ peer }) => Math.abs(+peer - n) === 1) })),
+      at([4], { status: null }),
+    ),
+    'peer4 is out of reach, for 1 s',
+  ],
+  [
+    'nor who has just started',
+    all(
+      cut(2),
+      each(() => ({ uptimeMs: 500 })),
+    ),
+    'peer2 is starting',
+  ],
+  [
+    'two differ',
+    all(() => cluster(2), carts(2, { hash: 'b' })),
+    'peer1 and peer2 hold different data in carts',
   ],
   ['one is behind', behind(3), 'peer3 is 6 writes behind, for 4 s'],
   ['two are behind', all(behind(3), behind(5, 9_000)), 'peer5 and peer3 are behind, for up to 9 s'],

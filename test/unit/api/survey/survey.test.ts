@@ -16,6 +16,7 @@ const said = (name: string, last: number, more: object = {}, status: object = {}
   name,
   url: `http://${name}`,
   clock: 5,
+  cluster: 'c',
   away: [],
   sightings: [],
   vectors: { b: [[idOf('o'), [1, last]]] },
@@ -108,11 +109,22 @@ describe('a trail', () => {
 test('a sample stays small under load, and does not lose sight of a slow write', () => {
   const sample = new Sample();
   for (let last = 2; last < 200; last++)
-    sample.renew([heard('a', last, {}, { writes: [write(last)] }), heard('b', 1)]);
+    sample.renew([heard('a', last, {}, { writes: [write(last)] }), heard('b', 1)], last);
   expect(sample.trails).toHaveLength(32);
   const now = [heard('a', 199), heard('b', 2, { sightings: [from('a', 5_002)] })];
   for (const trail of sample.trails) trail.follow(now, 0);
-  expect([sample.renew(now), sample.renew(now)]).toEqual([[5_000], []]);
+  expect([sample.renew(now, 0), sample.renew(now, 0)]).toEqual([[5_000], []]);
+});
+
+test('a write that a newcomer has fetched an hour later is no delay', () => {
+  const sample = new Sample();
+  const now = [
+    heard('a', 1, {}, { writes: [write(1)] }),
+    heard('b', 1, { sightings: [from('a', 3_600_000)] }),
+  ];
+  sample.renew(now, 3_600_000);
+  for (const trail of sample.trails) trail.follow(now, 0);
+  expect(sample.renew(now, 3_600_000)).toEqual([]);
 });
 
 test('a recorder keeps ten minutes of an hour', () => {
