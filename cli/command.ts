@@ -1,4 +1,5 @@
 import { RumeurError } from '../src/data/base/errors.js';
+import { SELF } from './self.js';
 import type { Session } from './session.js';
 
 /** How a command is written; the help is made from it. */
@@ -40,6 +41,22 @@ export const rest = ({ arguments: words }: CommandContext, index: number): strin
 export function textOption(context: CommandContext, name: string): string | undefined {
   const value = context.options[name];
   return typeof value === 'string' ? value : undefined;
+}
+
+export const misuse = (command: string, message: string): RumeurError =>
+  new RumeurError('ARGUMENT_INVALID', message, { hint: `${SELF} help ${command} shows how it goes` });
+
+/** @param name of the argument or option, as the help has it @throws RumeurError `ARGUMENT_INVALID` */
+export function wholeNumber(
+  command: string,
+  name: string,
+  text: unknown,
+  least: number,
+  most: number,
+): number {
+  const number = typeof text === 'string' && /^\d{1,16}$/.test(text) ? Number(text) : NaN;
+  if (number >= least && number <= most) return number;
+  throw misuse(command, `${name} ${JSON.stringify(text)} is not a whole number from ${least} to ${most}`);
 }
 
 /** How many peers are to have a write, for commands that write one key. */

@@ -1,6 +1,3 @@
-import { spawn, type ChildProcess } from 'node:child_process';
-import { join } from 'node:path';
-import { createInterface } from 'node:readline';
 import { setTimeout as wait } from 'node:timers/promises';
 import { pc } from './colors.js';
 import { toRumeurError } from '../src/data/base/errors.js';
@@ -9,13 +6,13 @@ import { PeerClient } from './client.js';
 import { EXIT } from './exit-codes.js';
 import { FORCED, handleInterrupts } from './interrupts.js';
 import { errorText } from './output.js';
-import { findConfig, PACKAGE_ROOT } from './target.js';
+import { type Ending, logLine, PeerChild } from './peer-child.js';
+import { findConfig } from './target.js';
 
 interface Member {
   /** The config as the user named it, without `.json`. */
   readonly label: string;
-  readonly process: ChildProcess;
-  readonly ended: Promise<void>;
+  readonly child: PeerChild;
   /** From its ready line. */
   place?: { readonly url: string; readonly id: string };
 }
@@ -56,47 +53,36 @@ class LocalCluster {
   }
 
   start(config: string, label: string): void {
-    const cli = join(PACKAGE_ROOT, 'cli.js');
-    const child = spawn(process.execPath, [cli, config, 'start'], { stdio: ['ignore', 'pipe', 'pipe'] });
-    const ended = new Promise<void>((resolve) => {
-      child.once('error', (error) => {
-        console.error(`${label} cannot be started: ${error.message}`);
-        resolve();
-        this.stop(UNEXPECTED);
-      });
-      child.once('close', (code, signal) => {
-        resolve();
-        this.#onEnd(label, code, signal);
-      });
-    });
-    const member: Member = { label, process: child, ended };
     const colour = COLOURS[this.#members.length % COLOURS.length] ?? pc.cyan;
-    this.#members.push(member);
     const prefix = colour(`${label.padEnd(this.#width)} |`);
-    createInterface({ input: child.stdout }).on('line', (line) => {
-      console.log(`${prefix} ${line}`);
-      this.#onResult(member, line);
+    const child = new PeerChild('cli.js', [config, 'start'], {
+      onResult: (line) => {
+        console.log(`${prefix} ${line}`);
+        this.#onResult(member, line);
+      },
+      onLog: (line) => console.log(`${prefix} ${logLine(line)}`),
     });
-    createInterface({ input: child.stderr }).on('line', (line) => console.log(`${prefix} ${logLine(line)}`));
+    const member: Member = { label, child };
+    this.#members.push(member);
+    void child.ended.then((ending) => this.#onEnd(label, ending));
   }
 
   /** Ends all, and then the run; may be called again. */
   stop(exitCode: number): void {
     if (this.#stopping) return;
     this.#stopping = true;
-    // The terminal may have told them already: a peer that is closing takes no harm from being told again.
-    for (const { process: child } of this.#members) child.kill('SIGTERM');
-    void Promise.all(this.#members.map(({ ended }) => ended)).then(() => this.#resolve(exitCode));
+    void Promise.all(this.#members.map(({ child }) => child.stop('SIGTERM'))).then(() =>
+      this.#resolve(exitCode),
+    );
   }
 
   kill(): void {
-    for (const { process: child } of this.#members) child.kill('SIGKILL');
+    for (const { child } of this.#members) child.process.kill('SIGKILL');
     process.exit(FORCED);
   }
 
-  #onEnd(label: string, code: number | null, signal: NodeJS.Signals | null): void {
+  #onEnd(label: string, { code, how }: Ending): void {
     if (this.#stopping) return;
-    const how = signal === null ? `ended with exit code ${code ?? 0}` : `was killed by ${signal}`;
     console.error(`${label} ${how}; stopping the others`);
     this.stop(code === 0 ? EXIT.done : UNEXPECTED);
   }
@@ -151,22 +137,4 @@ Ctrl-C ends ${others.length === 0 ? 'it' : 'them all'}.
 function knowsAll({ value }: { readonly value: unknown }, ids: readonly string[], self: string): boolean {
   const connected = (value as readonly PeerInfo[]).filter(({ state }) => state === 'connected');
   return ids.every((id) => id === self || connected.some((peer) => peer.id === id));
-}
-
-const LEVELS: Readonly<Record<number, string>> = {
-  40: pc.yellow('WARN '),
-  50: pc.red('ERROR '),
-  60: pc.red('FATAL '),
-};
-
-/** A line of the log without what does not matter here; anything else as it is. */
-export function logLine(line: string): string {
-  let entry: unknown;
-  try {
-    entry = JSON.parse(line);
-  } catch {
-    return line;
-  }
-  if (typeof entry !== 'object' || entry === null || !('msg' in entry) || !('level' in entry)) return line;
-  return `${LEVELS[Number(entry.level)] ?? ''}${String(entry.msg)}`;
 }

@@ -18,6 +18,7 @@ directory or beside cli.js, with or without .json. RUMEUR_URL in the environment
 what --url does.
 
 Examples:
+  ${SELF} demo
   ${SELF} config1 start
   ${SELF} config1 set Ville Lyon
   ${SELF} config2 get Ville
@@ -36,6 +37,7 @@ const WITHOUT_BUCKET: ReadonlySet<CommandName> = new Set([
   'publish',
   'subscribe',
   'voters',
+  'play',
   'wait',
 ]);
 
@@ -156,6 +158,8 @@ const WITHOUT_WORDS: ReadonlySet<CommandName> = new Set([
   'buckets',
   'status',
   'wait',
+  'demo',
+  'play',
   'simulate',
 ]);
 

@@ -72,6 +72,8 @@ export const COMMANDS = {
     summary: 'gives free room of the data back to the disk',
     load: () => import('./commands/compact.js'),
   },
+  demo: { aliases: [], summary: 'runs a cluster to play with', load: () => import('./commands/demo.js') },
+  play: { aliases: [], load: () => import('./commands/play.js') },
   simulate: {
     aliases: [],
     summary: 'plays a cluster through in virtual time',
@@ -82,7 +84,7 @@ export const COMMANDS = {
 export type CommandName = keyof typeof COMMANDS;
 
 /** Commands that are about no peer: they take neither a config nor `--url`. */
-export const STANDALONE: ReadonlySet<CommandName> = new Set(['simulate']);
+export const STANDALONE: ReadonlySet<CommandName> = new Set(['demo', 'simulate']);
 
 export const commandEntries = (): [CommandName, Registered][] =>
   Object.entries(COMMANDS) as [CommandName, Registered][];

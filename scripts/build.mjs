@@ -1,6 +1,6 @@
 // Makes dist/ of the sources. A package unpacked from a tarball brings its dist/ along and has no sources to build.
 import { spawnSync } from 'node:child_process';
-import { copyFileSync, existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { copyFileSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -22,14 +22,14 @@ async function bundleCommands() {
   const { build } = await import('esbuild');
   const { metafile } = await build({
     absWorkingDir: ROOT,
-    entryPoints: ['cli/main.ts'],
+    entryPoints: { main: 'cli/main.ts', actor: 'cli/playground/actor.ts' },
     outdir: BUNDLE,
     bundle: true,
     splitting: true,
     format: 'esm',
     platform: 'node',
     banner: {
-      js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);",
+      js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);",
     },
     external: PACKAGES.filter((name) => name !== 'zod').flatMap((name) => [name, `${name}/*`]),
     sourcemap: true,
@@ -73,4 +73,6 @@ if (existsSync(`${ROOT}tsconfig.build.json`)) {
   await import('./build-console.mjs');
   process.exitCode = compileAll();
   copyFileSync(`${ROOT}${CLIENT}`, `${ROOT}dist/${CLIENT}`);
+  // Its time tells `npm start` whether a source has changed since.
+  if (process.exitCode === 0) writeFileSync(`${ROOT}dist/.built`, '');
 }

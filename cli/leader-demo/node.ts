@@ -1,9 +1,5 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import { logLine } from '../local-cluster.js';
-import { PACKAGE_ROOT } from '../target.js';
+import { logLine, PeerChild } from '../peer-child.js';
 
 /** Of a log: who leads, errors, and what is no entry at all, such as why the peer cannot start. */
 const WORTH_TELLING = /"(elected|stepped-down|leader-found)"|"level":[56]0|^[^{]/;
@@ -19,7 +15,7 @@ export class DemoNode {
   readonly name: string;
   readonly #env: NodeJS.ProcessEnv;
   readonly #listener: Listener;
-  #child: ChildProcess | undefined;
+  #child: PeerChild | undefined;
 
   constructor(place: number, ports: readonly string[], folder: string, listener: Listener) {
     this.name = `node${place + 1}`;
@@ -39,19 +35,16 @@ export class DemoNode {
 
   start(): void {
     if (this.#child) return this.#say('runs already');
-    const child = spawn(process.execPath, [join(PACKAGE_ROOT, 'cli.js'), 'start'], {
+    const child: PeerChild = new PeerChild('cli.js', ['start'], {
       env: this.#env,
-      stdio: ['ignore', 'pipe', 'pipe'],
+      onResult: () => this.#say(`runs on port ${this.#env['PORT']}, as process ${child.process.pid}`),
+      onLog: (line) => {
+        if (WORTH_TELLING.test(line)) this.#say(logLine(line));
+        if (line.includes('"elected"')) this.#listener.onElected();
+      },
     });
     this.#child = child;
-    createInterface({ input: child.stdout }).once('line', () =>
-      this.#say(`runs on port ${this.#env['PORT']}, as process ${child.pid}`),
-    );
-    createInterface({ input: child.stderr }).on('line', (line) => {
-      if (WORTH_TELLING.test(line)) this.#say(logLine(line));
-      if (line.includes('"elected"')) this.#listener.onElected();
-    });
-    child.once('close', (code) => {
+    void child.ended.then(({ code }) => {
       this.#child = undefined;
       this.#say('has stopped');
       if (code) this.#listener.onFailure();
@@ -59,9 +52,7 @@ export class DemoNode {
   }
 
   async stop(signal: NodeJS.Signals): Promise<void> {
-    if (!this.#child) return;
-    this.#child.kill(signal);
-    await once(this.#child, 'close');
+    await this.#child?.stop(signal);
   }
 
   #say(text: string): void {

@@ -1,7 +1,7 @@
 import type { ExperimentOptions } from '../../simulator/experiment/options.js';
-import { RumeurError } from '../../src/data/base/errors.js';
+import type { RumeurError } from '../../src/data/base/errors.js';
+import { misuse, wholeNumber } from '../command.js';
 import { millisOf } from '../duration.js';
-import { SELF } from '../self.js';
 
 /** As commander gives them: text, or nothing. */
 type Written = Readonly<Record<string, unknown>>;
@@ -48,10 +48,7 @@ function degreeOf(written: Written, peers: number): number | 'mesh' {
 
 function whole(written: Written, name: string, byDefault: number, least: number, most: number): number {
   const text = written[name];
-  if (text === undefined) return byDefault;
-  const number = typeof text === 'string' && /^\d{1,16}$/.test(text) ? Number(text) : NaN;
-  if (number >= least && number <= most) return number;
-  throw invalid(`--${name} ${JSON.stringify(text)} is not a whole number from ${least} to ${most}`);
+  return text === undefined ? byDefault : wholeNumber('simulate', `--${name}`, text, least, most);
 }
 
 /** `500ms`, `30s`, `2m` */
@@ -64,5 +61,4 @@ function duration(written: Written, name: string, mostMs: number): number | unde
   throw invalid(`--${name} ${JSON.stringify(text)} is not a time up to ${most}, such as ${EXAMPLES[name]}`);
 }
 
-const invalid = (message: string): RumeurError =>
-  new RumeurError('ARGUMENT_INVALID', message, { hint: `${SELF} help simulate shows how it goes` });
+const invalid = (message: string): RumeurError => misuse('simulate', message);

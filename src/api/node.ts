@@ -10,15 +10,26 @@ import { Place } from '../peer/place.js';
 import type { Doors } from '../peer/transport/doors.js';
 import { GuardedHttpServer, type GuardedHttpServerOptions } from '../peer/transport/http-server.js';
 import { SharedHttpServer, type SharedHttpServerOptions } from '../peer/transport/shared-server.js';
+import type { AroundTransport } from '../peer/transport/transport.js';
 import type { RumeurError } from '../data/base/errors.js';
 import { attachHttp } from './http/attach.js';
 import { attachEvents, type EventsServer } from './events/attach.js';
 import { LocalService } from './local-service.js';
 import { Meter } from './meter.js';
 import { enter } from './opened.js';
+import type { Steward } from './survey/steward.js';
 
 /** Connections beside those of peers and clients: page loads, polling, a doorstep for those who are refused. */
 const SPARE_CONNECTIONS = 200;
+
+/** What no config can give a peer, but only the program that opens it. */
+export interface Surroundings {
+  /** To share, instead of a port of its own. */
+  readonly server?: Server | undefined;
+  /** Of a demo: who keeps it, and what cuts and slows its links. */
+  readonly steward?: Steward;
+  readonly around?: AroundTransport;
+}
 
 /** The parts of a running peer, opened in order and closed in the reverse. */
 export class PeerNode {
@@ -41,6 +52,7 @@ export class PeerNode {
     http: Doors,
     logger: Logger,
     clock: () => number,
+    { steward, around }: Surroundings,
   ) {
     this.config = config;
     this.logger = logger;
@@ -50,6 +62,7 @@ export class PeerNode {
       config,
       place: this.place,
       server: http,
+      around,
       wallClock: clock,
       opener,
       onChange: (change, at) => this.service.changed(change, at),
@@ -57,7 +70,7 @@ export class PeerNode {
       onNote: (note) => logNote(logger, note),
       onLoss: (error) => this.service.lost(error),
     });
-    this.service = new LocalService(config, this.place, this.#keeper, clock);
+    this.service = new LocalService(config, this.place, this.#keeper, clock, steward);
     const report = (error: RumeurError, event: string): void =>
       logger.error({ event, err: error }, `'${event}' failed: ${error.message}`);
     const meter = new Meter();
@@ -65,6 +78,7 @@ export class PeerNode {
       ...config,
       meter,
       report,
+      fellows: steward?.urls,
       room: () => roomIn(config),
     });
     this.#events = attachEvents(http.mount('/socket.io/'), this.service, {
@@ -75,14 +89,11 @@ export class PeerNode {
     });
   }
 
-  /**
-   * @param server to share, instead of a port of its own
-   * @throws RumeurError `IN_USE` for a taken port or data directory, `CONFIG_INVALID`, `DISK_FAILED`
-   */
-  static async open(config: Config, clock: () => number, server?: Server): Promise<PeerNode> {
+  /** @throws RumeurError `IN_USE` for a taken port or data directory, `CONFIG_INVALID`, `DISK_FAILED` */
+  static async open(config: Config, clock: () => number, surroundings: Surroundings): Promise<PeerNode> {
     const leave = enter(config);
     try {
-      const node = await PeerNode.#open(config, clock, server);
+      const node = await PeerNode.#open(config, clock, surroundings);
       node.#leave = leave;
       return node;
     } catch (error) {
@@ -91,7 +102,8 @@ export class PeerNode {
     }
   }
 
-  static async #open(config: Config, clock: () => number, server?: Server): Promise<PeerNode> {
+  static async #open(config: Config, clock: () => number, surroundings: Surroundings): Promise<PeerNode> {
+    const { server } = surroundings;
     // Set up by the first request HTTP would keep a leader silent, on a busy machine for long enough to be deposed.
     const mayLead = Object.values(config.buckets).some(({ policy }) => policy === 'leader');
     if (mayLead) await import('./http/app.js');
@@ -112,7 +124,7 @@ export class PeerNode {
       const first = await openFirst(opener, () => http.listen(config.host, config.port));
       const provenance = 'storage' in first ? first.storage.provenance : 'untouched';
       if (provenance !== 'untouched') logger.info({ provenance }, PROVENANCE[provenance]);
-      const node = new PeerNode(config, opener, first, http, logger, clock);
+      const node = new PeerNode(config, opener, first, http, logger, clock, surroundings);
       if (mayLead) await node.#prepareHttp();
       return node;
     } catch (error) {

@@ -61,7 +61,7 @@ export class Peer extends PeerData {
    */
   static async open(config: string | ConfigInput | SharedConfig, options: OpenOptions = {}): Promise<Peer> {
     const { config: own, server } = splitShared(config);
-    return new Peer(await PeerNode.open(await loadConfig(own), options.clock ?? Date.now, server));
+    return new Peer(await PeerNode.open(await loadConfig(own), options.clock ?? Date.now, { server }));
   }
 
   /** Names this peer across restarts: 21 characters. */

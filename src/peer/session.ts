@@ -5,6 +5,7 @@ import type { Change, Delivery, Note } from '../replica/step.js';
 import type { View } from '../replica/view.js';
 import type { Store, StoreSizes } from '../store/store.js';
 import { type LinkServer, SocketIoTransport } from './transport/socket-io.js';
+import type { AroundTransport, OpenTransport, Transport, TransportEvents } from './transport/transport.js';
 import { type Handle, type Life, type ReplicaOptions, replicaOf } from './life.js';
 import type { PutBack } from './disk-notes.js';
 import { Loop } from './loop.js';
@@ -14,6 +15,7 @@ import { putBack } from './put-back.js';
 export interface SessionOptions extends ReplicaOptions {
   /** Where links of other peers come in. */
   readonly server: LinkServer;
+  readonly around?: AroundTransport | undefined;
   /** The wall clock, milliseconds since 1970. */
   readonly wallClock: () => number;
   readonly onChange: (change: Change, at: number) => void;
@@ -31,7 +33,7 @@ export class Session implements Life {
   readonly loop: Loop;
   readonly handle: Handle;
   readonly #storage: Store;
-  readonly #transport: SocketIoTransport | undefined;
+  readonly #transport: Transport | undefined;
 
   /** Begins to dial and to take links. */
   constructor(storage: Store, handle: Handle, options: SessionOptions) {
@@ -91,7 +93,7 @@ export class Session implements Life {
   }
 }
 
-function openTransport(loop: Loop, { config, server }: SessionOptions): SocketIoTransport {
+function openTransport(loop: Loop, { config, server, around }: SessionOptions): Transport {
   const options = {
     server,
     maxMessageBytes: MAX_MESSAGE_BYTES,
@@ -99,11 +101,13 @@ function openTransport(loop: Loop, { config, server }: SessionOptions): SocketIo
     maxLinks: 2 * config.limits.links,
     dialTimeoutMs: config.gossip.dialTimeoutMs,
   };
-  return new SocketIoTransport(options, {
+  const open: OpenTransport = (heard) => new SocketIoTransport(options, heard);
+  const events: TransportEvents = {
     opened: (link, direction, remote, url) =>
       loop.enqueue({ kind: 'linkOpened', link, direction, remote, url }),
     received: (link, bytes) => loop.received({ link, bytes }),
     closed: (link, reason) => loop.enqueue({ kind: 'linkClosed', link, reason }),
     dialFailed: (url, reason) => loop.enqueue({ kind: 'dialFailed', url, reason }),
-  });
+  };
+  return around ? around(open, events) : open(events);
 }

@@ -77,8 +77,9 @@ describe('the page for people', () => {
       await peer.set('Ville', 'Lyon');
       if (example.includes('"removePeer"')) await peer.addPeer('127.0.0.1:1');
       const event = /emitWithAck\((.*)\)$/.exec(example)?.[1];
-      // A feed has no end, no voter is lost, and there is no such watch.
-      if (/refound|\/changes|curl .*\/topics\/orders\.\*|"un(watch|subscribe)"/.test(example)) continue;
+      // A feed has no end, no voter is lost, this is no demo, and there is no such watch.
+      if (/refound|[/"]play\b|\/changes|curl .*\/topics\/orders\.\*|"un(watch|subscribe)"/.test(example))
+        continue;
       if (event === undefined) {
         const { stdout } = await run('sh', ['-c', `${example} -s -o /dev/null -w '%{http_code}'`]);
         expect([example, stdout]).toEqual([example, '200']);
@@ -92,7 +93,7 @@ describe('the page for people', () => {
       }
     }
     socket.disconnect();
-    expect(tried.size).toBe(EVENTS.length - 3);
+    expect(tried.size).toBe(EVENTS.length - 4);
   });
 });
 

@@ -14,7 +14,7 @@ import type {
 import type { RowChange } from '../told.js';
 import type { OperationName } from './table.js';
 import type { ServiceLevels } from '../service-levels.js';
-import { history, survey, trace } from '../survey/schemas.js';
+import { history, scene, survey, trace } from '../survey/schemas.js';
 import { code, count, id, leadership, policy } from './shapes.js';
 
 /* What is answered, as schemas: for the descriptions of the API, and for tests of what a peer answers. `satisfies` keeps them in step with the types. */
@@ -271,6 +271,7 @@ export const ANSWERS = {
   verify: answer(z.array(comparison)),
   status: answer(status),
   survey: answer(survey),
+  play: answer(scene),
   trace: answer(trace),
   history: answer(history),
   lock: answer(z.strictObject({ id: z.string(), ...grant })),

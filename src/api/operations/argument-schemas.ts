@@ -1,5 +1,6 @@
 import { MAX_LOCK_NAME_BYTES } from '../../data/deed.js';
 import { MAX_KEY_BYTES, MAX_VOTERS } from '../../wire/limits.js';
+import { MAX_DELAY_MS } from '../survey/scene.js';
 import { OPTIONS, type Schema } from './options.js';
 
 /** Values of one `setMany` or `write`, and members of one `sadd` or `srem`: what holds up the event loop for a few milliseconds. */
@@ -104,6 +105,20 @@ export const ARGUMENTS = {
     type: 'string',
     description: 'the identity of a write, as `set`, `entries` and `explain` tell it',
     examples: ['V1StGXR8_Z5jdHi6B-myT.1'],
+  },
+  move: {
+    type: 'object',
+    properties: {
+      do: { type: 'string', pattern: '^(cut|slow|heal|stop|kill|start)$' },
+      links: { type: 'array', items: { type: 'array', minItems: 2, maxItems: 2, items: { type: 'string' } } },
+      delayMs: { type: 'integer', minimum: 0, maximum: MAX_DELAY_MS },
+      peer: { type: 'string' },
+    },
+    required: ['do'],
+    additionalProperties: false,
+    description:
+      '`cut`, `heal` or `slow` (by `delayMs`) these `links`, without them all; `stop`, `kill` or `start` this `peer`',
+    examples: [{ do: 'cut', links: [['peer1', 'peer2']] }],
   },
   pattern: { type: 'string', description: '`*` stands for any characters', examples: ['orders.*'] },
   message: { description: 'any JSON, or bytes', examples: [{ id: 42 }] },

@@ -2,6 +2,7 @@ import { RumeurError } from '../../data/base/errors.js';
 import { isDotText } from '../../data/dot.js';
 import type { Operation } from '../operations/operation.js';
 import type { PeerService } from '../service.js';
+import { MAX_DELAY_MS, type Move } from './scene.js';
 import type { Trace } from './types.js';
 
 /** @throws `ARGUMENT_INVALID`, `BUCKET_UNKNOWN`, `OVERLOADED` */
@@ -12,6 +13,16 @@ export function traceAt(service: PeerService, dot: unknown, bucket = 'default'):
     });
   service.policyOf(bucket);
   return service.overview.trace({ bucket, dot });
+}
+
+/** @throws `ARGUMENT_INVALID` */
+async function moveOf(given: unknown): Promise<Move> {
+  const { move } = await import('./schemas.js');
+  const { data } = move.safeParse(given);
+  if (data) return data;
+  throw new RumeurError('ARGUMENT_INVALID', 'that is no move', {
+    hint: `do is cut, heal or slow, with links such as [["peer1", "peer2"]] or without, slow with delayMs up to ${MAX_DELAY_MS}; or stop, kill or start, with peer`,
+  });
 }
 
 /** The rows of the table of operations that are about the whole cluster. */
@@ -42,5 +53,14 @@ export const SURVEY_OPERATIONS = [
     access: 'read',
     http: { method: 'GET', path: '/history' },
     run: ({ service }) => ({ value: service.overview.history() }),
+  },
+  {
+    name: 'play',
+    args: ['move'],
+    options: [],
+    about: 'cuts, slows or heals links of a demo, or stops, kills or starts one of its peers',
+    access: 'administer',
+    http: { method: 'POST', path: '/play' },
+    run: async ({ service }, [move]) => ({ value: await service.overview.play(await moveOf(move)) }),
   },
 ] as const satisfies readonly Operation[];

@@ -1,3 +1,6 @@
+/** Over a slower link no handshake would end in time, milliseconds. */
+export const MAX_DELAY_MS = 2000;
+
 /** A process of a demo. */
 export interface Actor {
   readonly name: string;

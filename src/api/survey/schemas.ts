@@ -3,7 +3,7 @@ import { isBucketName, isId, type OriginId } from '../../data/base/ids.js';
 import { isDotText } from '../../data/dot.js';
 import { code, count, leadership, policy } from '../operations/shapes.js';
 import type { Report } from './report.js';
-import type { Scene } from './scene.js';
+import { MAX_DELAY_MS, type Move, type Scene } from './scene.js';
 import type { Brief, RecentHistory, Survey, Trace } from './types.js';
 
 /* Not strict: other peers' reports are read by these too, and a later version may tell more. */
@@ -71,6 +71,15 @@ export const scene = z.object({
     }),
   ),
 }) satisfies z.ZodType<Scene>;
+
+const links = z.array(z.tuple([text, text])).exactOptional();
+
+/** Strict all the same: with a slip in `links`, all would be cut. */
+export const move = z.discriminatedUnion('do', [
+  z.strictObject({ do: z.enum(['cut', 'heal']), links }),
+  z.strictObject({ do: z.literal('slow'), links, delayMs: z.int().min(0).max(MAX_DELAY_MS) }),
+  z.strictObject({ do: z.enum(['stop', 'kill', 'start']), peer: text }),
+]) satisfies z.ZodType<Move>;
 
 const reach = z.object({
   ...name,

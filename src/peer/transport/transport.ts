@@ -33,3 +33,8 @@ export interface Transport {
   /** Closes every link and stops accepting and dialling. */
   stop(): Promise<void>;
 }
+
+export type OpenTransport = (events: TransportEvents) => Transport;
+
+/** Opens a transport, and stands between it and the peer in both directions. */
+export type AroundTransport = (open: OpenTransport, events: TransportEvents) => Transport;

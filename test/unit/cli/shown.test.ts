@@ -3,7 +3,7 @@ import { type Explained, explainedJson, explainedText } from '../../../cli/comma
 import { statusText } from '../../../cli/commands/status.js';
 import { duration } from '../../../cli/duration.js';
 import { changeJson, changeLine } from '../../../cli/commands/watch.js';
-import { logLine } from '../../../cli/local-cluster.js';
+import { logLine } from '../../../cli/peer-child.js';
 import { helpText, parseCommand } from '../../../cli/program.js';
 import { COMMANDS, commandEntries } from '../../../cli/registry.js';
 import { shownSeconds } from '../../../cli/transfer/progress.js';

@@ -1,0 +1,95 @@
+import { MAX_DELAY_MS, type Scene, type SceneLink } from '../../src/api/survey/scene.js';
+import type { Survey } from '../../src/api/survey/types.js';
+import { RumeurError } from '../../src/data/base/errors.js';
+import type { PeerClient } from '../client.js';
+import { type CommandModule, misuse, required, rest, textOption } from '../command.js';
+import { millisOf } from '../duration.js';
+import { print } from '../output.js';
+import { SEATS } from '../playground/plan.js';
+
+const OF_LINKS = ['cut', 'slow', 'heal'];
+const OF_PEERS = ['stop', 'kill', 'start'];
+
+export const command: CommandModule = {
+  usage: {
+    arguments: [
+      ['<move>', 'cut, slow or heal links; stop, kill or start a peer'],
+      ['[peer]', `its name, or leader for who leads ${SEATS} now`],
+      ['[other]', 'the other end of a link'],
+    ],
+    options: [['--by <time>', 'with slow: what each message takes longer, up to 2s (default: 100ms)']],
+    details: `Two peers mean the link between them, one peer all of its links, none all that there are. To heal ends both
+cut and delay; kill is kill -9. Any peer of a demo may be asked, also behind a cut; a real peer refuses. Prints all that is
+amiss afterwards.`,
+    examples: [
+      'config1 play cut peer3',
+      'config1 play slow peer1 peer2 --by 500ms',
+      'config1 play heal',
+      'config1 play kill leader',
+    ],
+  },
+
+  async run(context) {
+    const [verb, words] = [required(context, 0), rest(context, 1)];
+    const isOfPeer = OF_PEERS.includes(verb);
+    if (!isOfPeer && !OF_LINKS.includes(verb))
+      throw misuse('play', `${JSON.stringify(verb)} is none of ${[...OF_LINKS, ...OF_PEERS].join(', ')}`);
+    if (isOfPeer && words.length !== 1) throw misuse('play', `${verb} takes one peer`);
+    const delay = delayOf(verb, textOption(context, 'by'));
+    const client = await context.session.connect();
+    const [peer, other] = await Promise.all(words.map((word) => nameOf(client, word)));
+    const whom = isOfPeer ? { peer } : { links: await linksOf(client, peer, other) };
+    const scene = await play(client, { do: verb, ...whom, ...delay });
+    await print(`${context.session.json ? JSON.stringify(scene) : sceneText(scene)}\n`);
+    return undefined;
+  },
+};
+
+const play = async (client: PeerClient, move: object): Promise<Scene> =>
+  (await client.call('play', move, {})).value as Scene;
+
+function delayOf(verb: string, by: string | undefined): { delayMs?: number } {
+  if (verb !== 'slow' && by !== undefined) throw misuse('play', '--by goes with slow');
+  const delayMs = millisOf(by ?? '100ms');
+  if (delayMs === undefined || delayMs > MAX_DELAY_MS)
+    throw misuse('play', `--by ${JSON.stringify(by)} is not a time up to ${MAX_DELAY_MS}ms, such as 100ms`);
+  return verb === 'slow' ? { delayMs } : {};
+}
+
+/** Who leads is asked of all: a follower may still name one that has fallen. */
+async function nameOf(client: PeerClient, word: string): Promise<string> {
+  if (word !== 'leader') return word;
+  const { peers, scene } = (await client.call('survey', {})).value as Survey;
+  const leader = peers.find(({ status }) => status?.buckets[SEATS]?.leadership?.role === 'leader');
+  if (leader || !scene) return leader?.name ?? word;
+  throw new RumeurError('NOT_FOUND', `nobody leads ${SEATS} now`, { hint: 'name a peer, or try again' });
+}
+
+async function linksOf(
+  client: PeerClient,
+  peer?: string,
+  other?: string,
+): Promise<SceneLink['ends'][] | undefined> {
+  if (peer === undefined) return undefined;
+  if (other !== undefined) return [[peer, other]];
+  // A move that changes nothing tells the scene.
+  const { peers, links } = await play(client, { do: 'heal', links: [] });
+  const names = peers.map(({ name }) => name);
+  if (names.includes(peer)) return links.map(({ ends }) => ends).filter((ends) => ends.includes(peer));
+  throw new RumeurError('NOT_FOUND', `this demo has no peer ${JSON.stringify(peer)}`, {
+    hint: `it has ${names.join(', ')}`,
+  });
+}
+
+/** `killed: peer2; cut: peer1-peer3, peer2-peer3` */
+function sceneText({ peers, links }: Scene): string {
+  const amiss = new Map<string, string[]>();
+  const add = (how: string, what: string): unknown => amiss.set(how, [...(amiss.get(how) ?? []), what]);
+  for (const { name, state } of peers) if (state !== 'running') add(state, name);
+  for (const { ends, cut, delayMs } of links)
+    if (cut || delayMs > 0) add(cut ? 'cut' : `${delayMs} ms slower`, ends.join('-'));
+  return (
+    [...amiss].map(([how, all]) => `${how}: ${all.join(', ')}`).join('; ') ||
+    'all peers run, all links are whole'
+  );
+}

@@ -1,0 +1,161 @@
+import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Socket } from 'socket.io-client';
+import type { PeerInfo } from '../../src/api/service.js';
+import type { Survey } from '../../src/api/survey/types.js';
+import { type Demo, startDemo } from '../tools/demo.js';
+import { eventually } from '../tools/eventually.js';
+import { cli, Cluster } from '../tools/peer-process.js';
+import { call, connect } from '../tools/socket-client.js';
+
+const SLOW_MS = 90_000;
+
+const isGone = (url: string): Promise<boolean> =>
+  fetch(`${url}/livez`).then(
+    () => false,
+    () => true,
+  );
+
+describe('a demo of six, the least that is no mesh', () => {
+  let demo: Demo;
+  let first: Socket;
+  const urlOf = (peer: number): string => demo.urls[peer - 1] ?? '';
+  const at = (peer: number, line: string) => cli(['--url', urlOf(peer), ...line.split(' ')]);
+  const survey = async (): Promise<Survey> => (await call(first, 'survey')).value as Survey;
+  const linkCounts = async (): Promise<string> =>
+    (await survey()).peers.map(({ status }) => status?.links.length ?? '-').join('');
+  const untilLinks = (counts: string) => eventually(counts, async () => (await linkCounts()) === counts);
+
+  beforeAll(async () => {
+    demo = await startDemo(6);
+    first = await connect(urlOf(1));
+  }, SLOW_MS);
+  afterAll(async () => {
+    first.close();
+    await demo.stop();
+  });
+
+  test('has a leader, and no peer misses those that it is not wired to, even if it wants the leader', async () => {
+    expect((await at(2, 'set 12 Ada --bucket seats')).stdout).toBe('OK\n');
+    await untilLinks('333333');
+    await Promise.all([4, 5, 6].map((peer) => at(peer, 'get 12 --bucket seats --at leader --timeout 300')));
+    for (const peer of [4, 5, 6]) {
+      const others = JSON.parse((await at(peer, 'getPeers --json')).stdout) as PeerInfo[];
+      expect(others.map(({ state }) => state)).toEqual(['connected', 'connected', 'connected']);
+    }
+  });
+
+  test('lets in the pages of its peers, and no others', async () => {
+    const origins = [urlOf(2), urlOf(6).replace('127.0.0.1', 'localhost'), 'http://localhost:1'];
+    const answers = await Promise.all(
+      origins.map((origin) => fetch(`${urlOf(1)}/keys`, { headers: { origin } })),
+    );
+    expect(answers.map(({ status }) => status)).toEqual([200, 200, 403]);
+  });
+
+  test('goes on without one that hangs, or is killed from outside', async () => {
+    const pid = demo.pids[4] as number;
+    process.kill(pid, 'SIGSTOP');
+    await eventually('it is silent', async () => (await linkCounts())[4] === '-');
+    process.kill(pid, 'SIGKILL');
+    await untilLinks('3232-2');
+    expect((await at(1, 'play heal')).stdout).toBe('killed: peer5\n');
+  });
+
+  test('keeps a cut over a start, shows both sides, and heals', async () => {
+    await at(1, 'play cut peer5');
+    expect((await at(1, 'play start peer5')).stdout).toBe('cut: peer2-peer5, peer4-peer5, peer5-peer6\n');
+    await at(1, 'play cut peer4 peer3');
+    await at(5, 'set Ville Lyon');
+    await untilLinks('322102');
+    expect((await at(1, 'get Ville')).code).toBe(1);
+    await at(5, 'play heal');
+    await untilLinks('333333');
+    await eventually('the write comes', async () => (await at(1, 'get Ville')).stdout === 'Lyon\n');
+  });
+
+  test('delays messages either way', async () => {
+    await at(1, 'play slow peer1 --by 150ms');
+    const before = performance.now();
+    expect(await call(first, 'set', 'far', 1, { waitFor: 2 })).toMatchObject({ ok: true });
+    expect(performance.now() - before).toBeGreaterThanOrEqual(300);
+  });
+
+  test.each([
+    ['cut peer1 peer4', 1, 'peer1 is wired to peer2, peer3, peer6'],
+    ['cut peer7', 1, 'no peer "peer7"'],
+    ['kill peer7', 1, 'no peer "peer7"'],
+    ['stop', 2, 'stop takes one peer'],
+    ['slow --by 3s', 2, 'up to 2000ms'],
+    ['burn', 2, 'none of cut, slow'],
+  ])('refuses play %s', async (move, code, text) => {
+    expect(await at(1, `play ${move}`)).toMatchObject({ code, stderr: expect.stringContaining(text) });
+  });
+
+  test('takes no slip of the pen for all links', async () => {
+    const { error } = await call(first, 'play', { do: 'cut', link: [['peer1', 'peer2']] });
+    expect(error?.code).toBe('ARGUMENT_INVALID');
+  });
+
+  test('keeps a real peer out, which does not play', async () => {
+    const cluster = new Cluster();
+    try {
+      const real = await cluster.start('real', { peers: [urlOf(1)] });
+      await eventually('it is refused', () => real.log.includes('CLUSTER_MISMATCH'));
+      expect((await real.cli('play', 'cut')).stderr).toContain('FORBIDDEN');
+    } finally {
+      await cluster.close();
+    }
+  });
+
+  test('leaves no room for a second one on its ports', async () => {
+    const second = startDemo(1, '--port', new URL(urlOf(1)).port);
+    await expect(second).rejects.toThrow(/code 4: .*port \d+ .*IN_USE.*--port/);
+  });
+
+  test('answers a peer that asks for its own end, but for the last', async () => {
+    expect((await at(6, 'play kill peer6')).stdout).toContain('killed: peer6');
+    const answer = await fetch(`${urlOf(5)}/play`, { method: 'POST', body: '{"do":"stop","peer":"peer5"}' });
+    expect(await answer.text()).toContain('"stopped"');
+    const moves = [4, 3, 2, 1].map((peer) => call(first, 'play', { do: 'kill', peer: `peer${peer}` }));
+    expect((await Promise.all(moves)).map(({ ok }) => ok)).toEqual([true, true, true, false]);
+    expect(await Promise.all(demo.urls.map(isGone))).toEqual([false, true, true, true, true, true]);
+  });
+
+  test('ends with its last peer, and removes its data', async () => {
+    process.kill(demo.pids[0] as number, 'SIGKILL');
+    expect((await demo.ended).code).toBe(3);
+    expect(existsSync(demo.data)).toBe(false);
+  });
+});
+
+describe('rumeur demo', () => {
+  const data = mkdtempSync(join(tmpdir(), 'rumeur-kept-'));
+  let demo: Demo | undefined;
+  afterEach(() => demo?.stop());
+  afterAll(() => rmSync(data, { recursive: true }));
+
+  test(
+    'leaves no peer behind after kill -9, and finds its --data again',
+    async () => {
+      demo = await startDemo(1, '--data', data);
+      const [url = ''] = demo.urls;
+      await cli(['--url', url, 'set', 'Ville', 'Lyon']);
+      await expect(startDemo(1, '--data', data)).rejects.toThrow(/IN_USE.*--data/);
+      await demo.stop('SIGKILL');
+      await eventually('its peer has ended', () => isGone(url));
+      demo = await startDemo(1, '--data', data);
+      expect((await cli(['--url', ...demo.urls, 'get', 'Ville'])).stdout).toBe('Lyon\n');
+      await demo.stop();
+      expect((await demo.ended).code).toBe(0);
+    },
+    SLOW_MS,
+  );
+
+  test.each(['0', '13', 'three', '3 --port 65534'])('refuses %s', async (words) => {
+    const stderr = expect.stringContaining('is not a whole number from');
+    expect(await cli(['demo', ...words.split(' ')])).toMatchObject({ code: 2, stderr });
+  });
+});

@@ -1,0 +1,25 @@
+import { expect, test } from '@jest/globals';
+import { DelayLine } from '../../../cli/playground/delay-line.js';
+import { pairsOf } from '../../../cli/playground/plan.js';
+
+test.each([1, 2, 3, 4, 5])('%i peers are a mesh', (count) => {
+  expect(pairsOf(count)).toHaveLength((count * (count - 1)) / 2);
+});
+
+test.each([6, 7, 8, 9, 10, 11, 12])('%i peers are a ring with a few chords, one between voters', (count) => {
+  const pairs = pairsOf(count);
+  expect(pairs).toContainEqual(['peer1', 'peer3']);
+  for (let peer = 1; peer <= count; peer++) {
+    const own = pairs.filter((pair) => pair.includes(`peer${peer}`));
+    expect([3, 4]).toContain(own.length);
+    expect(own.flat()).toContain(`peer${(peer % count) + 1}`);
+  }
+});
+
+test('nothing overtakes on a link that has become fast again', async () => {
+  const [line, came] = [new DelayLine(), [] as string[]];
+  line.after(5, () => came.push('slow'));
+  line.after(0, () => came.push('fast'));
+  await new Promise<void>((resolve) => line.after(5, resolve));
+  expect(came).toEqual(['slow', 'fast']);
+});
