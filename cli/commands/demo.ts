@@ -24,7 +24,7 @@ export const command: CommandModule = {
     ],
     details: `Runs peer1, peer2 and so on, each in a process of its own and with a bucket of each policy, and prints the
 address of the console. There, or with the command play, links are cut, slowed and healed, and peers stopped and started.
-Up to five peers are all linked to each other, more to three or four each. No other peer can join. Ctrl-C ends all.`,
+Up to five peers are all linked to each other, more to three or four each. Peers of other clusters are refused. Ctrl-C ends all.`,
     examples: ['demo', 'demo 8', 'demo --port 0 --json'],
   },
 
@@ -34,7 +34,7 @@ Up to five peers are all linked to each other, more to three or four each. No ot
     const kept = textOption(context, 'data');
     const folder = resolve(kept ?? mkdtempSync(join(tmpdir(), 'rumeur-playground-')));
     try {
-      const plan = planOf(await freePorts(count, first), folder, `demo-${process.pid}`);
+      const plan = planOf(await freePorts(count, first), folder);
       await keep(plan, (wards) =>
         context.session.json ? addressesOf(wards, folder) : welcomeOf(wards, kept),
       );

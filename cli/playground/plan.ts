@@ -38,8 +38,7 @@ export function pairsOf(count: number): Pair[] {
 export const joins = ([one, other]: Pair, [a, b]: Pair): boolean =>
   (one === a && other === b) || (one === b && other === a);
 
-/** @param cluster a name that no other cluster has: their peers are refused */
-export function planOf(ports: readonly number[], folder: string, cluster: string): Plan {
+export function planOf(ports: readonly number[], folder: string): Plan {
   const pairs = pairsOf(ports.length);
   const all = ports.map((port, i) => ({ name: nameOf(i), port, url: `http://127.0.0.1:${port}` }));
   const voters = all.slice(0, all.length < VOTERS ? 1 : VOTERS).map(({ url }) => url);
@@ -52,7 +51,8 @@ export function planOf(ports: readonly number[], folder: string, cluster: string
       name,
       port,
       peers,
-      cluster,
+      // Peers of any other cluster are refused, and so are their data.
+      cluster: 'rumeur-demo',
       // A smaller demo would wait for the peers of a larger one.
       dataDir: join(folder, `demo-of-${all.length}`, name),
       allowedOrigins: all.flatMap((one) => [one.url, `http://localhost:${one.port}`]),

@@ -106,7 +106,7 @@ describe('a demo of six, the least that is no mesh', () => {
       await eventually('it is refused', () => real.log.includes('CLUSTER_MISMATCH'));
       expect((await real.cli('play', 'cut')).stderr).toContain('FORBIDDEN');
     } finally {
-      await cluster.close();
+      await cluster.stop();
     }
   });
 
