@@ -7,6 +7,8 @@ import { tmpdir } from 'node:os';
 import { delimiter, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { eventually } from '../tools/eventually.js';
+import { readPage } from '../tools/markdown.js';
+import { isAsShown, type Step, stepsOf } from '../tools/steps.js';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const NODE = process.env['RUMEUR_NODE'] ?? process.execPath;
@@ -23,49 +25,23 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   'npm run bench': 'it takes minutes and wants a quiet machine; it promises figures, not a result',
 };
 
-/** Commands that go on until they are interrupted, and what they print when they are ready. */
+/** Commands that go on until they are interrupted, and what they print when they are ready, unless the page says it. */
 const ENDLESS: readonly (readonly [command: RegExp, ready: string])[] = [
-  [/^npm start$/, 'all 3 peers are connected'],
-  [/^node cli\.js config4\.json start$/, 'ready config4 '],
-  [/^node cli\.js policies start$/, 'ready policies '],
-  [/^npm start -- leader1 /, 'all 3 peers are connected'],
-  [/^PORT=3006 .* node cli\.js start$/, 'ready shop '],
+  [/^npm start( -- \d+)?$/, '3 peers are running…'],
+  [/^npm start -- /, 'all 3 peers are connected…'],
+  [/^node cli\.js config\d(\.json)? start$/, 'ready config…'],
+  [/^node cli\.js policies start$/, 'ready policies …'],
+  [/^PORT=3006 .* node cli\.js start$/, 'ready shop …'],
 ];
 
 /** The ports of the shipped configs and of the README's further peers. */
 const PORTS = [3001, 3002, 3003, 3004, 3005, 3006, 3011, 3021, 3022, 3023];
 
-interface Step {
-  readonly kind: 'command' | 'program';
-  readonly line: number;
-  /** One command line, or a whole program. */
-  readonly text: string;
-  /** The lines that it says it prints, in its comments; `undefined` when it says nothing. */
-  readonly prints: readonly string[] | undefined;
-}
-
-/** Everything in the README that a reader can run, in order. */
-const steps = [...README.matchAll(/^```(sh|js)\n(.*?)^```$/gms)].flatMap((block): Step[] => {
-  const [, language, code = ''] = block;
-  const line = README.slice(0, block.index).split('\n').length + 1;
-  if (language === 'js') return [{ kind: 'program', line, text: code, prints: printedBy(code) }];
-  return code.split('\n').flatMap((text, i) => (text === '' ? [] : commandsOf(text, line + i)));
-});
-
-function commandsOf(text: string, line: number): Step[] {
-  const comment = / # (.*)$/.exec(text)?.[1];
-  const prints = comment === undefined ? undefined : [comment];
-  return text.split(' && ').map((part) => ({ kind: 'command', line, text: part, prints }));
-}
-
-/** `console.log(...); // what it prints` */
-function printedBy(code: string): string[] {
-  return [...code.matchAll(/console\.log\(.*\); \/\/ (.*)$/gm)].map(([, text = '']) => text);
-}
-
 /** A folder as a fresh clone has it after `npm ci`: what the README writes does not end up in somebody's data. */
 const clone = mkdtempSync(join(tmpdir(), 'rumeur-readme-'));
 const running: ChildProcess[] = [];
+/** Those of them that wait for Ctrl-C. */
+const terminals: ChildProcess[] = [];
 
 /** Without what npm has told us about the checkout: the npm that is started here must find its own. */
 const env: NodeJS.ProcessEnv = Object.fromEntries(
@@ -125,19 +101,20 @@ function signal({ pid, exitCode, signalCode }: ChildProcess, name: NodeJS.Signal
   if (pid !== undefined && exitCode === null && signalCode === null) process.kill(-pid, name);
 }
 
-/** Runs to the end; it must succeed. */
-async function finish(command: string): Promise<string> {
+/** Runs to the end; it must succeed, or else fail and say why. */
+async function finish(command: string, isToFail = false): Promise<string> {
   const { child, output } = run(command);
   const [code] = (await once(child, 'close')) as [number | null];
-  if (code !== 0) throw new Error(`exit code ${String(code)}: ${output.stderr}`);
-  return output.stdout;
+  if ((code !== 0) !== isToFail) throw new Error(`exit code ${String(code)}: ${output.stderr}`);
+  return isToFail ? output.stderr : output.stdout;
 }
 
 async function begin(command: string, ready: string): Promise<void> {
   const { child, output } = run(command);
+  terminals.push(child);
   const isReady = await eventually(
     `it prints '${ready}'`,
-    () => output.stdout.includes(ready) || (child.exitCode !== null && 'ended'),
+    () => isAsShown(output.stdout, `…${ready}`) || (child.exitCode !== null && 'ended'),
     { withinMs: 60_000 },
   );
   if (isReady === 'ended')
@@ -147,22 +124,32 @@ async function begin(command: string, ready: string): Promise<void> {
 /** What it prints may depend on a write that is still on its way from another peer: then it is asked again. */
 async function printsIt(command: string, expected: string): Promise<void> {
   await eventually(`it prints '${expected}'`, async () => {
-    const stdout = await finish(command);
-    if (stdout.trimEnd() !== expected) throw new Error(`it printed ${JSON.stringify(stdout)}`);
+    const printed = await finish(command, expected.startsWith('rumeur: '));
+    if (!isAsShown(printed, expected)) throw new Error(`it printed ${JSON.stringify(printed)}`);
     return true;
   });
 }
 
+async function interruptAll(): Promise<void> {
+  const open = terminals.splice(0);
+  expect(open.map(({ exitCode, signalCode }) => exitCode ?? signalCode)).toEqual(open.map(() => null));
+  const ends = open.map((child) => once(child, 'close'));
+  for (const child of open) signal(child, 'SIGINT');
+  await Promise.all(ends);
+  for (const port of PORTS) await assertFree(port);
+}
+
 async function perform({ kind, text, line, prints }: Step): Promise<void> {
+  if (kind === 'interrupt') return interruptAll();
   if (kind === 'program') {
     const file = `readme-${line}.mjs`;
     writeFileSync(join(clone, file), text);
-    expect((await finish(`node ${file}`)).trimEnd().split('\n')).toEqual(prints);
+    expect((await finish(`node ${file}`)).trimEnd()).toBe(prints);
     return;
   }
   const endless = ENDLESS.find(([pattern]) => pattern.test(text));
-  if (endless !== undefined) await begin(text, endless[1]);
-  else if (prints?.[0] !== undefined) await printsIt(text, prints[0]);
+  if (endless !== undefined) await begin(text, prints ?? endless[1]);
+  else if (prints !== undefined) await printsIt(text, prints);
   else await finish(text);
 }
 
@@ -181,6 +168,8 @@ function assertScript(command: string): void {
 }
 
 describe('the README, line by line', () => {
+  const steps = stepsOf(README);
+
   test('has something to run, and no exception for what is not in it', () => {
     const commands = steps.map(({ text }) => text);
     expect(steps.filter(({ kind }) => kind === 'program').length).toBeGreaterThanOrEqual(2);
@@ -195,12 +184,21 @@ describe('the README, line by line', () => {
     else test(`line ${step.line}: ${shown} exists; not run, as ${why}`, () => assertScript(step.text));
   }
 
-  test('Ctrl-C ends what it has started', async () => {
-    const open = running.filter(({ exitCode, signalCode }) => exitCode === null && signalCode === null);
-    expect(open).toHaveLength(ENDLESS.length);
-    const ends = open.map((child) => once(child, 'close'));
-    for (const child of open) signal(child, 'SIGINT');
-    await Promise.all(ends);
-    for (const port of PORTS) await assertFree(port);
+  test('Ctrl-C ends what it has started', interruptAll);
+});
+
+// In this file, as it needs the same ports.
+describe('the tour, line by line', () => {
+  const steps = stepsOf(readPage('docs/TOUR.md').text);
+  beforeAll(() => rmSync(join(clone, 'configs', '.rumeur'), { recursive: true, force: true }));
+
+  test('shows the answer to each command, and the same in French', () => {
+    const wording = ({ text, prints }: Step): unknown => [text, prints];
+    expect(steps.filter(({ prints }) => prints === undefined)).toMatchObject([{ kind: 'interrupt' }]);
+    expect(stepsOf(readPage('docs/TOUR.fr.md').text).map(wording)).toEqual(steps.map(wording));
   });
+
+  for (const step of steps) test(`line ${step.line}: ${step.text}`, () => perform(step), 90_000);
+
+  test('Ctrl-C ends what it has started', interruptAll);
 });

@@ -1,0 +1,39 @@
+/** Something that a page tells its reader to do. */
+export interface Step {
+  /** `interrupt`: Ctrl-C in every terminal, where the page has `<!-- Ctrl-C -->`. */
+  readonly kind: 'command' | 'program' | 'interrupt';
+  readonly line: number;
+  /** One command line, or a whole program. */
+  readonly text: string;
+  /** What the page says it prints, in comments or in a block of text right below; `undefined` when it says nothing. */
+  readonly prints: string | undefined;
+}
+
+const STEPS = /^```(sh|js)\n(.*?)^```$(?:\n\n```text\n(.*?)\n```$)?|<!-- Ctrl-C -->/gms;
+
+/** Everything in a page that a reader can run, in order. */
+export function stepsOf(page: string): Step[] {
+  return [...page.matchAll(STEPS)].flatMap((block): Step[] => {
+    const [, language, code, below] = block;
+    const line = linesOf(page.slice(0, block.index));
+    if (code === undefined) return [{ kind: 'interrupt', line, text: 'Ctrl-C', prints: undefined }];
+    if (language === 'js') return [{ kind: 'program', line: line + 1, text: code, prints: printedBy(code) }];
+    // A backslash continues a line.
+    return [...code.matchAll(/(?:\\\n|.)+/g)].map(({ 0: written, index }) => {
+      const [text = '', prints = below] = written.split(/ +# /);
+      return { kind: 'command', line: line + linesOf(code.slice(0, index)), text, prints };
+    });
+  });
+}
+
+const linesOf = (text: string): number => text.split('\n').length;
+
+/** `console.log(...); // what it prints` */
+const printedBy = (code: string): string =>
+  [...code.matchAll(/console\.log\(.*\); \/\/ (.*)$/gm)].map(([, text]) => text).join('\n');
+
+/** Whether this is what a page shows, where `…` stands for anything. */
+export function isAsShown(printed: string, shown: string): boolean {
+  const parts = shown.split('…').map((part) => part.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'));
+  return new RegExp(`^${parts.join('.*')}$`, 's').test(printed.trimEnd());
+}
