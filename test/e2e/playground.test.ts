@@ -102,9 +102,9 @@ describe('a demo of six, the least that is no mesh', () => {
   test('keeps a real peer out, which does not play', async () => {
     const cluster = new Cluster();
     try {
-      const real = await cluster.start('real', { peers: [urlOf(1)] });
+      const real = await cluster.start('real', { port: 0, peers: [urlOf(1)] });
       await eventually('it is refused', () => real.log.includes('CLUSTER_MISMATCH'));
-      expect((await real.cli('play', 'cut')).stderr).toContain('FORBIDDEN');
+      expect((await cli(['--url', real.url, 'play', 'cut'])).stderr).toContain('FORBIDDEN');
     } finally {
       await cluster.stop();
     }
