@@ -1,5 +1,6 @@
 import type { BucketInfo } from '../../src/api/service.js';
 import type { CommandModule } from '../command.js';
+import { keysText } from '../keys-text.js';
 import { print } from '../output.js';
 import { table } from '../table.js';
 
@@ -14,10 +15,10 @@ bucket of sets the members are counted.`,
   async run({ session }) {
     const client = await session.connect();
     const { value } = await client.call('buckets', {});
-    const rows = Object.entries(value as Record<string, BucketInfo>).map(([name, { policy, keys }]) => [
+    const rows = Object.entries(value as Record<string, BucketInfo>).map(([name, info]) => [
       name,
-      policy,
-      keys.toLocaleString('en-US'),
+      info.policy,
+      keysText(info),
     ]);
     await print(session.json ? `${JSON.stringify(value)}\n` : table(['bucket', 'policy', 'keys'], rows));
     return undefined;

@@ -3,6 +3,7 @@ import type { Status } from '../../src/api/service.js';
 import type { CommandModule } from '../command.js';
 import { duration } from '../duration.js';
 import { gossipLines } from '../gossip-text.js';
+import { keysText } from '../keys-text.js';
 import { leaderText } from '../leader-text.js';
 import { levelsTable } from '../levels-text.js';
 import { print, shownName } from '../output.js';
@@ -38,12 +39,12 @@ export function statusText(status: Status, now = Date.now()): string {
     ...diskLines(status, now),
     syncLine(status),
   ];
-  const buckets = Object.entries(status.buckets).map(([bucket, { policy, keys, hash, inSync }]) => [
+  const buckets = Object.entries(status.buckets).map(([bucket, info]) => [
     bucket,
-    policy,
-    keys.toLocaleString('en-US'),
-    hash,
-    { styled: inSync ? pc.green('in sync') : pc.yellow('catching up') },
+    info.policy,
+    keysText(info),
+    info.hash,
+    { styled: info.inSync ? pc.green('in sync') : pc.yellow('catching up') },
   ]);
   const parts = [lines.join('\n'), table(['bucket', 'policy', 'keys', 'hash', 'state'], buckets).trimEnd()];
   const peers = peersTable(status);

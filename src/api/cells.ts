@@ -1,8 +1,10 @@
+import { Buffer } from 'node:buffer';
 import type { Cell } from '../data/cell.js';
 import type { Entry } from '../data/entry.js';
 import { type Clock, endOf, shownIn } from '../data/mortal.js';
 import { counterValue, totalOf } from '../data/policies/counter.js';
 import type { PolicyName } from '../data/policy.js';
+import { FrameEntry } from '../wire/frame/frame.js';
 
 /** What a cell shows to who reads its key, and the greatest write that it is made of. */
 export interface Visible {
@@ -23,6 +25,13 @@ export function visibleOf(policy: PolicyName, cell: Cell, now: Clock): Visible |
   if (policy === 'counter')
     return { value: String(counterValue(cell)), entry, siblings: 1, endsAt: Infinity };
   return { value: entry.value as string, entry, siblings: shown.length, endsAt: endOf(entry) };
+}
+
+/** The bytes of a value that has more than `most`; it stays on the disk. What a counter stores is not what it shows. */
+export function omittedOf(policy: PolicyName, entry: Entry, most: number | undefined): number | undefined {
+  if (most === undefined || policy === 'counter') return undefined;
+  const bytes = entry instanceof FrameEntry ? entry.valueBytes : Buffer.byteLength(entry.value ?? '');
+  return bytes > most ? bytes : undefined;
 }
 
 /** What one write says, in words of its policy: of a counter the total of its origin. */

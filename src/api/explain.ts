@@ -2,11 +2,13 @@ import { Buffer } from 'node:buffer';
 import type { OriginId, PeerId } from '../data/base/ids.js';
 import type { Cell } from '../data/cell.js';
 import type { Entry } from '../data/entry.js';
-import { endOf } from '../data/mortal.js';
+import { type Clock, endOf } from '../data/mortal.js';
 import { memberKey } from '../data/policies/set.js';
 import { stampMillis } from '../data/stamp.js';
+import { marksIn } from '../data/terms.js';
 import type { Bucket } from '../replica/bucket.js';
-import { contentOf } from './cells.js';
+import { contentOf, omittedOf } from './cells.js';
+import { canExpire } from './expiries.js';
 import type {
   ExplainedArrival,
   ExplainedWrite,
@@ -16,7 +18,7 @@ import type {
   StandingWrite,
 } from './explanation.js';
 import type { Arrival, History, Loser } from './history.js';
-import type { Reader } from './reader.js';
+import { contextTextOf, type Reader } from './reader.js';
 import { namesOf } from './rows.js';
 
 /** Of a set, this many of its members are explained. */
@@ -33,19 +35,27 @@ export class Explainer {
   readonly #reader: Reader;
   readonly #history: History;
   readonly #names: PeerNames;
+  readonly #now: Clock;
 
-  constructor(reader: Reader, history: History, names: PeerNames) {
+  constructor(reader: Reader, history: History, names: PeerNames, now: Clock) {
     this.#reader = reader;
     this.#history = history;
     this.#names = names;
+    this.#now = now;
   }
 
-  explain(bucket: Bucket, key: string): Explanation {
+  explain(bucket: Bucket, key: string, maxValueBytes?: number): Explanation {
     const about = { bucket: bucket.name, key, policy: bucket.policy.name };
     if (bucket.policy.name === 'set') return { ...about, ...this.#set(bucket, key) };
-    const writes = this.#standing(bucket, this.#reader.cell(bucket, key));
-    const losers = this.#history.losersOf(bucket.name, key);
-    return { ...about, writes, replaced: losers.map((loser) => this.#replaced(bucket, loser)), more: false };
+    const cell = this.#reader.cell(bucket, key);
+    const context = contextTextOf(bucket, cell);
+    return {
+      ...about,
+      writes: this.#standing(bucket, cell, maxValueBytes),
+      replaced: this.#history.losersOf(bucket.name, key).map((loser) => this.#replaced(bucket, loser)),
+      ...(context !== undefined && { context }),
+      more: false,
+    };
   }
 
   #set(bucket: Bucket, key: string): Pick<Explanation, 'writes' | 'replaced' | 'more'> {
@@ -61,12 +71,18 @@ export class Explainer {
     return { writes, replaced, more: false };
   }
 
-  #standing(bucket: Bucket, cell: Cell): StandingWrite[] {
-    return cell.map((entry) => ({
-      value: contentOf(bucket.policy.name, entry),
-      ...(endOf(entry) < Infinity ? { expiresAt: endOf(entry) } : {}),
-      ...this.#write(bucket, entry, this.#history.arrivalOf(bucket.name, entry)),
-    }));
+  #standing(bucket: Bucket, cell: Cell, maxValueBytes?: number): StandingWrite[] {
+    const policy = bucket.policy.name;
+    return cell.map((entry) => {
+      const [omitted, expiresAt] = [omittedOf(policy, entry, maxValueBytes), endOf(entry)];
+      const tags = canExpire(policy) ? marksIn(entry.context).length : 0;
+      return {
+        ...(omitted === undefined ? { value: contentOf(policy, entry) } : { value: '', omitted }),
+        ...(expiresAt < Infinity && { expiresAt, ttlMs: Math.max(0, Math.ceil(expiresAt - this.#now())) }),
+        ...(tags > 0 && { tags }),
+        ...this.#write(bucket, entry, this.#history.arrivalOf(bucket.name, entry)),
+      };
+    });
   }
 
   #replaced(bucket: Bucket, loser: Loser): ReplacedWrite {

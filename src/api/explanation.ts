@@ -16,6 +16,10 @@ export interface ExplainedWrite {
   readonly stamp: string;
   /** When the value ends, milliseconds since 1970; only where it does. */
   readonly expiresAt?: number;
+  /** Of one that stands and ends: how long it is still there, milliseconds; 0 once it has ended. */
+  readonly ttlMs?: number;
+  /** Of one that stands: how many tags it has, if any. Their names are kept nowhere. */
+  readonly tags?: number;
   /** The time in the stamp, milliseconds since 1970; `null` in a bucket with a leader, whose stamps are numbers. */
   readonly time: number | null;
   readonly origin: string;
@@ -38,6 +42,8 @@ export interface ExplainedArrival {
 export interface StandingWrite extends ExplainedWrite {
   /** JSON text, `null` of a delete; of a counter the total of its origin. */
   readonly value: string | null;
+  /** The bytes of a value beyond `maxValueBytes`, which is empty then. */
+  readonly omitted?: number;
 }
 
 /** A write that stood here and was replaced. */
@@ -59,6 +65,8 @@ export interface Explanation {
   readonly writes: readonly StandingWrite[];
   /** The last few since this peer's start, the last first; not of sets as a whole. */
   readonly replaced: readonly ReplacedWrite[];
+  /** Under `siblings`: what a write names that replaces just these. */
+  readonly context?: string;
   /** Whether a set has more members. */
   readonly more: boolean;
 }

@@ -52,8 +52,8 @@ export interface Loser extends Dot {
 
 interface Replaced {
   readonly entry: Pick<Entry, 'origin' | 'seq' | 'stamp'>;
-  /** Of what may never come to the disk, as all of its frame would be kept for it. */
-  readonly value: Shown | undefined;
+  /** Of what may never come to the disk, as all of its frame would be kept for it; and of what was asked for once. */
+  value: Shown | undefined;
   readonly at: number;
 }
 
@@ -108,10 +108,12 @@ export class History {
   /** What was replaced under this key, the last first. */
   losersOf(bucket: string, key: string): readonly Loser[] {
     const losers = this.#losers.get(bucket)?.get(key) ?? [];
-    return losers.map(({ entry, value, at }) => {
+    return losers.map((loser) => {
+      const { entry, at } = loser;
+      loser.value ??= shownOf(entry as Entry);
       const { origin, seq, stamp } = entry;
       const arrival = this.arrivalOf(bucket, entry);
-      return { origin, seq, stamp, ...(value ?? shownOf(entry as Entry)), arrival, replacedAt: at };
+      return { origin, seq, stamp, ...loser.value, arrival, replacedAt: at };
     });
   }
 }

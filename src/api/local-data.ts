@@ -1,5 +1,5 @@
 import { RumeurError } from '../data/base/errors.js';
-import type { BucketName } from '../data/base/ids.js';
+import type { BucketName, OriginId } from '../data/base/ids.js';
 import { isLive } from '../data/cell.js';
 import type { MembersOp } from '../data/deed.js';
 import { counterValue } from '../data/policies/counter.js';
@@ -38,6 +38,7 @@ import type {
 } from './service.js';
 import type { RowChange, Told } from './told.js';
 import { SiblingBound } from './sibling-bound.js';
+import { infoOf } from './status.js';
 import { Surface } from './surface.js';
 import { checkKeyPart } from './values.js';
 import { Watchers } from './watchers.js';
@@ -169,8 +170,14 @@ export class LocalData {
     return this.whenReadable(this.bucket(bucket), (found) => this.#reader.scan(found, range));
   }
 
-  explain(bucket: string, key: string): Soon<Explanation> {
-    return this.whenReadable(this.bucket(bucket), (found) => this.surface.explainer.explain(found, key));
+  explain(bucket: string, key: string, maxValueBytes?: number): Soon<Explanation> {
+    return this.whenReadable(this.bucket(bucket), (found) =>
+      this.surface.explainer.explain(found, key, maxValueBytes),
+    );
+  }
+
+  writerOf(origin: OriginId): string | undefined {
+    return this.surface.names.ofOrigin(origin)?.name ?? undefined;
   }
 
   /** Reads when the writes that were asked for before can be read; at once where none is on its way. */
@@ -316,9 +323,9 @@ export class LocalData {
   }
 
   buckets(): Record<string, BucketInfo> {
-    const rows = [...this.replica.core.buckets.values()].map(({ name, policy, keys }) => [
-      name,
-      { policy: policy.name, keys: keys + this.expiring(name) },
+    const rows = [...this.replica.core.buckets.values()].map((bucket) => [
+      bucket.name,
+      infoOf(bucket, this.expiring(bucket.name)),
     ]);
     return Object.fromEntries(rows) as Record<string, BucketInfo>;
   }

@@ -217,6 +217,8 @@ export interface KeyExplanation<T = Json> {
     ({ readonly value: T; readonly deleted?: never } | { readonly deleted: true; readonly value?: never }))[];
   /** The last few since this peer's start, the last first. */
   readonly replaced: readonly ReplacedWrite[];
+  /** Under `siblings`: what a write names that replaces just these. */
+  readonly context?: string;
   /** Whether a set has more members. */
   readonly more: boolean;
 }

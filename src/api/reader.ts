@@ -9,7 +9,7 @@ import { FIRST_KEY, membersIn } from '../data/policies/leader.js';
 import type { PolicyName } from '../data/policy.js';
 import type { Bucket } from '../replica/bucket.js';
 import type { View } from '../replica/view.js';
-import { type Visible, visibleOf } from './cells.js';
+import { omittedOf, type Visible, visibleOf } from './cells.js';
 import { PageBuilder } from './page.js';
 import { namesOf, rowOf } from './rows.js';
 import type { MemberRange, Page, Row, ScanRange, Siblings, Soon } from './service.js';
@@ -88,8 +88,7 @@ export class Reader {
   siblings(bucket: Bucket, key: string): Siblings {
     const cell = this.#whole().cell(bucket, key);
     const values = cell.flatMap((entry) => (entry.value ? [{ value: entry.value, ...namesOf(entry) }] : []));
-    const context = cell.length === 0 ? undefined : contextToText(contextOf(cell, bucket.vector));
-    return { values, context };
+    return { values, context: contextTextOf(bucket, cell) };
   }
 
   /** Of a bucket with the policy `set` or `leader`. */
@@ -113,28 +112,40 @@ export class Reader {
     this.#whole();
     if (bucket.policy.name === 'leader' && (range.from ?? '') < FIRST_KEY)
       return this.#values(bucket, { ...range, from: FIRST_KEY });
-    if (bucket.policy.name !== 'set') return this.#values(bucket, range);
+    if (bucket.policy.name !== 'set' || range.conflicts === true) return this.#values(bucket, range);
     return range.keysOnly === true
       ? this.#sets.keys(bucket, range)
       : this.#slow.run(this.#sets.entries(bucket, range));
   }
 
   #values(bucket: Bucket, range: ScanRange): Page<Row> {
-    const { limit, maxBytes = Infinity, keysOnly = false } = range;
-    const { name } = bucket.policy;
-    const page = new PageBuilder<Row>(limit, maxBytes);
-    for (const cell of this.#checked().cells(bucket.name, range)) {
-      const key = keyOf(cell);
-      // Values lie on the disk: where only keys are wanted none is read.
-      const visible = keysOnly ? namedIn(name, cell, this.#now) : visibleOf(name, cell, this.#now);
-      if (!visible) {
-        if (!page.pass(key)) return page.part;
-        continue;
-      }
-      const bytes = Buffer.byteLength(key) + Buffer.byteLength(visible.value);
-      if (!page.add(shownRow(key, visible), key, bytes)) return page.part;
+    const page = new PageBuilder<Row>(range.limit, range.maxBytes ?? Infinity);
+    for (const cell of this.#cells(bucket, range)) {
+      const [key, row] = [keyOf(cell), this.#row(bucket.policy.name, cell, range)];
+      const goesOn = row
+        ? page.add(row, key, Buffer.byteLength(key) + Buffer.byteLength(row.value))
+        : page.pass(key);
+      if (!goesOn) return page.part;
     }
     return page.last;
+  }
+
+  #cells({ name, conflicts }: Bucket, range: ScanRange): Iterable<Cell> {
+    const view = this.#checked();
+    if (range.conflicts !== true) return view.cells(name, range);
+    return conflicts?.cells(range, (key) => view.get(name, key)) ?? [];
+  }
+
+  /** Values lie on the disk: none is read that is not wanted. */
+  #row(policy: PolicyName, cell: Cell, { keysOnly = false, maxValueBytes }: ScanRange): Row | undefined {
+    if (keysOnly || maxValueBytes !== undefined) {
+      const named = namedIn(policy, cell, this.#now);
+      if (!named || keysOnly) return named && shownRow(keyOf(cell), named);
+      const omitted = omittedOf(policy, named.entry, maxValueBytes);
+      if (omitted !== undefined) return { ...shownRow(keyOf(cell), named), omitted };
+    }
+    const visible = visibleOf(policy, cell, this.#now);
+    return visible && shownRow(keyOf(cell), visible);
   }
 
   /** The view, asked for in each turn in which it is read: it may have been closed since the last one. */
@@ -144,6 +155,10 @@ export class Reader {
     return this.#view;
   }
 }
+
+/** What a write names that has seen this cell; `undefined` where there is nothing to name. */
+export const contextTextOf = ({ policy, vector }: Bucket, cell: Cell): string | undefined =>
+  policy.name === 'siblings' && cell.length > 0 ? contextToText(contextOf(cell, vector)) : undefined;
 
 /** The same as `visibleOf`, without the value. */
 function namedIn(policy: PolicyName, cell: Cell, now: Clock): Visible | undefined {

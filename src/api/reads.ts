@@ -14,6 +14,8 @@ export interface Row {
   readonly siblings?: number;
   /** When the value ends, milliseconds since 1970; only where it does. */
   readonly expiresAt?: number;
+  /** The bytes of a value beyond `maxValueBytes`, which is empty then. Of a set they, dot and stamp are of its first members. */
+  readonly omitted?: number;
 }
 
 /** One of the values that stand side by side under a key. */
@@ -55,6 +57,10 @@ export interface MemberRange {
 export interface ScanRange extends KeyRange {
   /** Leaves values out: those of the rows are empty. */
   readonly keysOnly?: boolean;
+  /** Leaves those out whose JSON text is larger. */
+  readonly maxValueBytes?: number | undefined;
+  /** Only keys under which several values stand. Not for snapshots. */
+  readonly conflicts?: boolean | undefined;
   /** Rows at most. */
   readonly limit: number;
   /** Keys and values at most, in bytes; a first row that is larger comes all the same. Default: no bound. */

@@ -1,5 +1,5 @@
 import type { ErrorCode, RumeurError } from '../data/base/errors.js';
-import type { PeerId } from '../data/base/ids.js';
+import type { OriginId, PeerId } from '../data/base/ids.js';
 import type { Leadership } from '../data/leadership.js';
 import type { LocalOp } from '../data/op.js';
 import type { Quorum } from '../data/quorum.js';
@@ -71,6 +71,8 @@ export interface BucketInfo {
   policy: BucketPolicy;
   /** Live keys; of a bucket of sets, members. */
   keys: number;
+  /** Keys under which several values stand side by side; absent when there are none. */
+  conflicts?: number;
 }
 
 /** A member, perhaps this peer itself, that has not announced to have some of the tombstones that stand here. */
@@ -245,7 +247,9 @@ export interface DataService extends Reads {
   /** The position in these changes that covers all that is here now. */
   position(bucket: string, prefix: string): string;
   /** Where what stands under a key came from. */
-  explain(bucket: string, key: string): Soon<Explanation>;
+  explain(bucket: string, key: string, maxValueBytes?: number): Soon<Explanation>;
+  /** The name of the peer that writes, or wrote, under an origin; `undefined` when nobody has told. */
+  writerOf(origin: OriginId): string | undefined;
   /** A bucket with a leader; without a name `locks`, else `default`, else the only one. @throws `POLICY` */
   led(bucket?: string): Led;
   policyOf(bucket: string): BucketPolicy;

@@ -79,7 +79,7 @@ export class SetReader {
     const page = new PageBuilder<Row>(range.limit, range.maxBytes ?? Infinity);
     const pace = new Pace();
     for (const { key } of rows) {
-      const row = yield* this.#read(bucket, key, pace);
+      const row = yield* this.#read(bucket, new SetRow(key, range.maxValueBytes), pace);
       if (row && !page.add(row, key, Buffer.byteLength(key) + Buffer.byteLength(row.value))) return page.part;
     }
     return after === undefined ? page.last : { ...page.last, after };
@@ -87,11 +87,10 @@ export class SetReader {
 
   /** `undefined` for a set without members. @throws `VALUE_TOO_LARGE` */
   entry(bucket: Bucket, key: string): InTurns<Row | undefined> {
-    return this.#read(bucket, key, new Pace());
+    return this.#read(bucket, new SetRow(key), new Pace());
   }
 
-  *#read(bucket: Bucket, key: string, pace: Pace): InTurns<Row | undefined> {
-    const set = new SetRow(key);
+  *#read(bucket: Bucket, set: SetRow, pace: Pace): InTurns<Row | undefined> {
     let after: string | undefined;
     do {
       if (pace.isSpent) {
@@ -111,6 +110,7 @@ export class SetReader {
       pace.step();
       const entry = cell.findLast(isLive);
       if (entry) set.add(member, entry);
+      if (set.isOmitted) break;
       last = member;
     }
     return undefined;
@@ -144,11 +144,17 @@ function pastSet(range: KeyRange, after: string | undefined): KeyRange {
 class SetRow {
   readonly key: string;
   readonly #members: string[] = [];
+  readonly #mostBytes: number;
   #greatest: Entry | undefined;
-  #bytes = 2;
+  #bytes = 1;
 
-  constructor(key: string) {
+  constructor(key: string, mostBytes = Infinity) {
     this.key = key;
+    this.#mostBytes = mostBytes;
+  }
+
+  get isOmitted(): boolean {
+    return this.#bytes > this.#mostBytes;
   }
 
   /** @throws `VALUE_TOO_LARGE` */
@@ -156,7 +162,7 @@ class SetRow {
     const text = JSON.stringify(member);
     this.#members.push(text);
     this.#bytes += text.length + 1;
-    if (this.#bytes > MAX_SET_BYTES) {
+    if (this.#bytes > MAX_SET_BYTES && !this.isOmitted) {
       const message = `the set '${this.key}' has more than ${MAX_SET_BYTES} bytes of members`;
       throw new RumeurError('VALUE_TOO_LARGE', message, { hint: 'read it in pages with smembers' });
     }
@@ -165,6 +171,8 @@ class SetRow {
 
   /** `undefined` without members. */
   get row(): Row | undefined {
+    if (this.isOmitted)
+      return this.#greatest && { ...rowOf(this.key, '', this.#greatest), omitted: this.#bytes };
     return this.#greatest && rowOf(this.key, `[${this.#members.join(',')}]`, this.#greatest);
   }
 }

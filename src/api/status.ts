@@ -2,13 +2,14 @@ import type { BucketName, PeerId } from '../data/base/ids.js';
 import type { VersionVector } from '../data/version-vector.js';
 import type { KnownAddress } from '../wire/address-book.js';
 import type { Link } from '../wire/link.js';
+import type { Bucket } from '../replica/bucket.js';
 import type { Core } from '../replica/core.js';
 import type { Liveness } from '../replica/links/suspicions.js';
 import type { Members } from '../replica/members/members.js';
 import type { View } from '../replica/view.js';
 import { isInSync } from './distance.js';
 import { heldBy } from './held-by.js';
-import type { BucketStatus, PeerInfo, PeerState, Status } from './service.js';
+import type { BucketInfo, BucketStatus, PeerInfo, PeerState, Status } from './service.js';
 
 /** Attempts that may fail before a peer counts as down. */
 const DOWN_AFTER = 3;
@@ -138,8 +139,7 @@ export function bucketsOf(
       return [
         bucket.name,
         {
-          policy: bucket.policy.name,
-          keys: bucket.keys,
+          ...infoOf(bucket),
           tombstones: bucket.tombstones,
           hash: bucket.fingerprint.toText(),
           vector: intervalsOf(bucket.vector),
@@ -151,6 +151,13 @@ export function bucketsOf(
     }),
   );
 }
+
+/** @param expiring values that will end: the replica does not count them as keys */
+export const infoOf = ({ policy, keys, conflicts }: Bucket, expiring = 0): BucketInfo => ({
+  policy: policy.name,
+  keys: keys + expiring,
+  ...(conflicts && conflicts.count > 0 && { conflicts: conflicts.count }),
+});
 
 function intervalsOf(vector: VersionVector): Record<string, string> {
   const rows = [...vector.entries()].map(([origin, set]) => {

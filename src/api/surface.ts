@@ -30,7 +30,7 @@ export class Surface {
       () => (life.replica.core.isWhole ? undefined : restoring()),
     );
     this.names = new PeerDirectory(life.replica.core, name, life.replica.members);
-    this.explainer = new Explainer(this.reader, history, this.names);
+    this.explainer = new Explainer(this.reader, history, this.names, now);
   }
 }
 

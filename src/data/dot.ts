@@ -18,5 +18,8 @@ export function dotFromText(text: string): Dot {
   return { origin: origin as OriginId, seq: Number(seq) };
 }
 
+/** The origin alone, for who goes through many. */
+export const originIn = (text: string): OriginId => text.slice(0, text.indexOf('.')) as OriginId;
+
 /** Whether `dotToText` may have made it. */
 export const isDotText = (text: string): boolean => /^[\w-]{21}\.[1-9]\d{0,14}$/.test(text);

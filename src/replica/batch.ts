@@ -80,6 +80,8 @@ export interface StoredState {
 export interface StoredBucket {
   /** Live keys, those with only tombstones not counted. */
   readonly keys: number;
+  /** Looks for the cells in which several writes stand: the store does not know under which policy they matter. */
+  readonly crowded?: () => Iterable<Cell>;
   /** Standing tombstones. */
   readonly tombstones: number;
   /** The greatest stamp of a tombstone that was ever dropped here; 0 when none was. */

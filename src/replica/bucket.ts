@@ -5,6 +5,7 @@ import type { Policy, PolicyName } from '../data/policy.js';
 import { type Stamp, STAMP_ZERO } from '../data/stamp.js';
 import { VersionVector } from '../data/version-vector.js';
 import type { StoredBucket } from './batch.js';
+import { Conflicts } from './conflicts.js';
 import { Forgotten } from './forgotten.js';
 import type { Occupancy } from './occupancy.js';
 import { Setbacks } from './setbacks.js';
@@ -35,6 +36,8 @@ export interface Bucket {
   readonly sums: Sums;
   /** Live keys. */
   keys: number;
+  /** Only under `siblings`: other policies make one value of all that stands. */
+  readonly conflicts: Conflicts | undefined;
   /** Standing tombstones. */
   tombstones: number;
   /** The greatest stamp of a tombstone that was ever dropped here. */
@@ -65,6 +68,7 @@ export function openBucket(name: BucketName, policy: PolicyName, stored: StoredB
     fingerprint: sums.total,
     sums,
     keys: stored?.keys ?? 0,
+    conflicts: policy === 'siblings' ? new Conflicts(stored?.crowded?.()) : undefined,
     tombstones: stored?.tombstones ?? 0,
     droppedUpTo: stored?.droppedUpTo ?? STAMP_ZERO,
     ownSeq: 0,

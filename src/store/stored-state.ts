@@ -23,6 +23,7 @@ export function* storedState(
       floor: rowsOf(floor),
       droppedUpTo,
       ...counts,
+      crowded: () => index.crowded(name),
       ...(ledger && { ledger }),
     });
   }

@@ -87,7 +87,7 @@ withBrowser('a client in a browser', () => {
     });
     expect(await call('entries', { prefix: 'page/', after: 'page/b' })).toEqual({
       ok: true,
-      value: [{ key: 'page/c', value: 'x', ...written }],
+      value: [{ key: 'page/c', value: 'x', by: expect.any(String), ...written }],
     });
   });
 

@@ -181,7 +181,7 @@ export function eventsOfPolicies(title: string, open: Open): void {
         expect(await value('decr', 'page', 50, { bucket })).toMatchObject({ value: -9 });
         expect(await ask('get', 'page', { bucket })).toEqual({ ok: true, value: -9, found: true });
         expect(await value('entries', { bucket, prefix: 'pa' })).toEqual([
-          { key: 'page', value: -9, ...written },
+          { key: 'page', value: -9, by: expect.any(String), ...written },
         ]);
         expect(await value('keys', { bucket })).toEqual(['page']);
       });
@@ -290,7 +290,7 @@ export function eventsOfPolicies(title: string, open: Open): void {
           more: true,
           after: keys[1],
         });
-        const rows = keys.map((key) => ({ key, value: ['x', 'y'], ...written }));
+        const rows = keys.map((key) => ({ key, value: ['x', 'y'], by: expect.any(String), ...written }));
         expect(await value('entries', { bucket, prefix: 'k/' })).toEqual(rows);
         for (const [i, after] of keys.entries()) {
           expect(await value('entries', { bucket, prefix: 'k/', after })).toEqual(rows.slice(i + 1));

@@ -97,6 +97,7 @@ export function eventsContract(title: string, open: () => Promise<EventsUnderTes
       const row = (key: string, i: number): object => ({
         key,
         value: { i },
+        by: expect.any(String),
         dot: expect.any(String),
         stamp: expect.any(String),
       });

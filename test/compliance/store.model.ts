@@ -226,6 +226,8 @@ export function comparable({
   const rows = [...buckets].map(([name, { sums, vector, floor, ...counts }]) => ({
     name,
     ...counts,
+    // A way to search the cells, which are compared by themselves.
+    crowded: undefined,
     sums: sums instanceof Sums ? sumsText(sums) : sums,
     vector: vector.map(([origin, intervals]) => `${origin}:${intervals.join('-')}`).sort(),
     floor: floor.map(([origin, intervals]) => `${origin}:${intervals.join('-')}`).sort(),

@@ -177,6 +177,10 @@ export class FakeService implements PeerService {
     return wanted.length > rows.length && last ? { rows, after: last.key } : { rows };
   }
 
+  writerOf(): string {
+    return 'fake';
+  }
+
   watch(bucket: string, prefix: string, listener: (change: RowChange) => void): () => void {
     this.#rows(bucket);
     const watch = { bucket, prefix, listener };

@@ -1,7 +1,7 @@
 import { getHeapStatistics } from 'node:v8';
 import { RumeurError } from '../../data/base/errors.js';
 import type { ValueLimits } from '../json.js';
-import { MAX_PAGE_BYTES } from '../operations/pages.js';
+import { MAX_PAGE_BYTES } from '../operations/options.js';
 
 export interface EventLimits extends ValueLimits {
   /** Clients connected at a time. */

@@ -13,9 +13,8 @@ import { RumeurError, toRumeurError } from '../../data/base/errors.js';
 import type { ValueLimits } from '../json.js';
 import { readAt } from '../leader/read-at.js';
 import { renderLine } from '../operations/json-text.js';
-import { listedRow } from '../operations/data.js';
 import type { Caller, Operation } from '../operations/operation.js';
-import { rangeIn } from '../operations/pages.js';
+import { listing, rangeIn } from '../operations/pages.js';
 import type { Page, PeerService, Row, Soon } from '../service.js';
 import { soon } from '../soon.js';
 import { isStreamed, send, sendError, sendJson, type Subject } from './answer.js';
@@ -163,7 +162,9 @@ async function stream(
   { options }: HttpCall,
 ): Promise<void> {
   const keysOnly = operation.name === 'keys';
-  const range = rangeIn(options);
+  const { conflicts, maxValueBytes } = options;
+  const range = { ...rangeIn(options), conflicts, maxValueBytes };
+  const listed = listing(service, {});
   let left = options.limit ?? Infinity;
   const read = async (after = range.after): Promise<Page<Row>> =>
     service.scan(options.bucket ?? 'default', {
@@ -178,7 +179,7 @@ async function stream(
   async function* lines(): AsyncGenerator<string> {
     for (let page = first; ; page = await read(page.after)) {
       left -= page.rows.length;
-      const rows = page.rows.map((row) => renderLine(keysOnly ? row.key : listedRow(row, {})));
+      const rows = page.rows.map((row) => renderLine(keysOnly ? row.key : listed(row)));
       if (rows.length > 0) yield `${rows.join('\n')}\n`;
       if (page.after === undefined || left <= 0) return;
     }

@@ -35,9 +35,18 @@ export const row = z.strictObject({
   siblings: count.exactOptional(),
   expiresAt: z.number().exactOptional(),
 });
+const omitted = count.exactOptional().describe('instead of a value beyond `maxValueBytes`: its bytes');
+const listedRow = row.extend({
+  by: z.string().exactOptional().describe('the name of the peer that wrote it, where that is known'),
+  omitted,
+});
 export const siblings = z.strictObject({ key, values: z.array(z.strictObject({ ...held, ...written })) });
 
-const bucketInfo = z.strictObject({ policy, keys: count }) satisfies z.ZodType<BucketInfo>;
+const bucketInfo = z.strictObject({
+  policy,
+  keys: count,
+  conflicts: count.exactOptional().describe('keys with several values'),
+}) satisfies z.ZodType<BucketInfo>;
 
 const peerInfo = z.strictObject({
   url: z.string().nullable(),
@@ -50,8 +59,7 @@ const peerInfo = z.strictObject({
 }) satisfies z.ZodType<PeerInfo>;
 
 const bucketStatus = z.strictObject({
-  policy,
-  keys: count,
+  ...bucketInfo.shape,
   tombstones: count,
   heldBy: z.array(z.strictObject({ peer: id, name: z.string(), since: z.number() })),
   floor: z.record(z.string(), z.string()).exactOptional(),
@@ -161,6 +169,8 @@ const explained = {
   ...written,
   member: z.string().exactOptional(),
   expiresAt: z.number().exactOptional(),
+  ttlMs: count.exactOptional(),
+  tags: count.exactOptional(),
   time: z.number().nullable(),
   origin: z.string(),
   peer: peerName.nullable(),
@@ -177,10 +187,13 @@ const explanation = z.strictObject({
   bucket: z.string(),
   key,
   policy,
-  writes: z.array(z.strictObject({ ...explained, ...held, deleted: z.literal(true).exactOptional() })),
+  writes: z.array(
+    z.strictObject({ ...explained, ...held, omitted, deleted: z.literal(true).exactOptional() }),
+  ),
   replaced: z.array(
     z.strictObject({ ...explained, preview: z.string().nullable(), bytes: count, replacedAt: z.number() }),
   ),
+  context: z.string().exactOptional(),
   more: z.boolean(),
 });
 
@@ -200,6 +213,7 @@ export const change = z.strictObject({
 /** Those that have a name of their own in the descriptions. */
 export const NAMED = {
   Row: row,
+  ListedRow: listedRow,
   Siblings: siblings,
   BucketInfo: bucketInfo,
   BucketStatus: bucketStatus,
@@ -251,7 +265,7 @@ export const ANSWERS = {
   setMany: answer(z.strictObject({ count })),
   write: answer(z.strictObject({ count })),
   keys: page(key),
-  entries: page(row),
+  entries: page(listedRow),
   clear: answer(z.strictObject({ count })),
   invalidate: answer(z.strictObject({ count })),
   publish: answer(z.null()),

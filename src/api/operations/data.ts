@@ -45,13 +45,6 @@ export const entry: Handler = ({ service }, [key], options) => {
 
 const rowFor = (row: Row, options: Options): object => ({ ...row, value: valueFor(row.value, options) });
 
-/** The same as one of many. */
-export const listedRow = ({ key, value, ...about }: Row, options: Options): object => ({
-  key,
-  ...listedValue(value, options),
-  ...about,
-});
-
 /** Clients of Socket.IO take no more in one message. */
 const MOST_ATTACHED = 10;
 

@@ -8,10 +8,12 @@ import { bucketOf } from './data.js';
 
 export const explain: Handler = ({ service }, [key], options) => {
   checkKey(key);
-  return soon(service.explain(bucketOf(options), key), ({ writes, ...about }) => ({
+  return soon(service.explain(bucketOf(options), key, options.maxValueBytes), ({ writes, ...about }) => ({
     value: { ...about, writes: writes.map((write) => shown(write, options)) },
   }));
 };
 
 const shown = ({ value, ...about }: StandingWrite, options: Options): object =>
-  value === null ? { deleted: true, ...about } : { ...listedValue(value, options), ...about };
+  value === null
+    ? { deleted: true, ...about }
+    : { ...(about.omitted === undefined && listedValue(value, options)), ...about };

@@ -6,6 +6,8 @@ import { didYouMean, quote } from '../suggest.js';
 
 export const DEFAULT_PAGE_ROWS = 1000;
 export const MAX_PAGE_ROWS = 10_000;
+/** A page of entries ends early at this size. */
+export const MAX_PAGE_BYTES = 8 * 2 ** 20;
 /** Ten years. */
 const LONGEST_TTL_MS = 10 * 365 * 86_400_000;
 
@@ -44,6 +46,8 @@ export interface Options {
   readonly reverse?: boolean;
   readonly limit?: number;
   readonly siblings?: boolean;
+  readonly conflicts?: boolean;
+  readonly maxValueBytes?: number;
   readonly context?: string;
   readonly ifDot?: string | null;
   readonly ttlMs?: number;
@@ -90,6 +94,14 @@ export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
     description: `rows at most; default: ${DEFAULT_PAGE_ROWS}`,
   },
   siblings: flag('all values that stand side by side, instead of the greatest'),
+  conflicts: flag('only keys under which several values stand; no other key is looked at'),
+  maxValueBytes: {
+    type: 'integer',
+    minimum: 1,
+    maximum: MAX_PAGE_BYTES,
+    description:
+      'a value that is stored in more bytes is neither read nor sent: `omitted` tells how many. Of such a set the row tells of its first members only',
+  },
   context: text('what the writer has seen, as a read with `siblings` answered it: only that is replaced'),
   ifDot: {
     type: ['string', 'null'],

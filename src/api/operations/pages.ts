@@ -1,20 +1,34 @@
+import { originIn } from '../../data/dot.js';
 import type { KeyRange } from '../../replica/key-range.js';
 import type { Given } from '../arguments.js';
 import { clearRange } from '../clear.js';
-import type { Page, Row } from '../service.js';
+import type { DataService, Page, Row } from '../service.js';
 import { checkKeyPart } from '../values.js';
-import { bucketOf, listedRow } from './data.js';
+import { bucketOf } from './data.js';
+import { listedValue } from './json-text.js';
 import type { Caller, Handler, Reply } from './operation.js';
-import { DEFAULT_PAGE_ROWS, type Options } from './options.js';
+import { DEFAULT_PAGE_ROWS, MAX_PAGE_BYTES, type Options } from './options.js';
 import { soon } from '../soon.js';
-
-/** A page of entries ends early at this size. */
-export const MAX_PAGE_BYTES = 8 * 2 ** 20;
 
 export const keys: Handler = (caller, _args, options) => page(caller, options, true, ({ key }) => key);
 
 export const entries: Handler = (caller, _args, options) =>
-  page(caller, options, false, (row) => listedRow(row, options));
+  page(caller, options, false, listing(caller.service, options));
+
+/** Shows the rows of one list: they are many, and their writers few. */
+export function listing(service: DataService, options: Pick<Options, 'raw'>): (row: Row) => object {
+  const writers = new Map<string, string | undefined>();
+  return ({ key, value, ...about }) => {
+    const origin = originIn(about.dot);
+    if (!writers.has(origin)) writers.set(origin, service.writerOf(origin));
+    return {
+      key,
+      ...(about.omitted === undefined && listedValue(value, options)),
+      ...about,
+      by: writers.get(origin),
+    };
+  };
+}
 
 export const clear: Handler = async ({ service }, _args, options) => ({
   value: { count: await clearRange(service, bucketOf(options), rangeIn(options)) },
@@ -41,8 +55,8 @@ function page(
   keysOnly: boolean,
   show: (row: Row) => unknown,
 ): Reply | Promise<Reply> {
-  const { limit = DEFAULT_PAGE_ROWS } = options;
-  const range = { ...rangeIn(options), limit, maxBytes: MAX_PAGE_BYTES, keysOnly };
+  const { limit = DEFAULT_PAGE_ROWS, conflicts, maxValueBytes } = options;
+  const range = { ...rangeIn(options), limit, maxBytes: MAX_PAGE_BYTES, keysOnly, conflicts, maxValueBytes };
   return soon(service.scan(bucketOf(options), range), (found) => replyOf(found, show));
 }
 

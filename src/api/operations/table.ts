@@ -88,7 +88,7 @@ const TABLE = [
   {
     name: 'entries',
     args: [],
-    options: ['bucket', ...PAGE, 'raw', 'at'],
+    options: ['bucket', ...PAGE, 'conflicts', 'maxValueBytes', 'raw', 'at'],
     about: 'lists keys with their values',
     access: 'read',
     http: { method: 'GET', path: '/entries' },
@@ -178,7 +178,7 @@ const TABLE = [
   {
     name: 'explain',
     args: ['key'],
-    options: ['bucket', 'raw', 'at'],
+    options: ['bucket', 'maxValueBytes', 'raw', 'at'],
     about: 'tells which peer wrote a value, when and how it came, and what it replaced',
     access: 'read',
     http: { method: 'GET', path: '/explain/{key}' },

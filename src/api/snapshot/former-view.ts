@@ -6,7 +6,7 @@ import { type Entry, sealEntry } from '../../data/entry.js';
 import type { KeyRange } from '../../replica/key-range.js';
 import type { Change } from '../../replica/step.js';
 import type { View } from '../../replica/view.js';
-import { KeyOrder } from '../../store/index/key-order.js';
+import { KeyOrder } from '../../replica/key-order.js';
 
 /** What has changed since is kept up to this size, in MiB. */
 const MOST_MIB = 64;

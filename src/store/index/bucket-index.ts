@@ -1,5 +1,5 @@
 import type { OriginId } from '../../data/base/ids.js';
-import { KeyOrder } from './key-order.js';
+import { KeyOrder } from '../../replica/key-order.js';
 import { OriginFrames } from './origin-frames.js';
 import type { Placed } from './placed.js';
 

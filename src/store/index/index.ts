@@ -135,6 +135,12 @@ export class Index implements View {
     for (const [key, places] of this.#buckets.get(name)?.places ?? []) yield this.#cell(key, places);
   }
 
+  /** Those in which several writes stand, in no order. */
+  *crowded(name: BucketName): Iterable<Cell> {
+    for (const [key, places] of this.#buckets.get(name)?.places ?? [])
+      if (typeof places !== 'number') yield this.#cell(key, places);
+  }
+
   *cells(name: BucketName, range: KeyRange): Iterable<Cell> {
     const bucket = this.#buckets.get(name);
     for (const key of bucket?.order.within(range) ?? [])

@@ -238,6 +238,11 @@ export class Frame {
     return this.#bytes.toString('utf8', this.#valuesAt + start, this.#valuesAt + end);
   }
 
+  valueBytes(i: number): number {
+    const [head, row] = [this.#head(), this.#rowAt(i)];
+    return head.readUInt32LE(row) - (i === 0 ? 0 : head.readUInt32LE(row - ROW));
+  }
+
   #read(i: number, start: number, end: number): Buffer {
     const shelf = this.#shelf as Shelf;
     const value = shelf.read(this.#at + this.#valuesAt + start, end - start);
@@ -331,6 +336,11 @@ export class FrameEntry implements Entry {
   get value(): string | null {
     // Nearly all tombstones have neither a value nor a context.
     return this.check === 0 ? null : this.frame.value(this.#i);
+  }
+
+  /** Without reading the value. */
+  get valueBytes(): number {
+    return this.frame.valueBytes(this.#i);
   }
 
   get context(): VersionVector | undefined {

@@ -36,10 +36,10 @@ export async function snapshotOf({ peer }: Place): Promise<Snapshot> {
   return { rows: rows as Snapshot['rows'], siblings };
 }
 
-/** One text for each key: equal when and only when two peers hold the same. */
+/** One text for each key: equal when and only when two peers hold the same, whether or not they know its writer's name. */
 export const textsOf = ({ rows, siblings }: Snapshot): string[] => [
   ...BUCKET_NAMES.flatMap((bucket) =>
-    [...rows[bucket].values()].map((row) => `${bucket} ${JSON.stringify(row)}`),
+    [...rows[bucket].values()].map((row) => `${bucket} ${JSON.stringify({ ...row, by: undefined })}`),
   ),
   ...[...siblings].map(([key, values]) => `carts ${key} ${JSON.stringify(values)}`),
 ];

@@ -1,6 +1,6 @@
-import { compareUtf8 } from '../../data/base/bytes.js';
-import { firstWhere } from '../../data/base/first-where.js';
-import { boundsOf, type KeyBounds, type KeyRange } from '../../replica/key-range.js';
+import { compareUtf8 } from '../data/base/bytes.js';
+import { firstWhere } from '../data/base/first-where.js';
+import { boundsOf, type KeyBounds, type KeyRange } from './key-range.js';
 
 /** Keys in a block at most. */
 const MOST = 512;

@@ -1,0 +1,6 @@
+import type { BucketInfo } from '../src/api/service.js';
+
+/** "1,200", or "1,200 (3 in conflict)". */
+export const keysText = ({ keys, conflicts }: BucketInfo): string =>
+  keys.toLocaleString('en-US') +
+  (conflicts === undefined ? '' : ` (${conflicts.toLocaleString('en-US')} in conflict)`);
