@@ -29,7 +29,7 @@ async function bundleCommands() {
     format: 'esm',
     platform: 'node',
     banner: {
-      js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);",
+      js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);",
     },
     external: PACKAGES.filter((name) => name !== 'zod').flatMap((name) => [name, `${name}/*`]),
     sourcemap: true,
