@@ -36,7 +36,11 @@ beforeAll(async () => {
   }
   await two.value('delete', 'half', CARTS);
   await one.value('addPeer', two.url);
-  await cluster.converged();
+  await one.connected(1);
+  await eventually(
+    'all buckets are in sync',
+    async () => ANSWERS.compare.shape.value.parse(await one.value('compare')).inSync,
+  );
 }, 60_000);
 afterAll(() => cluster.stop());
 
