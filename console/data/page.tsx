@@ -1,4 +1,93 @@
 import type { VNode } from 'preact';
+import type { BucketPolicy } from '../../src/api/bucket-policy.js';
+import type { BucketBrief } from '../../src/api/survey/types.js';
 import type { PageProps } from '../base/page.js';
+import { href } from '../base/route.js';
+import { Sign } from '../base/sign.js';
+import { figure, many } from '../base/words.js';
+import { Keys } from './keys.js';
+import { OpenKey } from './open-key.js';
+import type { Place } from './place.js';
+import { Search } from './search.js';
 
-export const DataPage = (_: PageProps): VNode => <h1>Data</h1>;
+const RULES: Readonly<Record<BucketPolicy, string>> = {
+  lww: 'The last write wins',
+  fww: 'The first write stays',
+  siblings: 'Keeps both values until you choose',
+  counter: 'Counts everything',
+  set: 'Joins the members',
+  leader: 'Has no leader at present',
+};
+
+export function DataPage(props: PageProps): VNode {
+  const { survey, route } = props;
+  const buckets = new Map(
+    Object.entries(survey.peers.find(({ id }) => id === survey.self)?.status?.buckets ?? {}),
+  );
+  // In an address that was typed, the slashes of a key stand bare.
+  const [, named = '', ...key] = route.path;
+  const [bucket, name] = [named || 'default', key.join('/')];
+  const brief = buckets.get(bucket);
+  const place = brief && { ...props, bucket, brief, name };
+  const isOpen = place && (name !== '' || route.query['new'] !== undefined);
+  return (
+    <div class={isOpen ? 'data with-key' : 'data'}>
+      <header class="actions">
+        {place ? <Title {...place} /> : <h1>This peer has no bucket {bucket}</h1>}
+      </header>
+      <nav aria-label="Buckets">
+        {[...buckets].map(([one, its]) => (
+          <Bucket key={one} name={one} brief={its} isCurrent={one === bucket} />
+        ))}
+      </nav>
+      {place && (
+        <section key={bucket} class="key-list" aria-label="Keys of the bucket">
+          <Search {...place} />
+          <Keys {...place} />
+        </section>
+      )}
+      {isOpen && <OpenKey key={`${bucket}/${name}`} {...place} />}
+    </div>
+  );
+}
+
+function Title({ bucket, route, brief: { policy, keys, conflicts } }: Place): VNode {
+  return (
+    <>
+      <h1>
+        {conflicts
+          ? `${many(conflicts, 'key')} in ${bucket} ${conflicts > 1 ? 'have' : 'has'} more than one value`
+          : `${many(keys, policy === 'set' ? 'member' : 'key')} in ${bucket}`}
+      </h1>
+      {route.query['conflicts'] ? (
+        <a class="btn" href={href(['data', bucket])}>
+          Show all keys
+        </a>
+      ) : (
+        conflicts && (
+          <a class="btn" href={href(['data', bucket], { conflicts: '1' })}>
+            Settle
+          </a>
+        )
+      )}
+    </>
+  );
+}
+
+interface BucketProps {
+  readonly name: string;
+  readonly brief: BucketBrief;
+  readonly isCurrent: boolean;
+}
+
+const Bucket = ({ name, isCurrent, brief: { policy, keys, conflicts, leadership } }: BucketProps): VNode => (
+  <a href={href(['data', name])} aria-current={isCurrent}>
+    <b>{name}</b>
+    {conflicts && <Sign state="both" size={14} />}
+    <span class="soft">{figure(keys)}</span>
+    <small>
+      {leadership?.leader ? `${leadership.leader.name} leads` : RULES[policy]}
+      {conflicts && `: ${figure(conflicts)} to settle`}
+    </small>
+  </a>
+);

@@ -1,0 +1,158 @@
+import type { VNode } from 'preact';
+import { useMemo, useState } from 'preact/hooks';
+import { many } from '../base/words.js';
+import { Choices } from './choices.js';
+import { type Draft, draftOf, type DraftProps, kindOf, save, tagsOf, ttlOf } from './draft.js';
+import { Form, VERBATIM } from './form.js';
+import { glimpse, type KeyProps, type Seen, versionOf, writerOf } from './seen.js';
+import { Unread } from './unread.js';
+
+const MOST_LINES = 14;
+
+/** It follows the key until something is changed in it; from then on only its writer moves the text, or the condition. */
+export function Editor(props: KeyProps): VNode {
+  const { seen, write, isBusy } = props;
+  const [own, setOwn] = useState<Draft | undefined>(undefined);
+  const draft = useMemo(() => own ?? draftOf(seen), [own, seen]);
+  const change = (news: Partial<Draft>): void => setOwn((former) => ({ ...(former ?? draft), ...news }));
+  const { values, policy } = draft.seen;
+  const isFinal = policy === 'fww' && values.length > 0;
+  const send = async (): Promise<void> => {
+    await save(props, draft);
+    // What was typed while it was on its way stays.
+    setOwn((latest) => (latest === draft ? undefined : latest));
+  };
+  return (
+    <Form class={own ? 'editor unsaved' : 'editor'} onSend={() => isBusy || write(send)}>
+      {values.length > 1 && <Choices draft={draft} change={change} />}
+      {values.length === 0 && <p class="soft">There is no value under this key.</p>}
+      {draft.unread ? (
+        <Unread
+          key={draft.unread.dot}
+          place={props}
+          seen={draft.seen}
+          value={draft.unread}
+          isFinal={isFinal}
+          change={change}
+        />
+      ) : (
+        <textarea
+          aria-label="Value"
+          {...VERBATIM}
+          rows={draft.text.length > 600 ? MOST_LINES : 2 + draft.text.split('\n', MOST_LINES - 2).length}
+          readOnly={isFinal}
+          value={draft.text}
+          onInput={({ currentTarget }) => change({ text: currentTarget.value })}
+        />
+      )}
+      {!isBusy && versionOf(seen) !== versionOf(draft.seen) && (
+        <Meanwhile seen={seen} draft={draft} change={change} />
+      )}
+      {isFinal ? (
+        <small>The first write stays: it can be neither changed nor deleted.</small>
+      ) : (
+        <>
+          <Terms draft={draft} change={change} />
+          <div class="actions">
+            <button class="btn main">{isBusy ? 'Saving…' : labelOf(draft)}</button>
+            {own && (
+              <button type="button" class="btn" onClick={() => setOwn(undefined)}>
+                Discard
+              </button>
+            )}
+            <small>
+              {values.length > 1
+                ? 'Writes that came meanwhile are kept.'
+                : `Only if ${policy === 'leader' ? 'the leader' : 'this peer'} has nothing newer.`}
+            </small>
+          </div>
+        </>
+      )}
+    </Form>
+  );
+}
+
+function labelOf(draft: Draft): string {
+  const { values } = draft.seen;
+  if (values.length > 1) return 'Save for everybody';
+  const lost = (values[0]?.tags ?? 0) - tagsOf(draft).length;
+  return lost > 0 ? `Save and drop ${many(lost, 'tag')}` : 'Save';
+}
+
+const Meanwhile = ({ seen, draft, change }: DraftProps & { readonly seen: Seen }): VNode => (
+  <div class="meanwhile">
+    <b role="alert">{seen.values.length > 0 ? 'It has changed meanwhile' : 'It is gone meanwhile'}</b>
+    {seen.values.map((write) => (
+      <p key={write.dot}>
+        <code>{glimpse(write)}</code> by {writerOf(write)}
+      </p>
+    ))}
+    {seen.policy !== 'fww' && !draft.unread && (
+      <button
+        type="button"
+        class="btn small"
+        onClick={({ currentTarget }) => {
+          currentTarget.form?.querySelector('textarea')?.focus();
+          change({ seen });
+        }}
+      >
+        Seen, go on with mine
+      </button>
+    )}
+  </div>
+);
+
+/** What is said beside the value. */
+function Terms({ draft, change }: DraftProps): VNode {
+  const { policy, values } = draft.seen;
+  const [ttlMs, tags] = [ttlOf(draft), values[0]?.tags];
+  // A field that counts down cannot be typed in.
+  const [held, setHeld] = useState<string | undefined>(undefined);
+  const seconds = draft.seconds ?? held ?? (ttlMs === undefined ? '' : String(Math.ceil(ttlMs / 1_000)));
+  return (
+    <div class="value-terms">
+      {!draft.unread && (
+        <label>
+          <small>Kind</small>
+          <select
+            value={kindOf(draft)}
+            onChange={({ currentTarget }) => change({ kind: currentTarget.value as Draft['kind'] })}
+          >
+            <option>text</option>
+            <option>JSON</option>
+          </select>
+        </label>
+      )}
+      {(policy === 'lww' || policy === 'leader') && (
+        <label>
+          <small>Ends in seconds</small>
+          <input
+            type="number"
+            min="1"
+            placeholder="never"
+            value={seconds}
+            onFocus={() => setHeld(seconds)}
+            onBlur={() => setHeld(undefined)}
+            onInput={({ currentTarget }) => {
+              setHeld(undefined);
+              change({ seconds: currentTarget.value });
+            }}
+          />
+        </label>
+      )}
+      {(tags !== undefined || draft.tags !== undefined) && (
+        <label class="whole-line">
+          <small>
+            It has {many(tags ?? 0, 'tag')}. Peers keep no names of tags: type those that are to stay, with
+            commas between.
+          </small>
+          <input
+            {...VERBATIM}
+            value={draft.tags ?? ''}
+            onInput={({ currentTarget }) => change({ tags: currentTarget.value })}
+          />
+        </label>
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,22 @@
+import type { ComponentChildren, VNode } from 'preact';
+
+interface Props {
+  readonly class: string;
+  /** Gets the named fields, with the button that was pressed. */
+  readonly onSend: (fields: Partial<Record<string, string>>, form: HTMLFormElement) => void;
+  readonly children: ComponentChildren;
+}
+
+/** Keys and values are no prose. */
+export const VERBATIM = { spellcheck: false, autocapitalize: 'off', autocomplete: 'off' } as const;
+
+export const Form = ({ onSend, ...rest }: Props): VNode => (
+  <form
+    {...rest}
+    onSubmit={(event) => {
+      event.preventDefault();
+      const { currentTarget: form, submitter } = event;
+      onSend(Object.fromEntries(new FormData(form, submitter)) as Record<string, string>, form);
+    }}
+  />
+);

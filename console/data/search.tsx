@@ -1,0 +1,51 @@
+import type { VNode } from 'preact';
+import { useLayoutEffect, useRef } from 'preact/hooks';
+import { Problem } from '../base/action.js';
+import { usePoll } from '../base/hooks.js';
+import { VERBATIM } from './form.js';
+import { prefixesBelow } from './pages.js';
+import { FIRST_PAGE, linkTo, type Place } from './place.js';
+
+const PREFIXES_MS = 5_000;
+
+export function Search(place: Place): VNode {
+  const { client, bucket, name, route } = place;
+  const { prefix = '', conflicts } = route.query;
+  const field = useRef<HTMLInputElement>(null);
+  // Not at each rendering: the address follows the field a moment later.
+  useLayoutEffect(() => void ((field.current as HTMLInputElement).value = prefix), [prefix]);
+  const { value: prefixes = [], error } = usePoll(
+    async () => (conflicts ? [] : prefixesBelow(client, bucket, prefix)),
+    PREFIXES_MS,
+    [client, prefix, conflicts],
+  );
+  const narrowed = (to: string): string => linkTo(place, name, { ...FIRST_PAGE, prefix: to });
+  return (
+    <>
+      <div class="one-line">
+        <input
+          ref={field}
+          id="find"
+          type="search"
+          aria-label="Keys that begin with"
+          placeholder="Keys that begin with…"
+          {...VERBATIM}
+          onInput={({ currentTarget }) => location.replace(narrowed(currentTarget.value))}
+        />
+        <a class="btn" href={linkTo(place, '', { new: '1' })}>
+          New key
+        </a>
+      </div>
+      <ul class="chips" aria-label="Prefixes">
+        {prefixes.map((one) => (
+          <li key={one}>
+            <a class="code" href={narrowed(one)} onClick={() => field.current?.focus()}>
+              {one}
+            </a>
+          </li>
+        ))}
+      </ul>
+      <Problem error={error} />
+    </>
+  );
+}
