@@ -12,7 +12,7 @@ export class Conflicts {
 
   /** @param stored at least those cells in which several writes stand */
   constructor(stored: Iterable<Cell> = []) {
-    for (const cell of stored) this.note(EMPTY_CELL, cell);
+    for (const cell of stored) this.changed(EMPTY_CELL, cell);
   }
 
   get count(): number {
@@ -20,7 +20,7 @@ export class Conflicts {
   }
 
   /** What stands under a key has changed. */
-  note(before: Cell, after: Cell): void {
+  changed(before: Cell, after: Cell): void {
     const change = Number(isConflict(after)) - Number(isConflict(before));
     if (change > 0) this.#keys.add(copyOf(keyOf(after)));
     if (change < 0) this.#keys.remove(keyOf(before));

@@ -134,7 +134,7 @@ export class Turn {
     this.#put(bucket, entry.key, before, after);
     if (bucket.policy.isReserved?.(entry.key) === true) return;
     bucket.keys += Number(hasLive(after)) - Number(hasLive(before));
-    bucket.conflicts?.note(before, after);
+    bucket.conflicts?.changed(before, after);
     // A value that has ended is no news when it is dropped.
     if (hasLive(gone) || (come.length > 0 && (gone.some(hasValue) || come.some(hasValue)))) {
       this.#noteChange({ bucket: bucket.name, entry, before, cell: after, from: this.source });

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { ANSWERS } from '../../src/api/operations/answers.js';
 import { eventually } from '../tools/eventually.js';
-import { Cluster, type PeerProcess } from '../tools/peer-process.js';
+import { cli, Cluster, type PeerProcess } from '../tools/peer-process.js';
 
 const buckets = {
   carts: { policy: 'siblings' },
@@ -65,7 +65,7 @@ test('keys with several values are counted and listed, at once after a crash too
   expect(await streamed.json()).toMatchObject({ key: 'c', siblings: 2, omitted: 5 });
   for (const bucket of ['visits', 'tags']) expect(await conflicts({ bucket })).toEqual([]);
   for (const command of ['buckets', 'status'])
-    expect((await one.cli(command)).stdout).toContain('6 (3 in conflict)');
+    expect((await cli([command, '--url', one.url])).stdout).toContain('6 (3 in conflict)');
 
   await one.value('delete', 'b', CARTS);
   await one.kill();
@@ -86,7 +86,7 @@ test('of large values the size is told instead, and of all what a new write woul
     ['a', 'éééé'],
     ['b', 'ééééx'],
   ]);
-  await one.value('sadd', 'many', [...'abcdefgh'], { bucket: 'tags' });
+  await one.value('sadd', 'many', ['a', 'b', 'c', 'd', 'e'], { bucket: 'tags' });
   const listed = async (bucket: string) =>
     (await entries({ bucket, maxValueBytes: 10 })).map(({ value, omitted }) => value ?? omitted);
   expect(await listed('default')).toEqual(['éééé', 11]);
