@@ -1,0 +1,87 @@
+// npm run pictures: takes those of docs/console from a running demo. Look at them before you commit them.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createInterface } from 'node:readline';
+import { fileURLToPath } from 'node:url';
+import { PeerClient } from '../dist/cli/client.js';
+import { launchChromium } from '../dist/test/browser/chromium.js';
+
+const inPackage = (path) => fileURLToPath(new URL(`../${path}`, import.meta.url));
+const CITIES = ['Lyon', 'Nice', 'Lille', 'Rennes', 'Metz', 'Brest', 'Nantes', 'Dijon'];
+
+const browser = await launchChromium();
+const steward = spawn(process.execPath, [inPackage('cli.js'), 'demo', '8', '--port', '0', '--json'], {
+  stdio: ['ignore', 'pipe', 'inherit'],
+});
+const { peers } = JSON.parse((await once(createInterface({ input: steward.stdout }), 'line'))[0]);
+const clients = await Promise.all(peers.map(({ url }) => PeerClient.connect(url, { timeoutMs: 20_000 })));
+const page = await browser.newPage({ viewport: { width: 1280, height: 860 }, reducedMotion: 'reduce' });
+
+const call = async (n, ...args) => (await clients[n - 1].call(...args)).value;
+const play = (move) => call(1, 'play', move, {});
+
+async function open(address, ...awaited) {
+  await page.goto(`${peers[0].url}/#/${address}`);
+  for (const text of awaited) await page.getByText(text).first().waitFor();
+}
+
+async function take(name, options = {}) {
+  await page.screenshot({ path: inPackage(`docs/console/${name}.png`), ...options });
+  console.log(`docs/console/${name}.png`);
+}
+
+async function cutOff(...side) {
+  const links = (await play({ do: 'heal' })).links.map(({ ends }) => ends);
+  await play({ do: 'cut', links: links.filter(([a, b]) => side.includes(a) !== side.includes(b)) });
+}
+
+/** Writes that come in waves. */
+async function live(seconds) {
+  for (let i = 0, end = Date.now() + 1000 * seconds; Date.now() < end; i++) {
+    await call(1 + (i % 4), 'set', `ville/${CITIES[i % 8]}`, { visites: i }, {});
+    await page.waitForTimeout(60 + 40 * Math.sin(Date.now() / 4000));
+  }
+}
+
+try {
+  await open('network');
+  await live(18);
+  await cutOff('peer7');
+  await live(6);
+  await play({ do: 'heal' });
+  await play({ do: 'kill', peer: 'peer8' });
+  await live(6);
+  await play({ do: 'start', peer: 'peer8' });
+  await open('measures');
+  await live(18);
+  await take('measures', { fullPage: true });
+
+  const { dot } = await call(4, 'set', 'MonChamp', 42, {});
+  await open(`network?write=default.${dot}`, 'hold the same data', /MonChamp written at peer4, 8 of 8/);
+  await page.getByRole('slider').fill('720');
+  await page.getByRole('slider').blur();
+  await take('network');
+
+  await cutOff('peer5', 'peer6', 'peer7', 'peer8');
+  await call(6, 'set', 'panier:219', ['lait', 'café'], { bucket: 'carts' });
+  await call(1, 'set', 'panier:218', ['pain', 'beurre'], { bucket: 'carts' });
+  await call(1, 'set', 'panier:219', ['lait', 'œufs'], { bucket: 'carts' });
+  await open('network', 'cut in two', /panier:219 written at peer1, 4 of 8/);
+  await take('cut');
+
+  await play({ do: 'heal' });
+  await open('data/carts/panier:219', 'Save for everybody');
+  await take('conflict', { clip: { x: 0, y: 0, width: 1280, height: 680 } });
+  await page.getByText('Save for everybody').click();
+
+  await cutOff((await call(1, 'voters', {})).leader.name);
+  await open('network?theme=dark', 'no more may fail', 'on trial');
+  await take('leader', { fullPage: true });
+
+  await open('simulate', 'Trees reach');
+  await take('simulate', { fullPage: true });
+} finally {
+  for (const client of clients) client.close();
+  steward.kill();
+  await browser.close();
+}
