@@ -15,7 +15,7 @@ const steward = spawn(process.execPath, [inPackage('cli.js'), 'demo', '8', '--po
 });
 const { peers } = JSON.parse((await once(createInterface({ input: steward.stdout }), 'line'))[0]);
 const clients = await Promise.all(peers.map(({ url }) => PeerClient.connect(url, { timeoutMs: 20_000 })));
-const page = await browser.newPage({ viewport: { width: 1280, height: 860 }, reducedMotion: 'reduce' });
+const page = await browser.newPage({ viewport: { width: 1280, height: 892 }, reducedMotion: 'reduce' });
 
 const call = async (n, ...args) => (await clients[n - 1].call(...args)).value;
 const play = (move) => call(1, 'play', move, {});
@@ -26,6 +26,7 @@ async function open(address, ...awaited) {
 }
 
 async function take(name, options = {}) {
+  await page.evaluate('scrollTo(0, 0)');
   await page.screenshot({ path: inPackage(`docs/console/${name}.png`), ...options });
   console.log(`docs/console/${name}.png`);
 }

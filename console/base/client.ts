@@ -3,6 +3,8 @@ import { getOrMake } from '../../src/data/base/get-or-make.js';
 import type { ErrorBody, ErrorCode } from '../../src/data/base/errors.js';
 
 const ANSWER_MS = 15_000;
+/** A peer that has just gone is not dialled for so long, milliseconds. */
+const GONE_MS = 2_000;
 
 /** What a peer has refused, or that it could not be asked. */
 export class Refusal extends Error {
@@ -29,6 +31,7 @@ export class Client {
   readonly url: string;
   readonly socket: Socket;
   #connecting: Promise<void> | undefined;
+  #goneAt = -Infinity;
 
   static at(url: string): Client {
     return getOrMake(Client.#all, url, () => new Client(url));
@@ -42,6 +45,7 @@ export class Client {
       autoConnect: false,
       timeout: 3_000,
     });
+    this.socket.on('disconnect', () => (this.#goneAt = performance.now()));
   }
 
   /** @throws Refusal */
@@ -63,6 +67,7 @@ export class Client {
   }
 
   #connect(): Promise<void> {
+    if (performance.now() - this.#goneAt < GONE_MS) throw new Error('it has just gone');
     return new Promise((resolve, reject) => {
       const end = (why?: unknown): void => {
         this.socket.off('connect', end).off('connect_error', end).off('disconnect', end);

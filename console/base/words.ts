@@ -14,6 +14,7 @@ export const listed = (names: readonly string[], most = 4): string =>
   );
 
 export function duration(ms: number): string {
+  if (ms > 0 && ms < 0.5) return '<1 ms';
   if (ms < 1_000) return `${Math.round(ms)} ms`;
   if (ms < 90_000) return `${ms < 10_000 ? figure(ms / 1_000) : Math.round(ms / 1_000)} s`;
   if (ms < 5_400_000) return `${Math.round(ms / 60_000)} min`;

@@ -54,8 +54,7 @@ const cut: Check = ({ survey, groups }) => {
     sentence: isAlone
       ? `${apart.name} is cut off from the others`
       : `The network is cut in ${groups.length === 2 ? 'two' : groups.length}: ${sizes} peers`,
-    detail:
-      'Each side goes on reading and writing. When they meet again each fetches what it lacks; where two have changed the same key, the policy of its bucket decides.',
+    detail: 'Each side goes on reading and writing, and fetches what it lacks when they meet again.',
     remedy: survey.scene?.links.some((link) => link.cut) ? { do: 'heal' } : lookAt(apart),
   };
 };

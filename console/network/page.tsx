@@ -26,12 +26,10 @@ const PLAYS_MS = 2_600;
 export function NetworkPage(props: PageProps): VNode {
   const { survey, route } = props;
   const head = usePlayhead(PLAYS_MS);
-  const { trace, error, show } = useShown(props, head);
+  const { trace, arrivals, error, show } = useShown(props, head);
   const action = useAction();
   const { findings, peers, links, realms } = useMemo(() => viewOf(survey), [survey]);
   const [worst, ...others] = findings;
-  const arrivals =
-    trace?.arrivals.map((one) => ({ ...one, isLate: one.how === 'delta' || one.how === 'repair' })) ?? [];
   const open = peers.find(({ name }) => name === route.query['peer']);
   const writer = namesById(survey).get(trace?.by ?? '');
   const play = (move: Move): void => action.run(() => carrierOf(move, props).call('play', move));

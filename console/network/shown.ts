@@ -1,8 +1,9 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { Survey, Trace, WriteName } from '../../src/api/survey/types.js';
+import type { Survey, Trace, TracedArrival, WriteName } from '../../src/api/survey/types.js';
 import { useLatest, usePoll } from '../base/hooks.js';
 import type { PageProps } from '../base/page.js';
 import { amend } from '../base/route.js';
+import type { Arrival } from '../picture/model.js';
 import { type Playhead, usePlay } from '../picture/playhead.js';
 
 /** So long a write is shown at least before a newer one takes its place, milliseconds. */
@@ -14,8 +15,16 @@ export const idOf = ({ bucket, dot }: WriteName): string => `${bucket}.${dot}`;
 const isEverywhere = ({ bucket, arrivals }: Trace, { peers }: Survey): boolean =>
   peers.every(({ id, status }) => !status?.buckets[bucket] || arrivals.some(({ peer }) => peer === id));
 
+/** On one machine several hops fit into a millisecond. They are drawn one after the other, within what is rounded away. */
+const drawn = ({ how, ms, ...arrival }: TracedArrival): Arrival => ({
+  ...arrival,
+  ms: ms === null ? null : ms + 0.49 * (1 - 0.6 ** (arrival.hops ?? 0)),
+  isLate: how === 'delta' || how === 'repair',
+});
+
 interface Shown {
   readonly trace: Trace | undefined;
+  readonly arrivals: readonly Arrival[];
   readonly error: Error | undefined;
   /** Plays this one now, and goes on with those that come later. */
   readonly show: (write: WriteName) => void;
@@ -45,15 +54,16 @@ export function useShown({ client, survey, route }: PageProps, head: Playhead): 
   );
   const trace = error && value && idOf(value) !== id ? undefined : value;
   const last = useLatest(trace);
+  const arrivals = trace?.arrivals.map(drawn) ?? [];
   // Again when it has come further, as after a cut.
   usePlay(
     head,
     trace && `${idOf(trace)} ${trace.holders}`,
-    trace?.arrivals.flatMap(({ ms }) => ms ?? []) ?? [],
+    arrivals.flatMap(({ ms }) => ms ?? []),
   );
   const show = (write: WriteName): void => {
     setFollowed({ id: idOf(write), since: performance.now() });
     amend({ write: undefined });
   };
-  return { trace, error, show };
+  return { trace, arrivals, error, show };
 }

@@ -49,10 +49,7 @@ export function PeerMap(props: Props): VNode {
       links.filter(({ ends: [a, b] }) => crosses(from, to, where(a), where(b))),
       'line',
     );
-  const legs = legsOf(
-    arrivals.filter(({ peer }) => places.at.has(peer)),
-    head.scale,
-  );
+  const legs = legsOf(arrivals, head.scale).filter(({ peer }) => places.at.has(peer));
   return (
     <div ref={box} class={isFew ? 'map' : 'map crowd'} role="img" aria-label="Peers and their links">
       <svg height={height}>
@@ -94,7 +91,7 @@ export function PeerMap(props: Props): VNode {
         ))}
       </svg>
       {needless && <Needless legs={legsOf(needless, head.scale)} {...{ head, where, radius }} />}
-      <Rumour legs={legs} head={head} where={where} radius={radius} />
+      <Rumour {...{ legs, peers, links, head, where, radius }} />
     </div>
   );
 }
@@ -122,7 +119,6 @@ function HopRings(props: {
   const [[x, y], [rx, ry]] = [middle, radii];
   return (
     <>
-      {' '}
       {rings.map((r, i) => (
         <g key={i} class="hop-ring">
           <ellipse cx={x} cy={y} rx={r * rx} ry={r * ry} />
@@ -165,21 +161,25 @@ function Label(props: {
 }
 
 /** What moves lies on a sheet of its own, so that the rest is not painted again in each frame. */
-function Rumour({
-  legs,
-  head,
-  where,
-  radius,
-}: {
-  readonly legs: readonly Leg[];
-  readonly head: Playhead;
-  readonly where: Where;
-  readonly radius: number;
-}): VNode {
+function Rumour(
+  props: Pick<Props, 'peers' | 'links' | 'head'> & {
+    readonly legs: readonly Leg[];
+    readonly where: Where;
+    readonly radius: number;
+  },
+): VNode {
+  const { legs, peers, links, head, where, radius } = props;
   useMoves(head);
   const { place } = head;
+  // Once it is over, the way that a write went must not hide what has broken since.
+  const down = new Set<string | null>(
+    place < 1 ? [] : peers.filter(({ state }) => state === 'down').map(({ id }) => id),
+  );
+  const cuts = place < 1 ? [] : links.filter(({ state }) => state === 'cut');
+  const isBroken = ({ from, peer }: Leg): boolean =>
+    down.has(from) || cuts.some(({ ends }) => ends.every((end) => end === from || end === peer));
   const begun = legs
-    .filter(({ left }) => left <= place)
+    .filter(({ left, peer }) => left <= place && !down.has(peer))
     .map((leg) => {
       const share = leg.came <= place ? 1 : (place - leg.left) / (leg.came - leg.left);
       const [[x0, y0], [x1, y1]] = [where(leg.from ?? leg.peer), where(leg.peer)];
@@ -188,7 +188,7 @@ function Rumour({
     .filter(({ share }) => share > 0);
   const ways = (isLate: boolean): string =>
     begun
-      .filter(({ leg }) => (leg.isLate ?? false) === isLate)
+      .filter(({ leg }) => (leg.isLate ?? false) === isLate && !isBroken(leg))
       .map(({ start, tip }) => `M${start}L${tip}`)
       .join('');
   return (

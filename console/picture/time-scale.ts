@@ -29,7 +29,7 @@ export class TimeScale {
     });
     let end = 0;
     const ends = steps.map((step, i) => (end += areSilent[i] ? Math.max(1, busy / 2) : step));
-    this.length = Math.max(1, end) / (1 - MARGIN);
+    this.length = (end || 1) / (1 - MARGIN);
     this.places = ends.map((at) => at / this.length);
     this.silences = steps.flatMap((ms, i) =>
       areSilent[i] ? { from: this.places[i - 1] ?? 0, to: this.places[i] ?? 0, ms } : [],

@@ -19,7 +19,8 @@ export class Sample {
   #stragglers: readonly Trail[] = [];
   /** What each peer told of its own writes last. */
   #told = new Map<string, ReadonlySet<string>>();
-  readonly #timed = new WeakSet<Trail>();
+  /** Of those that are to be timed: when each was made, and how old it was when somebody last lacked it. */
+  readonly #untimed = new WeakMap<Trail, { readonly at: number; lackedMs?: number }>();
 
   get trails(): Trail[] {
     return [...this.latest, ...this.#stragglers];
@@ -27,15 +28,24 @@ export class Sample {
 
   /** Takes up new writes. @param now by the wall clock. @returns how long those took that are everywhere since the last survey, milliseconds */
   renew(heard: readonly Heard[], now: number): number[] {
-    const done = this.trails.filter((trail) => trail.isComplete && !this.#timed.has(trail));
-    for (const trail of done) this.#timed.add(trail);
+    const delays = this.trails.flatMap((trail) => this.#time(trail, now) ?? []);
     const all = [...this.#news(heard, now), ...this.trails];
     this.latest = all.slice(0, LATEST);
     this.#stragglers = all
       .slice(LATEST)
       .filter(({ isComplete }) => !isComplete)
       .slice(-STRAGGLERS);
-    return done.flatMap(({ reach }) => (reach.holders > 1 ? (reach.ms ?? []) : []));
+    return delays;
+  }
+
+  /** A write that is replaced before it gets somewhere has no time there, and those are the slow ones: it counts for as long as it was missed. */
+  #time(trail: Trail, now: number): number | undefined {
+    const watch = this.#untimed.get(trail);
+    if (watch && !trail.isComplete) watch.lackedMs = now - watch.at;
+    if (!watch || !trail.isComplete) return undefined;
+    this.#untimed.delete(trail);
+    const { holders, ms } = trail.reach;
+    return holders > 1 ? (ms ?? watch.lackedMs) : undefined;
   }
 
   #news(heard: readonly Heard[], now: number): Trail[] {
@@ -51,7 +61,7 @@ export class Sample {
       .slice(0, LATEST)
       .map(({ peer, write, at }) => {
         const trail = new Trail(write);
-        if (now - at > RECENT_MS) this.#timed.add(trail);
+        if (now - at <= RECENT_MS) this.#untimed.set(trail, { at });
         trail.saw(peer, write);
         trail.follow(heard, -1);
         return trail;

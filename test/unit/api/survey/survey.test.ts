@@ -127,6 +127,14 @@ test('a write that a newcomer has fetched an hour later is no delay', () => {
   expect(sample.renew(now, 3_600_000)).toEqual([]);
 });
 
+test('a write that was replaced behind a cut counts for as long as it was missed', () => {
+  const sample = new Sample();
+  const apart = [heard('a', 2, {}, { writes: [write(2)] }), heard('b', 1)];
+  for (const now of [2, 6_002]) sample.renew(apart, now);
+  for (const trail of sample.trails) trail.follow([heard('a', 3), heard('b', 3)], 0);
+  expect(sample.renew([], 6_500)).toEqual([6_000]);
+});
+
 test('a recorder keeps ten minutes of an hour', () => {
   const recorder = new Recorder(0);
   for (let i = 1; i <= 1_800; i++) {
