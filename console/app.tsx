@@ -35,7 +35,9 @@ export function App(): VNode {
   const [isHelping, setHelping] = useState(false);
   useShortcuts(id, () => setHelping(true));
   useLayoutEffect(() => void (document.title = `${title} · Rumeur`), [title]);
-  useLayoutEffect(() => void scrollTo(0, 0), [id]);
+  useLayoutEffect(() => {
+    scrollTo(0, 0);
+  }, [id]);
   const isLost = error !== undefined && (id !== 'simulate' || !seen);
   return (
     <>

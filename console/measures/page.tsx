@@ -69,13 +69,13 @@ export function MeasuresPage({ client, survey, route }: PageProps): VNode {
   );
 }
 
-function Charts({
-  history: { points, everyMs },
-  chosenAt,
-}: {
+interface ChartsProps {
   readonly history: RecentHistory;
+  /** The end of the point that the address names. */
   readonly chosenAt: number;
-}): VNode {
+}
+
+function Charts({ history: { points, everyMs }, chosenAt }: ChartsProps): VNode {
   const [box, whole] = useWidth();
   const [pointed, setPointed] = useState<number | undefined>(undefined);
   const [width, last] = [whole - GUTTER, points.length - 1];
@@ -90,10 +90,6 @@ function Charts({
     const share = (clientX - (box.current?.getBoundingClientRect().x ?? 0)) / width;
     setPointed(share < 0 ? undefined : Math.round(last - (1 - share) * window));
   };
-  const troubles = [
-    ...point.away.map((name) => `${name} away`),
-    ...Object.entries(point.behind).map(([name, count]) => `${name} lacks ${figure(count)}`),
-  ];
   const rows = Object.entries(PLOTS).map(([title, plot]) => (
     <section key={title} class="measure" aria-label={title}>
       <div>
@@ -134,7 +130,7 @@ function Charts({
         <section class="measure" aria-label="Who is behind">
           <div>
             <h2>Who is behind</h2>
-            <p>{listed(troubles, 3) || 'nobody'}</p>
+            <p>{listed(troublesAt(point), 3) || 'nobody'}</p>
             <small>full: lacks writes; striped: out of reach</small>
           </div>
           <div class="chart">
@@ -147,6 +143,11 @@ function Charts({
     </>
   );
 }
+
+const troublesAt = (point: HistoryPoint): string[] => [
+  ...point.away.map((name) => `${name} away`),
+  ...Object.entries(point.behind).map(([name, count]) => `${name} lacks ${figure(count)}`),
+];
 
 const Legend = ({ plot, point }: { readonly plot: Plot; readonly point: HistoryPoint }): VNode => (
   <ul class="legend">

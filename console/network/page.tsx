@@ -14,7 +14,7 @@ import { usePlayhead } from '../picture/playhead.js';
 import { TimeLine } from '../picture/time-line.js';
 import { conditionOf, groupsOf, namesById, realmsOf } from './facts.js';
 import { FirstSteps } from './first-steps.js';
-import { findingsOf, type Remedy } from './headline.js';
+import { type Finding, findingsOf, type Remedy } from './headline.js';
 import { Leaders } from './leaders.js';
 import { linksOf } from './links.js';
 import { Peers } from './peers.js';
@@ -29,7 +29,6 @@ export function NetworkPage(props: PageProps): VNode {
   const { trace, arrivals, error, show } = useShown(props, head);
   const action = useAction();
   const { findings, peers, links, realms } = useMemo(() => viewOf(survey), [survey]);
-  const [worst, ...others] = findings;
   const open = peers.find(({ name }) => name === route.query['peer']);
   const writer = namesById(survey).get(trace?.by ?? '');
   const play = (move: Move): void => action.run(() => carrierOf(move, props).call('play', move));
@@ -41,26 +40,7 @@ export function NetworkPage(props: PageProps): VNode {
   useKeys({ Escape: () => amend({ peer: undefined, write: undefined }) });
   return (
     <>
-      <div class="headline">
-        <Sign state={worst.state} size={28} />
-        <div>
-          <h1>{worst.sentence}</h1>
-          <p>{worst.detail}</p>
-          <ul class="also">
-            {others.map(({ state, sentence }, i) => (
-              <li key={i}>
-                <Sign state={state} size={14} />
-                {sentence}
-              </li>
-            ))}
-          </ul>
-        </div>
-        {worst.remedy && <Help remedy={worst.remedy} play={play} />}
-      </div>
-      {/* Without the seconds, which would be read out each time. */}
-      <p class="unseen" role="status">
-        {worst.sentence.replace(/, for .*/, '')}
-      </p>
+      <Headline findings={findings} play={play} />
       <Problem error={action.error ?? error} />
       <div class="columns">
         <div>
@@ -122,6 +102,40 @@ function carrierOf(move: Move, { client, survey }: PageProps): Client {
   if (!('peer' in move) || move.peer !== namesById(survey).get(survey.self)) return client;
   const other = survey.scene?.peers.find(({ name, state }) => name !== move.peer && state === 'running');
   return other ? Client.at(other.url) : client;
+}
+
+function Headline({
+  findings,
+  play,
+}: {
+  readonly findings: readonly [Finding, ...Finding[]];
+  readonly play: (move: Move) => void;
+}): VNode {
+  const [worst, ...others] = findings;
+  return (
+    <>
+      <div class="headline">
+        <Sign state={worst.state} size={28} />
+        <div>
+          <h1>{worst.sentence}</h1>
+          <p>{worst.detail}</p>
+          <ul class="also">
+            {others.map(({ state, sentence }, i) => (
+              <li key={i}>
+                <Sign state={state} size={14} />
+                {sentence}
+              </li>
+            ))}
+          </ul>
+        </div>
+        {worst.remedy && <Help remedy={worst.remedy} play={play} />}
+      </div>
+      {/* Without the seconds, which would be read out each time. */}
+      <p class="unseen" role="status">
+        {worst.sentence.replace(/, for .*/, '')}
+      </p>
+    </>
+  );
 }
 
 function Help({ remedy, play }: { readonly remedy: Remedy; readonly play: (move: Move) => void }): VNode {

@@ -69,7 +69,9 @@ function Opened(props: Props & { readonly peer: SurveyedPeer }): VNode {
   const { peer, survey, links, arrivals, play } = props;
   const { id, name, url, status, lacks } = peer;
   const box = useRef<HTMLDivElement>(null);
-  useLayoutEffect(() => void box.current?.scrollIntoView({ block: 'nearest' }), []);
+  useLayoutEffect(() => {
+    box.current?.scrollIntoView({ block: 'nearest' });
+  }, []);
   const lacking = Object.entries(lacks).map(([bucket, count]) => `${many(count, 'write')} in ${bucket}`);
   const writes = status?.writes.map((write) => (
     <a key={idOf(write)} class="link code" href={href(['network'], { peer: name, write: idOf(write) })}>

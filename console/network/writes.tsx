@@ -11,6 +11,7 @@ import { answering } from './facts.js';
 import { idOf } from './shown.js';
 
 const LISTED = 4;
+const VERBATIM = { spellcheck: false, autocapitalize: 'off' } as const;
 
 interface Props extends PageProps {
   readonly shown: WriteName | undefined;
@@ -89,20 +90,12 @@ function Compose({ survey, client, onWritten }: Props): VNode {
       <input
         name="key"
         aria-label="Key"
-        placeholder={scene ? 'key' : 'a new key'}
-        defaultValue={scene ? 'MonChamp' : ''}
+        placeholder="a new key"
+        defaultValue={scene && 'MonChamp'}
         required
-        spellcheck={false}
-        autocapitalize="off"
+        {...VERBATIM}
       />
-      <input
-        name="value"
-        aria-label="Value"
-        placeholder="value"
-        defaultValue={scene ? '42' : ''}
-        spellcheck={false}
-        autocapitalize="off"
-      />
+      <input name="value" aria-label="Value" placeholder="value" defaultValue={scene && '42'} {...VERBATIM} />
       <select name="bucket" aria-label="Bucket">
         {buckets.map(([name]) => (
           <option key={name} value={name}>
