@@ -6,6 +6,8 @@ import { type Polled, usePoll } from './base/hooks.js';
 const PAUSE_MS = 400;
 /** A survey takes a second where a peer is silent. After so long what is shown is old, milliseconds. */
 const OLD_MS = 4_000;
+/** Where there is another peer to ask. */
+const PATIENCE_MS = 3_000;
 
 interface Seen {
   readonly client: Client;
@@ -21,7 +23,11 @@ export function useCluster(at: string | undefined): Polled<Seen> {
   const home = useRef<string | undefined>(undefined);
   const [isOld, setOld] = useState(false);
   const look = async (): Promise<Seen> => {
-    const running = last.current?.survey.scene?.peers.filter(({ state }) => state === 'running') ?? [];
+    const { scene, peers } = last.current?.survey ?? {};
+    const running =
+      scene?.peers.filter(
+        ({ name, state }) => state === 'running' && peers?.some((peer) => peer.name === name && peer.status),
+      ) ?? [];
     const wanted = running.filter(({ name }) => name === (at ?? home.current));
     const urls = [...wanted, ...running].map(({ name, url }) =>
       name === home.current ? location.origin : url,
@@ -51,7 +57,8 @@ export function useCluster(at: string | undefined): Polled<Seen> {
 async function firstToAnswer([url, ...others]: readonly string[]): Promise<Seen> {
   const client = Client.at(url as string);
   try {
-    return { client, survey: await client.call<Survey>('survey') };
+    const { value } = await client.askWithin<Survey>(others.length > 0 ? PATIENCE_MS : undefined, 'survey');
+    return { client, survey: value };
   } catch (error) {
     if (others.length === 0) throw error;
     return firstToAnswer(others);

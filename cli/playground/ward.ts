@@ -37,7 +37,10 @@ export class Ward implements Actor {
   /** @throws RumeurError why it cannot be opened */
   async start(urls: readonly string[], wires: Wires): Promise<void> {
     this.state = 'starting';
-    const onLog = (line: string): void => note(`${this.name} | ${logLine(line)}`);
+    const onLog = (line: string): void => {
+      // Who has cut or killed need not hear of it from each peer about each other.
+      if (!line.includes('"event":"member-down"')) note(`${this.name} | ${logLine(line)}`);
+    };
     this.#child = new PeerChild('dist/bin/actor.js', [this.name], { ipc: true, onLog });
     this.#channel = new Channel(this.#child.process, this.name, this.#steward);
     void this.#child.ended.then(({ code, how }) => {

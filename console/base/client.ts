@@ -54,13 +54,24 @@ export class Client {
   }
 
   /** With all that stands beside the value. @throws Refusal */
-  async ask<T>(event: string, ...args: unknown[]): Promise<Answer<T>> {
+  ask<T>(event: string, ...args: unknown[]): Promise<Answer<T>> {
+    return this.askWithin(undefined, event, ...args);
+  }
+
+  async askWithin<T>(ms: number | undefined, event: string, ...args: unknown[]): Promise<Answer<T>> {
     let answer: ({ ok: true } & Answer<T>) | { ok: false; error: ErrorBody };
+    let isSent = false;
     try {
       if (!this.socket.connected) await (this.#connecting ??= this.#connect());
-      answer = (await this.socket.timeout(ANSWER_MS).emitWithAck(event, ...args)) as typeof answer;
+      isSent = true;
+      answer = (await this.socket.timeout(ms ?? ANSWER_MS).emitWithAck(event, ...args)) as typeof answer;
     } catch {
-      throw new Refusal({ code: 'PEER_UNREACHABLE', message: `${new URL(this.url).host} does not answer` });
+      const message = `${new URL(this.url).host} does not answer`;
+      throw new Refusal(
+        isSent
+          ? { code: 'UNKNOWN', message, hint: 'a write may still be made, so look before you repeat it' }
+          : { code: 'PEER_UNREACHABLE', message },
+      );
     }
     if (!answer.ok) throw new Refusal(answer.error);
     return answer;

@@ -27,6 +27,8 @@ export function useKeys(actions: Readonly<Record<string, () => void>>): void {
     const action = actions[key.length === 1 ? key.toLowerCase() : key];
     const takers = `input:not([type=range]), textarea, select, dialog${key === ' ' ? ', button, summary' : ''}`;
     if (!action || ctrlKey || metaKey || altKey || defaultPrevented) return;
+    // Who was typing when the page lost its peer has lost the focus too.
+    if (document.querySelector('main > [hidden]')) return;
     if (target instanceof Element && target.closest(takers)) return;
     event.preventDefault();
     action();

@@ -29,4 +29,11 @@ export function size(bytes: number): string {
   return `${figure(bytes / 1_000 ** power)} ${['B', 'kB', 'MB', 'GB', 'TB'][power]}`;
 }
 
+/** A key with what cannot be seen, or turns the text around, spelled out. */
+export const legible = (key: string): string =>
+  key.replace(
+    /[\p{Cc}\p{Bidi_Control}\u200b]|^\s|\s$/gu,
+    (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
+
 export const sum = (numbers: readonly number[]): number => numbers.reduce((all, one) => all + one, 0);

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
-import { many } from '../base/words.js';
+import { lasting, many } from '../base/words.js';
 import { Choices } from './choices.js';
 import { type Draft, draftOf, type DraftProps, kindOf, save, tagsOf, ttlOf } from './draft.js';
 import { Form, VERBATIM } from './form.js';
@@ -9,10 +9,28 @@ import { Unread } from './unread.js';
 
 const MOST_LINES = 14;
 
+/** What was typed is there again when one comes back to its key, with its condition. */
+const unsaved = new Map<string, Draft>();
+
+function useUnsaved(
+  id: string,
+): [Draft | undefined, (change: (former: Draft | undefined) => Draft | undefined) => void] {
+  const [, redraw] = useState({});
+  return [
+    unsaved.get(id),
+    (change) => {
+      const draft = change(unsaved.get(id));
+      if (draft) unsaved.set(id, draft);
+      else unsaved.delete(id);
+      redraw({});
+    },
+  ];
+}
+
 /** It follows the key until something is changed in it; from then on only its writer moves the text, or the condition. */
 export function Editor(props: KeyProps): VNode {
   const { seen, write, isBusy } = props;
-  const [own, setOwn] = useState<Draft | undefined>(undefined);
+  const [own, setOwn] = useUnsaved(`${props.bucket}/${props.name}`);
   const draft = useMemo(() => own ?? draftOf(seen), [own, seen]);
   const change = (news: Partial<Draft>): void => setOwn((former) => ({ ...(former ?? draft), ...news }));
   const { values, policy } = draft.seen;
@@ -56,7 +74,7 @@ export function Editor(props: KeyProps): VNode {
           <div class="actions">
             <button class="btn main">{isBusy ? 'Saving…' : labelOf(draft)}</button>
             {own && (
-              <button type="button" class="btn" onClick={() => setOwn(undefined)}>
+              <button type="button" class="btn" onClick={() => setOwn(() => undefined)}>
                 Discard
               </button>
             )}
@@ -84,9 +102,12 @@ const Meanwhile = ({ seen, draft, change }: DraftProps & { readonly seen: Seen }
     <b role="alert">{seen.values.length > 0 ? 'It has changed meanwhile' : 'It is gone meanwhile'}</b>
     {seen.values.map((write) => (
       <p key={write.dot}>
-        <code>{glimpse(write)}</code> by {writerOf(write)}
+        <code>{write.value ?? glimpse(write)}</code> by {writerOf(write)}
       </p>
     ))}
+    {seen.endsAt !== undefined && draft.seconds === undefined && (
+      <p>It ends in {lasting(seen.endsAt - Date.now())}. So will yours, unless you say otherwise below.</p>
+    )}
     {seen.policy !== 'fww' && !draft.unread && (
       <button
         type="button"

@@ -3,7 +3,7 @@ import { useLayoutEffect } from 'preact/hooks';
 import type { Row } from '../../src/api/reads.js';
 import { Problem } from '../base/action.js';
 import { usePoll } from '../base/hooks.js';
-import { lasting } from '../base/words.js';
+import { lasting, legible } from '../base/words.js';
 import { filledPage } from './pages.js';
 import { FIRST_PAGE, linkTo, LIVE_MS, type Place } from './place.js';
 import { glimpse, type Held } from './seen.js';
@@ -103,7 +103,7 @@ function Line({ place, row }: { readonly place: Place; readonly row: Listed }): 
     <tr>
       <td>
         <a class="code" href={linkTo(place, key)} aria-current={key === place.name}>
-          {key}
+          {legible(key)}
         </a>
       </td>
       <td class="soft">

@@ -29,7 +29,8 @@ export function Members(props: KeyProps): VNode {
         {page?.value.map((member) => (
           <li key={member}>
             <code>{member}</code>
-            <button aria-label={`Remove ${member}`} onClick={() => remove(member)}>
+            {/* The second click of a double one would hit the member that has moved up. */}
+            <button aria-label={`Remove ${member}`} onClick={({ detail }) => detail > 1 || remove(member)}>
               ×
             </button>
           </li>

@@ -158,7 +158,7 @@ const Legend = ({ plot, point }: { readonly plot: Plot; readonly point: HistoryP
           <svg width="16" height="8" aria-hidden="true">
             <path class={`series ${style}`} d="M1 4h14" />
           </svg>
-          <b>{value === undefined ? 'none' : plot.format(value)}</b> <small>{label}</small>
+          <b>{value === undefined ? '\u200b' : plot.format(value)}</b> <small>{label}</small>
         </li>
       );
     })}

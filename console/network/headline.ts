@@ -163,8 +163,13 @@ const wrongClock: Check = ({ up }) => {
   );
 };
 
-const behind: Check = ({ up }) => {
-  const all = up.filter(isBehind).sort((a, b) => b.behindMs - a.behindMs);
+/** What a whole side of a cut lacks goes without saying. */
+const behind: Check = ({ groups }) => {
+  const trails = (peer: Answering, side: readonly Answering[]): boolean =>
+    groups.length === 1 || side.some((other) => lackOf(other) < lackOf(peer));
+  const all = groups
+    .flatMap((side) => side.filter((peer) => isBehind(peer) && trails(peer, side)))
+    .sort((a, b) => b.behindMs - a.behindMs);
   const [first] = all;
   if (!first) return undefined;
   const lacks = Object.entries(first.lacks).map(([bucket, count]) => `${figure(count)} in ${bucket}`);

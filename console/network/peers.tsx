@@ -8,7 +8,7 @@ import { Sign } from '../base/sign.js';
 import { lasting, listed, many } from '../base/words.js';
 import { FEW } from '../picture/map.js';
 import type { Arrival, MapPeer } from '../picture/model.js';
-import { storyOf } from '../picture/time-line.js';
+import { absenceOf, storyOf } from '../picture/time-line.js';
 import { answering, namesById } from './facts.js';
 import type { NamedLink } from './links.js';
 import { PeerActions } from './peer-actions.js';
@@ -78,6 +78,7 @@ function Opened(props: Props & { readonly peer: SurveyedPeer }): VNode {
       {write.key}
     </a>
   ));
+  const arrival = arrivals.find((one) => one.peer === id);
   const terms = {
     Address: url?.startsWith('http') && (
       <a class="link code" href={url}>
@@ -87,12 +88,9 @@ function Opened(props: Props & { readonly peer: SurveyedPeer }): VNode {
     Runs: status && `for ${lasting(status.uptimeMs)}, version ${status.version}`,
     Failure: status?.failure?.message ?? peer.silence,
     Lacks: lacking.length > 0 ? listed(lacking, Infinity) : status && 'nothing',
-    'This write':
-      arrivals.length > 0 &&
-      storyOf(
-        arrivals.find((one) => one.peer === id),
-        namesById(survey),
-      ),
+    'This write': arrival
+      ? storyOf(arrival, namesById(survey))
+      : arrivals.length > 0 && absenceOf(id, props.peers),
     'Wrote last': writes?.[0] && writes,
   };
   return (

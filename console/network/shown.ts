@@ -64,6 +64,8 @@ export function useShown({ client, survey, route }: PageProps, head: Playhead): 
   const show = (write: WriteName): void => {
     setFollowed({ id: idOf(write), since: performance.now() });
     amend({ write: undefined });
+    // On a phone the form is far below it.
+    document.querySelector('.map')?.scrollIntoView({ block: 'nearest' });
   };
   return { trace, arrivals, error, show };
 }

@@ -6,7 +6,7 @@ import { Problem, useAction } from '../base/action.js';
 import { Client } from '../base/client.js';
 import type { PageProps } from '../base/page.js';
 import { amend } from '../base/route.js';
-import { duration, figure } from '../base/words.js';
+import { duration, figure, legible } from '../base/words.js';
 import { answering } from './facts.js';
 import { idOf } from './shown.js';
 
@@ -40,7 +40,7 @@ export function Writes(props: Props): VNode {
               aria-pressed={shown !== undefined && idOf(shown) === idOf(write)}
               onClick={() => amend({ write: idOf(write) })}
             >
-              <code>{write.key}</code>
+              <code>{legible(write.key ?? write.dot)}</code>
               <span class="soft">
                 {write.holders} of {survey.peers.length}
                 {write.ms !== null && write.holders > 1 && ` · ${duration(write.ms)}`}

@@ -84,7 +84,7 @@ export function PeerMap(props: Props): VNode {
                 peer={peer}
                 outward={places.at.get(peer.id) ?? [0, 0]}
                 radius={radius}
-                isNarrow={isNarrow}
+                room={!isNarrow ? 'wide' : peers.length > 4 ? 'tight' : 'narrow'}
               />
             )}
           </g>
@@ -105,7 +105,7 @@ function sizesOf(count: number, width: number) {
   const ry = height / 2 - (isFew ? 58 : 16);
   const rx = Math.max(
     1,
-    Math.min(width / 2 - (!isFew ? 16 : isNarrow ? 48 : 150), ry * Math.min(2.3, 0.3 * count + 0.3)),
+    Math.min(width / 2 - (!isFew ? 16 : isNarrow ? 60 : 150), ry * Math.min(2.3, 0.3 * count + 0.3)),
   );
   return { isFew, isNarrow, height, radius, rx, ry };
 }
@@ -136,25 +136,27 @@ function Label(props: {
   readonly peer: MapPeer;
   readonly outward: Point;
   readonly radius: number;
-  readonly isNarrow: boolean;
+  /** `narrow`: above or below its peer; `tight`: the name alone. */
+  readonly room: 'wide' | 'narrow' | 'tight';
 }): VNode {
   const {
     peer,
     outward: [dx, dy],
     radius,
-    isNarrow,
+    room,
   } = props;
-  const side = Math.abs(dx) > 0.3 && !isNarrow ? Math.sign(dx) : 0;
-  const lines = peer.note === undefined ? 0 : 15;
+  const note = room === 'tight' ? undefined : peer.note;
+  const side = Math.abs(dx) > 0.3 && room !== 'narrow' ? Math.sign(dx) : 0;
+  const lines = note === undefined ? 0 : 15;
   const [x, y] = [
-    side * (radius + 12),
+    side * (radius + (room === 'wide' ? 12 : 6)),
     side !== 0 ? 4 - lines / 2 : dy < -0.01 ? -radius - 11 - lines : radius + 20,
   ];
   return (
     <text x={x} y={y} text-anchor={['end', 'middle', 'start'][side + 1]}>
       {peer.name}
       <tspan x={x} dy={lines}>
-        {peer.note}
+        {note}
       </tspan>
     </text>
   );

@@ -65,7 +65,7 @@ export function TimeLine({ peers, arrivals, head, children }: Props): VNode {
               <g key={id} transform={`translate(0 ${y(id)})`}>
                 <text dy=".35em">{names.get(id)}</text>
                 <text class={legs[i] ? 'when' : 'when lacking'} x={width} dy=".35em">
-                  {whenOf(legs[i])}
+                  {legs[i] ? whenOf(legs[i]) : absenceOf(id, peers)}
                 </text>
                 {legs[i] && (
                   <g class="disc" transform={`translate(${x(legs[i].came)})`}>
@@ -83,7 +83,7 @@ export function TimeLine({ peers, arrivals, head, children }: Props): VNode {
       <ol class="unseen" aria-label="Who had it when">
         {order.map((id, i) => (
           <li key={id}>
-            {names.get(id)}: {storyOf(legs[i], names)}
+            {names.get(id)}: {legs[i] ? storyOf(legs[i], names) : absenceOf(id, peers)}
           </li>
         ))}
       </ol>
@@ -99,12 +99,15 @@ const noteOf = ({ lastsMs, scale }: Playhead, peers: number): string =>
     .filter(Boolean)
     .join('; ');
 
-const whenOf = (leg: Arrival | undefined): string =>
-  !leg ? 'not yet' : leg.ms === null ? 'has it' : leg.from === null ? '' : duration(leg.ms);
+/** Who does not answer may well have it. */
+export const absenceOf = (id: string, peers: readonly MapPeer[]): string =>
+  peers.some((peer) => peer.id === id && peer.state === 'down') ? 'silent' : 'not yet';
+
+const whenOf = (leg: Arrival): string =>
+  leg.ms === null ? 'has it' : leg.from === null ? '' : duration(leg.ms);
 
 /** How a write came to one peer, in words. */
-export function storyOf(arrival: Arrival | undefined, names: ReadonlyMap<string, string>): string {
-  if (!arrival) return 'not yet';
+export function storyOf(arrival: Arrival, names: ReadonlyMap<string, string>): string {
   const { from, hops, ms, isLate } = arrival;
   if (from === null) return hops === 0 ? 'written here' : 'has it, and does not remember how it came';
   const how = `${isLate ? 'fetched from' : 'from'} ${names.get(from) ?? 'a peer that is gone'}`;

@@ -31,7 +31,7 @@ withBrowser('a client in a browser', () => {
     other = await cluster.start('two', { port: 0, peers: [peer.url] });
     await other.connected(1);
     page = await browser.newPage();
-    await page.goto(peer.url);
+    await page.goto(`${peer.url}/livez`);
     await page.addScriptTag({ url: '/socket.io/socket.io.js' });
     await page.evaluate(CONNECT);
   }, 60_000);

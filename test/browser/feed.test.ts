@@ -21,7 +21,7 @@ withBrowser('the feed in a browser', () => {
       await other.connected(1);
       await peer.set('a', 1);
       const page = await browser.newPage();
-      await page.goto(peer.url);
+      await page.goto(`${peer.url}/livez`);
       await page.addScriptTag({ content: script ?? '' });
       const shows = (state: string): Promise<unknown> =>
         page.waitForFunction(`JSON.stringify([...state].sort()) === '${state}'`);

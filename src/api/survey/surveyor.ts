@@ -136,13 +136,15 @@ export class Surveyor {
     this.#base.ask(++this.#round, sought);
     let timer: NodeJS.Timeout | undefined;
     await new Promise<void>((resolve) => {
-      timer = setTimeout(resolve, ANSWER_MS);
+      // Counted in steps: while this process stands still, the others are not silent.
+      let left = ANSWER_MS;
+      timer = setInterval(() => (left -= APART_MS) <= 0 && resolve(), APART_MS);
       this.#listen = (text) => {
         harvest.add(text);
         if (harvest.isComplete) resolve();
       };
     });
-    clearTimeout(timer);
+    clearInterval(timer);
     this.#listen = undefined;
   }
 }

@@ -93,7 +93,11 @@ inBrowser('the page of the data', (visit) => {
       const page = await visit(at('default/price'));
       await field(page).fill(mine);
       await there.set('price', 2, { ttlMs: 600_000, tags: ['shop'] });
+      await link(page, 'Network').click();
+      await page.locator('.map').waitFor();
+      await page.goBack();
       await shows(page, '.meanwhile', '2 by there');
+      await shows(page, '.meanwhile', 'It ends in 10 min');
       await button(page, 'Save').click();
       await shows(page, '.problem', 'CHANGED');
       await page.keyboard.press('Escape');

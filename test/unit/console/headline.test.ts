@@ -100,7 +100,7 @@ test.each<[string, Event, ...string[]]>([
   ],
   ['a cut in two halves', cut(3, 6, 7, 8), 'The network is cut in two: 4 and 4 peers'],
   ['a cut in three', all(cut(1), cut(2, 3)), 'The network is cut in 3: 5, 2 and 1 peers'],
-  ['we are cut off', cut(1), 'peer1 is cut off from the others'],
+  ['we are cut off, and so behind', all(cut(1), behind(1)), 'peer1 is cut off from the others'],
   [
     'a chain is no cut',
     each(({ links }, n) => ({ links: links.filter(({ peer }) => Math.abs(+peer - n) === 1) })),
