@@ -123,9 +123,13 @@ function Axis({
   readonly x: (place: number) => number;
   readonly bottom: number;
 }): VNode {
-  const labelled: number[] = [];
+  const labelled = [0];
   for (const place of scale.places)
-    if (x(place) - x(labelled.at(-1) ?? -Infinity) >= LABEL_ROOM) labelled.push(place);
+    if (
+      x(place) - x(labelled.at(-1) ?? 0) >= LABEL_ROOM &&
+      Math.round(scale.timeAt(place)) !== Math.round(scale.timeAt(labelled.at(-1) ?? 0))
+    )
+      labelled.push(place);
   return (
     <g class="axis">
       {scale.silences.map(({ from, to, ms }) => (
@@ -140,7 +144,7 @@ function Axis({
       ))}
       {labelled.map((place) => (
         <text key={place} x={Math.max(20, x(place))} y={bottom + 22}>
-          {place === 0 ? 'written' : duration(scale.timeAt(place))}
+          {place === 0 ? 'written' : `${figure(Math.round(scale.timeAt(place)))} ms`}
         </text>
       ))}
     </g>

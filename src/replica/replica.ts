@@ -104,7 +104,7 @@ export class Replica {
       waves,
       new Topics(core, waves),
       new Quorums(core, waves),
-      new Surveys(core, waves),
+      new Surveys(core),
       this.trace,
     ]);
     this.#receiver = new Receiver(core, this.#parts);

@@ -216,7 +216,7 @@ export const TABLE = {
   accepted: [38, record({ bucket, term: uint, round: uint, last: uint })],
   forward: [39, record({ bucket, request: uint, withinMs: uint, deed })],
   ruled: [40, record({ bucket, request: uint, upTo: uint, ruling })],
-  survey: [41, record({ ...wave, round: uint, sought: listOf(sought, MAX_SOUGHT) })],
+  survey: [41, record({ sender: session, round: uint, hops: uint, sought: listOf(sought, MAX_SOUGHT) })],
   report: [42, record({ to: session, round: uint, text: reported })],
 } satisfies Record<string, [number, unknown]>;
 

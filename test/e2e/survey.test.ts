@@ -136,3 +136,10 @@ test('whatever answers at the address of a peer ends nobody who dials or asks it
     server.close().closeAllConnections();
   }
 });
+
+test('who is linked to somebody and says nothing is counted, also where nobody has heard of it', async () => {
+  const a = await open('a');
+  const raw = await RawPeer.join((await open('b', [a])).url);
+  await says(a, /is out of reach/);
+  raw.destroy();
+});

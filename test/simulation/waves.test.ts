@@ -216,9 +216,9 @@ test.each([
   ['a mesh', 6, 50],
   ['a crowd', 20, 8],
 ])(
-  'everybody in %s answers each survey once, also who has just lost its link to who asks',
+  'everybody in %s answers each survey once, also when the way of the last one has just gone dead',
   (_what, count, meshPeers) => {
-    const [asker, other] = open(3, count, meshPeers) as [SimPeer, SimPeer];
+    const [asker] = open(3, count, meshPeers) as [SimPeer];
     const answered: string[] = [];
     world.observer = {
       handled: (peer, _input, { deliveries = [] }) => {
@@ -231,9 +231,10 @@ test.each([
         }
       },
     };
-    world.network.cut(asker, other, 'drop');
-    world.network.cut(other, asker, 'drop');
-    for (let round = 1; round <= 5; round++) {
+    const [link] = asker.replica.core.links.values();
+    const other = world.peers.find(({ replica }) => replica.peerId === link?.hello?.peer) as SimPeer;
+    for (let round = 1; round <= 4; round++) {
+      if (round === 3) world.network.cut(asker, other, 'lose');
       asker.take({ kind: 'survey', round, sought: [] });
       world.run(world.now + 500);
       expect(answered.splice(0).sort()).toEqual(

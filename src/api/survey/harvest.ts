@@ -25,6 +25,11 @@ export class Harvest {
     return [...this.#heard.values()];
   }
 
+  /** The ids of those to whom links lead, and who have not answered. */
+  get awaited(): string[] {
+    return [...this.#awaited].slice(0, MAX_MEMBERS);
+  }
+
   get isComplete(): boolean {
     return this.#awaited.size === 0;
   }

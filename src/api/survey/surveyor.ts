@@ -13,8 +13,8 @@ import type { Steward } from './steward.js';
 import { Trail } from './trail.js';
 import type { Survey, Trace, WriteName } from './types.js';
 
-/** Who has not answered by then is silent, milliseconds. */
-const ANSWER_MS = 1_000;
+/** A round is over when no report has come for so long, and at the latest, milliseconds. */
+const [QUIET_MS, LONGEST_MS] = [1_000, 3_000];
 /** Rounds begin at least so far apart, and in a large cluster so far for each peer, milliseconds. */
 const [APART_MS, APART_MS_A_PEER] = [100, 20];
 /** Writes that callers may have traced in one round, beside the sample. */
@@ -128,7 +128,8 @@ export class Surveyor {
         : [{ ...peer, silence: 'it answers, but not as a peer of this cluster' }];
     });
     const expected = [...(await Promise.all(calls)).flat(), ...hearsay];
-    return { heard: harvest.heard, expected };
+    const unnamed = harvest.awaited.map((id) => ({ id, name: null, url: null, goneMs: 0 }));
+    return { heard: harvest.heard, expected: [...expected, ...unnamed] };
   }
 
   async #askAll(harvest: Harvest, sought: readonly Sought[]): Promise<void> {
@@ -137,10 +138,10 @@ export class Surveyor {
     let timer: NodeJS.Timeout | undefined;
     await new Promise<void>((resolve) => {
       // Counted in steps: while this process stands still, the others are not silent.
-      let left = ANSWER_MS;
-      timer = setInterval(() => (left -= APART_MS) <= 0 && resolve(), APART_MS);
+      let [waited, until] = [0, QUIET_MS];
+      timer = setInterval(() => (waited += APART_MS) >= until && resolve(), APART_MS);
       this.#listen = (text) => {
-        harvest.add(text);
+        if (harvest.add(text)) until = Math.min(waited + QUIET_MS, LONGEST_MS);
         if (harvest.isComplete) resolve();
       };
     });

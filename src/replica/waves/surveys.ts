@@ -1,49 +1,72 @@
 import { Buffer } from 'node:buffer';
 import { Allowance } from '../../data/base/allowance.js';
 import { getOrMake } from '../../data/base/get-or-make.js';
-import type { Link } from '../../wire/link.js';
-import { MAX_REPORT_BYTES } from '../../wire/limits.js';
-import type { Core } from '../core.js';
+import type { LinkId, SessionId } from '../../data/base/ids.js';
+import { RecentMap } from '../../data/base/recent-map.js';
+import { encodeMessage } from '../../wire/codec.js';
+import { MAX_HOPS, MAX_MEMBERS, MAX_REPORT_BYTES } from '../../wire/limits.js';
+import { hasPushRoom, type Link } from '../../wire/link.js';
+import type { SurveyReport, SurveyRequest } from '../../wire/messages.js';
+import { activeLinks, type Core } from '../core.js';
 import type { Handlers, Inputs, Part } from '../part.js';
 import { spend } from '../quotas.js';
-import type { Waves } from './waves.js';
+import type { Turn } from '../turn.js';
 
-/** Surveys that are answered and passed on, of those that come over one link: more than where somebody looks at each peer of a cluster. */
+/** New surveys that are taken from one link: more than where somebody looks at each peer of a cluster. */
 const SURVEYS = { most: 200, perMs: 0.1 };
 
-/** Carries a question to all peers, and their answers back up the same tree. What they answer is not the replica's business. */
+/**
+ * Floods a question, and carries each answer back the way that it came first (Chang, "Echo Algorithms", 1982). A tree that is kept would cost less;
+ * but one peer that hangs would silence all behind it, just when people look. What is answered is not the replica's business.
+ */
 export class Surveys implements Part {
   readonly name = 'surveys';
-  readonly handlers: Handlers;
-  readonly inputs: Inputs;
+  readonly #core: Core;
+  /** The last round of each who has asked, and where it came from. */
+  readonly #askers = new RecentMap<SessionId, { readonly round: number; readonly from: LinkId }>(MAX_MEMBERS);
+  readonly #allowances = new WeakMap<Link, Allowance>();
 
-  constructor(core: Core, waves: Waves) {
-    const allowances = new WeakMap<Link, Allowance>();
-    this.handlers = {
-      survey: (turn, link, message) => {
-        const allowance = getOrMake(allowances, link, () => new Allowance(turn.now, SURVEYS));
-        if (!waves.isNews(turn, link, message) || !spend(allowance, turn.now, 1)) return;
-        turn.deliver(message);
-        waves.spread(turn, message, link);
-      },
-      report: (turn, _link, message) => {
-        if (message.to === core.self.session) turn.deliver(message);
-        else waves.sendBack(turn, message.to, message);
-      },
-    };
-    this.inputs = {
-      survey: (turn, { round, sought }) =>
-        waves.spread(turn, { type: 'survey', ...waves.next(), round, sought }),
-      report: (turn, { to, round, text }) => {
-        if (Buffer.byteLength(text) <= MAX_REPORT_BYTES)
-          waves.sendBack(turn, to, { type: 'report', to, round, text });
-        else
-          turn.note(
-            'warn',
-            'report-too-large',
-            'this peer has too many buckets and origins to answer a survey',
-          );
-      },
-    };
+  readonly handlers: Handlers = {
+    survey: (turn, link, survey) => this.#asked(turn, link, survey),
+    report: (turn, _link, report) =>
+      report.to === this.#core.self.session ? turn.deliver(report) : this.#sendBack(turn, report),
+  };
+
+  readonly inputs: Inputs = {
+    survey: (turn, { round, sought }) =>
+      this.#flood(turn, { type: 'survey', sender: this.#core.self.session, round, hops: 1, sought }),
+    report: (turn, { to, round, text }) => {
+      if (Buffer.byteLength(text) <= MAX_REPORT_BYTES)
+        this.#sendBack(turn, { type: 'report', to, round, text });
+      else turn.note('warn', 'report-too-large', 'this peer has too many origins to answer a survey');
+    },
+  };
+
+  constructor(core: Core) {
+    this.#core = core;
+  }
+
+  #asked(turn: Turn, link: Link, survey: SurveyRequest): void {
+    const { sender, round, hops } = survey;
+    if (sender === this.#core.self.session || round <= (this.#askers.get(sender)?.round ?? 0)) return;
+    const allowance = getOrMake(this.#allowances, link, () => new Allowance(turn.now, SURVEYS));
+    if (!spend(allowance, turn.now, 1)) return;
+    this.#askers.set(sender, { round, from: link.id });
+    turn.deliver(survey);
+    if (hops < MAX_HOPS) this.#flood(turn, { ...survey, hops: hops + 1 }, link);
+  }
+
+  #flood(turn: Turn, survey: SurveyRequest, from?: Link): void {
+    const bytes = encodeMessage(survey);
+    for (const link of activeLinks(this.#core))
+      if (link !== from && takes(link, turn)) turn.sendBytes(link, bytes);
+  }
+
+  #sendBack(turn: Turn, report: SurveyReport): void {
+    const asker = this.#askers.get(report.to);
+    const way = asker?.round === report.round ? this.#core.links.get(asker.from) : undefined;
+    if (way && takes(way, turn)) turn.send(way, report);
   }
 }
+
+const takes = (link: Link, { now }: Turn): boolean => hasPushRoom(link) && spend(link.quotas.relayed, now, 1);

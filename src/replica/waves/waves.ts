@@ -158,9 +158,8 @@ export class Waves implements Part {
   /** Passes a message on, or sends one of ours. @param from over which link it came */
   spread(turn: Turn, message: Extract<Message, Wave>, from?: Link): void {
     const wanted = this.#get(turn, message.sender)?.wanted;
-    // Where all are linked to each other everybody gets it from the sender; a survey is to find out whether they are.
-    const isForAll =
-      !from || message.hops > 1 || message.type === 'survey' || this.#core.isCrowded || !isMesh(this.#core);
+    // Where all are linked to each other everybody gets it from the sender.
+    const isForAll = !from || message.hops > 1 || this.#core.isCrowded || !isMesh(this.#core);
     const hops = message.hops + (from ? 1 : 0);
     if (hops > MAX_HOPS) return;
     let bytes: Uint8Array | undefined;
@@ -174,8 +173,7 @@ export class Waves implements Part {
   /** Answers whoever sends messages to everybody, over the way that they come. */
   sendBack(turn: Turn, to: SessionId, answer: Message): void {
     const way = this.#senders.get(to)?.parent;
-    if (!way || way.closing || (answer.type === 'report' && !hasPushRoom(way))) return;
-    if (spend(way.quotas.relayed, turn.now, 1)) turn.send(way, answer);
+    if (way && !way.closing && spend(way.quotas.relayed, turn.now, 1)) turn.send(way, answer);
   }
 
   /** One neighbour after the other is told up to where we had heard each sender at the last comparison. */

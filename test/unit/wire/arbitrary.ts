@@ -235,7 +235,8 @@ export const MESSAGES: Readonly<Record<Message['type'], fc.Arbitrary<Message>>> 
   ask: of('ask', { ...wave, writes: asked, patienceMs: count }),
   holds: of('holds', { to: session, peer, buckets: rows(vector) }),
   survey: of('survey', {
-    ...wave,
+    sender: session,
+    hops: count,
     round: count,
     sought: asked.map((all) => all.map(({ from, ...about }) => ({ ...about, seq: from }))),
   }),
