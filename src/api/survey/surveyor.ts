@@ -111,8 +111,6 @@ export class Surveyor {
     if (base.steward) {
       const { scene, reports } = await base.steward.gather(sought);
       for (const text of reports) harvest.add(text);
-      // A guest that has joined it is not his.
-      await this.#askAll(harvest, sought);
       const cast = scene.peers.map(({ name, url }) => ({ id: url, name, url, goneMs: 0 }));
       return { heard: harvest.heard, expected: [...base.expected(), ...cast], scene };
     }
