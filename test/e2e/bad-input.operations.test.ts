@@ -186,7 +186,10 @@ describe('a request', () => {
     const { subject, query } = addressOf(operation);
     const argument = bodyArgumentOf(operation);
     return fc.record({
-      subject: right(subject).map(textOf),
+      // Only a key has another place than the path: `/trace/..` would leave as a request for the console.
+      subject: right(subject)
+        .map(textOf)
+        .filter((text) => !/^\.{1,2}$/.test(text) || operation.args[0] === 'key'),
       query: someOf(query, operation).map((record) =>
         Object.entries(record).map(([name, value]) => [name, textOf(value)] as const),
       ),
