@@ -2,7 +2,8 @@ import type { Buffer } from 'node:buffer';
 import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
-import { createRequire } from 'node:module';
+// Not by name: the banner that bundles are commonly given imports `createRequire` too.
+import modules from 'node:module';
 import { dirname, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { type RumeurError, toRumeurError } from '../../data/base/errors.js';
@@ -77,7 +78,7 @@ export class ConsoleFiles {
 
 async function read(path: string): Promise<File> {
   // This module runs from several places of the package.
-  const root = dirname(createRequire(import.meta.url).resolve('rumeur/package.json'));
+  const root = dirname(modules.createRequire(import.meta.url).resolve('rumeur/package.json'));
   const packed = await readFile(join(root, 'dist', `${path}.gz`));
   return { packed, plain: gunzipSync(packed), etag: `W/"${hash('sha256', packed, 'base64url')}"` };
 }

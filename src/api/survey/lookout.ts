@@ -53,7 +53,7 @@ export class Lookout implements Overview {
     });
   }
 
-  report(sought: readonly Sought[]): string {
+  report(sought: readonly Sought[] = []): string {
     return JSON.stringify(reportOf(this.#host.present(), sought));
   }
 

@@ -43,7 +43,7 @@ export const SURVEY_OPERATIONS = [
     about: 'tells what this peer answers to a survey: so it is heard where no link leads to it',
     access: 'read',
     http: { method: 'GET', path: '/report' },
-    run: ({ service }) => ({ value: JSON.parse(service.overview.report([])) as unknown }),
+    run: ({ service }) => ({ value: JSON.parse(service.overview.report()) as unknown }),
   },
   {
     name: 'trace',

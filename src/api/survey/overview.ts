@@ -1,4 +1,3 @@
-import type { Sought } from '../../wire/messages.js';
 import type { Move, Scene } from './scene.js';
 import type { RecentHistory, Survey, Trace, WriteName } from './types.js';
 
@@ -8,7 +7,7 @@ export interface Overview {
   /** @throws `OVERLOADED` */
   trace(write: WriteName): Promise<Trace>;
   /** What this peer answers to a survey, as JSON. */
-  report(sought: readonly Sought[]): string;
+  report(): string;
   history(): RecentHistory;
   /** @throws `FORBIDDEN` outside a demo */
   play(move: Move): Promise<Scene>;
