@@ -9,7 +9,7 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const BUNDLE = `${ROOT}dist/bin`;
 const PACKAGES = Object.keys(JSON.parse(readFileSync(`${ROOT}package.json`, 'utf8')).dependencies);
 /** Those of them that `require` cannot load everywhere. */
-const ONLY_MODULES = ['nanoid'];
+const ONLY_MODULES = ['nanoid', '@peculiar/asn1-schema', '@peculiar/asn1-x509'];
 /** The compiler leaves it where it is. */
 const CLIENT = 'src/peer/transport/socket-io-client.cjs';
 

@@ -63,3 +63,5 @@ export type { PeerId } from './data/base/ids.js';
 export type { Direction } from './peer/transport/transport.js';
 export type { AddressSource } from './wire/address-book.js';
 export type { ConfigInput } from './peer/config/config.js';
+
+export type { Invitation, InviteOptions, Joined } from './api/admission-types.js';

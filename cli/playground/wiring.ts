@@ -41,9 +41,9 @@ class WiredTransport implements Transport {
     this.#events = events;
     this.#delayTo = delayTo;
     this.#inner = open({
-      opened: (link, direction, remote, url) => {
+      opened: (link, direction, remote, url, proven) => {
         if (url !== undefined) this.#dialled.set(link, { url, line: new DelayLine(), isCut: false });
-        events.opened(link, direction, remote, url);
+        events.opened(link, direction, remote, url, proven);
         // It may have been cut while it was dialled.
         queueMicrotask(() => this.closeCutLinks());
       },

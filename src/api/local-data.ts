@@ -42,6 +42,8 @@ import { infoOf } from './status.js';
 import { Surface } from './surface.js';
 import { checkKeyPart } from './values.js';
 import { Watchers } from './watchers.js';
+import { shownBuckets } from './shown.js';
+import { TRUST_BUCKET } from '../data/trust/names.js';
 
 /** Where the service finds the present life of the peer. */
 export interface Lives {
@@ -119,8 +121,8 @@ export class LocalData {
 
   protected bucket(name: string): Bucket {
     const bucket = this.replica.core.buckets.get(name as BucketName);
-    if (bucket) return bucket;
-    const known = [...this.replica.core.buckets.keys()].join(', ');
+    if (bucket && name !== TRUST_BUCKET) return bucket;
+    const known = Object.keys(this.config.buckets).join(', ');
     throw new RumeurError('BUCKET_UNKNOWN', `there is no bucket '${name}'`, {
       hint: `the config has: ${known}`,
     });
@@ -323,7 +325,7 @@ export class LocalData {
   }
 
   buckets(): Record<string, BucketInfo> {
-    const rows = [...this.replica.core.buckets.values()].map((bucket) => [
+    const rows = shownBuckets(this.replica.core).map((bucket) => [
       bucket.name,
       infoOf(bucket, this.expiring(bucket.name)),
     ]);

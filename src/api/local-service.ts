@@ -1,5 +1,5 @@
 import { RumeurError } from '../data/base/errors.js';
-import type { PeerId } from '../data/base/ids.js';
+import { isId, type PeerId } from '../data/base/ids.js';
 import { isSamePlace, parsePeerUrl } from '../data/base/url.js';
 import { dotFromText } from '../data/dot.js';
 import type { Config } from '../peer/config/config.js';
@@ -15,7 +15,7 @@ import type { Health } from './health-report.js';
 import { LedData } from './leader/led-data.js';
 import type { Lives } from './local-data.js';
 import { syncOf } from './peer-sync.js';
-import { targetOf } from './peer-target.js';
+import { placeOf, targetOf } from './peer-target.js';
 import type { Confirmation } from './quorum.js';
 import { Readiness } from './readiness.js';
 import type { Held, PeerInfo, PeerService, Status, SyncCheck } from './service.js';
@@ -31,6 +31,11 @@ import { Lookout } from './survey/lookout.js';
 import { Recorder } from './survey/recorder.js';
 import type { Present } from './survey/report.js';
 import type { Steward } from './survey/steward.js';
+import { TRUST_BUCKET } from '../data/trust/names.js';
+import type { Invitation, InviteOptions, Joined } from './admission-types.js';
+import type { Enclosure } from './enclosure.js';
+import { isInSync } from './distance.js';
+import { refusedOn } from './shown.js';
 
 /** So long a snapshot waits for buckets with a leader to be whole, milliseconds. */
 const SNAPSHOT_WITHIN_MS = 250;
@@ -40,6 +45,7 @@ export class LocalService extends LedData implements PeerService {
   readonly overview: Lookout;
   readonly #recorder = new Recorder(performance.now());
   readonly #place: Place;
+  readonly #enclosure: Enclosure | undefined;
   readonly #startedAt = performance.now();
   readonly #doctor: Doctor;
   readonly #subscribers = new Subscribers();
@@ -60,12 +66,21 @@ export class LocalService extends LedData implements PeerService {
     () => this.closed,
   );
 
-  constructor(config: Config, place: Place, lives: Lives, wallClock: () => number, steward?: Steward) {
+  constructor(
+    config: Config,
+    place: Place,
+    lives: Lives,
+    wallClock: () => number,
+    steward?: Steward,
+    enclosure?: Enclosure,
+  ) {
     super(config, lives, wallClock);
     this.#place = place;
+    this.#enclosure = enclosure;
     this.#doctor = new Doctor(wallClock());
     this.overview = new Lookout({
       steward,
+      seals: enclosure?.seals,
       recorder: this.#recorder,
       clock: () => Math.floor(wallClock()),
       present: () => this.#present(),
@@ -83,9 +98,39 @@ export class LocalService extends LedData implements PeerService {
     await this.loop.ask({ kind: 'addPeer', url: canonical });
   }
 
+  invite(options: InviteOptions): Invitation {
+    return this.#enclosed.admissions.invite(options);
+  }
+
+  async join(line: string): Promise<Joined> {
+    const joined = await this.#enclosed.admissions.join(line);
+    await this.loop.ask({ kind: 'addPeer', url: joined.url });
+    return joined;
+  }
+
+  /** @throws `POLICY` */
+  get #enclosed(): Enclosure {
+    if (this.#enclosure) return this.#enclosure;
+    throw new RumeurError(
+      'POLICY',
+      'this peer is open: it has no key, and needs neither invitations nor tokens',
+      {
+        hint: 'set "host": "0.0.0.0" without "insecure", or "closed": true, in its config, and start it again',
+      },
+    );
+  }
+
   async removePeer(peer: string, isEvicted: boolean): Promise<void> {
     const target = this.#other(peer);
     if (isEvicted) this.checkIsNoLinkedVoter(target);
+    if (isEvicted && this.#enclosure) {
+      await this.#enclosure.admissions.evict(
+        peer,
+        this.getPeers().find((row) => placeOf(row) === target),
+      );
+      // No tombstone waits for a member that never ran.
+      if (!isId(target)) return;
+    }
     await this.loop.ask({ kind: isEvicted ? 'evict' : 'removePeer', target });
   }
 
@@ -131,6 +176,7 @@ export class LocalService extends LedData implements PeerService {
   }
 
   override changed(change: Change, at: number): void {
+    if (change.bucket === TRUST_BUCKET) return;
     // What a repair takes out is an old write.
     const hasTravelled = change.from !== undefined && change.from.how !== 'repair';
     this.#recorder.changed(hasTravelled ? this.levels.arrived(change.entry.stamp, at) : undefined);
@@ -186,7 +232,9 @@ export class LocalService extends LedData implements PeerService {
   }
 
   getPeers(): PeerInfo[] {
-    return peersOf(this.replica.core, this.#links(), this.replica);
+    const links = this.#links();
+    const rows = peersOf(this.replica.core, links, this.replica);
+    return this.#enclosure?.admissions.named(rows, links) ?? rows;
   }
 
   /** None after a failure: the transport has closed them, but the replica hears of nothing any more. */
@@ -227,12 +275,18 @@ export class LocalService extends LedData implements PeerService {
       if (led) bucket.leadership = led.leadership;
     }
     const held = heldOf(core);
+    const [keyring, records] = [this.#enclosure?.keyring, core.buckets.get(TRUST_BUCKET)];
     return {
       id: replica.peerId,
       name: this.config.name,
       url: this.#place.url,
       version: VERSION,
-      cluster: this.config.cluster,
+      cluster: this.config.cluster.name,
+      ...(keyring && {
+        fingerprint: keyring.register.self,
+        certificateExpiresAt: keyring.credentials.expiresAt,
+      }),
+      ...(this.config.insecure && { insecure: true }),
       uptimeMs: Math.round(performance.now() - this.#startedAt),
       storage: this.config.storage,
       durability: this.config.durability,
@@ -242,7 +296,9 @@ export class LocalService extends LedData implements PeerService {
       peers: syncOf(core, links, replica),
       inSync:
         Object.values(buckets).every((bucket) => bucket.inSync) &&
-        links.every(({ refused }) => refused.size === 0),
+        links.every(
+          (link) => !refusedOn(link).refused && (!records || !link.proven || isInSync(core, records, link)),
+        ),
       ...surroundingsOf(core, links, replica),
       ...(Object.keys(held).length > 0 ? { heldUntil: held } : {}),
       serviceLevels: this.levels.read(),

@@ -18,6 +18,8 @@ import { LocalService } from './local-service.js';
 import { Meter } from './meter.js';
 import { enter } from './opened.js';
 import type { Steward } from './survey/steward.js';
+import type { Enclosure } from './enclosure.js';
+import type { Note } from '../replica/step.js';
 
 /** Connections beside those of peers and clients: page loads, polling, a doorstep for those who are refused. */
 const SPARE_CONNECTIONS = 200;
@@ -31,6 +33,16 @@ export interface Surroundings {
   readonly around?: AroundTransport;
 }
 
+/** What is opened before there is a peer. */
+interface Opened {
+  readonly logger: Logger;
+  readonly opener: StoreOpener;
+  readonly first: FirstStore;
+  readonly http: Doors;
+  readonly place: Place;
+  readonly enclosure: Enclosure | undefined;
+}
+
 /** The parts of a running peer, opened in order and closed in the reverse. */
 export class PeerNode {
   readonly config: Config;
@@ -39,6 +51,7 @@ export class PeerNode {
   readonly logger: Logger;
   readonly #http: Doors;
   readonly #keeper: Keeper;
+  readonly #enclosure: Enclosure | undefined;
   readonly #events: EventsServer;
   readonly #prepareHttp: () => Promise<void>;
   #closed: Promise<void> | undefined;
@@ -47,21 +60,21 @@ export class PeerNode {
 
   private constructor(
     config: Config,
-    opener: StoreOpener,
-    first: FirstStore,
-    http: Doors,
-    logger: Logger,
+    { logger, opener, first, http, place, enclosure }: Opened,
     clock: () => number,
     { steward, around }: Surroundings,
   ) {
     this.config = config;
     this.logger = logger;
     this.#http = http;
-    this.place = new Place(config.advertise, () => http.address);
+    this.place = place;
+    this.#enclosure = enclosure;
     this.#keeper = new Keeper(first, {
       config,
       place: this.place,
       server: http,
+      seals: enclosure?.seals,
+      register: enclosure?.keyring.register,
       around,
       wallClock: clock,
       opener,
@@ -70,7 +83,12 @@ export class PeerNode {
       onNote: (note) => logNote(logger, note),
       onLoss: (error) => this.service.lost(error),
     });
-    this.service = new LocalService(config, this.place, this.#keeper, clock, steward);
+    this.service = new LocalService(config, this.place, this.#keeper, clock, steward, enclosure);
+    enclosure?.keyring.onChange(() => this.#keeper.life.loop?.enqueue({ kind: 'wake' }));
+    // All that a member can ask without a link.
+    enclosure?.seals.inside.on('request', (_request, response) =>
+      response.setHeader('connection', 'close').end(this.service.overview.report()),
+    );
     const report = (error: RumeurError, event: string): void =>
       logger.error({ event, err: error }, `'${event}' failed: ${error.message}`);
     const meter = new Meter();
@@ -108,10 +126,17 @@ export class PeerNode {
     const mayLead = Object.values(config.buckets).some(({ policy }) => policy === 'leader');
     if (mayLead) await import('./http/app.js');
     const logger = await createLogger(config.name, config.log);
-    const opener = new ConfiguredStore(config, (note) => logNote(logger, note));
+    const onNote = (note: Note): void => logNote(logger, note);
+    const opener = new ConfiguredStore(config, onNote);
+    const place: Place = new Place(config.advertise, () => http.address);
+    const enclosure = config.closed
+      ? await (await import('./enclosure.js')).openEnclosure(config, place, { clock, onNote })
+      : undefined;
     const complaints = new Complaints();
     const options: GuardedHttpServerOptions & SharedHttpServerOptions = {
       ...config,
+      seals: enclosure?.seals,
+      secureContext: enclosure && (() => enclosure.keyring.credentials.context),
       maxConnections: config.limits.links * 2 + config.limits.clients + SPARE_CONNECTIONS,
       onError: (error) => logger.error({ err: error }, error.message),
       onRefused: (from, { message, hint }) => {
@@ -124,11 +149,16 @@ export class PeerNode {
       const first = await openFirst(opener, () => http.listen(config.host, config.port));
       const provenance = 'storage' in first ? first.storage.provenance : 'untouched';
       if (provenance !== 'untouched') logger.info({ provenance }, PROVENANCE[provenance]);
-      const node = new PeerNode(config, opener, first, http, logger, clock, surroundings);
+      const node = new PeerNode(
+        config,
+        { logger, opener, first, http, place, enclosure },
+        clock,
+        surroundings,
+      );
       if (mayLead) await node.#prepareHttp();
       return node;
     } catch (error) {
-      await http.close();
+      await Promise.all([http.close(), enclosure?.close()]);
       throw error;
     }
   }
@@ -140,10 +170,12 @@ export class PeerNode {
   }
 
   async #close(): Promise<void> {
+    this.place.remember();
     await this.#events.close(500);
     await this.#keeper.leave();
     await Promise.all([this.#keeper.stop(), this.#http.close()]);
     this.service.close();
+    await this.#enclosure?.close();
     await this.#keeper.close().finally(this.#leave);
   }
 }

@@ -11,6 +11,7 @@ import { unconfirmedOn } from '../replica/unconfirmed.js';
 import { aheadOf, behindOf } from './distance.js';
 import type { BucketLag, PeerInfo, PeerSync } from './service.js';
 import { type Health, peersOf } from './status.js';
+import { refusedOn } from './shown.js';
 
 /** What is known of peers that there is no link to. */
 export interface Memory {
@@ -52,7 +53,7 @@ function linkedDistance(core: Core, link: Link): Distance {
   return {
     buckets: lagsOf(core, link),
     ...unconfirmedIn(unconfirmedOn(core, link)),
-    ...(link.refused.size > 0 ? { refused: Object.fromEntries(link.refused) } : {}),
+    ...refusedOn(link),
     traffic: { ...link.traffic },
   };
 }

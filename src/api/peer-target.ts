@@ -5,8 +5,8 @@ import type { PeerInfo } from './service.js';
 import { quote } from './suggest.js';
 
 /**
- * The peer that people name, by whatever `getPeers` shows of it: its id, its name or its url.
- * @returns its id or, of one that was never met, its canonical url
+ * The peer that people name, by whatever `getPeers` shows of it: its id, its name, its url or its fingerprint.
+ * @returns its id or, of one that was never met, its canonical url or its fingerprint
  * @throws RumeurError `ARGUMENT_INVALID` for what is none of these, and for a name that several have; `NOT_FOUND` for a name that nobody has
  */
 export function targetOf(
@@ -15,6 +15,8 @@ export function targetOf(
   peers: readonly PeerInfo[],
 ): string {
   if (isId(given)) return given;
+  const holder = peers.find(({ fingerprint }) => fingerprint === given);
+  if (holder) return placeOf(holder);
   const called = peers.filter(({ name }) => name === given);
   if (called.length > 1) {
     throw new RumeurError('ARGUMENT_INVALID', `several peers are called ${quote(given)}`, {
@@ -37,4 +39,4 @@ export function targetOf(
 /** What cannot be an address, as that has a port. */
 const NAME = /^(?!\d+$)[^\s/:]{1,64}$/;
 
-const placeOf = ({ id, url }: PeerInfo): string => id ?? url ?? '';
+export const placeOf = ({ id, url, fingerprint }: PeerInfo): string => id ?? url ?? fingerprint ?? '';

@@ -25,6 +25,7 @@ import type { RecentHistory, Survey, Trace } from './survey/types.js';
 import type { TopicMessage } from './told.js';
 import { checkKey, checkString, decodeValue, encodeValue } from './values.js';
 import { WatchStream } from './watch-stream.js';
+import type { Invitation, InviteOptions, Joined } from './admission-types.js';
 
 /**
  * A peer in this process: it serves its port, gossips with the peers of its config and keeps its copy of the data.
@@ -106,6 +107,26 @@ export class Peer extends PeerData {
       checkString(url, 'the url of a peer');
       checkOptions(options, []);
       return this.#node.service.addPeer(url);
+    });
+  }
+
+  /** Makes a line by which one peer can become a member of this closed cluster. @throws `POLICY` at an open peer, `ARGUMENT_INVALID` */
+  invite(options: AbortOption & InviteOptions = NO_OPTIONS): Promise<Invitation> {
+    return this.#gate.attempt(options, () => {
+      checkOptions(options, ['ttlMs', 'url']);
+      return this.#node.service.invite(options);
+    });
+  }
+
+  /**
+   * Becomes a member by a line of `invite`, for good; members that this peer has already come along.
+   * @throws `POLICY` at an open peer, `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `PEER_REFUSED`, `CLOCK_DRIFT`, `CLUSTER_MISMATCH`
+   */
+  join(line: string, options: AbortOption = NO_OPTIONS): Promise<Joined> {
+    return this.#gate.attempt(options, () => {
+      checkString(line, 'an invitation');
+      checkOptions(options, []);
+      return this.#node.service.join(line);
     });
   }
 

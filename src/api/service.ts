@@ -17,6 +17,7 @@ import type { Held, Reads, Siblings, Soon } from './reads.js';
 import type { ServiceLevels } from './service-levels.js';
 import type { Overview } from './survey/overview.js';
 import type { RowChange, Told, TopicMessage } from './told.js';
+import type { Invitation, InviteOptions, Joined } from './admission-types.js';
 
 export type * from './reads.js';
 
@@ -64,6 +65,8 @@ export interface PeerInfo {
   direction: Direction | null;
   /** How its address came to us; `dialed-us` when only by its own dial. */
   known: AddressSource | 'dialed-us';
+  /** Of its key, where it is a member of a closed cluster. A link without one is not encrypted. */
+  fingerprint?: string;
 }
 
 /** A bucket of this peer. */
@@ -182,6 +185,11 @@ export interface Status {
   url: string;
   version: string;
   cluster: string;
+  /** Of a closed peer: that of its key, and when its certificate ends, in milliseconds since 1970. */
+  fingerprint?: string;
+  certificateExpiresAt?: number;
+  /** Present where the config lets in whoever reaches the port. */
+  insecure?: true;
   uptimeMs: number;
   storage: string;
   durability: string;
@@ -264,6 +272,10 @@ export interface PeerService extends DataService {
   readonly overview: Overview;
   /** @throws `ARGUMENT_INVALID` for what is no peer's url */
   addPeer(url: string): Promise<void>;
+  /** @throws `POLICY` at a peer that is not closed, `ARGUMENT_INVALID` */
+  invite(options: InviteOptions): Invitation;
+  /** Spends an invitation, and links to who has made it. @throws `POLICY`, `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `PEER_REFUSED`, `CLOCK_DRIFT`, `CLUSTER_MISMATCH` */
+  join(line: string): Promise<Joined>;
   /**
    * Keeps a peer out, here or, where it is evicted, everywhere. @param peer its id, name or url
    * @throws `NOT_FOUND` for a peer that is not known, `ARGUMENT_INVALID` for a name that several have

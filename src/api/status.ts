@@ -10,6 +10,7 @@ import type { View } from '../replica/view.js';
 import { isInSync } from './distance.js';
 import { heldBy } from './held-by.js';
 import type { BucketInfo, BucketStatus, PeerInfo, PeerState, Status } from './service.js';
+import { shownBuckets } from './shown.js';
 
 /** Attempts that may fail before a peer counts as down. */
 const DOWN_AFTER = 3;
@@ -134,7 +135,7 @@ export function bucketsOf(
 ): Record<string, BucketStatus> {
   const isCutOff = hasStopped || (links.length === 0 && [...core.addresses.active()].length > 0);
   return Object.fromEntries(
-    [...core.buckets.values()].map((bucket) => {
+    shownBuckets(core).map((bucket) => {
       const inSync = !isCutOff && links.every((link) => isInSync(core, bucket, link));
       return [
         bucket.name,

@@ -7,6 +7,7 @@ import type { View } from '../replica/view.js';
 import type { Loop } from './loop.js';
 import type { Place } from './place.js';
 import { VERSION } from './version.js';
+import type { Register } from '../data/trust/register.js';
 
 /** One opened handle of the store. */
 export interface Handle {
@@ -33,6 +34,7 @@ export interface Life {
 export interface ReplicaOptions {
   readonly config: Config;
   readonly place: Pick<Place, 'told'>;
+  readonly register?: Register | undefined;
 }
 
 /** A life in which the store can be read alone. Its replica tells what is stored, and is never given anything to do. */
@@ -53,11 +55,17 @@ export const unreadableLife = ({ replica, view, handle }: Life, failure: RumeurE
   failure,
 });
 
-export function replicaOf({ config, place }: ReplicaOptions, stored: StoredState, view: View): Replica {
+export function replicaOf(
+  { config, place, register }: ReplicaOptions,
+  stored: StoredState,
+  view: View,
+): Replica {
   const settings = {
     ...config,
     ...config.gossip,
     ...config.limits,
+    cluster: config.cluster.name,
+    register,
     version: VERSION,
     durable: config.storage !== 'memory',
     // A server that we share may listen only later: who is met from then on is told where.

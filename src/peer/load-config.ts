@@ -50,10 +50,21 @@ function passing(config: ConfigInput): ConfigInput {
 /** Whether it came with a package: what lies there is gone with the next installation. */
 const isInstalled = (path: string): boolean => path.split(sep).includes('node_modules');
 
-const absolute = (config: Config, base: string): Config => ({
-  ...config,
-  dataDir: resolve(base, config.dataDir),
-});
+function absolute(config: Config, base: string): Config {
+  const files = <T extends object>(section: T): T =>
+    Object.fromEntries(
+      Object.entries(section).map(([name, value]: [string, unknown]) => [
+        name,
+        name.endsWith('File') && typeof value === 'string' ? resolve(base, value) : value,
+      ]),
+    ) as T;
+  return {
+    ...config,
+    dataDir: resolve(base, config.dataDir),
+    cluster: files(config.cluster),
+    tls: files(config.tls),
+  };
+}
 
 /** The file's name without `.json`, with a dash for what a name cannot hold. */
 function nameOf(path: string): string {

@@ -38,12 +38,12 @@ export class ConfiguredStore implements StoreOpener {
   }
 
   async open(formerBytes = 0, isTwin = false): Promise<ReadableStore> {
-    const { storage, dataDir } = this.#config;
+    const { storage, dataDir, cluster, buckets } = this.#config;
     if (storage === 'memory') return openMemory(newId, this.#memory);
     const store = await openStore({
       directory: dataDir,
       newId,
-      terms: this.#config,
+      terms: { cluster: cluster.name, buckets },
       isTwin: isTwin && this.#renews(),
       isDoubtful: this.#isDoubtful,
       onDamage: (error) => this.#onNote(damageNote(dataDir, error)),
@@ -64,5 +64,5 @@ export class ConfiguredStore implements StoreOpener {
 }
 
 /** Keeps the data out of repositories and packages (git and npm both heed it). A disk that does not take it says why when it is written. */
-const keepPrivate = (dataDir: string): Promise<void> =>
+export const keepPrivate = (dataDir: string): Promise<void> =>
   writeFile(join(dataDir, '.gitignore'), '*\n', { flag: 'wx' }).catch(() => undefined);

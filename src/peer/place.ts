@@ -10,7 +10,11 @@ export class Place {
   constructor(advertised: string | undefined, address: () => Address | undefined) {
     this.#advertised = advertised;
     this.#address = address;
-    this.#last = address();
+  }
+
+  /** Before the server is closed. */
+  remember(): void {
+    this.#last = this.#present;
   }
 
   get #present(): Address | undefined {
@@ -24,8 +28,13 @@ export class Place {
 
   /** For who is on this machine; empty while it is not known. */
   get url(): string {
+    return this.told ?? this.urlAt();
+  }
+
+  /** Where we listen on every address: by one of them. */
+  urlAt(host = '127.0.0.1'): string {
     const present = this.#present;
-    return this.told ?? (present ? urlOf({ ...present, host: '127.0.0.1' }) : '');
+    return present ? urlOf({ ...present, host }) : '';
   }
 
   /** What other peers are told; `null` when we listen on every address and none is advertised, and while we do not listen. */

@@ -10,11 +10,13 @@ import { type Handle, type Life, type ReplicaOptions, replicaOf } from './life.j
 import type { PutBack } from './disk-notes.js';
 import { Loop } from './loop.js';
 import { putBack } from './put-back.js';
+import type { Seals } from './transport/seals.js';
 
 /** What all lives of a peer have in common. */
 export interface SessionOptions extends ReplicaOptions {
   /** Where links of other peers come in. */
   readonly server: LinkServer;
+  readonly seals?: Seals | undefined;
   readonly around?: AroundTransport | undefined;
   /** The wall clock, milliseconds since 1970. */
   readonly wallClock: () => number;
@@ -93,9 +95,10 @@ export class Session implements Life {
   }
 }
 
-function openTransport(loop: Loop, { config, server, around }: SessionOptions): Transport {
+function openTransport(loop: Loop, { config, server, seals, around }: SessionOptions): Transport {
   const options = {
     server,
+    seals,
     maxMessageBytes: MAX_MESSAGE_BYTES,
     // Twice: while two peers dial each other there are two links for a moment.
     maxLinks: 2 * config.limits.links,
@@ -103,8 +106,8 @@ function openTransport(loop: Loop, { config, server, around }: SessionOptions): 
   };
   const open: OpenTransport = (heard) => new SocketIoTransport(options, heard);
   const events: TransportEvents = {
-    opened: (link, direction, remote, url) =>
-      loop.enqueue({ kind: 'linkOpened', link, direction, remote, url }),
+    opened: (link, direction, remote, url, proven) =>
+      loop.enqueue({ kind: 'linkOpened', link, direction, remote, url, proven }),
     received: (link, bytes) => loop.received({ link, bytes }),
     closed: (link, reason) => loop.enqueue({ kind: 'linkClosed', link, reason }),
     dialFailed: (url, reason) => loop.enqueue({ kind: 'dialFailed', url, reason }),

@@ -9,6 +9,7 @@ import { type Bucket, isAhead } from './bucket.js';
 import type { Clock } from './clock.js';
 import type { OwnDelay } from './own-delay.js';
 import type { View } from './view.js';
+import type { Register } from '../data/trust/register.js';
 
 /** What the replica is configured with; every number in milliseconds or bytes as its name says. docs/CONFIG.md tells what the first of them do. */
 export interface ReplicaOptions {
@@ -32,6 +33,8 @@ export interface ReplicaOptions {
   readonly deltaChunkBytes: number;
   /** Whether the store outlives the process: only such peers are members, whom tombstones wait for (rule 10). */
   readonly durable: boolean;
+  /** Of a closed cluster: who its members are. Records also come into it from outside, between two turns. */
+  readonly register?: Register | undefined;
   /** Opens frames, instead of `Frame.open`: a simulator opens once what comes to a thousand peers. */
   readonly open?: (message: Uint8Array) => Frame;
   /** The same record as it is held already: a simulator holds once what a thousand peers have heard. Default: itself. */

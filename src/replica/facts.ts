@@ -8,6 +8,8 @@ import type { ReconcileReport } from './report.js';
 import type { Voter } from '../wire/founding.js';
 import type { Frame } from '../wire/frame/frame.js';
 
+import type { LocalWrite } from './step.js';
+
 /** What a part has made true or found out: the others act upon it at once, in the same turn. */
 export type Fact =
   /** A link carries gossip from now on, instead of any older one to the same peer; or it does no longer. */
@@ -59,6 +61,10 @@ export type Fact =
   | { readonly kind: 'membersDiffer'; readonly link: Link }
   /** Somebody has evicted this peer, or added it again. */
   | { readonly kind: 'barred' | 'readmitted'; readonly peer: PeerId }
+  /** The register of a closed cluster has grown. */
+  | { readonly kind: 'standing' }
+  /** The peer itself has this to write: nobody waits for it. */
+  | { readonly kind: 'unwritten'; readonly write: LocalWrite }
   /** Several have not heard this peer for long, and it cannot be reached. */
   | { readonly kind: 'down'; readonly peer: PeerId };
 

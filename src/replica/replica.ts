@@ -34,6 +34,8 @@ import { Writes } from './writes/writes.js';
 import type { Assembly } from './leader/assembly.js';
 import type { LeaderOptions } from './leader/hall.js';
 import { Leaders } from './leader/leaders.js';
+import { TRUST_BUCKET } from '../data/trust/names.js';
+import { Admission } from './admission/admission.js';
 
 export interface BucketSettings {
   readonly policy: PolicyName;
@@ -106,6 +108,7 @@ export class Replica {
       new Quorums(core, waves),
       new Surveys(core),
       this.trace,
+      ...admissionOf(core),
     ]);
     this.#receiver = new Receiver(core, this.#parts);
   }
@@ -162,6 +165,11 @@ export class Replica {
   }
 }
 
+function admissionOf(core: Core): Admission[] {
+  const [{ register }, bucket] = [core.options, core.buckets.get(TRUST_BUCKET)];
+  return register && bucket ? [new Admission(core, register, bucket)] : [];
+}
+
 function leaderOptions({ leader, buckets, peers }: ReplicaSettings, bucket: BucketName): LeaderOptions {
   const { voters, forward = false } = buckets[bucket] ?? {};
   return { ...leader, forward, founders: voters ?? peers, areNamed: voters !== undefined };
@@ -184,7 +192,12 @@ function openCore(settings: ReplicaSettings, stored: StoredState, view: View, ra
     delay: new OwnDelay(),
     buckets: openBuckets(settings, stored),
     links: new Map(),
-    addresses: new AddressBook([...settings.peers, ...founders], stored.addresses, backoff, random),
+    addresses: new AddressBook(
+      [...settings.peers, ...founders, ...(settings.register?.inviters ?? [])],
+      stored.addresses,
+      backoff,
+      random,
+    ),
     counters: newCounters(),
     origin: stored.origin,
     burnt: undefined,
@@ -195,9 +208,11 @@ function openCore(settings: ReplicaSettings, stored: StoredState, view: View, ra
   };
 }
 
-const openBuckets = ({ buckets }: ReplicaSettings, stored: StoredState): Map<BucketName, Bucket> =>
+const openBuckets = ({ buckets, register }: ReplicaSettings, stored: StoredState): Map<BucketName, Bucket> =>
   new Map(
-    Object.entries(buckets).map(([name, { policy }]) => {
+    Object.entries<BucketSettings>(
+      register ? { [TRUST_BUCKET]: { policy: 'fww' }, ...buckets } : buckets,
+    ).map(([name, { policy }]) => {
       const bucket = name as BucketName;
       return [bucket, openBucket(bucket, policy, stored.buckets.get(bucket))];
     }),

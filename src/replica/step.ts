@@ -10,6 +10,7 @@ import type { Comparison } from './report.js';
 import type { Deed, Verdict } from '../data/deed.js';
 import type { Remains } from '../data/leadership.js';
 import type { Sought, SurveyReport, SurveyRequest } from '../wire/messages.js';
+import type { Proven } from '../wire/link.js';
 
 /** One local write, or several in one commit: all of `ops` or, with an error, none. */
 export interface LocalWrite {
@@ -27,6 +28,7 @@ export type Input =
       readonly direction: 'in' | 'out';
       readonly remote: string;
       readonly url?: string | undefined;
+      readonly proven?: Proven | undefined;
     }
   | { readonly kind: 'linkClosed'; readonly link: LinkId; readonly reason: string }
   | { readonly kind: 'dialFailed'; readonly url: string; readonly reason: string }

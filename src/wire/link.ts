@@ -5,6 +5,14 @@ import { MAX_ADDRESSES, MAX_ORIGINS, PUSH_WINDOW_BYTES } from './limits.js';
 import type { Hello } from './messages.js';
 import { RoundTrips } from './round-trips.js';
 
+/** What is known of the other side before a link of a closed cluster begins. */
+export interface Proven {
+  /** The fingerprint of its key. */
+  readonly key: string;
+  /** Where it seems to be reached, should it not say so itself. */
+  readonly url: string | null;
+}
+
 /** One connection to another peer, from its opening to its end. */
 export interface Link {
   readonly id: LinkId;
@@ -14,6 +22,8 @@ export interface Link {
   /** The other side's network address, for logs. */
   readonly remote: string;
   readonly openedAt: number;
+  /** Absent between open peers. */
+  proven: Proven | undefined;
   /** The other side's HELLO, once it has come. */
   hello: Hello | undefined;
   /** It has ended, or we asked for its end; nothing more is sent or heeded. */
@@ -151,6 +161,7 @@ export function openLink(
     url,
     remote,
     openedAt: now,
+    proven: undefined,
     hello: undefined,
     closing: false,
     heardAt: awake,

@@ -188,6 +188,14 @@ export class FakeService implements PeerService {
     return () => this.watches.delete(watch);
   }
 
+  invite(): never {
+    throw new RumeurError('POLICY', 'this peer is open');
+  }
+
+  join(): never {
+    return this.invite();
+  }
+
   addPeer(url: string): Promise<void> {
     if (url === 'not a url')
       return Promise.reject(new RumeurError('ARGUMENT_INVALID', 'no address of a peer'));

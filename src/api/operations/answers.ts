@@ -56,6 +56,7 @@ const peerInfo = z.strictObject({
   rttMs: z.number().nullable(),
   direction: z.enum(['in', 'out']).nullable(),
   known: z.enum(['config', 'added', 'gossip', 'dialed-us']),
+  fingerprint: z.string().exactOptional(),
 }) satisfies z.ZodType<PeerInfo>;
 
 const bucketStatus = z.strictObject({
@@ -123,6 +124,9 @@ export const status = z.strictObject({
   url: z.string(),
   version: z.string(),
   cluster: z.string(),
+  fingerprint: z.string().exactOptional(),
+  certificateExpiresAt: z.number().exactOptional(),
+  insecure: z.literal(true).exactOptional(),
   uptimeMs: z.number(),
   storage: z.string(),
   durability: z.string(),
@@ -277,6 +281,15 @@ export const ANSWERS = {
   buckets: answer(z.record(z.string(), bucketInfo)),
   explain: answer(explanation),
   addPeer: answer(z.null()),
+  invite: answer(z.strictObject({ line: z.string(), expiresAt: z.number() })),
+  join: answer(
+    z.strictObject({
+      cluster: z.string(),
+      members: z.array(z.string()),
+      url: z.string(),
+      buckets: z.record(z.string(), z.unknown()),
+    }),
+  ),
   removePeer: answer(z.null()),
   getPeers: answer(z.array(peerInfo)),
   compare: answer(

@@ -74,6 +74,11 @@ export const ARGUMENTS = {
     description: 'a url, host:port or the port of a peer of this machine',
     examples: ['localhost:3002'],
   },
+  invitation: {
+    type: 'string',
+    description: 'the line that `invite` has made',
+    examples: ['rumeur://host1:3001/#k7Qm...'],
+  },
   peer: {
     type: ['string', 'integer'],
     description: 'the url, name or id of a peer',

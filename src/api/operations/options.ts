@@ -53,6 +53,7 @@ export interface Options {
   readonly ttlMs?: number;
   readonly evict?: boolean;
   readonly peer?: string;
+  readonly url?: string;
   readonly since?: string;
   readonly timeoutMs?: number;
   readonly once?: string;
@@ -113,10 +114,13 @@ export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
     minimum: 1,
     maximum: LONGEST_TTL_MS,
     description:
-      'how long the value is there, milliseconds; without it, until it is replaced. Of a lock, how long it is held',
+      'how long the value is there, milliseconds; without it, until it is replaced. Of a lock or an invitation, how long it holds',
   },
   evict: flag('the peer will not come back: no other peer lets it in, and no tombstone waits for it'),
   peer: text('the url, name or id of a peer'),
+  url: text(
+    'where this peer is reached by who is invited; default: what it advertises, else an address of its machine',
+  ),
   since: {
     type: 'string',
     description:

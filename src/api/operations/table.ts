@@ -8,6 +8,7 @@ import type { Operation } from './operation.js';
 import { invalidate, publish } from './messages.js';
 import { clear, entries, keys } from './pages.js';
 import { add, decrement, increment, members, remove } from './policies.js';
+import { ADMISSION_OPERATIONS } from './admission.js';
 
 const RANGE = ['prefix', 'from', 'to'] as const;
 /** How a write is asked for again, and who is to have it. */
@@ -247,6 +248,7 @@ const TABLE = [
     http: { method: 'GET', path: '/status' },
     run: ({ service }, _args, { bucket }) => ({ value: ofBucket(service.status(), bucket) }),
   },
+  ...ADMISSION_OPERATIONS,
   ...SURVEY_OPERATIONS,
   ...LEADER_OPERATIONS,
 ] as const satisfies readonly Operation[];

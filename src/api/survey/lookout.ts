@@ -9,9 +9,11 @@ import type { Move, Scene } from './scene.js';
 import type { Steward } from './steward.js';
 import type { Surveyor } from './surveyor.js';
 import type { RecentHistory, Survey, Trace, WriteName } from './types.js';
+import type { Seals } from '../../peer/transport/seals.js';
 
 export interface Host {
   readonly steward: Steward | undefined;
+  readonly seals?: Seals | undefined;
   readonly recorder: Recorder;
   readonly clock: () => number;
   present(): Present;

@@ -5,12 +5,13 @@ import { peersOf } from '../status.js';
 import type { Reading } from './recorder.js';
 import { awayFrom, type Present } from './report.js';
 import type { Expected } from './roll.js';
+import { shownBuckets } from '../shown.js';
 
 /** What a peer can tell without asking anybody. Behind is who fetches, takes no more or does not answer: all else is on its way. */
 export function readingOf(present: Present): Reading {
   const { replica, links, name, clock, diskBytes } = present;
   const { core } = replica;
-  const buckets = [...core.buckets.values()];
+  const buckets = shownBuckets(core);
   const own = buckets.reduce(
     (sum, bucket) => sum + (bucket.occupancy ? behindOf(bucket, bucket.occupancy.link) : 0),
     0,

@@ -12,6 +12,7 @@ import type { History } from '../history.js';
 import { peersOf } from '../status.js';
 import { MOST_NAMED } from './recorder.js';
 import type { Brief, BucketBrief, LinkBrief, OwnWrite } from './types.js';
+import { refusedOn, shownBuckets } from '../shown.js';
 
 /** Of its own writes a peer tells so many. */
 const OWN_WRITES = 4;
@@ -59,7 +60,7 @@ export interface Present extends Pick<Report, 'name' | 'url' | 'clock'>, Pick<Br
 /** Nothing is recorded for this: all is what the peer keeps anyway. */
 export function reportOf(present: Present, sought: readonly Sought[]): Report {
   const { replica, name, url, clock, version, uptimeMs, failure, history } = present;
-  const [infos, all] = [present.buckets(), [...replica.core.buckets.values()]];
+  const [infos, all] = [present.buckets(), shownBuckets(replica.core)];
   const buckets = all.map((one) => {
     const [bucket, hash] = [one.name, isAhead(one) ? null : one.fingerprint.toText()];
     const leadership = replica.assemblies.get(bucket)?.leadership;
@@ -96,13 +97,14 @@ export const awayFrom = ({ replica, links }: Present): Report['away'] =>
     .slice(0, MOST_NAMED);
 
 const linksOf = ({ links, replica }: Present): LinkBrief[] =>
-  links.flatMap(({ hello, rttMs, refused }) => {
+  links.flatMap((link) => {
+    const { hello, rttMs } = link;
     if (!hello || replica.liveness.isSuspect(hello.peer)) return [];
     const rounded = rttMs === null ? null : Math.round(10 * rttMs) / 10;
     return {
       peer: hello.peer,
       rttMs: rounded,
-      ...(refused.size > 0 && { refused: Object.fromEntries(refused) }),
+      ...refusedOn(link),
     };
   });
 

@@ -12,6 +12,7 @@ import type { Scene } from './scene.js';
 import type { Steward } from './steward.js';
 import { Trail } from './trail.js';
 import type { Survey, Trace, WriteName } from './types.js';
+import type { Seals } from '../../peer/transport/seals.js';
 
 /** A round is over when no report has come for so long, and at the latest, milliseconds. */
 const [QUIET_MS, LONGEST_MS] = [1_000, 3_000];
@@ -32,6 +33,7 @@ interface Gathered {
 /** What a surveyor needs of its peer. */
 export interface Base {
   readonly steward: Steward | undefined;
+  readonly seals?: Seals | undefined;
   readonly recorder: Recorder;
   /** Milliseconds since 1970. */
   clock(): number;
@@ -119,7 +121,7 @@ export class Surveyor {
     const hearsay = harvest.heard.flatMap(({ away }) => away.map((peer) => ({ ...peer, goneMs: 0 })));
     const calls = missing(harvest.heard, base.expected()).map(async (peer, i): Promise<Expected[]> => {
       if (peer.url === null || i >= MOST_KNOCKED) return [peer];
-      const knocked = await knock(peer.url);
+      const knocked = await knock(peer.url, this.#base.seals);
       if ('silence' in knocked) return [{ ...peer, ...knocked }];
       return harvest.add(knocked.text)
         ? []

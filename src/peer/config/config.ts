@@ -1,9 +1,10 @@
 import * as z from 'zod';
 import { isSamePlace, parsePeerUrl } from '../../data/base/url.js';
-import { isHost, isLoopbackHost } from '../../data/base/addresses.js';
+import { TRUST_BUCKET } from '../../data/trust/names.js';
 import { Environment } from './environment.js';
 import { configError, problemsOf, show, type Problem } from './problems.js';
 import { configSchema } from './schema.js';
+import { type Cluster, clusterOf, isClosed, trustProblems } from './trust.js';
 
 /** What a config file or an embedding program may write; everything but `port` has a default. */
 export type ConfigInput = ReadonlyDeep<z.input<typeof configSchema>>;
@@ -17,7 +18,9 @@ export type Durability = NonNullable<Fields['durability']>;
 export type LogConfig = Fields['log'];
 
 /** A checked config with every default filled in; `docs/CONFIG.md` tells what each field is. */
-export interface Config extends Omit<Fields, '$schema' | 'peers' | 'buckets'> {
+export interface Config extends Omit<Fields, '$schema' | 'peers' | 'buckets' | 'cluster'> {
+  readonly cluster: Cluster;
+  readonly closed: boolean;
   /** Voters are canonical URLs. */
   readonly buckets: Readonly<
     Record<string, Omit<Fields['buckets'][string], 'voters'> & { readonly voters?: readonly string[] }>
@@ -51,7 +54,7 @@ export function parseConfig(
   const input = environment.over(given);
   const checked = configSchema.safeParse(input, { reportInput: true });
   const problems = checked.success
-    ? leaderProblems(checked.data)
+    ? [...leaderProblems(checked.data), ...trustProblems(checked.data)]
     : problemsOf(checked.error.issues, configSchema);
   problems.push(...crossProblems(input));
   if (!checked.success || problems.length + environment.problems.length > 0)
@@ -65,6 +68,8 @@ export function parseConfig(
   return {
     ...fields,
     name,
+    cluster: clusterOf(fields),
+    closed: isClosed(fields),
     advertise: fields.advertise === undefined ? undefined : parsePeerUrl(fields.advertise),
     peers: [...new Set(fields.peers.map(parsePeerUrl))],
     dataDir: fields.dataDir ?? `.rumeur/${name}`,
@@ -100,15 +105,8 @@ function leaderProblems({ buckets, leader: { heartbeatMs, electionTimeoutMs } }:
 /** What is wrong between fields that are each right. Looked up in the raw input, so that all comes in one report. */
 function crossProblems(input: unknown): Problem[] {
   if (!isRecord(input)) return [];
-  const { host, insecure, storage, durability, gossip, buckets } = input;
+  const { storage, durability, gossip, buckets } = input;
   const problems: Problem[] = [];
-  if (typeof host === 'string' && isHost(host) && !isLoopbackHost(host) && insecure !== true) {
-    problems.push({
-      path: ['host'],
-      text: `found ${show(host)}, which others can reach, and nobody has to log in`,
-      hint: 'set "insecure": true if everyone in that network may read and write, or "host": "127.0.0.1"',
-    });
-  }
   if (storage === 'memory' && (durability === 'flushed' || durability === 'committed')) {
     problems.push({
       path: ['durability'],
@@ -119,13 +117,13 @@ function crossProblems(input: unknown): Problem[] {
     problems.push(...atLeast(gossip, 'pingTimeoutMs', 15_000, 'pingMs', 5000));
     problems.push(...atLeast(gossip, 'evictAfterMs', 604_800_000, 'announceMs', 5000));
   }
-  // zod passes over this one name in records.
-  if (isRecord(buckets) && Object.hasOwn(buckets, '__proto__')) {
-    problems.push({
-      path: ['buckets', '__proto__'],
-      text: 'found the name "__proto__", which no bucket can have',
-    });
-  }
+  // zod passes over the first in records.
+  for (const name of ['__proto__', TRUST_BUCKET])
+    if (isRecord(buckets) && Object.hasOwn(buckets, name))
+      problems.push({
+        path: ['buckets', name],
+        text: `found the name ${show(name)}, which no bucket can have`,
+      });
   return problems;
 }
 

@@ -1,6 +1,6 @@
 import { closest } from 'fastest-levenshtein';
 import * as z from 'zod';
-import type { Problem } from './problems.js';
+import { type Problem, sectionIn } from './problems.js';
 import { configSchema } from './schema.js';
 
 /** As `process.env`. */
@@ -23,9 +23,12 @@ const OTHERS = /^RUMEUR_(URL|LOCK_TOKEN|NODE|TEST|SEEDS?|CHAOS_\w+|CHROMIUM|MUTA
 const OF_SERVICE = /_SERVICE_(HOST|PORT)|_PORT_\d+_(TCP|UDP|SCTP)/;
 const SERVICE_URL = /^(tcp|udp|sctp):\/\//;
 
-/** `gossip.lazyMs` is `RUMEUR_GOSSIP_LAZY_MS`. */
+/** `gossip.lazyMs` is `RUMEUR_GOSSIP_LAZY_MS`. Here as in a file, `cluster` alone stands for `cluster.name`. */
 const variableOf = (path: Path): string =>
-  `RUMEUR_${path.join('_').replace(/[A-Z]/g, (letter) => `_${letter}`)}`.toUpperCase();
+  `RUMEUR_${path
+    .join('_')
+    .replace(/_name$/, '')
+    .replace(/[A-Z]/g, (letter) => `_${letter}`)}`.toUpperCase();
 
 /** What the environment says of a peer's config. */
 export class Environment {
@@ -87,7 +90,8 @@ function fieldsOf({ properties = {} }: Schema, above: Path = []): [variable: str
   return Object.entries(properties).flatMap(([name, schema]): [string, Field][] => {
     const path = [...above, name];
     if (typeof schema === 'boolean' || name.startsWith('$')) return [];
-    return schema.properties ? fieldsOf(schema, path) : [[variableOf(path), { path, schema }]];
+    const section = sectionIn(schema);
+    return section ? fieldsOf(section, path) : [[variableOf(path), { path, schema }]];
   });
 }
 
@@ -109,6 +113,9 @@ function valueOf(text: string, { type, items }: Schema): unknown {
 
 /** A copy of a config with one field set. */
 const put = (config: unknown, [name = '', ...below]: Path, value: unknown): unknown => {
-  const fields = Object(config) as Record<PropertyKey, unknown>;
+  const fields = Object(typeof config === 'string' ? { name: config } : config) as Record<
+    PropertyKey,
+    unknown
+  >;
   return { ...fields, [name]: below.length === 0 ? value : put(fields[name], below, value) };
 };

@@ -28,6 +28,8 @@ export function text(pattern: RegExp, expected: string, description: string) {
   return z.string({ error: expected }).regex(pattern, { error: expected }).describe(description);
 }
 
+export const path = (description: string) => text(/^[^\0]+$/, 'a path', description);
+
 /** `[least, most]` of a time that is drawn anew each round. */
 export function range(min: number, max: number, unit: string, description: string) {
   const error = `a list of two whole numbers, [least, most], in ${unit}`;

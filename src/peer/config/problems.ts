@@ -59,12 +59,17 @@ export function problemsOf(issues: readonly z.core.$ZodIssue[], schema: z.ZodTyp
 
 type JsonSchema = z.core.JSONSchema.BaseSchema;
 
+/** The object that a field is, or may be. */
+export const sectionIn = (schema: JsonSchema): JsonSchema | undefined =>
+  [schema, ...(schema.anyOf ?? [])].find(({ properties }) => properties);
+
 function namesAt(schema: JsonSchema, path: readonly PropertyKey[]): string[] {
   let node: JsonSchema | boolean | undefined = schema;
   for (const step of path) {
     if (typeof node !== 'object') return [];
     const properties: Record<string, JsonSchema | boolean> = node.properties ?? {};
     node = properties[String(step)] ?? node.additionalProperties;
+    if (typeof node === 'object') node = sectionIn(node) ?? node;
   }
   return typeof node === 'object' ? Object.keys(node.properties ?? {}) : [];
 }

@@ -1,8 +1,9 @@
 import * as z from 'zod';
 import { isHost, isOrigin, urlProblem } from '../../data/base/addresses.js';
-import { choice, flag, range, section, text, whole } from './fields.js';
+import { choice, flag, path, range, section, text, whole } from './fields.js';
 import { WHOLE_SENTENCE } from './problems.js';
 import { MAX_VOTERS } from '../../wire/limits.js';
+import { trustFields } from './trust.js';
 
 const STORAGES = ['disk', 'memory'] as const;
 const DURABILITIES = ['flushed', 'committed', 'memory'] as const;
@@ -15,7 +16,6 @@ const LOG_FORMATS = ['pretty', 'json'] as const;
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
-const LABEL = /^[^\p{Cc}]{1,64}$/u;
 /** A name stands in lines of output and in paths: no white space, no separators. */
 const NAME = /^(?!\.{1,2}$)[^\s\p{Cc}/\\:]{1,64}$/u;
 const BUCKET = /^[a-z0-9][a-z0-9_-]{0,63}$/;
@@ -211,7 +211,7 @@ export const configSchema = z
       port: whole(0, 65_535, 'The TCP port to listen on; 0 lets the system choose.'),
       host: host
         .default('127.0.0.1')
-        .describe('The name or address to listen on; off loopback only with insecure.'),
+        .describe('The name or address to listen on; off loopback the peer is closed, unless insecure.'),
       advertise: advertise
         .optional()
         .describe('The URL under which others reach this peer; default: http:// with host and port.'),
@@ -231,12 +231,8 @@ export const configSchema = z
         .array(origin, { error: 'a list of origins such as "https://app.example"' })
         .default([])
         .describe('Origins of foreign web pages that may use this peer.'),
-      insecure: flag('Allows a host off loopback although nobody has to log in.').default(false),
-      dataDir: text(
-        /^[^\0]+$/,
-        'a path',
-        'Where the data lives; default: .rumeur/<name>. Relative to the config file.',
-      ).optional(),
+      ...trustFields,
+      dataDir: path('Where the data lives; default: .rumeur/<name>. Relative to the config file.').optional(),
       storage: choice(
         STORAGES,
         'Where data is kept: on disk, or in memory, as long as the peer runs.',
@@ -245,11 +241,6 @@ export const configSchema = z
         DURABILITIES,
         'When a write is acknowledged: on disk, handed to the operating system, or in memory; default: flushed, with storage memory: memory.',
       ).optional(),
-      cluster: text(
-        LABEL,
-        '1 to 64 characters, none of them a control character',
-        'Peers of different clusters refuse each other.',
-      ).default('rumeur'),
       buckets: buckets.default({ default: { policy: 'lww' } }),
       gossip: gossip.prefault({}),
       leader: leader.prefault({}),

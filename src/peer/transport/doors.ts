@@ -8,10 +8,14 @@ import {
 import type { Duplex } from 'node:stream';
 import { toRumeurError, type ErrorBody, type RumeurError } from '../../data/base/errors.js';
 import type { Verdict } from './guard.js';
+import { PEERS_PATH, TO_TLS } from './paths.js';
+import type { Seals } from './seals.js';
 
 export interface DoorsOptions {
   /** Judges a request before anybody else sees it. */
   readonly judge: (request: IncomingMessage) => Verdict;
+  /** In a closed cluster. */
+  readonly seals?: Seals | undefined;
   /** An error that no caller waits for, as when the system runs out of file descriptors. For the log. */
   readonly onError?: ((error: RumeurError) => void) | undefined;
   /** A request was refused, by whom and why. For the log. */
@@ -36,6 +40,9 @@ export abstract class Doors {
 
   protected constructor(options: DoorsOptions) {
     this.options = options;
+    options.seals?.inside.on('upgrade', (request, socket, head) =>
+      isForPeers(request) ? this.#pass(request, socket, head) : refuseUpgrade(request, socket),
+    );
   }
 
   /** `undefined` while it does not listen. */
@@ -70,6 +77,7 @@ export abstract class Doors {
   }
 
   protected request(request: IncomingMessage, response: ServerResponse): void {
+    if (this.options.seals && request.url === PEERS_PATH) return answerError(response, 426, NO_UPGRADE);
     const refusal = this.#refusalOf(request);
     if (refusal) {
       response.setHeader('connection', 'close');
@@ -89,9 +97,23 @@ export abstract class Doors {
     answerError(response, 404, notFound(request));
   }
 
-  protected upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
+  /** @param server reads anew what asks for an upgrade that we do not make. @returns whether the connection has left it */
+  protected upgrade(server: Server, request: IncomingMessage, socket: Duplex, head: Buffer): boolean {
+    const { seals } = this.options;
+    // Past the guard: no page can ask for this, and a member may call us by any name.
+    if (seals && request.url === PEERS_PATH && request.headers.upgrade === TO_TLS) {
+      void seals.answer(request, request.socket.remoteAddress ?? '?');
+      return true;
+    }
+    if (ignoreOffer(server, request, socket, head)) return false;
     const refusal = this.#refusalOf(request);
-    if (refusal) return endUpgrade(socket, 403, refusal);
+    if (seals?.isOptional === false && isForPeers(request)) endUpgrade(socket, 426, NO_UPGRADE);
+    else if (refusal) endUpgrade(socket, 403, refusal);
+    else this.#pass(request, socket, head);
+    return true;
+  }
+
+  #pass(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     try {
       const mount = this.#mountFor(request);
       if (mount && !mount.inner) return endUpgrade(socket, 503, NOT_READY);
@@ -130,6 +152,13 @@ const notFound = (request: IncomingMessage): ErrorBody => ({
   message: `nothing is at ${JSON.stringify(request.url?.slice(0, 100) ?? '')}`,
   hint: 'clients connect with Socket.IO, at its default path',
 });
+
+const isForPeers = ({ url = '' }: IncomingMessage): boolean => url.startsWith(PEERS_PATH);
+
+const NO_UPGRADE = forbidden(
+  `its cluster is closed, and links begin with an upgrade to ${TO_TLS}`,
+  'a new peer needs an invitation; a proxy has to forward the headers Upgrade and Connection',
+);
 
 const NOT_READY: ErrorBody = {
   code: 'PEER_UNREACHABLE',

@@ -1,10 +1,12 @@
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { toRumeurError } from '../../data/base/errors.js';
-import { type Address, Doors, type DoorsOptions, ignoreOffer } from './doors.js';
+import { type Address, Doors, type DoorsOptions } from './doors.js';
 import { createGuard, MAX_HEADERS, type GuardOptions } from './guard.js';
 import { listenError } from './listen-error.js';
 import { Silent } from './silent.js';
+import type { SecureContext } from 'node:tls';
+import { byFirstByte } from './first-byte.js';
 
 export interface GuardedHttpServerOptions extends GuardOptions, Omit<DoorsOptions, 'judge'> {
   /**
@@ -14,6 +16,8 @@ export interface GuardedHttpServerOptions extends GuardOptions, Omit<DoorsOption
   maxConnections?: number;
   /** How long open connections may take to end by themselves in `close`. Default 300. */
   closeGraceMs?: number;
+  /** With it the port speaks TLS too. Asked for each connection. */
+  secureContext?: (() => SecureContext) | undefined;
 }
 
 const HEADERS_TIMEOUT_MS = 10_000;
@@ -42,14 +46,15 @@ export class GuardedHttpServer extends Doors {
     });
     // Node leaves out the fields beyond without a word: one more than the guard takes, so that it notices.
     this.#server.maxHeadersCount = MAX_HEADERS + 1;
-    this.#server.on('connection', (socket) => this.#track(socket));
+    if (options.secureContext) this.#speakTls(options.secureContext);
+    else this.#server.on('connection', (socket) => this.#track(socket));
     this.#server.on('request', (request, response) => {
       this.#silent.forget(request.socket);
       this.request(request, response);
     });
     this.#server.on('upgrade', (request, socket, head) => {
       this.#silent.forget(request.socket);
-      if (!ignoreOffer(this.#server, request, socket, head)) this.upgrade(request, socket, head);
+      this.upgrade(this.#server, request, socket, head);
     });
   }
 
@@ -97,6 +102,29 @@ export class GuardedHttpServer extends Doors {
     return this.#closed;
   }
 
+  /** Gets between the server and its parser. A listener of our own would not do: only a server that listens keeps its time-outs. */
+  #speakTls(context: () => SecureContext): void {
+    const parsers = this.#server.listeners('connection');
+    const parse = (socket: Socket): void =>
+      parsers.forEach((parser) => void parser.call(this.#server, socket));
+    this.#server.removeAllListeners('connection').on('connection', (plain: Socket) => {
+      if (this.#sockets.has(plain)) return parse(plain);
+      this.#track(plain);
+      byFirstByte(plain, context, (socket) => {
+        if (socket !== plain) {
+          this.#forget(plain);
+          this.#track(socket);
+        }
+        parse(socket);
+      });
+    });
+  }
+
+  #forget(socket: Socket): void {
+    this.#sockets.delete(socket);
+    this.#silent.forget(socket);
+  }
+
   #track(socket: Socket): void {
     // One whose request is read anew.
     if (this.#sockets.has(socket)) return;
@@ -108,9 +136,6 @@ export class GuardedHttpServer extends Doors {
     if (toGo === socket) return;
     this.#sockets.add(socket);
     this.#silent.came(socket);
-    socket.once('close', () => {
-      this.#sockets.delete(socket);
-      this.#silent.forget(socket);
-    });
+    socket.once('close', () => this.#forget(socket));
   }
 }

@@ -3,9 +3,8 @@ import { Server } from 'socket.io';
 import { addressOf, reportEnd, type RawSocket, type Wire, type WireSink, wireOn } from './peer-link.js';
 import { peerParser, MESSAGE } from './peer-parser.js';
 import { CLOSED, DIAL_FAILED, closeReasonOf } from './reasons.js';
-
-/** Where peers meet; clients have Socket.IO's default path and parser. */
-export const PEERS_PATH = '/rumeur/';
+import { PEERS_PATH } from './paths.js';
+import type { Duplex } from 'node:stream';
 
 /** How long a connection may stay without becoming a link. */
 const CONNECT_TIMEOUT_MS = 5000;
@@ -20,7 +19,7 @@ export interface PeerServerOptions {
   /** Whether one more incoming link may be opened. */
   hasRoom(): boolean;
   /** Opens a link on a connection. */
-  open(wire: Wire): WireSink;
+  open(wire: Wire, connection: Duplex): WireSink;
 }
 
 /** The side of the transport that is dialled. `inner` must be reached through the guard only. */
@@ -50,7 +49,7 @@ export function createPeerServer(inner: HttpServer, options: PeerServerOptions):
     const { websocket: raw } = socket.conn.request as IncomingMessage & { websocket: RawSocket };
     const remote = addressOf(socket.request.socket);
     const send = (bytes: Uint8Array): unknown => socket.emit(MESSAGE, bytes);
-    const sink = options.open(wireOn(socket.conn, raw, { remote, send }));
+    const sink = options.open(wireOn(socket.conn, raw, { remote, send }), socket.request.socket);
     // Ordinary listeners run a tick later, and not at all when a disconnect came in between.
     socket.onAny((_event: string, bytes: Uint8Array) => sink.received(bytes));
     socket.on('error', () => sink.ended(CLOSED.badMessage));

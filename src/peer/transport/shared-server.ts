@@ -5,7 +5,7 @@ import { isAnywhere, isLoopbackHost } from '../../data/base/addresses.js';
 import { RumeurError } from '../../data/base/errors.js';
 import { type Address, Doors, type DoorsOptions, ignoreOffer, refuseUpgrade } from './doors.js';
 import { createGuard, type GuardOptions, type Verdict } from './guard.js';
-import { PEERS_PATH } from './peer-server.js';
+import { PEERS_PATH } from './paths.js';
 
 export interface SharedHttpServerOptions extends GuardOptions, Omit<DoorsOptions, 'judge'> {
   /** Whether others than this machine may come, although nobody has to log in. */
@@ -96,13 +96,13 @@ export class SharedHttpServer extends Doors {
     const { url = '' } = request;
     const isBelow = url.startsWith(PEERS_PATH);
     if (!isBelow && !url.startsWith(CLIENTS_PATH)) return false;
-    if (event === 'upgrade' && ignoreOffer(this.#server, request, answer as Duplex, head)) return true;
+    if (event === 'upgrade' && !this.upgrade(this.#server, request, answer as Duplex, head)) return true;
     this.#underWay.add(answer);
     answer.once('close', () => this.#underWay.delete(answer));
     if (event === 'upgrade') {
       // Without a listener an error would end the process.
       answer.on('error', () => undefined);
-      this.upgrade(request, answer as Duplex, head);
+
       return true;
     }
     // As Express does it, so that who answers can tell where it is.

@@ -3,10 +3,13 @@ import type { Server } from 'socket.io';
 import type { LinkId } from '../../data/base/ids.js';
 import { dialPeer } from './peer-dial.js';
 import { PeerLink, type Wire } from './peer-link.js';
-import { createPeerServer, PEERS_PATH } from './peer-server.js';
+import { createPeerServer } from './peer-server.js';
 import { CLOSED, DIAL_FAILED } from './reasons.js';
 import { Silent } from './silent.js';
 import type { Direction, Transport, TransportEvents } from './transport.js';
+import { PEERS_PATH } from './paths.js';
+import type { Seals } from './seals.js';
+import type { Duplex } from 'node:stream';
 
 /** Gives a path of an HTTP server to one transport after the other. */
 export interface LinkServer {
@@ -18,6 +21,8 @@ export interface LinkServer {
 export interface SocketIoTransportOptions {
   /** Where others reach us; without it we only dial. */
   server?: LinkServer;
+  /** In a closed cluster. */
+  seals?: Seals | undefined;
   /** A longer message closes its link on the receiving side. Default 17 MiB. */
   maxMessageBytes?: number;
   /** Incoming links at most; dialled ones do not count. Default 64. */
@@ -40,6 +45,7 @@ export class SocketIoTransport implements Transport {
   readonly #dials = new Map<string, (reason: string) => void>();
   readonly #server: Server | undefined;
   readonly #mounts: LinkServer | undefined;
+  readonly #seals: Seals | undefined;
   #incoming = 0;
   /** Links that were dialled by others and have brought nothing yet. */
   readonly #silent = new Silent<PeerLink>();
@@ -53,23 +59,28 @@ export class SocketIoTransport implements Transport {
     this.#closeGraceMs = options.closeGraceMs ?? 1000;
     const maxLinks = options.maxLinks ?? 64;
     this.#mounts = options.server;
+    this.#seals = options.seals;
     this.#server =
       options.server &&
       createPeerServer(options.server.mount(PEERS_PATH), {
         maxMessageBytes: this.#maxMessageBytes,
         maxLinks,
         hasRoom: () => this.#stopped === undefined && (this.#incoming < maxLinks || this.#makesRoom()),
-        open: (wire) => this.#open('in', wire),
+        open: (wire, connection) => this.#open('in', wire, connection),
       });
   }
 
   dial(url: string): void {
     if (this.#dials.has(url)) return;
-    const options = { timeoutMs: this.#dialTimeoutMs, maxMessageBytes: this.#maxMessageBytes };
+    const options = {
+      timeoutMs: this.#dialTimeoutMs,
+      maxMessageBytes: this.#maxMessageBytes,
+      seals: this.#seals,
+    };
     const end = dialPeer(url, options, {
-      connected: (wire) => {
+      connected: (wire, connection) => {
         this.#dials.delete(url);
-        return this.#open('out', wire, url);
+        return this.#open('out', wire, connection, url);
       },
       failed: (reason) => {
         this.#dials.delete(url);
@@ -122,14 +133,20 @@ export class SocketIoTransport implements Transport {
     if (this.#links.size === 0 && this.#dials.size === 0) this.#whenIdle?.();
   }
 
-  #open(direction: Direction, wire: Wire, url?: string): PeerLink {
+  #open(direction: Direction, wire: Wire, connection: Duplex | undefined, url?: string): PeerLink {
     const link = new PeerLink(++this.#lastLink as LinkId, direction, wire, this.#owner, this.#closeGraceMs);
     this.#links.set(link.id, link);
     if (direction === 'in') {
       this.#incoming++;
       this.#silent.came(link);
     }
-    this.#events.opened(link.id, direction, wire.remote, url);
+    this.#events.opened(
+      link.id,
+      direction,
+      wire.remote,
+      url,
+      connection && this.#seals?.provenOn(connection),
+    );
     return link;
   }
 

@@ -6,6 +6,7 @@ import { activeLinks, type Core, digestOf } from '../core.js';
 import type { Turn } from '../turn.js';
 import type { Offenders } from './offenders.js';
 import type { Views } from './views.js';
+import { TRUST_BUCKET } from '../../data/trust/names.js';
 
 /** Why a link ends before it carries anything. */
 export interface Refusal {
@@ -21,6 +22,17 @@ const keptOut = (name: string): Refusal => ({
   level: 'debug',
 });
 
+const EVICTED: Refusal = {
+  code: 'PEER_REFUSED',
+  reason: 'its key was evicted, or that which had admitted it',
+};
+/** Of a link from when the two were open peers: with this code the other side dials again at once. */
+const TO_BE_PROVEN: Refusal = {
+  code: 'DUPLICATE',
+  reason: 'an encrypted link is to take its place',
+  level: 'debug',
+};
+
 /** What peers say of themselves when a link begins, and who gets in. */
 export class Door {
   readonly #core: Core;
@@ -34,9 +46,10 @@ export class Door {
     this.#offenders = offenders;
   }
 
-  introduction(wall: number): Hello {
+  introduction(link: Link, wall: number): Hello {
     const { self, options } = this.#core;
-    const buckets = [...this.#core.buckets.values()];
+    if (options.register && !link.proven) link.refused.set(TRUST_BUCKET, 'it has proven no key');
+    const buckets = [...this.#core.buckets.values()].filter(({ name }) => !link.refused.has(name));
     return {
       type: 'hello',
       protocol: self.protocol,
@@ -73,6 +86,14 @@ export class Door {
     return { code: 'PEER_REFUSED', reason };
   }
 
+  /** Why a link of a closed cluster cannot be, as the members are now. */
+  objectionTo({ proven, hello }: Link): Refusal | undefined {
+    const standing = this.#core.options.register?.standing;
+    if (!standing) return undefined;
+    if (proven) return standing.isMember(proven.key) ? undefined : EVICTED;
+    return hello && standing.isMember(standing.keyOf(hello.peer) ?? '') ? TO_BE_PROVEN : undefined;
+  }
+
   /** What people have to put right in one of the two configs. */
   complain(turn: Turn, link: Link, hello: Hello): void {
     this.#keepBack(turn, link, hello);
@@ -89,6 +110,7 @@ export class Door {
   /** A bucket that only one side has, or that would end different under two policies, is not replicated over this link. */
   #keepBack(turn: Turn, link: Link, hello: Hello): void {
     for (const { bucket, ours, theirs } of bucketGaps(hello, this.#core.buckets)) {
+      if (bucket === TRUST_BUCKET) continue;
       link.refused.set(bucket, gapOf({ ours, theirs }));
       const level = this.#complaints.level(hello.peer, `policy of ${bucket}`, turn.now);
       const message = `bucket '${bucket}' is not replicated with ${hello.name}: ${gapOf({ ours, theirs })}`;

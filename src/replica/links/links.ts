@@ -115,6 +115,7 @@ export class Links implements Part {
           bucket.name,
           peers.filter(({ peer }) => peer !== core.self.peer),
         ),
+      standing: (turn) => core.links.forEach((link) => this.#review(turn, link)),
       barred: (turn, { peer }) => {
         for (const link of core.links.values())
           if (link.hello?.peer === peer && !link.closing)
@@ -140,20 +141,31 @@ export class Links implements Part {
     return Object.fromEntries(noticed) as T;
   }
 
-  #opened(turn: Turn, { link: id, direction, remote, url }: Extract<Input, { kind: 'linkOpened' }>): void {
+  #opened(
+    turn: Turn,
+    { link: id, direction, remote, url, proven }: Extract<Input, { kind: 'linkOpened' }>,
+  ): void {
     const link = openLink(id, direction, remote, url, turn.now, this.#core.delay.awake(turn.now));
+    link.proven = proven;
     this.#core.links.set(id, link);
-    turn.send(link, this.#door.introduction(turn.wall));
+    this.#review(turn, link);
+    turn.send(link, this.#door.introduction(link, turn.wall));
     if (this.#leaving) this.#refuse(turn, link, 'LEAVING', 'this peer is leaving');
     else if (direction === 'in' && this.#core.links.size > 2 * this.#core.options.links) {
       this.#refuse(turn, link, 'OVERLOADED', 'this peer has no room for more links');
     }
   }
 
+  #review(turn: Turn, link: Link): void {
+    const refusal = link.closing ? undefined : this.#door.objectionTo(link);
+    if (refusal) this.#refuse(turn, link, refusal.code, refusal.reason, refusal.level);
+  }
+
   #hello(turn: Turn, link: Link, said: Hello): void {
     if (link.hello) throw new MalformedMessage('a second hello');
     // An address that is none is as good as none.
-    const hello = said.url === null || isCanonicalUrl(said.url) ? said : { ...said, url: null };
+    const url = said.url ?? link.proven?.url ?? null;
+    const hello = { ...said, url: url !== null && isCanonicalUrl(url) ? url : null };
     const refusal = this.#door.refusalOf(turn, link, hello);
     if (refusal) {
       const level = refusal.level ?? this.#complaints.level(hello.peer, refusal.code, turn.now);

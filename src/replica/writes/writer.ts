@@ -52,7 +52,7 @@ export class Writer {
     return this.#core.links.size === 0;
   }
 
-  write(turn: Turn, writes: readonly LocalWrite[]): void {
+  write(turn: Turn, writes: readonly LocalWrite[], isAwaited = true): void {
     const news: News = new Map();
     const promised: News = new Map();
     const refusal = this.#clockRefusal(turn);
@@ -60,10 +60,11 @@ export class Writer {
     if (!refusal && !this.#isAlone && this.#core.clock.ranAhead(turn.wall)) {
       this.#changeOrigin(turn, 'the wall clock ran ahead and was set right');
     }
-    for (const write of writes)
-      turn.answerWrite(
-        refusal ?? this.#tryOne(turn, write, write.ops[0]?.once === undefined ? news : promised),
-      );
+    for (const write of writes) {
+      const written =
+        refusal ?? this.#tryOne(turn, write, write.ops[0]?.once === undefined ? news : promised);
+      if (isAwaited) turn.answerWrite(written);
+    }
     for (const [bucket, entries] of news) publish(turn, bucket, entries);
     if (promised.size === 0) return;
     for (const [bucket, entries] of promised) cover(turn, bucket, entries);

@@ -50,6 +50,7 @@ export class Writes implements Part {
       restored: () => void (core.isWhole = true),
     };
     this.on = {
+      unwritten: (turn, { write }) => writer.write(turn, [write], false),
       wrote: (_turn, { bucket, entries }) => ownOrigin.wrote(bucket, entries),
       told: (turn, { link, bucket, covered }) => ownOrigin.told(turn, link, bucket, covered),
       same: (_turn, { bucket }) => ownOrigin.forgetAlone(bucket),

@@ -26,7 +26,7 @@ async function live(disk: HeldDisk) {
   const { gossip, buckets, cluster, leader } = parseConfig({ port: 0 });
   const settings = {
     ...gossip,
-    ...{ name: 'a', version: '0', url: null, cluster, buckets, leader, peers: [] },
+    ...{ name: 'a', version: '0', url: null, cluster: cluster.name, buckets, leader, peers: [] },
     ...{ links: 1, addresses: 1, deltaChunkBytes: 1024, durable: true },
   };
   const replica = new Replica(settings, store.initial, store.view, [1, 2, 3, 4]);

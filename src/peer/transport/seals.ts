@@ -1,0 +1,17 @@
+import type { IncomingMessage, Server } from 'node:http';
+import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
+import type { Proven } from '../../wire/link.js';
+
+/** What makes a connection one between members: encrypted, and with both sides proven. Within it all goes on as between open peers. */
+export interface Seals {
+  /** Whether links are made without too, as the cluster is still being closed. */
+  readonly isOptional: boolean;
+  /** Listens nowhere, and gets the connections that have passed `answer`. */
+  readonly inside: Server;
+  /** @returns `undefined` where the other side is to be met as an open peer. @throws RumeurError */
+  call(url: string, signal: AbortSignal): Promise<Socket | undefined>;
+  /** Takes over a connection that asks for the upgrade to TLS. @param from its address. @returns whether it is a member's */
+  answer(request: IncomingMessage, from: string): Promise<boolean>;
+  provenOn(socket: Duplex): Proven | undefined;
+}

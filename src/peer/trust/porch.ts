@@ -1,0 +1,97 @@
+import { createServer, type IncomingMessage, type Server } from 'node:http';
+import { isIPv6 } from 'node:net';
+import type { Duplex } from 'node:stream';
+import { TLSSocket } from 'node:tls';
+import { toRumeurError } from '../../data/base/errors.js';
+import { Complaints } from '../../replica/complaints.js';
+import { type Card, listen, type Met } from '../../wire/handshake.js';
+import type { Proven } from '../../wire/link.js';
+import { TO_TLS } from '../transport/paths.js';
+import type { Seals } from '../transport/seals.js';
+import { call } from './call.js';
+import { converse, unlessEnded } from './channel.js';
+import type { Keyring } from './keyring.js';
+
+/** From the upgrade until a link is asked for, milliseconds. */
+const WITHIN_MS = 10_000;
+
+/** Where a peer with a key meets others, coming and going: nothing passes before both sides are proven. */
+export class Porch implements Seals {
+  readonly isOptional: boolean;
+  readonly inside: Server = createServer();
+  readonly #keyring: Keyring;
+  readonly #port: () => number | undefined;
+  readonly #proven = new WeakMap<Duplex, Proven>();
+  readonly #deadlines = new WeakMap<Duplex, NodeJS.Timeout>();
+  readonly #complaints = new Complaints();
+
+  /** @param port where we listen, if others are to add the address that they see us at */
+  constructor(keyring: Keyring, port: () => number | undefined) {
+    this.#keyring = keyring;
+    this.#port = port;
+    this.isOptional = keyring.config.insecure;
+    this.inside.on('upgrade', (_request, socket) => clearTimeout(this.#deadlines.get(socket)));
+  }
+
+  get #card(): Card {
+    const { name, cluster } = this.#keyring.config;
+    return { name, cluster: cluster.name, port: this.#port() };
+  }
+
+  provenOn(socket: Duplex): Proven | undefined {
+    return this.#proven.get(socket);
+  }
+
+  async call(url: string, signal: AbortSignal): Promise<TLSSocket | undefined> {
+    try {
+      const { socket, key } = await call(this.#keyring, { url, signal, card: this.#card });
+      this.#proven.set(socket, { key, url });
+      return socket;
+    } catch (error) {
+      const refused = toRumeurError(error).about?.['refused'];
+      if (this.isOptional && (refused === 'upgrade' || refused === 'stranger')) return undefined;
+      throw error;
+    }
+  }
+
+  async answer({ socket: plain }: IncomingMessage, from: string): Promise<boolean> {
+    const { credentials, config, invitations, around } = this.#keyring;
+    plain.write(`HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${TO_TLS}\r\n\r\n`);
+    const requestCert = config.tls.caFile !== undefined;
+    const secureContext = credentials.context;
+    const socket = new TLSSocket(plain, {
+      isServer: true,
+      secureContext,
+      requestCert,
+      rejectUnauthorized: false,
+    });
+    const deadline = setTimeout(() => socket.destroy(), WITHIN_MS);
+    this.#deadlines.set(socket, deadline);
+    socket.on('error', () => socket.destroy()).once('close', () => clearTimeout(deadline));
+    try {
+      await unlessEnded(socket, 'secure');
+      const reception = { redeem: invitations.redeem, buckets: config.buckets };
+      const met = await converse(this.#keyring, socket, this.#card, (side) => listen(side, reception));
+      this.#proven.set(socket, provenOf(met, from));
+      this.inside.emit('connection', socket);
+      return true;
+    } catch (thrown) {
+      // What it has sent is read to the end, or the refusal would be lost to a reset.
+      socket.end().resume();
+      const { message, hint } = toRumeurError(thrown);
+      const level = this.#complaints.level(from, message, performance.now());
+      around.onNote({
+        level,
+        event: 'proof-failed',
+        message: `no link with ${from}: ${message}`,
+        fields: { from, hint },
+      });
+      return false;
+    }
+  }
+}
+
+function provenOf({ key, card: { port } }: Met, from: string): Proven {
+  const host = from.replace(/^::ffff:/, '');
+  return { key, url: port === undefined ? null : `http://${isIPv6(host) ? `[${host}]` : host}:${port}` };
+}

@@ -1,0 +1,58 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type ConfigInput, type OpenOptions, Peer } from '../../src/index.js';
+import { keyFilesIn } from '../../src/peer/trust/key-files.js';
+import { eventually } from './eventually.js';
+
+/** Closed peers in this process, with real sockets and disks. One that is opened again under its name finds its key and data. */
+export class ClosedPeers {
+  readonly folder = mkdtempSync(join(tmpdir(), 'rumeur-closed-'));
+  readonly #peers: Peer[] = [];
+
+  async open(name: string, config: Partial<ConfigInput> = {}, options?: OpenOptions): Promise<Peer> {
+    const usual = {
+      port: 0,
+      closed: true,
+      log: { level: 'silent' },
+      gossip: { dialBackoffMs: [20, 200] },
+    } as const;
+    const peer = await Peer.open({ ...usual, name, dataDir: join(this.folder, name), ...config }, options);
+    this.#peers.push(peer);
+    return peer;
+  }
+
+  /** Resolves when the two are linked and in sync. */
+  async invited(name: string, by: Peer, config?: Partial<ConfigInput>): Promise<Peer> {
+    const peer = await this.open(name, config);
+    await peer.join((await by.invite()).line);
+    await linked(peer, by);
+    return peer;
+  }
+
+  read({ name }: Pick<Peer, 'name'>, file: keyof ReturnType<typeof keyFilesIn>): string {
+    return readFileSync(keyFilesIn(join(this.folder, name))[file], 'utf8').trim();
+  }
+
+  /** @returns its path */
+  write(name: string, text: string): string {
+    writeFileSync(join(this.folder, name), text);
+    return join(this.folder, name);
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#peers.map((peer) => peer.close()));
+    rmSync(this.folder, { recursive: true, force: true });
+  }
+}
+
+export const isLinked = (one: Peer, other: Peer): boolean =>
+  one.getPeers().some(({ id, state }) => id === other.id && state === 'connected');
+
+/** Each to each, and in sync. */
+export const linked = (...peers: Peer[]): Promise<unknown> =>
+  eventually(`${peers.map(({ name }) => name).join(', ')} are linked`, () =>
+    peers.every(
+      (one) => one.status().inSync && peers.every((other) => one === other || isLinked(one, other)),
+    ),
+  );
