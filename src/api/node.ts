@@ -136,7 +136,7 @@ export class PeerNode {
     const options: GuardedHttpServerOptions & SharedHttpServerOptions = {
       ...config,
       seals: enclosure?.seals,
-      secureContext: enclosure && (() => enclosure.keyring.credentials.context),
+      fence: enclosure?.perimeter,
       maxConnections: config.limits.links * 2 + config.limits.clients + SPARE_CONNECTIONS,
       onError: (error) => logger.error({ err: error }, error.message),
       onRefused: (from, { message, hint }) => {

@@ -167,6 +167,21 @@ const limits = section(
     links: whole(1, 1024, 'Most links to other peers at a time.').default(64),
     clients: whole(1, 1_000_000, 'Most Socket.IO clients at a time.').default(1000),
     watchesPerClient: whole(1, 1_000_000, 'Most watches of one client at a time.').default(1000),
+    connectionsPerAddress: whole(
+      1,
+      1_000_000,
+      'Of a closed peer: most connections from one address at a time; a named proxy has no such bound.',
+    ).default(256),
+    connectsPerSecond: whole(
+      1,
+      1_000_000,
+      'Of a closed peer: new connections from one address in a second, twice as many at once; further ones wait.',
+    ).default(100),
+    failuresPerSecond: whole(
+      1,
+      1_000_000,
+      'Of a closed peer: failed proofs and wrong tokens from one address in a second, 20 times as many at once; beyond it that address is slowed down.',
+    ).default(5),
     addresses: whole(1, 1024, 'Most peer addresses remembered.').default(512),
     pendingWrites: whole(
       1,

@@ -3,9 +3,17 @@ import { isLoopbackHost } from '../../data/base/addresses.js';
 import { DIGEST } from '../../data/trust/names.js';
 import { flag, path, section, text } from './fields.js';
 import type { Problem } from './problems.js';
+import { isIP } from 'node:net';
 
 const NAME = '1 to 64 characters, none of them a control character';
 const name = text(/^[^\p{Cc}]{1,64}$/u, NAME, 'Peers of different clusters refuse each other.');
+
+const RANGE = 'an IP address, or a range such as "10.0.0.0/8"';
+
+function isRange(range: string): boolean {
+  const [, address = '', bits = '1'] = /^([\da-f:.]+)(?:\/([1-9]\d*))?$/i.exec(range) ?? [];
+  return isIP(address) > 0 && Number(bits) <= (isIP(address) === 4 ? 32 : 128);
+}
 
 /** The fields of a config that say who is let in. */
 export const trustFields = {
@@ -28,7 +36,7 @@ export const trustFields = {
     .default('rumeur')
     .describe('The name of the cluster, or an object with the name and the file of its secret.'),
   closed: flag(
-    'Whether this peer has a key, links to members only and asks clients for a token. Default: with a host off loopback unless insecure, and with any of cluster.secretFile, trust and tls.',
+    'Whether this peer has a key, links to members only and asks clients for a token. Default: with a host off loopback unless insecure, and with any of cluster.secretFile, trust, proxies and tls.',
   ).optional(),
   insecure: flag(
     'Lets in whoever reaches the port, unencrypted. With closed it is the step between an open cluster and a closed one.',
@@ -39,6 +47,10 @@ export const trustFields = {
     })
     .default([])
     .describe('Fingerprints of peers that become members without an invitation.'),
+  proxies: z
+    .array(z.string({ error: RANGE }).refine(isRange, { error: RANGE }), { error: 'a list of IP addresses' })
+    .default([])
+    .describe('Addresses or ranges of the proxies whose X-Forwarded-For and X-Forwarded-Proto are believed.'),
   tls: section(
     {
       certFile: path(
@@ -65,9 +77,10 @@ export const clusterOf = ({ cluster }: Fields): Cluster =>
 
 /** What in a config makes sense only with a key. */
 function needOf(fields: Fields): string | undefined {
-  const { host, insecure, trust, tls } = fields;
+  const { host, insecure, trust, proxies, tls } = fields;
   if (clusterOf(fields).secretFile !== undefined) return 'cluster.secretFile';
   if (trust.length > 0) return 'trust';
+  if (proxies.length > 0) return 'proxies';
   if ((tls.certFile ?? tls.caFile) !== undefined) return 'tls';
   return isLoopbackHost(host) || insecure ? undefined : 'a host that others can reach, and without insecure';
 }

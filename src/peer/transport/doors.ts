@@ -10,12 +10,14 @@ import { toRumeurError, type ErrorBody, type RumeurError } from '../../data/base
 import type { Verdict } from './guard.js';
 import { PEERS_PATH, TO_TLS } from './paths.js';
 import type { Seals } from './seals.js';
+import type { Fence } from './fence.js';
 
 export interface DoorsOptions {
   /** Judges a request before anybody else sees it. */
   readonly judge: (request: IncomingMessage) => Verdict;
   /** In a closed cluster. */
   readonly seals?: Seals | undefined;
+  readonly fence?: Fence | undefined;
   /** An error that no caller waits for, as when the system runs out of file descriptors. For the log. */
   readonly onError?: ((error: RumeurError) => void) | undefined;
   /** A request was refused, by whom and why. For the log. */
@@ -77,7 +79,8 @@ export abstract class Doors {
   }
 
   protected request(request: IncomingMessage, response: ServerResponse): void {
-    if (this.options.seals && request.url === PEERS_PATH) return answerError(response, 426, NO_UPGRADE);
+    if (this.options.seals && request.url === PEERS_PATH)
+      return answerError(response.setHeader('connection', 'close'), 426, NO_UPGRADE);
     const refusal = this.#refusalOf(request);
     if (refusal) {
       response.setHeader('connection', 'close');
@@ -102,7 +105,7 @@ export abstract class Doors {
     const { seals } = this.options;
     // Past the guard: no page can ask for this, and a member may call us by any name.
     if (seals && request.url === PEERS_PATH && request.headers.upgrade === TO_TLS) {
-      void seals.answer(request, request.socket.remoteAddress ?? '?');
+      if (!seals.answer(request)) endUpgrade(socket, 429, TOO_OFTEN);
       return true;
     }
     if (ignoreOffer(server, request, socket, head)) return false;
@@ -127,7 +130,7 @@ export abstract class Doors {
   }
 
   #refusalOf(request: IncomingMessage): ErrorBody | undefined {
-    const verdict = this.options.judge(request);
+    const verdict = (this.options.fence ?? this.options).judge(request);
     if (verdict.ok) return undefined;
     const refusal = forbidden(verdict.reason, verdict.hint);
     this.options.onRefused?.(request.socket.remoteAddress ?? '?', refusal);
@@ -159,6 +162,12 @@ const NO_UPGRADE = forbidden(
   `its cluster is closed, and links begin with an upgrade to ${TO_TLS}`,
   'a new peer needs an invitation; a proxy has to forward the headers Upgrade and Connection',
 );
+
+const TOO_OFTEN: ErrorBody = {
+  code: 'RATE_LIMITED',
+  message: 'too many attempts from this address have failed',
+  hint: 'wait a few seconds',
+};
 
 const NOT_READY: ErrorBody = {
   code: 'PEER_UNREACHABLE',

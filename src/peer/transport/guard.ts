@@ -12,6 +12,8 @@ export interface GuardOptions {
   advertise?: string | undefined;
   /** Further host names; ports are ignored. */
   allowedHosts?: readonly string[];
+  /** Whether any name will do. Default: no. */
+  isAnyHost?: boolean;
   /** Further origins, `scheme://host[:port]`. An entry that is none, as `null` or `*`, matches nothing. */
   allowedOrigins?: readonly string[];
 }
@@ -54,7 +56,7 @@ export function createGuard(options: GuardOptions): Guard {
     if (host !== lastHost) {
       const name = hostName(host);
       if (name === undefined) return refuse(NO_HOST, BROWSERS_SEND_ONE);
-      if (!isLoopbackName(name) && !isAddress(name) && !hosts.has(name))
+      if (options.isAnyHost !== true && !isLoopbackName(name) && !isAddress(name) && !hosts.has(name))
         return refuse(`the host name ${name} is not one of this peer`, ALLOW_HOST);
       lastHost = host;
     }

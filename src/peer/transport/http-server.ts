@@ -5,8 +5,7 @@ import { type Address, Doors, type DoorsOptions } from './doors.js';
 import { createGuard, MAX_HEADERS, type GuardOptions } from './guard.js';
 import { listenError } from './listen-error.js';
 import { Silent } from './silent.js';
-import type { SecureContext } from 'node:tls';
-import { byFirstByte } from './first-byte.js';
+import type { Fence } from './fence.js';
 
 export interface GuardedHttpServerOptions extends GuardOptions, Omit<DoorsOptions, 'judge'> {
   /**
@@ -16,8 +15,6 @@ export interface GuardedHttpServerOptions extends GuardOptions, Omit<DoorsOption
   maxConnections?: number;
   /** How long open connections may take to end by themselves in `close`. Default 300. */
   closeGraceMs?: number;
-  /** With it the port speaks TLS too. Asked for each connection. */
-  secureContext?: (() => SecureContext) | undefined;
 }
 
 const HEADERS_TIMEOUT_MS = 10_000;
@@ -46,7 +43,7 @@ export class GuardedHttpServer extends Doors {
     });
     // Node leaves out the fields beyond without a word: one more than the guard takes, so that it notices.
     this.#server.maxHeadersCount = MAX_HEADERS + 1;
-    if (options.secureContext) this.#speakTls(options.secureContext);
+    if (options.fence) this.#putBehind(options.fence);
     else this.#server.on('connection', (socket) => this.#track(socket));
     this.#server.on('request', (request, response) => {
       this.#silent.forget(request.socket);
@@ -103,20 +100,21 @@ export class GuardedHttpServer extends Doors {
   }
 
   /** Gets between the server and its parser. A listener of our own would not do: only a server that listens keeps its time-outs. */
-  #speakTls(context: () => SecureContext): void {
+  #putBehind(fence: Fence): void {
     const parsers = this.#server.listeners('connection');
     const parse = (socket: Socket): void =>
       parsers.forEach((parser) => void parser.call(this.#server, socket));
     this.#server.removeAllListeners('connection').on('connection', (plain: Socket) => {
       if (this.#sockets.has(plain)) return parse(plain);
-      this.#track(plain);
-      byFirstByte(plain, context, (socket) => {
+      const mayStay = fence.receive(plain, (socket) => {
         if (socket !== plain) {
           this.#forget(plain);
           this.#track(socket);
         }
         parse(socket);
       });
+      if (mayStay) this.#track(plain);
+      else plain.destroy();
     });
   }
 

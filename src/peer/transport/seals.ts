@@ -11,7 +11,7 @@ export interface Seals {
   readonly inside: Server;
   /** @returns `undefined` where the other side is to be met as an open peer. @throws RumeurError */
   call(url: string, signal: AbortSignal): Promise<Socket | undefined>;
-  /** Takes over a connection that asks for the upgrade to TLS. @param from its address. @returns whether it is a member's */
-  answer(request: IncomingMessage, from: string): Promise<boolean>;
+  /** Takes over a connection that asks for the upgrade to TLS. @returns false where its address has failed too often */
+  answer(request: IncomingMessage): boolean;
   provenOn(socket: Duplex): Proven | undefined;
 }

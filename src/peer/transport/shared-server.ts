@@ -26,7 +26,7 @@ const SHARED = new WeakSet<Server>();
  */
 export class SharedHttpServer extends Doors {
   readonly #server: Server;
-  readonly #insecure: boolean;
+  readonly #isForOthers: boolean;
   /** What is to end with us. */
   readonly #underWay = new Set<ServerResponse | Duplex>();
   #leave: () => void = () => undefined;
@@ -40,14 +40,14 @@ export class SharedHttpServer extends Doors {
         options.insecure || isFromHere(server, socket) ? guard(rawHeaders) : FROM_AFAR,
     });
     this.#server = server;
-    this.#insecure = options.insecure;
+    this.#isForOthers = options.insecure || options.fence !== undefined;
   }
 
   get address(): Address | undefined {
     const address = this.#server.address();
     if (address === null || typeof address === 'string') return undefined;
     const { port, address: host } = address;
-    const isForUsAlone = !this.#insecure && isAnywhere(host);
+    const isForUsAlone = !this.#isForOthers && isAnywhere(host);
     return { scheme: schemeOf(this.#server), host: isForUsAlone ? '127.0.0.1' : host, port };
   }
 
@@ -130,5 +130,5 @@ const isFromHere = (server: Server, { localAddress = '' }: Socket): boolean =>
 const FROM_AFAR: Verdict = {
   ok: false,
   reason: 'it comes from another machine, and nobody has to log in',
-  hint: 'set "insecure": true in the config of the peer if everyone who reaches this server may read and write',
+  hint: 'set "closed": true in the config of the peer, or "insecure": true if everyone who reaches this server may read and write',
 };

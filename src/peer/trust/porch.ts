@@ -1,5 +1,5 @@
 import { createServer, type IncomingMessage, type Server } from 'node:http';
-import { isIPv6 } from 'node:net';
+import { isIPv6, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
 import { toRumeurError } from '../../data/base/errors.js';
@@ -11,6 +11,7 @@ import type { Seals } from '../transport/seals.js';
 import { call } from './call.js';
 import { converse, unlessEnded } from './channel.js';
 import type { Keyring } from './keyring.js';
+import type { Perimeter } from './perimeter.js';
 
 /** From the upgrade until a link is asked for, milliseconds. */
 const WITHIN_MS = 10_000;
@@ -20,14 +21,16 @@ export class Porch implements Seals {
   readonly isOptional: boolean;
   readonly inside: Server = createServer();
   readonly #keyring: Keyring;
+  readonly #perimeter: Perimeter;
   readonly #port: () => number | undefined;
   readonly #proven = new WeakMap<Duplex, Proven>();
   readonly #deadlines = new WeakMap<Duplex, NodeJS.Timeout>();
   readonly #complaints = new Complaints();
 
   /** @param port where we listen, if others are to add the address that they see us at */
-  constructor(keyring: Keyring, port: () => number | undefined) {
+  constructor(keyring: Keyring, perimeter: Perimeter, port: () => number | undefined) {
     this.#keyring = keyring;
+    this.#perimeter = perimeter;
     this.#port = port;
     this.isOptional = keyring.config.insecure;
     this.inside.on('upgrade', (_request, socket) => clearTimeout(this.#deadlines.get(socket)));
@@ -54,7 +57,15 @@ export class Porch implements Seals {
     }
   }
 
-  async answer({ socket: plain }: IncomingMessage, from: string): Promise<boolean> {
+  answer(request: IncomingMessage): boolean {
+    const { address } = this.#perimeter.visitorOf(request);
+    // Failed until it has gone well: else any number could be begun at once.
+    if (!this.#perimeter.manners.failed(address)) return false;
+    void this.#hear(request.socket, address);
+    return true;
+  }
+
+  async #hear(plain: Socket, from: string): Promise<void> {
     const { credentials, config, invitations, around } = this.#keyring;
     plain.write(`HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${TO_TLS}\r\n\r\n`);
     const requestCert = config.tls.caFile !== undefined;
@@ -74,7 +85,7 @@ export class Porch implements Seals {
       const met = await converse(this.#keyring, socket, this.#card, (side) => listen(side, reception));
       this.#proven.set(socket, provenOf(met, from));
       this.inside.emit('connection', socket);
-      return true;
+      this.#perimeter.manners.forgive(from);
     } catch (thrown) {
       // What it has sent is read to the end, or the refusal would be lost to a reset.
       socket.end().resume();
@@ -86,12 +97,10 @@ export class Porch implements Seals {
         message: `no link with ${from}: ${message}`,
         fields: { from, hint },
       });
-      return false;
     }
   }
 }
 
-function provenOf({ key, card: { port } }: Met, from: string): Proven {
-  const host = from.replace(/^::ffff:/, '');
+function provenOf({ key, card: { port } }: Met, host: string): Proven {
   return { key, url: port === undefined ? null : `http://${isIPv6(host) ? `[${host}]` : host}:${port}` };
 }

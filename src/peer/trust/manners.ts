@@ -1,0 +1,80 @@
+import ip from 'ipaddr.js';
+import { Allowance } from '../../data/base/allowance.js';
+import { RecentMap } from '../../data/base/recent-map.js';
+import type { Config } from '../config/config.js';
+
+/** A connection that would have to wait longer is closed instead, milliseconds. */
+const LONGEST_WAIT_MS = 2_000;
+
+/** Who is counted as one: an address of IPv4, or the /64 that every machine of IPv6 has for itself. */
+export function quarterOf(address: string): string {
+  if (!address.includes(':') || !ip.isValid(address)) return address;
+  const parsed = ip.process(address);
+  return 'parts' in parsed
+    ? parsed.parts
+        .slice(0, 4)
+        .map((part) => part.toString(16))
+        .join(':')
+    : parsed.toString();
+}
+
+interface Account {
+  readonly connects: Allowance;
+  readonly failures: Allowance;
+}
+
+type Limits = Pick<Config['limits'], 'connectionsPerAddress' | 'connectsPerSecond' | 'failuresPerSecond'>;
+
+/** What each address may cost before anybody knows who is there. Nothing is counted for all together: nobody waits for another's failures. */
+export class Manners {
+  readonly #limits: Limits;
+  readonly #accounts = new RecentMap<string, Account>(16_384);
+  readonly #open = new Map<string, number>();
+
+  constructor(limits: Limits) {
+    this.#limits = limits;
+  }
+
+  /** A connection has come. @returns how long it is left unread, in milliseconds, and `left` follows; `undefined`: it is closed */
+  came(address: string, now = performance.now()): number | undefined {
+    const quarter = quarterOf(address);
+    const open = this.#open.get(quarter) ?? 0;
+    const { connects, failures } = this.#accountOf(quarter, now);
+    const waitMs = Math.max(connects.readyAt(now), failures.readyAt(now)) - now;
+    if (open >= this.#limits.connectionsPerAddress || waitMs > LONGEST_WAIT_MS) return undefined;
+    connects.spend(now, 1);
+    this.#open.set(quarter, open + 1);
+    return waitMs;
+  }
+
+  left(address: string): void {
+    const quarter = quarterOf(address);
+    const open = (this.#open.get(quarter) ?? 1) - 1;
+    if (open > 0) this.#open.set(quarter, open);
+    else this.#open.delete(quarter);
+  }
+
+  /** Counts a failed attempt. @returns false, and does not count it, where the address has had too many: so it is over soon after they end */
+  failed(address: string, now = performance.now()): boolean {
+    const { failures } = this.#accountOf(quarterOf(address), now);
+    if (failures.readyAt(now) > now) return false;
+    failures.spend(now, 1);
+    return true;
+  }
+
+  /** What was counted beforehand has gone well. */
+  forgive(address: string, now = performance.now()): void {
+    this.#accountOf(quarterOf(address), now).failures.spend(now, -1);
+  }
+
+  #accountOf(quarter: string, now: number): Account {
+    const { connectsPerSecond, failuresPerSecond } = this.#limits;
+    const account = this.#accounts.get(quarter) ?? {
+      connects: new Allowance(now, { most: 2 * connectsPerSecond, perMs: connectsPerSecond / 1000 }),
+      // A whole mesh on one machine may prove itself at once.
+      failures: new Allowance(now, { most: 20 * failuresPerSecond, perMs: failuresPerSecond / 1000 }),
+    };
+    this.#accounts.set(quarter, account);
+    return account;
+  }
+}
