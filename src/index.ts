@@ -65,3 +65,4 @@ export type { AddressSource } from './wire/address-book.js';
 export type { ConfigInput } from './peer/config/config.js';
 
 export type { Invitation, InviteOptions, Joined } from './api/admission-types.js';
+export type { NewToken, TokenInfo, TokenOptions } from './api/token-types.js';

@@ -6,6 +6,11 @@ import { Keyring } from '../peer/trust/keyring.js';
 import { Porch } from '../peer/trust/porch.js';
 import { Admissions } from './admissions.js';
 import { Perimeter } from '../peer/trust/perimeter.js';
+import { Audit } from './access/audit.js';
+import { EventsUsher } from './access/events-usher.js';
+import { HttpReception } from './access/http-reception.js';
+import { Tokens } from './access/tokens.js';
+import { Warden } from './access/warden.js';
 
 /** What only a closed peer has. Others do not load it. */
 export interface Enclosure {
@@ -13,13 +18,24 @@ export interface Enclosure {
   readonly perimeter: Perimeter;
   readonly seals: Seals;
   readonly admissions: Admissions;
+  readonly tokens: Tokens;
+  readonly reception: HttpReception;
+  readonly usher: EventsUsher;
   close(): Promise<void>;
 }
 
 /** @throws RumeurError `CONFIG_INVALID`, `DISK_FULL`, `DISK_FAILED` */
 export async function openEnclosure(config: Config, place: Place, around: Surroundings): Promise<Enclosure> {
-  const keyring = await Keyring.open(config, around);
+  const audit = new Audit(config, around);
+  const keyring = await Keyring.open(config, {
+    ...around,
+    onNote: (note) => {
+      audit.noted(note);
+      around.onNote(note);
+    },
+  });
   const perimeter = new Perimeter(config, keyring.credentials);
+  const warden = new Warden(keyring, perimeter, audit);
   return {
     keyring,
     perimeter,
@@ -27,6 +43,12 @@ export async function openEnclosure(config: Config, place: Place, around: Surrou
       place.told === null && place.port > 0 ? place.port : undefined,
     ),
     admissions: new Admissions(keyring, place),
-    close: () => keyring.close(),
+    tokens: new Tokens(keyring),
+    reception: new HttpReception(warden),
+    usher: new EventsUsher(warden, config.limits.clients),
+    close: async () => {
+      warden.close();
+      await Promise.all([keyring.close(), audit.close()]);
+    },
   };
 }

@@ -36,6 +36,7 @@ import type { Invitation, InviteOptions, Joined } from './admission-types.js';
 import type { Enclosure } from './enclosure.js';
 import { isInSync } from './distance.js';
 import { refusedOn } from './shown.js';
+import type { TokenService } from './token-types.js';
 
 /** So long a snapshot waits for buckets with a leader to be whole, milliseconds. */
 const SNAPSHOT_WITHIN_MS = 250;
@@ -106,6 +107,10 @@ export class LocalService extends LedData implements PeerService {
     const joined = await this.#enclosed.admissions.join(line);
     await this.loop.ask({ kind: 'addPeer', url: joined.url });
     return joined;
+  }
+
+  tokens(): TokenService {
+    return this.#enclosed.tokens;
   }
 
   /** @throws `POLICY` */

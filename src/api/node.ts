@@ -96,10 +96,12 @@ export class PeerNode {
       ...config,
       meter,
       report,
+      reception: enclosure?.reception,
       fellows: steward?.urls,
       room: () => roomIn(config),
     });
     this.#events = attachEvents(http.mount('/socket.io/'), this.service, {
+      usher: enclosure?.usher,
       limits: config.limits,
       allowedOrigins: config.allowedOrigins,
       meter,

@@ -26,6 +26,7 @@ import type { TopicMessage } from './told.js';
 import { checkKey, checkString, decodeValue, encodeValue } from './values.js';
 import { WatchStream } from './watch-stream.js';
 import type { Invitation, InviteOptions, Joined } from './admission-types.js';
+import type { NewToken, TokenInfo, TokenOptions } from './token-types.js';
 
 /**
  * A peer in this process: it serves its port, gossips with the peers of its config and keeps its copy of the data.
@@ -127,6 +128,29 @@ export class Peer extends PeerData {
       checkString(line, 'an invitation');
       checkOptions(options, []);
       return this.#node.service.join(line);
+    });
+  }
+
+  /** Makes a token for clients, good at all members; several may have one name. @throws `POLICY` at an open peer, `ARGUMENT_INVALID` */
+  createToken(name: string, options: AbortOption & TokenOptions): Promise<NewToken> {
+    return this.#gate.attempt(options, () => {
+      checkString(name, 'the name of a token');
+      checkOptions(options, ['grants', 'ttlMs']);
+      return this.#node.service.tokens().create(name, options);
+    });
+  }
+
+  /** Those that are not revoked, expired ones too, the oldest first. @throws `POLICY` at an open peer */
+  tokens(): TokenInfo[] {
+    return this.#node.service.tokens().list();
+  }
+
+  /** Revokes all tokens of a name, or the one with this id, and ends their sessions. @throws `POLICY` at an open peer, `NOT_FOUND` */
+  revokeToken(nameOrId: string, options: AbortOption = NO_OPTIONS): Promise<{ count: number }> {
+    return this.#gate.attempt(options, () => {
+      checkString(nameOrId, 'the name or id of a token');
+      checkOptions(options, []);
+      return this.#node.service.tokens().revoke(nameOrId);
     });
   }
 

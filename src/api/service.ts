@@ -18,6 +18,7 @@ import type { ServiceLevels } from './service-levels.js';
 import type { Overview } from './survey/overview.js';
 import type { RowChange, Told, TopicMessage } from './told.js';
 import type { Invitation, InviteOptions, Joined } from './admission-types.js';
+import type { TokenService } from './token-types.js';
 
 export type * from './reads.js';
 
@@ -276,6 +277,8 @@ export interface PeerService extends DataService {
   invite(options: InviteOptions): Invitation;
   /** Spends an invitation, and links to who has made it. @throws `POLICY`, `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `PEER_REFUSED`, `CLOCK_DRIFT`, `CLUSTER_MISMATCH` */
   join(line: string): Promise<Joined>;
+  /** @throws `POLICY` at a peer that is not closed */
+  tokens(): TokenService;
   /**
    * Keeps a peer out, here or, where it is evicted, everywhere. @param peer its id, name or url
    * @throws `NOT_FOUND` for a peer that is not known, `ARGUMENT_INVALID` for a name that several have

@@ -192,6 +192,10 @@ export class FakeService implements PeerService {
     throw new RumeurError('POLICY', 'this peer is open');
   }
 
+  tokens(): never {
+    return this.invite();
+  }
+
   join(): never {
     return this.invite();
   }

@@ -3,7 +3,7 @@ import type { ErrorBody } from '../../data/base/errors.js';
 import { VERSION } from '../../peer/version.js';
 import { ARGUMENTS } from '../operations/argument-schemas.js';
 import { ANSWERS, change, peerName } from '../operations/answers.js';
-import { type Components, componentsOf, refTo } from '../operations/components.js';
+import { type Components, componentsOf, refTo, securitySchemes } from '../operations/components.js';
 import { type BucketOf, exampleCall } from '../operations/examples.js';
 import type { Signature } from '../operations/operation.js';
 import { OPTIONS, type Schema } from '../operations/options.js';
@@ -51,7 +51,7 @@ export interface AsyncApi {
   readonly servers: object;
   readonly channels: object;
   readonly operations: Readonly<Record<string, object>>;
-  readonly components: { readonly schemas: Components };
+  readonly components: { readonly schemas: Components; readonly securitySchemes: object };
 }
 
 const CHANNEL = '#/channels/peer';
@@ -92,10 +92,17 @@ export function asyncApi(url: string, bucketOf: BucketOf): AsyncApi {
       license: { name: 'MIT' },
     },
     defaultContentType: 'application/json',
-    servers: { peer: { host: new URL(url).host, pathname: '/socket.io', protocol: 'socket.io' } },
+    servers: {
+      peer: {
+        host: new URL(url).host,
+        pathname: '/socket.io',
+        protocol: 'socket.io',
+        security: [{ $ref: '#/components/securitySchemes/token' }],
+      },
+    },
     channels: { peer: { address: '/', description: 'the default namespace', messages } },
     operations,
-    components: { schemas: componentsOf(schemas, 'draft-7') },
+    components: { schemas: componentsOf(schemas, 'draft-7'), securitySchemes },
   };
 }
 

@@ -1,7 +1,9 @@
 import type { Server as HttpServer } from 'node:http';
 import { Server, type Socket } from 'socket.io';
-import type { RumeurError } from '../../data/base/errors.js';
+import { type RumeurError, toRumeurError } from '../../data/base/errors.js';
 import { Meter } from '../meter.js';
+import type { Pass } from '../operations/operation.js';
+import { FREE_PASS } from '../operations/pass.js';
 import type { PeerService } from '../service.js';
 import { ClientDecoder, ClientEncoder } from './codec.js';
 import { Connection, type Shared } from './connection.js';
@@ -9,6 +11,7 @@ import { Connections, within } from './connections.js';
 import { Door } from './door.js';
 import { DEFAULT_EVENT_LIMITS, type EventLimits, maxMessageBytes, overloaded } from './limits.js';
 import { Outboxes } from './outbox.js';
+import type { Usher } from './usher.js';
 
 const PATH = '/socket.io';
 
@@ -16,6 +19,8 @@ export interface EventsOptions {
   readonly limits: Omit<EventLimits, keyof typeof DEFAULT_EVENT_LIMITS> & Partial<EventLimits>;
   /** Other origins whose pages may connect; none by default. The guard of the HTTP server comes before. */
   readonly allowedOrigins?: readonly string[];
+  /** Of a closed peer. */
+  readonly usher?: Usher | undefined;
   /** Default: one that nobody reads. */
   readonly meter?: Meter;
   /** Told of errors that are no client's fault (`INTERNAL`), with the event that met them. */
@@ -42,7 +47,7 @@ export function attachEvents(
   options: EventsOptions,
 ): EventsServer {
   const limits = { ...DEFAULT_EVENT_LIMITS, ...options.limits };
-  const { report } = options;
+  const { report, usher } = options;
   const outboxes = new Outboxes(limits.unreadBytes, (bytes) =>
     report(overloaded(`a client that leaves ${bytes} bytes unread was cut off`, 'read them'), 'answers'),
   );
@@ -64,16 +69,17 @@ export function attachEvents(
       super(maxMessageBytes(limits));
     }
   }
-  const io: Server = new Server(httpServer, {
+  const io: Server = new Server(usher?.behind(httpServer) ?? httpServer, {
     path: PATH,
     parser: { Encoder: ClientEncoder, Decoder: BoundedDecoder },
     maxHttpBufferSize: maxMessageBytes(limits),
     perMessageDeflate: false,
     httpCompression: false,
-    allowRequest: (_request, answer) => answer(null, !shared.stopping && door.isOpen(io)),
+    allowRequest: (_request, answer) =>
+      answer(null, !shared.stopping && (usher !== undefined || door.isOpen(io))),
     ...(allowedOrigins.length === 0 ? {} : { cors: { origin: [...allowedOrigins] } }),
   });
-  welcome(io, shared);
+  welcome(io, shared, usher);
   const connections = new Connections(httpServer, io, PATH);
   return {
     get clients() {
@@ -89,16 +95,34 @@ export function attachEvents(
   };
 }
 
-function welcome(io: Server, shared: Shared): void {
-  io.engine.on('connection', (connection: Socket['conn']) => shared.door.knocks(connection));
+function welcome(io: Server, shared: Shared, usher: Usher | undefined): void {
+  const { door } = shared;
+  io.engine.on('connection', (connection: Socket['conn']) => {
+    door.knocks(connection);
+    usher?.knocks(connection);
+  });
+  const admit = (socket: Socket): Pass => {
+    if (usher) return usher.admit(socket, () => door.enter(socket.conn));
+    door.enter(socket.conn);
+    return FREE_PASS;
+  };
   io.use((socket, next) => {
-    const refusal = shared.door.enter(socket.conn);
-    if (refusal === undefined) next();
-    // What a client gets to see of an error are its message and its `data`.
-    else next(Object.assign(new Error(`${refusal.code}: ${refusal.message}`), { data: refusal.toBody() }));
+    try {
+      socket.data = admit(socket);
+    } catch (thrown) {
+      const refusal = toRumeurError(thrown);
+      // What a client gets to see of an error are its message and its `data`.
+      return next(
+        Object.assign(new Error(`${refusal.code}: ${refusal.message}`), { data: refusal.toBody() }),
+      );
+    }
+    next();
   });
   io.on('connection', (socket) => {
-    new Connection(socket, shared);
+    const pass = socket.data as Pass;
+    // Who has shown a token has said enough to keep his place.
+    if (pass.identity.name !== null) door.spoke(socket.conn);
+    new Connection(socket, pass, shared);
     // There is but one namespace: without it a connection is of no use, and takes a place.
     socket.on('disconnect', () => socket.conn.close());
   });

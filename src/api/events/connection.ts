@@ -5,7 +5,7 @@ import { MAX_WRITE_BYTES } from '../../peer/requests.js';
 import type { Meter } from '../meter.js';
 import type { PeerService, WriteOp, WriteResult } from '../service.js';
 import { parseCall } from './arguments.js';
-import type { Reply } from '../operations/operation.js';
+import type { Pass, Reply } from '../operations/operation.js';
 import type { Options } from '../operations/options.js';
 import type { Door } from './door.js';
 import { type EventLimits, hardBacklog, overloaded } from './limits.js';
@@ -35,6 +35,7 @@ type Ack = (body: object) => void;
 export class Connection implements Client {
   readonly service: PeerService;
   readonly limits: EventLimits;
+  readonly pass: Pass;
   readonly watches: Watches;
   readonly #shared: Shared;
   readonly #socket: Socket;
@@ -42,14 +43,15 @@ export class Connection implements Client {
   #requests = 0;
   #bytes = 0;
 
-  constructor(socket: Socket, shared: Shared) {
+  constructor(socket: Socket, pass: Pass, shared: Shared) {
+    this.pass = pass;
     this.service = shared.service;
     this.limits = shared.limits;
     this.#shared = shared;
     this.#socket = socket;
     const outbox = new Outbox(socket.conn, shared.outboxes);
     this.#outbox = outbox;
-    this.watches = new Watches(this.service, this.limits, {
+    this.watches = new Watches(this.service, pass, this.limits, {
       get backlog() {
         return outbox.size;
       },
@@ -98,9 +100,10 @@ export class Connection implements Client {
     const name = typeof event === 'string' ? event.slice(0, 64) : String(event);
     try {
       this.#admit();
+      this.pass.count();
       const spec = findEvent(event);
       const { args, options } = parseCall(spec, given);
-      const reply = this.#shared.meter.run(spec.name, () => spec.run(this, args, options));
+      const reply = this.#shared.meter.run(spec.name, () => this.pass.perform(spec, this, args, options));
       if (reply instanceof Promise) this.#await(reply, name, ack);
       else ack?.({ ok: true, ...reply });
     } catch (thrown) {
@@ -149,7 +152,7 @@ export class Connection implements Client {
   #errorBody(thrown: unknown, event: string): ErrorBody {
     const error = toRumeurError(thrown);
     if (error.code === 'INTERNAL') this.#shared.report(error, event);
-    return error.toBody();
+    return this.pass.told(error).toBody();
   }
 }
 

@@ -1,5 +1,4 @@
 import type { Server, Socket } from 'socket.io';
-import type { RumeurError } from '../../data/base/errors.js';
 import { Silent } from '../../peer/transport/silent.js';
 import { overloaded } from './limits.js';
 
@@ -35,11 +34,11 @@ export class Door {
     });
   }
 
-  /** Takes a place for a client; why not, when there is none. */
-  enter(connection: Connection): RumeurError | undefined {
+  /** Takes a place for a client. @throws `OVERLOADED` */
+  enter(connection: Connection): void {
     this.#outside.forget(connection);
     if (this.#taken >= this.#places && !makesRoom(this.#inside)) {
-      return overloaded(
+      throw overloaded(
         `this peer serves ${this.#places} clients, which is its limit`,
         'connect to another peer',
       );
@@ -47,7 +46,6 @@ export class Door {
     this.#taken++;
     this.#inside.came(connection);
     connection.once('close', () => this.#taken--);
-    return undefined;
   }
 
   /** It has asked for something: from now on its place is its own. */

@@ -47,6 +47,7 @@ const CONNECTED = [
     about:
       'tells each change from now on, or since a position, in events `change`, until the connection ends',
     access: 'read',
+    touches: 'range',
     run: watch,
   },
   {
@@ -55,6 +56,7 @@ const CONNECTED = [
     options: ['raw'],
     about: 'tells what is published to the topics that a pattern means, in events `message`',
     access: 'read',
+    touches: 'topics',
     run: subscribe,
   },
   {
@@ -63,9 +65,18 @@ const CONNECTED = [
     options: [],
     about: 'ends a subscription',
     access: 'read',
+    touches: 'own',
     run: unwatch,
   },
-  { name: 'unwatch', args: ['id'], options: [], about: 'ends a watch', access: 'read', run: unwatch },
+  {
+    name: 'unwatch',
+    args: ['id'],
+    options: [],
+    about: 'ends a watch',
+    access: 'read',
+    touches: 'own',
+    run: unwatch,
+  },
 ] as const satisfies readonly EventSpec[];
 
 export type ConnectedName = (typeof CONNECTED)[number]['name'];

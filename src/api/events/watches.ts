@@ -7,6 +7,7 @@ import type { RowChange, Told } from '../told.js';
 import { watchEnded } from '../watchers.js';
 import { contentOf } from '../operations/content.js';
 import { valueFor } from '../operations/json-text.js';
+import type { Pass } from '../operations/operation.js';
 import { type EventLimits, overloaded } from './limits.js';
 
 /** Between two looks whether a slow client has read, milliseconds. */
@@ -26,14 +27,16 @@ export interface Listener {
 /** The watches of one client. Each hears of each change once, also where their prefixes overlap. */
 export class Watches {
   readonly #service: PeerService;
+  readonly #pass: Pass;
   readonly #limits: EventLimits;
   readonly #listener: Listener;
   readonly #stops = new Map<string, () => void>();
   /** Of those whose changes come without a position. */
   readonly #bookmarks = new Map<string, Bookmark>();
 
-  constructor(service: PeerService, limits: EventLimits, listener: Listener) {
+  constructor(service: PeerService, pass: Pass, limits: EventLimits, listener: Listener) {
     this.#service = service;
+    this.#pass = pass;
     this.#limits = limits;
     this.#listener = listener;
   }
@@ -46,7 +49,7 @@ export class Watches {
         bucket,
         prefix,
         (change) => this.#deliver(id, change, raw),
-        (error) => this.#end(id, watchEnded(error).toBody()),
+        (error) => this.#end(id, this.#pass.told(watchEnded(error)).toBody()),
       ),
     );
     this.#bookmarks.set(begun, bookmark);
@@ -102,7 +105,10 @@ export class Watches {
     }
     // Unique for ever: a client that reconnects must not take the changes of a new watch for those of an old one.
     const id = nanoid();
-    this.#stops.set(id, begin(id));
+    this.#stops.set(
+      id,
+      this.#pass.watch(() => begin(id)),
+    );
     return id;
   }
 

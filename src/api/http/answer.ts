@@ -37,6 +37,7 @@ export function sendError(
   more: object = {},
   status = STATUSES[error.code],
 ): FastifyReply {
+  if (error.code === 'UNAUTHENTICATED') reply.header('www-authenticate', 'Bearer');
   if (error.retryable) reply.header('retry-after', '1');
   return sendJson(reply.code(status), { ...httpErrorOf(error), ...more });
 }
@@ -69,7 +70,7 @@ export function send(
   if (isMissing) return sendError(reply, NOT_FOUND, { key: subject });
   const list = LISTS[operation.name];
   const name = subjectNameOf(operation);
-  if (operation.access === 'read' && list === undefined) return sendJson(reply, value);
+  if (operation.http?.method === 'GET' && list === undefined) return sendJson(reply, value);
   // Filled step by step: to spread objects of so many shapes is slow.
   const body: Record<string, unknown> = list === undefined ? { success: true } : {};
   if (name !== undefined) body[name] = subject;

@@ -15,6 +15,7 @@ import { readAt } from '../leader/read-at.js';
 import { renderLine } from '../operations/json-text.js';
 import type { Caller, Operation } from '../operations/operation.js';
 import { listing, rangeIn } from '../operations/pages.js';
+import { FREE_PASS } from '../operations/pass.js';
 import type { Page, PeerService, Row, Soon } from '../service.js';
 import { soon } from '../soon.js';
 import { isStreamed, send, sendError, sendJson, type Subject } from './answer.js';
@@ -27,8 +28,9 @@ import { errorOf } from './errors.js';
 import { addProbes } from './health.js';
 import { addMetrics, type MetricsOptions } from './metrics.js';
 import { monitorStatus } from './monitor.js';
+import type { Reception } from './reception.js';
 import { Room } from './room.js';
-import { find, methodsAt, PATHS } from './routes.js';
+import { find, methodOf, methodsAt, pathOf, PATHS } from './routes.js';
 
 export interface HttpOptions extends MetricsOptions {
   /** What people call this peer. */
@@ -38,6 +40,8 @@ export interface HttpOptions extends MetricsOptions {
   readonly allowedOrigins: readonly string[];
   /** In a demo: the urls of all its peers, to which the console talks too. */
   readonly fellows?: readonly string[] | undefined;
+  /** Of a closed peer. */
+  readonly reception?: Reception | undefined;
   /** Told of errors that are no caller's fault. */
   readonly report: (error: RumeurError, operation: string) => void;
 }
@@ -47,22 +51,22 @@ const [ROWS_AT_ONCE, BYTES_AT_ONCE] = [1000, 2 ** 16];
 
 /** The HTTP API, made of the table of operations. */
 export async function openApp(service: PeerService, options: HttpOptions): Promise<RequestListener> {
-  const { limits, allowedOrigins, meter, report } = options;
+  const { limits, allowedOrigins, meter, report, reception } = options;
   const app: FastifyInstance = fastify({
     // A batch has some values of the greatest size.
     bodyLimit: 4 * limits.valueBytes + 2 ** 20,
     routerOptions: { maxParamLength: 2 ** 14 },
     frameworkErrors: (error, _request, reply) => void sendError(reply, errorOf(error)),
   });
-  const caller: Metered = {
+  const shared: Omit<Metered, 'pass'> = {
     service,
     limits,
     meter,
     write: (bucket, ops, safety) => service.write(bucket, ops, safety),
     underWay: (_bytes, write) => write(),
   };
-  const room = new Room();
-  app.decorate('room', room);
+  app.decorate('room', new Room());
+  app.decorate('passOf', (request: FastifyRequest) => (reception ? reception.passOf(request) : FREE_PASS));
   app.removeAllContentTypeParsers();
   app.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body));
   if (allowedOrigins.length > 0) {
@@ -73,21 +77,11 @@ export async function openApp(service: PeerService, options: HttpOptions): Promi
       exposedHeaders: ['etag', 'retry-after'],
     });
   }
-  const makeRoom: preParsingHookHandler = (request, reply, body, next) => {
-    const length = request.headers['content-length'];
-    if (length === undefined && request.headers['transfer-encoding'] !== undefined)
-      return next(
-        null,
-        pipeline(body, room.measured(reply.raw), () => undefined),
-      );
-    // What is larger than any body may be is refused as such.
-    if (Number(length ?? 0) <= (app.initialConfig.bodyLimit ?? 0)) room.take(reply.raw, Number(length ?? 0));
-    next(null, body);
-  };
+  reception?.guard(app, service);
   app.setErrorHandler((thrown, request, reply) => {
     const error = errorOf(thrown);
     if (error.code === 'INTERNAL') report(error, `${request.method} ${pathOf(request)}`);
-    return sendError(reply, error);
+    return sendError(reply, app.passOf(request).told(error));
   });
   app.setNotFoundHandler((request, reply) => notFound(request, reply));
   for (const { method, url } of PATHS)
@@ -95,7 +89,7 @@ export async function openApp(service: PeerService, options: HttpOptions): Promi
       method,
       url,
       preParsing: method === 'GET' ? [] : [makeRoom],
-      handler: (request, reply) => serve(caller, request, reply),
+      handler: (request, reply) => serve({ pass: app.passOf(request), ...shared }, request, reply),
     });
   app.get('/changes', (request, reply) => sendChanges(service, request, reply));
   app.get('/topics/*', (request, reply) => sendTopics(service, request, reply));
@@ -110,10 +104,18 @@ interface Metered extends Caller {
   readonly meter: MetricsOptions['meter'];
 }
 
-function pathOf({ raw: { url = '' } }: FastifyRequest): string {
-  const end = url.indexOf('?');
-  return end < 0 ? url : url.slice(0, end);
-}
+const makeRoom: preParsingHookHandler = (request, reply, body, next) => {
+  const { room, initialConfig } = request.server;
+  const length = request.headers['content-length'];
+  if (length === undefined && request.headers['transfer-encoding'] !== undefined)
+    return next(
+      null,
+      pipeline(body, room.measured(reply.raw), () => undefined),
+    );
+  // What is larger than any body may be is refused as such.
+  if (Number(length ?? 0) <= (initialConfig.bodyLimit ?? 0)) room.take(reply.raw, Number(length ?? 0));
+  next(null, body);
+};
 
 /**
  * Answers at once where the operation does. The framework gets neither a promise nor the reply, which looks like one: it would
@@ -128,17 +130,18 @@ function serve(caller: Metered, request: FastifyRequest, reply: FastifyReply): v
 }
 
 function answer(caller: Metered, request: FastifyRequest, reply: FastifyReply): Soon<unknown> {
-  const method = request.method === 'HEAD' ? 'GET' : request.method;
-  const found = find(method, pathOf(request));
+  const found = find(methodOf(request.method), pathOf(request));
   if (!found) return notFound(request, reply);
   const { operation } = found;
   const call = callOf(found, request as Asked, (bucket) => caller.service.policyOf(bucket));
   if (isStreamWanted(operation, request)) return stream(caller, reply, operation, call);
   if (operation.name === 'status')
-    return monitorStatus(caller.service, call.options.bucket).then((status) => void sendJson(reply, status));
+    return monitorStatus(caller, call.options.bucket).then((status) => void sendJson(reply, status));
   // First, as a bucket may be unknown: nobody would hear what becomes of something that has begun.
   const about = aboutOf(caller.service, operation, call);
-  const result = caller.meter.run(operation.name, () => operation.run(caller, call.args, call.options));
+  const result = caller.meter.run(operation.name, () =>
+    caller.pass.perform(operation, caller, call.args, call.options),
+  );
   return soon(result, (answered) => void send(request, reply, operation, about, answered));
 }
 

@@ -23,11 +23,18 @@ export function attachHttp(server: Server, service: PeerService, options: HttpOp
   const prepare = (): Promise<void> =>
     (opening ??= open().catch((thrown: unknown) => options.report(toRumeurError(thrown), 'http')));
   const files = new ConsoleFiles(options.fellows ?? [], options.report);
-  const turns = new Turns((request, response) => {
-    if (files.serve(request, response)) return;
+  const answer = (request: IncomingMessage, response: ServerResponse, isAdmitted = true): void => {
+    if (isAdmitted && files.serve(request, response)) return;
     if (handle) handle(request, response);
     else void prepare().then(() => (handle ? handle(request, response) : response.destroy()));
-  });
+  };
+  const { reception } = options;
+  const turns = new Turns(
+    reception
+      ? (request, response) =>
+          reception.receive(request, response, (isAdmitted) => answer(request, response, isAdmitted))
+      : answer,
+  );
   server.on('request', (request, response) => turns.take(request, response));
   return prepare;
 }

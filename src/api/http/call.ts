@@ -87,7 +87,7 @@ export const memberNameOf = (argument: ArgumentName): string | undefined =>
     : argument.match(/\w+/g)?.at(-1);
 
 /** What no path can carry, such as `..`, goes as a parameter. */
-function subjectOf(argument: string, { key }: Asked['query']): string {
+export function subjectOf(argument: string, { key }: Asked['query']): string {
   if (argument === '' && typeof key === 'string') return key;
   return argument.includes('%') ? decodeURIComponent(argument) : argument;
 }
@@ -107,7 +107,11 @@ export function optionsOf(
     // It is about the answer, see `send`.
     const isRaw = name === 'raw' && operation.name === 'entry';
     const option = name === 'w' ? 'waitFor' : name;
-    const value = valueOf((OPTIONS as Partial<typeof OPTIONS>)[option as OptionName]?.type, text);
+    // A grant has commas of its own.
+    const value =
+      option === 'grants'
+        ? [text].flat()
+        : valueOf((OPTIONS as Partial<typeof OPTIONS>)[option as OptionName]?.type, text);
     checkOption(isRaw ? ['raw'] : queryOptionsOf(operation), option, value, refusal);
     if (!isRaw) options[option] = value;
   }

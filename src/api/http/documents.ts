@@ -1,29 +1,36 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
+import { bucketsFor, seesCluster } from '../operations/pass.js';
 import type { PeerService } from '../service.js';
 import { sendJson } from './answer.js';
 
 /** What a peer tells of itself: to who comes by at `/`, to programs, and to people at `/docs`. @param name what people call it */
 export function addDocuments(app: FastifyInstance, service: PeerService, name: string): void {
-  const bucketOf = (policy: string): string => {
-    const buckets = Object.entries(service.buckets());
-    return buckets.find(([, bucket]) => bucket.policy === policy)?.[0] ?? policy;
-  };
+  const nameFor = (request: FastifyRequest): string =>
+    seesCluster(app.passOf(request)) ? name : '(withheld)';
+  const bucketFor =
+    (request: FastifyRequest) =>
+    (policy: string): string => {
+      const buckets = Object.entries(bucketsFor({ service, pass: app.passOf(request) }));
+      return buckets.find(([, bucket]) => bucket.policy === policy)?.[0] ?? policy;
+    };
   app.get('/', (request, reply) =>
-    reply.header('content-type', 'text/plain; charset=utf-8').send(greeting(name, urlOf(request))),
+    reply
+      .header('content-type', 'text/plain; charset=utf-8')
+      .send(greeting(nameFor(request), urlOf(request))),
   );
   // Of no use to most, and made of many schemas: loaded when somebody asks.
   app.get('/openapi.json', async (request, reply) =>
-    sendJson(reply, (await import('./openapi.js')).openApi(urlOf(request), bucketOf)),
+    sendJson(reply, (await import('./openapi.js')).openApi(urlOf(request), bucketFor(request))),
   );
   app.get('/asyncapi.json', async (request, reply) =>
-    sendJson(reply, (await import('../events/asyncapi.js')).asyncApi(urlOf(request), bucketOf)),
+    sendJson(reply, (await import('../events/asyncapi.js')).asyncApi(urlOf(request), bucketFor(request))),
   );
   app.get('/docs', async (request, reply) => {
     const { docsPage, POLICY } = await import('./docs/page.js');
     return reply
       .header('content-type', 'text/html; charset=utf-8')
       .header('content-security-policy', POLICY)
-      .send(docsPage(name, urlOf(request), bucketOf));
+      .send(docsPage(nameFor(request), urlOf(request), bucketFor(request)));
   });
 }
 

@@ -35,6 +35,7 @@ export const STATUSES: Readonly<Record<ErrorCode, number>> = {
   LOCKED: 423,
   LOCK_LOST: 410,
   TIMEOUT: 504,
+  UNAUTHENTICATED: 401,
   FORBIDDEN: 403,
   CONFIG_INVALID: 500,
   IN_USE: 503,

@@ -1,5 +1,6 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Health } from '../health-report.js';
+import { seesCluster } from '../operations/pass.js';
 import type { PeerService } from '../service.js';
 
 /** What each probe of an orchestrator asks about. */
@@ -23,9 +24,12 @@ function answer(
 ): FastifyReply {
   const isWell = checks.every((check) => health[check] === undefined);
   const isVerbose = !isWell || 'verbose' in (request.query as object);
+  const isTold = seesCluster(request.server.passOf(request));
   const lines = checks.map((check) => {
     const problem = health[check];
-    return problem === undefined ? `[+]${check} ok` : `[-]${check} failed: ${problem}`;
+    return problem === undefined
+      ? `[+]${check} ok`
+      : `[-]${check} failed: ${isTold ? problem : 'reason withheld'}`;
   });
   const text = isVerbose ? [...lines, `${name} check ${isWell ? 'passed' : 'failed'}`].join('\n') : 'ok';
   return reply

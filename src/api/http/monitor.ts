@@ -2,6 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { RumeurError } from '../../data/base/errors.js';
 import { DEFAULT_BUCKET } from '../../data/base/ids.js';
 import type { Role } from '../../data/leadership.js';
+import { ALL_KEYS } from '../../data/trust/grant.js';
+import type { Caller } from '../operations/operation.js';
 import type { PeerService, Status } from '../service.js';
 import { ofBucket } from '../status-bucket.js';
 
@@ -21,12 +23,13 @@ export interface MonitorStatus extends Status {
   readonly leaderId?: string | null;
   /** Live keys of all buckets; of sets, members. */
   readonly totalKeys: number;
-  /** The first 1,000 keys of the bucket that is named, else of `default`; none while it cannot be read. */
+  /** The first 1,000 keys of the bucket that is named, else of `default`; none while it cannot be read, or not by this caller. */
   readonly keys: readonly string[];
 }
 
-export async function monitorStatus(service: PeerService, bucket?: string): Promise<MonitorStatus> {
-  const keys = await keysOf(service, bucket ?? DEFAULT_BUCKET);
+export async function monitorStatus({ service, pass }: Caller, bucket?: string): Promise<MonitorStatus> {
+  const listed = bucket ?? DEFAULT_BUCKET;
+  const keys = pass.may('read', listed, ALL_KEYS) ? await keysOf(service, listed) : [];
   const status = ofBucket(service.status(), bucket);
   const buckets = Object.values(status.buckets);
   const led = [status.buckets[DEFAULT_BUCKET], ...buckets].find((one) => one?.leadership)?.leadership;

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { VERSION } from '../../peer/version.js';
 import { ARGUMENTS } from '../operations/argument-schemas.js';
 import { ANSWERS, change, held, row, siblings, status } from '../operations/answers.js';
-import { type Components, componentsOf, refTo } from '../operations/components.js';
+import { type Components, componentsOf, refTo, securitySchemes } from '../operations/components.js';
 import { type BucketOf, exampleOf, exampleOptions } from '../operations/examples.js';
 import type { Operation } from '../operations/operation.js';
 import { type OptionName, type Options, OPTIONS, type Schema } from '../operations/options.js';
@@ -54,7 +54,8 @@ export interface OpenApi {
   readonly servers: readonly object[];
   /** By path and by method in small letters. */
   readonly paths: Readonly<Record<string, Readonly<Record<string, DescribedRequest>>>>;
-  readonly components: { readonly schemas: Components };
+  readonly security: readonly object[];
+  readonly components: { readonly schemas: Components; readonly securitySchemes: object };
 }
 
 /** The API's description for other programs: OpenAPI 3.1, made of the table of operations. */
@@ -85,8 +86,10 @@ export function openApi(url: string, bucketOf: BucketOf): OpenApi {
   }
   paths['/changes'] = { get: FEED };
   paths['/topics/{pattern}'] = { get: SUBSCRIPTION };
-  const components = { schemas: componentsOf(answers, 'draft-2020-12') };
-  return { openapi: '3.1.0', info, servers: [{ url }], paths, components };
+  const components = { schemas: componentsOf(answers, 'draft-2020-12'), securitySchemes };
+  // None at an open peer, and for what is public.
+  const security = [{ token: [] }, {}];
+  return { openapi: '3.1.0', info, servers: [{ url }], paths, security, components };
 }
 
 const json = (schema: object): Content => ({ 'application/json': { schema } });
@@ -202,7 +205,7 @@ const answerName = ({ name }: Operation): string => `${name}Answer`;
 
 /** What an operation answers, in the form that `send` gives it. */
 function answerOf(operation: Operation): z.ZodType {
-  const { name, access } = operation;
+  const { name, http } = operation;
   if (name === 'status') return monitored;
   // What is missing is answered with 404.
   if (name === 'entry') return z.union([row.extend({ nodeRole }), siblings]);
@@ -211,7 +214,7 @@ function answerOf(operation: Operation): z.ZodType {
   const subject = called === undefined ? {} : { [called]: z.string() };
   const list = LISTS[name];
   if (list !== undefined) return z.strictObject({ ...subject, [list]: value, ...page });
-  if (access === 'read') return value;
+  if (http?.method === 'GET') return value;
   const done: Record<string, z.core.$ZodType> = { ...(value instanceof z.ZodObject ? value.shape : {}) };
   // Where something was found it was written, and has both.
   if ('found' in done) Object.assign(done, { dot: row.shape.dot, stamp: row.shape.stamp });
@@ -274,7 +277,7 @@ const TTL: Parameter = {
   name: 'ttl',
   in: 'query',
   description:
-    'how long the value is there, in seconds; without it, until it is replaced. Of a lock, how long it is held',
+    'how long the value is there, in seconds; without it, until it is replaced. Of a lock, an invitation or a token, how long it holds',
   schema: { type: 'number' },
 };
 

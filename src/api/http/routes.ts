@@ -1,3 +1,4 @@
+import type { FastifyRequest } from 'fastify';
 import type { Operation, Route } from '../operations/operation.js';
 import { OPERATIONS } from '../operations/table.js';
 
@@ -60,3 +61,10 @@ export function find(method: string, path: string): Found | undefined {
 /** The methods that a path takes. */
 export const methodsAt = (path: string): Method[] =>
   (['GET', 'PUT', 'POST', 'DELETE'] as const).filter((method) => find(method, path) !== undefined);
+
+export const methodOf = (asked: string): string => (asked === 'HEAD' ? 'GET' : asked);
+
+export function pathOf({ raw: { url = '' } }: FastifyRequest): string {
+  const end = url.indexOf('?');
+  return end < 0 ? url : url.slice(0, end);
+}

@@ -12,9 +12,12 @@ const QUIET_MS = 15_000;
 /** What a slow reader may leave waiting: there may be many. */
 const CAPACITY_MIB = 1;
 
+export const patternOf = ({ params }: FastifyRequest): string =>
+  (params as Readonly<Record<string, string>>)['*'] ?? '';
+
 /** `GET /topics/{pattern}`: what is published from now on, as server-sent events or NDJSON. */
 export function sendTopics(service: PeerService, request: FastifyRequest, reply: FastifyReply): FastifyReply {
-  const pattern = (request.params as Readonly<Record<string, string>>)['*'] ?? '';
+  const pattern = patternOf(request);
   checkKey(pattern);
   optionsOf({ name: 'topics', options: [] }, (request as Asked).query);
   const areEvents = areEventsWanted(request);

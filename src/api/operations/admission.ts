@@ -9,6 +9,7 @@ export const ADMISSION_OPERATIONS = [
     options: ['ttlMs', 'url'],
     about: 'makes a line by which one peer becomes a member: once, within ten minutes',
     access: 'administer',
+    touches: 'trust',
     http: { method: 'POST', path: '/invitations' },
     run: ({ service }, _args, options) => ({ value: service.invite(options) }),
   },
@@ -18,6 +19,7 @@ export const ADMISSION_OPERATIONS = [
     options: [],
     about: 'becomes a member of the cluster that has invited',
     access: 'administer',
+    touches: 'trust',
     http: { method: 'POST', path: '/join' },
     run: async ({ service }, [line]) => {
       checkString(line, 'an invitation');

@@ -259,6 +259,9 @@ const remains = z.strictObject({
   missing: z.array(z.string()),
 }) satisfies z.ZodType<Remains>;
 
+const granted = { grants: z.array(z.string()), expiresAt: z.number().nullable() };
+const tokenInfo = z.strictObject({ id: z.string(), name: z.string(), createdAt: z.number(), ...granted });
+
 /** What each operation answers, as `Reply`. */
 export const ANSWERS = {
   get: answer(value).extend({ found, context }),
@@ -278,7 +281,7 @@ export const ANSWERS = {
   sadd: answer(z.strictObject({ added: count })),
   srem: answer(z.strictObject({ removed: count })),
   smembers: page(z.string()),
-  buckets: answer(z.record(z.string(), bucketInfo)),
+  buckets: answer(z.record(z.string(), z.union([bucketInfo, z.strictObject({ policy })]))),
   explain: answer(explanation),
   addPeer: answer(z.null()),
   invite: answer(z.strictObject({ line: z.string(), expiresAt: z.number() })),
@@ -290,6 +293,10 @@ export const ANSWERS = {
       buckets: z.record(z.string(), z.unknown()),
     }),
   ),
+  createToken: answer(tokenInfo.extend({ token: z.string().describe('the secret, told this once') })),
+  tokens: answer(z.array(tokenInfo)),
+  revokeToken: answer(z.strictObject({ count })),
+  whoami: answer(z.strictObject({ name: z.string().nullable(), ...granted })),
   removePeer: answer(z.null()),
   getPeers: answer(z.array(peerInfo)),
   compare: answer(

@@ -96,7 +96,7 @@ export const ARGUMENTS = {
     type: 'string',
     minLength: 1,
     maxLength: MAX_LOCK_NAME_BYTES,
-    description: `of a lock: at most ${MAX_LOCK_NAME_BYTES} bytes of UTF-8`,
+    description: `of a lock: at most ${MAX_LOCK_NAME_BYTES} bytes of UTF-8; of a token: 40 characters`,
     examples: ['backup'],
   },
   topic: {

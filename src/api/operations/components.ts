@@ -22,3 +22,13 @@ export function componentsOf(
 }
 
 export const refTo = (id: string): { readonly $ref: string } => ({ $ref: `#/components/schemas/${id}` });
+
+/** OpenAPI and AsyncAPI say it alike. */
+export const securitySchemes = {
+  token: {
+    type: 'http',
+    scheme: 'bearer',
+    description:
+      'Only a closed peer asks for one, and `createToken` makes it. With Socket.IO also as `auth: { token }`.',
+  },
+};

@@ -1,12 +1,61 @@
+import type { RumeurError } from '../../data/base/errors.js';
+import type { Access, Keys } from '../../data/trust/grant.js';
 import type { BucketPolicy } from '../bucket-policy.js';
 import type { ValueLimits } from '../json.js';
 import type { PeerService, Soon, WriteOp, WriteResult } from '../service.js';
 import type { ArgumentName } from './argument-schemas.js';
 import type { OptionName, Options } from './options.js';
 
+/** What a call is about: `access/needs.ts` says which grants each takes. */
+export type Touched =
+  // Its first argument; `content` where a write tells of what stands under that key.
+  | ('key' | 'content' | 'pairs' | 'changes' | 'topic' | 'topics' | 'lock')
+  // What its options name.
+  | ('range' | 'ledBucket')
+  // How peers and buckets are, without keys; anything at all; who gets in.
+  | ('cluster' | 'everything' | 'trust')
+  // Only what is the caller's anyway.
+  | 'own';
+
+/** Something that has to be granted. */
+export interface Act {
+  readonly name: string;
+  readonly access: Access;
+  readonly touches: Touched;
+}
+
+/** What `whoami` answers. */
+export interface Identity {
+  /** Of the token; `null` without one. */
+  readonly name: string | null;
+  readonly grants: readonly string[];
+  readonly expiresAt: number | null;
+}
+
+/** Who a caller is, and what he may. */
+export interface Pass {
+  readonly identity: Identity;
+  /** The one place that decides, for every door. */
+  may(access: Access, bucket: string, keys: Keys): boolean;
+  /** One more request, whatever it is. @throws `RATE_LIMITED` */
+  count(): void;
+  /** How doors run an operation. @throws `UNAUTHENTICATED`, `FORBIDDEN` */
+  perform<C extends Caller>(
+    operation: Operation<C>,
+    caller: C,
+    args: readonly unknown[],
+    options: Options,
+  ): Soon<Reply>;
+  /** Begins a watch within his bound; both return the way to stop it. @throws `RATE_LIMITED` */
+  watch(begin: () => () => void): () => void;
+  /** An error is about to be answered. @returns as much of it as he may know */
+  told(error: RumeurError): RumeurError;
+}
+
 /** What an operation sees of who asks for it. */
 export interface Caller {
   readonly service: PeerService;
+  readonly pass: Pass;
   readonly limits: ValueLimits;
   /** One commit, within the bytes that one caller may have under way. @throws `OVERLOADED` and the service's */
   write(bucket: string, ops: readonly WriteOp[], options?: Options): Promise<WriteResult[]>;
@@ -44,11 +93,9 @@ export interface Route {
 }
 
 /** Something that a peer does for whoever asks, written once: the events, HTTP, the docs and help texts are made of it. */
-export interface Operation<C = Caller> extends Signature {
+export interface Operation<C = Caller> extends Signature, Act {
   /** What it does: a verb first, as in "writes a value". */
   readonly about: string;
-  /** What it may touch. */
-  readonly access: 'read' | 'write' | 'administer';
   /** The policy of the buckets that it is for, where it is not for all. */
   readonly policy?: BucketPolicy;
   readonly http?: Route;

@@ -54,6 +54,7 @@ export interface Options {
   readonly evict?: boolean;
   readonly peer?: string;
   readonly url?: string;
+  readonly grants?: readonly string[];
   readonly since?: string;
   readonly timeoutMs?: number;
   readonly once?: string;
@@ -114,13 +115,20 @@ export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
     minimum: 1,
     maximum: LONGEST_TTL_MS,
     description:
-      'how long the value is there, milliseconds; without it, until it is replaced. Of a lock or an invitation, how long it holds',
+      'how long the value is there, milliseconds; without it, until it is replaced. Of a lock, an invitation or a token, how long it holds',
   },
   evict: flag('the peer will not come back: no other peer lets it in, and no tombstone waits for it'),
   peer: text('the url, name or id of a peer'),
   url: text(
     'where this peer is reached by who is invited; default: what it advertises, else an address of its machine',
   ),
+  grants: {
+    type: 'array',
+    maxItems: 64,
+    items: { type: 'string', minLength: 1, maxLength: 255 },
+    description: 'what a token may do, such as `read,write carts:*`; over HTTP a parameter for each',
+    examples: [['read default:*']],
+  },
   since: {
     type: 'string',
     description:

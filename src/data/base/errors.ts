@@ -35,6 +35,7 @@ export const ERROR_CODES = [
   'LOCKED',
   'LOCK_LOST',
   'TIMEOUT',
+  'UNAUTHENTICATED',
   'FORBIDDEN',
   'CONFIG_INVALID',
   'IN_USE',
@@ -47,6 +48,7 @@ export type ErrorCode = (typeof ERROR_CODES)[number];
 /** What may go well when it is tried again later, as it is: nothing is wrong with what was asked. */
 const RETRYABLE: ReadonlySet<ErrorCode> = new Set([
   'OVERLOADED',
+  'RATE_LIMITED',
   'DISK_FULL',
   'DISK_FAILED',
   'IN_USE',
@@ -85,7 +87,7 @@ export class RumeurError extends Error {
     this.about = options.about;
   }
 
-  /** Whether the same may go well when it is tried again later: `OVERLOADED`, `DISK_FULL`, `DISK_FAILED`, `IN_USE`, `NOT_LEADER`, `BUSY`, `CATCHING_UP`. */
+  /** Whether the same may go well when it is tried again later: `OVERLOADED`, `RATE_LIMITED`, `DISK_FULL`, `DISK_FAILED`, `IN_USE`, `NOT_LEADER`, `BUSY`, `CATCHING_UP`. */
   get retryable(): boolean {
     return RETRYABLE.has(this.code);
   }

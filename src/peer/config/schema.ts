@@ -4,6 +4,7 @@ import { choice, flag, path, range, section, text, whole } from './fields.js';
 import { WHOLE_SENTENCE } from './problems.js';
 import { MAX_VOTERS } from '../../wire/limits.js';
 import { trustFields } from './trust.js';
+import { callerLimits } from './access.js';
 
 const STORAGES = ['disk', 'memory'] as const;
 const DURABILITIES = ['flushed', 'committed', 'memory'] as const;
@@ -182,6 +183,7 @@ const limits = section(
       1_000_000,
       'Of a closed peer: failed proofs and wrong tokens from one address in a second, 20 times as many at once; beyond it that address is slowed down.',
     ).default(5),
+    ...callerLimits,
     addresses: whole(1, 1024, 'Most peer addresses remembered.').default(512),
     pendingWrites: whole(
       1,

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { isLoopbackHost } from '../../data/base/addresses.js';
 import { DIGEST } from '../../data/trust/names.js';
+import { accessFields } from './access.js';
 import { flag, path, section, text } from './fields.js';
 import type { Problem } from './problems.js';
 import { isIP } from 'node:net';
@@ -36,7 +37,7 @@ export const trustFields = {
     .default('rumeur')
     .describe('The name of the cluster, or an object with the name and the file of its secret.'),
   closed: flag(
-    'Whether this peer has a key, links to members only and asks clients for a token. Default: with a host off loopback unless insecure, and with any of cluster.secretFile, trust, proxies and tls.',
+    'Whether this peer has a key, links to members only and asks clients for a token. Default: with a host off loopback unless insecure, and with any of cluster.secretFile, trust, proxies, public and tls.',
   ).optional(),
   insecure: flag(
     'Lets in whoever reaches the port, unencrypted. With closed it is the step between an open cluster and a closed one.',
@@ -63,6 +64,7 @@ export const trustFields = {
     },
     "Certificates of one's own. The files are read again every second.",
   ).prefault({}),
+  ...accessFields,
 };
 
 type Fields = z.output<z.ZodObject<typeof trustFields>> & { readonly host: string };
@@ -80,6 +82,7 @@ function needOf(fields: Fields): string | undefined {
   const { host, insecure, trust, proxies, tls } = fields;
   if (clusterOf(fields).secretFile !== undefined) return 'cluster.secretFile';
   if (trust.length > 0) return 'trust';
+  if (fields.public.length > 0) return 'public';
   if (proxies.length > 0) return 'proxies';
   if ((tls.certFile ?? tls.caFile) !== undefined) return 'tls';
   return isLoopbackHost(host) || insecure ? undefined : 'a host that others can reach, and without insecure';
