@@ -48,7 +48,8 @@ export class EventsUsher implements Usher {
       // Socket.IO would compress its client anew each time, in the threads that the disk needs.
       delete request.headers['accept-encoding'];
       inner.emit('request', request, response);
-      if (isKnown) request.on('data', ({ length }: Buffer | string) => visit.brings(length));
+      // A poll that is read to its end counts as given up.
+      if (isKnown && request.method === 'POST') request.on('data', ({ length }: Buffer | string) => visit.brings(length));
     });
   }
 

@@ -33,6 +33,8 @@ export class HttpReception implements Reception {
     const { account } = pass.holder;
     const received: Received = { pass };
     this.#received.set(request, received);
+    // Ours, beside the many that a stream has.
+    response.setMaxListeners(response.getMaxListeners() + 4);
     charge(account, request, response);
     // It is not booked, so that a debt is paid soon after a flood has ended.
     if ((account?.pauseMs ?? 0) > LONGEST_PAUSE_MS) {

@@ -92,14 +92,14 @@ export class Visit {
     look();
   }
 
-  /** With a last word. Nothing more is read: an orderly end would wait for who does not want one. */
+  /** An orderly end would wait for who does not want one. @param why the last word, after which nothing is read */
   end(why?: RumeurError): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    for (const websocket of this.#websockets) websocket.pause();
     // A stranger who polls has until its deadline to fetch why it is turned away.
     if (this.#client || this.#websockets.size > 0) setTimeout(() => this.cut(), PARTING_MS).unref();
     if (!why) return;
+    for (const websocket of this.#websockets) websocket.pause();
     this.#client?.emit('failed', { event: 'connect', error: why.toBody() });
     this.#client?.disconnect();
   }
