@@ -7,6 +7,7 @@ import type { Message } from '../src/wire/messages.js';
 import { type End, Links, type SimLink } from './links.js';
 import type { SimPeer } from './sim-peer.js';
 import type { World } from './world.js';
+import type { Proven } from '../src/wire/link.js';
 
 export interface NetworkOptions {
   /** The least and the longest one-way delay of a message, milliseconds: each link's direction gets a range of its own. */
@@ -41,6 +42,8 @@ export class Network {
   /** Connections between these and all others break. */
   #half: ReadonlySet<SimPeer> | undefined;
   tamper: Tamper | undefined;
+  /** What comes before a link of a closed cluster. @returns what each has proven; `undefined` where one has refused the other */
+  gate: ((from: SimPeer, to: SimPeer) => ((peer: SimPeer) => Proven) | undefined) | undefined;
   /** Messages sent so far, by type. */
   readonly sent = new Map<string, number>();
   /** Their bytes, by type. */
@@ -75,10 +78,25 @@ export class Network {
   }
 
   #open(from: SimPeer, to: SimPeer, url: string): void {
+    const proofOf = this.gate?.(from, to);
+    if (this.gate && !proofOf) return from.take({ kind: 'dialFailed', url, reason: 'no member' });
     const ends = [this.#end(from), this.#end(to)] as const;
     this.#links.add({ ends });
-    from.take({ kind: 'linkOpened', link: ends[0].link, direction: 'out', remote: url, url });
-    to.take({ kind: 'linkOpened', link: ends[1].link, direction: 'in', remote: from.url });
+    from.take({
+      kind: 'linkOpened',
+      link: ends[0].link,
+      direction: 'out',
+      remote: url,
+      url,
+      proven: proofOf?.(to),
+    });
+    to.take({
+      kind: 'linkOpened',
+      link: ends[1].link,
+      direction: 'in',
+      remote: from.url,
+      proven: proofOf?.(from),
+    });
   }
 
   #end(peer: SimPeer): End {

@@ -171,7 +171,8 @@ function* judge(
 function* admit({ register, card: { cluster } }: Side, met: Met, url?: string): Talk {
   const { key, by, card: theirs } = met;
   if (cluster !== null && (theirs.cluster ?? cluster) !== cluster) return yield* refuse('cluster');
-  if (by !== 'record' && !register.standing.isMember(key))
+  // An invitation counts whatever is known: it is also what joins again the parts that an eviction has left apart.
+  if (by === 'invitation' || (by !== 'record' && !register.standing.isMember(key)))
     register.declare({ kind: 'admit', subject: key, name: theirs.name, url });
   // An eviction may have come while the two talked.
   return register.standing.isMember(key) ? met : yield* refuse('evicted');

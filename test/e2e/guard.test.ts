@@ -119,12 +119,17 @@ describe.each(DOORS)('%s', (_what, method, path, upgrade, honest) => {
 
 describe('a host off loopback', () => {
   test.each(['0.0.0.0', '::', '192.168.1.7', 'shop.example'])(
-    '%s refuses to start without insecure',
+    '%s refuses to start open without insecure',
     async (offLoopback) => {
-      const peer = cluster.configure('open', { port: 0, host: offLoopback, storage: 'memory' });
+      const peer = cluster.configure('open', {
+        port: 0,
+        host: offLoopback,
+        closed: false,
+        storage: 'memory',
+      });
       const { code, stdout, stderr } = await peer.cli('start');
       expect({ code, stdout }).toEqual({ code: 2, stdout: '' });
-      expect(stderr).toContain(`host: found "${offLoopback}"`);
+      expect(stderr).toContain('expected true with a host that others can reach');
       expect(stderr).toContain('"insecure": true');
     },
   );

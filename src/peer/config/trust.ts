@@ -91,7 +91,11 @@ export function trustProblems(fields: Fields): Problem[] {
   const problems: Problem[] = [];
   const need = needOf(fields);
   if (fields.closed === false && need !== undefined)
-    problems.push({ path: ['closed'], text: `found false, expected true with ${need}` });
+    problems.push({
+      path: ['closed'],
+      text: `found false, expected true with ${need}`,
+      hint: 'leave it out; set "insecure": true if everyone who reaches the port may read and write',
+    });
   if ((fields.tls.certFile === undefined) !== (fields.tls.keyFile === undefined))
     problems.push({ path: ['tls'], text: 'found one of certFile and keyFile, expected both' });
   return problems;

@@ -91,7 +91,8 @@ export class Door {
     const standing = this.#core.options.register?.standing;
     if (!standing) return undefined;
     if (proven) return standing.isMember(proven.key) ? undefined : EVICTED;
-    return hello && standing.isMember(standing.keyOf(hello.peer) ?? '') ? TO_BE_PROVEN : undefined;
+    // A guess by the name: a wrong one costs a dial.
+    return hello && [...standing.members.values()].includes(hello.name) ? TO_BE_PROVEN : undefined;
   }
 
   /** What people have to put right in one of the two configs. */

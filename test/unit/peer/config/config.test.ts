@@ -30,7 +30,11 @@ describe('defaults', () => {
       dataDir: '.rumeur/peer-3001',
       storage: 'disk',
       durability: 'flushed',
-      cluster: 'rumeur',
+      cluster: { name: 'rumeur' },
+      closed: false,
+      trust: [],
+      proxies: [],
+      tls: {},
       buckets: { default: { policy: 'lww' } },
       gossip: {
         discovery: true,
@@ -53,6 +57,9 @@ describe('defaults', () => {
         valueDepth: 256,
         links: 64,
         clients: 1000,
+        connectionsPerAddress: 256,
+        connectsPerSecond: 100,
+        failuresPerSecond: 5,
         watchesPerClient: 1000,
         addresses: 512,
         pendingWrites: 10000,
@@ -89,6 +96,18 @@ describe('defaults', () => {
     expect(parseConfig({ port: 0 }).name).toBe('peer');
   });
 
+  test.each([
+    [{ host: '0.0.0.0' }, true],
+    [{ host: 'shop.example' }, true],
+    [{ host: '::', insecure: true }, false],
+    [{ insecure: true, cluster: { secretFile: 's' } }, true],
+    [{ proxies: ['::1'] }, true],
+    [{ tls: { caFile: 'ca' } }, true],
+  ])('with %j a peer is closed: %s', (fields, closed) => {
+    const config = parseConfig({ port: 1, ...fields });
+    expect([config.closed, parseConfig(config)]).toEqual([closed, config]);
+  });
+
   test('$schema is allowed, and a host off loopback with insecure', () => {
     expect(parseConfig({ $schema: './s.json', port: 1, host: '0.0.0.0', insecure: true }).host).toBe(
       '0.0.0.0',
@@ -111,7 +130,11 @@ const WRONG: readonly [string, unknown, string, RegExp][] = [
   ['port', null, 'port', /found null/],
   ['host', 7, 'host', /a host name/],
   ['host', 'http://localhost', 'host', /without scheme/],
-  ['host', '0.0.0.0', 'host', /others can reach/],
+  ['trust', ['abc'], 'trust[0]', /a fingerprint/],
+  ['proxies', ['0.0.0.0/0'], 'proxies[0]', /an IP address, or a range/],
+  ['tls', { certFile: 'a' }, 'tls', /expected both/],
+  ['cluster', { secretfile: 'a' }, 'cluster.secretfile', /did you mean secretFile/],
+  ['buckets', { 'rumeur-trust': {} }, 'buckets.rumeur-trust', /no bucket can have/],
   ['advertise', 'ftp://x:1', 'advertise', /ftp/],
   ['advertise', 5, 'advertise', /found 5, expected a URL/],
   ['peers', 'localhost:1', 'peers', /expected a list/],
@@ -198,11 +221,11 @@ describe('each field wrong', () => {
     expect(storage.message).toBe(
       'c.json: durability: found "flushed", expected "memory" with storage "memory"',
     );
-    expect(problemWith({ port: 1, host: '0.0.0.0' }).hint).toMatch(/"insecure": true/);
+    expect(problemWith({ port: 1, host: '0.0.0.0', closed: false }).hint).toMatch(/"insecure": true/);
   });
 
   test('all problems at once, one a line', () => {
-    const { message } = problemWith({ port: 'x', gosip: 1, host: '::', limits: { links: 0 } });
+    const { message } = problemWith({ port: 'x', gosip: 1, host: '[::]', limits: { links: 0 } });
     const [first, ...lines] = message.split('\n');
     expect(first).toBe('c.json: 4 problems');
     expect(lines.map((line) => line.split(': ')[0]).sort()).toEqual([

@@ -68,8 +68,15 @@ describe('a config from the environment alone', () => {
     expect(told).toContain('NODE_ID: found "a b"');
     expect(told).toContain('RUMEUR_PEERS[1]: "shop" is no address');
     expect(told).toContain('RUMEUR_GOSSIP_LAZY_MS: found "5s"');
-    const open = refusalOf(() => configFromEnv({ PORT: '1', RUMEUR_HOST: '0.0.0.0' }));
-    expect(open).toMatch(/RUMEUR_HOST: found "0.0.0.0", which others can reach.* set RUMEUR_INSECURE=true/);
+    const open = refusalOf(() =>
+      configFromEnv({ PORT: '1', RUMEUR_HOST: '0.0.0.0', RUMEUR_CLOSED: 'false' }),
+    );
+    expect(open).toMatch(/RUMEUR_CLOSED: found false.* others can reach.* set RUMEUR_INSECURE=true/);
+  });
+
+  test('names the cluster and the file of its secret', () => {
+    const { cluster } = configFromEnv({ PORT: '1', RUMEUR_CLUSTER: '7', RUMEUR_CLUSTER_SECRET_FILE: 's' });
+    expect(cluster).toEqual({ name: '7', secretFile: 's' });
   });
 
   test('is not confused by what Kubernetes says of a service with our name', () => {

@@ -1,0 +1,161 @@
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { connect } from 'node:tls';
+import type { ConfigInput, Peer } from '../../../src/index.js';
+import { loadConfig } from '../../../src/peer/load-config.js';
+import { call } from '../../../src/peer/trust/call.js';
+import { Keyring } from '../../../src/peer/trust/keyring.js';
+import { Authority } from '../../tools/authority.js';
+import { ClosedPeers, linked } from '../../tools/closed-peers.js';
+import { eventually } from '../../tools/eventually.js';
+import { RawPeer } from '../../tools/raw-peer.js';
+
+let peers: ClosedPeers;
+beforeEach(() => void (peers = new ClosedPeers()));
+afterEach(() => peers.close());
+
+const newSecret = (): string => randomBytes(32).toString('base64');
+
+/** Writes without a pause while something is done; each must get to so many disks. @returns how many */
+async function underLoad(at: readonly Peer[], waitFor: number, act: () => Promise<unknown>): Promise<number> {
+  const done = new AbortController();
+  let count = 0;
+  const writers = at.map(async (peer) => {
+    while (!done.signal.aborted) await peer.set(newSecret(), ++count, { waitFor });
+  });
+  await Promise.all([act().finally(() => done.abort()), ...writers]);
+  return count;
+}
+
+async function isCertifiedBy(ca: string, { port }: Peer): Promise<boolean> {
+  const socket = connect({ port, host: '127.0.0.1', ca });
+  await once(socket, 'secureConnect');
+  return socket.destroy().authorized;
+}
+
+/** A new key knocks. @returns what it lets the peer in by */
+async function knock({ url }: Peer, config: Partial<ConfigInput>): Promise<string> {
+  const dataDir = join(peers.folder, randomBytes(8).toString('hex'));
+  const keyring = await Keyring.open(await loadConfig({ port: 0, dataDir, ...config }), {
+    clock: Date.now,
+    onNote: () => undefined,
+  });
+  try {
+    const { socket, by } = await call(keyring, {
+      url,
+      signal: AbortSignal.timeout(20_000),
+      card: { name: 'new', cluster: 'rumeur' },
+    });
+    socket.destroy();
+    return by;
+  } finally {
+    await keyring.close();
+  }
+}
+
+const withSecret = (name: string, secret: string) => ({
+  cluster: { secretFile: peers.write(`${name}.secret`, secret) },
+});
+const withTls = (name: string, { cert, key }: ReturnType<Authority['issue']>, ca: string) => ({
+  tls: {
+    certFile: peers.write(`${name}.crt`, cert),
+    keyFile: peers.write(`${name}.key`, key),
+    caFile: peers.write(`${name}.ca`, ca),
+  },
+});
+
+test('certificates, CA and secret change at five peers under load: no write fails, and the old ones admit nobody', async () => {
+  const [old, next] = [new Authority(peers.folder, 'old'), new Authority(peers.folder, 'next')];
+  const [former, secret] = [newSecret(), newSecret()];
+  const files = (name: string, ca: Authority, text: string) => ({
+    ...withSecret(name, text),
+    ...withTls(name, ca.issue(), ca.cert),
+  });
+  const a = await peers.open('a', files('a', old, former));
+  const five = [a];
+  for (const name of 'bcde')
+    five.push(await peers.open(name, { ...files(name, old, former), peers: [a.url] }));
+  await linked(...five);
+  const count = await underLoad(five, 5, async () => {
+    for (const { name } of five) files(name, next, secret);
+    for (const peer of five)
+      await eventually('it has the new one', () => isCertifiedBy(next.cert, peer), { everyMs: 100 });
+  });
+  expect(five.map((peer) => peer.status().buckets['default']?.keys)).toEqual(five.map(() => count));
+  const stranger = 'refused there: the two are not members';
+  await expect(knock(a, withSecret('x', former))).rejects.toThrow(stranger);
+  await expect(knock(a, withTls('x', old.issue(), next.cert))).rejects.toThrow(stranger);
+  await expect(knock(a, withTls('x', next.issue(31), next.cert))).rejects.toThrow(stranger);
+  await expect(knock(a, withTls('x', next.issue(), old.cert))).rejects.toThrow('refused here');
+  expect(await knock(a, withSecret('x', `${former}\n${secret}\n`))).toBe('secret');
+  expect(await knock(a, withTls('x', next.issue(), next.cert))).toBe('config');
+  // A member that has missed all of it.
+  await five.pop()?.close();
+  await linked(...five, await peers.open('e', { ...files('e', old, former), peers: [a.url] }));
+}, 60_000);
+
+test('a peer renews its own certificate while it runs, with the same key', async () => {
+  let lead = -700 * 86_400_000;
+  const a = await peers.open('a', {}, { clock: () => Date.now() + lead });
+  const { fingerprint, certificateExpiresAt } = a.status();
+  lead = 0;
+  await eventually('it is renewed', () => a.status().certificateExpiresAt !== certificateExpiresAt);
+  expect([await isCertifiedBy(peers.read(a, 'certificate'), a), a.status().fingerprint]).toEqual([
+    true,
+    fingerprint,
+  ]);
+});
+
+test.each([
+  ['a secret that can be guessed', () => withSecret('x', 'hunter2'), 'at least 32 random characters'],
+  ['an empty CA', () => ({ tls: { caFile: peers.write('ca', '') } }), 'the files of tls cannot be used'],
+  ['a file that is not there', () => ({ cluster: { secretFile: 'nowhere' } }), 'cannot read'],
+])('no peer starts with %s', async (_what, config, text) => {
+  await expect(peers.open('a', config())).rejects.toThrow(text);
+});
+
+test('an open cluster is closed peer by peer, and each write reaches all that run', async () => {
+  const open = { closed: undefined, insecure: true };
+  const first = await peers.open('a', open);
+  let three = [
+    first,
+    ...(await Promise.all(['b', 'c'].map((name) => peers.open(name, { ...open, peers: [first.url] })))),
+  ];
+  await linked(...three);
+  const [urls, secret] = [three.map(({ url }) => url), withSecret('all', newSecret())];
+  let count = 0;
+  for (const insecure of [true, false]) {
+    for (const peer of [...three]) {
+      const others = three.filter((other) => other !== peer);
+      count += await underLoad(others, 2, async () => {
+        await peer.close();
+        three = [
+          ...others,
+          await peers.open(peer.name, { ...secret, insecure, port: peer.port, peers: urls }),
+        ];
+      });
+      await linked(...three);
+    }
+    expect(three.flatMap((peer) => peer.getPeers().map(({ fingerprint }) => fingerprint?.length))).toEqual(
+      Array(6).fill(43),
+    );
+  }
+  await eventually('all have all', () =>
+    three.every((peer) => peer.status().buckets['default']?.keys === count),
+  );
+  await expect(RawPeer.dial(first.url)).rejects.toThrow('426');
+}, 60_000);
+
+test('a link from when two were open gives way to an encrypted one when one invites the other', async () => {
+  const a = await peers.open('a', { insecure: true });
+  const b = await peers.open('b', { insecure: true, peers: [a.url] });
+  await linked(a, b);
+  await b.join((await a.invite()).line);
+  await eventually(
+    'it is encrypted',
+    () => a.getPeers().some(({ state, fingerprint }) => state === 'connected' && fingerprint),
+    { withinMs: 8000 },
+  );
+});

@@ -1,0 +1,55 @@
+import type { SimPeer } from '../../../simulator/sim-peer.js';
+import { urlOf, World } from '../../../simulator/world.js';
+import { assert } from '../../../src/data/base/assert.js';
+import { RumeurError } from '../../../src/data/base/errors.js';
+import type { Register } from '../../../src/data/trust/register.js';
+import type { Statement } from '../../../src/data/trust/statement.js';
+import { dial, listen } from '../../../src/wire/handshake.js';
+import { meet, RECEPTION, registerOf, sideOf } from './meeting.js';
+
+export function registerAt({ options }: SimPeer): Register {
+  assert(options.settings.register !== undefined, 'all peers here are closed');
+  return options.settings.register;
+}
+
+export const keyOf = (peer: SimPeer): string => registerAt(peer).self;
+
+/** Every link begins with the real handshake; and after no step of any peer there is one to who is no member in its eyes. */
+export class ClosedWorld extends World {
+  constructor(seed: number) {
+    super(seed, { network: { duplicates: 0.05, lost: { push: 0.05 } } });
+    this.network.gate = (from, to) => {
+      try {
+        meet(dial(sideOf(registerAt(from))), listen(sideOf(registerAt(to)), RECEPTION));
+        return (peer) => ({ key: keyOf(peer), url: null });
+      } catch (error) {
+        if (error instanceof RumeurError && error.code === 'PEER_REFUSED') return undefined;
+        throw error;
+      }
+    };
+    this.observer.handled = (peer) => {
+      for (const { proven, closing } of peer.replica.core.links.values())
+        assert(closing || registerAt(peer).standing.isMember(proven?.key ?? ''), 'links are to members');
+    };
+  }
+
+  /** A new peer, which joins before its first start. */
+  admit(by?: SimPeer): SimPeer {
+    const register = registerOf(`${this.seed} ${urlOf(this.peers.length)}`);
+    if (by) {
+      const invited = { url: by.url, key: keyOf(by), secret: 'invited', maxClockDriftMs: 0 };
+      meet(dial(sideOf(register), invited), listen(sideOf(registerAt(by)), RECEPTION));
+      by.take({ kind: 'wake' });
+    }
+    return this.addPeer({ settings: { register, deltaChunkBytes: 1000 } });
+  }
+
+  declare(at: SimPeer, statement: Statement): void {
+    registerAt(at).declare(statement);
+    at.take({ kind: 'wake' });
+  }
+
+  pass(ms: number): void {
+    this.run(this.now + ms);
+  }
+}

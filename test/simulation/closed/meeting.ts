@@ -1,0 +1,43 @@
+import { digestOf } from '../../../src/data/trust/names.js';
+import { Register } from '../../../src/data/trust/register.js';
+import type { Reception, Side, Talk } from '../../../src/wire/handshake.js';
+
+/** With signatures that anybody could make and nobody here does: those of ECDSA draw chance, and a seed is to give one run. */
+export function registerOf(name: string, kept: readonly string[] = []): Register {
+  const publicKey = digestOf(name);
+  const sign = (text: string): string => digestOf(publicKey + text);
+  return new Register(
+    { publicKey, sign, verify: (key, text, signature) => signature === digestOf(key + text) },
+    kept,
+  );
+}
+
+export const sideOf = (register: Register, changes: Partial<Side> = {}): Side => ({
+  register,
+  binding: 'one channel',
+  clock: 0,
+  card: { name: 'peer', cluster: 'simulated' },
+  macs: () => [],
+  trusts: () => false,
+  ...changes,
+});
+
+export const RECEPTION: Reception = {
+  redeem: (secret) => (secret === 'invited' ? undefined : 'uninvited'),
+  buckets: {},
+};
+
+/** Holds a handshake to its end. @param said gets the lines of each side. @throws the first refusal */
+export function meet(dialer: Talk, listener: Talk, said: readonly [string[], string[]] = [[], []]): void {
+  const sides = [
+    { talk: dialer, step: dialer.next(), says: said[0], hears: said[1], heard: 0 },
+    { talk: listener, step: listener.next(), says: said[1], hears: said[0], heard: 0 },
+  ];
+  while (sides.some(({ step }) => !step.done))
+    for (const side of sides) {
+      const { done, value } = side.step;
+      if (done || (value === undefined && side.heard === side.hears.length)) continue;
+      if (value !== undefined) side.says.push(value);
+      side.step = side.talk.next(value ?? side.hears[side.heard++] ?? '');
+    }
+}

@@ -1,0 +1,32 @@
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+const NEW = ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-days', '30'];
+
+/** A CA as people make one, with OpenSSL. */
+export class Authority {
+  readonly cert: string;
+  readonly #base: string;
+
+  constructor(folder: string, name: string) {
+    this.#base = join(folder, name);
+    this.cert = make(this.#base, 0, ['-subj', `/CN=${name}`]).cert;
+  }
+
+  /** For 30 days. */
+  issue(daysAgo = 0): { cert: string; key: string } {
+    return make(`${this.#base}.leaf`, daysAgo, [
+      ...['-subj', '/CN=peer', '-CA', `${this.#base}.crt`, '-CAkey', `${this.#base}.key`],
+      ...['-addext', 'basicConstraints=CA:false', '-addext', 'subjectAltName=IP:127.0.0.1'],
+    ]);
+  }
+}
+
+function make(base: string, daysAgo: number, args: readonly string[]): { cert: string; key: string } {
+  const [cert, key] = [`${base}.crt`, `${base}.key`];
+  execFileSync('faketime', ['-f', `-${daysAgo}d`, 'openssl', ...NEW, ...args, '-out', cert, '-keyout', key], {
+    stdio: 'pipe',
+  });
+  return { cert: readFileSync(cert, 'utf8'), key: readFileSync(key, 'utf8') };
+}
