@@ -1,6 +1,9 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
 import type { Survey } from '../src/api/survey/types.js';
+import { LoginPage, LogOut } from './access/login.js';
+import { InsecureWarning } from './access/trust.js';
+import { Refusal } from './base/client.js';
 import { Dialog } from './base/dialog.js';
 import { useKeys } from './base/hooks.js';
 import { amend, href, useRoute } from './base/route.js';
@@ -29,6 +32,11 @@ const KEYS = [
 ] as const;
 
 export function App(): VNode {
+  const [refusal, setRefusal] = useState<Refusal | undefined>(undefined);
+  return refusal ? <LoginPage refusal={refusal} /> : <Pages onRefused={setRefusal} />;
+}
+
+function Pages({ onRefused }: { readonly onRefused: (refusal: Refusal) => void }): VNode {
   const route = useRoute();
   const { value: seen, error } = useCluster(route.query['at']);
   const { id, title, Page } = PAGES.find((page) => page.id === route.path[0]) ?? PAGES[0];
@@ -38,6 +46,9 @@ export function App(): VNode {
   useLayoutEffect(() => {
     scrollTo(0, 0);
   }, [id]);
+  useLayoutEffect(() => {
+    if (error instanceof Refusal && ['UNAUTHENTICATED', 'FORBIDDEN'].includes(error.code)) onRefused(error);
+  }, [error]);
   const isLost = error !== undefined && (id !== 'simulate' || !seen);
   return (
     <>
@@ -58,6 +69,7 @@ export function App(): VNode {
         </nav>
         <div class="here">
           {seen && <Whom survey={seen.survey} />}
+          <LogOut />
           <Theme chosen={route.query['theme']} />
           <button class="icon" aria-label="Keys" onClick={() => setHelping(true)}>
             ?
@@ -65,30 +77,33 @@ export function App(): VNode {
         </div>
       </header>
       <main>
+        {seen && !seen.survey.scene && <InsecureWarning client={seen.client} />}
         {isLost && <Lost why={error.message} />}
         {/* What was typed there is kept. */}
         <div hidden={isLost}>{seen && <Page route={route} {...seen} />}</div>
       </main>
-      {isHelping && (
-        <Dialog title="Keys" onClose={() => setHelping(false)}>
-          <dl class="terms">
-            {KEYS.map(([keys, does]) => (
-              <>
-                <dt>
-                  {keys.split(' ').map((key) => (
-                    <kbd key={key}>{key}</kbd>
-                  ))}
-                </dt>
-                <dd>{does}</dd>
-              </>
-            ))}
-          </dl>
-          <button class="btn">Close</button>
-        </Dialog>
-      )}
+      {isHelping && <Help onClose={() => setHelping(false)} />}
     </>
   );
 }
+
+const Help = ({ onClose }: { readonly onClose: () => void }): VNode => (
+  <Dialog title="Keys" onClose={onClose}>
+    <dl class="terms">
+      {KEYS.map(([keys, does]) => (
+        <>
+          <dt>
+            {keys.split(' ').map((key) => (
+              <kbd key={key}>{key}</kbd>
+            ))}
+          </dt>
+          <dd>{does}</dd>
+        </>
+      ))}
+    </dl>
+    <button class="btn">Close</button>
+  </Dialog>
+);
 
 function useShortcuts(page: string, help: () => void): void {
   const [wanted, setWanted] = useState<string | undefined>(undefined);

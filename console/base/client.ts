@@ -1,6 +1,7 @@
 import { io, type Socket } from 'socket.io-client';
 import { getOrMake } from '../../src/data/base/get-or-make.js';
 import type { ErrorBody, ErrorCode } from '../../src/data/base/errors.js';
+import { forgetProof, proofOf } from './session.js';
 
 const ANSWER_MS = 15_000;
 /** A peer that has just gone is not dialled for so long, milliseconds. */
@@ -44,6 +45,7 @@ export class Client {
       reconnection: false,
       autoConnect: false,
       timeout: 3_000,
+      auth: (send) => send(url === location.origin ? { proof: proofOf() } : {}),
     });
     this.socket.on('disconnect', () => (this.#goneAt = performance.now()));
   }
@@ -65,7 +67,8 @@ export class Client {
       if (!this.socket.connected) await (this.#connecting ??= this.#connect());
       isSent = true;
       answer = (await this.socket.timeout(ms ?? ANSWER_MS).emitWithAck(event, ...args)) as typeof answer;
-    } catch {
+    } catch (thrown) {
+      if (thrown instanceof Refusal) throw thrown;
       const message = `${new URL(this.url).host} does not answer`;
       throw new Refusal(
         isSent
@@ -83,7 +86,10 @@ export class Client {
       const end = (why?: unknown): void => {
         this.socket.off('connect', end).off('connect_error', end).off('disconnect', end);
         this.#connecting = undefined;
+        const { data } = Object(why) as { data?: ErrorBody };
+        if (data?.code === 'UNAUTHENTICATED') forgetProof();
         if (why === undefined) resolve();
+        else if (data) reject(new Refusal(data));
         else reject(new Error('no connection', { cause: why }));
       };
       this.socket.on('connect', end).on('connect_error', end).on('disconnect', end).connect();

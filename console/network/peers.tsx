@@ -2,6 +2,7 @@ import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Move } from '../../src/api/survey/scene.js';
 import type { SurveyedPeer } from '../../src/api/survey/types.js';
+import { useFingerprint } from '../access/trust.js';
 import type { PageProps } from '../base/page.js';
 import { amend, href } from '../base/route.js';
 import { Sign } from '../base/sign.js';
@@ -79,12 +80,14 @@ function Opened(props: Props & { readonly peer: SurveyedPeer }): VNode {
     </a>
   ));
   const arrival = arrivals.find((one) => one.peer === id);
+  const fingerprint = useFingerprint(props.client, id);
   const terms = {
     Address: url?.startsWith('http') && (
       <a class="link code" href={url}>
         {url}
       </a>
     ),
+    Fingerprint: fingerprint && <code class="fingerprint">{fingerprint}</code>,
     Runs: status && `for ${lasting(status.uptimeMs)}, version ${status.version}`,
     Failure: status?.failure?.message ?? peer.silence,
     Lacks: lacking.length > 0 ? listed(lacking, Infinity) : status && 'nothing',

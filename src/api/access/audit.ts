@@ -19,7 +19,7 @@ const KEPT: Readonly<Record<Config['audit']['level'], readonly Kind[]>> = {
   reads: [...LEAST, 'writes', 'reads'],
 };
 
-/** Lines of one caller at one address, of the kinds that cost him nothing. Further ones are counted in his next. */
+/** Lines of one caller at one address, of what costs him nothing. Further ones are counted in his next. */
 const CHEAP_LINES = { most: 60, perMs: 1 / 1000 };
 
 /** What was done, and to what. Never a value, nor a secret. */
@@ -34,6 +34,12 @@ interface Line extends Deed {
   readonly from: string;
   readonly outcome: string;
 }
+
+/** These leave a record in the register, which is bounded. */
+const DEAR = ['createToken', 'revokeToken', 'admit'];
+
+const isCheap = (kind: Kind, { act, outcome }: Line): boolean =>
+  LEAST.includes(kind) && !(outcome === 'ok' && DEAR.includes(act));
 
 /** Who has done what at this peer, and from where: a line of JSON for each act. */
 export class Audit {
@@ -59,12 +65,15 @@ export class Audit {
   }
 
   record(kind: Kind, line: Line): void {
-    const kept = kind === 'refusals' || kind === 'logins' ? this.#withinShare(kind, line) : line;
+    const kept = isCheap(kind, line) ? this.#withinShare(kind, line) : line;
     if (kept) this.#files.get(kind)?.add(JSON.stringify({ time: Math.floor(this.#clock()), ...kept }));
   }
 
   #withinShare(kind: Kind, line: Line): Line | undefined {
-    const [now, caller] = [performance.now(), `${kind} ${line.id} ${quarterOf(line.from)}`];
+    const [now, caller] = [
+      performance.now(),
+      `${kind === 'administration' ? line.act : kind} ${line.id} ${quarterOf(line.from)}`,
+    ];
     const share = this.#shares.get(caller) ?? { lines: new Allowance(now, CHEAP_LINES), skipped: 0 };
     this.#shares.set(caller, share);
     const skipped = share.skipped++;

@@ -49,7 +49,7 @@ export class EventsUsher implements Usher {
       delete request.headers['accept-encoding'];
       inner.emit('request', request, response);
       // A poll that is read to its end counts as given up.
-      if (isKnown && request.method === 'POST') request.on('data', ({ length }: Buffer | string) => visit.brings(length));
+      if (isKnown && request.method === 'POST') visit.posted(request);
     });
   }
 

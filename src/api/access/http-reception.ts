@@ -87,6 +87,8 @@ export class HttpReception implements Reception {
       return;
     }
     const needs = pass.check(wish, service);
+    // It has left while the framework was loaded, and would never give back what it takes.
+    if (reply.raw.destroyed) return void reply.hijack();
     if (wish.act.name === 'watch' || wish.act.name === 'subscribe')
       reply.raw.once('close', pass.take('watches'));
     // Streams, metrics and the monitor's status are answered without `perform`.

@@ -1,3 +1,4 @@
+import type { IncomingMessage } from 'node:http';
 import type { Socket as Wire } from 'node:net';
 import type { Socket } from 'socket.io';
 import type { WebSocket } from 'ws';
@@ -9,6 +10,9 @@ import type { CheckedPass } from './checked-pass.js';
 const [STRANGER_BYTES, STRANGER_MS] = [4096, 5_000];
 /** What a frame costs beside its bytes: many empty ones are work too. */
 const FRAME_BYTES = 256;
+/** Of one request of a polling client: all are read in one turn, before the first can be refused. */
+const MOST_PACKETS = 10_000;
+const BETWEEN_PACKETS = '\x1e';
 /** For a last word to leave, milliseconds. */
 const PARTING_MS = 200;
 
@@ -51,7 +55,7 @@ export class Visit {
     websocket.once('close', () => this.#websockets.delete(websocket));
     for (const frame of ['ping', 'pong']) websocket.on(frame, () => this.#spend(FRAME_BYTES));
     // Below the frames, and first: one that never ends would be gathered unseen.
-    wire.prependListener('data', ({ length }: Buffer) => this.brings(length));
+    wire.prependListener('data', ({ length }: Buffer) => this.#brings(length));
   }
 
   entered(client: Socket, pass: CheckedPass): void {
@@ -65,7 +69,18 @@ export class Visit {
     return bytes === 0 || (!this.#isOver && (this.#client !== undefined || bytes <= this.#bytesLeft));
   }
 
-  brings(bytes: number): void {
+  /** What a polling client sends. */
+  posted(request: IncomingMessage): void {
+    let packets = 0;
+    request.on('data', (chunk: Buffer | string) => {
+      this.#brings(chunk.length);
+      if (!this.pass.holder.account) return;
+      packets += String(chunk).split(BETWEEN_PACKETS).length - 1;
+      if (packets > MOST_PACKETS) request.destroy();
+    });
+  }
+
+  #brings(bytes: number): void {
     this.#bytesLeft -= bytes;
     if (!this.#client && this.#bytesLeft < 0) this.cut();
     this.#spend(bytes);

@@ -99,8 +99,8 @@ export class Connection implements Client {
     const given = packet.slice(1, ack && -1);
     const name = typeof event === 'string' ? event.slice(0, 64) : String(event);
     try {
-      this.#admit();
       this.pass.count();
+      this.#admit();
       const spec = findEvent(event);
       const { args, options } = parseCall(spec, given);
       const reply = this.#shared.meter.run(spec.name, () => this.pass.perform(spec, this, args, options));

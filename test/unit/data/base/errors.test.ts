@@ -21,6 +21,7 @@ describe('errors', () => {
       'DISK_FULL',
       'DISK_FAILED',
       'OVERLOADED',
+      'RATE_LIMITED',
       'NOT_LEADER',
       'BUSY',
       'CATCHING_UP',

@@ -34,6 +34,8 @@ describe('defaults', () => {
       closed: false,
       trust: [],
       proxies: [],
+      public: [],
+      audit: { level: 'writes', fileBytes: 2 ** 24, files: 8 },
       tls: {},
       buckets: { default: { policy: 'lww' } },
       gossip: {
@@ -60,6 +62,8 @@ describe('defaults', () => {
         connectionsPerAddress: 256,
         connectsPerSecond: 100,
         failuresPerSecond: 5,
+        token: { operationsPerSecond: 100_000, bytesPerSecond: 2 ** 28, watches: 10_000, connections: 512 },
+        anonymous: { operationsPerSecond: 100, bytesPerSecond: 2 ** 20, watches: 32, connections: 32 },
         watchesPerClient: 1000,
         addresses: 512,
         pendingWrites: 10000,

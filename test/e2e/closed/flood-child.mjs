@@ -1,0 +1,30 @@
+// Asks a peer as fast as it is let, and heeds no refusal. Arguments: the door, the url; TOKEN in the environment.
+import { Agent, get } from 'node:http';
+import { WebSocket } from 'ws';
+
+const [door, url] = process.argv.slice(2);
+const token = process.env.TOKEN || undefined;
+const localAddress = '127.0.0.2';
+const agent = new Agent({ keepAlive: true, localAddress });
+/** Or this process would take the processor that is measured. */
+const REDIAL_MS = 100;
+
+function overHttp() {
+  const headers = token ? { authorization: `Bearer ${token}` } : {};
+  get(`${url}/status`, { agent, headers }, (answer) => answer.resume().on('end', overHttp)).on('error', () =>
+    setTimeout(overHttp, REDIAL_MS),
+  );
+}
+
+function overEvents() {
+  const socket = new WebSocket(`${url}/socket.io/?EIO=4&transport=websocket`, { localAddress });
+  socket.on('error', () => socket.terminate()).on('close', () => setTimeout(overEvents, REDIAL_MS));
+  socket.on('message', (data) => {
+    const text = String(data);
+    if (text.startsWith('0')) socket.send(`40${JSON.stringify({ token })}`);
+    else for (let i = text.startsWith('40') ? 1000 : 1; i > 0; i--) socket.send('421["status"]');
+  });
+}
+
+for (let i = 0; i < (door === 'http' ? 64 : 8); i++) (door === 'http' ? overHttp : overEvents)();
+process.on('disconnect', () => process.exit()).send('begun');

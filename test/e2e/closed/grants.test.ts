@@ -1,0 +1,259 @@
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { EVENTS } from '../../../src/api/events/table.js';
+import { openApi } from '../../../src/api/http/openapi.js';
+import type { Peer } from '../../../src/index.js';
+import { ClosedPeers } from '../../tools/closed-peers.js';
+import { eventually } from '../../tools/eventually.js';
+import { freePorts } from '../../tools/ports.js';
+import { call, connect } from '../../tools/socket-client.js';
+
+const on = (accesses: string, keys: string): string[] =>
+  ['carts', 'hits', 'sets', 'locks'].map((bucket) => `${accesses} ${bucket}:${keys}`);
+
+/** Each by the letter that it has in `MATRIX`. */
+const CALLERS = {
+  r: on('read', 'me/*'),
+  w: on('write', 'me/*'),
+  b: on('read,write', 'me/*'),
+  k: on('read,write', 'me/1'),
+  t: ['read,write @topics:me/*'],
+  c: ['read @cluster:*'],
+  l: ['administer locks:*'],
+  R: ['read *:*'],
+  W: ['write *:*'],
+  A: ['administer *:*'],
+  // Just beside all that is asked for.
+  n: [...on('read,write', 'me/1x*'), 'read,write cart:*', 'read,write *:me', 'administer default:*'],
+};
+
+const [carts, hits, sets] = [{ bucket: 'carts' }, { bucket: 'hits' }, { bucket: 'sets' }];
+const mine = { ...carts, prefix: 'me/' };
+const ALL = Object.keys(CALLERS).join('');
+const DOT = 'V1StGXR8_Z5jdHi6B-myT.1';
+const [PUT, FOREIGN] = [
+  { key: 'me/1', value: 1 },
+  { key: 'you/1', value: 1 },
+];
+
+type Row = readonly [
+  who: string,
+  event: readonly [string, ...unknown[]] | null,
+  request?: string,
+  body?: unknown,
+];
+
+/** Who may, beside A: written by hand, from docs/ACCESS.md. */
+// prettier-ignore
+const MATRIX: readonly Row[] = [
+  ['wbkW', ['set', 'me/1', 1, carts], 'PUT /key/me/1?bucket=carts', 1],
+  ['W', ['set', 'you/1', 1, carts], 'PUT /key/?key=you/1&bucket=carts', 1],
+  ['bk', ['set', 'me/1', 1, { ...carts, ifDot: '*' }]],
+  ['rbkR', ['get', 'me/1', carts]],
+  ['R', ['get', ['me/1'], carts]],
+  ['rbkR', ['entry', 'me/1', carts], 'GET /key/me%2F1?bucket=carts'],
+  ['R', ['entry', 'you/1', carts], 'HEAD /key/you/1?bucket=carts&key=me/1'],
+  ['R', ['entry', 'me/1', { bucket: 'none' }], 'GET /key/me/1?bucket=none'],
+  ['rbkR', ['explain', 'me/1', carts], 'GET /explain/me/1?bucket=carts'],
+  ['bk', ['touch', 'me/1', carts], 'POST /key/me/1/touch?bucket=carts'],
+  ['wbkW', ['setMany', [['me/1', 1]], carts]],
+  ['W', ['setMany', [['me/1', 1], ['you/1', 1], ['me/1', 1]], carts]],
+  ['wbkW', ['write', [PUT], carts], 'POST /batch?bucket=carts', [PUT]],
+  ['W', ['write', [PUT, FOREIGN], carts], 'POST /batch?bucket=carts', [PUT, FOREIGN]],
+  ['bk', ['write', [{ ...PUT, ifDot: DOT }], carts], 'POST /batch?bucket=carts', [{ ...PUT, ifDot: DOT }]],
+  ['Wn', ['write', [], { bucket: 'none' }], 'POST /batch?bucket=none', []],
+  ['rbR', ['keys', { ...mine, from: 'a', after: 'a', limit: 1 }], 'GET /keys?bucket=carts&prefix=me/&to=z'],
+  ['R', ['keys', { ...carts, from: 'me/' }], 'GET /keys?bucket=carts&prefix=me'],
+  ['rbR', ['entries', { ...mine, reverse: true, after: 'z' }], 'GET /entries?bucket=carts&prefix=me/1'],
+  ['rbR', ['entries', { ...mine, ...sets, after: 'a' }], 'GET /entries?bucket=sets&prefix=me/&reverse&after=z'],
+  ['rbR', ['watch', { ...mine, since: 'start' }], 'GET /changes?bucket=carts&prefix=me/&since=start'],
+  ['R', ['watch', carts], 'GET /%63hanges?bucket=carts'],
+  ['wbkW', ['delete', 'me/1', carts], 'DELETE /key/me/1?bucket=carts'],
+  ['wbW', ['clear', { ...mine, from: 'a' }], 'DELETE /keys?bucket=carts&prefix=me/'],
+  ['W', ['clear', { ...carts, from: 'me/', to: 'n' }], 'DELETE /keys?bucket=carts&prefix=m'],
+  ['wbW', ['invalidate', { ...mine, tag: 'all' }], 'POST /invalidate?bucket=carts&pattern=me/*&prefix=you'],
+  ['W', ['invalidate', { ...carts, tag: 'other' }], 'POST /invalidate?bucket=carts&pattern=*me/'],
+  ['bk', ['incr', 'me/1', hits], 'POST /key/me/1/incr?bucket=hits'],
+  ['bk', ['decr', 'me/1', carts], 'POST /key/me/1/decr?bucket=carts'],
+  ['bk', ['sadd', 'me/1', 'x', sets], 'POST /key/me/1/members?bucket=sets', ['x']],
+  ['bk', ['srem', 'me/1', 'x', sets], 'POST /key/me/1/members/remove?bucket=sets', ['x']],
+  ['rbkR', ['smembers', 'me/1', sets], 'GET /members/me/1?bucket=sets'],
+  ['tW', ['publish', 'me/1', 1], 'POST /topics/me/1', 1],
+  ['tR', ['subscribe', 'me/*'], 'GET /topics/me/*'],
+  ['R', ['subscribe', 'me*'], 'GET /topics/*me/'],
+  ['wbklW', ['lock', 'me/1', { id: 'x' }], 'POST /locks/me/1?id=x'],
+  ['wbklW', ['renewLock', 'me/1', { id: 'x' }], 'PUT /locks/me/1?id=x'],
+  ['wbklW', ['unlock', 'me/1', { id: 'x' }], 'DELETE /locks/me/1?id=x'],
+  ['lR', ['locks'], 'GET /locks'],
+  ['lR', ['voters'], 'GET /voters'],
+  ['l', ['setVoters', ['nobody']], 'PUT /voters', ['nobody']],
+  ['l', ['refound'], 'POST /voters/refound'],
+  ['cR', ['status'], 'GET /status?bucket=carts'],
+  ['cR', ['getPeers'], 'GET /peers'],
+  ['cR', ['compare'], 'GET /compare'],
+  ['cR', ['history'], 'GET /history'],
+  ['cR', null, 'GET /metrics'],
+  ['R', ['verify'], 'GET /verify'],
+  ['R', ['survey'], 'GET /survey'],
+  ['R', ['report'], 'GET /report'],
+  ['R', ['trace', DOT, carts], `GET /trace/${DOT}`],
+  ['', ['addPeer', 'no url'], 'POST /peers', 'no url'],
+  ['', ['removePeer', 'nobody'], 'DELETE /peers/nobody?evict'],
+  ['', ['play', {}], 'POST /play', {}],
+  ['', ['invite'], 'POST /invitations'],
+  ['', ['join', 'no line'], 'POST /join', 'no line'],
+  ['', ['createToken', 'x', { grants: ['read locks:*'] }], 'POST /tokens/x?grants=read,write+locks:*'],
+  ['', ['tokens'], 'GET /tokens'],
+  ['', ['revokeToken', 'x'], 'DELETE /tokens/x'],
+  [ALL, ['whoami'], 'GET /whoami'],
+  [ALL, ['buckets'], 'GET /buckets'],
+  [ALL, ['unwatch', 'x']],
+  [ALL, ['unsubscribe', 'x']],
+];
+const OPEN = ['/', '/docs', '/openapi.json', '/asyncapi.json', '/livez?verbose', '/readyz?verbose'];
+const CANARIES = ['b-canary', 'you/canary'];
+
+const peers = new ClosedPeers();
+let peer: Peer;
+beforeAll(async () => {
+  const [port = 0] = await freePorts(1);
+  peer = await peers.open('alpha', {
+    port,
+    storage: 'memory',
+    leader: { heartbeatMs: 10, electionTimeoutMs: 50 },
+    buckets: {
+      hidden: { policy: 'counter' },
+      carts: {},
+      hits: { policy: 'counter' },
+      sets: { policy: 'set' },
+      locks: { policy: 'leader', voters: [port] },
+    },
+  });
+  const admin = await connect(peer.url, { auth: { token: peers.read(peer, 'adminToken') } });
+  for (const key of CANARIES) {
+    await call(admin, 'set', key, 'canary', { ...carts, tags: ['all'] });
+    await call(admin, 'sadd', key, 'canary', sets);
+  }
+  admin.close();
+  await eventually('it leads', () => peer.voters().role === 'leader');
+});
+afterAll(() => peers.close());
+
+/** Of a feed, its first piece. */
+async function ask(
+  token: string | undefined,
+  request: string,
+  body?: unknown,
+  more = {},
+): Promise<[number, string]> {
+  const [method = '', path] = request.split(' ');
+  const headers = {
+    'content-type': 'application/json',
+    ...(token && { authorization: `Bearer ${token}` }),
+    ...more,
+  };
+  const answer = await fetch(`${peer.url}${path}`, { method, headers, body: JSON.stringify(body) });
+  let text = '';
+  for await (const piece of answer.body ?? []) {
+    text += Buffer.from(piece as Uint8Array).toString();
+    if (answer.headers.has('x-accel-buffering')) break;
+  }
+  return [answer.status, text];
+}
+
+test('the matrix has every event, and every request that is described', () => {
+  expect(new Set(MATRIX.flatMap(([, event]) => event?.[0] ?? []))).toEqual(
+    new Set(EVENTS.map(({ name }) => name)),
+  );
+  const asked = [...MATRIX.map((row) => row[2] ?? ''), ...OPEN.map((path) => `GET ${path}`)];
+  const described = Object.entries(openApi(peer.url, String).paths).flatMap(([path, methods]) =>
+    Object.keys(methods).map(
+      (method) => new RegExp(`^${method} ${path.replace(/\{\w+\}/, '.+')}(\\?|$)`, 'i'),
+    ),
+  );
+  expect(described.filter((route) => !asked.some((request) => route.test(request)))).toEqual([]);
+});
+
+describe.each(Object.entries(CALLERS))('the token %s', (letter, grants) => {
+  test('may just what the matrix says, at each door, and hears of nothing else', async () => {
+    const { token } = await peer.createToken(letter, { grants });
+    const socket = await connect(peer.url, {
+      auth: { token },
+      transports: [letter === 'b' ? 'polling' : 'websocket'],
+    });
+    const [heard, wrong]: [unknown[], unknown[]] = [[], []];
+    socket.onAny((...told: unknown[]) => heard.push(told));
+    for (const [who, event, request, body] of MATRIX) {
+      const may = `A${who}`.includes(letter);
+      const ack = event && (await call(socket, ...event));
+      heard.push(ack);
+      if (ack && (ack.error?.code === 'FORBIDDEN') === may) wrong.push([event, ack]);
+      if (request === undefined) continue;
+      for (const accept of /^GET .(keys|entries)/.test(request) ? ['*/*', 'application/x-ndjson'] : ['*/*']) {
+        const [status, text] = await ask(token, request, body, { accept });
+        heard.push(text);
+        if ((status === 403) === may) wrong.push([request, status, text]);
+      }
+    }
+    socket.close();
+    expect(wrong).toEqual([]);
+    const all = JSON.stringify(heard);
+    expect(all).not.toMatch(/INTERNAL|UNAUTHENTICATED|RATE_LIMITED/);
+    expect(all.includes('canary')).toBe('RA'.includes(letter));
+    expect(all.includes('hidden')).toBe('cRWAn'.includes(letter));
+    for (const key of CANARIES) expect(await peer.get(key, carts)).toBe('canary');
+  });
+});
+
+test('without a token there are only pages that tell nothing', async () => {
+  for (const [, , request, body] of MATRIX)
+    if (request) expect([request, (await ask(undefined, request, body))[0]]).toEqual([request, 401]);
+  for (const path of OPEN)
+    expect(await ask(undefined, `GET ${path}`)).toEqual([
+      200,
+      expect.not.stringMatching(/alpha|[="']hidden/),
+    ]);
+  for (const auth of [{}, { token: 'rumeur_guess' }, { token: {} }, { proof: 'x' }])
+    await expect(connect(peer.url, { auth })).rejects.toMatchObject({ data: { code: 'UNAUTHENTICATED' } });
+});
+
+test('a refusal is the same whatever exists, and says what would do', async () => {
+  const { token } = await peer.createToken('web', { grants: CALLERS.b });
+  const paths = ['you/canary?bucket=carts', 'you/none?bucket=carts', 'x?bucket=hidden', 'x?bucket=none'];
+  for (const method of ['GET', 'DELETE']) {
+    const answers = await Promise.all(
+      paths.map((path) => ask(token, `${method} /key/${path}`, undefined, { 'if-match': '"x"' })),
+    );
+    expect([...new Set(answers.map(String))]).toEqual([expect.stringMatching(/^403.*read,write carts:me/)]);
+  }
+  expect(JSON.parse((await ask(token, 'GET /buckets'))[1])).toHaveProperty('carts', { policy: 'lww' });
+});
+
+test('the ids of once are those of one token', async () => {
+  const sums: unknown[] = [];
+  for (const name of ['one', 'other']) {
+    const { token } = await peer.createToken(name, { grants: CALLERS.b });
+    for (let i = 0; i < 2; i++)
+      sums.push(
+        JSON.parse(
+          (await ask(token, 'POST /key/me/once/incr?bucket=hits', 1, { 'idempotency-key': 'x' }))[1],
+        ),
+      );
+  }
+  expect(sums).toMatchObject([1, 1, 2, 2].map((value) => ({ value })));
+});
+
+test.each([
+  'read carts',
+  'read carts:',
+  'read carts:a*b',
+  'read cart*:*',
+  'all carts:*',
+  'read carts: *',
+  'read carts:\ud83d*',
+  'administer carts:a*',
+  'write @cluster:*',
+])('%j is no grant', async (grant) => {
+  await expect(peer.createToken('x', { grants: [grant] })).rejects.toMatchObject({
+    code: 'ARGUMENT_INVALID',
+  });
+});
