@@ -7,6 +7,7 @@ import { Refusal } from './base/client.js';
 import { Dialog } from './base/dialog.js';
 import { useKeys } from './base/hooks.js';
 import { amend, href, useRoute } from './base/route.js';
+import { proofOf } from './base/session.js';
 import { Sign } from './base/sign.js';
 import { useCluster } from './cluster.js';
 import { DataPage } from './data/page.js';
@@ -33,7 +34,9 @@ const KEYS = [
 
 export function App(): VNode {
   const [refusal, setRefusal] = useState<Refusal | undefined>(undefined);
-  return refusal ? <LoginPage refusal={refusal} /> : <Pages onRefused={setRefusal} />;
+  // Where anybody may look, one comes to it by a link.
+  const isWanted = useRoute().path[0] === 'login' && proofOf() === undefined;
+  return refusal || isWanted ? <LoginPage refusal={refusal} /> : <Pages onRefused={setRefusal} />;
 }
 
 function Pages({ onRefused }: { readonly onRefused: (refusal: Refusal) => void }): VNode {

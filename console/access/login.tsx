@@ -5,7 +5,7 @@ import type { Refusal } from '../base/client.js';
 import { logIn, logOut, proofOf } from '../base/session.js';
 
 /** In the place of all pages: each is made of a survey, which names keys of all buckets. */
-export function LoginPage({ refusal }: { readonly refusal: Refusal }): VNode {
+export function LoginPage({ refusal }: { readonly refusal: Refusal | undefined }): VNode {
   const action = useAction();
   const field = useRef<HTMLInputElement>(null);
   useLayoutEffect(() => {
@@ -18,7 +18,7 @@ export function LoginPage({ refusal }: { readonly refusal: Refusal }): VNode {
   };
   return (
     <main class="login">
-      <h1>{refusal.code === 'FORBIDDEN' ? 'This token may not see the console' : 'Log in to Rumeur'}</h1>
+      <h1>{refusal?.code === 'FORBIDDEN' ? 'This token may not see the console' : 'Log in to Rumeur'}</h1>
       <p class="soft">
         The console shows all peers and all buckets, so it takes a token that may read everything.
       </p>

@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { Refusal } from './client.js';
+import { href } from './route.js';
 
 export interface Action {
   readonly isBusy: boolean;
@@ -30,7 +31,12 @@ export function Problem({ error }: { readonly error: Error | undefined }): VNode
       {error.message}
       {error instanceof Refusal && (
         <>
-          {error.hint && `: ${error.hint}`} <code>{error.code}</code>
+          {error.hint && `: ${error.hint}`} <code>{error.code}</code>{' '}
+          {error.code === 'UNAUTHENTICATED' && (
+            <a class="link" href={href(['login'])}>
+              Log in
+            </a>
+          )}
         </>
       )}
     </p>

@@ -83,7 +83,7 @@ function Opened(props: Props & { readonly peer: SurveyedPeer }): VNode {
   const fingerprint = useFingerprint(props.client, id);
   const terms = {
     Address: url?.startsWith('http') && (
-      <a class="link code" href={url}>
+      <a class="link code" href={fingerprint ? url.replace('http:', location.protocol) : url}>
         {url}
       </a>
     ),

@@ -53,6 +53,8 @@ inBrowser('the console of a closed peer', (visit) => {
 
       const insecure = await visit((await peers.open('ajar', { insecure: true })).url);
       await insecure.getByText('This peer is insecure').waitFor();
+      await insecure.evaluate('location.hash = "#/login"');
+      await insecure.getByLabel('Token').waitFor();
       await insecure.close();
     } finally {
       await peers.close();

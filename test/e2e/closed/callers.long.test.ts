@@ -22,25 +22,29 @@ async function readsPerMs(socket: Socket, forMs: number): Promise<number> {
   return count / forMs;
 }
 
-test.each(
-  ['http', 'events'].flatMap((door) =>
-    (['no', 'a wrong', 'a narrow'] as const).map((kind) => [door, kind] as const),
-  ),
-)('a flood over %s with %s token leaves others half of their speed', async (door, kind) => {
-  const { url, dataDir } = await cluster.start('a', { port: 0, public: ['read default:motd'] });
+async function start(name: string) {
+  const { url, dataDir } = await cluster.start(name, { port: 0, public: ['read default:motd'] });
   const enter = (token: string): Promise<Socket> =>
     connect(url, { auth: { token }, transports: ['websocket'] });
   const admin = await enter(readFileSync(keyFilesIn(dataDir).adminToken, 'utf8').trim());
   const newToken = async (): Promise<string> =>
     ((await valueOf(admin, 'createToken', 'web', { grants: ['read default:*'] })) as { token: string }).token;
-  const other = await enter(await newToken());
-  await Promise.all([fetch(`${url}/livez`), readsPerMs(other, 2000)]);
-  const alone = await readsPerMs(other, 2000);
-  const TOKEN = { no: '', 'a wrong': 'guess', 'a narrow': await newToken() }[kind];
+  await fetch(`${url}/livez`);
+  return { url, dataDir, reader: await enter(await newToken()), narrow: await newToken() };
+}
+
+test.each(
+  ['http', 'events'].flatMap((door) =>
+    (['no', 'a wrong', 'a narrow'] as const).map((kind) => [door, kind] as const),
+  ),
+)('a flood over %s with %s token leaves others half of their speed', async (door, kind) => {
+  // A twin, asked in the same seconds: whatever else the machine does slows both.
+  const [{ url, dataDir, reader, narrow }, twin] = await Promise.all([start('flooded'), start('twin')]);
+  const TOKEN = { no: '', 'a wrong': 'guess', 'a narrow': narrow }[kind];
   const flood = fork(CHILD, [door, url], { env: { TOKEN } });
   try {
     await once(flood, 'message');
-    const beside = await readsPerMs(other, 5000);
+    const [beside, alone] = await Promise.all([readsPerMs(reader, 6000), readsPerMs(twin.reader, 6000)]);
     expect(beside).toBeGreaterThan(alone / 2);
     expect(readFileSync(join(dataDir, 'audit', 'refusals.ndjson'), 'utf8')).toContain('127.0.0.2');
   } finally {
