@@ -5,12 +5,14 @@ import { hash } from 'node:crypto';
 import { createRequire } from 'node:module';
 import { promisify } from 'node:util';
 import { EVENTS } from '../../src/api/events/table.js';
-import { Peer } from '../../src/index.js';
+import type { Peer } from '../../src/index.js';
+import { ClosedPeers } from '../tools/closed-peers.js';
 import { Description } from '../tools/described.js';
 import { call, connect } from '../tools/socket-client.js';
 
 const require = createRequire(import.meta.url);
 
+const peers = new ClosedPeers();
 let peer: Peer;
 let description: Description;
 let page: string;
@@ -21,7 +23,8 @@ beforeAll(async () => {
     tags: { policy: 'set' },
     locks: { policy: 'leader' },
   } as const;
-  peer = await Peer.open({ port: 0, name: '<i>&', storage: 'memory', buckets, log: { level: 'silent' } });
+  // Only a closed one has all operations.
+  peer = await peers.open('a', { name: '<i>&', storage: 'memory', buckets, insecure: true });
   await peer.refound({ bucket: 'locks', acceptDataLoss: true });
   await peer.whenSynced();
   description = await Description.of(peer.url);
@@ -29,7 +32,7 @@ beforeAll(async () => {
   policy = answer.headers.get('content-security-policy') ?? '';
   page = await answer.text();
 });
-afterAll(() => peer.close());
+afterAll(() => peers.close());
 
 test('the events are described as AsyncAPI, each with its answer', () => {
   const { asyncApi } = description;
@@ -71,17 +74,24 @@ describe('the page for people', () => {
         .replaceAll('localhost:3002', '127.0.0.1:1')
         .replace('"node1","node2","node4"', `"${peer.id}"`),
     );
-    const socket = await connect(peer.url);
+    const token = peers.read({ name: 'a' }, 'adminToken');
+    const socket = await connect(peer.url, { auth: { token } });
     const tried = new Set<string>();
     for (const example of examples) {
       await peer.set('Ville', 'Lyon');
       if (example.includes('"removePeer"')) await peer.addPeer('127.0.0.1:1');
+      if (example.includes('"revokeToken"')) await peer.createToken('backup', { grants: ['read *:*'] });
       const event = /emitWithAck\((.*)\)$/.exec(example)?.[1];
-      // A feed has no end, no voter is lost, this is no demo, and there is no such watch.
-      if (/refound|[/"]play\b|\/changes|curl .*\/topics\/orders\.\*|"un(watch|subscribe)"/.test(example))
+      // A feed has no end, no voter is lost, this is no demo, and there is no such watch or invitation.
+      if (
+        /refound|[/"](play|join)\b|\/changes|curl .*\/topics\/orders\.\*|"un(watch|subscribe)"/.test(example)
+      )
         continue;
       if (event === undefined) {
-        const { stdout } = await run('sh', ['-c', `${example} -s -o /dev/null -w '%{http_code}'`]);
+        const { stdout } = await run('sh', [
+          '-c',
+          `${example} --oauth2-bearer ${token} -s -o /dev/null -w '%{http_code}'`,
+        ]);
         expect([example, stdout]).toEqual([example, '200']);
       } else {
         const [name, ...args] = JSON.parse(`[${event}]`) as [string, ...unknown[]];
@@ -93,7 +103,7 @@ describe('the page for people', () => {
       }
     }
     socket.disconnect();
-    expect(tried.size).toBe(EVENTS.length - 4);
+    expect(tried.size).toBe(EVENTS.length - 5);
   });
 });
 

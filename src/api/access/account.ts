@@ -7,7 +7,7 @@ type Bounds = Config['limits']['token'];
 export type Held = 'watches' | 'connections';
 
 /** To refuse costs as much as to answer: beyond this a caller is not listened to for a while. */
-const REFUSALS = { most: 200, perMs: 50 / 1000 };
+const REFUSALS = { most: 120, perMs: 20 / 1000 };
 /** A client that would have to pause for longer would miss its heartbeat, milliseconds. */
 export const LONGEST_PAUSE_MS = 10_000;
 
@@ -75,6 +75,11 @@ export class Account {
 
   refused(): void {
     this.#refusals.spend(performance.now(), 1);
+  }
+
+  /** A connection made in vain is the work of several refusals. Not without end: good tokens at its address wait too. */
+  turnedAway(): void {
+    if (this.pauseMs < LONGEST_PAUSE_MS / 4) this.#refusals.spend(performance.now(), 4);
   }
 
   /** Takes one more until `give`, or tells why not. */

@@ -102,6 +102,7 @@ export class EventsUsher implements Usher {
       if (!pass.isAnonymous) pass.record('logins', { act: 'connect' });
       return pass;
     } catch (error) {
+      visit.pass.holder.account?.turnedAway();
       visit.end();
       throw error;
     }

@@ -221,10 +221,10 @@ describe('the audit log', () => {
   });
 
   test('is rotated kind by kind, and not by refusals', async () => {
-    const peer = await peers.open('a', { audit: { fileBytes: 16_000, files: 1 } });
+    const peer = await peers.open('a', { audit: { fileBytes: 12_000, files: 1 } });
     const socket = await enter(peer, await tokenAt(peer));
     await Promise.all(
-      Array.from({ length: 190 }, () => [call(socket, 'set', 'k', 1), call(socket, 'status')]).flat(),
+      Array.from({ length: 115 }, () => [call(socket, 'set', 'k', 1), call(socket, 'status')]).flat(),
     );
     await peer.close();
     expect(readdirSync(pathOf()).sort()).toEqual([
