@@ -1,5 +1,6 @@
 // Asks a peer as fast as it is let, and heeds no refusal. Arguments: the door, the url; TOKEN in the environment.
 import { Agent, get } from 'node:http';
+import { setTimeout } from 'node:timers';
 import { WebSocket } from 'ws';
 
 const [door, url] = process.argv.slice(2);
