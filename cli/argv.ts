@@ -1,6 +1,7 @@
 import { RumeurError } from '../src/data/base/errors.js';
 import { resolveCommand, STANDALONE, type CommandName } from './registry.js';
 import { SELF } from './self.js';
+import { USUAL_CONFIG } from './usual-config.js';
 
 /** What a command line asks for, before the command's own arguments are looked at. */
 export type Invocation =
@@ -12,7 +13,7 @@ export type Invocation =
   | { readonly kind: 'incomplete'; readonly word: string }
   | {
       readonly kind: 'run';
-      /** `undefined`: the peer is named by `--url` or the environment. */
+      /** `undefined`: the peer is named by `--url` or the environment, or is the usual one. */
       readonly config: string | undefined;
       readonly command: CommandName;
       /** The command's arguments and all options. */
@@ -22,6 +23,9 @@ export type Invocation =
 /** Options whose value is the next word, so that it is not taken for the config or the command. */
 const WITH_VALUE: ReadonlySet<string> = new Set([
   '--url',
+  '--token-file',
+  '--fingerprint',
+  '--ca-file',
   '--bucket',
   '--timeout',
   '--file',
@@ -30,6 +34,10 @@ const WITH_VALUE: ReadonlySet<string> = new Set([
   '--ttl',
   '--at',
   '--if-dot',
+  '--expires',
+  '--address',
+  '--grant',
+  '--out',
 ]);
 
 interface Words {
@@ -55,13 +63,33 @@ function wordsOf(argv: readonly string[]): Words {
 
 const range = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, i) => from + i);
 
+export const holdsInvitation = (word: string): boolean => /rumeurs?:\/\/[^#]*#/.test(word);
+
+/** Anywhere but after `join`, or as a value, an invitation would be quoted in an error, or sent in the clear. */
+function checkInvitation(argv: readonly string[], positions: readonly number[]): void {
+  const at = argv.findIndex(holdsInvitation);
+  if (at < 0) return;
+  const before = (words: number): CommandName | undefined =>
+    resolveCommand(argv[positions[positions.indexOf(at) - words] ?? -1] ?? '');
+  if (before(1) === 'join' || before(2) === 'set' || before(2) === 'publish') return;
+  throw new RumeurError('ARGUMENT_INVALID', 'an invitation goes after join', {
+    hint: `${SELF} [config] join <line>: it is still good`,
+  });
+}
+
 /**
  * Takes the config, which comes first, and the command out of the arguments.
  * @param defaultUrl `RUMEUR_URL` of the environment
+ * @param hasUsualPeer whether there is a config that need not be named
  * @throws RumeurError `ARGUMENT_INVALID`
  */
-export function parseArgv(argv: readonly string[], defaultUrl: string | undefined): Invocation {
+export function parseArgv(
+  argv: readonly string[],
+  defaultUrl: string | undefined,
+  hasUsualPeer = false,
+): Invocation {
   const { positions, options } = wordsOf(argv);
+  checkInvitation(argv, positions);
   const [firstAt = -1, secondAt = -1, thirdAt = -1] = positions;
   const [first, second, third] = [argv[firstAt], argv[secondAt], argv[thirdAt]];
   const wantsHelp = options.has('--help') || options.has('-h');
@@ -76,11 +104,11 @@ export function parseArgv(argv: readonly string[], defaultUrl: string | undefine
   if (command !== undefined && STANDALONE.has(command)) {
     return { kind: 'run', config: undefined, command, rest: without(argv, [firstAt]) };
   }
-  const namedByUrl = options.has('--url') || (defaultUrl !== undefined && command !== 'start');
-  if (command !== undefined && (namedByUrl || commandAfterConfig === undefined)) {
-    // All that `start` needs may stand in the environment.
-    const isStart = command === 'start' && second === undefined;
-    if (!namedByUrl && !isStart) throw configMissing(command);
+  const isNamed = options.has('--url') || ((defaultUrl !== undefined || hasUsualPeer) && command !== 'start');
+  if (command !== undefined && (isNamed || commandAfterConfig === undefined)) {
+    // All that `start` needs may stand in the environment, and `join` makes a config.
+    const needsNone = command === 'join' || (command === 'start' && second === undefined);
+    if (!isNamed && !needsNone) throw configMissing(command);
     return { kind: 'run', config: undefined, command, rest: without(argv, [firstAt]) };
   }
   if (second === undefined) {
@@ -121,6 +149,6 @@ function configMissing(command: CommandName): RumeurError {
   const hint =
     command === 'start'
       ? `the config comes first: ${SELF} config1 start`
-      : `the config comes first: ${SELF} config1 ${command} ...; or name a peer with --url http://127.0.0.1:3001`;
+      : `the config comes first: ${SELF} config1 ${command} ...; or name a peer with --url http://127.0.0.1:3001; or go where join has written ${USUAL_CONFIG}`;
   return new RumeurError('ARGUMENT_INVALID', `no config before the command ${command}`, { hint });
 }

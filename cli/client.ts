@@ -1,5 +1,11 @@
 import { ERROR_CODES, RumeurError, type ErrorCode } from '../src/data/base/errors.js';
 import { io, type Socket } from '../src/peer/transport/socket-io-client.cjs';
+import { SELF } from './self.js';
+import type { SafeWay } from './trust/safe-way.js';
+
+/** Between two attempts to connect again, milliseconds. */
+const LONGEST_PAUSE_MS = 2000;
+const FROM_AFAR = `give --token-file (RUMEUR_TOKEN_FILE) and --fingerprint (RUMEUR_FINGERPRINT): on the peer's machine ${SELF} <config> token create and fingerprint print them, and with its config neither is needed`;
 
 /** What a peer answers to an event: `value` and, depending on the event, more. */
 export interface Answer {
@@ -23,6 +29,7 @@ export class PeerClient {
   readonly url: string;
   readonly #socket: Socket;
   readonly #timeoutMs: number;
+  #again: NodeJS.Timeout | undefined;
 
   private constructor(url: string, socket: Socket, timeoutMs: number) {
     this.url = url;
@@ -31,14 +38,20 @@ export class PeerClient {
   }
 
   /** @throws RumeurError `PEER_UNREACHABLE`; `FORBIDDEN` when the peer's guard refuses; the peer's own refusal */
-  static async connect(url: string, { timeoutMs, reconnect = false }: ClientOptions): Promise<PeerClient> {
+  static async connect(
+    to: string | SafeWay,
+    { timeoutMs, reconnect = false }: ClientOptions,
+  ): Promise<PeerClient> {
+    const url = typeof to === 'string' ? to : to.url;
     const socket = io(url, {
+      // The type of `agent` is that for browsers.
+      ...(typeof to === 'object' && { agent: to.agent as never, auth: { token: to.token } }),
       transports: ['websocket', 'polling'],
       tryAllTransports: true,
       forceNew: true,
       reconnection: reconnect,
       reconnectionDelay: 250,
-      reconnectionDelayMax: 2000,
+      reconnectionDelayMax: LONGEST_PAUSE_MS,
       timeout: timeoutMs,
     });
     try {
@@ -76,8 +89,8 @@ export class PeerClient {
     this.#socket.on(event, listener);
   }
 
-  /** `lost` when the connection is lost; `again` each time it is back. Only with `reconnect`. */
-  onConnection(lost: () => void, again: () => void): void {
+  /** `lost` when the connection is lost; `again` each time it is back; `refused` when it will not be. Only with `reconnect`. */
+  onConnection(lost: () => void, again: () => void, refused: (error: RumeurError) => void): void {
     this.#socket.on('disconnect', (reason) => {
       if (reason === 'io client disconnect') return;
       lost();
@@ -85,9 +98,15 @@ export class PeerClient {
       if (reason === 'io server disconnect') this.#socket.connect();
     });
     this.#socket.on('connect', again);
+    this.#socket.on('connect_error', (failure) => {
+      const error = connectError(this.url, failure);
+      if (error.code !== 'PEER_UNREACHABLE' && !error.retryable) refused(error);
+      else if (!this.#socket.active) this.#again = setTimeout(() => this.#socket.connect(), LONGEST_PAUSE_MS);
+    });
   }
 
   close(): void {
+    clearTimeout(this.#again);
     this.#socket.disconnect();
   }
 
@@ -126,14 +145,33 @@ interface ConnectFailure extends Error {
   /** What the server's middleware sent. */
   readonly data?: unknown;
   readonly description?: { readonly error?: NodeJS.ErrnoException } | number;
-  readonly context?: { readonly status?: number; readonly statusText?: NodeJS.ErrnoException };
+  readonly context?: {
+    readonly status?: number;
+    readonly responseText?: string;
+    readonly statusText?: NodeJS.ErrnoException;
+  };
 }
 
 function connectError(url: string, failure: ConnectFailure): RumeurError {
   if (failure.data !== undefined) return bodyError(failure.data, failure.message);
   const { description, context } = failure;
-  const code =
-    (typeof description === 'object' ? description.error?.code : undefined) ?? context?.statusText?.code;
+  const cause = (typeof description === 'object' ? description.error : undefined) ?? context?.statusText;
+  if (cause instanceof RumeurError) return cause;
+  const code = cause?.code;
+  if (code === 'ERR_SSL_WRONG_VERSION_NUMBER' || code === 'ERR_SSL_PACKET_LENGTH_TOO_LONG')
+    return unreachable(url, 'what answers there does not speak TLS', {
+      hint: 'check the port; an open peer takes neither tokens nor invitations, and one whose config was closed has to be restarted',
+    });
+  if (context?.status === 403 && context.responseText?.includes('is not encrypted'))
+    return new RumeurError('FORBIDDEN', `${url} is closed, and answers other machines only within TLS`, {
+      hint: url.startsWith('https:')
+        ? 'name its proxy in "proxies", and have that send X-Forwarded-Proto and X-Forwarded-For'
+        : FROM_AFAR,
+    });
+  if (context?.status === 429)
+    return new RumeurError('RATE_LIMITED', `${url} has had too many attempts from this address`, {
+      hint: 'wait a few seconds',
+    });
   if (context?.status === 403) {
     return new RumeurError('FORBIDDEN', `${url} refuses to be called by this name`, {
       hint: 'use an address of it, or add the host name to allowedHosts in its config',
@@ -143,7 +181,9 @@ function connectError(url: string, failure: ConnectFailure): RumeurError {
     return unreachable(url, `what answers there is no Rumeur peer (HTTP ${context.status})`);
   }
   if (failure.message === 'timeout') return silent(url, 'no answer in time');
-  return unreachable(url, REASONS[code ?? failure.message] ?? code ?? failure.message);
+  return unreachable(url, REASONS[code ?? failure.message] ?? code ?? failure.message, {
+    about: { absent: code === 'ECONNREFUSED' },
+  });
 }
 
 const REASONS: Readonly<Record<string, string>> = {
@@ -153,12 +193,15 @@ const REASONS: Readonly<Record<string, string>> = {
   EAI_AGAIN: 'the host name cannot be looked up now',
   EHOSTUNREACH: 'no way to that host',
   ENETUNREACH: 'no way to that network',
-  EPROTO: 'what answers there does not speak TLS',
   HPE_INVALID_CONSTANT: 'what answers there is no Rumeur peer',
 };
 
-function unreachable(url: string, reason: string): RumeurError {
-  return new RumeurError('PEER_UNREACHABLE', `cannot reach ${url}: ${reason}`);
+function unreachable(
+  url: string,
+  reason: string,
+  more?: ConstructorParameters<typeof RumeurError>[2],
+): RumeurError {
+  return new RumeurError('PEER_UNREACHABLE', `cannot reach ${url}: ${reason}`, more);
 }
 
 /** Nobody refused: it may well be running. */
@@ -180,7 +223,9 @@ function checked(answer: unknown, url: string, event: string): Answer {
 /** An error as a peer sends it; of a code that this version does not know, the message is kept. */
 export function bodyError(body: unknown, otherwise: string): RumeurError {
   if (!isRecord(body)) return new RumeurError('PEER_REFUSED', otherwise);
-  const { code, message, hint } = body;
+  const { code, message } = body;
+  // The peer's own is for programs.
+  const hint = code === 'UNAUTHENTICATED' ? FROM_AFAR : body['hint'];
   const known = ERROR_CODES.find((one): one is ErrorCode => one === code);
   return new RumeurError(
     known ?? 'INTERNAL',

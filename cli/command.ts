@@ -6,8 +6,8 @@ import type { Session } from './session.js';
 export interface CommandUsage {
   /** `<name>` is required, `[name]` optional, a last `<name...>` or `[name...]` may be repeated. */
   readonly arguments: readonly (readonly [name: string, text: string])[];
-  /** An option without a text is that of the operations, under the same name. */
-  readonly options?: readonly (readonly [flags: string, text?: string])[];
+  /** An option without a text is that of the operations, under the same name. One that is `repeated` comes as a list. */
+  readonly options?: readonly (readonly [flags: string, text?: string, kind?: 'repeated'])[];
   /** Sentences between the first line of the help and the options. */
   readonly details: string;
   /** What goes after `rumeur`. */

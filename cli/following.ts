@@ -43,6 +43,7 @@ export async function follow(session: Session, following: Following): Promise<vo
         note(`connected to ${client.url} again; ${again}`);
         ask();
       },
+      reject,
     );
     ask();
   });

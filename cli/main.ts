@@ -1,13 +1,16 @@
 import { RumeurError, toRumeurError } from '../src/data/base/errors.js';
-import { parseArgv, type Invocation } from './argv.js';
+import { holdsInvitation, parseArgv, type Invocation } from './argv.js';
 import { EXIT, exitCodeOf } from './exit-codes.js';
 import { endQuietlyWithReader, errorText, flushOutput, note, print } from './output.js';
 import { COMMANDS } from './registry.js';
 import { VERSION } from '../src/peer/version.js';
 import { SELF } from './self.js';
+import { hasUsualPeer } from './usual-config.js';
 
 /** Runs one command line and ends the process with its exit code. */
 export async function main(argv: readonly string[]): Promise<void> {
+  // Writes over the arguments, which every user can see in the list of processes.
+  if (argv.some(holdsInvitation)) process.title = 'rumeur';
   endQuietlyWithReader();
   const code = await exitCode(argv);
   await flushOutput();
@@ -18,7 +21,7 @@ export async function main(argv: readonly string[]): Promise<void> {
 async function exitCode(argv: readonly string[]): Promise<number> {
   const defaultUrl = process.env['RUMEUR_URL'] === '' ? undefined : process.env['RUMEUR_URL'];
   try {
-    return await perform(parseArgv(argv, defaultUrl), defaultUrl);
+    return await perform(parseArgv(argv, defaultUrl, hasUsualPeer()), defaultUrl);
   } catch (thrown) {
     const error = toRumeurError(thrown);
     note(errorText(error));

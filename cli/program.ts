@@ -7,6 +7,9 @@ import { SELF } from './self.js';
 
 const GLOBAL_OPTIONS: NonNullable<CommandUsage['options']> = [
   ['--url <peer>', 'reach the peer at this URL, host:port or port instead of that of a config'],
+  ['--token-file <file>', 'with the token for a closed peer; on its own machine none is needed'],
+  ['--fingerprint <key>', 'what the peer at --url has to prove before anything is sent'],
+  ['--ca-file <file>', 'or the CA of its certificate (default: the public ones)'],
   ['--bucket <name>'],
   ['--timeout <ms>', 'how long to wait for the connection and for each answer (default: 10000)'],
   ['--json', 'print one JSON document, or one a line where results come as a stream'],
@@ -14,8 +17,9 @@ const GLOBAL_OPTIONS: NonNullable<CommandUsage['options']> = [
 
 const AFTER_HELP = `
 The config comes first: a path, or the name of a file in configs/ under the working
-directory or beside cli.js, with or without .json. RUMEUR_URL in the environment does
-what --url does.
+directory or beside cli.js, with or without .json. Without one, rumeur.json in the working
+directory is meant, or the peer that the environment describes. RUMEUR_URL,
+RUMEUR_TOKEN_FILE, RUMEUR_FINGERPRINT and RUMEUR_CA_FILE do what their options do.
 
 Examples:
   ${SELF} demo
@@ -30,6 +34,10 @@ Exit codes: 0 done, 1 not found, 2 wrong usage or config, 3 peer not reachable,
 
 /** Commands that are about no bucket, or always about all of them. */
 const WITHOUT_BUCKET: ReadonlySet<CommandName> = new Set([
+  'invite',
+  'join',
+  'token',
+  'whoami',
   'addPeer',
   'removePeer',
   'getPeers',
@@ -41,9 +49,12 @@ const WITHOUT_BUCKET: ReadonlySet<CommandName> = new Set([
   'wait',
 ]);
 
+/** Commands that go by a config, and call no peer. */
+const LOCAL: ReadonlySet<CommandName> = new Set(['start', 'fingerprint']);
+
 /** Whether commands take the global option of this name at all. */
 function takes(name: CommandName, flags: string): boolean {
-  if (name === 'start' || STANDALONE.has(name)) return flags === '--json';
+  if (LOCAL.has(name) || STANDALONE.has(name)) return flags === '--json';
   return !flags.startsWith('--bucket') || !WITHOUT_BUCKET.has(name);
 }
 
@@ -70,14 +81,19 @@ async function loadTexts(): Promise<Texts> {
 
 /** The parser of one command, and with `texts` its help. */
 function commandOf(name: CommandName, { usage }: CommandModule, texts?: Texts): Command {
-  const placeholder = name === 'start' ? '[config] ' : STANDALONE.has(name) ? '' : '<config>|--url <peer> ';
+  const placeholder =
+    LOCAL.has(name) || name === 'join' ? '[config] ' : STANDALONE.has(name) ? '' : '<config>|--url <peer> ';
   const command = plain(new Command(`${SELF} ${placeholder}${name}`));
   command.description([texts?.summaryOf(name), usage.details.replaceAll('\n', ' ')].join('\n\n'));
   const aliases: readonly string[] = COMMANDS[name].aliases;
   for (const [argument, text] of usage.arguments) command.argument(argument, text);
   const shared = GLOBAL_OPTIONS.filter(([flags]) => takes(name, flags));
-  for (const [flags, text] of [...(usage.options ?? []), ...shared])
-    command.option(flags, texts?.optionOf(flags, text));
+  for (const [flags, text, kind] of [...(usage.options ?? []), ...shared]) {
+    const option = command.createOption(flags, texts?.optionOf(flags, text));
+    if (kind === 'repeated')
+      option.argParser((value, before: string[] | undefined) => [...(before ?? []), value]);
+    command.addOption(option);
+  }
   const also = aliases.length === 0 ? '' : `\nAlso: ${aliases.join(', ')}\n`;
   const examples = usage.examples.map((example) => `  ${SELF} ${example}`).join('\n');
   return command.addHelpText('after', `${also}\nExamples:\n${examples}`);
@@ -153,6 +169,10 @@ const WITHOUT_WORDS: ReadonlySet<CommandName> = new Set([
   'start',
   'import',
   'export',
+  'invite',
+  'join',
+  'fingerprint',
+  'whoami',
   'addPeer',
   'getPeers',
   'buckets',
@@ -164,7 +184,8 @@ const WITHOUT_WORDS: ReadonlySet<CommandName> = new Set([
 ]);
 
 function usageError(name: CommandName, error: CommanderError): RumeurError {
-  const [first = '', suggestion] = error.message.replace(/^error: /, '').split('\n');
+  // The value of an unknown option is not repeated: --token=...
+  const [first = '', suggestion] = error.message.replace(/^error: |(?<='--[\w-]+)=.*(?=')/g, '').split('\n');
   const meant = /^\(Did you mean (.*)\?\)$/.exec(suggestion ?? '')?.[1];
   const hint = hintOf(name, error.code);
   return new RumeurError('ARGUMENT_INVALID', `${name}: ${first}`, {
@@ -185,8 +206,10 @@ function hintOf(name: CommandName, code: string): string {
 const DEFAULT_TIMEOUT_MS = 10_000;
 const LONGEST_TIMEOUT_MS = 3_600_000;
 
+const textOf = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined);
+
 function globalsOf(options: Readonly<Record<string, unknown>>): GlobalOptions {
-  const { timeout, bucket, url, json, at } = options;
+  const { timeout, bucket, url, json, at, tokenFile, fingerprint, caFile } = options;
   const timeoutMs = timeout === undefined ? DEFAULT_TIMEOUT_MS : Number(timeout);
   if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > LONGEST_TIMEOUT_MS) {
     throw new RumeurError(
@@ -199,8 +222,11 @@ function globalsOf(options: Readonly<Record<string, unknown>>): GlobalOptions {
   }
   return {
     json: json === true,
-    bucket: typeof bucket === 'string' ? bucket : undefined,
-    url: typeof url === 'string' ? url : undefined,
+    bucket: textOf(bucket),
+    url: textOf(url),
+    tokenFile: textOf(tokenFile),
+    fingerprint: textOf(fingerprint),
+    caFile: textOf(caFile),
     timeoutMs,
     ...(typeof at === 'string' ? { at } : {}),
   };

@@ -52,7 +52,20 @@ export const COMMANDS = {
     load: () => import('./commands/import.js'),
   },
   export: { aliases: [], summary: 'writes all values to a file', load: () => import('./commands/export.js') },
-  addPeer: { aliases: ['join'], load: () => import('./commands/add-peer.js') },
+  invite: { aliases: [], load: () => import('./commands/invite.js') },
+  join: { aliases: [], load: () => import('./commands/join.js') },
+  fingerprint: {
+    aliases: [],
+    summary: 'prints what the key of this peer is known by',
+    load: () => import('./commands/fingerprint.js'),
+  },
+  token: {
+    aliases: [],
+    summary: 'makes, lists and revokes tokens for clients',
+    load: () => import('./commands/token.js'),
+  },
+  whoami: { aliases: [], load: () => import('./commands/whoami.js') },
+  addPeer: { aliases: [], load: () => import('./commands/add-peer.js') },
   removePeer: { aliases: [], load: () => import('./commands/remove-peer.js') },
   getPeers: { aliases: ['members'], load: () => import('./commands/get-peers.js') },
   voters: {

@@ -3,8 +3,10 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { RumeurError } from '../src/data/base/errors.js';
 import type { Config } from '../src/peer/config/config.js';
 import type { Answer, PeerClient } from './client.js';
-import { findConfig, targetOfConfig, targetOfUrl, type Target } from './target.js';
+import { findConfig, targetOfChecked, targetOfConfig, targetOfUrl, type Target } from './target.js';
 import { SELF } from './self.js';
+import { needsTls, type Proofs, proofsFor } from './trust/proofs.js';
+import { hasUsualPeer, USUAL_CONFIG, usualConfig } from './usual-config.js';
 
 /** Between two dials of a peer that was there, milliseconds. */
 const AGAIN_MS = 200;
@@ -13,7 +15,7 @@ const isUnreachable = (error: unknown): boolean =>
   error instanceof RumeurError && error.code === 'PEER_UNREACHABLE';
 
 /** The options that all commands take. */
-export interface GlobalOptions {
+export interface GlobalOptions extends Proofs {
   readonly json: boolean;
   readonly bucket: string | undefined;
   readonly timeoutMs: number;
@@ -40,24 +42,37 @@ export class Session {
     return this.options.json;
   }
 
+  get hasPeer(): boolean {
+    return (this.#config ?? this.options.url ?? this.#defaultUrl) !== undefined || hasUsualPeer();
+  }
+
+  /** How another command for the same config begins. */
+  get self(): string {
+    return this.#config === undefined ? SELF : `${SELF} ${this.#config}`;
+  }
+
   /** The config of the peer, from its file and the environment. @throws RumeurError `CONFIG_INVALID`, `ARGUMENT_INVALID` without either */
   async config(): Promise<Config> {
     const { configFromEnv, loadConfig } = await import('../src/peer/load-config.js');
     const { Environment } = await import('../src/peer/config/environment.js');
     const { env } = process;
-    if (this.#config !== undefined) return loadConfig(findConfig(this.#config), undefined, env);
+    const file = this.#config ?? (this.options.url === undefined ? usualConfig() : undefined);
+    if (file !== undefined) return loadConfig(findConfig(file), undefined, env);
     if (!new Environment(env, true).isEmpty) return loadConfig(configFromEnv(env));
     throw new RumeurError('ARGUMENT_INVALID', 'there is no config, and nothing of one in the environment', {
-      hint: `name a config before the command: ${SELF} config1 start; or set a port: RUMEUR_PORT=3001 ${SELF} start`,
+      hint: `name a config before the command: ${SELF} config1 start; or set a port: RUMEUR_PORT=3001 ${SELF} start; or go where join has written ${USUAL_CONFIG}`,
     });
   }
 
   /** @throws RumeurError `CONFIG_INVALID`, `ARGUMENT_INVALID` */
-  target(): Promise<Target> {
+  async target(): Promise<Target> {
     if (this.#config !== undefined) return targetOfConfig(findConfig(this.#config));
     const url = this.options.url ?? this.#defaultUrl;
-    if (url === undefined) throw new Error('invariant broken: neither a config nor a URL');
-    return targetOfUrl(url);
+    if (url !== undefined) return targetOfUrl(url);
+    const usual = usualConfig();
+    return usual === undefined
+      ? targetOfChecked(await this.config(), 'the environment')
+      : targetOfConfig(usual);
   }
 
   /** The options of an event that works on a bucket. */
@@ -71,12 +86,17 @@ export class Session {
     return this.eventOptions({ raw: true, ...more });
   }
 
-  /** @throws RumeurError as `PeerClient.connect` */
-  async connect(options: { reconnect?: boolean } = {}): Promise<PeerClient> {
+  /** With `hasSecret` the peer has to prove itself, token or not. @throws RumeurError as `PeerClient.connect` and `safeWayTo` */
+  async connect({ reconnect = false, hasSecret = false } = {}): Promise<PeerClient> {
     const target = await this.target();
     const { PeerClient } = await import('./client.js');
     try {
-      this.#client = await PeerClient.connect(target.url, { timeoutMs: this.options.timeoutMs, ...options });
+      const proofs = proofsFor(target, this.options);
+      const way =
+        hasSecret || needsTls(target, proofs)
+          ? (await import('./trust/safe-way.js')).safeWayTo(target, proofs)
+          : target.url;
+      this.#client = await PeerClient.connect(way, { timeoutMs: this.options.timeoutMs, reconnect });
       return this.#client;
     } catch (error) {
       throw await this.#explained(error, target);
@@ -112,14 +132,13 @@ export class Session {
   }
 
   /** An unreachable peer may be one that does not start, for its config is wrong: then that is the news. */
-  async #explained(error: unknown, { configPath }: Target): Promise<unknown> {
+  async #explained(error: unknown, { isOwn }: Target): Promise<unknown> {
     if (!(error instanceof RumeurError) || error.code !== 'PEER_UNREACHABLE') return error;
     let hint = error.hint ?? 'is the peer running?';
-    if (configPath !== undefined) {
-      const { loadConfig } = await import('../src/peer/load-config.js');
-      await loadConfig(configPath, undefined, process.env);
-      hint = error.hint ?? `is it running? start it with: ${SELF} ${this.#config ?? configPath} start`;
+    if (isOwn) {
+      await this.config();
+      hint = error.hint ?? `is it running? start it with: ${this.self} start`;
     }
-    return new RumeurError(error.code, error.message, { hint, cause: error });
+    return new RumeurError(error.code, error.message, { hint, cause: error, about: error.about });
   }
 }

@@ -1,4 +1,5 @@
 import { RumeurError } from '../src/data/base/errors.js';
+import { TRUST_BUCKET } from '../src/data/trust/names.js';
 import { type StoreReport, verifyStore } from '../src/store/offline.js';
 import { pc } from './colors.js';
 import type { Session } from './session.js';
@@ -19,7 +20,9 @@ export async function dataDirOf(session: Session, otherwise: string): Promise<st
 export async function checkStore(session: Session): Promise<StoreReport> {
   const { bucket } = session.options;
   const dataDir = await dataDirOf(session, 'verify without --store compares a running peer with the others');
-  const report = await readThrough(dataDir);
+  const { buckets, problems } = await readThrough(dataDir);
+  const shown = Object.entries(buckets).filter(([name]) => name !== TRUST_BUCKET);
+  const report = { buckets: Object.fromEntries(shown), problems };
   if (bucket === undefined) return report;
   const found = report.buckets[bucket];
   if (found) return { ...report, buckets: { [bucket]: found } };

@@ -1,4 +1,5 @@
 import type { BucketLag, PeerSync, Status } from '../src/api/service.js';
+import { TRUST_BUCKET } from '../src/data/trust/names.js';
 import { pc } from './colors.js';
 import { duration } from './duration.js';
 import { type Cell, shownState, table } from './table.js';
@@ -55,7 +56,8 @@ export function lagLines({ peers }: Status, now: number): string[] {
   return peers.filter(isTold).flatMap((peer) => {
     const name = peer.url ?? peer.id;
     const lags = Object.entries(peer.buckets).map(
-      ([bucket, lag]) => `${name}, bucket ${bucket}: ${lagText(lag)}${whenText(peer, lag, now)}`,
+      ([bucket, lag]) =>
+        `${name}, ${bucket === TRUST_BUCKET ? 'members and tokens' : `bucket ${bucket}`}: ${lagText(lag)}${whenText(peer, lag, now)}`,
     );
     const mismatches = Object.entries(peer.refused ?? {}).map(([bucket, why]) =>
       pc.yellow(`${name}, bucket ${bucket}: not replicated, ${why}`),

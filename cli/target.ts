@@ -1,6 +1,8 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { isLoopbackHost } from '../src/data/base/addresses.js';
+import type { Config } from '../src/peer/config/config.js';
 import { RumeurError } from '../src/data/base/errors.js';
 import type { ValueLimits } from '../src/api/values.js';
 
@@ -9,8 +11,10 @@ export interface Target {
   readonly url: string;
   /** What we know of the bounds of keys and values there: enough to refuse early, the peer has the last word. */
   readonly limits: ValueLimits;
-  /** The config that named it, if one did. */
-  readonly configPath?: string;
+  /** Whether a config has named it, and not a URL. */
+  readonly isOwn: boolean;
+  /** That config, where it is a closed peer's. */
+  readonly closed?: Config;
 }
 
 /** The folder of `cli.js`: this code runs from `cli/` or, compiled, from `dist/cli/` and `dist/bin/`. */
@@ -52,27 +56,36 @@ const USUAL: ValueLimits = { keyBytes: 1024, valueBytes: 1_048_576, valueDepth: 
 /** A peer named by its URL, `host:port` or port. @throws RumeurError `ARGUMENT_INVALID` */
 export async function targetOfUrl(url: string): Promise<Target> {
   const { parsePeerUrl } = await import('../src/data/base/url.js');
-  return { url: parsePeerUrl(url), limits: LARGEST };
+  return { url: parsePeerUrl(url), limits: LARGEST, isOwn: false };
 }
 
 /**
  * The peer of a config. Only the fields that matter here are looked at, as checking everything takes longer than
- * a whole `get`; when one of them is off, the full check says what is wrong.
+ * a whole `get`; when one of them is off, the full check says what is wrong. So it does where the keys of a closed peer are.
  * @throws RumeurError `CONFIG_INVALID`
  */
 export async function targetOfConfig(configPath: string): Promise<Target> {
   const quick = quickLook(configPath);
-  const { host, port, limits } = quick ?? (await fullLook(configPath));
+  return quick ? targetAt(quick, configPath) : targetOfChecked(await fullLook(configPath), configPath);
+}
+
+/** @param source how messages call the config. @throws RumeurError `CONFIG_INVALID` */
+export const targetOfChecked = (config: Config, source: string): Target => ({
+  ...targetAt(config, source),
+  ...(config.closed && { closed: config }),
+});
+
+function targetAt({ host, port, limits }: Place, source: string): Target {
   if (port === 0) {
     throw new RumeurError(
       'CONFIG_INVALID',
-      `${configPath}: with port 0 the system chose one when the peer started`,
+      `${source}: with port 0 the system chose one when the peer started`,
       {
         hint: 'name the peer by the URL of its ready line: --url http://127.0.0.1:<port>',
       },
     );
   }
-  return { url: urlOf(host, port), limits, configPath };
+  return { url: urlOf(host, port), limits, isOwn: true };
 }
 
 interface Place {
@@ -81,9 +94,18 @@ interface Place {
   readonly limits: ValueLimits;
 }
 
+/** These count more than the file. */
+const OVERRIDING = /^RUMEUR_(PORT$|HOST|CLOSED|INSECURE|TRUST|PROXIES|PUBLIC|TLS_|CLUSTER_)/;
+
+function mayBeClosed(host: string, fields: Readonly<Record<string, unknown>>): boolean {
+  const { closed, trust, proxies, tls, cluster, insecure } = fields;
+  const hasSign =
+    [closed, trust, proxies, tls, fields['public']].some(Boolean) || typeof cluster === 'object';
+  return hasSign || (!isLoopbackHost(host) && insecure !== true);
+}
+
 function quickLook(path: string): Place | undefined {
-  // These count more than the file.
-  if (process.env['RUMEUR_PORT'] || process.env['RUMEUR_HOST']) return undefined;
+  if (Object.keys(process.env).some((name) => OVERRIDING.test(name))) return undefined;
   let config: unknown;
   try {
     config = JSON.parse(readFileSync(path, 'utf8').replace(/^\uFEFF/, ''));
@@ -94,11 +116,12 @@ function quickLook(path: string): Place | undefined {
   const { host = '127.0.0.1', port, limits = {} } = config as Record<string, unknown>;
   if (typeof host !== 'string' || typeof port !== 'number' || !Number.isInteger(port)) return undefined;
   if (port < 0 || port > 65_535 || typeof limits !== 'object' || limits === null) return undefined;
+  if (mayBeClosed(host, config as Record<string, unknown>)) return undefined;
   const known = { ...USUAL, ...(limits as Partial<ValueLimits>) };
   return Object.values(known).every(Number.isInteger) ? { host, port, limits: known } : undefined;
 }
 
-async function fullLook(path: string): Promise<Place> {
+async function fullLook(path: string): Promise<Config> {
   const { loadConfig } = await import('../src/peer/load-config.js');
   return loadConfig(path, undefined, process.env);
 }

@@ -7,13 +7,13 @@ export const TTL = [
   'how long the value is there: 30s, 10m, 2h, 7d (default: until it is replaced)',
 ] as const;
 
-/** What `--ttl` says, as events take it. @throws RumeurError `ARGUMENT_INVALID` */
-export function ttlOption(context: CommandContext): { ttlMs?: number } {
-  const text = textOption(context, 'ttl');
+/** What `--ttl` or a like option says, as events take it. @throws RumeurError `ARGUMENT_INVALID` */
+export function ttlOption(context: CommandContext, name = 'ttl'): { ttlMs?: number } {
+  const text = textOption(context, name);
   if (text === undefined) return {};
   const ttlMs = millisOf(text);
   if (ttlMs) return { ttlMs };
-  throw new RumeurError('ARGUMENT_INVALID', `--ttl ${JSON.stringify(text)} is no time`, {
+  throw new RumeurError('ARGUMENT_INVALID', `--${name} ${JSON.stringify(text)} is no time`, {
     hint: 'write 30s, 10m, 2h or 7d',
   });
 }

@@ -15,10 +15,9 @@ COPY cli.js package.json LICENSE ./
 RUN mkdir /data && chown node:node /data
 USER node
 VOLUME /data
-# Whoever reaches the port may read and write.
+# Off loopback a peer is closed: members and tokens only.
 ENV PORT=4001 \
     RUMEUR_HOST=0.0.0.0 \
-    RUMEUR_INSECURE=true \
     RUMEUR_DATA_DIR=/data \
     RUMEUR_BUCKETS='{"default":{"policy":"leader"}}'
 HEALTHCHECK --interval=5s --timeout=3s --start-period=30s \

@@ -4,8 +4,9 @@ x-node: &node
   build: { context: .., dockerfile: deploy/Dockerfile }
   restart: unless-stopped
 
-# Without a value they come from the shell, if it has them.
-x-timings: &timings
+x-common: &common # For the exercise: whoever reaches a port may read and write.
+  RUMEUR_INSECURE: 'true'
+  # Without a value they come from the shell, if it has them.
   HEARTBEAT_MS:
   ELECTION_TIMEOUT_MS:
 
@@ -13,7 +14,7 @@ services:
   node1:
     <<: *node
     environment:
-      <<: *timings
+      <<: *common
       NODE_ID: node1
       PORT: 4001
       PEERS: node2:4002,node3:4003
@@ -23,7 +24,7 @@ services:
   node2:
     <<: *node
     environment:
-      <<: *timings
+      <<: *common
       NODE_ID: node2
       PORT: 4002
       PEERS: node1:4001,node3:4003
@@ -33,7 +34,7 @@ services:
   node3:
     <<: *node
     environment:
-      <<: *timings
+      <<: *common
       NODE_ID: node3
       PORT: 4003
       PEERS: node1:4001,node2:4002

@@ -7,7 +7,7 @@ export const command: CommandModule = {
     arguments: [['<url>', 'a URL, host:port, or the port of a peer on the same machine']],
     details: `Prints OK: the peer links to the other one as soon as it can be reached, and remembers it across
 restarts. Also takes back an earlier removePeer.`,
-    examples: ['config1 addPeer localhost:3004', 'config1 join http://10.0.0.7:3001'],
+    examples: ['config1 addPeer localhost:3004', 'config1 addPeer http://10.0.0.7:3001'],
   },
 
   async run(context) {

@@ -152,12 +152,12 @@ async function bucketOf(
   client: PeerClient,
   { options }: Session,
 ): Promise<{ readonly keys: number; readonly policy: unknown }> {
-  const { value } = await client.call('status', {});
+  const { value } = await client.call('buckets', {});
   const bucket = options.bucket ?? 'default';
-  const buckets = isRecord(value) && isRecord(value['buckets']) ? value['buckets'] : {};
-  const status = Object.hasOwn(buckets, bucket) ? buckets[bucket] : undefined;
-  if (isRecord(status) && typeof status['keys'] === 'number')
-    return { keys: status['keys'], policy: status['policy'] };
+  const buckets = isRecord(value) ? value : {};
+  const info = Object.hasOwn(buckets, bucket) ? buckets[bucket] : undefined;
+  // Who may not read all of it is told no count, and by the first page why.
+  if (isRecord(info)) return { keys: Number(info['keys'] ?? 0), policy: info['policy'] };
   throw new RumeurError('BUCKET_UNKNOWN', `the peer has no bucket ${JSON.stringify(bucket)}`, {
     hint: `it has ${Object.keys(buckets).join(', ')}`,
   });

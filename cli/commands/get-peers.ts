@@ -2,13 +2,15 @@ import type { PeerInfo } from '../../src/api/service.js';
 import type { CommandModule } from '../command.js';
 import { print } from '../output.js';
 import { shownState, table } from '../table.js';
+import { isUnencrypted } from '../trust/text.js';
 
 export const command: CommandModule = {
   usage: {
     arguments: [],
     details: `A table: address, id, name, state and round trip. The state is connected, connecting, suspect
 (does not answer, or has lost its link), down (so for long, and others have not heard it either) or alive (in
-a cluster too large for links to all: there is none to it, and nobody says that it is down).`,
+a cluster too large for links to all: there is none to it, and nobody says that it is down). In a closed cluster also the
+fingerprint of each member, or that the link is not encrypted.`,
     examples: ['config1 getPeers', 'config1 members --json'],
   },
 
@@ -19,14 +21,19 @@ a cluster too large for links to all: there is none to it, and nobody says that 
       await print(`${JSON.stringify(value)}\n`);
       return undefined;
     }
-    const rows = (value as readonly PeerInfo[]).map(({ url, id, name, state, rttMs }) => [
-      url ?? '-',
-      id ?? '-',
-      name ?? '-',
-      shownState(state),
-      rttMs === null ? '-' : `${rttMs.toFixed(1)} ms`,
+    const peers = value as readonly PeerInfo[];
+    const hasKeys = client.url.startsWith('https:') || peers.some(({ fingerprint }) => fingerprint);
+    const rows = peers.map((peer) => [
+      peer.url ?? '-',
+      peer.id ?? '-',
+      peer.name ?? '-',
+      shownState(peer.state),
+      peer.rttMs === null ? '-' : `${peer.rttMs.toFixed(1)} ms`,
+      ...(hasKeys ? [peer.fingerprint ?? (isUnencrypted(peer) ? 'not encrypted' : '-')] : []),
     ]);
-    await print(table(['url', 'id', 'name', 'state', 'round trip'], rows));
+    await print(
+      table(['url', 'id', 'name', 'state', 'round trip', ...(hasKeys ? ['fingerprint'] : [])], rows),
+    );
     return undefined;
   },
 };

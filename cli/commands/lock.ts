@@ -1,5 +1,6 @@
 import { Holder } from '../../src/api/leader/holder.js';
 import { type Grant, type LockDoor, locked } from '../../src/api/leader/lock-door.js';
+import type { PeerClient } from '../client.js';
 import { type CommandModule, required, rest } from '../command.js';
 import { exitCodeBy, PASSED_ON, runGuarded } from '../guarded.js';
 import type { Session } from '../session.js';
@@ -30,12 +31,22 @@ rises with each holder, so let what is guarded refuse one that is lower than any
     const { session, options } = context;
     const name = required(context, 0);
     const waiting = new AbortController();
-    const holder = new Holder(await doorOf(session), name, {
+    const client = await session.connect({ reconnect: true });
+    const holder = new Holder(doorOf(session, client), name, {
       ...ttlOption(context),
       mode: options['shared'] === true ? 'shared' : 'exclusive',
       ifAvailable: options['ifAvailable'] === true,
       signal: waiting.signal,
     });
+    // A lock belongs to its id, not to a connection: it outlasts a restart of the peer, but not the end of the token.
+    client.onConnection(
+      () => undefined,
+      () => undefined,
+      (refusal) => {
+        waiting.abort(refusal);
+        holder.shut(refusal.message);
+      },
+    );
     for (const signal of PASSED_ON) process.on(signal, () => waiting.abort(exitCodeBy(signal)));
     try {
       return await holder.hold((lock) =>
@@ -48,14 +59,8 @@ rises with each holder, so let what is guarded refuse one that is lower than any
   },
 };
 
-/** A lock belongs to its id, not to a connection: it outlasts a restart of the peer. */
-async function doorOf(session: Session): Promise<LockDoor> {
-  const client = await session.connect({ reconnect: true });
+function doorOf(session: Session, client: PeerClient): LockDoor {
   const patienceMs = session.options.timeoutMs;
-  client.onConnection(
-    () => undefined,
-    () => undefined,
-  );
   return {
     patienceMs,
     async lock({ name, waitMs, ...wish }) {

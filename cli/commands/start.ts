@@ -7,7 +7,8 @@ export const command: CommandModule = {
     arguments: [],
     details: `Prints one line when it is ready, ready <name> <url> <peer id>, and runs until Ctrl-C or SIGTERM,
 which flush and say goodbye to the other peers; a second Ctrl-C ends it at once. The log goes to
-stderr. What RUMEUR_* variables say counts more than the config; where they name a port no config is needed.`,
+stderr. What RUMEUR_* variables say counts more than the config; where they name a port no config is needed, and
+rumeur.json in the working directory need not be named.`,
     examples: ['config1 start', 'configs/config1.json start --json', 'start'],
   },
 
@@ -19,6 +20,7 @@ stderr. What RUMEUR_* variables say counts more than the config; where they name
     const { Peer } = await import('../../src/index.js');
     const peer = await Peer.open(config);
     const { name, url, id } = peer;
+    if (config.closed) await (await import('../trust/welcome.js')).welcome(config, peer.port, session.self);
     await print(
       session.json ? `${JSON.stringify({ ready: true, name, url, id })}\n` : `ready ${name} ${url} ${id}\n`,
     );

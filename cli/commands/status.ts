@@ -1,5 +1,5 @@
 import { pc } from '../colors.js';
-import type { Status } from '../../src/api/service.js';
+import type { PeerInfo, Status } from '../../src/api/service.js';
 import type { CommandModule } from '../command.js';
 import { duration } from '../duration.js';
 import { gossipLines } from '../gossip-text.js';
@@ -10,6 +10,7 @@ import { print, shownName } from '../output.js';
 import { lagLines, peersTable, syncLine } from '../sync-text.js';
 import { shownSize } from '../sizes.js';
 import { table } from '../table.js';
+import { trustLines } from '../trust/text.js';
 
 export const command: CommandModule = {
   usage: {
@@ -25,17 +26,20 @@ it has. Two peers with the same hash of a bucket hold the same data. --bucket le
   async run({ session }) {
     const client = await session.connect();
     const status = (await client.call('status', session.eventOptions())).value as Status;
-    await print(session.json ? `${JSON.stringify(status)}\n` : statusText(status));
+    const hasMembers = status.fingerprint !== undefined && !session.json;
+    const members = hasMembers ? ((await client.call('getPeers', {})).value as PeerInfo[]) : [];
+    await print(session.json ? `${JSON.stringify(status)}\n` : statusText(status, Date.now(), members));
     return undefined;
   },
 };
 
 /** A status for people. @param now milliseconds since 1970 */
-export function statusText(status: Status, now = Date.now()): string {
+export function statusText(status: Status, now = Date.now(), members: readonly PeerInfo[] = []): string {
   const { id, name, url, version, cluster, storage, durability, uptimeMs } = status;
   const lines = [
     `${pc.bold(shownName(name))}  ${url}  ${id}`,
     `cluster ${shownName(cluster)}, version ${version}, storage ${storage}, durability ${durability}, up ${duration(uptimeMs)}`,
+    ...trustLines(status, members, now),
     ...diskLines(status, now),
     syncLine(status),
   ];

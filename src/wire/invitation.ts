@@ -21,6 +21,10 @@ const checkOf = (body: string): string => digestOf(body).slice(0, CHECK);
 
 export const isInvitation = (text: string): boolean => /^\s*rumeurs?:\/\//.test(text);
 
+/** Whether more of it has to come. */
+export const isCut = (line: string): boolean =>
+  (line.replace(/\s/g, '').split('#')[1] ?? '').length < BODY + CHECK;
+
 /** `rumeur://host:port/#...`; `rumeurs://` stands for `https://`. */
 export function writeInvitation({ url, key, secret }: InvitationLine): string {
   const body = Buffer.concat([secret, key].map((part) => Buffer.from(part, 'base64url'))).toString(

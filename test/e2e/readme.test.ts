@@ -8,7 +8,7 @@ import { delimiter, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { eventually } from '../tools/eventually.js';
 import { readPage } from '../tools/markdown.js';
-import { isAsShown, type Step, stepsOf } from '../tools/steps.js';
+import { Clipboard, isAsShown, type Step, stepsOf } from '../tools/steps.js';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const NODE = process.env['RUMEUR_NODE'] ?? process.execPath;
@@ -31,14 +31,16 @@ const ENDLESS: readonly (readonly [command: RegExp, ready: string])[] = [
   [/^npm start -- /, 'all 3 peers are connected…'],
   [/^node cli\.js config\d(\.json)? start$/, 'ready config…'],
   [/^node cli\.js policies start$/, 'ready policies …'],
+  [/node cli\.js (host1|closed) start$|^node cli\.js start$/, 'ready …'],
   [/^PORT=3006 .* node cli\.js start$/, 'ready shop …'],
 ];
 
 /** The ports of the shipped configs and of the README's further peers. */
-const PORTS = [3001, 3002, 3003, 3004, 3005, 3006, 3011, 3021, 3022, 3023];
+const PORTS = [3001, 3002, 3003, 3004, 3005, 3006, 3011, 3021, 3022, 3023, 3031, 3032];
 
 /** A folder as a fresh clone has it after `npm ci`: what the README writes does not end up in somebody's data. */
 const clone = mkdtempSync(join(tmpdir(), 'rumeur-readme-'));
+const clipboard = new Clipboard();
 const running: ChildProcess[] = [];
 /** Those of them that wait for Ctrl-C. */
 const terminals: ChildProcess[] = [];
@@ -52,8 +54,9 @@ env['PATH'] = `${dirname(NODE)}${delimiter}${process.env['PATH'] ?? ''}`;
 beforeAll(async () => {
   for (const port of PORTS) await assertFree(port);
   const isLeftOut = (path: string): boolean =>
-    /(^|[/\\])(\.git|\.rumeur|node_modules|coverage|api)$/.test(relative(ROOT, path)) &&
-    !path.endsWith(join('src', 'api'));
+    /(^|[/\\])(\.git|\.rumeur|rumeur\.json|web\.token|node_modules|coverage|api)$/.test(
+      relative(ROOT, path),
+    ) && !path.endsWith(join('src', 'api'));
   cpSync(ROOT, clone, { recursive: true, preserveTimestamps: true, filter: (path) => !isLeftOut(path) });
   symlinkSync(join(ROOT, 'node_modules'), join(clone, 'node_modules'), 'junction');
 }, 60_000);
@@ -103,9 +106,10 @@ function signal({ pid, exitCode, signalCode }: ChildProcess, name: NodeJS.Signal
 
 /** Runs to the end; it must succeed, or else fail and say why. */
 async function finish(command: string, isToFail = false): Promise<string> {
-  const { child, output } = run(command);
+  const { child, output } = run(clipboard.pasteInto(command));
   const [code] = (await once(child, 'close')) as [number | null];
   if ((code !== 0) !== isToFail) throw new Error(`exit code ${String(code)}: ${output.stderr}`);
+  clipboard.copy(command, output.stdout);
   return isToFail ? output.stderr : output.stdout;
 }
 

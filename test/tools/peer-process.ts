@@ -11,12 +11,12 @@ import { eventually } from './eventually.js';
 import { connect, type Ack, call, valueOf } from './socket-client.js';
 
 /** From the sources, and from dist/. */
-const CLI = ['../../cli.js', '../../../cli.js']
+export const CLI = ['../../cli.js', '../../../cli.js']
   .map((path) => fileURLToPath(new URL(path, import.meta.url)))
   .find((path) => existsSync(path)) as string;
 const COMMAND_THREAD = new URL('test/tools/command-thread.mjs', pathToFileURL(CLI));
 /** The Node that peers run on: `.ci/run` tries others as well. */
-const NODE = process.env['RUMEUR_NODE'] ?? process.execPath;
+export const NODE = process.env['RUMEUR_NODE'] ?? process.execPath;
 
 export interface CliResult {
   readonly code: number;

@@ -26,6 +26,20 @@ export function stepsOf(page: string): Step[] {
   });
 }
 
+/** What a reader copies from the answer of one command into another. */
+export class Clipboard {
+  readonly #copied = new Map<string, string>();
+
+  copy(command: string, printed: string): void {
+    if (command.endsWith(' invite')) this.#copied.set('<line>', printed.trim());
+    if (command.endsWith(' fingerprint')) this.#copied.set('<fingerprint>', printed.trim());
+  }
+
+  pasteInto(command: string): string {
+    return command.replace(/<\w+>/g, (gap) => this.#copied.get(gap) ?? gap);
+  }
+}
+
 const linesOf = (text: string): number => text.split('\n').length;
 
 /** `console.log(...); // what it prints` */

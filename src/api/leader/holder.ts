@@ -49,9 +49,9 @@ export class Holder {
   }
 
   /** The door is closed for good. The lock is left to run out, as the work may still go on. */
-  shut(): void {
+  shut(why = 'this peer has been closed'): void {
     this.#isShut = true;
-    this.#lease?.lose('this peer has been closed');
+    this.#lease?.lose(why);
   }
 
   async #acquire(): Promise<Granted | null> {

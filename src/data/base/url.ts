@@ -63,10 +63,15 @@ function portOf(text: string, digits: string): number {
   return port;
 }
 
+/** What follows a `#` is not repeated: in an invitation it is the secret. */
 const invalid = (text: string, what: string, hint: string = FORMS): RumeurError =>
-  new RumeurError('ARGUMENT_INVALID', `${JSON.stringify(text)} is no address of a peer: it has ${what}`, {
-    hint,
-  });
+  new RumeurError(
+    'ARGUMENT_INVALID',
+    `${JSON.stringify(text.replace(/#.+/s, '#...'))} is no address of a peer: it has ${what}`,
+    {
+      hint,
+    },
+  );
 
 /** Three names of this machine: who asks for one of them may mean a peer that is known by another. */
 const THIS_MACHINE: ReadonlySet<string> = new Set(['localhost', '127.0.0.1', '[::1]']);

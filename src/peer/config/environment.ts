@@ -18,7 +18,8 @@ const COMMON: Readonly<Record<string, string>> = {
   ELECTION_TIMEOUT_MS: 'RUMEUR_LEADER_ELECTION_TIMEOUT_MS',
 };
 /** What commands know, and the tests of this project, which start peers. */
-const OTHERS = /^RUMEUR_(URL|LOCK_TOKEN|NODE|TEST|SEEDS?|CHAOS_\w+|CHROMIUM|MUTANTS_TABLE|WRITE_FIGURES)$/;
+const OTHERS =
+  /^RUMEUR_(URL|TOKEN_FILE|FINGERPRINT|CA_FILE|LOCK_TOKEN|NODE|TEST|SEEDS?|CHAOS_\w+|CHROMIUM|MUTANTS_TABLE|WRITE_FIGURES)$/;
 /** Kubernetes tells every container of a service called `rumeur` in these, and in a `RUMEUR_PORT` that is a URL. */
 const OF_SERVICE = /_SERVICE_(HOST|PORT)|_PORT_\d+_(TCP|UDP|SCTP)/;
 const SERVICE_URL = /^(tcp|udp|sctp):\/\//;

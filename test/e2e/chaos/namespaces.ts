@@ -9,7 +9,7 @@ const BRIDGE = 'chaos';
 const PORT = 4000;
 const FIRST_HOST = 11;
 const addressOf = (host: number): string => `10.91.0.${host}`;
-const hostOf = (place: number): string => addressOf(FIRST_HOST + place);
+export const hostOf = (place: number): string => addressOf(FIRST_HOST + place);
 
 /**
  * Each peer in a network namespace of its own, on one bridge: packets are dropped as a broken network drops them. For a
@@ -21,31 +21,38 @@ export class NamespaceNetwork implements Network {
   /** Processes that do nothing but keep a namespace; they end with their input. */
   readonly #holders: ChildProcess[] = [];
 
-  static async open(count: number): Promise<NamespaceNetwork> {
+  /** What leads to the namespace of the bridge. */
+  #hub: readonly string[] = [];
+
+  /** @param isApart puts the bridge into a namespace too, for a test that runs in none: it then reaches no peer itself */
+  static async open(count: number, isApart = false): Promise<NamespaceNetwork> {
     const network = new NamespaceNetwork();
-    await ip('link', 'add', BRIDGE, 'type', 'bridge');
-    await ip('addr', 'add', `${addressOf(1)}/24`, 'dev', BRIDGE);
-    await ip('link', 'set', BRIDGE, 'up');
+    for (let held = 0; held < count + Number(isApart); held++) await network.#hold();
+    if (isApart) network.#hub = network.launcherOf(count);
+    await ip(network.#hub, 'link', 'add', BRIDGE, 'type', 'bridge');
+    await ip(network.#hub, 'addr', 'add', `${addressOf(1)}/24`, 'dev', BRIDGE);
+    await ip(network.#hub, 'link', 'set', BRIDGE, 'up');
     for (let place = 0; place < count; place++) await network.#attach(place);
     return network;
   }
 
-  async #attach(place: number): Promise<void> {
+  async #hold(): Promise<void> {
     const holder = spawn('unshare', ['--net', 'cat'], { stdio: ['pipe', 'ignore', 'inherit'] });
     this.#holders.push(holder);
-    const pid = String(holder.pid);
-    await eventually('the namespace is there', () => namespaceOf(pid) !== namespaceOf('self'));
-    const near = `${BRIDGE}${place}`;
-    await ip('link', 'add', near, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', pid);
-    await ip('link', 'set', near, 'master', BRIDGE, 'up');
+    await eventually('the namespace is there', () => namespaceOf(String(holder.pid)) !== namespaceOf('self'));
+  }
+
+  async #attach(place: number): Promise<void> {
+    const [near, pid] = [`${BRIDGE}${place}`, String(this.#holders[place]?.pid)];
+    await ip(this.#hub, 'link', 'add', near, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', pid);
+    await ip(this.#hub, 'link', 'set', near, 'master', BRIDGE, 'up');
     await this.#within(place, 'addr', 'add', `${hostOf(place)}/24`, 'dev', 'eth0');
     await this.#within(place, 'link', 'set', 'eth0', 'up');
     await this.#within(place, 'link', 'set', 'lo', 'up');
   }
 
   async #within(place: number, ...args: string[]): Promise<void> {
-    const [command = '', ...rest] = [...this.launcherOf(place), 'ip', ...args];
-    await run(command, rest);
+    await ip(this.launcherOf(place), ...args);
   }
 
   configOf(place: number): { port: number; host: string; insecure: boolean; peers: string[] } {
@@ -70,11 +77,14 @@ export class NamespaceNetwork implements Network {
   }
 
   async close(): Promise<void> {
+    await ip(this.#hub, 'link', 'del', BRIDGE);
     for (const holder of this.#holders) holder.stdin?.end();
-    await ip('link', 'del', BRIDGE);
   }
 }
 
-const ip = (...args: string[]): Promise<unknown> => run('ip', args);
+function ip(launcher: readonly string[], ...args: string[]): Promise<unknown> {
+  const [command = '', ...rest] = [...launcher, 'ip', ...args];
+  return run(command, rest);
+}
 
 const namespaceOf = (pid: string): string => readlinkSync(`/proc/${pid}/ns/net`);

@@ -30,7 +30,6 @@ describe('config and command', () => {
       rm: 'delete',
       ls: 'keys',
       members: 'getPeers',
-      join: 'addPeer',
     };
     for (const [alias, command] of Object.entries(names))
       expect(parse(`c ${alias}`)).toEqual(run('c', command));
@@ -58,6 +57,11 @@ describe('without a config', () => {
     expect(parse('get k --url=3001')).toEqual(run(undefined, 'get', 'k', '--url=3001'));
     expect(parse('get k', '3001')).toEqual(run(undefined, 'get', 'k'));
     expect(parse('config1 get k', '3001')).toEqual(run('config1', 'get', 'k'));
+  });
+
+  test('the usual one need not be named, and join needs none', () => {
+    expect(parseArgv(['get', 'status'], undefined, true)).toEqual(run(undefined, 'get', 'status'));
+    expect(parse('join -')).toEqual(run(undefined, 'join', '-'));
   });
 
   test('else it is missing, which is said with an example', () => {

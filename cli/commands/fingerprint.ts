@@ -1,0 +1,43 @@
+import { Buffer } from 'node:buffer';
+import { type CommandModule, misuse } from '../command.js';
+import { note, print } from '../output.js';
+import { pinOf } from '../trust/checks.js';
+import { certificateOf } from '../trust/files.js';
+import { withKeyring } from '../trust/keyring.js';
+
+export const command: CommandModule = {
+  usage: {
+    arguments: [],
+    options: [
+      ['--pem', 'print its certificate instead, for clients that take a CA file'],
+      ['--curl', 'print what curl takes after --insecure --pinnedpubkey instead'],
+    ],
+    details: `For "trust" in the configs of other peers, and for --fingerprint of commands from afar. It is read from the data directory,
+not asked of whoever has the port; before a first start the key is made. Nothing of this is secret.`,
+    examples: [
+      'config1 fingerprint',
+      'config1 fingerprint --pem > config1.pem',
+      'config1 fingerprint --curl',
+    ],
+  },
+
+  async run({ session, options }) {
+    const [form = 'fingerprint', other] = (['pem', 'curl'] as const).filter((name) => options[name] === true);
+    if (other) throw misuse('fingerprint', '--pem and --curl exclude each other');
+    const config = await session.config();
+    const fingerprint = await withKeyring(config, ({ register }) => register.self);
+    const certificate = certificateOf(config);
+    const pin = pinOf(certificate);
+    const forms = {
+      fingerprint,
+      pem: certificate.toString().trimEnd(),
+      curl: `sha256//${Buffer.from(pin, 'base64url').toString('base64')}`,
+    };
+    await print(`${session.json ? JSON.stringify(forms) : forms[form]}\n`);
+    if (!config.closed)
+      note(`${config.name} is open: it uses this key once its config has "closed": true, or "trust"`);
+    if (form === 'fingerprint' && pin !== fingerprint)
+      note(`clients are shown tls.certFile: they go by its CA, or by --fingerprint ${pin}`);
+    return undefined;
+  },
+};

@@ -1,0 +1,35 @@
+import type { Invitation } from '../../src/api/admission-types.js';
+import { type CommandModule, textOption } from '../command.js';
+import { duration } from '../duration.js';
+import { note, print } from '../output.js';
+import { ttlOption } from '../ttl.js';
+
+export const command: CommandModule = {
+  usage: {
+    arguments: [],
+    options: [
+      ['--expires <time>', 'how long it holds: 30s, 2h, at most 1d (default: 10m)'],
+      [
+        '--address <url>',
+        'where the new one reaches this peer (default: advertise, else an address of this machine)',
+      ],
+    ],
+    details: `Prints a line for join: the address and the fingerprint of this peer, and a secret. Whoever uses it first may read and
+write everything, so pass it on as you would a password. A restart of this peer ends it.`,
+    examples: [
+      'config1 invite',
+      'config1 invite --expires 1h --address db.example:3001',
+      'config1 invite | ssh host2 rumeur join',
+    ],
+  },
+
+  async run(context) {
+    const { session } = context;
+    const { ttlMs } = ttlOption(context, 'expires');
+    const client = await session.connect();
+    const { value } = await client.call('invite', { ttlMs, url: textOption(context, 'address') });
+    await print(`${session.json ? JSON.stringify(value) : (value as Invitation).line}\n`);
+    note(`(once, ${ttlMs === undefined ? '10 minutes' : duration(ttlMs)})`);
+    return undefined;
+  },
+};

@@ -1,0 +1,46 @@
+import { createInterface } from 'node:readline';
+import { isCut, isInvitation } from '../../src/wire/invitation.js';
+import { type CommandModule, rest } from '../command.js';
+import { note, print, shownName } from '../output.js';
+import { command as addPeer } from './add-peer.js';
+
+/** What is left of a line that has lost its beginning: as an address it would be quoted in an error. */
+const REMAINS = /#|^[\w-]{20,}$/;
+
+export const command: CommandModule = {
+  usage: {
+    arguments: [['[line...]', 'what invite has printed; without it, or with -, it is read from stdin']],
+    details: `Works at a running peer, and before a first start. Without a config it writes rumeur.json, which commands in this folder
+then find by themselves. Other users of this machine can see arguments for a moment, and stdin never. With the address of a
+peer instead of a line it is another word for addPeer.`,
+    examples: ['join', "config2 join 'rumeur://host1:3001/#k7Qm...'", 'config1 join http://10.0.0.7:3001'],
+  },
+
+  async run(context) {
+    const words = rest(context, 0);
+    // Several where a terminal has folded the line.
+    const given = words.join('');
+    const isAsked = given === '' || given === '-';
+    if (!isAsked && words.length === 1 && !isInvitation(given) && !REMAINS.test(given))
+      return addPeer.run(context);
+    const { spend } = await import('../trust/newcomer.js');
+    const { joined, remarks } = await spend(context.session, isAsked ? await askForLine() : given);
+    const text = `member of ${JSON.stringify(joined.cluster)} with ${joined.members.map(shownName).join(', ')}`;
+    await print(`${context.session.json ? JSON.stringify(joined) : text}\n`);
+    for (const remark of remarks) note(remark);
+    return undefined;
+  },
+};
+
+/** Until it is whole, or nothing more comes. */
+async function askForLine(): Promise<string> {
+  const { stdin: input } = process;
+  let line = '';
+  if (input.isTTY) note('paste the line that invite has printed:');
+  for await (const piece of createInterface({ input })) {
+    line += piece;
+    if (!isCut(line) || (piece === '' && line !== '')) break;
+    if (input.isTTY) note('and the rest of it (Enter gives up):');
+  }
+  return line;
+}

@@ -1,0 +1,96 @@
+import { open, rm } from 'node:fs/promises';
+import type { NewToken, TokenInfo } from '../../src/api/token-types.js';
+import { RumeurError } from '../../src/data/base/errors.js';
+import { codeOf } from '../../src/store/errors.js';
+import { type CommandContext, type CommandModule, misuse, textOption } from '../command.js';
+import { note, print } from '../output.js';
+import { table } from '../table.js';
+import { expiryText } from '../trust/text.js';
+import { ttlOption } from '../ttl.js';
+
+export const command: CommandModule = {
+  usage: {
+    arguments: [
+      ['<action>', 'create, list or revoke'],
+      ['[name]', 'of the token; for revoke also its id'],
+    ],
+    options: [
+      ['--grant <grant>', "what it may do, such as 'read,write carts:*'; may be repeated", 'repeated'],
+      ['--expires <time>', 'how long it holds: 2h, 30d (default: until it is revoked)'],
+      ['--out <file>', 'write it to a new file that only you can read, instead of printing it'],
+    ],
+    details: `A token is shown once, and is good at all peers, which keep only its hash. A grant is read, write or administer, and a
+bucket with a key, or with a prefix and *. To revoke a name ends all tokens of that name, and their sessions.`,
+    examples: [
+      "config1 token create web --grant 'read,write carts:*' --grant 'read catalog:*' --expires 30d",
+      "config1 token create ada --grant 'administer *:*' --out ada.token",
+      'config1 token list',
+      'config1 token revoke web',
+    ],
+  },
+
+  async run(context) {
+    const [action, name] = context.arguments;
+    // Who writes revoke --grant means less than would happen.
+    const isBare = ['grant', 'expires', 'out'].every((option) => context.options[option] === undefined);
+    if (action === 'create' && name !== undefined && 'grant' in context.options) await create(context, name);
+    else if (action === 'revoke' && name !== undefined && isBare) await revoke(context, name);
+    else if (action === 'list' && name === undefined && isBare) await list(context);
+    else
+      throw misuse(
+        'token',
+        "token takes: create <name> --grant 'read,write default:*', list, or revoke <name>",
+      );
+    return undefined;
+  },
+};
+
+async function create(context: CommandContext, name: string): Promise<void> {
+  const { session, options } = context;
+  const wish = { grants: options['grant'], ...ttlOption(context, 'expires') };
+  const out = textOption(context, 'out');
+  const client = await session.connect();
+  const make = async (): Promise<NewToken> =>
+    (await client.call('createToken', name, wish)).value as NewToken;
+  const made: TokenInfo & { token?: string } = await (out === undefined ? make() : into(out, make));
+  await print(`${session.json ? JSON.stringify(made) : (made.token ?? 'OK')}\n`);
+  note(`(${out === undefined ? 'shown this once' : `in ${out}`}, good ${expiryText(made.expiresAt)})`);
+}
+
+/** The file comes first: no token is made that nobody gets. */
+async function into(path: string, make: () => Promise<NewToken>): Promise<TokenInfo> {
+  const file = await open(path, 'wx', 0o600).catch((cause: unknown) => {
+    throw new RumeurError('ARGUMENT_INVALID', `cannot make ${path} (${codeOf(cause)})`, {
+      cause,
+      hint: 'name a file that is not there yet, in a folder of yours',
+    });
+  });
+  try {
+    const { token, ...info } = await make();
+    await file.writeFile(`${token}\n`);
+    return info;
+  } catch (error) {
+    await rm(path);
+    throw error;
+  } finally {
+    await file.close();
+  }
+}
+
+async function list({ session }: CommandContext): Promise<void> {
+  const client = await session.connect();
+  const tokens = (await client.call('tokens', {})).value as TokenInfo[];
+  const rows = tokens.map(({ name, id, expiresAt, grants }) => [
+    name,
+    id,
+    expiryText(expiresAt),
+    grants.join('; '),
+  ]);
+  await print(session.json ? `${JSON.stringify(tokens)}\n` : table(['name', 'id', 'good', 'grants'], rows));
+}
+
+async function revoke({ session }: CommandContext, name: string): Promise<void> {
+  const client = await session.connect();
+  const { count } = (await client.call('revokeToken', name, {})).value as { count: number };
+  await print(session.json ? `${JSON.stringify({ count })}\n` : `${count} revoked\n`);
+}

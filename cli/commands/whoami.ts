@@ -1,0 +1,21 @@
+import type { Pass } from '../../src/api/operations/operation.js';
+import type { CommandModule } from '../command.js';
+import { print, shownName } from '../output.js';
+import { expiryText } from '../trust/text.js';
+
+export const command: CommandModule = {
+  usage: {
+    arguments: [],
+    details: 'The name of the token and its end, if it has one; then a grant a line.',
+    examples: ['config1 whoami', '--url https://db.example --token-file web.token whoami'],
+  },
+
+  async run({ session }) {
+    const client = await session.connect();
+    const { value } = await client.call('whoami', {});
+    const { name, grants, expiresAt } = value as Pass['identity'];
+    const who = `${name ?? 'anybody, without a token'}${expiresAt === null ? '' : `, ${expiryText(expiresAt)}`}`;
+    await print(`${session.json ? JSON.stringify(value) : [who, ...grants].map(shownName).join('\n  ')}\n`);
+    return undefined;
+  },
+};

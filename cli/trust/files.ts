@@ -1,0 +1,80 @@
+import { X509Certificate } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { RumeurError } from '../../src/data/base/errors.js';
+import type { Config } from '../../src/peer/config/config.js';
+import { keyFilesIn } from '../../src/peer/trust/key-files.js';
+import { codeOf } from '../../src/store/errors.js';
+
+/** @throws RumeurError `PEER_UNREACHABLE` before a first start, `FORBIDDEN` for another user */
+export const adminTokenOf = (config: Config): string =>
+  readOwn(config, keyFilesIn(config.dataDir).adminToken).trim();
+
+/** The one that the peer of a config shows. @throws RumeurError as `adminTokenOf`; `CONFIG_INVALID` */
+export function certificateOf(config: Config): X509Certificate {
+  const path = config.tls.certFile ?? keyFilesIn(config.dataDir).certificate;
+  return parsed(readOwn(config, path), path);
+}
+
+/** @throws RumeurError `ARGUMENT_INVALID` */
+export function tokenIn(path: string): string {
+  const option = '--token-file (RUMEUR_TOKEN_FILE)';
+  const token = readGiven(option, path).trim();
+  if (/^\S+$/.test(token)) return token;
+  throw new RumeurError('ARGUMENT_INVALID', `the file of ${option} holds no token, or more than that`, {
+    hint: 'token create --out <file> writes one',
+  });
+}
+
+/** @throws RumeurError `ARGUMENT_INVALID`, `CONFIG_INVALID` */
+export function authoritiesIn(path: string): string {
+  const pem = readGiven('--ca-file (RUMEUR_CA_FILE)', path);
+  // An empty one would stand for all that the system trusts.
+  parsed(pem, path);
+  return pem;
+}
+
+function parsed(pem: string, path: string): X509Certificate {
+  try {
+    return new X509Certificate(pem);
+  } catch (cause) {
+    throw new RumeurError('CONFIG_INVALID', `${path} holds no certificate`, {
+      cause,
+      hint: 'it has to be PEM',
+    });
+  }
+}
+
+function readOwn({ name }: Config, path: string): string {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch (cause) {
+    if (codeOf(cause) === 'ENOENT')
+      throw new RumeurError(
+        'PEER_UNREACHABLE',
+        `${name} has not run here as a closed peer: there is no ${path}`,
+        {
+          cause,
+          about: { absent: true },
+        },
+      );
+    throw new RumeurError(
+      'FORBIDDEN',
+      `only the user of ${name} administers it: cannot read ${path} (${codeOf(cause)})`,
+      {
+        cause,
+        hint: 'run this as that user (sudo -u), or have a token made, and give --token-file and --fingerprint',
+      },
+    );
+  }
+}
+
+/** The error leaves the path out: it may be the token itself. */
+function readGiven(option: string, path: string): string {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch (cause) {
+    throw new RumeurError('ARGUMENT_INVALID', `cannot read the file of ${option}: ${codeOf(cause)}`, {
+      hint: 'give the path of a file that you may read, not what is in it',
+    });
+  }
+}

@@ -1,0 +1,20 @@
+import { isAnywhere } from '../../src/data/base/addresses.js';
+import type { Config } from '../../src/peer/config/config.js';
+import { createLogger, logNote } from '../../src/peer/logger.js';
+import { ownAddresses } from '../../src/peer/trust/own-certificate.js';
+import { urlOf } from '../target.js';
+
+/** Tells the log of a closed peer how anybody gets in. @param self how commands for that peer begin */
+export async function welcome(
+  { name, log, host, advertise }: Config,
+  port: number,
+  self: string,
+): Promise<void> {
+  const listed = advertise ?? urlOf(isAnywhere(host) ? (ownAddresses()[0] ?? host) : host, port);
+  const url = listed.replace(/^http:/, 'https:');
+  logNote(await createLogger(name, log), {
+    level: 'info',
+    event: 'ways-in',
+    message: `clients and the console come to ${url}, with a token (${self} token create); peers by invitation (${self} invite)`,
+  });
+}

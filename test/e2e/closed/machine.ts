@@ -1,0 +1,40 @@
+import { chownSync, mkdirSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { CLI } from '../../tools/peer-process.js';
+import { Terminal } from '../../tools/terminal.js';
+import { hostOf, type NamespaceNetwork } from '../chaos/namespaces.js';
+
+const FIRST_USER = 61_001;
+
+/** A network, a host name and a user of its own, and a home with `cli.js` in it. */
+export class Machine {
+  readonly name: string;
+  readonly address: string;
+  readonly home: string;
+  readonly user: number;
+  readonly #launcher: readonly string[];
+  readonly #terminals: Terminal[] = [];
+
+  constructor(network: NamespaceNetwork, place: number, folder: string) {
+    this.name = `host${place + 1}`;
+    this.address = hostOf(place);
+    this.home = join(folder, this.name);
+    this.user = FIRST_USER + place;
+    const named = ['unshare', '--uts', 'sh', '-c', 'hostname "$0" && exec "$@"', this.name];
+    this.#launcher = [...network.launcherOf(place), ...named];
+    mkdirSync(this.home);
+    chownSync(this.home, this.user, this.user);
+    symlinkSync(CLI, join(this.home, 'cli.js'));
+  }
+
+  type(command: string, user = this.user): Terminal {
+    const asUser = ['setpriv', `--reuid=${user}`, `--regid=${user}`, '--clear-groups'];
+    const terminal = new Terminal([...this.#launcher, ...asUser, 'sh', '-c', command], this.home);
+    this.#terminals.push(terminal);
+    return terminal;
+  }
+
+  async powerOff(): Promise<void> {
+    await Promise.all(this.#terminals.map((terminal) => terminal.kill()));
+  }
+}

@@ -1,0 +1,35 @@
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { eventually } from './eventually.js';
+import type { CliResult } from './peer-process.js';
+
+/** A command that is looked at while it runs, in a process group of its own. */
+export class Terminal {
+  readonly child: ChildProcessWithoutNullStreams;
+  readonly ended: Promise<CliResult>;
+  readonly #output = { stdout: '', stderr: '' };
+
+  constructor([program = '', ...args]: readonly string[], cwd: string) {
+    this.child = spawn(program, args, { cwd, detached: true });
+    for (const stream of ['stdout', 'stderr'] as const)
+      this.child[stream].setEncoding('utf8').on('data', (text: string) => (this.#output[stream] += text));
+    this.ended = once(this.child, 'close').then(() => ({ code: this.child.exitCode ?? -1, ...this.#output }));
+  }
+
+  get text(): string {
+    return this.#output.stdout + this.#output.stderr;
+  }
+
+  async shows(part: string): Promise<void> {
+    await eventually(
+      `it prints '${part}'`,
+      () => this.text.includes(part) || Promise.reject(new Error(this.text)),
+    );
+  }
+
+  async kill(): Promise<void> {
+    const { pid, exitCode, signalCode } = this.child;
+    if (pid !== undefined && (exitCode ?? signalCode) === null) process.kill(-pid, 'SIGKILL');
+    await this.ended;
+  }
+}
