@@ -100,7 +100,8 @@ export class PeerClient {
     this.#socket.on('connect', again);
     this.#socket.on('connect_error', (failure) => {
       const error = connectError(this.url, failure);
-      if (error.code !== 'PEER_UNREACHABLE' && !error.retryable) refused(error);
+      // All else may pass: a peer that stops, or is full, says 403 too.
+      if (error.code === 'UNAUTHENTICATED' || error.code === 'PEER_REFUSED') refused(error);
       else if (!this.#socket.active) this.#again = setTimeout(() => this.#socket.connect(), LONGEST_PAUSE_MS);
     });
   }

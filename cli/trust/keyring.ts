@@ -5,7 +5,12 @@ import { note } from '../output.js';
 /** Works with the keys of a peer that need not run; they are made if it has none yet. */
 export async function withKeyring<T>(config: Config, work: (keyring: Keyring) => T | Promise<T>): Promise<T> {
   const { Keyring } = await import('../../src/peer/trust/keyring.js');
-  const keyring = await Keyring.open(config, { clock: Date.now, onNote: ({ message }) => note(message) });
+  const keyring = await Keyring.open(config, {
+    clock: Date.now,
+    onNote: ({ level, message }) => {
+      if (level === 'warn' || level === 'error') note(message);
+    },
+  });
   try {
     const result = await work(keyring);
     await keyring.save();
