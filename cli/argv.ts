@@ -38,6 +38,7 @@ const WITH_VALUE: ReadonlySet<string> = new Set([
   '--address',
   '--grant',
   '--out',
+  '--prefix',
 ]);
 
 interface Words {

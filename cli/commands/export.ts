@@ -10,7 +10,11 @@ import { Progress, shownSeconds } from '../transfer/progress.js';
 export const command: CommandModule = {
   usage: {
     arguments: [['<file>', 'the file; - is stdout']],
-    options: [['--format <format>', 'ndjson or json (default: by the name; stdout is ndjson)'], AT],
+    options: [
+      ['--format <format>', 'ndjson or json (default: by the name; stdout is ndjson)'],
+      ['--prefix <prefix>', 'only keys that begin so, as for a token that may read no others'],
+      AT,
+    ],
     details: `All keys of the bucket in the order of their bytes, values exactly as stored: NDJSON with
 {"key":...,"value":...} a line, or one JSON object. Of values that stand side by side each has a line,
 those after the first with "beside":true; JSON holds the greatest alone. A large set has several lines.
@@ -25,12 +29,16 @@ A file appears only when it is complete. Keys that change meanwhile are exported
     const client = await session.connect();
     const { keys: total, policy } = await bucketOf(client, session);
     const progress = new Progress({ label: 'export', total });
-    const pages = policy === 'set' && format === 'ndjson' ? setPages : textPages;
+    const prefix = textOption(context, 'prefix') ?? '';
+    const pages =
+      policy === 'set' && format === 'ndjson'
+        ? setPages(client, session, prefix)
+        : textPages(client, session, prefix, format);
     let keys: number;
     try {
       keys = await (file === STANDARD
-        ? writeAll(pages(client, session, format), format, progress, print)
-        : toFile(file, (write) => writeAll(pages(client, session, format), format, progress, write)));
+        ? writeAll(pages, format, progress, print)
+        : toFile(file, (write) => writeAll(pages, format, progress, write)));
     } finally {
       progress.end();
     }
@@ -79,9 +87,14 @@ async function writeAll(
   return keys;
 }
 
-async function* textPages(client: PeerClient, session: Session, format: Format): AsyncGenerator<Page> {
+async function* textPages(
+  client: PeerClient,
+  session: Session,
+  prefix: string,
+  format: Format,
+): AsyncGenerator<Page> {
   let isFirst = true;
-  for await (const rows of entryPages(client, session.rawOptions())) {
+  for await (const rows of entryPages(client, session.rawOptions({ prefix }))) {
     if (rows.length === 0) continue;
     const text =
       format === 'json'
@@ -93,9 +106,9 @@ async function* textPages(client: PeerClient, session: Session, format: Format):
 }
 
 /** A set may be larger than any answer: its members come page by page, in a line each. */
-async function* setPages(client: PeerClient, { options }: Session): AsyncGenerator<Page> {
+async function* setPages(client: PeerClient, { options }: Session, prefix: string): AsyncGenerator<Page> {
   const where = options.bucket === undefined ? {} : { bucket: options.bucket };
-  for await (const keys of keyPages(client, where)) {
+  for await (const keys of keyPages(client, { ...where, prefix })) {
     for (const key of keys) {
       const name = JSON.stringify(key);
       for await (const page of memberPages(client, key, where)) {
@@ -156,7 +169,7 @@ async function bucketOf(
   const bucket = options.bucket ?? 'default';
   const buckets = isRecord(value) ? value : {};
   const info = Object.hasOwn(buckets, bucket) ? buckets[bucket] : undefined;
-  // Who may not read all of it is told no count, and by the first page why.
+  // Who may not read all of it is told no count.
   if (isRecord(info)) return { keys: Number(info['keys'] ?? 0), policy: info['policy'] };
   throw new RumeurError('BUCKET_UNKNOWN', `the peer has no bucket ${JSON.stringify(bucket)}`, {
     hint: `it has ${Object.keys(buckets).join(', ')}`,

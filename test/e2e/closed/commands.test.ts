@@ -100,15 +100,17 @@ describe('on its own machine', () => {
 
 describe('from afar', () => {
   test('a token does what it was granted, and no command asks for more', async () => {
-    const web = await token('web', 'read,write carts:*', 'write default:in/*');
+    const web = await token('web', 'read,write carts:k*', 'write default:in/*');
     expect(statSync(at('web')).mode & 0o777).toBe(0o600);
     expect(await said(cli([...web, 'whoami']))).toMatch(
-      /^web, until 2.*\n {2}read,write carts:\*\n {2}write/,
+      /^web, until 2.*\n {2}read,write carts:k\*\n {2}write/,
     );
-    expect(await said(first.cli('token', 'list'))).toMatch(/^web .*carts:\*; write default:in\/\*$/m);
+    expect(await said(first.cli('token', 'list'))).toMatch(/^web .*carts:k\*; write default:in\/\*$/m);
     await said(cli([...web, 'import', '-'], { input: '{"key":"in/1","value":1}' }));
     await said(cli([...web, 'set', 'k', '1', '--bucket', 'carts']));
-    expect(await said(cli([...web, 'export', '-', '--bucket', 'carts']))).toBe('{"key":"k","value":1}');
+    expect(await said(cli([...web, 'export', '-', '--prefix', 'k', '--bucket', 'carts']))).toBe(
+      '{"key":"k","value":1}',
+    );
     expect(await refusal(cli([...web, 'get', 'Ville']))).toContain('(FORBIDDEN)');
     expect(
       await refusal(first.cli('token', 'create', 'x', '--grant', 'read *:*', '--out', at('web'))),
