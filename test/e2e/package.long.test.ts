@@ -62,7 +62,17 @@ describe('the package', () => {
     const top = (paths: readonly string[]): string[] =>
       [...new Set(paths.map((path) => path.split('/')[0] ?? ''))].sort();
     expect(top(packed)).toEqual(
-      ['CHANGELOG.md', 'LICENSE', 'README.md', 'cli.js', 'configs', 'dist', 'docs', 'package.json'].sort(),
+      [
+        'CHANGELOG.md',
+        'LICENSE',
+        'README.md',
+        'SECURITY.md',
+        'cli.js',
+        'configs',
+        'dist',
+        'docs',
+        'package.json',
+      ].sort(),
     );
     const inDist = packed
       .filter((path) => path.startsWith('dist/'))
