@@ -10,6 +10,8 @@ export type Held = 'watches' | 'connections';
 const REFUSALS = { most: 120, perMs: 20 / 1000 };
 /** A client that would have to pause for longer would miss its heartbeat, milliseconds. */
 export const LONGEST_PAUSE_MS = 10_000;
+/** What a polling client may send at once, however low its bounds are. */
+const PACKETS = 10_000;
 
 /** The bytes of each connection that somebody has paid for: behind a proxy it carries the requests of many. */
 const PAID = new WeakMap<Socket, number>();
@@ -38,6 +40,11 @@ export class Account {
   get pauseMs(): number {
     const now = performance.now();
     return Math.max(this.#refusals.readyAt(now), this.#bytes.readyAt(now)) - now;
+  }
+
+  /** Of one request of a polling client: all are read in one turn, before the first can be refused. */
+  get mostPackets(): number {
+    return Math.max(PACKETS, this.#bounds.operationsPerSecond);
   }
 
   /** Counts an operation, or tells why not. */
@@ -82,15 +89,20 @@ export class Account {
     if (this.pauseMs < LONGEST_PAUSE_MS / 4) this.#refusals.spend(performance.now(), 4);
   }
 
-  /** Takes one more until `give`, or tells why not. */
-  take(what: Held): RumeurError | undefined {
-    if (this.#held[what] >= this.#bounds[what]) return this.#beyond(what);
-    this.#held[what]++;
+  /** A description of the API is made anew for each who asks: far more work than its bytes tell. */
+  described(): void {
+    this.#refusals.spend(performance.now(), 10);
+  }
+
+  /** Takes so many more until `give`, or tells why not. */
+  take(what: Held, count: number): RumeurError | undefined {
+    if (this.#held[what] + count > this.#bounds[what]) return this.#beyond(what);
+    this.#held[what] += count;
     return undefined;
   }
 
-  give(what: Held): void {
-    this.#held[what]--;
+  give(what: Held, count: number): void {
+    this.#held[what] -= count;
   }
 
   #beyond(bound: keyof Bounds): RumeurError {

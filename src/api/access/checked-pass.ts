@@ -27,6 +27,8 @@ const NAMING_BUCKETS: readonly ErrorCode[] = ['BUCKET_UNKNOWN', 'POLICY'];
 const OF_THE_MACHINE: readonly ErrorCode[] = ['DISK_FULL', 'DISK_FAILED', 'INTERNAL'];
 /** They count as refusals: no sound client causes many. */
 const NONSENSE: readonly ErrorCode[] = ['EVENT_UNKNOWN', 'ARGUMENT_INVALID'];
+/** So much of a position counts as one watch more: it is kept, and anybody can make up one of megabytes. */
+const POSITION_CHARACTERS = 2048;
 
 /** The pass of a caller of a closed peer, at whichever door. */
 export class CheckedPass implements Pass {
@@ -114,15 +116,15 @@ export class CheckedPass implements Pass {
   }
 
   /** @returns the way to give it back. @throws `RATE_LIMITED` */
-  take(what: Held): () => void {
+  take(what: Held, count = 1): () => void {
     const { account } = this.holder;
-    const refusal = account?.take(what);
+    const refusal = account?.take(what, count);
     if (refusal) throw this.refuse({ act: what === 'watches' ? 'watch' : 'connect' }, refusal);
-    return () => account?.give(what);
+    return () => account?.give(what, count);
   }
 
-  watch(begin: () => () => void): () => void {
-    const give = this.take('watches');
+  watch(begin: () => () => void, since = ''): () => void {
+    const give = this.take('watches', 1 + Math.floor(since.length / POSITION_CHARACTERS));
     try {
       const stop = begin();
       return () => {

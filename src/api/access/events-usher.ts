@@ -13,6 +13,12 @@ import type { Arrival, Warden } from './warden.js';
 /** Sessions that are not let in yet. They take no places of clients; for one more the oldest goes. */
 const MOST_STRANGERS = 4096;
 
+/** Engine.IO would take another session than we do, unpack JSONP whose packets nobody has counted, or never answer. */
+const isOdd = (query: URLSearchParams, transport: string): boolean =>
+  query.getAll('sid').length > 1 ||
+  query.has('j') ||
+  query.getAll('transport').some((named) => named !== transport);
+
 /** The Socket.IO door of a closed peer. A token comes within a session, so until then its address pays. */
 export class EventsUsher implements Usher {
   readonly #warden: Warden;
@@ -31,7 +37,7 @@ export class EventsUsher implements Usher {
     const inner = createServer();
     outer.on('request', (request, response) => this.#request(inner, request, response));
     outer.on('upgrade', (request: IncomingMessage & { websocket?: WebSocket }, wire: Wire, head) =>
-      this.#inTurn(request, (visit) => {
+      this.#inTurn(request, 'websocket', (visit) => {
         inner.emit('upgrade', request, wire, head);
         // Where Engine.IO leaves it. One that we cannot pace must not stay.
         if (request.websocket) visit.carriedBy(request.websocket, wire);
@@ -42,7 +48,7 @@ export class EventsUsher implements Usher {
   }
 
   #request(inner: Server, request: IncomingMessage, response: ServerResponse): void {
-    this.#inTurn(request, (visit, isKnown) => {
+    this.#inTurn(request, 'polling', (visit, isKnown) => {
       // A session pays for its packets; a file of the client, or an error, is paid for here.
       charge(isKnown ? undefined : visit.pass.holder.account, request, response);
       // Socket.IO would compress its client anew each time, in the threads that the disk needs.
@@ -53,19 +59,20 @@ export class EventsUsher implements Usher {
     });
   }
 
-  #inTurn(request: IncomingMessage, next: (visit: Visit, isKnown: boolean) => void): void {
-    const [session = '', ...others] = new URL(request.url ?? '', 'http://peer').searchParams.getAll('sid');
-    const known = this.#bySession.get(session);
+  #inTurn(request: IncomingMessage, transport: string, next: (visit: Visit, isKnown: boolean) => void): void {
+    const query = new URL(request.url ?? '', 'http://peer').searchParams;
+    const known = this.#bySession.get(query.get('sid') ?? '');
     const { pass } = known ?? this.#warden.identify(request);
     const bytes = bodyBytesOf(request);
     const waitMs = pass.holder.account ? pass.holder.account.queue() : 0;
-    if (waitMs === undefined || others.length > 0 || known?.hasRoomFor(bytes) === false) {
+    if (waitMs === undefined || isOdd(query, transport) || known?.hasRoomFor(bytes) === false) {
       this.#warden.perimeter.manners.failed(pass.address);
       return void request.socket.destroy();
     }
     after(waitMs, request.socket, () => {
       const visit = known ?? new Visit(pass);
       if (!known) this.#byFirstRequest.set(request, visit);
+      this.#warden.perimeter.usedBy(request.socket, visit);
       next(visit, known !== undefined);
     });
   }

@@ -8,7 +8,7 @@ import { methodOf } from '../http/routes.js';
 import type { PeerService } from '../service.js';
 import { LONGEST_PAUSE_MS } from './account.js';
 import { type CheckedPass, deedOf, unauthenticated } from './checked-pass.js';
-import { WISHES } from './http-wishes.js';
+import { DESCRIPTIONS, WISHES } from './http-wishes.js';
 import { after, bodyBytesOf, charge, paced } from './pacing.js';
 import type { Warden } from './warden.js';
 
@@ -33,6 +33,7 @@ export class HttpReception implements Reception {
     const { account } = pass.holder;
     const received: Received = { pass };
     this.#received.set(request, received);
+    this.#warden.perimeter.usedBy(request.socket, pass);
     // Ours, beside the many that a stream has.
     response.setMaxListeners(response.getMaxListeners() + 4);
     charge(account, request, response);
@@ -69,8 +70,11 @@ export class HttpReception implements Reception {
       done();
     });
     app.addHook('onSend', (request, _reply, payload, done) => {
-      const account = payload instanceof Readable && this.passOf(request).holder.account;
-      done(null, account ? paced(payload, account, request.socket) : payload);
+      const { account } = this.passOf(request).holder;
+      if (account && payload instanceof Readable) return done(null, paced(payload, account, request.socket));
+      // It crosses no connection, and was made all the same.
+      if (request.method === 'HEAD') account?.spend((payload as string | Buffer | undefined)?.length ?? 0);
+      done(null, payload);
     });
     app.post('/login', (request, reply) => this.#login(request, reply));
     app.post('/logout', (request, reply) => this.#logout(request, reply));
@@ -81,9 +85,11 @@ export class HttpReception implements Reception {
     const refusal = this.#received.get(request.raw)?.refusal;
     if (refusal) throw refusal;
     const [pass, method] = [this.passOf(request), methodOf(request.method)];
-    const wish = WISHES[`${method} ${request.routeOptions.url}`]?.(request, method);
+    const route = `${method} ${request.routeOptions.url}`;
+    const wish = WISHES[route]?.(request, method);
     if (!wish) {
       if (bodyBytesOf(request.raw) > UNASKED_BODY_BYTES) throw NO_PLACE_FOR_BODY;
+      if (pass.isAnonymous && DESCRIPTIONS.includes(route)) pass.holder.account?.described();
       return;
     }
     const needs = pass.check(wish, service);

@@ -19,6 +19,8 @@ const ofTable: WishOf = (request, method) => {
 
 const forAnybody: WishOf = () => undefined;
 
+export const DESCRIPTIONS: readonly string[] = ['GET /docs', 'GET /openapi.json', 'GET /asyncapi.json'];
+
 /** All routes of a closed peer. With one that is missing here it does not speak HTTP at all. */
 export const WISHES: Readonly<Record<string, WishOf>> = {
   ...Object.fromEntries(PATHS.map(({ method, url }) => [`${method} ${url}`, ofTable])),
@@ -34,9 +36,7 @@ export const WISHES: Readonly<Record<string, WishOf>> = {
     options: {},
   }),
   'GET /': forAnybody,
-  'GET /docs': forAnybody,
-  'GET /openapi.json': forAnybody,
-  'GET /asyncapi.json': forAnybody,
+  ...Object.fromEntries(DESCRIPTIONS.map((route) => [route, forAnybody])),
   'GET /livez': forAnybody,
   'GET /readyz': forAnybody,
   'POST /login': forAnybody,

@@ -8,6 +8,7 @@ import {
   SOME_KEY,
   TOPICS,
 } from '../../data/trust/grant.js';
+import { listOf } from '../arguments.js';
 import { bucketOf } from '../operations/data.js';
 import type { Act, Touched } from '../operations/operation.js';
 import type { Options } from '../operations/options.js';
@@ -42,7 +43,7 @@ function ofKey({ act, options }: Wish, key: unknown, isTold: boolean): Need[] {
 function ofList(wish: Wish, ofItem: (item: Readonly<Record<string, unknown>>) => Need[]): Need[] {
   const { act, subject = [], options } = wish;
   if (!Array.isArray(subject)) return ofKey(wish, undefined, true);
-  const items = subject.flatMap((item) => ofItem(Object(item) as Record<string, unknown>));
+  const items = listOf(subject, 'keys').flatMap((item) => ofItem(Object(item) as Record<string, unknown>));
   return [[act.access, bucketOf(options), SOME_KEY], ...items];
 }
 

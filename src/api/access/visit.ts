@@ -10,8 +10,6 @@ import type { CheckedPass } from './checked-pass.js';
 const [STRANGER_BYTES, STRANGER_MS] = [4096, 5_000];
 /** What a frame costs beside its bytes: many empty ones are work too. */
 const FRAME_BYTES = 256;
-/** Of one request of a polling client: all are read in one turn, before the first can be refused. */
-const MOST_PACKETS = 10_000;
 const BETWEEN_PACKETS = '\x1e';
 /** For a last word to leave, milliseconds. */
 const PARTING_MS = 200;
@@ -38,6 +36,10 @@ export class Visit {
   /** Whether it has been neither let in nor turned away. */
   get isWaiting(): boolean {
     return !this.#client && !this.#isOver;
+  }
+
+  get isAnonymous(): boolean {
+    return this.pass.isAnonymous;
   }
 
   opened(connection: Socket['conn']): void {
@@ -74,9 +76,10 @@ export class Visit {
     let packets = 0;
     request.on('data', (chunk: Buffer | string) => {
       this.#brings(chunk.length);
-      if (!this.pass.holder.account) return;
+      const { account } = this.pass.holder;
+      if (!account) return;
       packets += String(chunk).split(BETWEEN_PACKETS).length - 1;
-      if (packets > MOST_PACKETS) request.destroy();
+      if (packets > account.mostPackets) request.destroy();
     });
   }
 

@@ -64,10 +64,10 @@ export class Watches {
       this.#tellAll(id, feed, raw).catch((thrown: unknown) => {
         const error = toRumeurError(thrown);
         if (error.code === 'INTERNAL') this.#listener.broken(error, 'watch', id);
-        else this.#end(id, error.toBody());
+        else this.#end(id, this.#pass.told(error).toBody());
       });
       return () => ending.abort();
-    });
+    }, since);
   }
 
   async #tellAll(id: string, feed: AsyncIterable<Told>, raw: boolean): Promise<void> {
@@ -95,7 +95,7 @@ export class Watches {
   }
 
   /** @param begin begins it under an id, and returns the way to stop it. @throws `OVERLOADED` */
-  #add(begin: (id: string) => () => void): string {
+  #add(begin: (id: string) => () => void, since?: string): string {
     const { watchesPerClient } = this.#limits;
     if (this.#stops.size >= watchesPerClient) {
       throw overloaded(
@@ -107,7 +107,7 @@ export class Watches {
     const id = nanoid();
     this.#stops.set(
       id,
-      this.#pass.watch(() => begin(id)),
+      this.#pass.watch(() => begin(id), since),
     );
     return id;
   }

@@ -168,7 +168,8 @@ async function stream(
   const { conflicts, maxValueBytes } = options;
   const range = { ...rangeIn(options), conflicts, maxValueBytes };
   const listed = listing(service, {});
-  let left = options.limit ?? Infinity;
+  // Else all would be read and dropped, long after the answer.
+  let left = reply.request.method === 'HEAD' ? 1 : (options.limit ?? Infinity);
   const read = async (after = range.after): Promise<Page<Row>> =>
     service.scan(options.bucket ?? 'default', {
       ...range,

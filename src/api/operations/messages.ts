@@ -1,5 +1,5 @@
 import { RumeurError } from '../../data/base/errors.js';
-import { checkKey, encodeRaw, encodeValue } from '../values.js';
+import { checkKey, checkKeyPart, encodeRaw, encodeValue } from '../values.js';
 import { bucketOf } from './data.js';
 import type { Handler } from './operation.js';
 
@@ -13,6 +13,9 @@ export const publish: Handler = ({ service, limits }, [topic, message], { raw = 
 
 export const invalidate: Handler = async ({ service }, _args, options) => {
   const { tag, prefix, pattern } = options;
+  // They are kept for a minute, and matched against every key.
+  if (prefix !== undefined) checkKeyPart(prefix, 'the prefix');
+  if (pattern !== undefined) checkKeyPart(pattern, 'the pattern');
   const invalid = {
     ...(tag === undefined ? {} : { tag }),
     ...(prefix === undefined ? {} : { prefix }),

@@ -47,7 +47,7 @@ export interface Pass {
     options: Options,
   ): Soon<Reply>;
   /** Begins a watch within his bound; both return the way to stop it. @throws `RATE_LIMITED` */
-  watch(begin: () => () => void): () => void;
+  watch(begin: () => () => void, since?: string): () => void;
   /** An error is about to be answered. @returns as much of it as he may know */
   told(error: RumeurError): RumeurError;
 }

@@ -79,7 +79,7 @@ export abstract class Doors {
   }
 
   protected request(request: IncomingMessage, response: ServerResponse): void {
-    if (this.options.seals && request.url === PEERS_PATH)
+    if (this.options.seals && isForPeers(request))
       return answerError(response.setHeader('connection', 'close'), 426, NO_UPGRADE);
     const refusal = this.#refusalOf(request);
     if (refusal) {
@@ -97,6 +97,8 @@ export abstract class Doors {
       else answerError(response, 500, { code: 'INTERNAL', message: 'the request could not be handled' });
       return;
     }
+    // No account pays for this: the next one costs a connection.
+    if (this.options.fence) response.setHeader('connection', 'close');
     answerError(response, 404, notFound(request));
   }
 
@@ -156,7 +158,7 @@ const notFound = (request: IncomingMessage): ErrorBody => ({
   hint: 'clients connect with Socket.IO, at its default path',
 });
 
-const isForPeers = ({ url = '' }: IncomingMessage): boolean => url.startsWith(PEERS_PATH);
+export const isForPeers = ({ url = '' }: IncomingMessage): boolean => url.startsWith(PEERS_PATH);
 
 const NO_UPGRADE = forbidden(
   `its cluster is closed, and links begin with an upgrade to ${TO_TLS}`,

@@ -5,6 +5,8 @@ import type { Verdict } from './guard.js';
 /** What a closed peer has in the place of the guard alone. */
 export interface Fence {
   judge(request: IncomingMessage): Verdict;
+  /** Whether a connection keeps its place when all are taken. */
+  isKnown(socket: Socket): boolean;
   /**
    * A connection has come to the peer's own port. @returns whether it may stay
    * @param speak gets, later, the socket to read requests from: the same, or TLS within it

@@ -1,16 +1,17 @@
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { toRumeurError } from '../../data/base/errors.js';
-import { type Address, Doors, type DoorsOptions } from './doors.js';
+import { type Address, Doors, type DoorsOptions, isForPeers } from './doors.js';
 import { createGuard, MAX_HEADERS, type GuardOptions } from './guard.js';
 import { listenError } from './listen-error.js';
 import { Silent } from './silent.js';
+import { inTurn } from './turns.js';
 import type { Fence } from './fence.js';
 
 export interface GuardedHttpServerOptions extends GuardOptions, Omit<DoorsOptions, 'judge'> {
   /**
-   * Connections at most, of peers, clients and others together. For one more, one goes that has asked for nothing; without
-   * such a one it is closed at once. Default 1,200.
+   * Connections at most, of peers, clients and others together. For one more, one goes that has asked for nothing or, behind a
+   * fence, has shown no token; without such a one it is closed at once. Default 1,200.
    */
   maxConnections?: number;
   /** How long open connections may take to end by themselves in `close`. Default 300. */
@@ -46,12 +47,17 @@ export class GuardedHttpServer extends Doors {
     if (options.fence) this.#putBehind(options.fence);
     else this.#server.on('connection', (socket) => this.#track(socket));
     this.#server.on('request', (request, response) => {
-      this.#silent.forget(request.socket);
-      this.request(request, response);
+      if (!options.fence) this.#silent.forget(request.socket);
+      inTurn(response, () => this.request(request, response));
     });
+    // Node would answer any number of them, past all bounds.
+    this.#server.on('checkExpectation', (_request, response) =>
+      response.writeHead(417, { connection: 'close' }).end(),
+    );
     this.#server.on('upgrade', (request, socket, head) => {
-      this.#silent.forget(request.socket);
-      this.upgrade(this.#server, request, socket, head);
+      const hasLeft = this.upgrade(this.#server, request, socket, head);
+      // Who says that he is a peer has a deadline of his own.
+      if (!options.fence || (hasLeft && isForPeers(request))) this.#silent.forget(request.socket);
     });
   }
 
@@ -123,13 +129,20 @@ export class GuardedHttpServer extends Doors {
     this.#silent.forget(socket);
   }
 
+  #takeStranger(): Socket | undefined {
+    for (;;) {
+      const oldest = this.#silent.takeOldest();
+      if (!oldest || this.options.fence?.isKnown(oldest) !== true) return oldest;
+    }
+  }
+
   #track(socket: Socket): void {
     // One whose request is read anew.
     if (this.#sockets.has(socket)) return;
     // Every error is followed by close; without a listener one on an upgraded socket would end the process.
     socket.on('error', () => undefined);
     const isFull = this.#sockets.size >= this.#maxConnections;
-    const toGo = isFull ? (this.#silent.takeOldest() ?? socket) : undefined;
+    const toGo = isFull ? (this.#takeStranger() ?? socket) : undefined;
     toGo?.destroy();
     if (toGo === socket) return;
     this.#sockets.add(socket);

@@ -6,6 +6,7 @@ import { RumeurError } from '../../data/base/errors.js';
 import { type Address, Doors, type DoorsOptions, ignoreOffer, refuseUpgrade } from './doors.js';
 import { createGuard, type GuardOptions, type Verdict } from './guard.js';
 import { PEERS_PATH } from './paths.js';
+import { inTurn } from './turns.js';
 
 export interface SharedHttpServerOptions extends GuardOptions, Omit<DoorsOptions, 'judge'> {
   /** Whether others than this machine may come, although nobody has to log in. */
@@ -96,19 +97,24 @@ export class SharedHttpServer extends Doors {
     const { url = '' } = request;
     const isBelow = url.startsWith(PEERS_PATH);
     if (!isBelow && !url.startsWith(CLIENTS_PATH)) return false;
-    if (event === 'upgrade' && !this.upgrade(this.#server, request, answer as Duplex, head)) return true;
-    this.#underWay.add(answer);
-    answer.once('close', () => this.#underWay.delete(answer));
     if (event === 'upgrade') {
       // Without a listener an error would end the process.
-      answer.on('error', () => undefined);
-
+      if (this.upgrade(this.#server, request, answer as Duplex, head))
+        this.#keep(answer.on('error', () => undefined));
       return true;
     }
     // As Express does it, so that who answers can tell where it is.
     if (isBelow) Object.assign(request, { baseUrl: BASE, url: url.slice(BASE.length) });
-    this.request(request, answer as ServerResponse);
+    inTurn(answer as ServerResponse, () => {
+      this.#keep(answer);
+      this.request(request, answer as ServerResponse);
+    });
     return true;
+  }
+
+  #keep(answer: ServerResponse | Duplex): void {
+    this.#underWay.add(answer);
+    answer.once('close', () => this.#underWay.delete(answer));
   }
 
   /** Leaves the server as it was found, and open. */

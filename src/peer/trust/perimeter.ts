@@ -17,6 +17,11 @@ export interface Visitor {
   readonly scheme: 'http' | 'https';
 }
 
+/** Who has last sent something over a connection. He may show his token only later. */
+interface User {
+  readonly isAnonymous: boolean;
+}
+
 const plainly = (address = '?'): string => address.replace(/^::ffff:/i, '');
 
 /** The port of a closed peer, before anybody has shown who he is: TLS, proxies, the guard, and what an address may cost. */
@@ -26,6 +31,7 @@ export class Perimeter implements Fence {
   readonly #insecure: boolean;
   readonly #isProxy: (address: string, hop: number) => boolean;
   readonly #guards: Readonly<Record<Visitor['scheme'], Guard>>;
+  readonly #users = new WeakMap<Socket, User>();
 
   constructor(config: Config, credentials: Credentials) {
     this.manners = new Manners(config.limits);
@@ -62,6 +68,15 @@ export class Perimeter implements Fence {
     return scheme === 'https' || isFromHere || this.#insecure
       ? this.#guards[scheme](request.rawHeaders)
       : IN_THE_CLEAR;
+  }
+
+  usedBy(socket: Socket, user: User): void {
+    this.#users.set(socket, user);
+  }
+
+  isKnown(socket: Socket): boolean {
+    const user = this.#users.get(socket);
+    return user !== undefined && (this.#insecure || !user.isAnonymous);
   }
 
   receive(plain: Socket, speak: (socket: Socket) => void): boolean {

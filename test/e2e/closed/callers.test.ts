@@ -166,7 +166,7 @@ describe('bounds', () => {
   test('end a request of a polling client that has too many packets to read in one turn', async () => {
     const peer = await peers.open('a');
     const { id } = (await enter(peer, await tokenAt(peer), 'polling')).io.engine;
-    const body = '6\x1e'.repeat(100_000);
+    const body = '6\x1e'.repeat(200_000);
     await expect(
       ask(peer, undefined, `/socket.io/?EIO=4&transport=polling&sid=${id}`, { method: 'POST', body }),
     ).rejects.toThrow();
