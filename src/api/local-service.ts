@@ -122,14 +122,13 @@ export class LocalService extends LedData implements PeerService {
 
   async removePeer(peer: string, isEvicted: boolean): Promise<void> {
     const target = this.#other(peer);
-    if (isEvicted) this.checkIsNoLinkedVoter(target);
+    const row = this.getPeers().find((one) => placeOf(one) === target);
+    // A key cannot be mistaken for another, and its thief is not to keep it by staying linked.
+    if (isEvicted && row?.fingerprint !== peer) this.checkIsNoLinkedVoter(target);
     if (isEvicted && this.#enclosure) {
-      await this.#enclosure.admissions.evict(
-        peer,
-        this.getPeers().find((row) => placeOf(row) === target),
-      );
-      // No tombstone waits for a member that never ran.
-      if (!isId(target)) return;
+      await this.#enclosure.admissions.evict(peer, row);
+      // No tombstone waits for a member that never ran, or has announced nothing.
+      if (!isId(target) || (row?.fingerprint && !this.replica.core.members.get(target as PeerId))) return;
     }
     await this.loop.ask({ kind: isEvicted ? 'evict' : 'removePeer', target });
   }

@@ -86,9 +86,11 @@ export class PeerNode {
     this.service = new LocalService(config, this.place, this.#keeper, clock, steward, enclosure);
     enclosure?.keyring.onChange(() => this.#keeper.life.loop?.enqueue({ kind: 'wake' }));
     // All that a member can ask without a link.
-    enclosure?.seals.inside.on('request', (_request, response) =>
-      response.setHeader('connection', 'close').end(this.service.overview.report()),
-    );
+    enclosure?.seals.inside.on('request', ({ socket }, response) => {
+      response.setHeader('connection', 'close');
+      if (enclosure.seals.isOfMember(socket)) response.end(this.service.overview.report());
+      else response.writeHead(403).end();
+    });
     const report = (error: RumeurError, event: string): void =>
       logger.error({ event, err: error }, `'${event}' failed: ${error.message}`);
     const meter = new Meter();

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { type ErrorCode, RumeurError } from '../data/base/errors.js';
 import { fingerprintOf } from '../data/trust/names.js';
 import type { Register } from '../data/trust/register.js';
-import { label, readAs } from '../data/trust/statement.js';
+import { label, listOf, readAs } from '../data/trust/statement.js';
 
 /** Secrets that a peer has at a time. */
 export const MAX_SECRETS = 4;
@@ -11,8 +11,8 @@ export const MAX_HANDSHAKE_BYTES = 2 ** 18;
 
 const proof = z.object({ key: z.string().max(200), signature: z.string().max(200), clock: z.int() });
 const claim = z.object({
-  path: z.array(z.string()),
-  macs: z.array(z.string()).max(MAX_SECRETS),
+  path: listOf(z.string()),
+  macs: listOf(z.string()).refine(({ length }) => length <= MAX_SECRETS),
   invitation: z.string().optional(),
 });
 const card = z.object({
@@ -22,7 +22,7 @@ const card = z.object({
   /** Where it listens on all its addresses, and advertises none. */
   port: z.int().min(1).max(65_535).optional(),
   /** For who was invited: the names of the other members, and the buckets as a config has them. */
-  welcome: z.object({ members: z.array(label), buckets: z.record(z.string(), z.unknown()) }).optional(),
+  welcome: z.object({ members: listOf(label), buckets: z.record(z.string(), z.unknown()) }).optional(),
 });
 export type Card = z.output<typeof card>;
 

@@ -32,9 +32,12 @@ export class RawPeer {
     });
   }
 
-  /** Opens a link on which nothing has been said yet. */
-  static async dial(url: string, id: PeerId = nanoid<PeerId>()): Promise<RawPeer> {
-    const ws = new WebSocket(`${url.replace('http', 'ws')}/rumeur/?EIO=4&transport=websocket`);
+  /** Opens a link on which nothing has been said yet. @param within a connection that stands already */
+  static async dial(url: string, id: PeerId = nanoid<PeerId>(), within?: Socket): Promise<RawPeer> {
+    const ws = new WebSocket(
+      `${url.replace('http', 'ws')}/rumeur/?EIO=4&transport=websocket`,
+      within && { createConnection: () => within },
+    );
     const raw = new RawPeer(ws, id);
     await once(ws, 'message');
     ws.send('40');

@@ -87,8 +87,7 @@ export class Register {
 
   /** Takes admissions from anybody, as far as each follows from what is known: a stranger costs one verification, and leaves nothing. */
   follow(path: readonly string[]): void {
-    path.every((json) =>
-      this.take(json, (by, { kind, subject }) => kind === 'admit' && this.standing.vouches(by, subject)),
-    );
+    // None of an evicted key, even if it is kept: a thief may have written that eviction, and held the admission back.
+    path.every((json) => this.take(json, (by, { kind }) => kind === 'admit' && this.standing.isMember(by)));
   }
 }

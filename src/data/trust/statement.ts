@@ -8,6 +8,10 @@ const digest = z.string().regex(DIGEST);
 export const label = z.string().regex(/^[^\p{Cc}]{1,64}$/u);
 const moment = z.int().nonnegative();
 
+/** Gives up at the first item that is wrong. `z.array` describes each, and a stranger can put 100,000 into one line. */
+export const listOf = (item: z.ZodString): z.ZodType<string[]> =>
+  z.custom<string[]>((list) => Array.isArray(list) && list.every((one) => item.safeParse(one).success));
+
 const statement = z.discriminatedUnion('kind', [
   /** The key `subject` is a member. `url`: where it has invited from. */
   z.object({
@@ -17,7 +21,7 @@ const statement = z.discriminatedUnion('kind', [
     url: z.string().refine(isCanonicalUrl).optional(),
   }),
   /** It never is one again. Of whom it has admitted, and of the tokens that it has made, only `kept` stay. */
-  z.object({ kind: z.literal('evict'), subject: digest, kept: z.array(digest) }),
+  z.object({ kind: z.literal('evict'), subject: digest, kept: listOf(digest) }),
   /** Who signs runs under the peer id `subject`. */
   z.object({ kind: z.literal('peer'), subject: z.string().refine(isId) }),
   /** `subject` is the digest of a token. Times are milliseconds since 1970. */
@@ -25,7 +29,7 @@ const statement = z.discriminatedUnion('kind', [
     kind: z.literal('token'),
     subject: digest,
     name: label,
-    grants: z.array(z.string()),
+    grants: listOf(z.string()),
     createdAt: moment,
     expiresAt: moment.nullable(),
   }),

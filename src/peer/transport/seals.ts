@@ -14,4 +14,6 @@ export interface Seals {
   /** Takes over a connection that asks for the upgrade to TLS. @returns false where its address has failed too often */
   answer(request: IncomingMessage): boolean;
   provenOn(socket: Duplex): Proven | undefined;
+  /** Whether the key that was proven on it has not been evicted since. */
+  isOfMember(socket: Duplex): boolean;
 }

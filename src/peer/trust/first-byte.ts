@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
-import { type SecureContext, TLSSocket } from 'node:tls';
+import type { SecureContext } from 'node:tls';
+import { acceptTls } from './accept-tls.js';
 
 /** What a TLS record with a handshake begins with, and no request of HTTP. */
 const TLS_HANDSHAKE = 0x16;
@@ -22,10 +23,7 @@ export function byFirstByte(
   plain.once('data', (bytes) => {
     plain.pause().unshift(bytes);
     if (bytes[0] !== TLS_HANDSHAKE) return begin(plain);
-    const socket = new TLSSocket(plain, { isServer: true, secureContext: context() });
-    socket
-      .on('error', hangUp)
-      .once('end', hangUp)
-      .once('secure', () => begin(socket));
+    const socket = acceptTls(plain, context());
+    socket.once('end', hangUp).once('secure', () => begin(socket));
   });
 }

@@ -1,13 +1,14 @@
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import { isIPv6, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { TLSSocket } from 'node:tls';
+import type { TLSSocket } from 'node:tls';
 import { toRumeurError } from '../../data/base/errors.js';
 import { Complaints } from '../../replica/complaints.js';
-import { type Card, listen, type Met } from '../../wire/handshake.js';
+import { type Card, listen, MAX_HANDSHAKE_BYTES, type Met } from '../../wire/handshake.js';
 import type { Proven } from '../../wire/link.js';
 import { TO_TLS } from '../transport/paths.js';
 import type { Seals } from '../transport/seals.js';
+import { acceptTls } from './accept-tls.js';
 import { call } from './call.js';
 import { converse, unlessEnded } from './channel.js';
 import type { Keyring } from './keyring.js';
@@ -45,6 +46,11 @@ export class Porch implements Seals {
     return this.#proven.get(socket);
   }
 
+  isOfMember(socket: Duplex): boolean {
+    const proven = this.#proven.get(socket);
+    return proven !== undefined && this.#keyring.register.standing.isMember(proven.key);
+  }
+
   async call(url: string, signal: AbortSignal): Promise<TLSSocket | undefined> {
     try {
       const { socket, key } = await call(this.#keyring, { url, signal, card: this.#card });
@@ -68,17 +74,10 @@ export class Porch implements Seals {
   async #hear(plain: Socket, from: string): Promise<void> {
     const { credentials, config, invitations, around } = this.#keyring;
     plain.write(`HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${TO_TLS}\r\n\r\n`);
-    const requestCert = config.tls.caFile !== undefined;
-    const secureContext = credentials.context;
-    const socket = new TLSSocket(plain, {
-      isServer: true,
-      secureContext,
-      requestCert,
-      rejectUnauthorized: false,
-    });
+    const socket = acceptTls(plain, credentials.context, config.tls.caFile !== undefined);
     const deadline = setTimeout(() => socket.destroy(), WITHIN_MS);
     this.#deadlines.set(socket, deadline);
-    socket.on('error', () => socket.destroy()).once('close', () => clearTimeout(deadline));
+    socket.once('close', () => clearTimeout(deadline));
     try {
       await unlessEnded(socket, 'secure');
       const reception = { redeem: invitations.redeem, buckets: config.buckets };
@@ -87,9 +86,9 @@ export class Porch implements Seals {
       this.inside.emit('connection', socket);
       this.#perimeter.manners.forgive(from);
     } catch (thrown) {
-      // What it has sent is read to the end, or the refusal would be lost to a reset.
-      socket.end().resume();
-      const { message, hint } = toRumeurError(thrown);
+      const { message, hint, about } = toRumeurError(thrown);
+      if (about?.['refused']) seeOff(socket);
+      else socket.destroy();
       const level = this.#complaints.level(from, message, performance.now());
       around.onNote({
         level,
@@ -99,6 +98,12 @@ export class Porch implements Seals {
       });
     }
   }
+}
+
+/** Who is refused hangs up first, or the word would be lost to a reset. Until then no more is read than a handshake has. */
+function seeOff(socket: TLSSocket): void {
+  socket.on('data', () => socket.bytesRead > MAX_HANDSHAKE_BYTES && socket.destroy());
+  socket.once('end', () => socket.destroy()).resume();
 }
 
 function provenOf({ key, card: { port } }: Met, host: string): Proven {
