@@ -30,7 +30,7 @@ export function statusOf(socket: Socket, request: string): Promise<number> {
   socket.write(request);
   return new Promise((resolve) => {
     socket.once('data', (bytes) => resolve(Number(String(bytes).split(' ')[1])));
-    socket.once('close', () => resolve(0)).resume();
+    for (const event of ['end', 'close']) socket.once(event, () => resolve(0)).resume();
   });
 }
 
