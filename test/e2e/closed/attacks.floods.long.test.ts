@@ -46,8 +46,7 @@ async function during<T>(flood: Flood, port: number, act: () => Promise<T>): Pro
 async function slowdownBy(flood: Flood): Promise<number> {
   const config = {
     cluster: { secretFile: peers.write('secret', newcomer().self) },
-    storage: 'memory',
-  } as const;
+  };
   const { url } = await cluster.start('a', { ...config, port: 0 });
   const port = Number(new URL(url).port);
   const b = await peers.open('b', { ...config, peers: [url] });
