@@ -38,6 +38,8 @@ export interface Address {
  */
 export abstract class Doors {
   protected readonly options: DoorsOptions;
+  /** Connections that end with the answer which is under way. */
+  readonly #refused = new WeakSet<Duplex>();
   readonly #mounts: { readonly path: string; inner: Server | undefined }[] = [];
 
   protected constructor(options: DoorsOptions) {
@@ -79,14 +81,15 @@ export abstract class Doors {
   }
 
   protected request(request: IncomingMessage, response: ServerResponse): void {
-    if (this.options.seals && request.url === PEERS_PATH)
-      return answerError(response.setHeader('connection', 'close'), 426, NO_UPGRADE);
-    const refusal = this.#refusalOf(request);
-    if (refusal) {
-      response.setHeader('connection', 'close');
-      answerError(response, 403, refusal);
-      return;
+    const { fence } = this.options;
+    // Node.js goes through all that it has read, a thousand requests perhaps, also when nobody will answer them.
+    if (fence && (request.socket.destroyed || this.#refused.has(request.socket))) {
+      fence.wasted(request);
+      return void request.socket.destroy();
     }
+    if (fence && isForPeers(request)) return this.#refuse(response, 426, NO_UPGRADE);
+    const refusal = this.#refusalOf(request);
+    if (refusal) return this.#refuse(response, 403, refusal);
     try {
       const mount = this.#mountFor(request);
       if (mount && !mount.inner) return refuseForNow(request, response);
@@ -114,6 +117,13 @@ export abstract class Doors {
     else if (refusal) endUpgrade(socket, 403, refusal);
     else this.#pass(request, socket, head);
     return true;
+  }
+
+  #refuse(response: ServerResponse, status: number, error: ErrorBody): void {
+    const { req: request } = response;
+    this.#refused.add(request.socket);
+    this.options.fence?.wasted(request);
+    answerError(response.setHeader('connection', 'close'), status, error);
   }
 
   #pass(request: IncomingMessage, socket: Duplex, head: Buffer): void {

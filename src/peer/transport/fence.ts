@@ -5,6 +5,8 @@ import type { Verdict } from './guard.js';
 /** What a closed peer has in the place of the guard alone. */
 export interface Fence {
   judge(request: IncomingMessage): Verdict;
+  /** A request has got to no door, where its caller would have paid for it. */
+  wasted(request: IncomingMessage): void;
   /**
    * A connection has come to the peer's own port. @returns whether it may stay
    * @param speak gets, later, the socket to read requests from: the same, or TLS within it

@@ -5,6 +5,8 @@ import type { Config } from '../config/config.js';
 
 /** A connection that would have to wait longer is closed instead, milliseconds. */
 const LONGEST_WAIT_MS = 2_000;
+/** Failures put an address off further, but not without end: it is over soon after they are. */
+const [SHUT_MS, DEEPEST_MS] = [2_500, 5_000];
 
 /** Who is counted as one: an address of IPv4, or the /64 that every machine of IPv6 has for itself. */
 export function quarterOf(address: string): string {
@@ -54,12 +56,20 @@ export class Manners {
     else this.#open.delete(quarter);
   }
 
-  /** Counts a failed attempt. @returns false, and does not count it, where the address has had too many: so it is over soon after they end */
+  /** Whether so much has failed that even the connections which have waited are closed. */
+  isShut(address: string, now = performance.now()): boolean {
+    return this.#accountOf(quarterOf(address), now).connects.readyAt(now) > now + SHUT_MS;
+  }
+
+  /** Counts a failed attempt. @returns false where it is one too many: then it puts off the next connections by its share of a second */
   failed(address: string, now = performance.now()): boolean {
-    const { failures } = this.#accountOf(quarterOf(address), now);
-    if (failures.readyAt(now) > now) return false;
-    failures.spend(now, 1);
-    return true;
+    const { connectsPerSecond, failuresPerSecond } = this.#limits;
+    const { connects, failures } = this.#accountOf(quarterOf(address), now);
+    const isBorne = failures.readyAt(now) <= now;
+    if (isBorne) failures.spend(now, 1);
+    else if (connects.readyAt(now) < now + DEEPEST_MS)
+      connects.spend(now, connectsPerSecond / failuresPerSecond);
+    return isBorne;
   }
 
   /** What was counted beforehand has gone well. */

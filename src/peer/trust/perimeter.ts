@@ -8,6 +8,7 @@ import { createGuard, type Guard, type Verdict } from '../transport/guard.js';
 import type { Credentials } from './credentials.js';
 import { byFirstByte } from './first-byte.js';
 import { Manners } from './manners.js';
+import type { SecureContext } from 'node:tls';
 
 /** Where a request comes from, as far as that can be believed. */
 export interface Visitor {
@@ -24,6 +25,8 @@ export class Perimeter implements Fence {
   readonly manners: Manners;
   readonly #credentials: Credentials;
   readonly #insecure: boolean;
+  /** Connections on which a request has come. */
+  readonly #used = new WeakSet<Socket>();
   readonly #isProxy: (address: string, hop: number) => boolean;
   readonly #guards: Readonly<Record<Visitor['scheme'], Guard>>;
 
@@ -41,6 +44,7 @@ export class Perimeter implements Fence {
 
   visitorOf(request: IncomingMessage): Visitor {
     const { socket, headers } = request;
+    this.#used.add(socket);
     const address = plainly(socket.remoteAddress);
     const scheme = 'encrypted' in socket ? 'https' : 'http';
     if (!this.#isProxy(address, 0)) return { address, scheme };
@@ -64,13 +68,29 @@ export class Perimeter implements Fence {
       : IN_THE_CLEAR;
   }
 
+  wasted(request: IncomingMessage): void {
+    this.manners.failed(this.visitorOf(request).address);
+  }
+
   receive(plain: Socket, speak: (socket: Socket) => void): boolean {
     const address = plainly(plain.remoteAddress);
     const isCounted = !this.#isProxy(address, 0);
     const waitMs = isCounted ? this.manners.came(address) : 0;
     if (waitMs === undefined) return false;
-    const begin = (): void => byFirstByte(plain, () => this.#credentials.context, speak);
-    const timer = waitMs > 0 ? setTimeout(begin, waitMs) : undefined;
+    let spoken: Socket | undefined;
+    const context = (): SecureContext => {
+      // TLS in which nothing is asked has cost as much as a wrong proof.
+      plain.once(
+        'close',
+        () => isCounted && !(spoken && this.#used.has(spoken)) && this.manners.failed(address),
+      );
+      return this.#credentials.context;
+    };
+    const begin = (): void => byFirstByte(plain, context, (socket) => speak((spoken = socket)));
+    const timer =
+      waitMs > 0
+        ? setTimeout(() => (this.manners.isShut(address) ? plain.destroy() : begin()), waitMs)
+        : undefined;
     plain.once('close', () => {
       clearTimeout(timer);
       if (isCounted) this.manners.left(address);

@@ -43,7 +43,7 @@ test('no path leads to a link without proofs: not in the clear, not within the T
   expect(await waysIn(() => intruder.connect(a))).toEqual([]);
   expect(await waysIn(() => intruder.encrypt(intruder.connect(a)))).toEqual([]);
   for (const transport of ['polling', 'websocket'])
-    expect(await statusOf(intruder.connect(a), requestOf(`/rumeur/?EIO=4&transport=${transport}`))).toBe(400);
+    expect(await statusOf(intruder.connect(a), requestOf(`/rumeur/?EIO=4&transport=${transport}`))).toBe(426);
 });
 
 test('nor does one at the server of a program, which a handshake that hangs does not keep open', async () => {

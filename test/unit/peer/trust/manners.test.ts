@@ -25,7 +25,9 @@ test('a place is free again when a connection has left', () => {
 test('failures slow down their address alone, and not for long after they end', () => {
   const manners = new Manners(LIMITS);
   expect(Array.from({ length: 1000 }, () => manners.failed('10.0.0.1', 0)).filter(Boolean)).toHaveLength(20);
-  expect([manners.came('10.0.0.1', 0), manners.came('10.0.0.2', 0), manners.came('10.0.0.1', 1000)]).toEqual([
-    1000, 0, 0,
+  expect([manners.came('10.0.0.1', 0), manners.came('10.0.0.2', 0), manners.came('10.0.0.1', 5000)]).toEqual([
+    undefined,
+    0,
+    0,
   ]);
 });
