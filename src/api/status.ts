@@ -44,8 +44,13 @@ export function peersOf(core: Core, links: readonly Link[], health: Health): Pee
   }
   // In a crowd the addresses are a sample; the members are all that there are.
   if (health.isCrowded) rows.push(...unlisted(core, listed, health));
-  return rows.sort((a, b) => (a.url ?? '').localeCompare(b.url ?? '', 'en', { numeric: true }));
+  return rows.sort((a, b) => naturally(a.url ?? '', b.url ?? ''));
 }
+
+/** Kept: `localeCompare` with options makes one for each comparison. */
+let collator: Intl.Collator | undefined;
+const naturally = (a: string, b: string): number =>
+  (collator ??= new Intl.Collator('en', { numeric: true })).compare(a, b);
 
 /** Of several addresses of one peer the one in use is shown, or that it says is its own, else the one that people named. */
 function rank({ record }: KnownAddress, links: ReadonlyMap<PeerId | undefined, Link>): number {
