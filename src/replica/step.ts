@@ -10,7 +10,7 @@ import type { Comparison } from './report.js';
 import type { Deed, Verdict } from '../data/deed.js';
 import type { Remains } from '../data/leadership.js';
 import type { Sought, SurveyReport, SurveyRequest } from '../wire/messages.js';
-import type { Proven } from '../wire/link.js';
+import type { Proven } from '../wire/proven.js';
 
 /** One local write, or several in one commit: all of `ops` or, with an error, none. */
 export interface LocalWrite {

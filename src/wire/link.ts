@@ -4,14 +4,7 @@ import type { VersionVector } from '../data/version-vector.js';
 import { MAX_ADDRESSES, MAX_ORIGINS, PUSH_WINDOW_BYTES } from './limits.js';
 import type { Hello } from './messages.js';
 import { RoundTrips } from './round-trips.js';
-
-/** What is known of the other side before a link of a closed cluster begins. */
-export interface Proven {
-  /** The fingerprint of its key. */
-  readonly key: string;
-  /** Where it seems to be reached, should it not say so itself. */
-  readonly url: string | null;
-}
+import type { Proven } from './proven.js';
 
 /** One connection to another peer, from its opening to its end. */
 export interface Link {

@@ -1,7 +1,7 @@
 import type { IncomingMessage, Server } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import type { Proven } from '../../wire/link.js';
+import type { Proven } from '../../wire/proven.js';
 
 /** What makes a connection one between members: encrypted, and with both sides proven. Within it all goes on as between open peers. */
 export interface Seals {

@@ -1,5 +1,5 @@
 import type { LinkId } from '../../data/base/ids.js';
-import type { Proven } from '../../wire/link.js';
+import type { Proven } from '../../wire/proven.js';
 
 /** Who dialled: the other side (`in`) or we (`out`). */
 export type Direction = 'in' | 'out';

@@ -5,7 +5,7 @@ import { TLSSocket } from 'node:tls';
 import { toRumeurError } from '../../data/base/errors.js';
 import { Complaints } from '../../replica/complaints.js';
 import { type Card, listen, type Met } from '../../wire/handshake.js';
-import type { Proven } from '../../wire/link.js';
+import type { Proven } from '../../wire/proven.js';
 import { TO_TLS } from '../transport/paths.js';
 import type { Seals } from '../transport/seals.js';
 import { call } from './call.js';
