@@ -4,6 +4,7 @@ import { copyFileSync, existsSync, readdirSync, readFileSync, rmSync, writeFileS
 import { createRequire } from 'node:module';
 import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { BUNDLED, writeNotices } from './supply-chain/bundled.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const BUNDLE = `${ROOT}dist/bin`;
@@ -38,6 +39,7 @@ async function bundleCommands() {
   });
   const made = new Set(Object.keys(metafile.outputs).map((path) => basename(path)));
   for (const file of readdirSync(BUNDLE)) if (!made.has(file)) rmSync(`${BUNDLE}/${file}`);
+  return writeNotices(ROOT, 'dist/bin/LICENSES.txt', [metafile]);
 }
 
 /** Every module on its own, with its types: the library, and what the tests, the demo and the benchmark run. */
@@ -53,7 +55,7 @@ function compileAll() {
 /** The library for programs that are CommonJS and cannot load the other kind, as under Jest: one file, with the packages in it that are not CommonJS. */
 async function bundleLibrary() {
   const { build } = await import('esbuild');
-  await build({
+  const { metafile } = await build({
     absWorkingDir: ROOT,
     entryPoints: ['src/index.ts'],
     outfile: 'dist/index.cjs',
@@ -63,14 +65,17 @@ async function bundleLibrary() {
     format: 'cjs',
     platform: 'node',
     external: PACKAGES.filter((name) => !ONLY_MODULES.includes(name)),
+    metafile: true,
     logLevel: 'warning',
   });
+  return writeNotices(ROOT, 'dist/LICENSES.txt', [metafile]);
 }
 
 if (existsSync(`${ROOT}tsconfig.build.json`)) {
-  await bundleCommands();
-  await bundleLibrary();
-  await import('./build-console.mjs');
+  const inCommands = await bundleCommands();
+  const inLibrary = await bundleLibrary();
+  const { inConsole } = await import('./build-console.mjs');
+  writeFileSync(`${ROOT}${BUNDLED}`, JSON.stringify([...inCommands, ...inLibrary, ...inConsole]));
   process.exitCode = compileAll();
   copyFileSync(`${ROOT}${CLIENT}`, `${ROOT}dist/${CLIENT}`);
   // Its time tells `npm start` whether a source has changed since.

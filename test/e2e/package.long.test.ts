@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
@@ -20,6 +20,19 @@ const run = promisify(execFile);
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const TSC = join(ROOT, 'node_modules', 'typescript-7', 'bin', 'tsc');
 
+/** Two closed peers make their keys and certificates, one invites the other, and a write gets through. */
+const CLOSED = `async function closed(folder) {
+  const open = (name) => Peer.open({ port: 0, name, closed: true, dataDir: folder + '/' + name, log: { level: 'error' } });
+  const [one, two] = [await open('one'), await open('two')];
+  const changes = two.watch({ prefix: 'V' });
+  await two.join((await one.invite()).line);
+  await one.set('Ville', 'Lyon');
+  const { value: change } = await changes.next();
+  await two.close();
+  await one.close();
+  return change.value;
+}`;
+
 /** What a user gets: the packed tarball, installed into an empty project. */
 describe('the package', () => {
   const folder = mkdtempSync(join(tmpdir(), 'rumeur-package-'));
@@ -27,6 +40,20 @@ describe('the package', () => {
   const bin = join(project, 'node_modules', '.bin', 'rumeur');
   const data = join(ROOT, 'configs', '.rumeur', `packed-${process.pid}`);
   let packed: string[] = [];
+
+  const bundle = (entry: string, outfile: string): Promise<unknown> =>
+    build({
+      absWorkingDir: project,
+      entryPoints: [entry],
+      outfile,
+      bundle: true,
+      platform: 'node',
+      format: 'esm',
+      banner: {
+        js: 'import { createRequire } from "module"; const require = createRequire(import.meta.url);',
+      },
+      logLevel: 'error',
+    });
 
   beforeAll(async () => {
     // The data of a peer that was started here, as every store has it.
@@ -67,8 +94,10 @@ describe('the package', () => {
     const inDist = packed
       .filter((path) => path.startsWith('dist/'))
       .map((path) => path.slice('dist/'.length));
-    expect(top(inDist)).toEqual(['bin', 'console', 'index.cjs', 'src']);
-    expect(inDist).toEqual(expect.arrayContaining(['console/worker.js.gz', 'console/LICENSES.txt']));
+    expect(top(inDist)).toEqual(['LICENSES.txt', 'bin', 'console', 'index.cjs', 'src']);
+    expect(inDist).toEqual(
+      expect.arrayContaining(['console/worker.js.gz', 'console/LICENSES.txt', 'bin/LICENSES.txt']),
+    );
     expect(packed.filter((path) => /test|\.tsbuildinfo|bench|\.rumeur/.test(path))).toEqual([]);
   });
 
@@ -101,12 +130,14 @@ describe('the package', () => {
          await peer.set('a', 1);
          expect([await peer.get('a'), peer.status().storage]).toEqual([1, 'memory']);
          await peer.close();
-       });`,
+       });
+       ${CLOSED}
+       test('closed peers', async () => expect(await closed('required')).toBe('Lyon'), 30000);`,
     );
     const jest = join(ROOT, 'node_modules', 'jest', 'bin', 'jest.js');
     const options = ['--rootDir', project, '--testMatch', '**/*.test.cjs'];
     const { stderr } = await run(process.execPath, [jest, ...options], { cwd: project });
-    expect(stderr).toContain('1 passed');
+    expect(stderr).toContain('2 passed, 2 total');
     expect(existsSync(kept)).toBe(false);
   }, 60_000);
 
@@ -124,18 +155,7 @@ describe('the package', () => {
     const away = join(folder, 'away');
     mkdirSync(away);
     writeFileSync(join(folder, 'package.json'), '{"version":"9.9.9"}');
-    await build({
-      absWorkingDir: project,
-      entryPoints: ['app.js'],
-      outfile: join(away, 'app.mjs'),
-      bundle: true,
-      platform: 'node',
-      format: 'esm',
-      banner: {
-        js: 'import { createRequire } from "module"; const require = createRequire(import.meta.url);',
-      },
-      logLevel: 'error',
-    });
+    await bundle('app.js', join(away, 'app.mjs'));
     // The second one starts after a crash.
     for (let i = 0; i < 2; i++) {
       const { stdout } = await run(process.execPath, ['app.mjs'], { cwd: away }).catch(
@@ -145,18 +165,29 @@ describe('the package', () => {
     }
   }, 60_000);
 
+  test('closes a cluster, as a library and as one file', async () => {
+    const [program, alone] = [join(project, 'closed.js'), join(folder, 'alone', 'closed.mjs')];
+    writeFileSync(program, `import { Peer } from 'rumeur'; ${CLOSED} console.log(await closed('imported'));`);
+    await bundle(program, alone);
+    for (const file of [program, alone])
+      expect((await run(process.execPath, [file], { cwd: dirname(file) })).stdout).toBe('Lyon\n');
+  }, 60_000);
+
   test('brings its types', async () => {
     writeFileSync(
       join(project, 'typed.ts'),
-      `import { Peer, type Json, type PeerInfo, type Status } from 'rumeur';
+      `import { Peer, type Invitation, type Joined, type Json, type PeerInfo, type Status } from 'rumeur';
        const peer: Peer = await Peer.open({ port: 0, peers: ['localhost:3002', 3003] });
        const value: Json | undefined = await peer.get('k');
        const peers: PeerInfo[] = peer.getPeers();
        const status: Status = peer.status();
        for await (const change of peer.watch({ prefix: 'V' })) if (change.deleted) break;
+       const closed = await Peer.open({ port: 0, closed: true, cluster: { secretFile: 's' }, tls: { caFile: 'c' } });
+       const invitation: Invitation = await closed.invite();
+       const joined: Joined = await peer.join(invitation.line);
        // @ts-expect-error a port is needed
        await Peer.open({});
-       export { value, peers, status };`,
+       export { value, peers, status, joined };`,
     );
     // The strictest reader: no types of Node at hand, and libraries checked too.
     const compilerOptions = { noEmit: true, strict: true, target: 'es2022', module: 'nodenext', types: [] };
