@@ -46,6 +46,8 @@ interface Ticks {
   readonly own: number;
 }
 
+const QUIET_SHARE = 0.05;
+
 /** Measures what else the machine was doing; only on Linux, which counts it. */
 export class ForeignLoad {
   readonly #begin = ticks();
@@ -56,6 +58,13 @@ export class ForeignLoad {
     if (this.#begin === undefined || end === undefined) return undefined;
     const { all, busy, own } = this.#begin;
     return Math.max(0, end.busy - busy - (end.own - own)) / Math.max(1, end.all - all);
+  }
+
+  /** Says so where the figures are not to be quoted. */
+  warn(): void {
+    const share = this.share() ?? 0;
+    if (share > QUIET_SHARE)
+      console.log(`DISTURBED: other programs took ${Math.round(100 * share)}% of the machine.`);
   }
 }
 

@@ -67,7 +67,6 @@ export function evaluate(spec: RowSpec, rounds: readonly Round[] | undefined): R
 
 const HEAD = ['figure', 'Rumeur', 'plain peer', 'Rumeur / plain', 'better'];
 
-/** A Markdown table with its columns aligned. */
 export function tableOf(rows: readonly Row[]): string {
   const cells = rows.map(({ label, ours, plain, ratio, better }) => [
     label,
@@ -76,9 +75,14 @@ export function tableOf(rows: readonly Row[]): string {
     shownSummary(ratio),
     better,
   ]);
-  const widths = HEAD.map((title, i) => Math.max(title.length, ...cells.map((line) => line[i]?.length ?? 0)));
+  return aligned(HEAD, cells);
+}
+
+/** A Markdown table with its columns aligned. */
+export function aligned(head: readonly string[], cells: readonly (readonly string[])[]): string {
+  const widths = head.map((title, i) => Math.max(title.length, ...cells.map((line) => line[i]?.length ?? 0)));
   const line = (texts: readonly string[]): string =>
     `| ${texts.map((text, i) => text.padEnd(widths[i] ?? 0)).join(' | ')} |\n`;
   const rule = widths.map((width) => '-'.repeat(width));
-  return [HEAD, rule, ...cells].map(line).join('');
+  return [head, rule, ...cells].map(line).join('');
 }

@@ -12,7 +12,6 @@ const LOADS = (['writes', 'reads'] as const).flatMap((kind) =>
   [1, 16, 256].map((clients) => ({ kind, clients })),
 );
 const DETAILS = ['p50Ms', 'p99Ms', 'serversUs', 'clientUs'] as const;
-const QUIET_SHARE = 0.05;
 
 const { etcd, data, rounds, seconds, profile } = new Command('npm run bench:leader --')
   .description(
@@ -91,9 +90,7 @@ try {
     '`lww` beside an idle `leader`': () => startRumeur({ locks: { policy: 'leader' } }, data),
   };
   console.log(await compare(neighbours, [{ kind: 'writes', clients: 256 }]));
-  const share = others.share() ?? 0;
-  if (share > QUIET_SHARE)
-    console.log(`DISTURBED: other programs took ${Math.round(100 * share)}% of the machine.`);
+  others.warn();
 } catch (error) {
   console.error(`bench:leader: ${(error as Error).message}`);
   process.exitCode = 1;

@@ -1,3 +1,4 @@
+import type { ConfigInput } from '../../src/index.js';
 import type { BenchValue } from '../data.js';
 
 /** How a peer keeps its data: `plain` is the yardstick, the others are Rumeur. */
@@ -10,6 +11,8 @@ export interface PeerSettings {
   readonly peers: readonly string[];
   /** Where Rumeur keeps its data; not used by the others. */
   readonly dataDir: string;
+  /** What else its config says. */
+  readonly config?: Partial<ConfigInput> | undefined;
 }
 
 /** What is measured: the same few calls on every system, made in the peer's own process. */

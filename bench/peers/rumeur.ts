@@ -10,7 +10,7 @@ export class RumeurPeer implements BenchPeer {
     this.#peer = peer;
   }
 
-  static async open({ variant, name, peers, dataDir }: PeerSettings): Promise<RumeurPeer> {
+  static async open({ variant, name, peers, dataDir, config }: PeerSettings): Promise<RumeurPeer> {
     if (variant === 'plain') throw new Error('the plain peer is no variant of Rumeur');
     const peer = await Peer.open({
       name,
@@ -20,6 +20,7 @@ export class RumeurPeer implements BenchPeer {
       storage: variant === 'memory' ? 'memory' : 'disk',
       durability: variant,
       log: { level: 'warn' },
+      ...config,
     });
     return new RumeurPeer(peer);
   }

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
-import type { Variant } from '../peers/peer.js';
+import type { PeerSettings, Variant } from '../peers/peer.js';
+import type { Usage } from './driver.js';
 import { RemotePeer } from './remote-peer.js';
 
-export interface ClusterOptions {
-  readonly variant: Variant;
+export interface ClusterOptions extends Pick<PeerSettings, 'variant' | 'config'> {
   /** An empty directory for the peers' data. */
   readonly dataDir: string;
   readonly profileDir?: string | undefined;
@@ -18,11 +18,19 @@ export interface Arrival {
   readonly bytesBefore: number;
 }
 
+interface Newcomer {
+  readonly name?: string;
+  /** Whom it dials; default all that are there. */
+  readonly peers?: readonly string[];
+  /** Whose process it shares; default nobody's. */
+  readonly beside?: RemotePeer | undefined;
+}
+
 const LINKED_WITHIN_MS = 20_000;
 /** Longest wait for any state; a system that needs more has failed. */
 export const WITHIN_MS = 120_000;
 
-/** Peers of one system, each in its own process, each connected to all others. */
+/** Peers of one system, as a rule each in its own process, and connected to all others. */
 export class Cluster {
   readonly variant: Variant;
   readonly #options: ClusterOptions;
@@ -44,37 +52,38 @@ export class Cluster {
     const cluster = new Cluster(options);
     try {
       for (let i = 0; i < peers; i++) await cluster.add();
-      await Promise.all(
-        cluster.#members.map(({ peer }) =>
-          peer.call('linked', { links: peers - 1, withinMs: LINKED_WITHIN_MS }),
-        ),
-      );
+      await cluster.allLinked(LINKED_WITHIN_MS);
       const result = await use(cluster);
-      await Promise.all(cluster.#members.map(({ peer }) => peer.close()));
+      await Promise.all(cluster.peers.map((peer) => peer.close()));
       return result;
     } finally {
       await Promise.all(cluster.#started.map((peer) => peer.kill()));
     }
   }
 
-  /** The peers in the order in which they were added. */
+  /** The processes in the order in which they were added. */
   get peers(): RemotePeer[] {
-    return this.#members.map(({ peer }) => peer);
+    return [...new Set(this.#members.map(({ peer }) => peer))];
   }
 
   get urls(): string[] {
     return this.#members.map(({ url }) => url);
   }
 
-  /** Starts one more, connected to all that are there. */
-  async add(name = `peer${this.#members.length + 1}`): Promise<Arrival> {
-    const peer = new RemotePeer(this.#options.profileDir);
-    this.#started.push(peer);
+  /** Starts one more. */
+  async add({
+    name = `peer${this.#members.length + 1}`,
+    peers = this.urls,
+    beside,
+  }: Newcomer = {}): Promise<Arrival> {
+    const peer = beside ?? new RemotePeer(this.#options.profileDir);
+    if (!beside) this.#started.push(peer);
     const { url, begin } = await peer.call('open', {
       variant: this.variant,
       name,
-      peers: this.urls,
+      peers,
       dataDir: join(this.#options.dataDir, name),
+      config: this.#options.config,
     });
     this.#members.push({ peer, url, name });
     return { peer, begin, bytesBefore: 0 };
@@ -95,7 +104,22 @@ export class Cluster {
     this.#members.pop();
     await last.peer.close();
     await meanwhile();
-    return this.add(last.name);
+    return this.add({ name: last.name });
+  }
+
+  /** Resolves when each is connected to all others. */
+  async allLinked(withinMs = WITHIN_MS): Promise<void> {
+    const links = this.#members.length - 1;
+    await Promise.all(this.peers.map((peer) => peer.call('linked', { links, withinMs })));
+  }
+
+  /** By all peers together. */
+  async used(): Promise<Usage> {
+    const usages = await Promise.all(this.peers.map((peer) => peer.call('usage')));
+    return {
+      cpuMs: usages.reduce((sum, { cpuMs }) => sum + cpuMs, 0),
+      wireBytes: usages.reduce((sum, { wireBytes }) => sum + wireBytes, 0),
+    };
   }
 
   /** Resolves when every peer holds so many keys. @returns when the last one did */

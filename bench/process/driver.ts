@@ -3,7 +3,7 @@ import { keyOf, now, valueOf, type BenchValue } from '../data.js';
 import { canReconnect, type BenchPeer, type PeerSettings } from '../peers/peer.js';
 import { PlainPeer } from '../peers/plain.js';
 import { RumeurPeer } from '../peers/rumeur.js';
-import { wireBytes } from './wire-bytes.js';
+import { cutWires, wireBytes } from './wire-bytes.js';
 
 /** Keys `from` to `from + count - 1` under a prefix of one letter. */
 export interface Load {
@@ -28,30 +28,43 @@ const BATCH = 1000;
 const POLL_MS = 5;
 const SAMPLES = 200;
 
-/** What the runner can ask of the peer in this process. Times are of `now()`. */
+/** What the runner can ask of the peers in this process; the first one writes and reads. Times are of `now()`. */
 export class Driver {
   readonly #notify: (latencyMs: number) => void;
-  #peer: BenchPeer | undefined;
+  readonly #peers: BenchPeer[] = [];
 
   constructor(notify: (latencyMs: number) => void) {
     this.#notify = notify;
   }
 
   get #opened(): BenchPeer {
-    if (this.#peer === undefined) throw new Error('no peer is open yet');
-    return this.#peer;
+    const [first] = this.#peers;
+    if (first === undefined) throw new Error('no peer is open yet');
+    return first;
   }
 
   async open(settings: PeerSettings): Promise<{ url: string; begin: number }> {
     const begin = now();
-    this.#peer =
+    const peer =
       settings.variant === 'plain' ? await PlainPeer.open(settings.peers) : await RumeurPeer.open(settings);
-    return { url: this.#peer.url, begin };
+    this.#peers.push(peer);
+    return { url: peer.url, begin };
   }
 
-  /** Resolves when this peer is connected to so many others. */
+  /** Resolves when each is connected to so many others. */
   async linked({ links, withinMs }: { links: number; withinMs: number }): Promise<void> {
-    await reached('links', () => this.#opened.links(), links, withinMs);
+    // One at a time: to ask all of them at every look would cost more than what is measured.
+    do for (const peer of this.#peers) await reached('links', () => peer.links(), links, withinMs);
+    while (this.#peers.some((peer) => peer.links() < links));
+  }
+
+  /** Cuts all connections, and resolves when each peer has noticed. */
+  async cut({ withinMs }: { withinMs: number }): Promise<void> {
+    const before = this.#opened.links();
+    cutWires();
+    await Promise.all(
+      this.#peers.map((peer) => reached('lost links', () => before - peer.links(), 1, withinMs)),
+    );
   }
 
   /** One `set` a key, `inFlight` of them waiting for their acknowledgement at a time. */
@@ -139,7 +152,7 @@ export class Driver {
   }
 
   async close(): Promise<void> {
-    await this.#peer?.close();
+    await Promise.all(this.#peers.map((peer) => peer.close()));
   }
 }
 

@@ -21,5 +21,10 @@ export function countWireBytes(): void {
   subscribe('net.server.socket', count);
 }
 
+/** Ends them all, without a word to the other side. */
+export function cutWires(): void {
+  for (const socket of sockets) socket.destroy();
+}
+
 /** Bytes read and written so far. */
 export const wireBytes = (): number => [...sockets].reduce((sum, socket) => sum + bytesOf(socket), closed);

@@ -1,9 +1,12 @@
-import { Cluster } from '../process/cluster.js';
+import { Cluster, type ClusterOptions } from '../process/cluster.js';
 import { quantile } from '../stats.js';
-import { IN_FLIGHT, inTurns, WARM_UP } from './scenario.js';
+import { type Figures, IN_FLIGHT, inTurns, type Sizes, WARM_UP } from './scenario.js';
 
 /** One set at a time at the first of three peers, until the change is told at the third. */
-export const latency = inTurns('latency', ['plain', 'flushed'], (options, { latencies }) =>
+export const measureLatency = (
+  options: ClusterOptions,
+  { latencies }: Pick<Sizes, 'latencies'>,
+): Promise<Figures> =>
   Cluster.with(options, 3, async (cluster) => {
     const [writer, , watcher] = cluster.peers;
     if (writer === undefined || watcher === undefined) throw new Error('a cluster without peers');
@@ -22,5 +25,6 @@ export const latency = inTurns('latency', ['plain', 'flushed'], (options, { late
       p99: quantile(arrivals, 0.99),
       acknowledged: quantile(acknowledgements, 0.5),
     };
-  }),
-);
+  });
+
+export const latency = inTurns('latency', ['plain', 'flushed'], measureLatency);

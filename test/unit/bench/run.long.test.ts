@@ -8,6 +8,7 @@ import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { ROWS, type Row } from '../../../bench/rows.js';
 
 const BENCH = fileURLToPath(new URL('../../../scripts/bench.mjs', import.meta.url));
+const CLOSED = fileURLToPath(new URL('../../../dist/bench/closed/main.js', import.meta.url));
 const run = promisify(execFile);
 
 describe('npm run bench', () => {
@@ -30,6 +31,13 @@ describe('npm run bench', () => {
       const both = `${scenario} ${figure}: ${ours.median} and ${plain.median}`;
       expect([both, ours.median > 0 && plain.median > 0]).toEqual([both, true]);
     }
+    expect(await readdir(folder)).toEqual([]);
+  }, 120_000);
+
+  test('measures a closed cluster beside an open one', async () => {
+    const sizes = '--rounds 1 --writes 200 --latencies 20 --peers 3 --mesh 3'.split(' ');
+    const { stdout } = await run(process.execPath, [CLOSED, ...sizes, '--data', folder]);
+    expect(stdout.match(/^\|[^|]+(\| [\d.]+k? +){3}\|/gm)).toHaveLength(10);
     expect(await readdir(folder)).toEqual([]);
   }, 120_000);
 
