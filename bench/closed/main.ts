@@ -19,7 +19,7 @@ const NAMES = Object.keys(SCENARIOS);
 const { only, data, rounds, profile, ...sizes } = new Command('npm run bench:closed --')
   .description('Measures a closed cluster beside an open one, and prints a table in Markdown.')
   .addOption(new Option('--only <names...>', 'scenarios').choices(NAMES).default(NAMES))
-  .option('--rounds <n>', 'turns of each; star and mesh have a third of them', positive, 5)
+  .option('--rounds <n>', 'turns of each; star and mesh have a third of them', positive, 3)
   .option('--writes <n>', 'sets in a turn of write', positive, 50_000)
   .option('--latencies <n>', 'sets in a turn of latency', positive, 1000)
   .option('--peers <n>', 'around the one in star', positive, 50)
