@@ -7,7 +7,7 @@ import type { Message } from '../src/wire/messages.js';
 import { type End, Links, type SimLink } from './links.js';
 import type { SimPeer } from './sim-peer.js';
 import type { World } from './world.js';
-import type { Proven } from '../src/wire/link.js';
+import type { Proven } from '../src/wire/proven.js';
 
 export interface NetworkOptions {
   /** The least and the longest one-way delay of a message, milliseconds: each link's direction gets a range of its own. */

@@ -30,7 +30,10 @@ class Cut {
     const { random } = this.#world;
     const [at, old, other] = [this.#all, this.#old, this.#all].map((peers) => random.pick(peers));
     if (!at || !old || !other || !registerAt(at).standing.isMember(keyOf(at))) return;
-    const restart = (end: () => void) => () => [end(), at.start()];
+    const restart = (end: () => void) => () => {
+      end();
+      at.start();
+    };
     random.pick<() => unknown>([
       () => this.#admit(at),
       () => this.#token(at),
