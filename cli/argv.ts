@@ -24,6 +24,8 @@ export type Invocation =
 const WITH_VALUE: ReadonlySet<string> = new Set([
   '--url',
   '--token-file',
+  // There is none such, but people try it: taken for a config, the token would be quoted in an error.
+  '--token',
   '--fingerprint',
   '--ca-file',
   '--bucket',

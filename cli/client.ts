@@ -6,6 +6,7 @@ import type { SafeWay } from './trust/safe-way.js';
 /** Between two attempts to connect again, milliseconds. */
 const LONGEST_PAUSE_MS = 2000;
 const FROM_AFAR = `give --token-file (RUMEUR_TOKEN_FILE) and --fingerprint (RUMEUR_FINGERPRINT): on the peer's machine ${SELF} <config> token create and fingerprint print them, and with its config neither is needed`;
+const GOOD_TOKEN = `give --token-file (RUMEUR_TOKEN_FILE) one that is good: on a peer's machine ${SELF} <config> token create makes one, and with its config none is needed`;
 
 /** What a peer answers to an event: `value` and, depending on the event, more. */
 export interface Answer {
@@ -226,7 +227,7 @@ export function bodyError(body: unknown, otherwise: string): RumeurError {
   if (!isRecord(body)) return new RumeurError('PEER_REFUSED', otherwise);
   const { code, message } = body;
   // The peer's own is for programs.
-  const hint = code === 'UNAUTHENTICATED' ? FROM_AFAR : body['hint'];
+  const hint = code === 'UNAUTHENTICATED' ? GOOD_TOKEN : body['hint'];
   const known = ERROR_CODES.find((one): one is ErrorCode => one === code);
   return new RumeurError(
     known ?? 'INTERNAL',

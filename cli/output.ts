@@ -19,16 +19,20 @@ export function noteIfPattern(prefix: string | undefined): void {
   );
 }
 
+/** Text in which a peer has had a say: of the control characters only the line break is left as it is. */
+export const printable = (text: string): string =>
+  text.replace(/(?!\n)\p{Cc}/gu, (found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, '0')}`);
+
 /** One line: what happened, its code and what to do; the parts of a message with several lines follow it. */
 export function errorText({ message, code, hint }: RumeurError): string {
   const [first = '', ...more] = message.split('\n');
   const line = `rumeur: ${first} (${code})${hint === undefined ? '' : `; ${hint}`}`;
-  return [line, ...more].join('\n');
+  return printable([line, ...more].join('\n'));
 }
 
 /** Keys and names as one word on one line: what would break the line or steer the terminal is quoted as in JSON. */
 export function shownName(name: string): string {
-  return /[\p{Cc}\u2028\u2029]/u.test(name) || name.startsWith('"') ? JSON.stringify(name) : name;
+  return /[\p{Cc}\u2028\u2029]/u.test(name) || name.startsWith('"') ? printable(JSON.stringify(name)) : name;
 }
 
 /** `| head` closes our output when it has enough: no error, but nobody is left to print for. */

@@ -187,7 +187,9 @@ function usageError(name: CommandName, error: CommanderError): RumeurError {
   // The value of an unknown option is not repeated: --token=...
   const [first = '', suggestion] = error.message.replace(/^error: |(?<='--[\w-]+)=.*(?=')/g, '').split('\n');
   const meant = /^\(Did you mean (.*)\?\)$/.exec(suggestion ?? '')?.[1];
-  const hint = hintOf(name, error.code);
+  const hint = first.endsWith("'--token'")
+    ? 'other users can see arguments: put it into a file, and give --token-file'
+    : hintOf(name, error.code);
   return new RumeurError('ARGUMENT_INVALID', `${name}: ${first}`, {
     cause: error,
     hint: meant === undefined ? hint : `did you mean ${meant}? ${hint}`,

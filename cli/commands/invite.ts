@@ -2,6 +2,7 @@ import type { Invitation } from '../../src/api/admission-types.js';
 import { type CommandModule, textOption } from '../command.js';
 import { duration } from '../duration.js';
 import { note, print } from '../output.js';
+import { isOnLoopback } from '../target.js';
 import { ttlOption } from '../ttl.js';
 
 export const command: CommandModule = {
@@ -28,8 +29,11 @@ write everything, so pass it on as you would a password. A restart of this peer 
     const { ttlMs } = ttlOption(context, 'expires');
     const client = await session.connect();
     const { value } = await client.call('invite', { ttlMs, url: textOption(context, 'address') });
-    await print(`${session.json ? JSON.stringify(value) : (value as Invitation).line}\n`);
+    const { line } = value as Invitation;
+    await print(`${session.json ? JSON.stringify(value) : line}\n`);
     note(`(once, ${ttlMs === undefined ? '10 minutes' : duration(ttlMs)})`);
+    if (isOnLoopback(line))
+      note('only this machine reaches that address: for others set "host": "0.0.0.0", or give --address');
     return undefined;
   },
 };

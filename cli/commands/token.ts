@@ -1,6 +1,7 @@
 import { open, rm } from 'node:fs/promises';
 import type { NewToken, TokenInfo } from '../../src/api/token-types.js';
 import { RumeurError } from '../../src/data/base/errors.js';
+import { CLUSTER, EVERYWHERE, parseGrant, TOPICS } from '../../src/data/trust/grant.js';
 import { codeOf } from '../../src/store/errors.js';
 import { type CommandContext, type CommandModule, misuse, textOption } from '../command.js';
 import { note, print } from '../output.js';
@@ -50,11 +51,16 @@ async function create(context: CommandContext, name: string): Promise<void> {
   const wish = { grants: options['grant'], ...ttlOption(context, 'expires') };
   const out = textOption(context, 'out');
   const client = await session.connect();
+  const buckets = Object.keys((await client.call('buckets', {})).value as object);
   const make = async (): Promise<NewToken> =>
     (await client.call('createToken', name, wish)).value as NewToken;
   const made: TokenInfo & { token?: string } = await (out === undefined ? make() : into(out, make));
   await print(`${session.json ? JSON.stringify(made) : (made.token ?? 'OK')}\n`);
   note(`(${out === undefined ? 'shown this once' : `in ${out}`}, good ${expiryText(made.expiresAt)})`);
+  // No error: the bucket may be yet to come.
+  for (const { bucket } of made.grants.flatMap((grant) => parseGrant(grant) ?? []))
+    if (![...buckets, EVERYWHERE, TOPICS, CLUSTER].includes(bucket))
+      note(`this peer has no bucket ${bucket}: a grant is <accesses> <bucket>:<keys>`);
 }
 
 /** The file comes first: no token is made that nobody gets. */
@@ -67,7 +73,8 @@ async function into(path: string, make: () => Promise<NewToken>): Promise<TokenI
   });
   try {
     const { token, ...info } = await make();
-    await file.writeFile(`${token}\n`);
+    // Without a line break, which programs would send along.
+    await file.writeFile(token);
     return info;
   } catch (error) {
     await rm(path);

@@ -1,6 +1,5 @@
 import { writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { isLoopbackHost } from '../../src/data/base/addresses.js';
 import { RumeurError, toRumeurError } from '../../src/data/base/errors.js';
 import { type Config, type ConfigInput, parseConfig } from '../../src/peer/config/config.js';
 import { Environment } from '../../src/peer/config/environment.js';
@@ -9,10 +8,11 @@ import { join } from '../../src/peer/trust/join.js';
 import type { Joined } from '../../src/peer/trust/joined.js';
 import { toDiskError } from '../../src/store/errors.js';
 import { readInvitation } from '../../src/wire/invitation.js';
-import { note, shownName } from '../output.js';
+import { note, printable, shownName } from '../output.js';
 import { freePortFrom } from '../ports.js';
 import { SELF } from '../self.js';
 import type { Session } from '../session.js';
+import { isOnLoopback } from '../target.js';
 import { USUAL_CONFIG } from '../usual-config.js';
 import { withKeyring } from './keyring.js';
 
@@ -78,7 +78,7 @@ async function fromNothing(line: string): Promise<Arrival> {
       ([name]) =>
         `bucket ${name} has a leader: to join gives no vote; ${SELF} voters ${name} shows who has one`,
     ),
-    `wrote ${USUAL_CONFIG}: ${config.name}, port ${config.port}; start it, in this folder, with: ${SELF} start`,
+    `wrote ${USUAL_CONFIG}: ${config.name}, port ${config.port} on ${config.host}; start it, in this folder, with: ${SELF} start`,
   ];
   return { joined, remarks };
 }
@@ -108,12 +108,10 @@ function bucketsOf({ buckets }: Joined): Config['buckets'] {
       ),
     );
   } catch (error) {
-    note(`${toRumeurError(error).message}\nthey are left out: are both of the same version?`);
+    note(`${printable(toRumeurError(error).message)}\nthey are left out: are both of the same version?`);
     return {};
   }
 }
-
-const isOnLoopback = (url: string): boolean => isLoopbackHost(new URL(url).hostname.replace(/^\[|\]$/g, ''));
 
 function differences(ours: Config['buckets'], joined: Joined): string[] {
   const [here, there] = [new Map(Object.entries(ours)), new Map(Object.entries(bucketsOf(joined)))];
@@ -126,5 +124,5 @@ function differences(ours: Config['buckets'], joined: Joined): string[] {
 
 const notClosed = (): RumeurError =>
   new RumeurError('CONFIG_INVALID', 'this peer is open: it has no key to be a member by', {
-    hint: 'add "host": "0.0.0.0" without "insecure", or "closed": true, to its config (RUMEUR_HOST, RUMEUR_CLOSED), and restart it if it runs: the line is still good',
+    hint: `add "host": "0.0.0.0" without "insecure", or "closed": true, to its config (RUMEUR_HOST, RUMEUR_CLOSED), and restart it if it runs; or, for a new ${USUAL_CONFIG}, name no config and unset PORT and RUMEUR_PORT: the line is still good`,
   });

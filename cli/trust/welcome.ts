@@ -6,15 +6,16 @@ import { urlOf } from '../target.js';
 
 /** Tells the log of a closed peer how anybody gets in. @param self how commands for that peer begin */
 export async function welcome(
-  { name, log, host, advertise }: Config,
+  { name, log, host, advertise, insecure }: Config,
   port: number,
   self: string,
 ): Promise<void> {
   const listed = advertise ?? urlOf(isAnywhere(host) ? (ownAddresses()[0] ?? host) : host, port);
   const url = listed.replace(/^http:/, 'https:');
+  const butOpen = insecure ? '; while "insecure" is true, anybody comes in without either' : '';
   logNote(await createLogger(name, log), {
     level: 'info',
     event: 'ways-in',
-    message: `clients and the console come to ${url}, with a token (${self} token create); peers by invitation (${self} invite)`,
+    message: `clients and the console come to ${url}, with a token (${self} token create); peers by invitation (${self} invite)${butOpen}`,
   });
 }

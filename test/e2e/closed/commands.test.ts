@@ -96,12 +96,20 @@ describe('on its own machine', () => {
     expect(await said(cli(['get', 'Ville'], { env: { ...env, PORT: String(port) } }))).toBe('Lyon');
     expect(await said(cli([file('bare.json', `{"port":${port}}`), 'get', 'Ville'], { env }))).toBe('Lyon');
   });
+
+  test('a line for this machine alone, and a grant for no bucket, are remarked on', async () => {
+    expect((await first.cli('invite')).stderr).toContain('only this machine');
+    const grants = ['cart', 'carts', '@topics'].flatMap((place) => ['--grant', `read ${place}:*`]);
+    const { stderr } = await first.cli('token', 'create', 'typo', ...grants);
+    expect(stderr.match(/no bucket [^:]*/g)).toEqual(['no bucket cart']);
+  });
 });
 
 describe('from afar', () => {
   test('a token does what it was granted, and no command asks for more', async () => {
     const web = await token('web', 'read,write carts:k*', 'write default:in/*');
     expect(statSync(at('web')).mode & 0o777).toBe(0o600);
+    expect(readFileSync(at('web'), 'utf8')).not.toContain('\n');
     expect(await said(cli([...web, 'whoami']))).toMatch(
       /^web, until 2.*\n {2}read,write carts:k\*\n {2}write/,
     );
@@ -131,6 +139,9 @@ describe('from afar', () => {
     expect(await refusal(get({ RUMEUR_TOKEN_FILE: '' }))).toContain('(UNAUTHENTICATED); give --token-file');
     expect(await refusal(get({ RUMEUR_TOKEN_FILE: secrets.at(-1) }))).toContain('not what is in it');
     expect(await refusal(get({}, `--token=${secrets.at(-1)}`))).toContain("unknown option '--token'");
+    expect(await refusal(cli([first.config, '--token', secrets.at(-1) ?? '', 'keys']))).toContain(
+      'give --token-file',
+    );
     const pin = await said(first.cli('fingerprint', '--curl'));
     const args = ['-sk', '--pinnedpubkey', pin, `https://127.0.0.1:${port}/livez`];
     expect(String(execFileSync('curl', args))).toContain('ok');
@@ -164,6 +175,7 @@ describe('join', () => {
     expect(stdout).toBe('member of "shop" with first\n');
     expect(stderr).toMatch(/carts is set here and lww at first.*\n.*locks is missing here.*\nstart it with/);
     expect(await said(first.cli('getPeers'))).toContain(await said(second.cli('fingerprint')));
+    expect(await said(first.cli('status'))).toContain('or refuse this key');
   });
 
   test('at a running peer, whose status tells what is amiss', async () => {
@@ -182,6 +194,7 @@ describe('join', () => {
     expect(await said(cli(['--url', plain.url, 'status']))).not.toMatch(/fingerprint|insecure|encrypted/);
     const line = await invite();
     expect(await refusal(cli(['--url', plain.url, 'join', line]))).toContain('does not speak TLS');
+    expect(third.log).toContain('anybody comes in');
     await plain.kill();
     expect(await said(third.cli('join', line))).toMatch(/^member of "shop" with first/);
     await eventually('it knows all members', async () =>

@@ -43,7 +43,14 @@ test('errors are one line with what to do; further lines of the message follow',
   );
 });
 
+test('what a peer has put into an error cannot steer the terminal', () => {
+  expect(errorText(new RumeurError('IN_USE', '\u001b[2J', { hint: '\r\u009b' }))).toBe(
+    'rumeur: \\u001b[2J (IN_USE); \\u000d\\u009b',
+  );
+});
+
 test('names stay on one line and cannot steer the terminal', () => {
+  expect(shownName('\u009b2J')).toBe('"\\u009b2J"');
   expect(shownName('Ville')).toBe('Ville');
   expect(shownName('a b "c" é')).toBe('a b "c" é');
   expect(shownName('a\nb')).toBe('"a\\nb"');
