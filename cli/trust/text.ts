@@ -17,8 +17,9 @@ export function trustLines(status: Status, members: readonly PeerInfo[], now: nu
     lines.push(pc.red('insecure: whoever reaches the port may read and write everything, unencrypted'));
   const plain = members.filter(isUnencrypted).map(({ name, id }) => shownName(name ?? id ?? '-'));
   if (plain.length > 0) lines.push(pc.yellow(`links not encrypted: ${plain.join(', ')}`));
-  if (members.length > 0 && members.every(({ state }) => state !== 'connected'))
-    lines.push(pc.yellow('no link: the log says whether the others are away, or refuse this key'));
+  for (const { name, url, refusal } of members)
+    if (refusal !== undefined)
+      lines.push(pc.red(`no link with ${shownName(name ?? url ?? '-')}: ${refusal}`));
   const leftMs = certificateExpiresAt - now;
   if (leftMs < NEAR_END_MS) {
     const when = leftMs > 0 ? `ends in ${duration(leftMs)}` : `ended ${duration(-leftMs)} ago`;

@@ -9,6 +9,7 @@ import type { Link } from '../wire/link.js';
 import type { Invitation, InviteOptions, Joined } from './admission-types.js';
 import type { PeerInfo } from './service.js';
 import { quote } from './suggest.js';
+import type { Porch } from '../peer/trust/porch.js';
 
 const [USUAL_TTL_MS, LONGEST_TTL_MS] = [600_000, 86_400_000];
 
@@ -16,10 +17,12 @@ const [USUAL_TTL_MS, LONGEST_TTL_MS] = [600_000, 86_400_000];
 export class Admissions {
   readonly #keyring: Keyring;
   readonly #place: Place;
+  readonly #porch: Porch;
 
-  constructor(keyring: Keyring, place: Place) {
+  constructor(keyring: Keyring, place: Place, porch: Porch) {
     this.#keyring = keyring;
     this.#place = place;
+    this.#porch = porch;
   }
 
   invite({ ttlMs = USUAL_TTL_MS, url: given }: InviteOptions): Invitation {
@@ -40,7 +43,9 @@ export class Admissions {
   named(rows: readonly PeerInfo[], links: readonly Link[]): PeerInfo[] {
     const { standing } = this.#keyring.register;
     const onLinks = new Map(links.map(({ hello, proven }) => [hello?.peer, proven?.key]));
-    const known = rows.flatMap((row): PeerInfo[] => {
+    const known = rows.flatMap((plain): PeerInfo[] => {
+      const refusal = plain.direction === null && this.#porch.refusals.get(plain.url ?? '');
+      const row = refusal ? { ...plain, refusal } : plain;
       const fingerprint = row.id && (onLinks.has(row.id) ? onLinks.get(row.id) : standing.keyOf(row.id));
       if (!fingerprint) return [row];
       return standing.isMember(fingerprint) ? [{ ...row, fingerprint }] : [];

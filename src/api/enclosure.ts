@@ -35,14 +35,15 @@ export async function openEnclosure(config: Config, place: Place, around: Surrou
     },
   });
   const perimeter = new Perimeter(config, keyring.credentials);
+  const porch = new Porch(keyring, perimeter, () =>
+    place.told === null && place.port > 0 ? place.port : undefined,
+  );
   const warden = new Warden(keyring, perimeter, audit);
   return {
     keyring,
     perimeter,
-    seals: new Porch(keyring, perimeter, () =>
-      place.told === null && place.port > 0 ? place.port : undefined,
-    ),
-    admissions: new Admissions(keyring, place),
+    seals: porch,
+    admissions: new Admissions(keyring, place, porch),
     tokens: new Tokens(keyring),
     reception: new HttpReception(warden),
     usher: new EventsUsher(warden, config.limits.clients),

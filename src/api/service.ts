@@ -68,6 +68,8 @@ export interface PeerInfo {
   known: AddressSource | 'dialed-us';
   /** Of its key, where it is a member of a closed cluster. A link without one is not encrypted. */
   fingerprint?: string;
+  /** At a closed peer, without a link: why the last dial was refused, as that a key is evicted or no member. */
+  refusal?: string;
 }
 
 /** A bucket of this peer. */

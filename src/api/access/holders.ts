@@ -45,7 +45,8 @@ export class Holders {
 
   ofToken(secret: unknown): Holder | undefined {
     if (typeof secret !== 'string') return undefined;
-    const digest = digestOf(secret);
+    // As it is read from a file, with the end of its line.
+    const digest = digestOf(secret.trim());
     if (digest === this.#adminDigest) return ADMINISTRATOR;
     const token = this.#keyring.register.standing.tokens.get(digest);
     return token && getOrMake(this.#byDigest, digest, () => this.#holderOf(token));

@@ -56,6 +56,7 @@ const peerInfo = z.strictObject({
   rttMs: z.number().nullable(),
   direction: z.enum(['in', 'out']).nullable(),
   known: z.enum(['config', 'added', 'gossip', 'dialed-us']),
+  refusal: z.string().exactOptional(),
   fingerprint: z.string().exactOptional(),
 }) satisfies z.ZodType<PeerInfo>;
 

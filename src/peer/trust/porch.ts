@@ -13,6 +13,7 @@ import { call } from './call.js';
 import { converse, unlessEnded } from './channel.js';
 import type { Keyring } from './keyring.js';
 import type { Perimeter } from './perimeter.js';
+import { RecentMap } from '../../data/base/recent-map.js';
 
 /** From the upgrade until a link is asked for, milliseconds. */
 const WITHIN_MS = 10_000;
@@ -21,6 +22,8 @@ const WITHIN_MS = 10_000;
 export class Porch implements Seals {
   readonly isOptional: boolean;
   readonly inside: Server = createServer();
+  /** By url: why the last call there was refused, if it was. */
+  readonly refusals = new RecentMap<string, string | undefined>(512);
   readonly #keyring: Keyring;
   readonly #perimeter: Perimeter;
   readonly #port: () => number | undefined;
@@ -55,9 +58,11 @@ export class Porch implements Seals {
     try {
       const { socket, key } = await call(this.#keyring, { url, signal, card: this.#card });
       this.#proven.set(socket, { key, url });
+      this.refusals.set(url, undefined);
       return socket;
     } catch (error) {
-      const refused = toRumeurError(error).about?.['refused'];
+      const { message, about: { refused } = {} } = toRumeurError(error);
+      this.refusals.set(url, refused === undefined ? undefined : message);
       if (this.isOptional && (refused === 'upgrade' || refused === 'stranger')) return undefined;
       throw error;
     }

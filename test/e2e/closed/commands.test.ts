@@ -175,7 +175,6 @@ describe('join', () => {
     expect(stdout).toBe('member of "shop" with first\n');
     expect(stderr).toMatch(/carts is set here and lww at first.*\n.*locks is missing here.*\nstart it with/);
     expect(await said(first.cli('getPeers'))).toContain(await said(second.cli('fingerprint')));
-    expect(await said(first.cli('status'))).toContain('or refuse this key');
   });
 
   test('at a running peer, whose status tells what is amiss', async () => {

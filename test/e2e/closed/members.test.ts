@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { Peer } from '../../../src/index.js';
 import { ClosedPeers, isLinked, linked } from '../../tools/closed-peers.js';
 import { eventually } from '../../tools/eventually.js';
+import { statusText } from '../../../cli/commands/status.js';
 
 let peers: ClosedPeers;
 beforeEach(() => void (peers = new ClosedPeers()));
@@ -60,6 +61,11 @@ test('an evicted key is cut everywhere and never comes back; whom it has invited
   await a.removePeer(fingerprintOf(b), { evict: true });
   await eventually('b is cut', () => !isLinked(b, a) && !isLinked(b, c), { withinMs: 2000 });
   await linked(a, c);
+  await eventually(
+    'b tells why',
+    () => statusText(b.status(), Date.now(), b.getPeers()).includes('the key was evicted'),
+    { withinMs: 5000 },
+  );
   await expect(b.join((await c.invite()).line)).rejects.toMatchObject(refused('evicted'));
   expect(c.getPeers().map(({ name }) => name)).toEqual(['a']);
 });
