@@ -79,14 +79,10 @@ export abstract class Doors {
   }
 
   protected request(request: IncomingMessage, response: ServerResponse): void {
-    if (this.options.seals && isForPeers(request))
-      return answerError(response.setHeader('connection', 'close'), 426, NO_UPGRADE);
+    const { fence } = this.options;
+    if (fence && isForPeers(request)) return this.#refuse(response, 426, NO_UPGRADE);
     const refusal = this.#refusalOf(request);
-    if (refusal) {
-      response.setHeader('connection', 'close');
-      answerError(response, 403, refusal);
-      return;
-    }
+    if (refusal) return this.#refuse(response, 403, refusal);
     try {
       const mount = this.#mountFor(request);
       if (mount && !mount.inner) return refuseForNow(request, response);
@@ -97,9 +93,8 @@ export abstract class Doors {
       else answerError(response, 500, { code: 'INTERNAL', message: 'the request could not be handled' });
       return;
     }
-    // No account pays for this: the next one costs a connection.
-    if (this.options.fence) response.setHeader('connection', 'close');
-    answerError(response, 404, notFound(request));
+    if (fence) this.#refuse(response, 404, notFound(request));
+    else answerError(response, 404, notFound(request));
   }
 
   /** @param server reads anew what asks for an upgrade that we do not make. @returns whether the connection has left it */
@@ -116,6 +111,11 @@ export abstract class Doors {
     else if (refusal) endUpgrade(socket, 403, refusal);
     else this.#pass(request, socket, head);
     return true;
+  }
+
+  #refuse(response: ServerResponse, status: number, error: ErrorBody): void {
+    this.options.fence?.wasted(response.req);
+    answerError(response.setHeader('connection', 'close'), status, error);
   }
 
   #pass(request: IncomingMessage, socket: Duplex, head: Buffer): void {

@@ -7,6 +7,8 @@ export interface Fence {
   judge(request: IncomingMessage): Verdict;
   /** Whether a connection keeps its place when all are taken. */
   isKnown(socket: Socket): boolean;
+  /** A request has got to no door, where its caller would have paid for it. */
+  wasted(request: IncomingMessage): void;
   /**
    * A connection has come to the peer's own port. @returns whether it may stay
    * @param speak gets, later, the socket to read requests from: the same, or TLS within it

@@ -48,12 +48,13 @@ export class GuardedHttpServer extends Doors {
     else this.#server.on('connection', (socket) => this.#track(socket));
     this.#server.on('request', (request, response) => {
       if (!options.fence) this.#silent.forget(request.socket);
-      inTurn(response, () => this.request(request, response));
+      inTurn(response, options.fence, () => this.request(request, response));
     });
     // Node would answer any number of them, past all bounds.
-    this.#server.on('checkExpectation', (_request, response) =>
-      response.writeHead(417, { connection: 'close' }).end(),
-    );
+    this.#server.on('checkExpectation', (request, response) => {
+      options.fence?.wasted(request);
+      response.writeHead(417, { connection: 'close' }).end();
+    });
     this.#server.on('upgrade', (request, socket, head) => {
       const hasLeft = this.upgrade(this.#server, request, socket, head);
       // Who says that he is a peer has a deadline of his own.

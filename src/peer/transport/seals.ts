@@ -1,7 +1,7 @@
 import type { IncomingMessage, Server } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import type { Proven } from '../../wire/link.js';
+import type { Proven } from '../../wire/proven.js';
 
 /** What makes a connection one between members: encrypted, and with both sides proven. Within it all goes on as between open peers. */
 export interface Seals {
@@ -14,4 +14,6 @@ export interface Seals {
   /** Takes over a connection that asks for the upgrade to TLS. @returns false where its address has failed too often */
   answer(request: IncomingMessage): boolean;
   provenOn(socket: Duplex): Proven | undefined;
+  /** Whether the key that was proven on it has not been evicted since. */
+  isOfMember(socket: Duplex): boolean;
 }

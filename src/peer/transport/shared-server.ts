@@ -105,7 +105,7 @@ export class SharedHttpServer extends Doors {
     }
     // As Express does it, so that who answers can tell where it is.
     if (isBelow) Object.assign(request, { baseUrl: BASE, url: url.slice(BASE.length) });
-    inTurn(answer as ServerResponse, () => {
+    inTurn(answer as ServerResponse, this.options.fence, () => {
       this.#keep(answer);
       this.request(request, answer as ServerResponse);
     });

@@ -1,17 +1,19 @@
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import { isIPv6, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { TLSSocket } from 'node:tls';
+import type { TLSSocket } from 'node:tls';
 import { toRumeurError } from '../../data/base/errors.js';
 import { Complaints } from '../../replica/complaints.js';
-import { type Card, listen, type Met } from '../../wire/handshake.js';
-import type { Proven } from '../../wire/link.js';
+import { type Card, listen, MAX_HANDSHAKE_BYTES, type Met } from '../../wire/handshake.js';
+import type { Proven } from '../../wire/proven.js';
 import { TO_TLS } from '../transport/paths.js';
 import type { Seals } from '../transport/seals.js';
+import { acceptTls } from './accept-tls.js';
 import { call } from './call.js';
 import { converse, unlessEnded } from './channel.js';
 import type { Keyring } from './keyring.js';
 import type { Perimeter } from './perimeter.js';
+import { RecentMap } from '../../data/base/recent-map.js';
 
 /** From the upgrade until a link is asked for, milliseconds. */
 const WITHIN_MS = 10_000;
@@ -20,6 +22,8 @@ const WITHIN_MS = 10_000;
 export class Porch implements Seals {
   readonly isOptional: boolean;
   readonly inside: Server = createServer();
+  /** By url: why the last call there was refused, if it was. */
+  readonly refusals = new RecentMap<string, string | undefined>(512);
   readonly #keyring: Keyring;
   readonly #perimeter: Perimeter;
   readonly #port: () => number | undefined;
@@ -45,13 +49,20 @@ export class Porch implements Seals {
     return this.#proven.get(socket);
   }
 
+  isOfMember(socket: Duplex): boolean {
+    const proven = this.#proven.get(socket);
+    return proven !== undefined && this.#keyring.register.standing.isMember(proven.key);
+  }
+
   async call(url: string, signal: AbortSignal): Promise<TLSSocket | undefined> {
     try {
       const { socket, key } = await call(this.#keyring, { url, signal, card: this.#card });
       this.#proven.set(socket, { key, url });
+      this.refusals.set(url, undefined);
       return socket;
     } catch (error) {
-      const refused = toRumeurError(error).about?.['refused'];
+      const { message, about: { refused } = {} } = toRumeurError(error);
+      this.refusals.set(url, refused === undefined ? undefined : message);
       if (this.isOptional && (refused === 'upgrade' || refused === 'stranger')) return undefined;
       throw error;
     }
@@ -68,17 +79,10 @@ export class Porch implements Seals {
   async #hear(plain: Socket, from: string): Promise<void> {
     const { credentials, config, invitations, around } = this.#keyring;
     plain.write(`HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${TO_TLS}\r\n\r\n`);
-    const requestCert = config.tls.caFile !== undefined;
-    const secureContext = credentials.context;
-    const socket = new TLSSocket(plain, {
-      isServer: true,
-      secureContext,
-      requestCert,
-      rejectUnauthorized: false,
-    });
+    const socket = acceptTls(plain, credentials.context, config.tls.caFile !== undefined);
     const deadline = setTimeout(() => socket.destroy(), WITHIN_MS);
     this.#deadlines.set(socket, deadline);
-    socket.on('error', () => socket.destroy()).once('close', () => clearTimeout(deadline));
+    socket.once('close', () => clearTimeout(deadline));
     try {
       await unlessEnded(socket, 'secure');
       const reception = { redeem: invitations.redeem, buckets: config.buckets };
@@ -87,9 +91,9 @@ export class Porch implements Seals {
       this.inside.emit('connection', socket);
       this.#perimeter.manners.forgive(from);
     } catch (thrown) {
-      // What it has sent is read to the end, or the refusal would be lost to a reset.
-      socket.end().resume();
-      const { message, hint } = toRumeurError(thrown);
+      const { message, hint, about } = toRumeurError(thrown);
+      if (about?.['refused']) seeOff(socket);
+      else socket.destroy();
       const level = this.#complaints.level(from, message, performance.now());
       around.onNote({
         level,
@@ -99,6 +103,12 @@ export class Porch implements Seals {
       });
     }
   }
+}
+
+/** Who is refused hangs up first, or the word would be lost to a reset. Until then no more is read than a handshake has. */
+function seeOff(socket: TLSSocket): void {
+  socket.on('data', () => socket.bytesRead > MAX_HANDSHAKE_BYTES && socket.destroy());
+  socket.once('end', () => socket.destroy()).resume();
 }
 
 function provenOf({ key, card: { port } }: Met, host: string): Proven {
