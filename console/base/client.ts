@@ -1,4 +1,4 @@
-import { io, type Socket } from 'socket.io-client';
+import { io, type Socket, WebSocket as Transport } from 'socket.io-client';
 import { getOrMake } from '../../src/data/base/get-or-make.js';
 import type { ErrorBody, ErrorCode } from '../../src/data/base/errors.js';
 import { forgetProof, proofOf } from './session.js';
@@ -26,6 +26,13 @@ export interface Answer<T> {
   readonly context?: string | null;
 }
 
+/** A socket may be over before it has said so. Then the browser logs an error for what is sent; the caller hears of the end anyway. */
+class WhileOpen extends Transport {
+  override doWrite(...packet: Parameters<Transport['doWrite']>): void {
+    if ((this.ws as WebSocket).readyState === WebSocket.OPEN) super.doWrite(...packet);
+  }
+}
+
 /** One peer, by its events. It connects when it is called, and so again after the connection was lost. */
 export class Client {
   static readonly #all = new Map<string, Client>();
@@ -41,7 +48,7 @@ export class Client {
   private constructor(url: string) {
     this.url = url;
     this.socket = io(url, {
-      transports: ['websocket'],
+      transports: [WhileOpen],
       reconnection: false,
       autoConnect: false,
       timeout: 3_000,

@@ -42,7 +42,7 @@ test('keys are listed and cleared by their base, and by depth', async () => {
 });
 
 test('a value with a ttl ends', async () => {
-  await storage.setItem('short', 1, { ttl: 0.05 });
+  await storage.setItem('short', 1, { ttl: 0.5 });
   expect(await storage.hasItem('short')).toBe(true);
   await eventually('it has ended', async () => !(await storage.hasItem('short')));
 });
