@@ -10,6 +10,7 @@ import type { View } from '../replica/view.js';
 import { isInSync } from './distance.js';
 import { heldBy } from './held-by.js';
 import type { BucketInfo, BucketStatus, PeerInfo, PeerState, Status } from './service.js';
+import { shownBuckets } from './shown.js';
 
 /** Attempts that may fail before a peer counts as down. */
 const DOWN_AFTER = 3;
@@ -43,8 +44,13 @@ export function peersOf(core: Core, links: readonly Link[], health: Health): Pee
   }
   // In a crowd the addresses are a sample; the members are all that there are.
   if (health.isCrowded) rows.push(...unlisted(core, listed, health));
-  return rows.sort((a, b) => (a.url ?? '').localeCompare(b.url ?? '', 'en', { numeric: true }));
+  return rows.sort((a, b) => naturally(a.url ?? '', b.url ?? ''));
 }
+
+/** Kept: `localeCompare` with options makes one for each comparison. */
+let collator: Intl.Collator | undefined;
+const naturally = (a: string, b: string): number =>
+  (collator ??= new Intl.Collator('en', { numeric: true })).compare(a, b);
 
 /** Of several addresses of one peer the one in use is shown, or that it says is its own, else the one that people named. */
 function rank({ record }: KnownAddress, links: ReadonlyMap<PeerId | undefined, Link>): number {
@@ -134,7 +140,7 @@ export function bucketsOf(
 ): Record<string, BucketStatus> {
   const isCutOff = hasStopped || (links.length === 0 && [...core.addresses.active()].length > 0);
   return Object.fromEntries(
-    [...core.buckets.values()].map((bucket) => {
+    shownBuckets(core).map((bucket) => {
       const inSync = !isCutOff && links.every((link) => isInSync(core, bucket, link));
       return [
         bucket.name,

@@ -4,6 +4,7 @@ import type { VersionVector } from '../data/version-vector.js';
 import { MAX_ADDRESSES, MAX_ORIGINS, PUSH_WINDOW_BYTES } from './limits.js';
 import type { Hello } from './messages.js';
 import { RoundTrips } from './round-trips.js';
+import type { Proven } from './proven.js';
 
 /** One connection to another peer, from its opening to its end. */
 export interface Link {
@@ -14,6 +15,8 @@ export interface Link {
   /** The other side's network address, for logs. */
   readonly remote: string;
   readonly openedAt: number;
+  /** Absent between open peers. */
+  proven: Proven | undefined;
   /** The other side's HELLO, once it has come. */
   hello: Hello | undefined;
   /** It has ended, or we asked for its end; nothing more is sent or heeded. */
@@ -151,6 +154,7 @@ export function openLink(
     url,
     remote,
     openedAt: now,
+    proven: undefined,
     hello: undefined,
     closing: false,
     heardAt: awake,

@@ -56,6 +56,8 @@ const peerInfo = z.strictObject({
   rttMs: z.number().nullable(),
   direction: z.enum(['in', 'out']).nullable(),
   known: z.enum(['config', 'added', 'gossip', 'dialed-us']),
+  refusal: z.string().exactOptional(),
+  fingerprint: z.string().exactOptional(),
 }) satisfies z.ZodType<PeerInfo>;
 
 const bucketStatus = z.strictObject({
@@ -123,6 +125,9 @@ export const status = z.strictObject({
   url: z.string(),
   version: z.string(),
   cluster: z.string(),
+  fingerprint: z.string().exactOptional(),
+  certificateExpiresAt: z.number().exactOptional(),
+  insecure: z.literal(true).exactOptional(),
   uptimeMs: z.number(),
   storage: z.string(),
   durability: z.string(),
@@ -255,6 +260,9 @@ const remains = z.strictObject({
   missing: z.array(z.string()),
 }) satisfies z.ZodType<Remains>;
 
+const granted = { grants: z.array(z.string()), expiresAt: z.number().nullable() };
+const tokenInfo = z.strictObject({ id: z.string(), name: z.string(), createdAt: z.number(), ...granted });
+
 /** What each operation answers, as `Reply`. */
 export const ANSWERS = {
   get: answer(value).extend({ found, context }),
@@ -274,9 +282,22 @@ export const ANSWERS = {
   sadd: answer(z.strictObject({ added: count })),
   srem: answer(z.strictObject({ removed: count })),
   smembers: page(z.string()),
-  buckets: answer(z.record(z.string(), bucketInfo)),
+  buckets: answer(z.record(z.string(), z.union([bucketInfo, z.strictObject({ policy })]))),
   explain: answer(explanation),
   addPeer: answer(z.null()),
+  invite: answer(z.strictObject({ line: z.string(), expiresAt: z.number() })),
+  join: answer(
+    z.strictObject({
+      cluster: z.string(),
+      members: z.array(z.string()),
+      url: z.string(),
+      buckets: z.record(z.string(), z.unknown()),
+    }),
+  ),
+  createToken: answer(tokenInfo.extend({ token: z.string().describe('the secret, told this once') })),
+  tokens: answer(z.array(tokenInfo)),
+  revokeToken: answer(z.strictObject({ count })),
+  whoami: answer(z.strictObject({ name: z.string().nullable(), ...granted })),
   removePeer: answer(z.null()),
   getPeers: answer(z.array(peerInfo)),
   compare: answer(

@@ -74,6 +74,11 @@ export const ARGUMENTS = {
     description: 'a url, host:port or the port of a peer of this machine',
     examples: ['localhost:3002'],
   },
+  invitation: {
+    type: 'string',
+    description: 'the line that `invite` has made',
+    examples: ['rumeur://host1:3001/#k7Qm...'],
+  },
   peer: {
     type: ['string', 'integer'],
     description: 'the url, name or id of a peer',
@@ -91,7 +96,7 @@ export const ARGUMENTS = {
     type: 'string',
     minLength: 1,
     maxLength: MAX_LOCK_NAME_BYTES,
-    description: `of a lock: at most ${MAX_LOCK_NAME_BYTES} bytes of UTF-8`,
+    description: `of a lock: at most ${MAX_LOCK_NAME_BYTES} bytes of UTF-8; of a token: 40 characters`,
     examples: ['backup'],
   },
   topic: {

@@ -1,15 +1,17 @@
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { toRumeurError } from '../../data/base/errors.js';
-import { type Address, Doors, type DoorsOptions, ignoreOffer } from './doors.js';
+import { type Address, Doors, type DoorsOptions, isForPeers } from './doors.js';
 import { createGuard, MAX_HEADERS, type GuardOptions } from './guard.js';
 import { listenError } from './listen-error.js';
 import { Silent } from './silent.js';
+import { inTurn } from './turns.js';
+import type { Fence } from './fence.js';
 
 export interface GuardedHttpServerOptions extends GuardOptions, Omit<DoorsOptions, 'judge'> {
   /**
-   * Connections at most, of peers, clients and others together. For one more, one goes that has asked for nothing; without
-   * such a one it is closed at once. Default 1,200.
+   * Connections at most, of peers, clients and others together. For one more, one goes that has asked for nothing or, behind a
+   * fence, has shown no token; without such a one it is closed at once. Default 1,200.
    */
   maxConnections?: number;
   /** How long open connections may take to end by themselves in `close`. Default 300. */
@@ -42,14 +44,21 @@ export class GuardedHttpServer extends Doors {
     });
     // Node leaves out the fields beyond without a word: one more than the guard takes, so that it notices.
     this.#server.maxHeadersCount = MAX_HEADERS + 1;
-    this.#server.on('connection', (socket) => this.#track(socket));
+    if (options.fence) this.#putBehind(options.fence);
+    else this.#server.on('connection', (socket) => this.#track(socket));
     this.#server.on('request', (request, response) => {
-      this.#silent.forget(request.socket);
-      this.request(request, response);
+      if (!options.fence) this.#silent.forget(request.socket);
+      inTurn(response, options.fence, () => this.request(request, response));
+    });
+    // Node would answer any number of them, past all bounds.
+    this.#server.on('checkExpectation', (request, response) => {
+      options.fence?.wasted(request);
+      response.writeHead(417, { connection: 'close' }).end();
     });
     this.#server.on('upgrade', (request, socket, head) => {
-      this.#silent.forget(request.socket);
-      if (!ignoreOffer(this.#server, request, socket, head)) this.upgrade(request, socket, head);
+      const hasLeft = this.upgrade(this.#server, request, socket, head);
+      // Who says that he is a peer has a deadline of his own.
+      if (!options.fence || (hasLeft && isForPeers(request))) this.#silent.forget(request.socket);
     });
   }
 
@@ -97,20 +106,48 @@ export class GuardedHttpServer extends Doors {
     return this.#closed;
   }
 
+  /** Gets between the server and its parser. A listener of our own would not do: only a server that listens keeps its time-outs. */
+  #putBehind(fence: Fence): void {
+    const parsers = this.#server.listeners('connection');
+    const parse = (socket: Socket): void =>
+      parsers.forEach((parser) => void parser.call(this.#server, socket));
+    this.#server.removeAllListeners('connection').on('connection', (plain: Socket) => {
+      if (this.#sockets.has(plain)) return parse(plain);
+      const mayStay = fence.receive(plain, (socket) => {
+        if (socket !== plain) {
+          this.#forget(plain);
+          this.#track(socket);
+        }
+        parse(socket);
+      });
+      if (mayStay) this.#track(plain);
+      else plain.destroy();
+    });
+  }
+
+  #forget(socket: Socket): void {
+    this.#sockets.delete(socket);
+    this.#silent.forget(socket);
+  }
+
+  #takeStranger(): Socket | undefined {
+    for (;;) {
+      const oldest = this.#silent.takeOldest();
+      if (!oldest || this.options.fence?.isKnown(oldest) !== true) return oldest;
+    }
+  }
+
   #track(socket: Socket): void {
     // One whose request is read anew.
     if (this.#sockets.has(socket)) return;
     // Every error is followed by close; without a listener one on an upgraded socket would end the process.
     socket.on('error', () => undefined);
     const isFull = this.#sockets.size >= this.#maxConnections;
-    const toGo = isFull ? (this.#silent.takeOldest() ?? socket) : undefined;
+    const toGo = isFull ? (this.#takeStranger() ?? socket) : undefined;
     toGo?.destroy();
     if (toGo === socket) return;
     this.#sockets.add(socket);
     this.#silent.came(socket);
-    socket.once('close', () => {
-      this.#sockets.delete(socket);
-      this.#silent.forget(socket);
-    });
+    socket.once('close', () => this.#forget(socket));
   }
 }

@@ -5,7 +5,8 @@ import { isAnywhere, isLoopbackHost } from '../../data/base/addresses.js';
 import { RumeurError } from '../../data/base/errors.js';
 import { type Address, Doors, type DoorsOptions, ignoreOffer, refuseUpgrade } from './doors.js';
 import { createGuard, type GuardOptions, type Verdict } from './guard.js';
-import { PEERS_PATH } from './peer-server.js';
+import { PEERS_PATH } from './paths.js';
+import { inTurn } from './turns.js';
 
 export interface SharedHttpServerOptions extends GuardOptions, Omit<DoorsOptions, 'judge'> {
   /** Whether others than this machine may come, although nobody has to log in. */
@@ -26,7 +27,7 @@ const SHARED = new WeakSet<Server>();
  */
 export class SharedHttpServer extends Doors {
   readonly #server: Server;
-  readonly #insecure: boolean;
+  readonly #isForOthers: boolean;
   /** What is to end with us. */
   readonly #underWay = new Set<ServerResponse | Duplex>();
   #leave: () => void = () => undefined;
@@ -40,14 +41,14 @@ export class SharedHttpServer extends Doors {
         options.insecure || isFromHere(server, socket) ? guard(rawHeaders) : FROM_AFAR,
     });
     this.#server = server;
-    this.#insecure = options.insecure;
+    this.#isForOthers = options.insecure || options.fence !== undefined;
   }
 
   get address(): Address | undefined {
     const address = this.#server.address();
     if (address === null || typeof address === 'string') return undefined;
     const { port, address: host } = address;
-    const isForUsAlone = !this.#insecure && isAnywhere(host);
+    const isForUsAlone = !this.#isForOthers && isAnywhere(host);
     return { scheme: schemeOf(this.#server), host: isForUsAlone ? '127.0.0.1' : host, port };
   }
 
@@ -96,19 +97,24 @@ export class SharedHttpServer extends Doors {
     const { url = '' } = request;
     const isBelow = url.startsWith(PEERS_PATH);
     if (!isBelow && !url.startsWith(CLIENTS_PATH)) return false;
-    if (event === 'upgrade' && ignoreOffer(this.#server, request, answer as Duplex, head)) return true;
-    this.#underWay.add(answer);
-    answer.once('close', () => this.#underWay.delete(answer));
     if (event === 'upgrade') {
       // Without a listener an error would end the process.
-      answer.on('error', () => undefined);
-      this.upgrade(request, answer as Duplex, head);
+      if (this.upgrade(this.#server, request, answer as Duplex, head))
+        this.#keep(answer.on('error', () => undefined));
       return true;
     }
     // As Express does it, so that who answers can tell where it is.
     if (isBelow) Object.assign(request, { baseUrl: BASE, url: url.slice(BASE.length) });
-    this.request(request, answer as ServerResponse);
+    inTurn(answer as ServerResponse, this.options.fence, () => {
+      this.#keep(answer);
+      this.request(request, answer as ServerResponse);
+    });
     return true;
+  }
+
+  #keep(answer: ServerResponse | Duplex): void {
+    this.#underWay.add(answer);
+    answer.once('close', () => this.#underWay.delete(answer));
   }
 
   /** Leaves the server as it was found, and open. */
@@ -130,5 +136,5 @@ const isFromHere = (server: Server, { localAddress = '' }: Socket): boolean =>
 const FROM_AFAR: Verdict = {
   ok: false,
   reason: 'it comes from another machine, and nobody has to log in',
-  hint: 'set "insecure": true in the config of the peer if everyone who reaches this server may read and write',
+  hint: 'set "closed": true in the config of the peer, or "insecure": true if everyone who reaches this server may read and write',
 };
