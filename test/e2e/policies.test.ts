@@ -174,11 +174,16 @@ describe('peers that write at the same time', () => {
   test('of a member that is away status tells what it lacks, by its last announcement', async () => {
     const [a, b] = [await start('a'), await start('b')];
     await b.addPeer(a.url);
+    // Who knows nobody yet forgets a delete at once.
+    await synced(a, b);
     await a.set('k', 1);
     await a.delete('k');
     // Only now it is forgotten that a key was deleted: b has told a that it has everything.
     await eventually('b has announced both', () => a.status().buckets['default']?.tombstones === 0);
+    await synced(a, b);
     await b.close();
+    // What is sent over a link that still seems to stand counts as sent.
+    await eventually('a has heard it leave', () => a.getPeers()[0]?.direction === null);
     await a.setMany([
       ['k', 2],
       ['l', 3],
