@@ -63,7 +63,6 @@ export class Admissions {
       throw new RumeurError('ARGUMENT_INVALID', `${quote(named)} has the key of this peer`, {
         hint: 'evict it at another one',
       });
-    if (register.standing.isEvicted(key)) return;
     if (register.standing.isMember(key)) return this.#keyring.declare(register.standing.evictionOf(key));
     // Among open peers there is no more than an id to keep out. Else it would only seem to be done.
     if (config.insecure && row?.id) return;

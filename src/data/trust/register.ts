@@ -15,6 +15,8 @@ export class Register {
   /** Our own fingerprint. */
   readonly self: string;
   readonly signer: Signer;
+  /** How often something was declared here, also what had been before. */
+  declarations = 0;
   readonly #records: Signed[] = [];
   readonly #ids = new Set<string>();
   readonly #onGrowth: () => void;
@@ -64,6 +66,7 @@ export class Register {
     const record = { says, key: this.signer.publicKey, signature: this.signer.sign(signable(says)) };
     if (!this.take(JSON.stringify(record)))
       throw new RumeurError('ARGUMENT_INVALID', `no member could read this record of the kind ${kind}`);
+    this.declarations++;
   }
 
   /**

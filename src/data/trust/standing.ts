@@ -45,7 +45,7 @@ export class Standing {
     for (const [key, admission] of this.#reached)
       if (admission && !this.isEvicted(key)) this.members.set(key, admission.statement.name);
     for (const { by, statement } of this.all('token'))
-      if (this.vouches(by, statement.subject)) this.tokens.set(statement.subject, statement);
+      if (this.#vouches(by, statement.subject)) this.tokens.set(statement.subject, statement);
     for (const { by, statement } of this.all('revoke'))
       if (ever.has(by)) this.tokens.delete(statement.subject);
     for (const {
@@ -73,7 +73,7 @@ export class Standing {
   }
 
   /** Whether it counts when this key admits that one, or makes that token. */
-  vouches(by: string, subject: string): boolean {
+  #vouches(by: string, subject: string): boolean {
     return this.#reached.has(by) && this.#keeps(by, subject);
   }
 
@@ -88,7 +88,7 @@ export class Standing {
   /** What evicts this key, and keeps all that is known to hang on it. */
   evictionOf(subject: string): StatementOf<'evict'> {
     const granted = [...this.all('admit'), ...this.all('token')].filter(({ by, statement }) =>
-      this.vouches(by, statement.subject),
+      this.#vouches(by, statement.subject),
     );
     // Whoever has admitted it too: the admission in return may still be on its way.
     const kept = granted.flatMap(({ by, statement }) =>

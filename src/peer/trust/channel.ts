@@ -17,14 +17,14 @@ export async function converse(
   card: Card,
   part: (side: Side) => Talk,
 ): Promise<Met> {
-  const { records } = keyring.register;
+  const { register } = keyring;
   const talk = part(sideOf(keyring, socket, card));
   const lines = new Lines(socket);
   for (let heard = ''; ;) {
-    const before = records.length;
+    const before = register.declarations;
     const { done, value } = talk.next(heard);
-    // Who is told that it is a member must be one after a crash.
-    if (records.length > before) await keyring.save();
+    // Who is told that it is a member must be one after a crash. A second try adds no record, and the first may not be saved.
+    if (register.declarations > before) await keyring.save();
     if (done) return noted(keyring, value, socket);
     if (value === undefined) heard = await lines.next();
     else socket.write(`${value}\n`);

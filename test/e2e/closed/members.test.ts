@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { once } from 'node:events';
-import { readdirSync, rmSync, statSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { Peer } from '../../../src/index.js';
@@ -52,6 +52,23 @@ test('an invitation is good once, for its time, at who has made it; a mistake do
   lead = 21_000;
   await expect(c.join(brief.line)).rejects.toMatchObject(refused('expired'));
 });
+
+test.each(['a', 'b'])(
+  'no join is done, however often it is tried, until %s has it on its disk',
+  async (name) => {
+    const [a, b] = await Promise.all([peers.open('a'), peers.open('b')]);
+    await eventually('its first record is saved', () => peers.read({ name }, 'register'));
+    const file = join(peers.folder, name, 'keys', 'register.ndjson');
+    rmSync(file);
+    mkdirSync(file);
+    const { line } = await a.invite();
+    await expect(b.join(line)).rejects.toThrow('cannot join');
+    await expect(b.join(line)).rejects.toThrow('cannot join');
+    rmSync(file, { recursive: true });
+    await b.join(line);
+    expect(peers.read({ name }, 'register')).toContain(fingerprintOf(name === 'a' ? b : a));
+  },
+);
 
 test('an evicted key is cut everywhere and never comes back; whom it has invited stays', async () => {
   const a = await peers.open('a');
