@@ -1,13 +1,26 @@
 // Node.js reads these at each start, which takes longer than all the rest of it; and no test of the short run leaves the machine.
 if (process.env.RUMEUR_TEST !== 'long') delete process.env.NODE_EXTRA_CA_CERTS;
 
+const ALL = ['**/*.test.ts'];
+const LONG = '**/*.long.test.ts';
+const SYSTEM = '**/*.system.test.ts';
+
+/** The files of each group of tests. scripts/test.mjs selects a group through `RUMEUR_TEST`. */
+const GROUPS = {
+  // `npm test`: needs only Node.js.
+  core: [...ALL, `!${LONG}`, `!${SYSTEM}`],
+  // `npm run test:system`: needs other programs, such as a browser or a proxy.
+  system: [SYSTEM],
+  // `npm run test:long`: every test, in its long form.
+  long: ALL,
+};
+
 /** @type {import('jest').Config} */
 export default {
   testEnvironment: 'node',
   roots: ['<rootDir>/test'],
-  testMatch: ['**/*.test.ts'],
-  // `npm run test:long` runs them too.
-  testPathIgnorePatterns: process.env.RUMEUR_TEST === 'long' ? [] : ['\\.long\\.test\\.ts$'],
+  // `npm run jest -- <path>` selects no group and runs any file except the long ones.
+  testMatch: GROUPS[process.env.RUMEUR_TEST] ?? [...ALL, `!${LONG}`],
   extensionsToTreatAsEsm: ['.ts'],
   moduleNameMapper: { '^(\\.{1,2}/.*)\\.js$': '$1' },
   transform: {

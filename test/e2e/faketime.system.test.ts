@@ -1,8 +1,9 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { eventually } from '../tools/eventually.js';
 import { Cluster } from '../tools/peer-process.js';
 import { freePorts } from '../tools/ports.js';
+import { requireProgram } from '../tools/programs.js';
 import { fewOf } from '../tools/long.js';
 
 /** Processes whose wall clock is wrong from their start, by Debian's faketime. */
@@ -59,9 +60,6 @@ describe('a process whose clock is one hour off', () => {
 
 /** What the faketime command gives to the process that it runs; the command itself would stand between us and that. */
 function wrongClock(offset: string): NodeJS.ProcessEnv {
-  const { stdout, error } = spawnSync('faketime', ['-f', offset, 'printenv', 'LD_PRELOAD'], {
-    encoding: 'utf8',
-  });
-  if (error) throw new Error(`faketime is missing (Debian: apt-get install faketime): ${error.message}`);
-  return { LD_PRELOAD: stdout.trim(), FAKETIME: offset };
+  const library = execFileSync(requireProgram('faketime'), ['-f', offset, 'printenv', 'LD_PRELOAD']);
+  return { LD_PRELOAD: String(library).trim(), FAKETIME: offset };
 }
