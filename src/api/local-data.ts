@@ -1,5 +1,6 @@
 import { RumeurError } from '../data/base/errors.js';
 import type { BucketName, OriginId } from '../data/base/ids.js';
+import { TableRegistry } from '../data/base/table-registry.js';
 import { isLive } from '../data/cell.js';
 import type { MembersOp } from '../data/deed.js';
 import { counterValue } from '../data/policies/counter.js';
@@ -56,6 +57,8 @@ export interface Lives {
  * what was written before it was asked for, also where that waits for its turn.
  */
 export class LocalData {
+  /** Growing tables outside the replica register here, for the metrics. */
+  readonly tables = new TableRegistry();
   protected readonly config: Config;
   protected readonly lives: Lives;
   protected readonly wallClock: () => number;

@@ -101,6 +101,7 @@ export class PeerNode {
       reception: enclosure?.reception,
       fellows: steward?.urls,
       room: () => roomIn(config),
+      readTables: () => [...this.service.tables.read(), ...this.#keeper.life.replica.core.tables.read()],
     });
     this.#events = attachEvents(http.mount('/socket.io/'), this.service, {
       usher: enclosure?.usher,

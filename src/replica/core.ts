@@ -1,5 +1,6 @@
 import { type BucketName, isId, type LinkId, type OriginId, type PeerId } from '../data/base/ids.js';
 import type { Random } from '../data/base/random.js';
+import type { TableRegistry } from '../data/base/table-registry.js';
 import { type Link, type Self, younger, youngest } from '../wire/link.js';
 import type { AddressBook } from '../wire/address-book.js';
 import type { Frame } from '../wire/frame/frame.js';
@@ -126,6 +127,8 @@ export interface Core {
   readonly links: Map<LinkId, Link>;
   readonly addresses: AddressBook;
   readonly counters: Counters;
+  /** Parts register their growing tables here, for the metrics. */
+  readonly tables: TableRegistry;
   /** The origin under which we write now. */
   origin: OriginId;
   /** Why nothing may be written under it any more: a new one follows before the next input. */

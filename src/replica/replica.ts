@@ -1,6 +1,7 @@
 import type { BucketName, PeerId, SessionId } from '../data/base/ids.js';
 import { Random } from '../data/base/random.js';
 import type { RecentMap } from '../data/base/recent-map.js';
+import { TableRegistry } from '../data/base/table-registry.js';
 import type { PolicyName } from '../data/policy.js';
 import { AddressBook } from '../wire/address-book.js';
 import { PROTOCOL_MAX, PROTOCOL_MIN } from '../wire/limits.js';
@@ -199,6 +200,7 @@ function openCore(settings: ReplicaSettings, stored: StoredState, view: View, ra
       random,
     ),
     counters: newCounters(),
+    tables: new TableRegistry(),
     origin: stored.origin,
     burnt: undefined,
     members: NOBODY,

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { FastifyInstance } from 'fastify';
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom-client';
+import type { TableUsage } from '../../data/base/table-registry.js';
 import type { Leadership } from '../../data/leadership.js';
 import type { Room } from '../../peer/recovery.js';
 import type { Meter } from '../meter.js';
@@ -18,6 +19,7 @@ interface Seen extends Status {
   readonly known: readonly PeerInfo[];
   /** Of the file system, as it last answered; absent without a disk. */
   readonly room: Room | undefined;
+  readonly tables: readonly TableUsage[];
 }
 
 /** A value, and what its label says where it has one. */
@@ -109,6 +111,18 @@ const GAUGES: readonly (readonly [
     ({ room }) => (room ? [[room.freeBytes]] : []),
   ],
   ['disk_size_bytes', 'How large that file system is.', ({ room }) => (room ? [[room.totalBytes]] : [])],
+  [
+    'table_size',
+    'Size of an in-memory table: entries, or bytes if its name ends in _bytes.',
+    ({ tables }) => tables.map(({ name, size }) => [size, name]),
+    'table',
+  ],
+  [
+    'table_limit',
+    'Maximum size of an in-memory table, in the unit of rumeur_table_size.',
+    ({ tables }) => tables.map(({ name, limit }) => [limit, name]),
+    'table',
+  ],
 ];
 
 /** Of the counters since the start: what each is called here, and what it means. */
@@ -165,7 +179,7 @@ export function addMetrics(app: FastifyInstance, service: PeerService, options: 
   const room = new LastRoom(options.room);
   app.get('/metrics', async (_request, reply) => {
     await room.look();
-    registry ??= openRegistry(service, options.meter, room);
+    registry ??= openRegistry(service, options, room);
     const texts = await Promise.all([registry, processRegistry()].map((one) => one.metrics()));
     return reply.header('content-type', registry.contentType).send(texts.join('\n'));
   });
@@ -175,6 +189,8 @@ export interface MetricsOptions {
   readonly meter: Meter;
   /** Asks the file system with the data how much is left on it. */
   readonly room: () => Promise<Room | undefined>;
+  /** Returns the usage of every registered table. */
+  readonly readTables: () => readonly TableUsage[];
 }
 
 /** A disk that does not answer holds up no scrape, and is not asked again meanwhile. */
@@ -201,18 +217,22 @@ let ofProcess: Registry | undefined;
 
 /** Of the process, whose watchers never end: one for all peers in it. */
 function processRegistry(): Registry {
-  if (!ofProcess) collectDefaultMetrics({ register: (ofProcess = new Registry()), prefix });
+  if (ofProcess) return ofProcess;
+  collectDefaultMetrics({ register: (ofProcess = new Registry()), prefix });
+  // Prometheus reserves the suffix `_total` for counters. These gauges only sum up the gauges by type.
+  for (const kind of ['handles', 'requests', 'resources'])
+    ofProcess.removeSingleMetric(`${prefix}nodejs_active_${kind}_total`);
   return ofProcess;
 }
 
-function openRegistry(service: PeerService, meter: Meter, room: LastRoom): Registry {
+function openRegistry(service: PeerService, { meter, readTables }: MetricsOptions, room: LastRoom): Registry {
   const registry = new Registry();
   const registers = [registry];
   // One look serves all that is read in a scrape.
   let seen: Seen | undefined;
   const look = (): Seen => {
     if (!seen) setImmediate(() => (seen = undefined));
-    return (seen ??= see(service, room));
+    return (seen ??= { ...see(service, room), tables: readTables() });
   };
   for (const [name, help, read, labelName] of GAUGES) {
     new Gauge({
@@ -252,7 +272,7 @@ function openRegistry(service: PeerService, meter: Meter, room: LastRoom): Regis
   return registry;
 }
 
-function see(service: PeerService, { found }: LastRoom): Seen {
+function see(service: PeerService, { found }: LastRoom): Omit<Seen, 'tables'> {
   const { store, sync } = service.health();
   const isReady = store === undefined && sync === undefined;
   return { ...service.status(), isReady, known: service.getPeers(), room: found };

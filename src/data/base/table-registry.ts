@@ -1,0 +1,38 @@
+/** How full a table is. `size` and `limit` count entries, or bytes if the name ends in `_bytes`. */
+export interface TableUsage {
+  readonly name: string;
+  readonly size: number;
+  readonly limit: number;
+}
+
+/**
+ * Lists the tables that grow with use, for the metrics `rumeur_table_size` and `rumeur_table_limit`.
+ *
+ * The owner of a table registers it once: with `core.tables` in the replica, with `service.tables` elsewhere.
+ * The owner enforces the limit; the registry only reads the size during a scrape. Every registered name needs
+ * a row in docs/LIMITS.md.
+ */
+export class TableRegistry {
+  readonly #tables = new Map<string, { readonly limit: number; readonly readSize: () => number }>();
+
+  /**
+   * Adds a table, or replaces the table with the same name.
+   * @param name a string literal in snake case
+   * @param readSize returns the size. If the limit is per bucket, link or caller, it returns the largest one.
+   */
+  register(name: string, limit: number, readSize: () => number): void {
+    this.#tables.set(name, { limit, readSize });
+  }
+
+  /** Returns the current usage of every table. */
+  read(): TableUsage[] {
+    return [...this.#tables].map(([name, { limit, readSize }]) => ({ name, size: readSize(), limit }));
+  }
+}
+
+/** Returns the largest size among several instances of a table, or 0 if there is no instance. */
+export function findLargest<T>(instances: Iterable<T>, readSize: (instance: T) => number): number {
+  let largest = 0;
+  for (const instance of instances) largest = Math.max(largest, readSize(instance));
+  return largest;
+}
