@@ -346,4 +346,4 @@ const isOfRestore = ({ outcome }: Reply): boolean =>
   !(outcome instanceof Error) && outcome.kind === 'restored';
 
 /** All of an entry that stays on the disk until somebody asks for it. */
-const readAll = ({ value, context }: Entry): unknown => [value, context];
+const readAll = ({ value, context, meta }: Entry): unknown => [value, context, meta];

@@ -5,10 +5,8 @@ import type { Entry } from '../data/entry.js';
 import { type Clock, endOf } from '../data/mortal.js';
 import { memberKey } from '../data/policies/set.js';
 import { stampMillis } from '../data/stamp.js';
-import { marksIn } from '../data/terms.js';
 import type { Bucket } from '../replica/bucket.js';
 import { contentOf, omittedOf } from './cells.js';
-import { canExpire } from './expiries.js';
 import type {
   ExplainedArrival,
   ExplainedWrite,
@@ -75,7 +73,7 @@ export class Explainer {
     const policy = bucket.policy.name;
     return cell.map((entry) => {
       const [omitted, expiresAt] = [omittedOf(policy, entry, maxValueBytes), endOf(entry)];
-      const tags = canExpire(policy) ? marksIn(entry.context).length : 0;
+      const tags = entry.meta?.tags?.length ?? 0;
       return {
         ...(omitted === undefined ? { value: contentOf(policy, entry) } : { value: '', omitted }),
         ...(expiresAt < Infinity && { expiresAt, ttlMs: Math.max(0, Math.ceil(expiresAt - this.#now())) }),

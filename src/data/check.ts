@@ -1,24 +1,34 @@
 import { crc32 } from 'node:zlib';
-import type { OriginId } from './base/ids.js';
+import { type EntryMeta, formatMeta } from './meta.js';
 import type { VersionVector } from './version-vector.js';
 
-/** Stands for no origin: in a context it says when the value ends. See `data/mortal.ts`. */
-export const END = 'ends-at--------------';
+/** The two lowest bits of a check give the kind of the entry. Every odd check is a permanent value. */
+const KIND_BITS = 3;
+const EXPIRING = 2;
 
 /**
- * 32 bits that stand for the content of a write: the CRC-32 of its value in UTF-8, with the hash of its context behind it. The
- * lowest bit says whether there is a value that stays: so a tombstone is known without looking at it. The next one is set in those
- * that still have a value, for a while.
- * @param value of a tombstone `null`, or no bytes
+ * Returns 32 bits that identify the content of a write: the CRC-32 of its value in UTF-8, followed by the hash
+ * of its context and by the JSON text of its metadata.
+ *
+ * The lowest bits are replaced by the kind of the entry, so that the index knows it without reading the disk:
+ * `x1` is a permanent value, `10` a value with a TTL, and `00` a tombstone.
+ * @param value `null`, or no bytes, for a tombstone
  */
-export function checkOf(value: string | Uint8Array | null, context?: VersionVector): number {
+export function checkOf(
+  value: string | Uint8Array | null,
+  context?: VersionVector,
+  meta?: EntryMeta,
+): number {
   const hasValue = value !== null && value.length > 0;
-  const ofValue = hasValue ? crc32(value) : 0;
-  const sum = context === undefined ? ofValue : crc32(context.hash(), ofValue);
-  if (hasValue && context !== undefined && context.get(END as OriginId).length > 0)
-    return ((sum & ~1) | 2) >>> 0;
-  return (hasValue ? sum | 1 : sum & ~1) >>> 0;
+  let sum = hasValue ? crc32(value) : 0;
+  if (context !== undefined) sum = crc32(context.hash(), sum);
+  if (meta !== undefined) sum = crc32(formatMeta(meta), sum);
+  if (!hasValue) return (sum & ~KIND_BITS) >>> 0;
+  return (meta?.expiresAt === undefined ? sum | 1 : (sum & ~KIND_BITS) | EXPIRING) >>> 0;
 }
 
-/** Whether it is the check of a write with a value, and not of a tombstone. */
+/** Whether the check is that of a permanent value. */
 export const isCheckOfValue = (check: number): boolean => (check & 1) === 1;
+
+/** Whether the check is that of a value with a TTL, expired or not. */
+export const isCheckOfExpiring = (check: number): boolean => (check & KIND_BITS) === EXPIRING;

@@ -1,5 +1,6 @@
 import { checkOf } from './check.js';
 import type { Dot } from './dot.js';
+import type { EntryMeta } from './meta.js';
 import type { Stamp } from './stamp.js';
 import type { VersionVector } from './version-vector.js';
 
@@ -15,6 +16,8 @@ export interface Entry extends Dot {
   readonly value: string | null;
   /** The dots that the write supersedes, with all that those superseded; only under policies that need it. */
   readonly context?: VersionVector | undefined;
+  /** The TTL, tags and other metadata of the write. */
+  readonly meta?: EntryMeta | undefined;
   /** See `checkOf`: tells two contents of one dot from each other, and a tombstone from a value. */
   readonly check: number;
 }
@@ -22,8 +25,9 @@ export interface Entry extends Dot {
 /** What a write says, as it comes from its writer. */
 export type Write = Omit<Entry, 'check'>;
 
-export function sealEntry({ key, origin, seq, stamp, value, context }: Write): Entry {
-  const check = checkOf(value, context);
+export function sealEntry({ key, origin, seq, stamp, value, context, meta }: Write): Entry {
+  const check = checkOf(value, context, meta);
+  if (meta !== undefined) return { key, origin, seq, stamp, value, context, meta, check };
   if (context === undefined) return { key, origin, seq, stamp, value, check };
   return { key, origin, seq, stamp, value, context, check };
 }

@@ -1,6 +1,5 @@
-import type { OriginId } from './base/ids.js';
 import { type Cell, isLive } from './cell.js';
-import { END } from './check.js';
+import { isCheckOfExpiring } from './check.js';
 import type { Entry } from './entry.js';
 
 /*
@@ -10,12 +9,12 @@ import type { Entry } from './entry.js';
  */
 
 /** When a value ends, milliseconds since 1970; infinite where it does not. The value itself is not read. */
-export const endOf = ({ check, context }: Pick<Entry, 'check' | 'context'>): number =>
-  // Other tombstones may have that bit by chance, and no end.
-  ((check & 3) === 2 ? context?.get(END as OriginId)[0] : undefined) ?? Infinity;
+export const endOf = (entry: Pick<Entry, 'check' | 'meta'>): number =>
+  // The check is in memory, while the metadata may have to be read from the disk.
+  (isCheckOfExpiring(entry.check) ? entry.meta?.expiresAt : undefined) ?? Infinity;
 
-/** Whether a write has a value, be it for a time that is over. */
-export const hasValue = (entry: Entry): boolean => isLive(entry) || endOf(entry) < Infinity;
+/** Whether a write has a value, even an expired one. */
+export const hasValue = (entry: Entry): boolean => isLive(entry) || isCheckOfExpiring(entry.check);
 
 /** Tells the time, milliseconds since 1970. It is asked only where a value ends. */
 export type Clock = () => number;

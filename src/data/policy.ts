@@ -1,6 +1,7 @@
 import type { OriginId } from './base/ids.js';
 import type { Cell } from './cell.js';
 import type { Entry, Write } from './entry.js';
+import type { EntryMeta } from './meta.js';
 import type { LocalOp } from './op.js';
 import type { Stamp } from './stamp.js';
 import type { VersionVector } from './version-vector.js';
@@ -49,6 +50,7 @@ export interface Content {
   readonly value: string | null;
   /** The dots that it supersedes, and all that those superseded (rule 16); only under policies that need it. */
   readonly context?: VersionVector;
+  readonly meta?: EntryMeta | undefined;
   /** The greatest stamp of what it replaces: its own must be above it. */
   readonly above?: Stamp;
 }

@@ -1,4 +1,5 @@
 import type { Write } from '../data/entry.js';
+import { formatMeta } from '../data/meta.js';
 
 /** Rough bytes of an operation beside its key, value and context: seq, stamp and what a frame says of it. */
 const OVERHEAD = 24;
@@ -7,8 +8,8 @@ const CONTEXT_ORIGIN = 8;
 const CONTEXT_INTERVAL = 6;
 
 /** About how many bytes an operation takes in a message, at most three times as many: to pack messages to a size. */
-export function roughSize({ key, value, context }: Write): number {
-  const bytes = OVERHEAD + key.length + (value?.length ?? 0);
+export function roughSize({ key, value, context, meta }: Write): number {
+  const bytes = OVERHEAD + key.length + (value?.length ?? 0) + (meta ? formatMeta(meta).length : 0);
   if (context === undefined) return bytes;
   return bytes + context.size * CONTEXT_ORIGIN + context.intervalCount() * CONTEXT_INTERVAL;
 }

@@ -43,8 +43,8 @@ export class FormerView implements View {
     if (!former) this.#former.set(bucket, (former = { cells: new Map(), order: new KeyOrder() }));
     if (former.cells.has(entry.key)) return;
     const key = copyOf(entry.key);
-    const cell = before.map(({ origin, seq, stamp, value, context }) =>
-      sealEntry({ key, origin, seq, stamp, value, context }),
+    const cell = before.map(({ origin, seq, stamp, value, context, meta }) =>
+      sealEntry({ key, origin, seq, stamp, value, context, meta }),
     );
     former.cells.set(key, cell);
     former.order.add(key);

@@ -1,12 +1,11 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { RumeurError } from '../../data/base/errors.js';
 import { getOrMake } from '../../data/base/get-or-make.js';
-import type { BucketName, OriginId } from '../../data/base/ids.js';
+import type { BucketName } from '../../data/base/ids.js';
 import type { Cell } from '../../data/cell.js';
 import { dotToText } from '../../data/dot.js';
 import { type Clock, hasValue, shownIn } from '../../data/mortal.js';
 import { type Stamp, stampAt } from '../../data/stamp.js';
-import { markOf, marksIn } from '../../data/terms.js';
 import type { Change } from '../../replica/step.js';
 import type { View } from '../../replica/view.js';
 import { ByPrefix } from '../by-prefix.js';
@@ -65,7 +64,7 @@ export class Invalidations {
         hint: 'the pattern * is all keys of the bucket',
       });
     const isMeant = meaningOf(invalid);
-    const mark = tag === undefined ? undefined : markOf(tag);
+    const mark = tag;
     if (mayComeLate)
       this.#add({
         bucket,
@@ -128,7 +127,7 @@ export class Invalidations {
     }
   }
 
-  async *#keysWith(bucket: BucketName, mark: OriginId): AsyncGenerator<string[]> {
+  async *#keysWith(bucket: BucketName, mark: string): AsyncGenerator<string[]> {
     const index = await this.#indexOf(bucket);
     await this.#caughtUp();
     const keys = index.keysWith(mark);
@@ -164,7 +163,7 @@ export class Invalidations {
     this.#dropOld();
     const isLate = ({ upTo, isMeant }: Rule): boolean => entry.stamp <= upTo && isMeant(cell);
     const rules = this.#rules.get(bucket);
-    const names = [entry.key, ...marksIn(cell.at(-1)?.context)];
+    const names = [entry.key, ...(cell.at(-1)?.meta?.tags ?? [])];
     if (!rules || !names.some((name) => [...rules.of(name)].some(isLate))) return;
     const op = { key: entry.key, value: null, ifDot: dotToText(entry) };
     // Whoever has replaced it meanwhile is right; and a peer that cannot write says so to everybody.
@@ -173,7 +172,7 @@ export class Invalidations {
 }
 
 function meaningOf({ tag, prefix = '', pattern = '*' }: Invalid): Rule['isMeant'] {
-  const [mark, matches] = [tag === undefined ? undefined : markOf(tag), matcherOf(pattern)];
+  const [mark, matches] = [tag, matcherOf(pattern)];
   return (cell) => {
     const entry = cell.at(-1);
     if (!entry?.key.startsWith(prefix) || !matches(entry.key)) return false;
@@ -181,4 +180,4 @@ function meaningOf({ tag, prefix = '', pattern = '*' }: Invalid): Rule['isMeant'
   };
 }
 
-const hasMark = (cell: Cell, mark: OriginId): boolean => marksIn(cell.at(-1)?.context).includes(mark);
+const hasMark = (cell: Cell, mark: string): boolean => cell.at(-1)?.meta?.tags?.includes(mark) === true;

@@ -1,9 +1,8 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { copyOf } from '../../data/base/bytes.js';
 import { getOrMake } from '../../data/base/get-or-make.js';
-import type { BucketName, OriginId } from '../../data/base/ids.js';
+import type { BucketName } from '../../data/base/ids.js';
 import { type Cell, keyOf } from '../../data/cell.js';
-import { marksIn } from '../../data/terms.js';
 import type { View } from '../../replica/view.js';
 
 /** Keys that are looked at in one turn of the event loop. */
@@ -16,7 +15,7 @@ const MOST_STALE = 10_000;
  * it for a while, so whoever uses it looks at the key.
  */
 export class TagIndex {
-  readonly #keys = new Map<OriginId, Set<string>>();
+  readonly #keys = new Map<string, Set<string>>();
   #size = 0;
   #sizeAtFirst = 0;
 
@@ -39,7 +38,7 @@ export class TagIndex {
 
   /** What stands under a key now. */
   note(cell: Cell): void {
-    for (const mark of marksIn(cell.at(-1)?.context)) {
+    for (const mark of cell.at(-1)?.meta?.tags ?? []) {
       const keys = getOrMake(this.#keys, mark, () => new Set());
       const { size } = keys;
       keys.add(copyOf(keyOf(cell)));
@@ -53,12 +52,12 @@ export class TagIndex {
   }
 
   /** Those that have the tag, or had it. */
-  keysWith(mark: OriginId): string[] {
+  keysWith(mark: string): string[] {
     return [...(this.#keys.get(mark) ?? [])];
   }
 
   /** A key has the tag no more. */
-  forget(mark: OriginId, key: string): void {
+  forget(mark: string, key: string): void {
     const keys = this.#keys.get(mark);
     if (keys?.delete(key) !== true) return;
     this.#size--;

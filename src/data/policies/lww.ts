@@ -1,9 +1,9 @@
 import type { Cell } from '../cell.js';
 import { compareEntries } from '../entry.js';
+import { buildMeta } from '../meta.js';
 import { hasValue } from '../mortal.js';
 import type { TouchOp } from '../op.js';
 import type { Content, Policy } from '../policy.js';
-import { marksIn, markOf, termsOf } from '../terms.js';
 import { asPut, refuseContext } from './refusals.js';
 
 /** Last writer wins: the greatest write stands. */
@@ -20,16 +20,15 @@ export const lww: Policy = {
     if (put.value === null && !cell.some(hasValue)) return undefined;
     // A tombstone that was dropped here may still stand elsewhere, and would win over a lesser write.
     const above = cell[0]?.stamp ?? droppedUpTo;
-    const context = termsOf(put.endsAt, put.tags?.map(markOf));
-    return context ? { value: put.value, above, context } : { value: put.value, above };
+    const meta = buildMeta(put.endsAt, put.tags);
+    return meta ? { value: put.value, above, meta } : { value: put.value, above };
   },
 
-  renew: ({ value, stamp, context }) => ({ value, above: stamp, ...(context ? { context } : {}) }),
+  renew: ({ value, stamp, meta }) => ({ value, above: stamp, ...(meta && { meta }) }),
 };
 
 /** The same value with the same tags, written again: what has replaced it elsewhere meanwhile competes with that as with any write. */
 function touch([current]: Cell, { endsAt }: TouchOp): Content | undefined {
   if (!current || !hasValue(current)) return undefined;
-  const context = termsOf(endsAt, marksIn(current.context));
-  return { value: current.value, above: current.stamp, ...(context ? { context } : {}) };
+  return { value: current.value, above: current.stamp, meta: buildMeta(endsAt, current.meta?.tags) };
 }

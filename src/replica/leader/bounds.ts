@@ -2,6 +2,7 @@ import type { Frame } from '../../wire/frame/frame.js';
 import { Buffer } from 'node:buffer';
 import { RumeurError } from '../../data/base/errors.js';
 import type { Entry } from '../../data/entry.js';
+import { formatMeta } from '../../data/meta.js';
 
 /** A leader takes nothing more while so much is undecided, in bytes: heartbeats wait behind it, and each head of the log tells it anew. */
 export const WINDOW_BYTES = 2 ** 19;
@@ -22,11 +23,11 @@ export const MOST_WAITING = 1_000;
 export const roughly = (at: number): number => Math.ceil(at / 20) * 20;
 
 /** About what it adds to the weight of its frame, in which keys stand as JSON. */
-export const weightOfWrite = ({ key, value, context }: Pick<Entry, 'key' | 'value' | 'context'>): number =>
+export const weightOfWrite = ({ key, value, meta }: Pick<Entry, 'key' | 'value' | 'meta'>): number =>
   WRITE_BYTES +
   Buffer.byteLength(JSON.stringify(key)) +
   Buffer.byteLength(value ?? '') +
-  32 * (context?.size ?? 0);
+  (meta ? Buffer.byteLength(formatMeta(meta)) : 0);
 
 export const weightOf = (frames: readonly Frame[]): number =>
   frames.reduce((sum, { length, count }) => sum + length + WRITE_BYTES * count, 0);

@@ -32,11 +32,7 @@ export class Draft {
   }
 
   /** A write of the next transaction. @param place in that, from 0 */
-  entry(
-    place: number,
-    key: string,
-    { value, context }: Pick<Content, 'value'> & Pick<Entry, 'context'>,
-  ): Entry {
+  entry(place: number, key: string, { value, meta }: Pick<Content, 'value' | 'meta'>): Entry {
     const seq = this.last + 1 + place;
     return sealEntry({
       origin: this.#ledger.origin,
@@ -44,7 +40,7 @@ export class Draft {
       stamp: stampOfWrite(seq, false),
       key,
       value,
-      context,
+      meta,
     });
   }
 

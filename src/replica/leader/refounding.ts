@@ -55,9 +55,9 @@ export class Refounding {
       isWhole,
       missing,
     };
-    const tail = kept.map(({ key, value, context }, i) => {
+    const tail = kept.map(({ key, value, meta }, i) => {
       const seq = base + 1 + i;
-      return sealEntry({ key, value, context, origin, seq, stamp: stampOfWrite(seq, i === kept.length - 1) });
+      return sealEntry({ key, value, meta, origin, seq, stamp: stampOfWrite(seq, i === kept.length - 1) });
     });
     if (base > 0) turn.cover(ledger.bucket, origin, [1, base]);
     founder.found(turn, founding, framesOf(ledger.bucket.name, tail));

@@ -4,11 +4,11 @@ import { checkUnchanged } from '../../data/condition.js';
 import type { AnswerRow, LeaderOp, MembersOp } from '../../data/deed.js';
 import { dotToText } from '../../data/dot.js';
 import type { Entry } from '../../data/entry.js';
+import { buildMeta } from '../../data/meta.js';
 import { type Clock, KEPT_MS, shownIn } from '../../data/mortal.js';
 import type { IncrementOp } from '../../data/op.js';
 import { FIRST_KEY, membersIn, stampOfWrite } from '../../data/policies/leader.js';
 import { stampToText } from '../../data/stamp.js';
-import { markOf, marksIn, termsOf } from '../../data/terms.js';
 import { aboutOf, misused, REMEMBERED_MS } from '../answers.js';
 import type { Turn } from '../turn.js';
 import type { Draft } from './draft.js';
@@ -16,7 +16,7 @@ import { answerIn, ONCE_PREFIX } from './records.js';
 import { MOST_TAIL_BYTES, tooLarge } from './bounds.js';
 
 /** What an op makes of a key; without a `value` nothing is written. */
-interface Effect extends Partial<Pick<Entry, 'value' | 'context'>> {
+interface Effect extends Partial<Pick<Entry, 'value' | 'meta'>> {
   readonly sum?: number;
 }
 
@@ -43,10 +43,10 @@ export function transact(
   const { entries, rowsUpTo } = rehearse(turn, draft, ops, now);
   const results = rowsUpTo(Infinity);
   // It counts for as long as it is kept, which is longer than any value is shown.
-  const context = termsOf(Math.max(1, now() + REMEMBERED_MS - KEPT_MS));
+  const meta = buildMeta(Math.max(1, now() + REMEMBERED_MS - KEPT_MS));
   draft.commit([
     ...entries,
-    draft.entry(entries.length, key, { value: JSON.stringify({ about, results }), context }),
+    draft.entry(entries.length, key, { value: JSON.stringify({ about, results }), meta }),
   ]);
   return results;
 }
@@ -70,8 +70,8 @@ function rehearse(turn: Turn, draft: Draft, ops: readonly LeaderOp[], now: Clock
     // A few short ops must not have large values read and written again without end.
     if (!('value' in op)) read += shown[0]?.value?.length ?? 0;
     if (read > MOST_TAIL_BYTES) throw tooLarge('transaction', read, MOST_TAIL_BYTES);
-    const { value, context, sum } = effectOf(op, shown[0]);
-    const entry = value === undefined ? undefined : draft.entry(entries.length, op.key, { value, context });
+    const { value, meta, sum } = effectOf(op, shown[0]);
+    const entry = value === undefined ? undefined : draft.entry(entries.length, op.key, { value, meta });
     if (entry) {
       entries.push(entry);
       written.set(op.key, entry);
@@ -92,9 +92,9 @@ function effectOf(op: LeaderOp, present: Entry | undefined): Effect {
   if ('increment' in op) return count(op, present);
   if ('members' in op) return changeMembers(op, present);
   if ('touch' in op)
-    return present ? { value: present.value, context: termsOf(op.endsAt, marksIn(present.context)) } : {};
+    return present ? { value: present.value, meta: buildMeta(op.endsAt, present.meta?.tags) } : {};
   if (op.value === null) return present ? { value: null } : {};
-  return { value: op.value, context: termsOf(op.endsAt, op.tags?.map(markOf)) };
+  return { value: op.value, meta: buildMeta(op.endsAt, op.tags) };
 }
 
 /** A counter is a value that is a whole number; as in Redis it keeps its time to live. */
@@ -102,7 +102,7 @@ function count({ key, increment }: IncrementOp, present: Entry | undefined): Eff
   const before = Number(present?.value ?? 0);
   const sum = before + increment;
   if (Number.isSafeInteger(before) && Number.isSafeInteger(sum))
-    return { value: String(sum), context: present?.context, sum };
+    return { value: String(sum), meta: present?.meta, sum };
   throw new RumeurError(
     'VALUE_INVALID',
     `'${key}' cannot be changed by ${increment}: its value and the sum must be safe integers`,
@@ -121,7 +121,7 @@ function changeMembers({ key, members, areIn }: MembersOp, present: Entry | unde
   const sum = Math.abs(set.size - before);
   if (sum === 0) return { sum };
   if (set.size === 0) return { value: null, sum };
-  return { value: JSON.stringify([...set].sort(compareUtf8)), context: present?.context, sum };
+  return { value: JSON.stringify([...set].sort(compareUtf8)), meta: present?.meta, sum };
 }
 
 const reserved = (): RumeurError =>

@@ -168,10 +168,10 @@ export class Writer {
   /** The next write of our origin, where `cell` stands; who calls covers it. What it replaces was checked to lie within the horizon. */
   #issue(turn: Turn, bucket: Bucket, key: string, cell: Cell, content: Content, formerStamp?: Stamp): Entry {
     const { clock, origin, counters } = this.#core;
-    const { value, context, above } = content;
+    const { value, context, meta, above } = content;
     const stamp = formerStamp ?? clock.next(turn.wall, above);
     const seq = ++bucket.ownSeq;
-    const entry = sealEntry({ origin, seq, stamp, key, value, context });
+    const entry = sealEntry({ origin, seq, stamp, key, value, context, meta });
     turn.apply(bucket, entry, cell);
     counters.writes++;
     return entry;

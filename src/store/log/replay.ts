@@ -1,6 +1,7 @@
+import { RumeurError } from '../../data/base/errors.js';
 import type { OriginId, PeerId } from '../../data/base/ids.js';
 import { Index } from '../index/index.js';
-import type { HeadNote } from '../state/notes.js';
+import { FORMAT, type HeadNote } from '../state/notes.js';
 import { SmallState } from '../state/small-state.js';
 import { apply } from './changes.js';
 import { Alarm } from './alarm.js';
@@ -35,7 +36,7 @@ export class Replay {
 
   /**
    * @param renews the last life of the store ended by damage: a new one begins, and what is there is set aside
-   * @throws DamagedLog
+   * @throws DamagedLog; RumeurError `CONFIG_INVALID` if another version of Rumeur wrote the log
    */
   *run(renews: boolean): Generator<undefined, Found, undefined> {
     const numbers = [...new Set(this.#port.list().map(numberOf))]
@@ -44,6 +45,7 @@ export class Replay {
     const next = (numbers.at(-1) ?? 0) + 1;
     const segments = numbers.filter((n) => this.#port.list().includes(logName(n)));
     const newest = this.#newestHead(segments, renews);
+    if (newest) checkFormat(newest.head);
     if (!renews) this.#checkClosed(numbers, newest?.segment ?? 0);
     const found = { index: this.#index, state: this.#state, alarm: this.#alarm, next, isUntouched: false };
     const isCopy = newest !== undefined && this.#isCopy(newest);
@@ -201,3 +203,15 @@ export class Replay {
 const withoutHead = (name: string): DamagedLog => new DamagedLog(`${name} has no sound head`, name);
 
 const PIECE = 2 ** 20;
+
+/** Refuses a log in another format before any of its frames is read: their checks would look like damage. */
+function checkFormat({ format }: HeadNote): void {
+  if (format === FORMAT) return;
+  throw new RumeurError(
+    'CONFIG_INVALID',
+    `the data directory has format ${format}, but this version of Rumeur reads only format ${FORMAT}`,
+    {
+      hint: 'nothing was changed: export the data with the version that wrote it, and import it into an empty data directory',
+    },
+  );
+}

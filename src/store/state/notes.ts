@@ -81,7 +81,7 @@ export interface HeadNote {
   readonly aside?: readonly (readonly [number: number, length: number])[];
 }
 
-export const FORMAT = 1;
+export const FORMAT = 2;
 
 export const rowsOf = (vector: VersionVector): VectorRows => [...vector.entries()];
 

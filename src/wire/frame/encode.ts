@@ -3,7 +3,18 @@ import { crc32 } from 'node:zlib';
 import type { BucketName } from '../../data/base/ids.js';
 import type { Entry } from '../../data/entry.js';
 import { packContexts } from './contexts.js';
-import { CHECKED_FROM, FIXED, FRAME_KIND, HOPS_AT, LISTED, LISTED_ROW, ROW } from './layout.js';
+import {
+  CHECKED_FROM,
+  FIXED,
+  FRAME_KIND,
+  HAS_META,
+  HOPS_AT,
+  LISTED,
+  LISTED_ROW,
+  META_PREFIX,
+  ROW,
+} from './layout.js';
+import { packMetas } from './meta.js';
 
 /** The bytes of a frame. @param writes of one origin, ascending by seq, less than `FRAME_SPAN` apart */
 export function encodeFrame(bucket: BucketName, writes: readonly Entry[], hops: number): Buffer {
@@ -15,7 +26,9 @@ export function encodeFrame(bucket: BucketName, writes: readonly Entry[], hops: 
   const contexts = packContexts(first.origin, writes);
   const rowsAt = FIXED + bucket.length;
   const keysAt = rowsAt + (isListed ? ROW + LISTED_ROW : ROW) * count;
-  const contextsAt = keysAt + Buffer.byteLength(keys);
+  const keysEnd = keysAt + Buffer.byteLength(keys);
+  const metas = packMetas(writes);
+  const contextsAt = metas === '' ? keysEnd : keysEnd + META_PREFIX + Buffer.byteLength(metas);
   const valuesAt = contextsAt + contexts.length;
   const values = writes.map(({ value }) => value ?? '');
   const text = values.join('');
@@ -27,12 +40,12 @@ export function encodeFrame(bucket: BucketName, writes: readonly Entry[], hops: 
   bytes[HOPS_AT] = hops;
   bytes.writeUInt32LE(length, 8);
   bytes.writeUInt32LE(valuesAt, 12);
-  bytes.writeUInt32LE(contextsAt, 16);
+  bytes.writeUInt32LE(keysEnd, 16);
   bytes.writeUInt32LE(count, 20);
   bytes.writeDoubleLE(first.seq, 24);
   bytes.writeBigUInt64LE(first.stamp, 32);
   bytes.write(first.origin, 40, 'latin1');
-  bytes[61] = isListed ? LISTED : 0;
+  bytes[61] = (isListed ? LISTED : 0) | (metas === '' ? 0 : HAS_META);
   bytes[62] = bucket.length;
   bytes.write(bucket, FIXED, 'latin1');
   let end = 0;
@@ -48,6 +61,7 @@ export function encodeFrame(bucket: BucketName, writes: readonly Entry[], hops: 
     bytes.writeBigUInt64LE(stamp, at + 4);
   }
   bytes.write(keys, keysAt);
+  if (metas !== '') bytes.writeUInt32LE(bytes.write(metas, keysEnd + META_PREFIX), keysEnd);
   bytes.set(contexts, contextsAt);
   bytes.write(text, valuesAt);
   bytes.writeUInt32LE(crc32(bytes.subarray(CHECKED_FROM, valuesAt)), 4);

@@ -5,6 +5,7 @@ import { checkOf } from '../../data/check.js';
 import { MAX_KEY_BYTES, MAX_KEYS_BYTES, MAX_VALUE_BYTES } from '../limits.js';
 import type { Frame } from './frame.js';
 import { FIXED, malformed, ROW } from './layout.js';
+import { validateMetas } from './meta.js';
 
 /** Looks, once, for all that a peer could have got wrong on purpose. @throws MalformedMessage */
 export function examine(frame: Frame): void {
@@ -51,6 +52,9 @@ function checkValues(frame: Frame): void {
   const { bytes, count } = frame;
   const contexts = frame.contexts();
   if (contexts.length !== 0 && contexts.length !== count) throw malformed('wrong contexts');
+  const metas = frame.metas();
+  if (frame.hasMeta && metas.length !== count) throw malformed('metadata for another number of writes');
+  validateMetas(metas);
   const values = bytes.subarray(bytes.readUInt32LE(12));
   if (!isUtf8(values)) throw malformed('a value that is not UTF-8');
   let start = 0;
@@ -60,7 +64,7 @@ function checkValues(frame: Frame): void {
       throw malformed('a value of a wrong size');
     const value = frame.value(i);
     if (value !== null && !isJson(value)) throw malformed('a value that is not JSON');
-    if (checkOf(value, contexts[i]) !== bytes.readUInt32LE(at + 4))
+    if (checkOf(value, contexts[i], metas[i]) !== bytes.readUInt32LE(at + 4))
       throw malformed('a value with a wrong checksum');
     start = end;
   }

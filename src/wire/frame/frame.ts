@@ -4,13 +4,26 @@ import type { BucketName, OriginId } from '../../data/base/ids.js';
 import { checkOf } from '../../data/check.js';
 import type { Entry } from '../../data/entry.js';
 import { fromAscending, type Intervals } from '../../data/intervals.js';
+import type { EntryMeta } from '../../data/meta.js';
 import type { Stamp } from '../../data/stamp.js';
 import type { VersionVector } from '../../data/version-vector.js';
 import { MAX_OPERATIONS } from '../limits.js';
 import { unpackContexts } from './contexts.js';
 import { encodeFrame } from './encode.js';
 import type { Shelf } from './shelf.js';
-import { FIXED, headSize, HOPS_AT, isHeadSound, LISTED, LISTED_ROW, malformed, ROW } from './layout.js';
+import {
+  FIXED,
+  HAS_META,
+  headSize,
+  HOPS_AT,
+  isHeadSound,
+  LISTED,
+  LISTED_ROW,
+  malformed,
+  META_PREFIX,
+  ROW,
+} from './layout.js';
+import { unpackMetas } from './meta.js';
 
 /** Of a frame up to this size all is read at once, in bytes. */
 const MOST_AT_HAND = 2 ** 18;
@@ -30,6 +43,7 @@ export class Frame {
   /** `examine` has found nothing wrong in it. */
   isExamined = false;
   readonly #stamp: Stamp;
+  readonly #keysEnd: number;
   readonly #contextsAt: number;
   readonly #valuesAt: number;
   readonly #seqs: Uint32Array | undefined;
@@ -47,7 +61,8 @@ export class Frame {
     this.#bytes = bytes;
     this.length = bytes.readUInt32LE(8);
     this.#valuesAt = bytes.readUInt32LE(12);
-    this.#contextsAt = bytes.readUInt32LE(16);
+    this.#keysEnd = bytes.readUInt32LE(16);
+    this.#contextsAt = findContexts(bytes);
     this.count = bytes.readUInt32LE(20);
     this.first = bytes.readDoubleLE(24);
     this.#stamp = bytes.readBigUInt64LE(32) as Stamp;
@@ -100,10 +115,11 @@ export class Frame {
   static ofHead(bytes: Buffer): Frame {
     const valuesAt = bytes.readUInt32LE(12);
     if (!isHeadSound(bytes, valuesAt)) throw malformed('a wrong checksum');
-    const [contextsAt, count] = [bytes.readUInt32LE(16), bytes.readUInt32LE(20)];
+    const [keysEnd, count] = [bytes.readUInt32LE(16), bytes.readUInt32LE(20)];
     const row = (bytes[61] as number) & LISTED ? ROW + LISTED_ROW : ROW;
     const rowsEnd = FIXED + (bytes[62] as number) + row * count;
-    const isSound = count > 0 && count <= MAX_OPERATIONS && rowsEnd < contextsAt && contextsAt <= valuesAt;
+    const isSound =
+      count > 0 && count <= MAX_OPERATIONS && rowsEnd < keysEnd && findContexts(bytes) <= valuesAt;
     if (!isSound) throw malformed('a wrong layout');
     return new Frame(bytes);
   }
@@ -218,7 +234,7 @@ export class Frame {
   /** The same as JSON text. */
   get packedKeys(): Buffer {
     const at = this.#rowAt(this.count) + (this.#seqs === undefined ? 0 : LISTED_ROW * this.count);
-    return this.#head().subarray(at, this.#contextsAt);
+    return this.#head().subarray(at, this.#keysEnd);
   }
 
   /**
@@ -246,7 +262,7 @@ export class Frame {
   #read(i: number, start: number, end: number): Buffer {
     const shelf = this.#shelf as Shelf;
     const value = shelf.read(this.#at + this.#valuesAt + start, end - start);
-    if (checkOf(value, this.context(i)) !== this.check(i))
+    if (checkOf(value, this.context(i), this.meta(i)) !== this.check(i))
       shelf.damaged(`the value of ${this.origin}.${this.seq(i)}`);
     return value;
   }
@@ -257,12 +273,31 @@ export class Frame {
 
   /** Of all writes, in their order; empty where none has one. */
   contexts(): readonly (VersionVector | undefined)[] {
-    if (this.#contextsAt === this.#valuesAt) return [];
+    if (this.#contextsAt === this.#valuesAt) return NONE;
     if (lastContexts?.frame !== this) {
       const packed = this.#head().subarray(this.#contextsAt, this.#valuesAt);
       lastContexts = { frame: this, contexts: unpackContexts(this.origin, packed) };
     }
     return lastContexts.contexts;
+  }
+
+  /** Whether any write has metadata. */
+  get hasMeta(): boolean {
+    return this.#keysEnd < this.#contextsAt;
+  }
+
+  meta(i: number): EntryMeta | undefined {
+    return this.hasMeta ? this.metas()[i] : undefined;
+  }
+
+  /** Returns the metadata of all writes in their order, or an empty list if no write has any. */
+  metas(): readonly (EntryMeta | undefined)[] {
+    if (!this.hasMeta) return NONE;
+    if (lastMetas?.frame !== this) {
+      const text = this.#head().toString('utf8', this.#keysEnd + META_PREFIX, this.#contextsAt);
+      lastMetas = { frame: this, metas: unpackMetas(text) };
+    }
+    return lastMetas.metas;
   }
 
   /** Whether all values, which are at hand, are what was written. */
@@ -271,7 +306,8 @@ export class Frame {
     let start = this.#valuesAt;
     return this.checks().every((check, i) => {
       const end = this.#valuesAt + bytes.readUInt32LE(this.#rowAt(i));
-      const isSame = end >= start && checkOf(bytes.subarray(start, end), this.context(i)) === check;
+      const isSame =
+        end >= start && checkOf(bytes.subarray(start, end), this.context(i), this.meta(i)) === check;
       start = end;
       return isSame;
     });
@@ -300,6 +336,17 @@ export class Frame {
 let lastHead: { readonly frame: Frame; readonly head: Buffer } | undefined;
 let lastContexts:
   { readonly frame: Frame; readonly contexts: readonly (VersionVector | undefined)[] } | undefined;
+let lastMetas: { readonly frame: Frame; readonly metas: readonly (EntryMeta | undefined)[] } | undefined;
+
+const NONE: readonly undefined[] = [];
+
+/** Returns the offset of the contexts in a head: after the keys and the metadata. Infinite if it is cut off. */
+function findContexts(head: Buffer): number {
+  const keysEnd = head.readUInt32LE(16);
+  if (((head[61] as number) & HAS_META) === 0) return keysEnd;
+  const metasAt = keysEnd + META_PREFIX;
+  return metasAt > head.length ? Infinity : metasAt + head.readUInt32LE(keysEnd);
+}
 
 /** A write in a frame: its value and its context are read when somebody asks for them. */
 export class FrameEntry implements Entry {
@@ -345,5 +392,9 @@ export class FrameEntry implements Entry {
 
   get context(): VersionVector | undefined {
     return this.frame.context(this.#i);
+  }
+
+  get meta(): EntryMeta | undefined {
+    return this.frame.meta(this.#i);
   }
 }

@@ -16,6 +16,10 @@ export const FIXED = 63;
 export const CHECKED_FROM = 8;
 /** A flag: seqs and stamps do not simply count up by one. */
 export const LISTED = 1;
+/** A flag: the head has a metadata section, before the contexts. */
+export const HAS_META = 2;
+/** The metadata section begins with its length in bytes, as a u32. */
+export const META_PREFIX = 4;
 /** Of each write: where its value ends, and its check. */
 export const ROW = 8;
 /** Of each listed write also: how far its seq is above the first one, and its stamp. */

@@ -1,13 +1,11 @@
 import { expect, test } from '@jest/globals';
 import { Expiries } from '../../../src/api/expiries.js';
-import type { BucketName, OriginId } from '../../../src/data/base/ids.js';
-import { END } from '../../../src/data/check.js';
+import type { BucketName } from '../../../src/data/base/ids.js';
 import type { Entry } from '../../../src/data/entry.js';
-import { VersionVector } from '../../../src/data/version-vector.js';
 import { eventually } from '../../tools/eventually.js';
 
 test('values that end at once are told in the order of their writes, and others have their turn between', async () => {
-  const entry = { check: 2, context: new VersionVector([[END as OriginId, [5, 5]]]) } as Entry;
+  const entry = { check: 2, meta: { expiresAt: 5 } } as Entry;
   const keys = Array.from({ length: 50 }, (_, i) => `k${i}`);
   const told: string[] = [];
   let [now, inFirstTurn] = [0, 0];

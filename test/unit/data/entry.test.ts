@@ -89,8 +89,8 @@ describe('the check of an entry', () => {
   const context = new VersionVector([[base.origin, [1, 6]]]);
   const checkOf = (change: Partial<Write>): number => sealEntry({ ...base, ...change }).check;
 
-  /** All but the lowest bit, which says whether there is a value. */
-  const above = (sum: number): number => sum >>> 1;
+  /** All but the two lowest bits, which give the kind of the entry. */
+  const above = (sum: number): number => sum >>> 2;
 
   test('is the CRC-32 of the value, with the hash of the context behind it', () => {
     // The check value of CRC-32 in every catalogue of them.
