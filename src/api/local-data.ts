@@ -15,6 +15,7 @@ import { clockOffset } from '../replica/clock-offset.js';
 import type { Replica } from '../replica/replica.js';
 import type { Change, OpResult } from '../replica/step.js';
 import { withOnce } from './arguments.js';
+import { waitForContexts } from './context-wait.js';
 import { checkDeletes, Deletions, deleteSet } from './delete-set.js';
 import { canExpire, Expiries } from './expiries.js';
 import type { Explanation } from './explanation.js';
@@ -217,6 +218,11 @@ export class LocalData {
   async #writeBounded(bucket: Bucket, ops: readonly WriteOp[]): Promise<WriteResult[]> {
     const leave = this.#bound.enter(bucket, ops);
     try {
+      const arrival = waitForContexts(ops, (key) => [
+        this.bucket(bucket.name),
+        this.#reader.cell(bucket, key),
+      ]);
+      if (arrival) await arrival;
       return await this.levels.write(() => this.loop.writeAs(bucket.name, ops, resultsOf));
     } finally {
       leave();

@@ -3,9 +3,9 @@ import { compareUtf8 } from '../data/base/bytes.js';
 import type { RumeurError } from '../data/base/errors.js';
 import { type Cell, keyOf } from '../data/cell.js';
 import { type Clock, endOf, shownIn } from '../data/mortal.js';
-import { contextOf } from '../data/policies/causal.js';
 import { contextToText } from '../data/policies/context-text.js';
 import { FIRST_KEY, membersIn } from '../data/policies/leader.js';
+import { buildReadContext } from '../data/policies/read-context.js';
 import type { PolicyName } from '../data/policy.js';
 import type { Bucket } from '../replica/bucket.js';
 import type { View } from '../replica/view.js';
@@ -157,8 +157,8 @@ export class Reader {
 }
 
 /** What a write names that has seen this cell; `undefined` where there is nothing to name. */
-export const contextTextOf = ({ policy, vector }: Bucket, cell: Cell): string | undefined =>
-  policy.name === 'siblings' && cell.length > 0 ? contextToText(contextOf(cell, vector)) : undefined;
+export const contextTextOf = ({ policy }: Bucket, cell: Cell): string | undefined =>
+  policy.name === 'siblings' && cell.length > 0 ? contextToText(buildReadContext(cell)) : undefined;
 
 /** The same as `visibleOf`, without the value. */
 function namedIn(policy: PolicyName, cell: Cell, now: Clock): Visible | undefined {

@@ -1,6 +1,7 @@
 import { RumeurError } from '../data/base/errors.js';
 import type { Cell } from '../data/cell.js';
 import type { LocalOp, WriteContext } from '../data/op.js';
+import { selectEntries } from '../data/policies/read-context.js';
 import type { Bucket } from '../replica/bucket.js';
 
 /**
@@ -41,8 +42,8 @@ export class SiblingBound {
   }
 
   /** Each write under way may add one more. */
-  #check(cell: Cell, key: string, { dots }: WriteContext, underWay: number): void {
-    const beside = cell.filter((entry) => !dots.covers(entry)).length;
+  #check(cell: Cell, key: string, context: WriteContext, underWay: number): void {
+    const beside = cell.length - selectEntries(cell, context).length;
     if (beside + underWay < this.#most) return;
     const message = `'${key}' has ${beside} values beside those in the context, and ${underWay} more are being written`;
     const hint = `the limit is ${this.#most}: read the key with its siblings and write one value with that context`;

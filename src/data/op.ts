@@ -5,8 +5,10 @@ import type { VersionVector } from './version-vector.js';
 export interface WriteContext {
   /** Dots of the key, and perhaps of other keys, which do no harm. */
   readonly dots: VersionVector;
-  /** The greatest stamp among them: the write must be above it. */
+  /** The greatest stamp among them. A stamp that comes from a client never moves the clock. */
   readonly stamp: Stamp;
+  /** Replaces `dots` for a read of many siblings: 32 hex digits over the dots of all entries up to `stamp`. */
+  readonly hash?: string;
 }
 
 /** A local operation, as asked for; the policy of its bucket makes the content of a write of it. */

@@ -7,6 +7,16 @@ import { type Stamp, stampAt, STAMP_ZERO, stampMillis } from '../data/stamp.js';
 const RAN_AHEAD_SLACK_MS = 1000;
 
 /**
+ * The last millisecond that a stamp may carry, in the year 10889. The gap to the end of the 64 bits leaves
+ * room for the counter, so a write that has passed its checks can always be encoded.
+ */
+const MAX_STAMP_MS = 2 ** 48 - 2 ** 32;
+const MAX_STAMP = stampAt(MAX_STAMP_MS, 0xffff);
+
+/** Whether no write may follow this stamp, whatever the wall clock says. */
+export const isExhausted = (stamp: Stamp): boolean => stamp > MAX_STAMP;
+
+/**
  * The hybrid logical clock of one origin, and the bound on how far a stamp may lie in the future.
  * It never goes back: within an origin, stamps strictly rise.
  */
@@ -31,7 +41,7 @@ export class Clock {
 
   /** The latest physical time that a stamp may carry, milliseconds. */
   horizon(now: number): number {
-    return now + this.#maxDriftMs;
+    return Math.min(now + this.#maxDriftMs, MAX_STAMP_MS);
   }
 
   isBeyond(stamp: Stamp, now: number): boolean {
@@ -54,12 +64,12 @@ export class Clock {
    * cannot go on soundly; a new origin can, from `now` on.
    */
   ranAhead(now: number): boolean {
-    return stampMillis(this.#last) > this.horizon(now) + RAN_AHEAD_SLACK_MS;
+    return isExhausted(this.#last) || stampMillis(this.#last) > this.horizon(now) + RAN_AHEAD_SLACK_MS;
   }
 
   /** Goes back to `now`, for a new origin only. */
   restart(now: number): void {
-    this.#last = stampAt(now);
+    this.#last = stampAt(Math.min(now, MAX_STAMP_MS));
   }
 
   /**

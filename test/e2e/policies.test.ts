@@ -84,6 +84,15 @@ describe('peers that write at the same time', () => {
     }
   });
 
+  test('a write waits for what its context names, and is rejected if that does not arrive', async () => {
+    const [a, b] = [await start('a'), await start('b')];
+    await a.set('cart', 'milk', { bucket: 'carts' });
+    const options = { bucket: 'carts', context: (await a.siblings('cart', { bucket: 'carts' })).context };
+    await expect(b.delete('cart', options)).rejects.toMatchObject({ code: 'CATCHING_UP', retryable: true });
+    await Promise.all([b.set('cart', 'bread', options), b.addPeer(a.url)]);
+    expect((await b.siblings('cart', { bucket: 'carts' })).values).toMatchObject([{ value: 'bread' }]);
+  });
+
   test('a change is told once at each peer, in words of the policy', async () => {
     const [a, b] = [await start('a'), await start('b')];
     await b.addPeer(a.url);

@@ -1,6 +1,6 @@
 import type { BucketName } from '../../src/data/base/ids.js';
 import type { LocalOp, WriteContext } from '../../src/data/op.js';
-import { contextOf } from '../../src/data/policies/causal.js';
+import { buildReadContext } from '../../src/data/policies/read-context.js';
 import { memberKey } from '../../src/data/policies/set.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import type { SimPeerOptions } from '../../simulator/sim-peer-options.js';
@@ -37,9 +37,8 @@ export class Performer {
     const name = action.bucket as BucketName;
     if (!peer?.running) return false;
     if (action.do === 'read') {
-      const { vector } = peer.bucketNamed(name);
       peer.inspect(() => {
-        this.#contexts.set(slotOf(name, action), contextOf(peer.view.get(name, action.key), vector));
+        this.#contexts.set(slotOf(name, action), buildReadContext(peer.view.get(name, action.key)));
       });
       return true;
     }

@@ -1,21 +1,18 @@
 import { RumeurError } from '../base/errors.js';
 import { firstWhere } from '../base/first-where.js';
-import { type Cell, hasLive, isLive, standing } from '../cell.js';
+import { type Cell, hasLive, isLive, standing, without } from '../cell.js';
 import { compareEntries, compareWrites, type Entry, type Write } from '../entry.js';
 import { atMost, highest, subtract } from '../intervals.js';
 import type { PutOp, WriteContext } from '../op.js';
 import type { Content, WriterState } from '../policy.js';
 import { type Stamp, STAMP_ZERO } from '../stamp.js';
 import { VersionVector } from '../version-vector.js';
+import { greatestStamp, resolveContext } from './read-context.js';
 
 /** Intervals, over all origins, in the context of one write: what peers take. */
 export const MOST_INTERVALS = 4096;
 
-/** Intervals that a write may name and its peer does not cover, where a client adds to them. */
-export const MOST_AHEAD = 256;
-
 const NOTHING = new VersionVector();
-const NOTHING_SEEN: WriteContext = { dots: NOTHING, stamp: STAMP_ZERO };
 
 /**
  * Whether `later` has seen all that `earlier` had seen. As a condition of superseding it makes the relation
@@ -75,43 +72,20 @@ export function areTooManyBeside(writes: readonly Write[]): boolean {
 
 /**
  * `prepare` of `siblings` and `set`.
- * @throws RumeurError `POLICY` for a delete that would leave a value standing, and for a context far ahead of us
+ * @throws RumeurError `POLICY` for a delete that would leave a value standing; the errors of `resolveContext`
  */
 export function prepareSeen(cell: Cell, op: PutOp, vector: VersionVector): Content | undefined {
-  if (op.value === null && !mayDelete(cell, op, vector)) return undefined;
-  const seen = op.context ? seenByClient(cell, op.context, vector) : contextOf(cell, vector);
-  if (op.context) checkAhead(cell, op.key, op.context, seen, vector);
-  if (op.value === null) checkDelete(cell, op, seen);
+  const replaced = op.context ? resolveContext(op.key, op.context, cell, vector) : cell;
+  if (op.value === null && !hasLive(replaced)) return undefined;
+  const seen = seenOf(replaced, op.context ? without(cell, replaced) : [], vector);
+  if (op.value === null) checkDelete(replaced, op.key, seen);
   return contentOf(op, seen);
 }
 
-/** A client may have seen elsewhere what has not come here yet: its delete must then be written all the same. */
-const mayDelete = (cell: Cell, { context }: PutOp, vector: VersionVector): boolean =>
-  context
-    ? !context.dots.within(vector) || cell.some((entry) => isLive(entry) && context.dots.covers(entry))
-    : hasLive(cell);
-
-/** Dots that no peer may ever have given away stay in the history of the key: clients add a few of them at most. */
-function checkAhead(
-  cell: Cell,
-  key: string,
-  named: WriteContext,
-  seen: WriteContext,
-  vector: VersionVector,
-): void {
-  const ahead = named.dots.minus(vector);
-  if (ahead.size === 0 || ahead.within(dotsSeenIn(cell))) return;
-  if (seen.dots.minus(vector).intervalCount() <= MOST_AHEAD) return;
-  throw new RumeurError('POLICY', `the context names too much of '${key}' that this peer has not heard of`, {
-    hint: 'wait until this peer is in sync, or write at the peer that was read',
-  });
-}
-
 /** Who deletes is told that it is gone: so a value may not stay for want of room in the context. */
-function checkDelete(cell: Cell, { key, context }: PutOp, { dots }: WriteContext): void {
-  const isMeant = (entry: Entry): boolean => isLive(entry) && (context?.dots.covers(entry) ?? true);
+function checkDelete(replaced: Cell, key: string, { dots }: WriteContext): void {
   const isGone = (entry: Entry): boolean => dots.covers(entry) && (entry.context ?? NOTHING).within(dots);
-  if (cell.some((entry) => isMeant(entry) && !isGone(entry))) throw tooMuchHistory(key);
+  if (replaced.some((entry) => isLive(entry) && !isGone(entry))) throw tooMuchHistory(key);
 }
 
 const tooMuchHistory = (key: string): RumeurError =>
@@ -126,42 +100,26 @@ export function contentOf({ key, value }: PutOp, { dots, stamp }: WriteContext):
 }
 
 /**
- * What a reader of this cell has seen of the key, `MOST_INTERVALS` at most. The dots of other keys between those seen
- * are put in as well, which keeps the intervals few: `vector` covers them, so whatever of them belongs to this key stands
- * or was seen.
+ * The context of a write that replaces the entries `seen`, `MOST_INTERVALS` at most. It also includes the
+ * dots of other keys between those seen, which keeps the intervals few. That is safe because `vector` covers
+ * them: any of them that belongs to this key is in the cell or in the context of one of its entries.
  */
-export const contextOf = (cell: Cell, vector: VersionVector): WriteContext =>
-  seenOf(cell, [], NOTHING_SEEN, vector);
-
-/** What a client with this context has seen, which need not be all that stands here, and may be more. */
-function seenByClient(cell: Cell, named: WriteContext, vector: VersionVector): WriteContext {
-  const isSeen = (entry: Entry): boolean => named.dots.covers(entry);
-  return seenOf(
-    cell.filter(isSeen),
-    cell.filter((entry) => !isSeen(entry)),
-    named,
-    vector,
-  );
-}
-
-function seenOf(seen: Cell, unseen: Cell, named: WriteContext, vector: VersionVector): WriteContext {
+function seenOf(seen: Cell, unseen: Cell, vector: VersionVector): WriteContext {
   const dots = dotsSeenIn(seen);
-  dots.merge(named.dots);
   // Neither what the client has not seen nor what only that had seen: its context may be unknown to us.
   widen(dots, vector, dotsSeenIn(unseen));
-  if (dots.intervalCount() > MOST_INTERVALS) return seenInPart(seen, named);
-  return { dots, stamp: greaterOf(greatestStamp(seen), named.stamp) };
+  return dots.intervalCount() > MOST_INTERVALS ? seenInPart(seen) : { dots, stamp: greatestStamp(seen) };
 }
 
 /**
- * What fits into a context, where a peer has made up so much history that the whole does not: `named`, and the entries
+ * What fits into a context, where a peer has made up so much history that the whole does not: the entries
  * with the least history, each with all of it or not at all. The others will stand beside the write. A context that is cut
  * in this way is that of a writer who has not seen them: it supersedes less, never more, and whatever an entry in it had
  * superseded it supersedes too, so nothing of that comes back. Without widening, which would take in dots of the others.
  */
-function seenInPart(seen: Cell, named: WriteContext): WriteContext {
-  let dots = named.dots.clone();
-  let stamp = named.stamp;
+function seenInPart(seen: Cell): WriteContext {
+  let dots = new VersionVector();
+  let stamp = STAMP_ZERO;
   const byHistory = [...seen].sort((a, b) => historyOf(a) - historyOf(b) || compareEntries(a, b));
   for (const entry of byHistory) {
     const fits = dots.intervalCount() + historyOf(entry) < MOST_INTERVALS;
@@ -195,12 +153,6 @@ function widen(dots: VersionVector, vector: VersionVector, except: VersionVector
 }
 
 const greaterOf = (a: Stamp, b: Stamp): Stamp => (a > b ? a : b);
-
-export function greatestStamp(cell: Cell): Stamp {
-  let greatest = STAMP_ZERO;
-  for (const { stamp } of cell) if (stamp > greatest) greatest = stamp;
-  return greatest;
-}
 
 /**
  * The context of a write of a burnt origin without the dots that this store gave away since it was opened: elsewhere

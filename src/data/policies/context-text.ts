@@ -6,20 +6,21 @@ import { type Intervals, isIntervals } from '../intervals.js';
 import type { WriteContext } from '../op.js';
 import { stampFromText, stampToText } from '../stamp.js';
 import { VersionVector } from '../version-vector.js';
-import { MOST_INTERVALS } from './causal.js';
+import { MAX_LISTED_SIBLINGS } from './read-context.js';
 
-/** What a client has to carry, and what reading a text may cost: room for `MOST_INTERVALS`, of as many origins. */
-const MOST_CHARACTERS = 320 * 2 ** 10;
+/** Room for `MAX_LISTED_SIBLINGS` dots with the longest sequence numbers. */
+const MOST_CHARACTERS = 2560;
+const HASH = /^[0-9a-f]{32}$/;
 const CHECK_DIGITS = 8;
 
 /**
- * A context as clients carry it from a read to a write: opaque, of letters, digits, `-` and `_`, 320 KiB at most, and mostly
- * some 50 bytes. It guards against accidents, not against forgery: who may write may replace what stands anyway.
- * @param context of `MOST_INTERVALS` at most
+ * A context as clients carry it from a read to a write: opaque, of letters, digits, `-` and `_`, about 70
+ * characters for one value. The checksum detects accidents only: `resolveContext` handles forgery.
+ * @param context as `buildReadContext` returns it
  */
-export function contextToText({ dots, stamp }: WriteContext): string {
-  // `stamp;origin:lo-hi,lo-hi;...;check`
-  const body = `${stampToText(stamp)};${dots.toText()}`;
+export function contextToText({ dots, stamp, hash }: WriteContext): string {
+  // `stamp;origin:lo-hi,lo-hi;...;check`, or `stamp;hash;check`
+  const body = `${stampToText(stamp)};${hash === undefined ? dots.toText() : `${hash};`}`;
   const check = toHex(digest128(utf8(body))).slice(0, CHECK_DIGITS);
   return Buffer.from(body + check).toString('base64url');
 }
@@ -31,9 +32,12 @@ export function contextFromText(text: unknown): WriteContext {
   const [stampText = '', ...rows] = Buffer.from(text, 'base64url').toString('latin1').split(';').slice(0, -1);
   const stamp = stampFromText(stampText);
   if (stamp === undefined) throw invalid('no peer has made it');
-  const dots = new VersionVector(rows.map(readRow));
-  if (dots.intervalCount() > MOST_INTERVALS) throw invalid(`it has more than ${MOST_INTERVALS} intervals`);
-  const context = { dots, stamp };
+  const [hash = ''] = rows;
+  const context: WriteContext = HASH.test(hash)
+    ? { dots: new VersionVector(), stamp, hash }
+    : { dots: new VersionVector(rows.map(readRow)), stamp };
+  if (context.dots.intervalCount() > MAX_LISTED_SIBLINGS)
+    throw invalid(`it has more than ${MAX_LISTED_SIBLINGS} intervals`);
   // There is one way to write a context: this finds what is cut, changed, twice or out of order.
   if (contextToText(context) !== text) throw invalid('it is cut or changed');
   return context;

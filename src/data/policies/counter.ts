@@ -6,8 +6,9 @@ import { highest } from '../intervals.js';
 import type { IncrementOp, PutOp } from '../op.js';
 import type { Content, Policy, WriterState } from '../policy.js';
 import { VersionVector } from '../version-vector.js';
-import { admitBy, contentOf, contextWithoutOwn, greatestStamp, hasSeenAllOf, renewSeen } from './causal.js';
+import { admitBy, contentOf, contextWithoutOwn, hasSeenAllOf, renewSeen } from './causal.js';
 import { exactSum, formatTotal, type OriginTotal, parseTotal, totalIn } from './counter-total.js';
+import { greatestStamp } from './read-context.js';
 import { asPut, refuseContext } from './refusals.js';
 
 /**

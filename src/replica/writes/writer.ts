@@ -5,11 +5,12 @@ import { checkUnchanged } from '../../data/condition.js';
 import { type Entry, sealEntry } from '../../data/entry.js';
 import { fromAscending, highest, type Intervals, NO_INTERVALS, subtract } from '../../data/intervals.js';
 import { hasValue, shownIn } from '../../data/mortal.js';
-import type { LocalOp, WriteContext } from '../../data/op.js';
+import type { LocalOp } from '../../data/op.js';
 import type { Content, WriterState } from '../../data/policy.js';
-import type { Stamp } from '../../data/stamp.js';
+import { type Stamp, stampAt } from '../../data/stamp.js';
 import type { Answer } from '../answers.js';
 import type { Bucket } from '../bucket.js';
+import { isExhausted } from '../clock.js';
 import { clockOffset } from '../clock-offset.js';
 import type { Core } from '../core.js';
 import { reportFailure } from '../parts.js';
@@ -57,7 +58,8 @@ export class Writer {
     const promised: News = new Map();
     const refusal = this.#clockRefusal(turn);
     // While it is our clock that is off, a last stamp in the future proves nothing.
-    if (!refusal && !this.#isAlone && this.#core.clock.ranAhead(turn.wall)) {
+    const { clock } = this.#core;
+    if (!refusal && (!this.#isAlone || isExhausted(clock.last)) && clock.ranAhead(turn.wall)) {
       this.#changeOrigin(turn, 'the wall clock ran ahead and was set right');
     }
     for (const write of writes) {
@@ -130,14 +132,20 @@ export class Writer {
   #rehearseInOrder(turn: Turn, bucket: Bucket, ops: readonly LocalOp[]): void {
     const { clock, origin } = this.#core;
     const imagined = new Map<string, Cell>();
+    const imaginedStamps = new Map<string, Stamp>();
     for (const [i, op] of ops.entries()) {
       const { cell, content } = this.#prepare(turn, bucket, op, imagined.get(op.key));
       if (!content) continue;
       // What this write itself puts there may step over the horizon by a moment.
-      this.#checkHorizon(turn, op.key, imagined.has(op.key) ? contextOf(op)?.stamp : content.above);
+      this.#checkHorizon(
+        turn,
+        op.key,
+        content.above === imaginedStamps.get(op.key) ? undefined : content.above,
+      );
       const seq = Number.MAX_SAFE_INTEGER - ops.length + i;
       const stamp = ((content.above ?? clock.last) + 1n) as Stamp;
       const entry = sealEntry({ origin, seq, stamp, key: op.key, ...content });
+      imaginedStamps.set(op.key, stamp);
       imagined.set(op.key, bucket.policy.admit(cell, entry) ?? cell);
     }
   }
@@ -156,7 +164,7 @@ export class Writer {
   }
 
   #checkHorizon(turn: Turn, key: string, above: Stamp | undefined): void {
-    if (above === undefined || this.#isAlone) return;
+    if (above === undefined || (this.#isAlone && !isExhausted(above))) return;
     if (this.#core.clock.isBeyond(above, turn.wall)) throw futureError(key);
   }
 
@@ -178,6 +186,11 @@ export class Writer {
   }
 
   #clockRefusal(turn: Turn): RumeurError | undefined {
+    if (isExhausted(stampAt(turn.wall))) {
+      return new RumeurError('CLOCK_DRIFT', "this machine's clock is beyond the range of timestamps", {
+        hint: 'set the clock right (NTP) and write again; reads go on',
+      });
+    }
     const offset = clockOffset(this.#core, turn);
     if (Math.abs(offset) <= this.#core.options.maxClockDriftMs) return undefined;
     const seconds = Math.round(Math.abs(offset) / 1000);
@@ -258,8 +271,6 @@ function cover(turn: Turn, bucket: Bucket, entries: readonly Entry[]): void {
   const [first] = entries;
   if (first) turn.cover(bucket, first.origin, fromAscending(entries.map(({ seq }) => seq)));
 }
-
-const contextOf = (op: LocalOp): WriteContext | undefined => ('value' in op ? op.context : undefined);
 
 const futureError = (key: string): RumeurError =>
   new RumeurError(

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { RumeurError } from '../../../src/data/base/errors.js';
-import { stampAt, stampMillis } from '../../../src/data/stamp.js';
+import { type Stamp, stampAt, stampMillis } from '../../../src/data/stamp.js';
 import type { OpResult } from '../../../src/replica/step.js';
 import { BUCKET, chunk, digestOf, EPOCH, op, origin, push, Subject, vector } from './builders.js';
 import { TestStore } from './store.js';
@@ -127,6 +127,22 @@ describe('clocks that are off', () => {
     });
     expect(step.persist?.origin).toBeDefined();
     expect(step.persist?.clock).toBe(stampAt(EPOCH));
+  });
+
+  test('a clock at the end of its range restarts under a new origin, also without a link', () => {
+    const subject = new Subject();
+    subject.replica.core.clock.observe((2n ** 64n - 1n) as Stamp);
+    const [written] = done(subject.write(['k', 'v']));
+    expect(written?.entry?.stamp).toBe(stampAt(EPOCH, 1));
+    expect(subject.notes).toContain('origin-changed');
+  });
+
+  test('a wall clock at the end of the range rejects writes until it is corrected', () => {
+    const subject = new Subject();
+    subject.skew = 2 ** 48;
+    expect(codeOf(subject.write(['k', 'v']))).toBe('CLOCK_DRIFT');
+    subject.skew = 0;
+    expect(done(subject.write(['k', 'v']))[0]?.entry?.stamp).toBe(stampAt(EPOCH));
   });
 
   test('with nobody there to contradict, writes go on after the newest stamp that was seen', () => {

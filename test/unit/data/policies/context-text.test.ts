@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from '../../../tools/properties.js';
 import type { OriginId } from '../../../../src/data/base/ids.js';
-import { MOST_INTERVALS } from '../../../../src/data/policies/causal.js';
 import { contextFromText, contextToText } from '../../../../src/data/policies/context-text.js';
+import { MAX_LISTED_SIBLINGS } from '../../../../src/data/policies/read-context.js';
 import type { Stamp } from '../../../../src/data/stamp.js';
 import { VersionVector } from '../../../../src/data/version-vector.js';
 
@@ -68,14 +68,16 @@ describe('the text of a context', () => {
 
   test('has room for all that a write may have seen, and for no more', () => {
     const origins = Array.from(
-      { length: MOST_INTERVALS + 1 },
+      { length: MAX_LISTED_SIBLINGS + 1 },
       (_, i) => `${i}`.padStart(21, 'o') as OriginId,
     );
     const dots = (count: number): VersionVector =>
       new VersionVector(origins.slice(0, count).map((origin) => [origin, [2 ** 53 - 2, 2 ** 53 - 1]]));
     const stamp = 1n as Stamp;
-    const read = contextFromText(contextToText({ dots: dots(MOST_INTERVALS), stamp }));
-    expect(read.dots.intervalCount()).toBe(MOST_INTERVALS);
-    expect(() => contextFromText(contextToText({ dots: dots(MOST_INTERVALS + 1), stamp }))).toThrow(invalid);
+    const read = contextFromText(contextToText({ dots: dots(MAX_LISTED_SIBLINGS), stamp }));
+    expect(read.dots.intervalCount()).toBe(MAX_LISTED_SIBLINGS);
+    expect(() => contextFromText(contextToText({ dots: dots(MAX_LISTED_SIBLINGS + 1), stamp }))).toThrow(
+      invalid,
+    );
   });
 });

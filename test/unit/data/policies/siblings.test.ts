@@ -1,8 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import type { PutOp } from '../../../../src/data/op.js';
-import { contextOf } from '../../../../src/data/policies/causal.js';
 import { siblings } from '../../../../src/data/policies/siblings.js';
-import { type Stamp, STAMP_ZERO } from '../../../../src/data/stamp.js';
 import { dotsOf, type Replica, World } from './world.js';
 
 const put = (text: string, key = 'k'): PutOp => ({ key, value: text });
@@ -55,34 +53,12 @@ describe('siblings', () => {
     expect(valuesAt(world, c)).toEqual(['3']);
   });
 
-  test('a delete that has seen what this replica lacks is written all the same', () => {
-    const { world, a, b } = three();
-    world.write(a, put('1'));
-    world.read(a, 'k');
-    expect(world.write(b, REMOVE)).toBeUndefined();
-    expect(world.write(b, REMOVE, world.readings[0])).toBeDefined();
-    world.sync(a, b, Infinity);
-    expect(valuesAt(world, b)).toEqual([]);
-  });
-
   test('a delete of what its client has not seen is none', () => {
     const { world, a } = three();
     world.read(a, 'k');
     world.write(a, put('1'));
     expect(world.write(a, REMOVE, world.readings[0])).toBeUndefined();
     expect(valuesAt(world, a)).toEqual(['1']);
-  });
-
-  test('a write is above all that its context names, whatever stamp that has', () => {
-    const { world, a } = three();
-    world.write(a, put('1'));
-    const { dots } = contextOf(world.cell(a, 'k'), a.vector);
-    const stamp = world.cell(a, 'k')[0]?.stamp;
-    const state = { origin: a.origin, firstSeq: 1, vector: a.vector, droppedUpTo: STAMP_ZERO };
-    const low = { ...put('2'), context: { dots, stamp: 0n as Stamp } };
-    const high = { ...put('2'), context: { dots, stamp: 99n as Stamp } };
-    expect(siblings.prepare(world.cell(a, 'k'), low, state)?.above).toBe(stamp);
-    expect(siblings.prepare(world.cell(a, 'k'), high, state)?.above).toBe(99n);
   });
 
   test('contexts stay small, whatever else their writers write', () => {

@@ -3,7 +3,8 @@ import type { OriginId } from '../../../../src/data/base/ids.js';
 import type { Cell } from '../../../../src/data/cell.js';
 import { type Entry, sealEntry } from '../../../../src/data/entry.js';
 import type { PutOp } from '../../../../src/data/op.js';
-import { contextOf, MOST_AHEAD, MOST_INTERVALS } from '../../../../src/data/policies/causal.js';
+import { MOST_INTERVALS } from '../../../../src/data/policies/causal.js';
+import { buildReadContext } from '../../../../src/data/policies/read-context.js';
 import { siblings } from '../../../../src/data/policies/siblings.js';
 import { STAMP_ZERO, stampAt } from '../../../../src/data/stamp.js';
 import { VersionVector } from '../../../../src/data/version-vector.js';
@@ -56,14 +57,8 @@ const textsOf = (cell: Cell): unknown[] => cell.map(({ value }) => textOf(value)
 const refused = expect.objectContaining({ code: 'POLICY' }) as object;
 
 describe('a key under which somebody has made up more history than a context holds', () => {
-  test('is read with a context that holds what fits, each entry with all that it had seen', () => {
-    const { dots, stamp } = contextOf([sound, forged], vector);
-    expect(dots.toText()).toBe(`${FRIEND}:1-2;`);
-    expect(stamp).toBe(sound.stamp);
-  });
-
   test('takes writes, which replace all but what was made up, and supersede nothing unseen', () => {
-    for (const context of [undefined, contextOf([sound, forged], vector)]) {
+    for (const context of [undefined, buildReadContext([sound, forged])]) {
       const cell = after([sound, forged], context ? { ...put, context } : put);
       expect(textsOf(cell)).toEqual(['forged', 'new']);
       expect(cell.at(-1)?.context?.covers(forged)).toBe(false);
@@ -84,33 +79,14 @@ describe('a key under which somebody has made up more history than a context hol
 
   test('refuses a delete that would leave a value standing, and takes one of the rest', () => {
     expect(() => siblings.prepare([sound, forged], remove, state)).toThrow(refused);
-    const context = contextOf([sound, forged], vector);
+    const context = buildReadContext([sound]);
     expect(textsOf(after([sound, forged], { ...remove, context }))).toEqual(['forged', null]);
-    // A context from elsewhere that names the forged one, of which not all is known there.
-    const named = { dots: VersionVector.ofDots([sound, forged]), stamp: stampAt(3) };
-    expect(() => siblings.prepare([sound, forged], { ...remove, context: named }, state)).toThrow(refused);
-  });
-});
-
-describe('a client whose context names what this peer has not heard of', () => {
-  const withContext = (dots: VersionVector): PutOp => ({ ...put, context: { dots, stamp: stampAt(3) } });
-
-  test('writes with a little of it, which is kept as it is: it supersedes what comes later', () => {
-    const content = siblings.prepare([sound], withContext(madeUp(MOST_AHEAD)), state);
-    expect(content?.context?.get(STRANGER)).toEqual(gaps(MOST_AHEAD));
+    const both = buildReadContext([sound, forged]);
+    expect(() => siblings.prepare([sound, forged], { ...remove, context: both }, state)).toThrow(refused);
   });
 
-  test('is told when it is too much, also bit by bit', () => {
-    expect(() => siblings.prepare([sound], withContext(madeUp(MOST_AHEAD + 1)), state)).toThrow(refused);
-    const full = entry(FRIEND, 2, '1', madeUp(MOST_AHEAD));
-    const more = new VersionVector([[id('another'), [1, 1]]]);
-    more.add(FRIEND, 2, 2);
-    expect(() => siblings.prepare([full], withContext(more), state)).toThrow(refused);
-  });
-
-  test('writes with what stands here, however much of that is unheard of', () => {
-    const much = entry(FRIEND, 2, '1', madeUp(MOST_AHEAD + 500));
-    const { dots } = contextOf([much], vector);
-    expect(textsOf(after([much], withContext(dots)))).toEqual(['new']);
+  test('replaces a value whose history names many writes that this peer has not received', () => {
+    const much = entry(FRIEND, 2, '1', madeUp(756));
+    expect(textsOf(after([much], { ...put, context: buildReadContext([much]) }))).toEqual(['new']);
   });
 });

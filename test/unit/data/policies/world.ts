@@ -5,7 +5,7 @@ import { compareWrites, type Entry, sealEntry } from '../../../../src/data/entry
 import { atLeast } from '../../../../src/data/intervals.js';
 import type { LocalOp, WriteContext } from '../../../../src/data/op.js';
 import type { Content, Policy } from '../../../../src/data/policy.js';
-import { contextOf } from '../../../../src/data/policies/causal.js';
+import { buildReadContext, hasReceived } from '../../../../src/data/policies/read-context.js';
 import { type Stamp, STAMP_ZERO } from '../../../../src/data/stamp.js';
 import { VersionVector } from '../../../../src/data/version-vector.js';
 
@@ -70,7 +70,7 @@ export class World {
 
   read(replica: Replica, key: string): void {
     const cell = this.cell(replica, key);
-    this.readings.push({ key, context: contextOf(cell, replica.vector), seen: this.seenIn(cell) });
+    this.readings.push({ key, context: buildReadContext(cell), seen: this.seenIn(cell) });
   }
 
   seenIn(cell: Cell): Writes {
@@ -84,6 +84,8 @@ export class World {
   /** @returns the write, if there was something to write */
   write(replica: Replica, op: LocalOp, reading?: Reading): Entry | undefined {
     const cell = this.cell(replica, op.key);
+    // The peer rejects such a write.
+    if (reading && !hasReceived(reading.context, cell, replica.vector)) return undefined;
     const whole = reading && 'value' in op ? { ...op, context: reading.context } : op;
     const content = this.policy.prepare(cell, whole, replica);
     if (!content) return undefined;
@@ -93,7 +95,8 @@ export class World {
   }
 
   #truth(replica: Replica, entry: Entry, cell: Cell, reading: Reading | undefined): Writes {
-    if (reading) return reading.seen;
+    // A value that another write has replaced since the read is accounted for by that write.
+    if (reading) return this.seenIn(cell.filter((held) => reading.seen.has(held)));
     if (this.policy.name !== 'counter' || !isLive(entry)) return this.seenIn(cell);
     // A running total stands for the earlier ones of its origin and for nothing else.
     const own = this.log.filter((other) => isLive(other) && other.origin === replica.origin);
