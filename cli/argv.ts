@@ -34,6 +34,7 @@ const WITH_VALUE: ReadonlySet<string> = new Set([
   '--format',
   '--context',
   '--ttl',
+  '--wait',
   '--at',
   '--if-dot',
   '--expires',

@@ -107,6 +107,18 @@ export class PeerClient {
     });
   }
 
+  /**
+   * Stops reading from the peer, so that TCP back-pressure reaches it. Returns the function that resumes.
+   * HTTP long-polling cannot pause: that connection is closed instead, and `reconnect` opens a new one.
+   */
+  pause(): () => void {
+    const { engine } = this.#socket.io;
+    const { ws } = engine.transport as unknown as { ws?: { pause(): void; resume(): void } | null };
+    if (ws) ws.pause();
+    else engine.close();
+    return () => ws?.resume();
+  }
+
   close(): void {
     clearTimeout(this.#again);
     this.#socket.disconnect();

@@ -3,29 +3,51 @@ import { bodyError, isRecord, type PeerClient } from './client.js';
 import { note } from './output.js';
 import type { Session } from './session.js';
 
+/** Unread output above which the command stops reading from the peer. */
+const MAX_BUFFERED_BYTES = 2 ** 20;
+
 export interface Following {
   /** In which event the peer tells. */
   readonly event: string;
   /** Asks for it; again after each loss of the connection. */
   readonly begin: (client: PeerClient) => Promise<void>;
-  readonly show: (body: unknown) => Promise<void>;
+  /** Returns the text to print for one event; may be empty. */
+  readonly show: (body: unknown) => string;
   /** What is said when the connection is back. */
   readonly again: string;
   /** Whether it goes on after this error. */
   readonly isOver?: (error: Error & { readonly code?: string }) => boolean;
 }
 
-/** Prints what a peer tells, over every loss of the connection, until interrupted. */
+/**
+ * Prints what a peer tells, over every loss of the connection, until interrupted.
+ * While the reader of stdout is behind, the connection is paused and no new subscription starts.
+ */
 export async function follow(session: Session, following: Following): Promise<void> {
   const { event, begin, show, again } = following;
   const client = await session.connect({ reconnect: true });
   await new Promise<void>((resolve, reject) => {
     process.once('SIGINT', resolve);
     process.once('SIGTERM', resolve);
+    let resume: (() => void) | undefined;
+    let isAskDeferred = false;
     client.on(event, (body) => {
-      show(body).catch(reject);
+      try {
+        const text = show(body);
+        if (text !== '') process.stdout.write(text);
+        if (process.stdout.writableLength > MAX_BUFFERED_BYTES) resume ??= client.pause();
+      } catch (thrown) {
+        reject(toRumeurError(thrown));
+      }
+    });
+    process.stdout.on('drain', () => {
+      resume?.();
+      resume = undefined;
+      if (isAskDeferred) ask();
     });
     const ask = (): void => {
+      isAskDeferred = resume !== undefined;
+      if (isAskDeferred) return;
       begin(client).catch((thrown: unknown) => {
         const error = toRumeurError(thrown);
         // Lost again before the answer: the next connection begins anew.

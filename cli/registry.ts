@@ -46,6 +46,7 @@ export const COMMANDS = {
     load: () => import('./commands/lock.js'),
   },
   locks: { aliases: [], load: () => import('./commands/locks.js') },
+  forceUnlock: { aliases: [], load: () => import('./commands/force-unlock.js') },
   import: {
     aliases: [],
     summary: 'writes many values from a file',

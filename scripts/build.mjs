@@ -23,7 +23,11 @@ async function bundleCommands() {
   const { build } = await import('esbuild');
   const { metafile } = await build({
     absWorkingDir: ROOT,
-    entryPoints: { main: 'cli/main.ts', actor: 'cli/playground/actor.ts' },
+    entryPoints: {
+      main: 'cli/main.ts',
+      actor: 'cli/playground/actor.ts',
+      'watchdog-main': 'cli/lock/watchdog-main.ts',
+    },
     outdir: BUNDLE,
     bundle: true,
     splitting: true,

@@ -1,8 +1,9 @@
 import { Holder } from '../../src/api/leader/holder.js';
-import { type Grant, type LockDoor, locked } from '../../src/api/leader/lock-door.js';
+import { type Grant, LOCK_TTL_MS, type LockDoor, locked } from '../../src/api/leader/lock-door.js';
 import type { PeerClient } from '../client.js';
 import { type CommandModule, required, rest } from '../command.js';
 import { exitCodeBy, PASSED_ON, runGuarded } from '../guarded.js';
+import { MAX_GRACE_MS } from '../lock/process-tree.js';
 import type { Session } from '../session.js';
 import { ttlOption } from '../ttl.js';
 
@@ -15,14 +16,17 @@ export const command: CommandModule = {
     options: [
       ['--shared', 'hold it together with others who say so'],
       ['--if-available', 'do not wait while others hold it: exit code 4'],
+      ['--wait <time>', 'give up after this time, such as 30s: exit code 4 (default: no limit)'],
       ['--ttl <time>', 'how long others wait when this command dies or is cut off (default: 10s)'],
     ],
-    details: `Waits for the lock, in a bucket with a leader, and ends with the exit code of the program. Signals are passed on. When the
-lock may be lost the program gets SIGTERM, after 2 s SIGKILL, and the exit code is 4. No lock can keep a program that was
-stopped, or has outlived this command, from acting after another one has got it. Only the number in RUMEUR_LOCK_TOKEN can: it
-rises with each holder, so let what is guarded refuse one that is lower than any it has seen.`,
+    details: `Waits for the lock in a leader bucket, runs the program, and exits with its exit code. Signals are
+forwarded. The program and its descendants get SIGTERM, and SIGKILL at most 2 s later, before the lock can
+expire: when renewal fails (exit code 4), when this command is killed, and when the program exits and leaves
+processes behind. A request that is already on its way can still arrive later. To be safe from that, pass the
+fencing token in RUMEUR_LOCK_TOKEN to the resource, and let it reject tokens lower than the highest it has seen.`,
     examples: [
       'config1 lock backup -- ./backup.sh',
+      'config1 lock deploy --wait 5m -- ./deploy.sh',
       'config1 lock report --if-available --ttl 30s -- make report',
     ],
   },
@@ -31,9 +35,13 @@ rises with each holder, so let what is guarded refuse one that is lower than any
     const { session, options } = context;
     const name = required(context, 0);
     const waiting = new AbortController();
+    const { ttlMs = LOCK_TTL_MS } = ttlOption(context);
+    const { ttlMs: timeoutMs } = ttlOption(context, 'wait');
     const client = await session.connect({ reconnect: true });
     const holder = new Holder(doorOf(session, client), name, {
-      ...ttlOption(context),
+      ttlMs,
+      timeoutMs,
+      graceMs: Math.min(MAX_GRACE_MS, ttlMs / 5),
       mode: options['shared'] === true ? 'shared' : 'exclusive',
       ifAvailable: options['ifAvailable'] === true,
       signal: waiting.signal,
@@ -50,7 +58,7 @@ rises with each holder, so let what is guarded refuse one that is lower than any
     for (const signal of PASSED_ON) process.on(signal, () => waiting.abort(exitCodeBy(signal)));
     try {
       return await holder.hold((lock) =>
-        lock ? runGuarded(lock, rest(context, 1)) : Promise.reject(locked(name)),
+        lock ? runGuarded(lock, holder, rest(context, 1), waiting.signal) : Promise.reject(locked(name)),
       );
     } catch (reason) {
       if (typeof reason === 'number') return reason;

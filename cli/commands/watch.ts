@@ -1,7 +1,7 @@
 import { follow } from '../following.js';
 import { isRecord } from '../client.js';
 import { textOption, type CommandModule } from '../command.js';
-import { note, noteIfPattern, print, shownName } from '../output.js';
+import { note, noteIfPattern, shownName } from '../output.js';
 
 export const command: CommandModule = {
   usage: {
@@ -12,7 +12,9 @@ export const command: CommandModule = {
     details: `One change a line as it happens, wherever it was written: set <key> <value as JSON>,
 or delete <key>; of sets add <key> <member> and remove <key> <member>. Values that stand side by side are
 shown by the greatest of them, with their number: set <key> <value> (+1). Goes on until interrupted; when the connection is lost it says so on stderr,
-connects again, and goes on where it was. With --json changes come with the position from which another watch goes on, at any peer.`,
+connects again, and goes on where it was. With --json changes come with the position from which another watch goes on, at any peer.
+If the peer cannot resume (after a restore, for example), --since start prints the line reset and then all
+values again; --since <position> fails with POSITION_GONE; a plain watch warns and continues from now.`,
     examples: ['config1 watch', 'config1 watch user: --json', 'config1 watch --since start'],
   },
 
@@ -21,27 +23,41 @@ connects again, and goes on where it was. With --json changes come with the posi
     const [prefix = ''] = context.arguments;
     noteIfPattern(prefix);
     const given = textOption(context, 'since');
-    let since = given ?? 'now';
+    const first = given ?? 'now';
+    let since = first;
+    // Changes are printed when their position arrives. A watch that resumes then prints none of them twice.
+    let pending = '';
     await follow(session, {
       event: 'change',
       again: 'going on where it was',
       async begin(client) {
+        pending = '';
         await client.call('watch', session.rawOptions({ prefix, since }));
         note(
           `watching ${prefix === '' ? 'all keys' : `keys that begin with ${shownName(prefix)}`} at ${client.url}`,
         );
       },
-      async show(change) {
-        if (isRecord(change) && typeof change['position'] === 'string') since = change['position'];
+      show(change) {
         const isMark = isRecord(change) && change['upToDate'] === true;
+        if (!isMark) pending += `${session.json ? changeJson(change) : changeLine(change)}\n`;
+        if (!isRecord(change) || typeof change['position'] !== 'string') return '';
+        since = change['position'];
         if (isMark && session.json && given !== undefined)
-          await print(`${JSON.stringify({ upToDate: true, position: since })}\n`);
-        if (!isMark) await print(`${session.json ? changeJson(change) : changeLine(change)}\n`);
+          pending += `${JSON.stringify({ upToDate: true, position: since })}\n`;
+        const text = pending;
+        pending = '';
+        return text;
       },
       isOver({ code }) {
-        if (code !== 'POSITION_GONE' || since === given) return true;
-        note('deletes may have been missed meanwhile: going on from now');
-        since = 'now';
+        // The caller of `--since <position>` holds state that only the caller can rebuild.
+        if (code !== 'POSITION_GONE' || since === first || !['start', 'now'].includes(first)) return true;
+        since = first;
+        if (first === 'now')
+          note('the peer cannot resume this watch: changes were missed; going on from now');
+        else {
+          note('the peer cannot resume this watch: printing all values again');
+          process.stdout.write(session.json ? '{"reset":true}\n' : 'reset\n');
+        }
         return false;
       },
     });

@@ -30,6 +30,8 @@ export interface LockWish {
   readonly waitedMs: number;
   /** For people: the peer that asks. */
   readonly by: string;
+  /** Names this request for `cancelWait`. A retry under the same `id` has another one. */
+  readonly requestId?: string;
 }
 
 /** What may be asked of the leader of a bucket. */
@@ -40,6 +42,8 @@ export type Deed =
   | { readonly do: 'read' }
   | ({ readonly do: 'lock' } & LockWish)
   | { readonly do: 'renew' | 'unlock'; readonly name: string; readonly id: string }
+  | { readonly do: 'cancelWait'; readonly name: string; readonly requestId: string }
+  | { readonly do: 'forceUnlock'; readonly name: string }
   | { readonly do: 'locks' }
   | { readonly do: 'voters'; readonly peers: readonly PeerId[] };
 
@@ -67,6 +71,6 @@ export interface Verdict {
   readonly rows?: readonly AnswerRow[];
   /** Of `lock`, `renew` and `unlock`; absent where the caller does not hold it, or did not. */
   readonly held?: { readonly token: number; readonly ttlMs: number };
-  /** Of `locks`. */
+  /** Of `locks`; of `forceUnlock`, the former holders. */
   readonly locks?: readonly LockRow[];
 }

@@ -64,8 +64,19 @@ function deedSchema(): z.ZodType<Deed> {
   return z.discriminatedUnion('do', [
     z.object({ do: z.literal('write'), ops: boundedList(op, MOST_LISTED), isHasty: z.boolean() }),
     z.object({ do: z.literal('read') }),
-    z.object({ do: z.literal('lock'), ...lock, mode, ttlMs: ms, waitMs: ms, waitedMs: ms, by: word }),
+    z.object({
+      do: z.literal('lock'),
+      ...lock,
+      mode,
+      ttlMs: ms,
+      waitMs: ms,
+      waitedMs: ms,
+      by: word,
+      requestId: word.exactOptional(),
+    }),
     z.object({ do: z.enum(['renew', 'unlock']), ...lock }),
+    z.object({ do: z.literal('cancelWait'), name: word, requestId: word }),
+    z.object({ do: z.literal('forceUnlock'), name: word }),
     z.object({ do: z.literal('locks') }),
     z.object({ do: z.literal('voters'), peers: boundedList(z.custom<PeerId>(isId), MAX_VOTERS) }),
   ]);

@@ -96,6 +96,31 @@ test('goes on where it was, and from a position of another run', async () => {
   await eventually('it is seen', () => later.seen.out.includes('on:4'));
 });
 
+test('a stalled reader pauses the watch, which then prints every change once', async () => {
+  const { child, seen } = await watch('slow:');
+  child.stdout?.pause();
+  const keys = Array.from({ length: 60 }, (_, i) => `slow:${i}`);
+  for (const key of keys) await peer.set(key, 'x'.repeat(100_000));
+  // The connection is lost in the middle of the backlog.
+  await peer.kill();
+  await peer.start();
+  child.stdout?.resume();
+  await eventually('all changes are printed', () => seen.out.split('\n').length > keys.length);
+  expect(seen.out.match(/slow:\d+/g)?.sort()).toEqual(keys.sort());
+});
+
+test('a stalled reader makes subscribe drop messages with a warning, and not buffer them', async () => {
+  const child = spawn(process.execPath, [CLI, peer.config, 'subscribe', 'flood']);
+  watching = child;
+  let [bytes, err] = [0, ''];
+  child.stderr.on('data', (text) => (err += String(text)));
+  await eventually('it listens', () => err.includes('listening to'));
+  for (let i = 0; i < 800; i++) await peer.value('publish', 'flood', 'x'.repeat(50_000));
+  child.stdout.on('data', (chunk: Buffer) => (bytes += chunk.length));
+  await eventually('it subscribes again', () => /messages were dropped[^]*listening to/.test(err));
+  expect(bytes).toBeLessThan(800 * 50_000);
+});
+
 test('topics on the command line', async () => {
   const child = spawn(process.execPath, [CLI, peer.config, 'subscribe', 'orders.*'], {
     stdio: ['ignore', 'pipe', 'pipe'],

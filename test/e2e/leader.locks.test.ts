@@ -2,6 +2,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { once } from 'node:events';
 import { type Lock, Peer } from '../../src/index.js';
 import { eventually } from '../tools/eventually.js';
+import { call, connect } from '../tools/socket-client.js';
 import { codeOf, http, leaderOf, openVoters } from '../tools/voters.js';
 
 let peers: Peer[];
@@ -65,6 +66,59 @@ test('over HTTP it runs out unless it is renewed; a program renews its own, also
     expect(await http('DELETE', `${url}?id=${String(id)}`)).toMatchObject([200, { released: false }]);
     expect(kept.signal.aborted).toBe(false);
   });
+});
+
+test('timeoutMs limits the wait', async () => {
+  await one.locks.request('limit', async () => {
+    const began = performance.now();
+    expect(await codeOf(two.locks.request('limit', { timeoutMs: 150 }, () => 1))).toBe('LOCKED');
+    expect(performance.now() - began).toBeGreaterThanOrEqual(150);
+    const options = { timeoutMs: 20, ifAvailable: true };
+    expect(await three.locks.request('limit', options, (lock) => lock)).toBeNull();
+    expect((await one.locks.query()).pending).toEqual([]);
+  });
+  expect(await two.locks.request('limit', { timeoutMs: 5000 }, () => 'held')).toBe('held');
+});
+
+test('a forced release passes the lock on with a higher token, at any peer', async () => {
+  for (const peer of peers) {
+    const [, { id, token }] = await http('POST', `${one.url}/locks/stuck?ttl=3600`);
+    const next = two.locks.request('stuck', (lock) => lock.token);
+    await waiting(1);
+    expect(await peer.locks.forceUnlock('stuck')).toEqual([
+      { name: 'stuck', mode: 'exclusive', by: 'node1', token },
+    ]);
+    expect(await next).toBeGreaterThan(token as number);
+    expect(await http('PUT', `${one.url}/locks/stuck?id=${String(id)}`)).toMatchObject([410, {}]);
+  }
+  expect(await http('DELETE', `${two.url}/lock-holders/stuck`)).toMatchObject([200, { holders: [] }]);
+});
+
+test('a waiter that disconnects leaves the queue, over HTTP and Socket.IO', async () => {
+  await one.locks.request('queue', async () => {
+    for (const peer of peers) {
+      const hangUp = new AbortController();
+      const url = `${peer.url}/locks/queue?timeoutMs=60000`;
+      const asked = fetch(url, { method: 'POST', signal: hangUp.signal }).catch(() => undefined);
+      const socket = await connect(peer.url ?? '');
+      socket.emit('lock', 'queue', { id: 'own', timeoutMs: 60_000 });
+      await waiting(2);
+      hangUp.abort();
+      await Promise.all([asked, waiting(1)]);
+      socket.disconnect();
+      await waiting(0);
+    }
+  });
+  expect(await one.locks.query()).toEqual({ held: [], pending: [] });
+});
+
+test('a disconnect does not release a lock that was granted', async () => {
+  const socket = await connect(two.url ?? '');
+  await call(socket, 'lock', 'granted', { id: 'own' });
+  socket.emit('lock', 'granted', { id: 'own' });
+  socket.disconnect();
+  expect(await http('POST', `${two.url}/locks/granted?timeoutMs=100`)).toMatchObject([423, {}]);
+  expect(await http('DELETE', `${one.url}/locks/granted?id=own`)).toMatchObject([200, { released: true }]);
 });
 
 test('who has kept its timers from running learns at once that it may be lost', async () => {

@@ -40,6 +40,7 @@ export class Connection implements Client {
   readonly #shared: Shared;
   readonly #socket: Socket;
   readonly #outbox: Outbox;
+  readonly #disconnected = new AbortController();
   #requests = 0;
   #bytes = 0;
 
@@ -62,7 +63,14 @@ export class Connection implements Client {
         socket.emit('failed', { event, id, error: this.#errorBody(thrown, event) }),
     });
     socket.onAny((...packet: unknown[]) => this.#receive(packet));
-    socket.on('disconnect', () => this.watches.stopAll());
+    socket.on('disconnect', () => {
+      this.watches.stopAll();
+      this.#disconnected.abort();
+    });
+  }
+
+  disconnectSignal(): AbortSignal {
+    return this.#disconnected.signal;
   }
 
   write(bucket: string, ops: readonly WriteOp[], options?: Options): Promise<WriteResult[]> {

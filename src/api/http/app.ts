@@ -89,7 +89,12 @@ export async function openApp(service: PeerService, options: HttpOptions): Promi
       method,
       url,
       preParsing: method === 'GET' ? [] : [makeRoom],
-      handler: (request, reply) => serve({ pass: app.passOf(request), ...shared }, request, reply),
+      handler: (request, reply) =>
+        serve(
+          { pass: app.passOf(request), disconnectSignal: () => signalOnClose(reply), ...shared },
+          request,
+          reply,
+        ),
     });
   app.get('/changes', (request, reply) => sendChanges(service, request, reply));
   app.get('/topics/*', (request, reply) => sendTopics(service, request, reply));
@@ -102,6 +107,13 @@ export async function openApp(service: PeerService, options: HttpOptions): Promi
 
 interface Metered extends Caller {
   readonly meter: MetricsOptions['meter'];
+}
+
+function signalOnClose({ raw }: FastifyReply): AbortSignal {
+  if (raw.destroyed) return AbortSignal.abort();
+  const closed = new AbortController();
+  raw.once('close', () => closed.abort());
+  return closed.signal;
 }
 
 const makeRoom: preParsingHookHandler = (request, reply, body, next) => {

@@ -1,6 +1,8 @@
 import { Buffer } from 'node:buffer';
+import { randomUUID } from 'node:crypto';
 import { RumeurError } from '../../data/base/errors.js';
-import { type Deed, MAX_LOCK_NAME_BYTES, type Verdict } from '../../data/deed.js';
+import { type Deed, type LockRow, MAX_LOCK_NAME_BYTES, type Verdict } from '../../data/deed.js';
+import { whenAborted } from '../abort.js';
 import { checkString } from '../values.js';
 import { type Grant, insist, type LockDoor, locked, lockLost, type Wish } from './lock-door.js';
 import type { LockState } from './lock-types.js';
@@ -31,14 +33,26 @@ export class BucketLocks implements LockDoor {
     throw locked(wish.name);
   }
 
-  /** The same for who asks but once: a leader that falls meanwhile costs him neither the answer nor his place. */
-  wait(wish: Wish): Promise<Grant> {
+  /**
+   * Like `lock`, for a remote client that sends one request: retries across elections and keeps its place.
+   * @param disconnected removes this request from the queue when aborted. It never releases a granted lock,
+   * because the client may have reconnected and be using the lock under the same id.
+   */
+  async wait(wish: Wish, disconnected?: AbortSignal): Promise<Grant> {
     const since = performance.now();
     const gone = (): number => performance.now() - since;
-    return insist(
-      () =>
-        this.lock({ ...wish, waitMs: Math.max(0, wish.waitMs - gone()), waitedMs: wish.waitedMs + gone() }),
-      () => !this.#way.isClosed && gone() < Math.max(wish.waitMs, this.patienceMs),
+    const requestId = randomUUID();
+    // If the leader is unreachable, it has dropped the waiter together with the link.
+    const cancel = (): void =>
+      void this.#way.ask({ do: 'cancelWait', name: wish.name, requestId }).catch(() => undefined);
+    const forget = disconnected && whenAborted(disconnected, cancel);
+    const ask = (): Promise<Grant> => {
+      if (disconnected?.aborted === true) throw locked(wish.name);
+      const [waitMs, waitedMs] = [Math.max(0, wish.waitMs - gone()), wish.waitedMs + gone()];
+      return this.lock({ ...wish, requestId, waitMs, waitedMs });
+    };
+    return insist(ask, () => !this.#way.isClosed && gone() < Math.max(wish.waitMs, this.patienceMs)).finally(
+      forget,
     );
   }
 
@@ -51,6 +65,11 @@ export class BucketLocks implements LockDoor {
   /** @returns whether it was held under this id */
   async unlock(name: string, id: string): Promise<boolean> {
     return (await this.#way.ask({ do: 'unlock', name, id })).held !== undefined;
+  }
+
+  /** Releases the lock for all holders, and returns them. */
+  async forceUnlock(name: string): Promise<readonly LockRow[]> {
+    return (await this.#way.ask({ do: 'forceUnlock', name })).locks ?? [];
   }
 
   async query(): Promise<LockState> {

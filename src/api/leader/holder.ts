@@ -18,20 +18,34 @@ interface Granted {
   readonly age: Stopwatch;
 }
 
+interface HolderOptions extends LockOptions {
+  /** Time that the work needs to stop, in milliseconds. The lock's signal is aborted that much earlier. */
+  readonly graceMs?: number;
+}
+
 /** One request for a lock, from the asking to the release: for the library and the command line alike. */
 export class Holder {
   readonly #door: LockDoor;
-  readonly #options: LockOptions;
+  readonly #options: HolderOptions;
   readonly #wish: Omit<Wish, 'waitMs' | 'waitedMs'>;
   readonly #waited = stopwatch();
   #lease: Lease | undefined;
   #isShut = false;
 
-  constructor(door: LockDoor, name: string, options: LockOptions) {
+  constructor(door: LockDoor, name: string, options: HolderOptions) {
     const { mode = 'exclusive', ttlMs = LOCK_TTL_MS } = options;
     this.#door = door;
     this.#options = options;
     this.#wish = { name, id: randomUUID(), mode, ttlMs };
+  }
+
+  get ttlMs(): number {
+    return this.#wish.ttlMs;
+  }
+
+  /** Time until the lock may expire at the leader, in milliseconds; 0 before it is granted. */
+  get remainingMs(): number {
+    return this.#lease?.remainingMs ?? 0;
   }
 
   /** Holds the lock while `work` runs, which gets `null` where it was not available. */
@@ -55,12 +69,13 @@ export class Holder {
   }
 
   async #acquire(): Promise<Granted | null> {
-    const { ifAvailable = false, signal } = this.#options;
-    const isWanted = (): boolean => !this.#isShut && (!ifAvailable || this.#waited() < this.#door.patienceMs);
+    const { ifAvailable = false, timeoutMs = ifAvailable ? 0 : Infinity, signal } = this.#options;
+    const isWanted = (): boolean => !this.#isShut && this.#waited() < (timeoutMs || this.#door.patienceMs);
     const ask = async (): Promise<Granted> => {
       signal?.throwIfAborted();
       const age = stopwatch();
-      const wish = { ...this.#wish, waitMs: ifAvailable ? 0 : POLL_MS, waitedMs: Math.floor(this.#waited()) };
+      const waitedMs = Math.floor(this.#waited());
+      const wish = { ...this.#wish, waitMs: Math.max(0, Math.min(POLL_MS, timeoutMs - waitedMs)), waitedMs };
       return { token: (await this.#door.lock(wish)).token, age };
     };
     for (let late = 0; late < MOST_LATE;)
@@ -71,14 +86,16 @@ export class Holder {
         late++;
       } catch (error) {
         if (toRumeurError(error).code !== 'LOCKED' || signal?.aborted === true) throw error;
+        if (this.#waited() < timeoutMs) continue;
         if (ifAvailable) return null;
+        throw error;
       }
     throw lockLost(this.#wish.name, 'its time to live is too short for an answer to come');
   }
 
   #keep({ token, age }: Granted): Lock {
     const { name, mode } = this.#wish;
-    const lease = (this.#lease = new Lease(this.#door, this.#wish, age));
+    const lease = (this.#lease = new Lease(this.#door, this.#wish, age, this.#options.graceMs));
     if (this.#isShut) this.shut();
     return {
       name,

@@ -19,14 +19,19 @@ export function stopwatch(): Stopwatch {
 export class Lease {
   readonly #door: LockDoor;
   readonly #wish: Pick<Wish, 'name' | 'id' | 'ttlMs'>;
+  readonly #graceMs: number;
   readonly #lost = new AbortController();
   #age: Stopwatch;
   #timer: NodeJS.Timeout | undefined;
   #isRenewing = false;
   #isOver = false;
 
-  /** @param age started before it was asked for: the leader has begun to count later than that */
-  constructor(door: LockDoor, wish: Pick<Wish, 'name' | 'id' | 'ttlMs'>, age: Stopwatch) {
+  /**
+   * @param age started before it was asked for: the leader has begun to count later than that
+   * @param graceMs without a renewal, `signal` is aborted this long before the lease runs out
+   */
+  constructor(door: LockDoor, wish: Pick<Wish, 'name' | 'id' | 'ttlMs'>, age: Stopwatch, graceMs = 0) {
+    this.#graceMs = graceMs;
     this.#door = door;
     this.#wish = wish;
     this.#age = age;
@@ -39,12 +44,18 @@ export class Lease {
     return this.#lost.signal;
   }
 
+  /** Time until the lease may run out at the leader, in milliseconds. Negative after that. */
+  get remainingMs(): number {
+    return TRUSTED * this.#wish.ttlMs - this.#age();
+  }
+
   #look(): void {
     if (this.#isOver) return;
     const [{ ttlMs }, age] = [this.#wish, this.#age()];
-    if (age >= TRUSTED * ttlMs) return this.lose('it could not be renewed in time');
+    const lostAt = TRUSTED * ttlMs - this.#graceMs;
+    if (age >= lostAt) return this.lose('it could not be renewed in time');
     if (age >= ttlMs / 3 && !this.#isRenewing) void this.#renew();
-    const dueAt = this.#isRenewing ? TRUSTED * ttlMs : ttlMs / 3;
+    const dueAt = this.#isRenewing ? lostAt : ttlMs / 3;
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.#look(), Math.min(LOOK_MS, dueAt - age));
   }

@@ -13,6 +13,12 @@ export interface LockOptions extends LeaderOption {
   readonly mode?: LockMode | undefined;
   /** Does not wait while others hold it: the callback then gets `null`. */
   readonly ifAvailable?: boolean | undefined;
+  /**
+   * Longest wait for the lock, in milliseconds; default: no limit. The request then fails with `LOCKED`, or
+   * with `ifAvailable` the callback gets `null`. Without a leader it fails with `NOT_LEADER` or `UNKNOWN`, up
+   * to one leader request timeout later.
+   */
+  readonly timeoutMs?: number | undefined;
   /** How long a holder that has died or is cut off keeps it from others, milliseconds. Default 10,000; it should outlast an election. */
   readonly ttlMs?: number | undefined;
 }

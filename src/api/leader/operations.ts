@@ -11,7 +11,7 @@ export const reading =
   (caller, args, options) =>
     readAt(caller.service, options, () => run(caller, args, options));
 
-const lock: Handler = async ({ service }, [name], options) => {
+const lock: Handler = async (caller, [name], options) => {
   const {
     bucket,
     id = randomUUID(),
@@ -28,7 +28,12 @@ const lock: Handler = async ({ service }, [name], options) => {
     waitMs: timeoutMs,
     waitedMs,
   };
-  return { value: { id, ...(await service.led(bucket).locks.wait(wish)) } };
+  const { locks } = caller.service.led(bucket);
+  const disconnected = caller.disconnectSignal?.();
+  const grant = await locks.wait(wish, disconnected);
+  // The client never learned the generated id, so it can neither use the lock nor release it.
+  if (disconnected?.aborted === true && options.id === undefined) await locks.unlock(wish.name, id);
+  return { value: { id, ...grant } };
 };
 
 const renew: Handler = async ({ service }, [name], { bucket, id }) => ({
@@ -37,6 +42,10 @@ const renew: Handler = async ({ service }, [name], { bucket, id }) => ({
 
 const unlock: Handler = async ({ service }, [name], { bucket, id }) => ({
   value: { released: await service.led(bucket).locks.unlock(lockWord(name, 'name'), lockWord(id, 'id')) },
+});
+
+const forceUnlock: Handler = async ({ service }, [name], { bucket }) => ({
+  value: { holders: await service.led(bucket).locks.forceUnlock(lockWord(name, 'name')) },
 });
 
 /** The rows of the table of operations that only a leader has. */
@@ -73,6 +82,17 @@ export const LEADER_OPERATIONS = [
     policy: 'leader',
     http: { method: 'DELETE', path: '/locks/{name}' },
     run: unlock,
+  },
+  {
+    name: 'forceUnlock',
+    args: ['name'],
+    options: ['bucket'],
+    about: 'releases a lock for all of its holders, without their ids',
+    access: 'administer',
+    touches: 'lock',
+    policy: 'leader',
+    http: { method: 'DELETE', path: '/lock-holders/{name}' },
+    run: forceUnlock,
   },
   {
     name: 'locks',

@@ -1,4 +1,5 @@
 import { RumeurError } from '../../data/base/errors.js';
+import type { LockRow } from '../../data/deed.js';
 import { signalIn } from '../abort.js';
 import type { Gate } from '../gate.js';
 import { describe } from '../json.js';
@@ -27,7 +28,8 @@ export class PeerLocks {
    * await peer.locks.request('backup', ({ token, signal }) => upload({ token, signal }));
    * ```
    * @param name 1 to 256 bytes
-   * @throws `ARGUMENT_INVALID`, `POLICY` without a bucket with a leader, `LOCK_LOST` where `ttlMs` is too short for an answer; with `ifAvailable`
+   * @throws `LOCKED` after `timeoutMs`;
+   * `ARGUMENT_INVALID`, `POLICY` without a bucket with a leader, `LOCK_LOST` where `ttlMs` is too short for an answer; with `ifAvailable`
    * `NOT_LEADER` or `UNKNOWN` when no leader answers in time
    */
   request<T>(name: string, callback: (lock: Lock) => T | PromiseLike<T>): Promise<T>;
@@ -47,7 +49,7 @@ export class PeerLocks {
       unknown?,
     ];
     this.#gate.check();
-    checkOptions(options, ['bucket', 'mode', 'ifAvailable', 'ttlMs']);
+    checkOptions(options, ['bucket', 'mode', 'ifAvailable', 'ttlMs', 'timeoutMs']);
     signalIn(options);
     if (typeof callback !== 'function')
       throw new RumeurError(
@@ -57,6 +59,19 @@ export class PeerLocks {
     const holder = new Holder(this.#service.led(options.bucket).locks, lockWord(name, 'name'), options);
     const forget = this.#gate.whenShut(() => holder.shut());
     return holder.hold(callback as (lock: Lock | null) => unknown).finally(forget);
+  }
+
+  /**
+   * Releases a lock for all of its holders. The next waiter gets it at once, with a higher fencing token. A
+   * former holder notices at its next renewal, within a third of its TTL; until then both may act.
+   * @returns the former holders; empty if the lock was not held
+   * @throws `ARGUMENT_INVALID`, `POLICY`, `NOT_LEADER`; after `UNKNOWN`, call `query` before trying again
+   */
+  forceUnlock(name: string, options: LeaderOption = NO_OPTIONS): Promise<readonly LockRow[]> {
+    return this.#gate.attempt(options, () => {
+      checkOptions(options, ['bucket']);
+      return this.#service.led(options.bucket).locks.forceUnlock(lockWord(name, 'name'));
+    });
   }
 
   /** Who holds which lock, and who waits. @throws `POLICY`, `NOT_LEADER`, `TIMEOUT` */

@@ -313,6 +313,7 @@ export const ANSWERS = {
   lock: answer(z.strictObject({ id: z.string(), ...grant })),
   renewLock: answer(z.strictObject(grant)),
   unlock: answer(z.strictObject({ released: z.boolean() })),
+  forceUnlock: answer(z.strictObject({ holders: z.array(waiter.extend({ token: count })) })),
   locks: answer(z.strictObject({ held: z.array(waiter.extend({ token: count })), pending: z.array(waiter) })),
   voters: answer(leadership),
   setVoters: answer(leadership),

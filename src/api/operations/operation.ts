@@ -61,6 +61,8 @@ export interface Caller {
   write(bucket: string, ops: readonly WriteOp[], options?: Options): Promise<WriteResult[]>;
   /** Any other write of so many bytes, within the same bound. */
   underWay<T>(bytes: number, write: () => Promise<T>): Promise<T>;
+  /** Returns a signal that is aborted when the client can no longer receive the reply. */
+  disconnectSignal?(): AbortSignal;
 }
 
 /** What is answered. */

@@ -162,7 +162,9 @@ function sizeOf(deed: Deed): number {
 
 /** Those who wait for locks leave room for writes, and both for those who hold one: it must not end for lack of room. */
 const roomFor = (deed: Deed): number =>
-  MOST_OPEN * (deed.do === 'lock' ? 1 / 2 : deed.do === 'renew' || deed.do === 'unlock' ? 2 : 1);
+  MOST_OPEN * (deed.do === 'lock' ? 1 / 2 : PRIORITY_REQUESTS.includes(deed.do) ? 2 : 1);
+
+const PRIORITY_REQUESTS: readonly Deed['do'][] = ['renew', 'unlock', 'cancelWait', 'forceUnlock'];
 
 const mayHaveChanged = ({ deed }: Open): boolean =>
   deed.do !== 'read' && deed.do !== 'locks' && deed.do !== 'renew';

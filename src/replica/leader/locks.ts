@@ -47,8 +47,12 @@ export class Locks {
 
   /** Answers when he has it, or has waited as long as he would. @throws RumeurError `BUSY`, `ARGUMENT_INVALID` */
   request(turn: Turn, wish: LockWish, petition: Petition): void {
-    const { name, id, by, waitMs, waitedMs } = wish;
-    if ([name, id, by].some((text) => Buffer.byteLength(text) > MAX_LOCK_NAME_BYTES || !text.isWellFormed()))
+    const { name, id, by, waitMs, waitedMs, requestId = '' } = wish;
+    if (
+      [name, id, by, requestId].some(
+        (text) => Buffer.byteLength(text) > MAX_LOCK_NAME_BYTES || !text.isWellFormed(),
+      )
+    )
       throw new RumeurError(
         'ARGUMENT_INVALID',
         `the name and the id of a lock are Unicode of at most ${MAX_LOCK_NAME_BYTES} bytes`,
@@ -91,6 +95,25 @@ export class Locks {
     this.#dismiss(lock, id);
     this.#settle(turn, name, lock);
     return verdictOf(holder);
+  }
+
+  /** Removes one request from the queue. Does nothing if it was already granted or replaced by a retry. */
+  cancelWait(turn: Turn, name: string, requestId: string): void {
+    const lock = this.#locks.get(name);
+    const waiter = lock?.waiters.find(({ wish }) => wish.requestId === requestId);
+    if (!lock || !waiter) return;
+    this.#dismiss(lock, waiter.wish.id);
+    this.#settle(turn, name, lock);
+  }
+
+  /** Expires all holders now, and returns them. The waiters keep their places. */
+  forceRelease(turn: Turn, name: string): LockRow[] {
+    const lock = this.#locks.get(name);
+    if (!lock) return [];
+    const holders = [...lock.holders.keys()];
+    for (const holder of holders) lock.holders.set(holder, turn.now);
+    this.#settle(turn, name, lock);
+    return holders.map(({ mode, by, token }) => ({ name, mode, by, token }));
   }
 
   /** The first 2,000. */

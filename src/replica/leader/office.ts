@@ -85,6 +85,11 @@ export class Office {
         return this.#locks.renew(turn, deed.name, deed.id);
       case 'unlock':
         return this.#locks.release(turn, deed.name, deed.id);
+      case 'cancelWait':
+        this.#locks.cancelWait(turn, deed.name, deed.requestId);
+        return {};
+      case 'forceUnlock':
+        return { locks: this.#locks.forceRelease(turn, deed.name) };
       case 'locks':
         return { locks: this.#locks.rows() };
       case 'voters':

@@ -83,6 +83,7 @@ const MATRIX: readonly Row[] = [
   ['wbklW', ['lock', 'me/1', { id: 'x' }], 'POST /locks/me/1?id=x'],
   ['wbklW', ['renewLock', 'me/1', { id: 'x' }], 'PUT /locks/me/1?id=x'],
   ['wbklW', ['unlock', 'me/1', { id: 'x' }], 'DELETE /locks/me/1?id=x'],
+  ['l', ['forceUnlock', 'me/1'], 'DELETE /lock-holders/me/1'],
   ['lR', ['locks'], 'GET /locks'],
   ['lR', ['voters'], 'GET /voters'],
   ['l', ['setVoters', ['nobody']], 'PUT /voters', ['nobody']],

@@ -249,6 +249,21 @@ describe('at the bounds', () => {
     expect([granted, refused]).toEqual([[7], new Array(100).fill('BUSY')]);
   });
 
+  test('cancelWait removes only the request that it names, and never a holder', () => {
+    const [one] = open(1);
+    stage.answerTo(one, lock('holder', { requestId: 'held' }));
+    for (const requestId of ['lost', 'retry'])
+      stage.ask(one, lock('waiter', { waitMs: 900, requestId }), () => undefined);
+    const cancel = (requestId: string): unknown => {
+      stage.answerTo(one, { do: 'cancelWait', name: 'door', requestId });
+      return stage.answerTo(one, { do: 'locks' });
+    };
+    const holder = { token: expect.any(Number) };
+    expect(cancel('lost')).toMatchObject({ locks: [holder, {}] });
+    expect(cancel('held')).toMatchObject({ locks: [holder, {}] });
+    expect(cancel('retry')).toMatchObject({ locks: [holder] });
+  });
+
   test('a record that is none breaks nothing', () => {
     const [one, two] = open(1, 2);
     const { origin } = assemblyOf(two).hall.ledger;

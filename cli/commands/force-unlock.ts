@@ -1,0 +1,27 @@
+import type { LockRow } from '../../src/data/deed.js';
+import { type CommandModule, required } from '../command.js';
+import { EXIT } from '../exit-codes.js';
+import { note, print, shownName } from '../output.js';
+
+export const command: CommandModule = {
+  usage: {
+    arguments: [['<name>', 'the name of the lock']],
+    details: `The next waiter gets the lock at once, with a higher fencing token. A former holder that is still
+running notices at its next renewal, within a third of its TTL. Until then both may act, and only the token
+protects the resource. Needs the grant administer. The exit code is 1 if the lock was not held.`,
+    examples: ['config1 forceUnlock backup'],
+  },
+
+  async run(context) {
+    const { session } = context;
+    const name = required(context, 0);
+    const client = await session.connect();
+    const { value } = await client.call('forceUnlock', name, session.eventOptions());
+    const { holders } = value as { holders: readonly LockRow[] };
+    const lines = holders.map(({ by, token }) => `released: token ${token}, held through ${shownName(by)}\n`);
+    await print(session.json ? `${JSON.stringify(value)}\n` : lines.join(''));
+    if (holders.length > 0) return EXIT.done;
+    note(`the lock ${shownName(name)} is not held`);
+    return EXIT.notFound;
+  },
+};

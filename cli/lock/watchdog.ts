@@ -1,0 +1,72 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createInterface } from 'node:readline';
+import { fileURLToPath } from 'node:url';
+import { RumeurError } from '../../src/data/base/errors.js';
+import { ProcessTree } from './process-tree.js';
+
+/** The `lock` command writes these to the watchdog's stdin, one JSON object per line. */
+interface Update {
+  /** The process id of the program. */
+  readonly root?: number | undefined;
+  /** When the lock may expire, on the clock of `readSystemClock`. */
+  readonly deadline?: number;
+}
+
+/** Milliseconds on the monotonic clock that all processes of a machine share. */
+const readSystemClock = (): number => Number(process.hrtime.bigint() / 1_000_000n);
+
+const DEADLINE_POLL_MS = 20;
+
+/** The `lock` command's handle on its watchdog. */
+export interface Watchdog {
+  track(root: number): void;
+  /** Reports the time left on the lock, in milliseconds. */
+  extend(remainingMs: number): void;
+  stop(): void;
+}
+
+/**
+ * Starts the process that terminates the program if the `lock` command is killed or suspended. The watchdog
+ * runs in its own session, so signals to the command's process group do not reach it.
+ * @throws RumeurError `INTERNAL` if the process cannot be started
+ */
+export async function startWatchdog(marker: string): Promise<Watchdog> {
+  const script = fileURLToPath(new URL('./watchdog-main.js', import.meta.url));
+  const child = spawn(process.execPath, [script, marker], {
+    detached: true,
+    stdio: ['pipe', 'ignore', 'ignore'],
+    windowsHide: true,
+  });
+  await once(child, 'spawn').catch((cause: unknown) => {
+    const message = `cannot start the watchdog of the lock: ${(cause as Error).message}`;
+    throw new RumeurError('INTERNAL', message, { cause });
+  });
+  // If only the watchdog is killed, the command still terminates the program itself.
+  child.stdin.on('error', () => undefined);
+  const send = (update: Update): void => void child.stdin.write(`${JSON.stringify(update)}\n`);
+  return {
+    track: (root) => send({ root }),
+    extend: (remainingMs) => send({ deadline: readSystemClock() + remainingMs }),
+    stop: () => void child.kill('SIGKILL'),
+  };
+}
+
+/** Runs in the watchdog. Terminates the program when stdin closes or the deadline passes. */
+export async function runWatchdog(marker: string): Promise<void> {
+  const tree = new ProcessTree(marker);
+  let deadline = Infinity;
+  const remainingMs = (): number => deadline - readSystemClock();
+  await new Promise<void>((resolve) => {
+    createInterface({ input: process.stdin })
+      .on('line', (line) => {
+        const update = JSON.parse(line) as Update;
+        if (update.root !== undefined) tree.track(update.root);
+        deadline = update.deadline ?? deadline;
+      })
+      .on('close', resolve);
+    // `setImmediate` runs after pending input is read, which may hold a later deadline.
+    setInterval(() => setImmediate(() => remainingMs() <= 0 && resolve()), DEADLINE_POLL_MS);
+  });
+  await tree.terminate(remainingMs);
+}

@@ -1,0 +1,53 @@
+// Needs `script` (util-linux), which gives the command a terminal, and `ps` (procps).
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { listFromPs } from '../../cli/lock/process-table.js';
+import { LockedJob, startLoneLeader } from '../tools/locked-job.js';
+import { CLI, Cluster, NODE, type PeerProcess } from '../tools/peer-process.js';
+import { Terminal } from '../tools/terminal.js';
+
+const cluster = new Cluster();
+const cleanups: (() => unknown)[] = [];
+let peer: PeerProcess;
+
+beforeAll(async () => {
+  peer = await startLoneLeader(cluster);
+});
+afterAll(async () => {
+  for (const cleanup of cleanups) await cleanup();
+  await cluster.stop();
+});
+
+/** The shell outlives the command, as an interactive one does. Otherwise SIGHUP would end the job. */
+function lockAtTerminal(words: string): Terminal {
+  const line = `"${NODE}" "${CLI}" "${peer.config}" lock ${words}; echo "exit code $?"; read line`;
+  const terminal = new Terminal(['script', '-qec', line, '/dev/null'], cluster.folder);
+  cleanups.push(() => terminal.kill());
+  return terminal;
+}
+
+test('a program at a terminal can prompt on /dev/tty', async () => {
+  const terminal = lockAtTerminal(`prompt -- sh -c 'echo name?; read name </dev/tty; echo "hello $name"'`);
+  await terminal.shows('name?');
+  terminal.child.stdin.write('Ada\n');
+  await terminal.shows('exit code 0');
+  expect(terminal.text).toContain('hello Ada');
+});
+
+test('a lost lock at a terminal terminates all descendants', async () => {
+  const job = new LockedJob(cluster.folder, 'job');
+  cleanups.push(() => job.kill());
+  const terminal = lockAtTerminal(`job --ttl 3s -- sh ${job.script}`);
+  await job.started();
+  await peer.value('forceUnlock', 'job');
+  await terminal.shows('exit code 4');
+  expect(job.running()).toEqual([]);
+});
+
+test('the fallback for systems without /proc lists processes with ps', () => {
+  expect(listFromPs()).toContainEqual({
+    pid: process.pid,
+    parent: process.ppid,
+    group: expect.any(Number),
+    startedAt: expect.stringMatching(/\d\d:\d\d:\d\d/),
+  });
+});

@@ -1,0 +1,57 @@
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { listProcesses } from '../../cli/lock/process-table.js';
+import { sendSignal } from '../../cli/lock/process-tree.js';
+import { eventually } from './eventually.js';
+import type { Cluster, PeerProcess } from './peer-process.js';
+import { freePorts } from './ports.js';
+
+/** Starts a peer that is the only voter of its bucket `default`. */
+export async function startLoneLeader(cluster: Cluster): Promise<PeerProcess> {
+  const [port = 0] = await freePorts(1);
+  const buckets = { default: { policy: 'leader', voters: [port] } } as const;
+  const peer = await cluster.start('leader', { port, buckets });
+  await eventually('it leads', () => peer.set('ready', true));
+  return peer;
+}
+
+/** Ignores SIGTERM, and exits by itself in case a test fails to kill it. */
+const STEP = `process.on('SIGTERM', () => {}); process.on('SIGHUP', () => {});
+require('fs').appendFileSync(process.argv[2], process.pid + '\\n'); setTimeout(() => {}, 60000);`;
+
+/** Leaves a daemon: a process in its own session whose parent has exited. */
+const DAEMONIZE = `require('child_process')
+.spawn(process.execPath, ['step.cjs', process.argv[2]], { detached: true, stdio: 'ignore' }).unref();`;
+
+/** A shell script with three descendants: a child, a child without environment, and a daemon. */
+export class LockedJob {
+  /** The script's file name, relative to the folder. */
+  readonly script: string;
+  readonly #pidFile: string;
+
+  /** @param ending the script's last command */
+  constructor(folder: string, name: string, ending = 'wait') {
+    const [node, pids] = [JSON.stringify(process.execPath), `${name}.pids`];
+    this.script = `${name}.sh`;
+    this.#pidFile = join(folder, pids);
+    writeFileSync(join(folder, 'step.cjs'), STEP);
+    writeFileSync(join(folder, 'daemonize.cjs'), DAEMONIZE);
+    const step = `${node} step.cjs ${pids} >/dev/null 2>&1 &`;
+    const lines = [step, `env -i ${step}`, `${node} daemonize.cjs ${pids}`, ending];
+    writeFileSync(join(folder, this.script), `${lines.join('\n')}\n`);
+  }
+
+  async started(): Promise<void> {
+    await eventually('all descendants run', () => this.running().length === 3);
+  }
+
+  /** The ids of the descendants that still run. */
+  running(): number[] {
+    const pids = existsSync(this.#pidFile) ? readFileSync(this.#pidFile, 'utf8').split('\n').map(Number) : [];
+    return (listProcesses() ?? []).map(({ pid }) => pid).filter((pid) => pids.includes(pid));
+  }
+
+  kill(): void {
+    for (const pid of this.running()) sendSignal(pid, 'SIGKILL');
+  }
+}
