@@ -1,4 +1,5 @@
 import { ERROR_CODES, RumeurError, type ErrorCode } from '../src/data/base/errors.js';
+import { CLIENTS_PATH } from '../src/peer/transport/paths.js';
 import { io, type Socket } from '../src/peer/transport/socket-io-client.cjs';
 import { SELF } from './self.js';
 import type { SafeWay } from './trust/safe-way.js';
@@ -47,6 +48,7 @@ export class PeerClient {
     const socket = io(url, {
       // The type of `agent` is that for browsers.
       ...(typeof to === 'object' && { agent: to.agent as never, auth: { token: to.token } }),
+      path: CLIENTS_PATH,
       transports: ['websocket', 'polling'],
       tryAllTransports: true,
       forceNew: true,

@@ -159,9 +159,21 @@ export function parseCommand(
     throw usageError(name, thrown);
   }
   const options = command.opts<Record<string, unknown>>();
+  rejectEmptyOptions(name, command);
   // The words of a last argument that may be repeated come as a list of their own.
   const args = (command.processedArgs as (string | undefined | string[])[]).flat();
   return { args, options, globals: globalsOf(options) };
+}
+
+/** An empty value usually comes from an unset shell variable. It must not select a default or every key. */
+function rejectEmptyOptions(name: CommandName, command: Command): void {
+  const empty = command.options.find((option) =>
+    [command.getOptionValue(option.attributeName())].flat().includes(''),
+  );
+  if (empty === undefined) return;
+  throw new RumeurError('ARGUMENT_INVALID', `${name}: --${empty.name()} must not be empty`, {
+    hint: 'check for an unset shell variable, or leave the option out',
+  });
 }
 
 /** Commands whose words are no keys, values or ids. */

@@ -58,7 +58,8 @@ export class Session {
     const { env } = process;
     const file = this.#config ?? (this.options.url === undefined ? usualConfig() : undefined);
     if (file !== undefined) return loadConfig(findConfig(file), undefined, env);
-    if (!new Environment(env, true).isEmpty) return loadConfig(configFromEnv(env));
+    // Only `start` prints the warnings about misspelled variables.
+    if (!new Environment(env, true).isEmpty) return loadConfig(configFromEnv(env, () => undefined));
     throw new RumeurError('ARGUMENT_INVALID', 'there is no config, and nothing of one in the environment', {
       hint: `name a config before the command: ${SELF} config1 start; or set a port: RUMEUR_PORT=3001 ${SELF} start; or go where join has written ${USUAL_CONFIG}`,
     });

@@ -56,7 +56,8 @@ const USUAL: ValueLimits = { keyBytes: 1024, valueBytes: 1_048_576, valueDepth: 
 /** A peer named by its URL, `host:port` or port. @throws RumeurError `ARGUMENT_INVALID` */
 export async function targetOfUrl(url: string): Promise<Target> {
   const { parsePeerUrl } = await import('../src/data/base/url.js');
-  return { url: parsePeerUrl(url), limits: LARGEST, isOwn: false };
+  // The console and the HTTP API of a peer on a shared server have this suffix, so users paste it.
+  return { url: parsePeerUrl(url.replace(/(?<=[^/])\/rumeur\/?$/, '')), limits: LARGEST, isOwn: false };
 }
 
 /**

@@ -57,7 +57,7 @@ export class RumeurLevel<K = string, V = string> extends AbstractLevel<Bytes, K,
   }
 
   async _clear(range: Range) {
-    if (range.limit < 0) await this.#bucket.clear(this.#spanOf(range));
+    if (range.limit < 0) await this.#bucket.clear({ ...this.#spanOf(range), all: this.#prefix === '' });
     if (range.limit > 0)
       for await (const [key] of this.#rows({ ...range, values: false })) await this._del(key);
   }

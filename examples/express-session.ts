@@ -48,7 +48,7 @@ export class RumeurStore extends Store {
   }
 
   override clear(callback?: Callback) {
-    answer(callback, () => this.#bucket.clear({ prefix: '' }));
+    answer(callback, () => this.#bucket.clear({ all: true }));
   }
 
   override all(callback: Callback<SessionData[]>) {

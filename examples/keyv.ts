@@ -39,7 +39,7 @@ export class RumeurStore {
   }
 
   async clear() {
-    await this.#bucket.clear({ prefix: prefixOf(this.namespace) });
+    await this.#bucket.clear({ prefix: prefixOf(this.namespace), all: !this.namespace });
   }
 
   async *iterator(namespace?: string) {

@@ -27,7 +27,7 @@ export const rumeurDriver = defineDriver((bucket: PeerBucket<string | Uint8Array
     },
     getKeys: (prefix) => bucket.keys({ prefix }).toArray(),
     async clear(prefix = '') {
-      await bucket.clear({ prefix });
+      await bucket.clear({ prefix, all: prefix === '' });
     },
     watch(tell) {
       const changes = bucket.watch();

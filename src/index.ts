@@ -51,6 +51,7 @@ export type { ExplainedArrival, ExplainedWrite, PeerName, ReplacedWrite } from '
 export type { BucketComparison, DifferentWrite, VerifyOptions } from './api/comparison.js';
 export type * from './api/survey/types.js';
 export type { Actor, Scene, SceneLink } from './api/survey/scene.js';
+export type { BulkDeleteOptions } from './api/bulk-delete.js';
 export type { Invalid } from './api/pattern.js';
 export type { BucketPolicy } from './api/bucket-policy.js';
 export type { LeaderInfo, Leadership, Remains, Role, VoterInfo } from './data/leadership.js';

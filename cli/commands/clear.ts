@@ -1,21 +1,17 @@
-import { isRecord } from '../client.js';
-import { required, type CommandModule } from '../command.js';
-import { print } from '../output.js';
+import { BULK_DELETE_OPTIONS, runBulkDelete } from '../bulk-delete.js';
+import type { CommandModule } from '../command.js';
 
 export const command: CommandModule = {
   usage: {
-    arguments: [['<prefix>', 'all keys that begin so go; "" is all keys of the bucket']],
+    arguments: [['[prefix]', 'delete the keys that start with this text; required without --all']],
+    options: BULK_DELETE_OPTIONS,
     details: 'Prints how many keys were deleted.',
-    examples: ['config1 clear session:', 'config1 clear "" --bucket cache'],
+    examples: [
+      'config1 clear session:',
+      'config1 clear session: --dry-run',
+      'config1 clear --all --bucket cache',
+    ],
   },
 
-  async run(context) {
-    const { session } = context;
-    const prefix = required(context, 0);
-    const client = await session.connect();
-    const { value } = await client.call('clear', session.eventOptions({ prefix }));
-    const count = isRecord(value) ? String(value['count']) : '';
-    await print(session.json ? `${JSON.stringify(value)}\n` : `${count}\n`);
-    return undefined;
-  },
+  run: (context) => runBulkDelete('clear', context, { prefix: context.arguments[0] }),
 };

@@ -1,6 +1,7 @@
 import { io, type Socket, WebSocket as Transport } from 'socket.io-client';
 import { getOrMake } from '../../src/data/base/get-or-make.js';
 import type { ErrorBody, ErrorCode } from '../../src/data/base/errors.js';
+import { CLIENTS_PATH } from '../../src/peer/transport/paths.js';
 import { forgetProof, proofOf } from './session.js';
 
 const ANSWER_MS = 15_000;
@@ -48,6 +49,7 @@ export class Client {
   private constructor(url: string) {
     this.url = url;
     this.socket = io(url, {
+      path: CLIENTS_PATH,
       transports: [WhileOpen],
       reconnection: false,
       autoConnect: false,

@@ -19,6 +19,7 @@ import { placeOf, targetOf } from './peer-target.js';
 import type { Confirmation } from './quorum.js';
 import { Readiness } from './readiness.js';
 import type { Held, PeerInfo, PeerService, Status, SyncCheck } from './service.js';
+import { countMatches } from './count-matches.js';
 import type { Invalid } from './pattern.js';
 import { Snapshots } from './snapshot/snapshots.js';
 import { Invalidations } from './tags/invalidations.js';
@@ -177,6 +178,12 @@ export class LocalService extends LedData implements PeerService {
     const led = this.ledBuckets.get(name);
     const act = (): Promise<number> => this.#invalidations.invalidate(bucket, invalid, !led);
     return led ? this.freshen(name).then(() => led.whenReady(act)) : act();
+  }
+
+  async countMatches(name: string, filter: Invalid): Promise<number> {
+    const { name: bucket } = this.bucketWith('lww', name, 'or delete by clear');
+    if (this.ledBuckets.has(name)) await this.freshen(name);
+    return countMatches(this, () => this.surface.reader.whole(), bucket, filter);
   }
 
   override changed(change: Change, at: number): void {

@@ -1,6 +1,7 @@
 import { RumeurError } from '../data/base/errors.js';
 import type { AbortOption } from './abort.js';
 import { listOf, pairOps } from './arguments.js';
+import type { BulkDeleteOptions } from './bulk-delete.js';
 import { type Items, itemsOf } from './items.js';
 import type { PeerData } from './peer-data.js';
 import type {
@@ -108,12 +109,12 @@ export class PeerBucket<T = Json, Input = T> {
   }
 
   /** As `Peer.clear`. */
-  async clear(span: WithoutBucket<SpanOptions>): Promise<number> {
+  async clear(span: WithoutBucket<SpanOptions> & BulkDeleteOptions): Promise<number> {
     return this.#peer.clear(this.#in(span));
   }
 
   /** As `Peer.invalidate`. */
-  async invalidate(which: Invalid & AbortOption): Promise<number> {
+  async invalidate(which: Invalid & BulkDeleteOptions & AbortOption): Promise<number> {
     return this.#peer.invalidate(this.#in(which));
   }
 

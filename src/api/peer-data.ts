@@ -1,6 +1,7 @@
 import { RumeurError, toRumeurError } from '../data/base/errors.js';
 import { signalIn } from './abort.js';
 import { changeOps, checkStep, membersOf, pairOps, termsIn, withOnce } from './arguments.js';
+import { type BulkDeleteOptions, runInvalidate } from './bulk-delete.js';
 import { clearRange } from './clear.js';
 import type { Gate } from './gate.js';
 import { type Items, itemsOf } from './items.js';
@@ -130,22 +131,29 @@ export class PeerData extends PeerReads {
     });
   }
 
-  /** Deletes all keys of a range, with `prefix: ''` all of the bucket, 1,000 in a commit, and resolves with how many; some may be deleted when it fails. Errors as `delete`. */
-  clear(span: SpanOptions): Promise<number> {
+  /**
+   * Deletes all keys of a range, 1,000 per commit, and resolves with their number. If it fails, some keys may
+   * already be deleted. `{ all: true }` deletes the whole bucket; `{ dryRun: true }` only counts.
+   *
+   * @throws RumeurError `ARGUMENT_INVALID` for a missing or empty selector without `all`; otherwise as `delete`
+   */
+  clear(span: SpanOptions & BulkDeleteOptions): Promise<number> {
     return this.#gate.attempt(span, () => {
-      const bucket = bucketOf(span, SPAN_OPTIONS);
-      return clearRange(this.#service, bucket, rangeIn(span), span.signal);
+      const bucket = bucketOf(span, [...SPAN_OPTIONS, 'all', 'dryRun']);
+      return clearRange(this.#service, bucket, rangeIn(span), span);
     });
   }
 
   /**
    * Deletes all values with a tag, a prefix or a pattern (`*` stands for any characters), in a bucket with the policy `lww` or `leader`: those that are here at
    * once, and those that others wrote before, up to a minute later. Resolves with how many were here. Errors as `delete`
+   *
+   * A missing or empty selector, or the pattern `*`, needs `all: true`. `{ dryRun: true }` only counts.
    */
-  invalidate(which: BucketOption & Invalid): Promise<number> {
+  invalidate(which: BucketOption & Invalid & BulkDeleteOptions): Promise<number> {
     return this.#gate.attempt(which, () => {
-      const bucket = bucketOf(which, ['bucket', 'tag', 'prefix', 'pattern']);
-      return this.#service.invalidate(bucket, which);
+      const bucket = bucketOf(which, ['bucket', 'tag', 'prefix', 'pattern', 'all', 'dryRun']);
+      return runInvalidate(this.#service, bucket, which);
     });
   }
 

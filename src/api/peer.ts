@@ -57,7 +57,8 @@ export class Peer extends PeerData {
    * Opens the store, listens on the port and begins to dial the peers of the config.
    *
    * With a `server` instead of a port it shares that of a program, which goes on answering everything else, and is left open by
-   * `close`: clients connect to it as to any peer (`/socket.io/`), and below `/rumeur/` are other peers and the HTTP API. The server may listen already, or later.
+   * `close`: the peer handles only paths under `/rumeur/`. Socket.IO clients pass
+   * `{ path: '/rumeur/socket.io/' }`. The server may listen already, or later.
    * @param config the path of a config file, or its content (then paths are relative to the working directory)
    * @throws RumeurError `CONFIG_INVALID`, `IN_USE` (port or data directory), `DISK_FAILED`
    */

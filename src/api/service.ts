@@ -298,6 +298,8 @@ export interface PeerService extends DataService {
    * @returns how many were here. @throws `ARGUMENT_INVALID` when nothing is named
    */
   invalidate(bucket: string, invalid: Invalid): Promise<number>;
+  /** Returns the number of values that `invalidate` would delete at this peer. */
+  countMatches(bucket: string, filter: Invalid): Promise<number>;
   /** Everything as it is now, for as long as it is read. */
   snapshot(): Promise<Held>;
   /** Waits until so many peers, this one included, have the write with this dot on their disks, or for so long. */

@@ -30,12 +30,16 @@ export async function loadConfig(
  * A config made of environment variables alone, as `rumeur start` uses it without a file: `RUMEUR_*`, `PORT`, `NODE_ID` and `PEERS`. `docs/CONFIG.md` tells
  * their names.
  * @param variables default `process.env`
- * @throws RumeurError `CONFIG_INVALID` naming the variables that are wrong, unknown or missing
+ * @param warn receives a message for each unknown variable that looks like a typo; default
+ * `process.emitWarning`. Other unknown variables are ignored.
+ * @throws RumeurError `CONFIG_INVALID` naming the variables that are wrong or missing
  */
 export function configFromEnv(
   variables: Readonly<Record<string, string | undefined>> = process.env,
+  warn: (message: string) => void = (message) => process.emitWarning(message, 'RumeurWarning'),
 ): ConfigInput {
   const environment = new Environment(variables, true);
+  for (const message of environment.warnings) warn(message);
   parseConfig({}, 'the environment', undefined, environment);
   return environment.over({}) as ConfigInput;
 }

@@ -27,13 +27,17 @@ afterEach(async () => {
 });
 
 /** A program in a process group of its own, as a shell starts it. */
-function inGroup(args: readonly string[]): {
+function inGroup(
+  args: readonly string[],
+  env: NodeJS.ProcessEnv = {},
+): {
   child: ChildProcess;
   output: () => string;
   end: Promise<unknown[]>;
 } {
   const child = spawn(process.execPath, args, {
     cwd: ROOT,
+    env: { ...process.env, ...env },
     detached: true,
     stdio: ['ignore', 'pipe', 'pipe'],
   });
@@ -49,6 +53,15 @@ function inGroup(args: readonly string[]): {
 const spends = (stat: string): boolean => Number(readFileSync(stat, 'utf8').split(' ')[14]) > 25;
 
 describe('start', () => {
+  test('ignores unrelated RUMEUR_ variables, and warns about a typo', async () => {
+    const env = { RUMEUR_VERSION: '1.2', RUMEUR_TOKEN: 'secret', RUMEUR_PEER: '3002' };
+    const { output } = inGroup(['cli.js', cluster.configure('one', { port: 0 }).config, 'start'], env);
+    await eventually('it is ready', () => /^ready /m.test(output()));
+    expect(output().match(/^warning.*/gm)).toEqual([
+      'warning: ignoring the unknown variable RUMEUR_PEER; did you mean RUMEUR_PEERS?',
+    ]);
+  });
+
   test('prints one line on stdout, with the port that the system chose, and ends cleanly at a Ctrl-C', async () => {
     const peer = cluster.configure('one', { port: 0 });
     const { child, output, end } = inGroup(['cli.js', peer.config, 'start', '--json']);

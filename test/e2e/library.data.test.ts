@@ -106,7 +106,7 @@ describe('ranges', () => {
     expect(await all(peer.keys({ prefix: 'clear' }))).toEqual(['clearly']);
     expect(await peer.clear({ bucket: 'tags', prefix: 'r' })).toBe(5);
     await peer.set('o', 1, { bucket: 'orders' });
-    await expect(peer.clear({ bucket: 'orders', prefix: '' })).rejects.toMatchObject({ code: 'POLICY' });
+    await expect(peer.clear({ bucket: 'orders', all: true })).rejects.toMatchObject({ code: 'POLICY' });
   });
 
   test('of a wrong kind are refused', async () => {

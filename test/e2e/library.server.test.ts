@@ -3,10 +3,12 @@ import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { networkInterfaces } from 'node:os';
+import { Server as SocketIoServer } from 'socket.io';
 import { io } from 'socket.io-client';
 import { WebSocket, WebSocketServer } from 'ws';
 import { Peer, type SharedConfig } from '../../src/index.js';
 import { eventually } from '../tools/eventually.js';
+import { cli } from '../tools/peer-process.js';
 
 /** The program whose server is shared: an app that answers everything, and a WebSocket server that takes every upgrade. */
 let server: Server;
@@ -55,7 +57,7 @@ describe('a peer that shares the server of a program', () => {
     expect((await ask(`${host}/rumeur/key/Ville`, { method: 'PUT', body: 'Lyon' }))[0]).toBe(200);
     expect(await ask(`${host}/rumeur/key/Ville?raw`)).toEqual([200, 'Lyon']);
     expect((await ask(`${host}/rumeur/openapi.json`))[1]).toContain(`"url":"http://${host}/rumeur"`);
-    const client = io(`http://${host}`);
+    const client = io(`http://${host}`, { path: '/rumeur/socket.io/' });
     expect(await client.emitWithAck('get', 'Ville')).toMatchObject({ ok: true, value: 'Lyon' });
     client.disconnect();
 
@@ -65,11 +67,55 @@ describe('a peer that shares the server of a program', () => {
     expect(await third.get('Ville')).toBe('Lyon');
   });
 
+  test.each(['before', 'after'])(
+    "keeps the program's own Socket.IO working, attached %s the peer",
+    async (order) => {
+      sockets.close();
+      const attach = (): SocketIoServer => {
+        const own = new SocketIoServer(server);
+        own.on('connection', (socket) => {
+          socket.on('get', (_key: string, reply: (text: string) => void) => reply('app: get'));
+        });
+        return own;
+      };
+      const early = order === 'before' ? attach() : undefined;
+      const peer = await share();
+      const app = early ?? attach();
+      const url = `http://${await listen()}`;
+      await peer.set('session', 'secret');
+      for (const transport of ['polling', 'websocket']) {
+        const options = { transports: [transport], forceNew: true };
+        const [chat, database] = [io(url, options), io(url, { ...options, path: '/rumeur/socket.io/' })];
+        expect(await chat.emitWithAck('get', 'session')).toBe('app: get');
+        expect(await database.emitWithAck('get', 'session')).toMatchObject({ value: 'secret' });
+        chat.disconnect();
+        database.disconnect();
+      }
+      for (const address of [url, `${url}/rumeur/`])
+        expect(await cli(['--url', address, 'get', 'session'])).toMatchObject({
+          code: 0,
+          stdout: 'secret\n',
+        });
+      await app.close();
+    },
+  );
+
+  test('documents its own paths', async () => {
+    const host = await listen();
+    await share();
+    const [, greeting] = await ask(`${host}/rumeur/`);
+    expect(greeting).toContain(`io("http://${host}", { path: "/rumeur/socket.io/" })`);
+    expect(greeting).toContain(`Other peers name http://${host} in`);
+    expect((await ask(`${host}/rumeur/asyncapi.json`))[1]).toContain('"pathname":"/rumeur/socket.io"');
+    expect((await ask(`${host}/rumeur/docs`))[1]).not.toContain('href="/');
+    expect((await ask(`${host}/rumeur/socket.io/socket.io.js`))[1]).toContain('Socket.IO v4');
+  });
+
   test('leaves everything else to the program, and its server as it was found', async () => {
     const found = server.eventNames().map((name) => [name, server.listeners(name)]);
     const host = await listen();
     const peer = await share();
-    for (const path of ['/', '/key/Ville', '/status', '/rumeur'])
+    for (const path of ['/', '/key/Ville', '/status', '/rumeur', '/socket.io/'])
       expect(await ask(host + path)).toEqual([200, `the app at ${path}`]);
     const socket = new WebSocket(`ws://${host}/own`);
     expect(String((await once(socket, 'message'))[0])).toBe('the app');
@@ -89,7 +135,7 @@ describe('a peer that shares the server of a program', () => {
     const peer = await share();
     const foreign = { headers: { origin: 'http://evil.example' } };
     expect((await ask(`${host}/rumeur/status`, foreign))[0]).toBe(403);
-    expect((await ask(`${host}/socket.io/?EIO=4&transport=polling`, foreign))[0]).toBe(403);
+    expect((await ask(`${host}/rumeur/socket.io/?EIO=4&transport=polling`, foreign))[0]).toBe(403);
     expect((await ask(host, foreign))[0]).toBe(200);
 
     const outer = Object.values(networkInterfaces())

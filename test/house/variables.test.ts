@@ -5,9 +5,9 @@ import { Environment } from '../../src/peer/config/environment.js';
 import { readPages, ROOT } from '../tools/markdown.js';
 
 /** Where names stand that are wrong, or parts of names. */
-const APART = /config\/environment(\.test)?\.ts$/;
+const APART = /(config\/environment(\.test)?|cli\.start(\.\w+)?\.test)\.ts$/;
 
-test('every RUMEUR_ variable that a page or a program of this project names is known to a peer', () => {
+test('every RUMEUR_ variable that a page or a program of this project names starts a peer without a warning', () => {
   const sources = ['cli', 'bench', 'scripts', 'simulator', 'src', 'test'].flatMap((folder) =>
     readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' })
       .filter((name) => /\.m?[jt]s$/.test(name) && !APART.test(name.replaceAll('\\', '/')))
@@ -16,6 +16,6 @@ test('every RUMEUR_ variable that a page or a program of this project names is k
   const text = [...sources, ...readPages().map((page) => page.text)].join('\n');
   const names = new Set(text.match(/\bRUMEUR_[A-Z][A-Z_]*[A-Z]\b/g));
   expect(names).toContain('RUMEUR_SEEDS');
-  const { problems } = new Environment(Object.fromEntries([...names].map((name) => [name, '1'])), true);
-  expect(problems).toEqual([]);
+  const { warnings } = new Environment(Object.fromEntries([...names].map((name) => [name, '1'])), true);
+  expect(warnings).toEqual([]);
 });

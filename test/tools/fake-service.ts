@@ -84,6 +84,10 @@ export class FakeService implements PeerService {
     throw new RumeurError('INTERNAL', 'this peer has no snapshots');
   }
 
+  countMatches(): Promise<number> {
+    return this.invalidate();
+  }
+
   invalidate(): Promise<number> {
     return Promise.resolve(0);
   }

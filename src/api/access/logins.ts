@@ -1,5 +1,6 @@
 import { parse, serialize } from 'cookie';
 import { digestOf } from '../../data/trust/names.js';
+import { CLIENTS_PATH } from '../../peer/transport/paths.js';
 import type { Holder } from './holders.js';
 import { newSecret } from './tokens.js';
 
@@ -54,7 +55,7 @@ export class Logins {
   header(cookie: string, secure: boolean): string {
     const maxAge = cookie === '' ? 0 : LOGIN_MS / 1000;
     return serialize(this.#cookieName, cookie, {
-      path: '/socket.io/',
+      path: CLIENTS_PATH,
       httpOnly: true,
       sameSite: 'strict',
       secure,

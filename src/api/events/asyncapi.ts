@@ -95,7 +95,7 @@ export function asyncApi(url: string, bucketOf: BucketOf): AsyncApi {
     servers: {
       peer: {
         host: new URL(url).host,
-        pathname: '/socket.io',
+        pathname: `${new URL(url).pathname.replace(/\/$/, '')}/socket.io`,
         protocol: 'socket.io',
         security: [{ $ref: '#/components/securitySchemes/token' }],
       },

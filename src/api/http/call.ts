@@ -92,6 +92,9 @@ export function subjectOf(argument: string, { key }: Asked['query']): string {
   return argument.includes('%') ? decodeURIComponent(argument) : argument;
 }
 
+/** An empty parameter turns other flags on. These need `=true`, because `?all=$UNSET` must not delete data. */
+const DESTRUCTIVE_FLAGS: ReadonlySet<string> = new Set(['all', 'evict', 'acceptDataLoss', 'force']);
+
 export function optionsOf(
   operation: Pick<Operation, 'options'> & Partial<Pick<Operation, 'name' | 'http'>>,
   query: Asked['query'],
@@ -107,6 +110,8 @@ export function optionsOf(
     // It is about the answer, see `send`.
     const isRaw = name === 'raw' && operation.name === 'entry';
     const option = name === 'w' ? 'waitFor' : name;
+    if (text === '' && DESTRUCTIVE_FLAGS.has(option))
+      throw refusal(`parameter ${option} must not be empty`, `write ${option}=true to confirm the operation`);
     // A grant has commas of its own.
     const value =
       option === 'grants'

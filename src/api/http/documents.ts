@@ -2,6 +2,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { bucketsFor, seesCluster } from '../operations/pass.js';
 import type { PeerService } from '../service.js';
 import { sendJson } from './answer.js';
+import { formatConnectCall } from './docs/connect-call.js';
 
 /** What a peer tells of itself: to who comes by at `/`, to programs, and to people at `/docs`. @param name what people call it */
 export function addDocuments(app: FastifyInstance, service: PeerService, name: string): void {
@@ -42,6 +43,6 @@ const greeting = (name: string, url: string): string => `\
 This is Rumeur, a peer-to-peer gossip database; this peer is called ${name}.
 A browser shows its console at ${url}/
 Over HTTP, for example: curl ${url}/status; all that there is stands at ${url}/docs
-Clients connect with Socket.IO to ${url} (default path), for example: node cli.js --url ${url} status
-Other peers name ${url} in their config.
+Clients connect with Socket.IO: ${formatConnectCall(url)}; for example: node cli.js --url ${url} status
+Other peers name ${url.replace(/(?<=[^/])\/rumeur$/, '')} in their config.
 `;

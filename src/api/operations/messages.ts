@@ -1,5 +1,6 @@
 import { RumeurError } from '../../data/base/errors.js';
-import { checkKey, checkKeyPart, encodeRaw, encodeValue } from '../values.js';
+import { runInvalidate } from '../bulk-delete.js';
+import { checkKey, encodeRaw, encodeValue } from '../values.js';
 import { bucketOf } from './data.js';
 import type { Handler } from './operation.js';
 
@@ -11,15 +12,6 @@ export const publish: Handler = ({ service, limits }, [topic, message], { raw = 
   return { value: null };
 };
 
-export const invalidate: Handler = async ({ service }, _args, options) => {
-  const { tag, prefix, pattern } = options;
-  // They are kept for a minute, and matched against every key.
-  if (prefix !== undefined) checkKeyPart(prefix, 'the prefix');
-  if (pattern !== undefined) checkKeyPart(pattern, 'the pattern');
-  const invalid = {
-    ...(tag === undefined ? {} : { tag }),
-    ...(prefix === undefined ? {} : { prefix }),
-    ...(pattern === undefined ? {} : { pattern }),
-  };
-  return { value: { count: await service.invalidate(bucketOf(options), invalid) } };
-};
+export const invalidate: Handler = async ({ service }, _args, options) => ({
+  value: { count: await runInvalidate(service, bucketOf(options), options) },
+});

@@ -62,6 +62,8 @@ export interface Options {
   readonly tags?: readonly string[];
   readonly tag?: string;
   readonly pattern?: string;
+  readonly all?: boolean;
+  readonly dryRun?: boolean;
   readonly id?: string;
   readonly mode?: LockMode;
   readonly ifAvailable?: boolean;
@@ -165,6 +167,8 @@ export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
   },
   tag: { ...TAG, description: 'only values that were written with this tag', examples: ['user:7'] },
   pattern: text('only keys that this pattern means: `*` stands for any characters'),
+  all: flag('allows a missing or empty selector, which selects every key of the bucket'),
+  dryRun: flag('returns the number of keys that the call would delete at this peer, and deletes nothing'),
   id: {
     type: 'string',
     minLength: 1,

@@ -31,7 +31,7 @@ export function listing(service: DataService, options: Pick<Options, 'raw'>): (r
 }
 
 export const clear: Handler = async ({ service }, _args, options) => ({
-  value: { count: await clearRange(service, bucketOf(options), rangeIn(options)) },
+  value: { count: await clearRange(service, bucketOf(options), rangeIn(options), options) },
 });
 
 /** Which keys the options name. @throws `ARGUMENT_INVALID`, `KEY_INVALID`, `KEY_TOO_LONG` */

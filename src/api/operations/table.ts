@@ -109,7 +109,7 @@ const TABLE = [
   {
     name: 'clear',
     args: [],
-    options: ['bucket', ...RANGE],
+    options: ['bucket', ...RANGE, 'all', 'dryRun'],
     about: 'deletes all keys with a prefix, or of a range, and tells how many',
     access: 'write',
     touches: 'range',
@@ -119,7 +119,7 @@ const TABLE = [
   {
     name: 'invalidate',
     args: [],
-    options: ['bucket', 'tag', 'prefix', 'pattern'],
+    options: ['bucket', 'tag', 'prefix', 'pattern', 'all', 'dryRun'],
     about:
       'deletes all values with a tag, a prefix or a pattern, also those that are still on their way here',
     access: 'write',

@@ -57,8 +57,11 @@ export function parseConfig(
     ? [...leaderProblems(checked.data), ...trustProblems(checked.data)]
     : problemsOf(checked.error.issues, configSchema);
   problems.push(...crossProblems(input));
-  if (!checked.success || problems.length + environment.problems.length > 0)
-    throw configError(source, [...environment.problems, ...problems.map((one) => environment.told(one))]);
+  if (!checked.success || problems.length > 0)
+    throw configError(
+      source,
+      problems.map((one) => environment.told(one)),
+    );
   const fields = checked.data;
   const buckets = Object.entries(fields.buckets).map(
     ([bucket, { voters, ...rest }]) =>

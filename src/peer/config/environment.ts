@@ -1,4 +1,4 @@
-import { closest } from 'fastest-levenshtein';
+import { closest, distance } from 'fastest-levenshtein';
 import * as z from 'zod';
 import { type Problem, sectionIn } from './problems.js';
 import { configSchema } from './schema.js';
@@ -17,9 +17,11 @@ const COMMON: Readonly<Record<string, string>> = {
   HEARTBEAT_MS: 'RUMEUR_LEADER_HEARTBEAT_MS',
   ELECTION_TIMEOUT_MS: 'RUMEUR_LEADER_ELECTION_TIMEOUT_MS',
 };
-/** What commands know, and the tests of this project, which start peers. */
-const OTHERS =
-  /^RUMEUR_(URL|TOKEN_FILE|FINGERPRINT|CA_FILE|LOCK_TOKEN|NODE|TEST|SEEDS?|CHAOS_\w+|CHROMIUM|MUTANTS_TABLE|WRITE_FIGURES)$/;
+const PREFIX = 'RUMEUR_';
+/** The variables that commands read. They are not config fields, but a typo in one deserves a warning too. */
+const CLI_VARIABLES = ['URL', 'TOKEN_FILE', 'FINGERPRINT', 'CA_FILE', 'LOCK_TOKEN'].map(
+  (name) => PREFIX + name,
+);
 /** Kubernetes tells every container of a service called `rumeur` in these, and in a `RUMEUR_PORT` that is a URL. */
 const OF_SERVICE = /_SERVICE_(HOST|PORT)|_PORT_\d+_(TCP|UDP|SCTP)/;
 const SERVICE_URL = /^(tcp|udp|sctp):\/\//;
@@ -35,8 +37,8 @@ const variableOf = (path: Path): string =>
 export class Environment {
   readonly #isAlone: boolean;
   readonly #given: { readonly path: Path; readonly variable: string; readonly value: unknown }[] = [];
-  /** Variables that mean nothing. */
-  readonly problems: Problem[] = [];
+  /** One message for each unknown variable that looks like a typo. Other unknown variables are ignored. */
+  readonly warnings: string[] = [];
 
   /** @param isAlone whether there is no other config */
   constructor(variables: Variables, isAlone: boolean) {
@@ -50,15 +52,18 @@ export class Environment {
     const fields = new Map(fieldsOf(z.toJSONSchema(configSchema, { io: 'input' })));
     for (const [name, variable] of found) {
       const field = fields.get(name);
-      const text = `unknown variable; did you mean ${closest(name, [...fields.keys()])}?`;
-      if (!field) this.problems.push({ path: [variable], text });
-      else this.#given.push({ ...field, variable, value: valueOf(variables[variable] ?? '', field.schema) });
+      if (field) {
+        this.#given.push({ ...field, variable, value: valueOf(variables[variable] ?? '', field.schema) });
+        continue;
+      }
+      const intended = findIntendedVariable(name, [...fields.keys(), ...CLI_VARIABLES]);
+      if (intended) this.warnings.push(`ignoring the unknown variable ${name}; did you mean ${intended}?`);
     }
   }
 
   /** Whether it says anything. */
   get isEmpty(): boolean {
-    return this.#given.length + this.problems.length === 0;
+    return this.#given.length === 0;
   }
 
   /** The config with what the variables say in it. */
@@ -79,7 +84,26 @@ export class Environment {
 }
 
 const isOurs = (name: string, text: string): boolean =>
-  name.startsWith('RUMEUR_') && !OTHERS.test(name) && !OF_SERVICE.test(name) && !SERVICE_URL.test(text);
+  name.startsWith(PREFIX) &&
+  !CLI_VARIABLES.includes(name) &&
+  !OF_SERVICE.test(name) &&
+  !SERVICE_URL.test(text);
+
+/** Returns the known variable that `name` probably misspells. A short name may differ less than a long one. */
+function findIntendedVariable(name: string, known: readonly string[]): string | undefined {
+  const upper = name.toUpperCase();
+  const sortLetters = (text: string): string => text.split('').sort().join('');
+  const transposed = known.find(
+    (one) => distance(upper, one) <= 2 && sortLetters(one) === sortLetters(upper),
+  );
+  if (transposed !== undefined) return transposed;
+  const nearest = closest(upper, known);
+  const maxEdits = Math.min(3, Math.max(1, Math.floor((name.length - PREFIX.length) / 4)));
+  if (distance(upper, nearest) <= maxEdits) return nearest;
+  // The name lacks a unit or the word "file", as in RUMEUR_CLUSTER_SECRET. RUMEUR_TOKEN is common in scripts.
+  const suffixed = known.find((one) => [`${upper}_MS`, `${upper}_BYTES`, `${upper}_FILE`].includes(one));
+  return suffixed !== undefined && CLI_VARIABLES.includes(suffixed) ? undefined : suffixed;
+}
 
 interface Field {
   readonly path: Path;

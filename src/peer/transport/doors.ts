@@ -8,7 +8,7 @@ import {
 import type { Duplex } from 'node:stream';
 import { toRumeurError, type ErrorBody, type RumeurError } from '../../data/base/errors.js';
 import type { Verdict } from './guard.js';
-import { PEERS_PATH, TO_TLS } from './paths.js';
+import { CLIENTS_PATH, PEERS_PATH, SHARED_PREFIX, TO_TLS } from './paths.js';
 import type { Seals } from './seals.js';
 import type { Fence } from './fence.js';
 
@@ -80,6 +80,7 @@ export abstract class Doors {
 
   protected request(request: IncomingMessage, response: ServerResponse): void {
     const { fence } = this.options;
+    stripClientPrefix(request);
     if (fence && isForPeers(request)) return this.#refuse(response, 426, NO_UPGRADE);
     const refusal = this.#refusalOf(request);
     if (refusal) return this.#refuse(response, 403, refusal);
@@ -106,6 +107,7 @@ export abstract class Doors {
       return true;
     }
     if (ignoreOffer(server, request, socket, head)) return false;
+    stripClientPrefix(request);
     const refusal = this.#refusalOf(request);
     if (seals?.isOptional === false && isForPeers(request)) endUpgrade(socket, 426, NO_UPGRADE);
     else if (refusal) endUpgrade(socket, 403, refusal);
@@ -155,10 +157,15 @@ const forbidden = (reason: string, hint: string): ErrorBody => ({
 const notFound = (request: IncomingMessage): ErrorBody => ({
   code: 'NOT_FOUND',
   message: `nothing is at ${JSON.stringify(request.url?.slice(0, 100) ?? '')}`,
-  hint: 'clients connect with Socket.IO, at its default path',
+  hint: `clients connect with Socket.IO, at the path ${CLIENTS_PATH}`,
 });
 
 export const isForPeers = ({ url = '' }: IncomingMessage): boolean => url.startsWith(PEERS_PATH);
+
+/** Routes `CLIENTS_PATH` to the Socket.IO server, which is mounted at the default path. */
+function stripClientPrefix(request: IncomingMessage): void {
+  if (request.url?.startsWith(CLIENTS_PATH) === true) request.url = request.url.slice(SHARED_PREFIX.length);
+}
 
 const NO_UPGRADE = forbidden(
   `its cluster is closed, and links begin with an upgrade to ${TO_TLS}`,

@@ -1,4 +1,11 @@
-/** Where peers meet; clients have Socket.IO's default path and parser. */
+/** Where peers meet. */
 export const PEERS_PATH = '/rumeur/';
+/**
+ * The Socket.IO path for clients that works at every peer. A peer with its own port also serves Socket.IO's
+ * default path. On a shared server the default path belongs to the application.
+ */
+export const CLIENTS_PATH = '/rumeur/socket.io/';
+/** The HTTP API of a peer on a shared server has this prefix. */
+export const SHARED_PREFIX = '/rumeur';
 /** What a member of a closed cluster asks for there, in `Upgrade`. */
 export const TO_TLS = 'TLS/1.3';

@@ -5,7 +5,7 @@ import { isAnywhere, isLoopbackHost } from '../../data/base/addresses.js';
 import { RumeurError } from '../../data/base/errors.js';
 import { type Address, Doors, type DoorsOptions, ignoreOffer, refuseUpgrade } from './doors.js';
 import { createGuard, type GuardOptions, type Verdict } from './guard.js';
-import { PEERS_PATH } from './paths.js';
+import { PEERS_PATH, SHARED_PREFIX } from './paths.js';
 import { inTurn } from './turns.js';
 
 export interface SharedHttpServerOptions extends GuardOptions, Omit<DoorsOptions, 'judge'> {
@@ -13,17 +13,14 @@ export interface SharedHttpServerOptions extends GuardOptions, Omit<DoorsOptions
   readonly insecure: boolean;
 }
 
-const CLIENTS_PATH = '/socket.io/';
-/** What the HTTP API has before its paths. */
-const BASE = PEERS_PATH.slice(0, -1);
 /** How long requests may take to end by themselves in `close`, milliseconds. */
 const CLOSE_GRACE_MS = 300;
 
 const SHARED = new WeakSet<Server>();
 
 /**
- * The HTTP server of somebody else, who goes on answering all that is not ours: clients come to `/socket.io/`, and below `/rumeur/`
- * other peers, by upgrades, and the HTTP API.
+ * The HTTP server of an application. The peer handles only paths under `/rumeur/`: links to other peers, the
+ * HTTP API and Socket.IO clients. The application receives every other request.
  */
 export class SharedHttpServer extends Doors {
   readonly #server: Server;
@@ -95,8 +92,7 @@ export class SharedHttpServer extends Doors {
     if (event !== 'request' && event !== 'upgrade') return false;
     const [request, answer, head] = args as [IncomingMessage, ServerResponse | Duplex, Buffer];
     const { url = '' } = request;
-    const isBelow = url.startsWith(PEERS_PATH);
-    if (!isBelow && !url.startsWith(CLIENTS_PATH)) return false;
+    if (!url.startsWith(PEERS_PATH)) return false;
     if (event === 'upgrade') {
       // Without a listener an error would end the process.
       if (this.upgrade(this.#server, request, answer as Duplex, head))
@@ -104,7 +100,7 @@ export class SharedHttpServer extends Doors {
       return true;
     }
     // As Express does it, so that who answers can tell where it is.
-    if (isBelow) Object.assign(request, { baseUrl: BASE, url: url.slice(BASE.length) });
+    Object.assign(request, { baseUrl: SHARED_PREFIX, url: url.slice(SHARED_PREFIX.length) });
     inTurn(answer as ServerResponse, this.options.fence, () => {
       this.#keep(answer);
       this.request(request, answer as ServerResponse);

@@ -162,8 +162,9 @@ test('a shared server asks for tokens at both doors, and keeps nothing that wait
     expect(await statusOf(peer, '/keys')).toBe(200);
     expect(await statusOf(peer, '/rumeur/keys')).toBe(401);
     expect(await statusOf(peer, '/rumeur/keys', await tokenAt(peer))).toBe(403);
-    await expect(connect(peer.url)).rejects.toThrow('UNAUTHENTICATED');
-    await valueOf(await enter(peer), 'set', 'k', 1);
+    const path = '/rumeur/socket.io/';
+    await expect(connect(peer.url, { path })).rejects.toThrow('UNAUTHENTICATED');
+    await valueOf(await connect(peer.url, { path, auth: { token: await tokenAt(peer) } }), 'set', 'k', 1);
   } finally {
     await peer.close();
     server.close();

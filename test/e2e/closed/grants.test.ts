@@ -98,7 +98,7 @@ const MATRIX: readonly Row[] = [
   ['R', ['report'], 'GET /report'],
   ['R', ['trace', DOT, carts], `GET /trace/${DOT}`],
   ['', ['addPeer', 'no url'], 'POST /peers', 'no url'],
-  ['', ['removePeer', 'nobody'], 'DELETE /peers/nobody?evict'],
+  ['', ['removePeer', 'nobody'], 'DELETE /peers/nobody?evict=true'],
   ['', ['play', {}], 'POST /play', {}],
   ['', ['invite'], 'POST /invitations'],
   ['', ['join', 'no line'], 'POST /join', 'no line'],

@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto';
 import { VERSION } from '../../../peer/version.js';
 import type { BucketOf } from '../../operations/examples.js';
+import { formatConnectCall } from './connect-call.js';
 import { type Detail, type Door, entriesOf, type Entry } from './entries.js';
 import { Html, markup, prose } from './html.js';
 import { COPY, STYLE } from './style.js';
@@ -31,9 +32,9 @@ export function docsPage(name: string, url: string, bucketOf: BucketOf): string 
 <main id="top">
   <h1>${name}</h1>
   <p>What this peer does for programs, over HTTP and as Socket.IO events. The same for machines:
-    <a href="/openapi.json">OpenAPI</a>, <a href="/asyncapi.json">AsyncAPI</a>.</p>
+    <a href="openapi.json">OpenAPI</a>, <a href="asyncapi.json">AsyncAPI</a>.</p>
   <p class="soft">Errors over HTTP are <code>{ error, code, hint? }</code>, with a fitting status. Events go to
-    <code>io("${url}")</code>, and are answered with <code>{ ok: true, value }</code> or
+    <code>${formatConnectCall(url)}</code>, and are answered with <code>{ ok: true, value }</code> or
     <code>{ ok: false, error: { code, message, hint? } }</code>.</p>
   ${parts.map(({ title, own }) => markup`<h2>${title}</h2>${own.map(sectionOf)}`)}
 </main>

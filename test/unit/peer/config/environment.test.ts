@@ -53,17 +53,15 @@ describe('a config from the environment alone', () => {
     });
   });
 
-  test('names the variables that are wrong, unknown or missing, all at once', () => {
+  test('names the variables that are wrong or missing, all at once', () => {
     const told = refusalOf(() =>
       configFromEnv({
         NODE_ID: 'a b',
-        RUMEUR_PROT: '3001',
         RUMEUR_PEERS: 'shop:3001,shop',
         RUMEUR_GOSSIP_LAZY_MS: '5s',
       }),
     );
-    expect(told).toContain('CONFIG_INVALID the environment: 5 problems');
-    expect(told).toContain('RUMEUR_PROT: unknown variable; did you mean RUMEUR_PORT?');
+    expect(told).toContain('CONFIG_INVALID the environment: 4 problems');
     expect(told).toContain('RUMEUR_PORT: missing, expected a whole number');
     expect(told).toContain('NODE_ID: found "a b"');
     expect(told).toContain('RUMEUR_PEERS[1]: "shop" is no address');
@@ -72,6 +70,34 @@ describe('a config from the environment alone', () => {
       configFromEnv({ PORT: '1', RUMEUR_HOST: '0.0.0.0', RUMEUR_CLOSED: 'false' }),
     );
     expect(open).toMatch(/RUMEUR_CLOSED: found false.* others can reach.* set RUMEUR_INSECURE=true/);
+  });
+
+  function warningsFor(name: string): string[] {
+    const warnings: string[] = [];
+    expect(configFromEnv({ PORT: '1', [name]: 'x' }, (message) => warnings.push(message))).toEqual({
+      port: 1,
+    });
+    return warnings;
+  }
+
+  test.each(['VERSION', 'TOKEN', 'HOME', 'IMAGE', 'ENV', 'NODE', 'URL', 'TAG', 'USER', 'ROOT', 'PATH'])(
+    'ignores the unrelated variable RUMEUR_%s',
+    (name) => expect(warningsFor(`RUMEUR_${name}`)).toEqual([]),
+  );
+
+  test.each([
+    ['PROT', 'PORT'],
+    ['PEER', 'PEERS'],
+    ['DATADIR', 'DATA_DIR'],
+    ['CLOSE', 'CLOSED'],
+    ['log_level', 'LOG_LEVEL'],
+    ['GOSSIP_LAZY', 'GOSSIP_LAZY_MS'],
+    ['CLUSTER_SECRET', 'CLUSTER_SECRET_FILE'],
+    ['TOKENFILE', 'TOKEN_FILE'],
+  ])('warns that RUMEUR_%s is probably RUMEUR_%s', (typo, intended) => {
+    expect(warningsFor(`RUMEUR_${typo}`)).toEqual([
+      `ignoring the unknown variable RUMEUR_${typo}; did you mean RUMEUR_${intended}?`,
+    ]);
   });
 
   test('names the cluster and the file of its secret', () => {

@@ -1,0 +1,24 @@
+import { isRecord } from './client.js';
+import type { CommandContext } from './command.js';
+import { note, print } from './output.js';
+
+/** The options that `clear` and `invalidate` share. */
+export const BULK_DELETE_OPTIONS = [
+  ['--all', 'allow a missing or empty selector, which selects every key of the bucket'],
+  ['--dry-run', 'print the number of keys that would be deleted, and delete nothing'],
+] as const;
+
+/** Sends `clear` or `invalidate` to the peer and prints the number of keys. */
+export async function runBulkDelete(
+  event: 'clear' | 'invalidate',
+  { session, options }: CommandContext,
+  selectors: Readonly<Record<string, string | undefined>>,
+): Promise<undefined> {
+  const { all, dryRun } = options;
+  const given = Object.entries({ ...selectors, all, dryRun }).filter(([, value]) => value !== undefined);
+  const client = await session.connect();
+  const { value } = await client.call(event, session.eventOptions(Object.fromEntries(given)));
+  await print(`${session.json || !isRecord(value) ? JSON.stringify(value) : String(value['count'])}\n`);
+  if (dryRun === true && !session.json) note('dry run: nothing was deleted');
+  return undefined;
+}
