@@ -69,8 +69,8 @@ export function explainedText({ bucket, key, policy, writes, replaced, more }: E
   return `${lines.join('\n')}\n`;
 }
 
-const shownContent = ({ value, bytes }: Explained['writes'][number]): string =>
-  value ?? (bytes === undefined ? 'deleted' : `${bytes} bytes`);
+const shownContent = ({ value, bytes, ttlMs }: Explained['writes'][number]): string =>
+  value ?? (bytes !== undefined ? `${bytes} bytes` : ttlMs === 0 ? 'expired' : 'deleted');
 
 const subject = (member: string | undefined): string =>
   member === undefined ? '' : `${shownName(member)}: `;

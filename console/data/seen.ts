@@ -76,10 +76,10 @@ export async function wholeOf(
 }
 
 /** A value in a line or two. */
-export function glimpse({ value, bytes, omitted }: Held): string {
+export function glimpse({ value, bytes, omitted, ttlMs }: Held & Pick<Write, 'ttlMs'>): string {
   if (omitted !== undefined) return `(${size(omitted)})`;
   if (bytes !== undefined) return `(bytes, ${size(bytes)})`;
-  if (value === undefined) return '(deleted)';
+  if (value === undefined) return ttlMs === 0 ? '(expired)' : '(deleted)';
   return value.length > GLIMPSE ? `${value.slice(0, GLIMPSE)}…` : value;
 }
 

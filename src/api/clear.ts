@@ -32,7 +32,8 @@ export async function clearRange(
     const page = await service.scan(bucket, { ...rest, limit: KEYS_A_COMMIT, keysOnly: true });
     const ops = page.rows.map(({ key }) => ({ key, value: null }));
     if (dryRun) count += ops.length;
-    else if (ops.length > 0) count += (await service.write(bucket, ops)).filter(({ found }) => found).length;
+    // An empty write waits for the disk too: the keys may be absent because of deletes that are not flushed.
+    else count += (await service.write(bucket, ops)).filter(({ found }) => found).length;
     ({ after } = page);
     await nextTurn();
   } while (after !== undefined && signal?.aborted !== true);

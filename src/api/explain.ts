@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import type { OriginId, PeerId } from '../data/base/ids.js';
 import type { Cell } from '../data/cell.js';
 import type { Entry } from '../data/entry.js';
-import { type Clock, endOf } from '../data/mortal.js';
+import { type Clock, endOf, shownIn } from '../data/mortal.js';
 import { memberKey } from '../data/policies/set.js';
 import { stampMillis } from '../data/stamp.js';
 import type { Bucket } from '../replica/bucket.js';
@@ -71,11 +71,17 @@ export class Explainer {
 
   #standing(bucket: Bucket, cell: Cell, maxValueBytes?: number): StandingWrite[] {
     const policy = bucket.policy.name;
+    const visible = shownIn(cell, this.#now);
     return cell.map((entry) => {
-      const [omitted, expiresAt] = [omittedOf(policy, entry, maxValueBytes), endOf(entry)];
+      // The store keeps an expired value for a while, but no reader may get it.
+      const isVisible = visible.includes(entry);
+      const omitted = isVisible ? omittedOf(policy, entry, maxValueBytes) : undefined;
+      const expiresAt = endOf(entry);
       const tags = entry.meta?.tags?.length ?? 0;
       return {
-        ...(omitted === undefined ? { value: contentOf(policy, entry) } : { value: '', omitted }),
+        ...(omitted === undefined
+          ? { value: isVisible ? contentOf(policy, entry) : null }
+          : { value: '', omitted }),
         ...(expiresAt < Infinity && { expiresAt, ttlMs: Math.max(0, Math.ceil(expiresAt - this.#now())) }),
         ...(tags > 0 && { tags }),
         ...this.#write(bucket, entry, this.#history.arrivalOf(bucket.name, entry)),

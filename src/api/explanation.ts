@@ -40,7 +40,7 @@ export interface ExplainedArrival {
 
 /** A write that stands. */
 export interface StandingWrite extends ExplainedWrite {
-  /** JSON text, `null` of a delete; of a counter the total of its origin. */
+  /** JSON text; `null` for a delete or an expired value. For a counter, the total of its origin. */
   readonly value: string | null;
   /** The bytes of a value beyond `maxValueBytes`, which is empty then. */
   readonly omitted?: number;
@@ -48,9 +48,12 @@ export interface StandingWrite extends ExplainedWrite {
 
 /** A write that stood here and was replaced. */
 export interface ReplacedWrite extends ExplainedWrite {
-  /** The beginning of the JSON text, up to 200 bytes; `null` of a delete, empty when the text is no longer kept. */
+  /**
+   * The first 200 bytes of the JSON text; `null` for a delete. Empty when the peer no longer has the text.
+   * The peer erases the previews of a key when the key is deleted or gets a TTL.
+   */
   readonly preview: string | null;
-  /** Bytes of the whole text. */
+  /** Bytes of the whole text; 0 without a preview. */
   readonly bytes: number;
   /** Milliseconds since 1970. */
   readonly replacedAt: number;

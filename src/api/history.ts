@@ -3,9 +3,10 @@ import { StringDecoder } from 'node:string_decoder';
 import { copyOf } from '../data/base/bytes.js';
 import type { BucketName, OriginId } from '../data/base/ids.js';
 import { RecentMap } from '../data/base/recent-map.js';
-import { without } from '../data/cell.js';
+import { isLive, without } from '../data/cell.js';
 import type { Dot } from '../data/dot.js';
 import type { Entry } from '../data/entry.js';
+import { hasValue } from '../data/mortal.js';
 import type { Stamp } from '../data/stamp.js';
 import { FrameEntry } from '../wire/frame/frame.js';
 import type { Change, Source } from '../replica/step.js';
@@ -59,6 +60,9 @@ interface Replaced {
 
 type Shown = Pick<Loser, 'preview' | 'bytes'>;
 
+const ERASED: Shown = { preview: undefined, bytes: 0 };
+const TOMBSTONE: Shown = { preview: null, bytes: 0 };
+
 /**
  * How what stands came about, as far as this peer saw it since its start. It is told of each change; a write that was beaten
  * before it came never stood here and is not in it. Little is done with each change, as hardly any is ever asked about.
@@ -70,14 +74,22 @@ export class History {
   /** @param at milliseconds since 1970 */
   add({ bucket, entry, before, cell, from }: Change, at: number): void {
     this.#noteArrival(bucket, entry, at, from);
+    // A preview must not outlive a delete or a TTL. An empty cell means that one of the two was collected.
+    const isOverwrite = before.length > 0 && cell.length > 0 && before.every(isLive) && cell.every(isLive);
+    if (!isOverwrite) this.#erasePreviews(bucket, entry.key);
     if (before.length === 0) return;
     const gone = without(before, cell).slice(-MAX_LOSERS).reverse();
     if (gone.length === 0) return;
     let losers = this.#losers.get(bucket);
     if (!losers) this.#losers.set(bucket, (losers = new RecentMap(KEYS)));
     const key = copyOf(entry.key);
-    const replaced = gone.map((old) => remembered(old, key, at));
+    const replaced = gone.map((old) => (isOverwrite ? remembered(old, key, at) : omitValue(old, at)));
     losers.set(key, [...replaced, ...(losers.get(key) ?? [])].slice(0, MAX_LOSERS));
+  }
+
+  #erasePreviews(bucket: BucketName, key: string): void {
+    const losers = this.#losers.get(bucket)?.get(key);
+    if (losers) for (const loser of losers) if (loser.value?.preview !== null) loser.value = ERASED;
   }
 
   #noteArrival(bucket: BucketName, { origin, seq }: Entry, at: number, from: Source | undefined): void {
@@ -124,6 +136,11 @@ function remembered(old: Entry, key: string, at: number): Replaced {
   if (isLight) return { entry: old.under(key), value: undefined, at };
   const { origin, seq, stamp } = old;
   return { entry: { origin, seq, stamp }, value: shownOf(old), at };
+}
+
+function omitValue(old: Entry, at: number): Replaced {
+  const { origin, seq, stamp } = old;
+  return { entry: { origin, seq, stamp }, value: hasValue(old) ? ERASED : TOMBSTONE, at };
 }
 
 function shownOf(entry: Entry): Shown {

@@ -272,6 +272,8 @@ export class LocalData {
         const membersOf = (range: MemberRange): Page<string> => this.#reader.members(bucket, key, range);
         results.push(await deleteSet(membersOf, (members) => remove(key, members)));
       }
+      // A set may be empty because of removals that are not flushed. An empty write waits for them.
+      if (results.at(-1)?.found !== true) await this.loop.write(bucket.name, []);
       return results;
     });
   }

@@ -1,7 +1,7 @@
 import { RumeurError } from '../data/base/errors.js';
 import { isId, type PeerId } from '../data/base/ids.js';
 import { isSamePlace, parsePeerUrl } from '../data/base/url.js';
-import { dotFromText } from '../data/dot.js';
+import type { VersionVector } from '../data/version-vector.js';
 import type { Config } from '../peer/config/config.js';
 import type { Place } from '../peer/place.js';
 import { VERSION } from '../peer/version.js';
@@ -16,7 +16,8 @@ import { LedData } from './leader/led-data.js';
 import type { Lives } from './local-data.js';
 import { syncOf } from './peer-sync.js';
 import { placeOf, targetOf } from './peer-target.js';
-import type { Confirmation } from './quorum.js';
+import type { Confirmation, QuorumTarget } from './quorum.js';
+import { collectDots } from './quorum-dots.js';
 import { Readiness } from './readiness.js';
 import type { Held, PeerInfo, PeerService, Status, SyncCheck } from './service.js';
 import { countMatches } from './count-matches.js';
@@ -177,7 +178,9 @@ export class LocalService extends LedData implements PeerService {
     const { name: bucket } = this.bucketWith('lww', name, 'or delete by clear');
     const led = this.ledBuckets.get(name);
     const act = (): Promise<number> => this.#invalidations.invalidate(bucket, invalid, !led);
-    return led ? this.freshen(name).then(() => led.whenReady(act)) : act();
+    if (led) return this.freshen(name).then(() => led.whenReady(act));
+    // Values may be absent because of deletes that are not flushed. An empty write waits for them.
+    return act().then((count) => this.loop.write(bucket, []).then(() => count));
   }
 
   async countMatches(name: string, filter: Invalid): Promise<number> {
@@ -196,10 +199,21 @@ export class LocalService extends LedData implements PeerService {
     this.#snapshots.changed(change);
   }
 
-  async confirm(name: string, dot: string, wanted: Quorum, withinMs: number): Promise<Confirmation> {
-    const { name: bucket } = this.bucket(name);
-    const found = await this.loop.ask({ kind: 'confirm', bucket, dot: dotFromText(dot), wanted, withinMs });
-    return { ...found, holders: found.holders.map((peer) => this.surface.names.ofPeer(peer)) };
+  async confirm(name: string, target: QuorumTarget, wanted: Quorum, withinMs: number): Promise<Confirmation> {
+    const bucket = this.bucket(name);
+    const collect = (): Promise<VersionVector> => collectDots(this.surface.reader, bucket, target);
+    // A follower must first catch up with the state on which the leader found nothing to change.
+    const dots = await (target.keys.length === 0 ? collect() : this.whenReadable(bucket, collect));
+    const found = await this.loop.ask({ kind: 'confirm', bucket: bucket.name, dots, wanted, withinMs });
+    const confirmed = new Set(found.holders);
+    const missing = found.isReached
+      ? []
+      : this.replica.members.counted().filter(({ peer }) => !confirmed.has(peer));
+    return {
+      ...found,
+      holders: found.holders.map((peer) => this.surface.names.ofPeer(peer)),
+      missing: missing.map(({ peer: id, name: memberName }) => ({ id, name: memberName })),
+    };
   }
 
   publish(topic: string, message: string): void {

@@ -76,18 +76,19 @@ export class PeerData extends PeerReads {
       },
       firstWritten,
     );
-    return this.#confirmed(written, options);
+    return this.#confirmed(key, written, options);
   }
 
   /** Whoever does not wait for others pays nothing for those who do. */
   #confirmed<W extends Partial<Written>>(
+    key: string,
     written: Promise<W>,
     options: BucketOption & SafetyOptions,
   ): Promise<W> {
     if ((options as SafetyOptions | null)?.waitFor === undefined) return written;
     return written.then((one) =>
       this.#gate.attempt(options, () =>
-        withQuorum(this.#service, bucketOf(options, WRITE_OPTIONS), one, options),
+        withQuorum(this.#service, bucketOf(options, WRITE_OPTIONS), key, one, options),
       ),
     );
   }
@@ -108,7 +109,7 @@ export class PeerData extends PeerReads {
       const bucket = bucketOf(options, COUNT_OPTIONS);
       const results = await this.#service.write(bucket, withOnce(ops, options.once), options);
       const written = results.map(({ dot = '', stamp = '' }) => ({ dot, stamp }));
-      return allWithQuorum(this.#service, bucket, written, options);
+      return allWithQuorum(this.#service, bucket, ops, written, options);
     });
   }
 
@@ -127,7 +128,7 @@ export class PeerData extends PeerReads {
       });
       const bucket = bucketOf(options, COUNT_OPTIONS);
       const results = await this.#service.write(bucket, withOnce(ops, options.once), options);
-      return allWithQuorum(this.#service, bucket, results, options);
+      return allWithQuorum(this.#service, bucket, ops, results, options);
     });
   }
 
@@ -180,7 +181,7 @@ export class PeerData extends PeerReads {
       const [result = { found: false }] = await this.#service.write(bucket, [op], options);
       return result;
     });
-    return this.#confirmed(deleted, options);
+    return this.#confirmed(key, deleted, options);
   }
 
   /**
@@ -205,7 +206,7 @@ export class PeerData extends PeerReads {
       checkKey(key, this.#limits);
       return this.#service.increment(bucketOf(options, COUNT_OPTIONS), key, checkStep(by), options);
     });
-    return this.#confirmed(counted, options);
+    return this.#confirmed(key, counted, options);
   }
 
   /** Adds members, strings, 1,000 at most, to a set in a bucket with the policy `set` or `leader`; resolves with how many of them were new. Errors as `set`. */

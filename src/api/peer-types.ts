@@ -87,6 +87,7 @@ export interface SafetyOptions {
   /**
    * How many peers, this one included, are to have the write on their disks before it resolves; `majority` and `all` count peers that are away
    * too. It makes a write safe, and is no lock: others may write meanwhile. Else it fails with `QUORUM_NOT_REACHED`, and stands all the same.
+   * A delete that finds nothing waits for the entries that the key holds, or for the quorum to respond.
    * In a bucket with a leader the default is `majority`, of its voters; with `1` the leader's disk will do: such a write is read only when a majority has it, and may be lost.
    */
   readonly waitFor?: number | 'majority' | 'all' | undefined;

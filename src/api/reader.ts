@@ -104,8 +104,8 @@ export class Reader {
   }
 
   /** The cells of a set's members, dead ones too. */
-  memberCells(bucket: Bucket, key: string): Iterable<{ member: string; cell: Cell }> {
-    return this.#sets.memberCells(bucket, key);
+  memberCells(bucket: Bucket, key: string, after?: string): Iterable<{ member: string; cell: Cell }> {
+    return this.#sets.memberCells(bucket, key, after);
   }
 
   scan(bucket: Bucket, range: ScanRange): Soon<Page<Row>> {

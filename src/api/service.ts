@@ -11,7 +11,7 @@ import type { Explanation } from './explanation.js';
 import type { Health } from './health-report.js';
 import type { Led } from './leader/led.js';
 import type { SafetyOptions } from './peer-types.js';
-import type { Confirmation } from './quorum.js';
+import type { Confirmation, QuorumTarget } from './quorum.js';
 import type { Invalid } from './pattern.js';
 import type { Held, Reads, Siblings, Soon } from './reads.js';
 import type { ServiceLevels } from './service-levels.js';
@@ -302,8 +302,8 @@ export interface PeerService extends DataService {
   countMatches(bucket: string, filter: Invalid): Promise<number>;
   /** Everything as it is now, for as long as it is read. */
   snapshot(): Promise<Held>;
-  /** Waits until so many peers, this one included, have the write with this dot on their disks, or for so long. */
-  confirm(bucket: string, dot: string, wanted: Quorum, withinMs: number): Promise<Confirmation>;
+  /** Waits until `wanted` peers, this one included, have all of `target` on disk, or for `withinMs`. */
+  confirm(bucket: string, target: QuorumTarget, wanted: Quorum, withinMs: number): Promise<Confirmation>;
   /** Tells whoever listens now, at any peer: at most once, and nothing is kept. @param message as a value is stored */
   publish(topic: string, message: string): void;
   /** @param pattern `*` stands for any characters. @returns the way to stop it */

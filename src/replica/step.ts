@@ -1,9 +1,9 @@
 import type { RumeurError } from '../data/base/errors.js';
 import type { BucketName, LinkId, PeerId, SessionId } from '../data/base/ids.js';
 import type { Cell } from '../data/cell.js';
-import type { Dot } from '../data/dot.js';
 import type { Entry } from '../data/entry.js';
 import type { LocalOp } from '../data/op.js';
+import type { VersionVector } from '../data/version-vector.js';
 import type { Quorum } from '../data/quorum.js';
 import type { Batch } from './batch.js';
 import type { Comparison } from './report.js';
@@ -58,12 +58,15 @@ export type Input =
     }
   /** That was all. */
   | { readonly kind: 'restored' }
-  /** Waits until so many peers have this write on their disks, this one included, or time is up. */
+  /**
+   * Waits until `wanted` peers, this one included, have all of `dots` on disk, or until the timeout.
+   * With no dots, it waits until that many peers respond.
+   */
   | {
       readonly kind: 'confirm';
       readonly request: number;
       readonly bucket: BucketName;
-      readonly dot: Dot;
+      readonly dots: VersionVector;
       readonly wanted: Quorum;
       readonly withinMs: number;
     }

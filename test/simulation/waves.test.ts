@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
 import type { LinkId, SessionId } from '../../src/data/base/ids.js';
 import { highest } from '../../src/data/intervals.js';
+import { VersionVector } from '../../src/data/version-vector.js';
 import type { Outcome, Quorum } from '../../src/replica/step.js';
 import { encodeMessage } from '../../src/wire/codec.js';
 import type { Message } from '../../src/wire/messages.js';
@@ -100,7 +101,7 @@ describe('who has a write on the disk', () => {
       kind: 'confirm',
       request,
       bucket: BUCKET,
-      dot: { origin, seq },
+      dots: VersionVector.ofDots([{ origin, seq }]),
       wanted,
       withinMs,
     });
@@ -164,6 +165,44 @@ describe('who has a write on the disk', () => {
     expect(waits.filter(isReached)).toHaveLength(500);
     expect(asked() - before.asked).toBeLessThanOrEqual(5 * 4);
     expect(told() - before.told).toBeLessThanOrEqual(3 * 1_100);
+  });
+
+  test.each<Quorum>(['all', 3])('an evicted holder does not count towards %p', (wanted) => {
+    const [writer, holder, away] = open(5, 3) as [SimPeer, SimPeer, SimPeer];
+    away.crash();
+    const outcome = confirm(writer, wanted);
+    world.run(world.now + 1_500);
+    writer.ask({ kind: 'evict', target: holder.replica.peerId });
+    if (wanted !== 'all') away.start();
+    world.run(world.now + 4_000);
+    expect(outcome()).toMatchObject({ isReached: false, members: 2 });
+    expect(outcome()).not.toMatchObject({ holders: expect.arrayContaining([holder.replica.peerId]) });
+  });
+
+  function confirmDots(peer: SimPeer, dots: VersionVector, wanted: Quorum): Outcome | undefined {
+    const request = ++requests;
+    peer.take({ kind: 'confirm', request, bucket: BUCKET, dots, wanted, withinMs: 3_000 });
+    world.run(world.now + 4_000, () => outcomes.has(request));
+    return outcomes.get(request);
+  }
+
+  test('a request without dots needs new responses from the quorum', () => {
+    const [asker, ...others] = open(5, 3) as [SimPeer, SimPeer, SimPeer];
+    expect(confirmDots(asker, new VersionVector(), 'all')).toMatchObject({ isReached: true });
+    for (const peer of others) peer.crash();
+    expect(confirmDots(asker, new VersionVector(), 'majority')).toMatchObject({ isReached: false });
+  });
+
+  test('a holder must have the dots of every origin', () => {
+    const [asker, writer, away] = open(5, 3) as [SimPeer, SimPeer, SimPeer];
+    writer.set('early', 'v');
+    world.run(world.now + 1_000);
+    expect(confirmDots(asker, asker.bucket.vector.clone(), 'all')).toMatchObject({ isReached: true });
+    away.crash();
+    asker.set('late', 'v');
+    world.run(world.now + 100);
+    expect(confirmDots(asker, asker.bucket.vector.clone(), 'all')).toMatchObject({ isReached: false });
+    expect(confirmDots(asker, asker.bucket.vector.clone(), 2)).toMatchObject({ isReached: true });
   });
 
   test('where nobody has a disk, none of them is not all', () => {

@@ -93,7 +93,7 @@ export class FakeService implements PeerService {
   }
 
   confirm(): Promise<Confirmation> {
-    return Promise.resolve({ isReached: false, holders: [], members: 1 });
+    return Promise.resolve({ isReached: false, holders: [], members: 1, missing: [] });
   }
 
   publish(): void {

@@ -56,7 +56,9 @@ const tooManyBytes = (): RumeurError =>
 export const set: Handler = async (caller, [key, value], options) => {
   const op = { ...toOp(key, value, options, caller.limits), ...termsIn(options) };
   const { dot, stamp } = await writeOne(caller, options, op);
-  return { value: await withQuorum(caller.service, bucketOf(options), { dot, stamp } as Written, options) };
+  return {
+    value: await withQuorum(caller.service, bucketOf(options), op.key, { dot, stamp } as Written, options),
+  };
 };
 
 export const touch: Handler = async (caller, [key], options) => {
@@ -68,7 +70,7 @@ export const remove: Handler = async (caller, [key], options) => {
   checkKey(key);
   const op = { key, value: null, ...termsIn(options) };
   const deleted = await writeOne(caller, options, op);
-  return { value: await withQuorum(caller.service, bucketOf(options), deleted, options) };
+  return { value: await withQuorum(caller.service, bucketOf(options), key, deleted, options) };
 };
 
 export const setMany: Handler = (caller, [rows], options) =>
@@ -92,10 +94,9 @@ export const write: Handler = (caller, [changes], options) =>
 async function writeAll(caller: Caller, options: Options, ops: readonly WriteOp[]): Promise<Reply> {
   // The bucket is looked up even when there is nothing to write to it.
   if (ops.length === 0) await caller.service.scan(bucketOf(options), { limit: 1, keysOnly: true });
-  else {
-    const results = await caller.write(bucketOf(options), withOnce(ops, options.once), options);
-    await allWithQuorum(caller.service, bucketOf(options), results, options);
-  }
+  const results =
+    ops.length === 0 ? [] : await caller.write(bucketOf(options), withOnce(ops, options.once), options);
+  await allWithQuorum(caller.service, bucketOf(options), ops, results, options);
   return { value: { count: ops.length } };
 }
 

@@ -17,7 +17,7 @@ async function count(caller: Caller, key: unknown, by: number, options: Options)
   checkKey(key, caller.limits);
   const [{ service }, bucket] = [caller, bucketOf(options)];
   const counted = await caller.underWay(key.length, () => service.increment(bucket, key, by, options));
-  return { value: await withQuorum(service, bucket, counted, options) };
+  return { value: await withQuorum(service, bucket, key, counted, options) };
 }
 
 export const add: Handler = async (caller, [key, given], options) => {

@@ -1,4 +1,12 @@
+import type { PeerId } from '../../data/base/ids.js';
+import { isEvicted } from '../../wire/members.js';
 import type { Core } from '../core.js';
+
+/** Returns whether a peer counts towards a write quorum: it is this peer, or a member that is not evicted. */
+export function isCounted({ self, members }: Core, peer: PeerId): boolean {
+  const record = members.get(peer);
+  return peer === self.peer || (record !== undefined && !isEvicted(record));
+}
 
 /** How many peers there are of whom a majority, or all, may be wanted: the members, linked or not, and those that were named and never met, as they may be some. */
 export function electorate({ self, members, addresses, links, options }: Core): number {

@@ -1,11 +1,13 @@
+import { getOrMake } from '../../data/base/get-or-make.js';
 import type { BucketName, OriginId, PeerId } from '../../data/base/ids.js';
-import { has, type Intervals, NO_INTERVALS, union } from '../../data/intervals.js';
+import { type Intervals, NO_INTERVALS, subtract, union } from '../../data/intervals.js';
+import { MAX_BUCKETS } from '../../wire/limits.js';
 import type { Ask, Holds } from '../../wire/messages.js';
 import type { Core } from '../core.js';
 import type { Handlers, Inputs, Part } from '../part.js';
 import type { Input } from '../step.js';
 import type { Turn } from '../turn.js';
-import { electorate } from './electorate.js';
+import { electorate, isCounted } from './electorate.js';
 import type { Waves } from './waves.js';
 import { Witness } from './witness.js';
 
@@ -21,6 +23,8 @@ interface Open {
   readonly request: Request;
   readonly until: number;
   readonly holders: Set<PeerId>;
+  /** One row for each origin of the requested dots. */
+  readonly rows: Row[];
 }
 
 /** Writes of one origin in one bucket, from one on: who has which of them on its disk. */
@@ -34,6 +38,13 @@ interface Row {
 
 const nameOf = (bucket: BucketName, origin: OriginId): string => `${bucket} ${origin}`;
 
+const getFirstSeq = ({ request }: Open, origin: OriginId): number => request.dots.get(origin)[0] ?? 1;
+
+const hasAll = (peer: PeerId, { request, rows }: Open): boolean =>
+  rows.every(
+    ({ origin, held }) => subtract(request.dots.get(origin), held.get(peer) ?? NO_INTERVALS).length === 0,
+  );
+
 /**
  * Finds out which peers have a write on their disk. Everybody is asked once a second, while somebody waits, to tell us which of our writes are
  * there, and tells it as they get there: so one question serves all who wait.
@@ -44,6 +55,8 @@ export class Quorums implements Part {
   readonly #waves: Waves;
   readonly #witness: Witness;
   readonly #rows = new Map<string, Row>();
+  /** Requests without dots. Any later response for their bucket counts. */
+  readonly #probes = new Set<Open>();
   /** When everybody is asked again, and when the first one stops waiting. */
   #askAt = Infinity;
   #endsAt = Infinity;
@@ -69,53 +82,80 @@ export class Quorums implements Part {
   }
 
   #open(turn: Turn, request: Request): void {
-    const { bucket, dot, withinMs } = request;
-    const name = nameOf(bucket, dot.origin);
-    let row = this.#rows.get(name);
-    if (!row || dot.seq < row.from) {
-      row = { bucket, origin: dot.origin, from: dot.seq, held: new Map(), open: row?.open ?? new Set() };
-      this.#rows.set(name, row);
+    const { bucket, dots, withinMs } = request;
+    const open: Open = { request, until: turn.now + withinMs, holders: new Set(), rows: [] };
+    for (const [origin] of dots.entries()) this.#join(turn, open, bucket, origin);
+    if (dots.size === 0) {
+      this.#join(turn, open, bucket, this.#core.origin);
+      this.#probes.add(open);
+      this.#askAt = turn.now;
+    } else {
+      for (const peer of open.rows[0]?.held.keys() ?? []) if (hasAll(peer, open)) open.holders.add(peer);
+    }
+    this.#endsAt = Math.min(this.#endsAt, open.until);
+    this.#closeReached(turn, [open]);
+  }
+
+  #join(turn: Turn, open: Open, bucket: BucketName, origin: OriginId): void {
+    const row = getOrMake(this.#rows, nameOf(bucket, origin), (): Row => ({
+      bucket,
+      origin,
+      from: Infinity,
+      held: new Map(),
+      open: new Set(),
+    }));
+    const from = getFirstSeq(open, origin);
+    if (from < row.from) {
+      row.from = from;
+      row.held.clear();
       this.#askAt = turn.now;
     }
-    const holders = [...row.held].flatMap(([peer, held]) => (has(held, dot.seq) ? [peer] : []));
-    const open = { request, until: turn.now + withinMs, holders: new Set(holders) };
     row.open.add(open);
-    this.#endsAt = Math.min(this.#endsAt, open.until);
-    this.#closeReached(turn, row, [open]);
+    open.rows.push(row);
   }
 
   /** Somebody has writes on its disk: ours, or those of a peer for whom it came this way. */
   #told(turn: Turn, message: Holds): void {
     const { to, peer, buckets } = message;
-    const { self, members } = this.#core;
-    if (to !== self.session) return this.#waves.sendBack(turn, to, message);
+    if (to !== this.#core.self.session) return this.#waves.sendBack(turn, to, message);
     // Whoever is no member, or not yet, could be anybody.
-    if (peer !== self.peer && members.get(peer) === undefined) return;
-    for (const [bucket, vector] of buckets)
+    if (!isCounted(this.#core, peer)) return;
+    for (const [bucket, vector] of buckets) {
+      const confirmed = [...this.#probes].filter(({ request }) => request.bucket === bucket);
       for (const [origin, held] of vector.entries()) {
         const row = this.#rows.get(nameOf(bucket, origin));
         if (!row) continue;
         row.held.set(peer, union(row.held.get(peer) ?? NO_INTERVALS, held));
-        const come = [...row.open].filter(({ request }) => has(held, request.dot.seq));
-        for (const { holders } of come) holders.add(peer);
-        this.#closeReached(turn, row, come);
+        for (const open of row.open) if (!this.#probes.has(open) && hasAll(peer, open)) confirmed.push(open);
       }
+      for (const { holders } of confirmed) holders.add(peer);
+      this.#closeReached(turn, confirmed);
+    }
   }
 
-  #closeReached(turn: Turn, row: Row, open: readonly Open[]): void {
+  #closeReached(turn: Turn, open: readonly Open[]): void {
     if (open.length === 0) return;
     const members = electorate(this.#core);
     const least = { majority: Math.floor(members / 2) + 1, all: Math.max(1, members) };
     for (const one of open) {
       const { wanted } = one.request;
-      if (one.holders.size >= (typeof wanted === 'number' ? wanted : least[wanted]))
-        this.#close(turn, row, one, members, true);
+      const needed = typeof wanted === 'number' ? wanted : least[wanted];
+      if (one.holders.size >= needed && this.#listHolders(one).length >= needed)
+        this.#close(turn, one, members, true);
     }
   }
 
-  #close(turn: Turn, row: Row, open: Open, members: number, isReached: boolean): void {
-    row.open.delete(open);
-    const holders = [...open.holders];
+  /** A peer that was evicted after it responded no longer counts, neither as a member nor as a holder. */
+  #listHolders({ holders }: Open): PeerId[] {
+    return [...holders].filter((peer) => isCounted(this.#core, peer));
+  }
+
+  #close(turn: Turn, open: Open, members: number, isReached: boolean): void {
+    // One response can complete a request through several rows.
+    if (open.rows.length === 0) return;
+    for (const row of open.rows.splice(0)) row.open.delete(open);
+    this.#probes.delete(open);
+    const holders = this.#listHolders(open);
     turn.reply(open.request.request, { kind: 'confirmed', isReached, holders, members });
   }
 
@@ -132,7 +172,7 @@ export class Quorums implements Part {
     this.#endsAt = Infinity;
     for (const row of this.#rows.values())
       for (const open of row.open)
-        if (open.until <= turn.now) this.#close(turn, row, open, electorate(this.#core), false);
+        if (open.until <= turn.now) this.#close(turn, open, electorate(this.#core), false);
         else this.#endsAt = Math.min(this.#endsAt, open.until);
   }
 
@@ -141,11 +181,16 @@ export class Quorums implements Part {
     for (const [name, row] of this.#rows) {
       if (row.open.size === 0) this.#rows.delete(name);
       row.from = Infinity;
-      for (const { request } of row.open) row.from = Math.min(row.from, request.dot.seq);
+      for (const open of row.open) row.from = Math.min(row.from, getFirstSeq(open, row.origin));
     }
     this.#askAt = this.#rows.size === 0 ? Infinity : turn.now + AGAIN_MS;
     if (this.#rows.size === 0) return;
-    const writes = [...this.#rows.values()].map(({ bucket, origin, from }) => ({ bucket, origin, from }));
+    // One message has a limited number of rows. Moving them to the end gives the others the next turn.
+    const writes = [...this.#rows].slice(0, MAX_BUCKETS).map(([name, row]) => {
+      this.#rows.delete(name);
+      this.#rows.set(name, row);
+      return { bucket: row.bucket, origin: row.origin, from: row.from };
+    });
     const ask: Ask = { type: 'ask', ...this.#waves.next(), writes, patienceMs: PATIENCE_MS };
     this.#witness.asked(turn, ask);
     this.#waves.spread(turn, ask);

@@ -15,8 +15,8 @@ const ANSWERS_PER_MS = 2;
 /** Writes of one origin, from one on. */
 interface Row {
   readonly about: Ask['writes'][number];
-  /** All that was covered when it was last looked at. */
-  seen: Intervals;
+  /** All that was covered when it was last looked at; `undefined` until the first response. */
+  seen: Intervals | undefined;
   told: Intervals;
 }
 
@@ -55,7 +55,7 @@ export class Witness {
     this.#forget(sender);
     const rows = writes
       .filter(({ bucket }) => this.#core.buckets.has(bucket))
-      .map((about) => ({ about, seen: NO_INTERVALS, told: NO_INTERVALS }));
+      .map((about) => ({ about, seen: undefined, told: NO_INTERVALS }));
     if (this.#asked + 1 + rows.length > MOST_ASKED) return;
     this.#asked += 1 + rows.length;
     const until = now + Math.min(patienceMs, LONGEST_MS);
@@ -88,9 +88,11 @@ export class Witness {
     for (const row of asker.rows) {
       const covered = this.#covered(row);
       if (covered === row.seen) continue;
+      // The first response is sent even if it is empty: a write that changed nothing waits for it.
+      const isFirst = row.seen === undefined;
       row.seen = covered;
       const kept = subtract(atLeast(covered, row.about.from), row.told);
-      if (kept.length > 0) found.push({ to, row, kept });
+      if (isFirst || kept.length > 0) found.push({ to, row, kept });
     }
     const isFar = this.#core.isCrowded && to !== this.#core.self.session;
     if (found.length > before && isFar)
@@ -110,7 +112,7 @@ export class Witness {
     const isSound = flushed.uncoverings === this.#core.counters.uncoverings;
     for (const { to, row, kept } of flushed.found) {
       if (!isSound) {
-        row.seen = NO_INTERVALS;
+        row.seen = undefined;
         continue;
       }
       row.told = union(row.told, kept);

@@ -102,12 +102,19 @@ describe('the history', () => {
     const [history, change] = [new History(), changes()];
     const large = write(1, `"${'x'.repeat(5000)}"`);
     history.add(change(large), 1);
-    history.add(change(write(2, null)), 2);
-    history.add(change(write(3)), 3);
-    const [deleted, cut] = history.losersOf(BUCKET, 'k');
-    expect(deleted).toMatchObject({ preview: null, bytes: 0 });
-    expect(cut).toMatchObject({ bytes: 5002 });
-    expect(cut?.preview).toBe(`"${'x'.repeat(199)}`);
+    history.add(change(write(2)), 2);
+    expect(history.losersOf(BUCKET, 'k')).toMatchObject([{ preview: `"${'x'.repeat(199)}`, bytes: 5002 }]);
+    history.add(change(write(3, null)), 3);
+    history.add(change(write(4)), 4);
+    expect(history.losersOf(BUCKET, 'k')[0]).toMatchObject({ preview: null, bytes: 0 });
+  });
+
+  test('erases the previews of a key that was removed from the store without a change', () => {
+    const [history, change] = [new History(), changes()];
+    history.add(change(write(1)), 1);
+    history.add(change(write(2)), 2);
+    history.add({ ...change(write(3)), before: [] }, 3);
+    expect(history.losersOf(BUCKET, 'k')).toMatchObject([{ seq: 1, preview: undefined, bytes: 0 }]);
   });
 
   test('of many that are replaced at once it names the greatest', () => {
