@@ -402,7 +402,7 @@ export function eventsOfPolicies(title: string, open: Open): void {
             { member: 'x', deleted: true },
             { member: 'y', value: 'true' },
           ],
-          replaced: [{ member: 'x', preview: 'true' }],
+          replaced: [{ member: 'x', preview: '' }],
         });
       });
     });

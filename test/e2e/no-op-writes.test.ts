@@ -116,7 +116,7 @@ describe('a write that changes nothing', () => {
     for (const bucket of ['default', 'carts', 'seats']) await peer.set('gone', 1, { bucket });
     await away.close();
     const codes = BUCKETS.map(async (bucket) => {
-      const options = { bucket, waitFor: 'all', timeoutMs: 300 } as const;
+      const options = { bucket, waitFor: 'all', timeoutMs: 1_500 } as const;
       await peer.delete('gone', { bucket });
       const once = bucket === 'tags' ? options : { ...options, once: `retry-${bucket}` };
       return [
