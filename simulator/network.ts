@@ -2,6 +2,8 @@ import type { LinkId } from '../src/data/base/ids.js';
 import type { Random } from '../src/data/base/random.js';
 import { pairs } from '../src/data/intervals.js';
 import { decodeMessage } from '../src/wire/codec.js';
+import { entriesIn } from '../src/wire/frame/group.js';
+import { listFrames } from '../src/wire/push.js';
 import { FRAME_KIND } from '../src/wire/frame/layout.js';
 import type { Message } from '../src/wire/messages.js';
 import { type End, Links, type SimLink } from './links.js';
@@ -151,7 +153,7 @@ export class Network {
     if (!observer.pushedTwice) return;
     const message = decodeMessage(bytes);
     if (message.type !== 'push') return;
-    for (const { origin, seq } of message.frame.entries) {
+    for (const { origin, seq } of entriesIn(listFrames(message))) {
       const dot = `${message.frame.bucket} ${origin}.${seq}`;
       const asked = to.askedFor.get(dot) ?? 0;
       if (to.pushed.has(dot)) {

@@ -98,7 +98,7 @@ export class SimPeer {
       words,
     );
     this.sabotage.replica?.(this.replica);
-    this.#salvaged = this.store.salvage()?.found();
+    this.#salvaged = this.store.salvage()?.found(this.replica.core.buckets);
     this.running = true;
     this.life++;
     this.inspect(() => this.#world.observer.started?.(this));

@@ -30,6 +30,7 @@ const OF_ONE_ENTRY: ReadonlySet<ErrorCode> = new Set([
   'KEY_TOO_LONG',
   'VALUE_INVALID',
   'VALUE_TOO_LARGE',
+  'BATCH_TOO_LARGE',
   'EXISTS',
   'POLICY',
 ]);

@@ -1,6 +1,7 @@
 import type { Dot } from '../../src/data/dot.js';
 import { dotToText } from '../../src/data/dot.js';
 import { decodeMessage } from '../../src/wire/codec.js';
+import { listFrames } from '../../src/wire/push.js';
 import { entriesIn } from '../../src/wire/frame/group.js';
 import type { SimPeer } from '../sim-peer.js';
 import type { Observer, World } from '../world.js';
@@ -66,7 +67,7 @@ export class Trace {
   #open(bytes: Uint8Array): Load {
     const message = decodeMessage(bytes);
     if (message.type !== 'push' && message.type !== 'chunk') return NOTHING;
-    const dots = entriesIn(message.type === 'push' ? [message.frame] : message.frames);
+    const dots = entriesIn(message.type === 'push' ? listFrames(message) : message.frames);
     const writes = dots.map((dot) => this.#writes.get(dotToText(dot))).filter((write) => write !== undefined);
     return { size: dots.length, writes };
   }

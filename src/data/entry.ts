@@ -1,3 +1,4 @@
+import type { BatchRange } from './atomic-batch.js';
 import { checkOf } from './check.js';
 import type { Dot } from './dot.js';
 import type { EntryMeta } from './meta.js';
@@ -18,6 +19,8 @@ export interface Entry extends Dot {
   readonly context?: VersionVector | undefined;
   /** The TTL, tags and other metadata of the write. */
   readonly meta?: EntryMeta | undefined;
+  /** The atomic batch that the write belongs to. It is not part of `check`. */
+  readonly batch?: BatchRange | undefined;
   /** See `checkOf`: tells two contents of one dot from each other, and a tombstone from a value. */
   readonly check: number;
 }
@@ -25,8 +28,9 @@ export interface Entry extends Dot {
 /** What a write says, as it comes from its writer. */
 export type Write = Omit<Entry, 'check'>;
 
-export function sealEntry({ key, origin, seq, stamp, value, context, meta }: Write): Entry {
+export function sealEntry({ key, origin, seq, stamp, value, context, meta, batch }: Write): Entry {
   const check = checkOf(value, context, meta);
+  if (batch !== undefined) return { key, origin, seq, stamp, value, context, meta, batch, check };
   if (meta !== undefined) return { key, origin, seq, stamp, value, context, meta, check };
   if (context === undefined) return { key, origin, seq, stamp, value, check };
   return { key, origin, seq, stamp, value, context, check };

@@ -1,3 +1,4 @@
+import type { Core } from '../replica/core.js';
 import type { Salvaged } from '../store/log/salvage.js';
 import type { Store } from '../store/store.js';
 import type { PutBack } from './disk-notes.js';
@@ -7,11 +8,15 @@ import type { Loop } from './loop.js';
  * After damage: hands to the replica what the former life of the store held, which puts back what nobody else has.
  * @returns `undefined` when there is none. @throws when this life ends too: the next one goes on with it
  */
-export async function putBack(store: Store, loop: Loop): Promise<PutBack | undefined> {
+export async function putBack(
+  store: Store,
+  loop: Loop,
+  buckets?: Core['buckets'],
+): Promise<PutBack | undefined> {
   const salvage = await store.salvage();
   if (!salvage) return undefined;
   let restored = 0;
-  for (const part of salvage.found()) restored += await restore(store, loop, part);
+  for (const part of salvage.found(buckets)) restored += await restore(store, loop, part);
   store.forgetSalvage();
   loop.enqueue({ kind: 'restored' });
   await store.flushed();

@@ -59,7 +59,7 @@ export class Session implements Life {
 
   async #putBack(tell: SessionOptions['onPutBack']): Promise<void> {
     try {
-      const done = await putBack(this.#storage, this.loop);
+      const done = await putBack(this.#storage, this.loop, this.replica.core.buckets);
       if (done) tell(done);
     } catch (error) {
       // When this life is over the next one goes on with it.

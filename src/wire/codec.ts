@@ -6,10 +6,11 @@ import { FRAME_KIND, HOPS_AT } from './frame/layout.js';
 import { MAX_HOPS, MAX_MESSAGE_BYTES } from './limits.js';
 import { MalformedMessage } from './malformed.js';
 import { type Message, type Packed, TABLE } from './messages.js';
+import { decodePush, encodePush, listFrames } from './push.js';
 
 /** A message is one MessagePack array: its type's number, then its fields in order. See docs/PROTOCOL.md. */
 export function encodeMessage(message: Message): Uint8Array {
-  if (message.type === 'push') return message.frame.after(message.hops);
+  if (message.type === 'push') return encodePush(listFrames(message), message.hops);
   const [number, fields] = TABLE[message.type];
   return pack(fields as Field<Packed>, message, number);
 }
@@ -28,7 +29,7 @@ export function decodeMessage(
   if (bytes[0] === FRAME_KIND) {
     const hops = bytes[HOPS_AT] ?? 0;
     if (hops > MAX_HOPS) throw new MalformedMessage('a push of too many hops');
-    return { type: 'push', hops, frame: open(bytes) };
+    return decodePush(bytes, hops, open);
   }
   const places = unpackList(bytes);
   const number = uint.read(places);

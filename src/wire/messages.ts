@@ -234,6 +234,8 @@ export interface Push {
   readonly hops: number;
   /** What it holds is looked at with `examine` when something in it is news. */
   readonly frame: Frame;
+  /** The frames that follow `frame`, if an atomic batch spans several. */
+  readonly moreFrames?: readonly Frame[];
 }
 
 export type Message = Packed | Push;

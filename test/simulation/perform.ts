@@ -5,7 +5,7 @@ import { memberKey } from '../../src/data/policies/set.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import type { SimPeerOptions } from '../../simulator/sim-peer-options.js';
 import { urlOf, type World } from '../../simulator/world.js';
-import type { Action, NetworkFault, PeerFault, PlannedPeer, Setup, Write } from './plan/plan.js';
+import type { Action, BatchWrite, NetworkFault, PeerFault, PlannedPeer, Setup, Write } from './plan/plan.js';
 
 /** Carries out planned actions in a world. What cannot be done any more, as a plan was reduced, is left out. */
 export class Performer {
@@ -32,7 +32,7 @@ export class Performer {
     this.#world.addPeer(optionsOf({ ...as, friends }, this.#setup));
   }
 
-  #write(action: { peer: number; bucket: string } & Write): boolean {
+  #write(action: { peer: number; bucket: string } & (Write | BatchWrite)): boolean {
     const peer = this.#world.peers[action.peer];
     const name = action.bucket as BucketName;
     if (!peer?.running) return false;
@@ -41,6 +41,12 @@ export class Performer {
         this.#contexts.set(slotOf(name, action), buildReadContext(peer.view.get(name, action.key)));
       });
       return true;
+    }
+    if (action.do === 'batch') {
+      const { isAwake } = peer;
+      const ops = action.writes.flatMap((write) => this.#opOf(write, name) ?? []);
+      peer.take({ kind: 'writes', writes: [{ bucket: name, ops }] });
+      return isAwake;
     }
     const op = this.#opOf(action, name);
     // What waits for a process that is stopped may never be taken.

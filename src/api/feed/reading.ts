@@ -10,6 +10,7 @@ import { claimsOf } from '../../replica/deltas/claims.js';
 import { scan } from '../../replica/deltas/scan.js';
 import type { Forgotten } from '../../replica/forgotten.js';
 import type { View } from '../../replica/view.js';
+import { BatchCutter } from '../../wire/batch-size.js';
 import { rowChange } from '../row-change.js';
 import type { RowChange } from '../told.js';
 import type { Meanwhile } from './hearing.js';
@@ -51,6 +52,9 @@ export class Reading {
   /** Deletes whose tombstones were gone when it read last. */
   #heard: { readonly of: Forgotten; readonly count: number; readonly shed: number } | undefined;
 
+  /** Deletes whose tombstones are gone and that belong to a later page. */
+  #forgotten: readonly Entry[] = [];
+
   /** @param since `now`, `start` or a position. @throws `ARGUMENT_INVALID` */
   constructor({ name, vector, forgotten }: Bucket, prefix: string, since: string) {
     this.#subject = { bucket: name, prefix };
@@ -81,12 +85,14 @@ export class Reading {
     if (!this.#hasHeardAll(present)) throw positionGone('deletes of that time are forgotten');
     if (uncoverings !== (this.#uncoverings ??= uncoverings))
       throw positionGone('two peers have written under one name');
-    const gone = [...ended.filter((row) => this.#isNews(present, row)), ...this.#forgottenSince(present)];
-    const [rows, dots]: [RowChange[], Dot[]] = [[], []];
+    const expired = ended.filter((row) => this.#isNews(present, row));
+    const forgotten = this.#forgottenSince(present);
+    const [rows, dots]: [RowChange[], Entry[]] = [[], []];
+    const cutter = new BatchCutter();
     let left = MOST_CHARACTERS;
     let isLast = true;
     for (const entry of writes) {
-      if (dots.length === MOST_WRITES || left <= 0) {
+      if (cutter.endsBefore(dots.at(-1), entry, dots.length >= MOST_WRITES || left <= 0)) {
         isLast = false;
         break;
       }
@@ -97,10 +103,11 @@ export class Reading {
       left -= CHANGE_CHARACTERS + row.key.length + (row.value?.length ?? 0);
     }
     const told = VersionVector.ofDots(dots);
-    const claims = claimsOf(bucket, covered, told, isLast);
+    const claims = claimsOf(bucket, covered, dots, isLast);
     covered.merge(told);
     covered.merge(claims);
     if (isLast) this.#toldAllOf = bucket;
+    const gone = [...expired, ...this.#takeForgotten(present, forgotten, isLast ? undefined : dots.at(-1))];
     return { rows: [...gone, ...(bucket.policy.superseder === 'newer' ? rows.reverse() : rows)], isLast };
   }
 
@@ -122,15 +129,31 @@ export class Reading {
   }
 
   /** Deletes that it has not heard of, and of which nothing stands any more. */
-  #forgottenSince({ view, bucket, shed, now }: Present): RowChange[] {
-    const { name, policy, forgotten } = bucket;
+  #forgottenSince({ view, bucket, shed }: Present): Entry[] {
+    const { name, forgotten } = bucket;
     const { covered, former } = this.#at;
     const heard = this.#heard?.of === forgotten ? this.#heard.count : 0;
     this.#heard = { of: forgotten, count: forgotten.count, shed };
-    return forgotten.after(heard).flatMap((entry) => {
-      if (covered.covers(entry) || former.covers(entry) || view.get(name, entry.key).length > 0) return [];
-      return rowChange(policy.name, { bucket: name, entry, cell: [] }, now, this.#subject.prefix) ?? [];
-    });
+    return [...this.#forgotten, ...forgotten.after(heard)].filter(
+      (entry) => !covered.covers(entry) && !former.covers(entry) && view.get(name, entry.key).length === 0,
+    );
+  }
+
+  /**
+   * Returns the forgotten deletes that belong to this page, and keeps the others. A delete must be in the same
+   * page as the rest of its atomic batch.
+   * @param end the last write of the page in the order of the scan; `undefined` for the last page
+   */
+  #takeForgotten({ bucket, now }: Present, deletes: readonly Entry[], end: Entry | undefined): RowChange[] {
+    const isDue = (entry: Entry): boolean =>
+      end === undefined || this.#at.covered.covers(entry) || compareWrites(entry, end) > 0;
+    this.#forgotten = deletes.filter((entry) => !isDue(entry));
+    const { name, policy } = bucket;
+    return deletes
+      .filter(isDue)
+      .flatMap(
+        (entry) => rowChange(policy.name, { bucket: name, entry, cell: [] }, now, this.#subject.prefix) ?? [],
+      );
   }
 
   /** What a write has made of its key; `undefined` where that is nothing to this reader. */

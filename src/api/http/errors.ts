@@ -9,6 +9,7 @@ export const STATUSES: Readonly<Record<ErrorCode, number>> = {
   KEY_TOO_LONG: 400,
   VALUE_INVALID: 400,
   VALUE_TOO_LARGE: 413,
+  BATCH_TOO_LARGE: 413,
   NOT_FOUND: 404,
   EXISTS: 409,
   CHANGED: 412,

@@ -10,6 +10,7 @@ export const ERROR_CODES = [
   'KEY_TOO_LONG',
   'VALUE_INVALID',
   'VALUE_TOO_LARGE',
+  'BATCH_TOO_LARGE',
   'NOT_FOUND',
   'EXISTS',
   'CHANGED',

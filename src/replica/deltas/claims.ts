@@ -1,24 +1,30 @@
-import { atLeast, atMost, highest, subtract } from '../../data/intervals.js';
+import type { OriginId } from '../../data/base/ids.js';
+import type { Entry } from '../../data/entry.js';
+import { atLeast, atMost, subtract } from '../../data/intervals.js';
 import { VersionVector } from '../../data/version-vector.js';
 import type { Bucket } from '../bucket.js';
 
 /**
  * What whoever lacked all but `covered` covers besides what was sent. Rule 2: for each origin in the chunk, what we cover
  * from its lowest seq in the chunk upwards; where the older write supersedes, up to its highest (rule 5). Rule 3: when the
- * scan left nothing, all that we cover.
+ * scan left nothing, all that we cover. A claim extends over the whole of an atomic batch: the writes that
+ * supersede a part of it come before all of it in the scan.
+ * @param sent in the order of the scan
  */
 export function claimsOf(
   { vector, policy }: Bucket,
   covered: VersionVector,
-  sent: VersionVector,
+  sent: readonly Entry[],
   exhausted: boolean,
 ): VersionVector {
   if (exhausted) return vector.minus(covered);
   const claims = new VersionVector();
-  for (const [origin, set] of sent.entries()) {
+  const lastSent = new Map<OriginId, Entry>();
+  for (const entry of sent) lastSent.set(entry.origin, entry);
+  for (const [origin, { seq, batch }] of lastSent) {
     const held = vector.get(origin);
     const known =
-      policy.superseder === 'newer' ? atLeast(held, set[0] as number) : atMost(held, highest(set));
+      policy.superseder === 'newer' ? atLeast(held, batch?.first ?? seq) : atMost(held, batch?.last ?? seq);
     claims.addAll(origin, subtract(known, covered.get(origin)));
   }
   return claims;

@@ -1,3 +1,5 @@
+import { omitIncompleteBatches } from '../../data/atomic-batch.js';
+import { union } from '../../data/intervals.js';
 import { stampMillis } from '../../data/stamp.js';
 import type { Entry } from '../../data/entry.js';
 import { VersionVector } from '../../data/version-vector.js';
@@ -136,10 +138,17 @@ export class DeltaPull {
   #applyFrames(turn: Turn, pull: Pull, { frames }: Chunk, aside: VersionVector): VersionVector {
     const { vector } = pull.bucket;
     const dots = new VersionVector();
-    for (const frame of frames) {
-      const applied = frame.entries.filter(
-        (entry) => !vector.covers(entry) && this.#takeOne(turn, pull, entry, aside),
-      );
+    const accepted = frames.map(({ entries }) =>
+      entries.filter((entry) => !vector.covers(entry) && this.#accepts(turn, pull, entry, aside)),
+    );
+    // Without claims, a partly overwritten batch must wait: the overwriting write may be held back.
+    const offered = pull.exact ? VersionVector.ofDots(accepted.flat()) : undefined;
+    for (const [i, frame] of frames.entries()) {
+      const news = accepted[i] as Entry[];
+      const applied = offered
+        ? omitIncompleteBatches(news, (origin) => union(vector.get(origin), offered.get(origin)))
+        : news;
+      for (const entry of applied) take(this.#core, turn, pull.bucket, entry);
       if (applied.length === frame.count) turn.keep(frame);
       dots.merge(applied.length === frame.count ? dotsIn([frame]) : VersionVector.ofDots(applied));
       pull.entries += applied.length;
@@ -149,13 +158,10 @@ export class DeltaPull {
   }
 
   /** What is not taken may supersede what is claimed. @returns whether it is neither held back nor left aside */
-  #takeOne(turn: Turn, pull: Pull, entry: Entry, aside: VersionVector): boolean {
+  #accepts(turn: Turn, pull: Pull, entry: Entry, aside: VersionVector): boolean {
     if (aside.covers(entry)) leaveOut(pull, Infinity);
     else if (this.#core.clock.isBeyond(entry.stamp, turn.wall)) leaveOut(pull, stampMillis(entry.stamp));
-    else {
-      take(this.#core, turn, pull.bucket, entry);
-      return true;
-    }
+    else return true;
     return false;
   }
 

@@ -2,18 +2,21 @@ import { Heap } from '../../data/base/heap.js';
 import type { OriginId } from '../../data/base/ids.js';
 import { compareWrites, type Entry } from '../../data/entry.js';
 import { type Intervals, subtract } from '../../data/intervals.js';
+import type { Policy } from '../../data/policy.js';
 import type { VersionVector } from '../../data/version-vector.js';
 import type { Bucket } from '../bucket.js';
 import type { DotOrder, View } from '../view.js';
 
+type Scanned = Pick<Bucket, 'name' | 'vector'> & { readonly policy: Pick<Policy, 'superseder'> };
+
 /**
  * All standing dots of a bucket outside `covered`, and below `beyond` for the origins named there, superseders first:
  * greatest write first, or least first where the older write supersedes (rule 5). One cursor for each origin that has
- * any, merged by a heap. Exact, because stamps rise with seq within an origin.
+ * any, merged by a heap. Exact, because stamps never fall with seq within an origin.
  */
 export function* scan(
   view: View,
-  bucket: Bucket,
+  bucket: Scanned,
   covered: VersionVector,
   beyond: ReadonlyMap<OriginId, number>,
 ): Generator<Entry, void, undefined> {
@@ -44,7 +47,7 @@ const below = (set: Intervals, limit: number | undefined): Intervals =>
 
 function* rowsIn(
   view: View,
-  bucket: Bucket,
+  bucket: Scanned,
   origin: OriginId,
   gaps: Intervals,
   order: DotOrder,

@@ -2,6 +2,7 @@ import type { OriginId } from '../../data/base/ids.js';
 import type { Entry } from '../../data/entry.js';
 import { stampMillis } from '../../data/stamp.js';
 import { VersionVector } from '../../data/version-vector.js';
+import { BatchCutter } from '../../wire/batch-size.js';
 import { encodeMessage } from '../../wire/codec.js';
 import { roughSize } from '../../wire/rough-size.js';
 import { type Frame, FrameEntry } from '../../wire/frame/frame.js';
@@ -123,7 +124,7 @@ export class DeltaSource {
     const { entries, exhausted } = this.#scan(serving);
     const frames = framesOf(bucket.name, entries);
     const sent = dotsIn(frames);
-    const claims = serving.exact ? new VersionVector() : claimsOf(bucket, covered, sent, exhausted);
+    const claims = serving.exact ? new VersionVector() : claimsOf(bucket, covered, entries, exhausted);
     covered.merge(sent);
     covered.merge(claims);
     return {
@@ -139,13 +140,15 @@ export class DeltaSource {
     };
   }
 
-  /** The first standing entries that the requester lacks, superseders first, up to the chunk's size. */
+  /** The first standing entries that the requester lacks, superseders first, up to the chunk's size and the end of a batch. */
   #scan(serving: Serving): { entries: Entry[]; exhausted: boolean } {
     const { bucket, covered, beyond, request } = serving;
     const room = new ChunkRoom(this.#core.options.deltaChunkBytes);
+    const cutter = new BatchCutter();
     const entries: Entry[] = [];
     for (const entry of scan(this.#core.view, bucket, covered, beyond)) {
-      if (!room.has(entry) || entries.length === MAX_OPERATIONS) return { entries, exhausted: false };
+      if (cutter.endsBefore(entries.at(-1), entry, !room.has(entry)) || entries.length === MAX_OPERATIONS)
+        return { entries, exhausted: false };
       const millis = stampMillis(entry.stamp);
       if (millis > request.horizon) {
         beyond.set(entry.origin, Math.min(beyond.get(entry.origin) ?? Infinity, entry.seq));

@@ -50,8 +50,11 @@ export class Draft {
     if (bytes > MOST_TAIL_BYTES) throw tooLarge('transaction', bytes, MOST_TAIL_BYTES);
     this.bytes += bytes;
     this.last += entries.length;
+    // The feed needs the range: the stamp that ends a transaction is lost when that write is overwritten.
+    const batch = entries.length > 1 ? { first: this.last - entries.length + 1, last: this.last } : undefined;
     for (const one of entries) {
-      const entry = one.seq === this.last ? { ...one, stamp: stampOfWrite(one.seq, true) } : one;
+      const member = batch ? { ...one, batch } : one;
+      const entry = one.seq === this.last ? { ...member, stamp: stampOfWrite(one.seq, true) } : member;
       this.#undecided.set(entry.key, entry);
       this.#fresh.push(entry);
     }

@@ -4,11 +4,14 @@ import type { Entry } from '../../data/entry.js';
 import { atMost, type Intervals, pairs } from '../../data/intervals.js';
 import type { VersionVector } from '../../data/version-vector.js';
 import type { Broadcast } from './broadcast.js';
+import { BatchCutter } from '../../wire/batch-size.js';
 import { roughSize } from '../../wire/rough-size.js';
 import { Frame } from '../../wire/frame/frame.js';
+import { parts } from '../../wire/frame/group.js';
 import { MAX_EXACT_INTERVALS, TARGET_FRAME_BYTES } from '../../wire/limits.js';
 import { hasPushRoom, type Link } from '../../wire/link.js';
 import type { Graft, Prune } from '../../wire/messages.js';
+import { countWrites, encodePush, groupIntoPushes, listSeqs } from '../../wire/push.js';
 import type { Bucket } from '../bucket.js';
 import { bucketOn, type Core } from '../core.js';
 import { know } from '../known.js';
@@ -103,25 +106,27 @@ export class Answers {
     asked.removeAll(origin, [set[0] as number, upTo]);
     // Also of what stands no more: else it would be looked for again and again.
     this.#sent.add(link, bucket, origin, atMost(set, upTo));
-    if (entries.length === 0) return;
-    const frame = Frame.of(bucket.name, entries);
-    const { bytes, count } = frame;
-    turn.sendBytes(link, bytes);
-    know(link, bucket, origin, frame.seqs);
-    link.traffic.pushesSent += count;
-    this.#core.counters.pushesSent += count;
-    link.quotas.answers.spend(turn.now, bytes.length);
+    for (const frames of groupIntoPushes(Array.from(parts(entries), (part) => Frame.of(bucket.name, part)))) {
+      const [bytes, count] = [encodePush(frames, 0), countWrites(frames)];
+      turn.sendBytes(link, bytes);
+      know(link, bucket, origin, listSeqs(frames));
+      link.traffic.pushesSent += count;
+      this.#core.counters.pushesSent += count;
+      link.quotas.answers.spend(turn.now, bytes.length);
+    }
   }
 
-  /** What stands of these dots, rising by seq, as much as goes into one frame, and up to which seq. */
+  /** What stands of these dots, rising by seq, as much as goes into one frame or completes a batch, and up to which seq. */
   #read(bucket: Bucket, origin: OriginId, set: Intervals): { entries: Entry[]; upTo: number } {
     const { view } = this.#core;
     const entries: Entry[] = [];
+    const cutter = new BatchCutter();
     let size = 0;
     for (const [lo, hi] of pairs(set)) {
       for (const entry of view.dots(bucket.name, origin, lo, hi, 'rising')) {
         size += roughSize(entry);
-        if (entries.length > 0 && size > TARGET_FRAME_BYTES) return { entries, upTo: entry.seq - 1 };
+        const isFull = entries.length > 0 && size > TARGET_FRAME_BYTES;
+        if (cutter.endsBefore(entries.at(-1), entry, isFull)) return { entries, upTo: entry.seq - 1 };
         entries.push(entry);
       }
     }

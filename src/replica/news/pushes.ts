@@ -1,14 +1,24 @@
+import { omitIncompleteBatches } from '../../data/atomic-batch.js';
 import type { Entry } from '../../data/entry.js';
-import { equal, fromAscending, has, type Intervals, subtract } from '../../data/intervals.js';
+import { equal, fromAscending, has, type Intervals, subtract, union } from '../../data/intervals.js';
 import { VersionVector } from '../../data/version-vector.js';
 import type { Broadcast } from './broadcast.js';
 import { MalformedMessage } from '../../wire/malformed.js';
 import { checkStampsRise, examine } from '../../wire/frame/examine.js';
 import { Frame } from '../../wire/frame/frame.js';
-import { parts } from '../../wire/frame/group.js';
+import { entriesIn, parts } from '../../wire/frame/group.js';
 import { EAGER_VALUE_BYTES, MAX_HOPS } from '../../wire/limits.js';
 import { hasPushRoom, type Link } from '../../wire/link.js';
 import type { Push } from '../../wire/messages.js';
+import {
+  countBytes,
+  countWrites,
+  encodePush,
+  groupIntoPushes,
+  listFrames,
+  listSeqs,
+  type PushFrames,
+} from '../../wire/push.js';
 import type { Bucket } from '../bucket.js';
 import { checkCompact, isFragmented } from '../compactness.js';
 import { bucketOn, type Core } from '../core.js';
@@ -23,7 +33,7 @@ import type { Sent } from './sent.js';
 
 /** News on its way. */
 interface News {
-  readonly frame: Frame;
+  readonly frames: PushFrames;
   readonly seqs: Intervals;
   /** The links that it came over; 0 when nobody knows. */
   readonly hops: number;
@@ -48,13 +58,13 @@ export class Pushes {
 
   /** Sends our own new writes; `entries` ascend by seq. Each frame is encoded once: for the links and for the store. */
   publish(turn: Turn, bucket: Bucket, entries: readonly Entry[]): void {
-    for (const part of parts(entries)) this.publishFrame(turn, bucket, Frame.of(bucket.name, part, 1));
+    for (const frames of encodePushes(bucket, entries, 1))
+      this.#spread(turn, bucket, { frames, seqs: listSeqs(frames), hops: 0, from: undefined });
   }
 
   /** The same of writes that are a frame already. @param from the link to their writer, unless we are it */
   publishFrame(turn: Turn, bucket: Bucket, frame: Frame, from?: Link): void {
-    turn.keep(frame);
-    this.#spread(turn, bucket, { frame, seqs: frame.seqs, hops: from ? 1 : 0, from });
+    this.#spread(turn, bucket, { frames: [frame], seqs: frame.seqs, hops: from ? 1 : 0, from });
   }
 
   /**
@@ -65,47 +75,62 @@ export class Pushes {
     const { frame } = push;
     const bucket = bucketOn(this.#core, link, frame.bucket);
     if (!bucket || !link.hello) return;
-    const seqs = frame.seqs;
+    const frames = listFrames(push);
+    const seqs = listSeqs(frames);
+    const received = { frames, seqs, hops: push.hops, from: link };
     const news = subtract(seqs, bucket.vector.get(frame.origin));
-    if (news.length === 0) this.#duplicate(turn, link, bucket, push, seqs);
-    else if (this.#takeNews(turn, link, bucket, push, equal(news, seqs))) return;
-    if (spend(link.quotas.stale, turn.now, 1 + Math.floor(frame.length / 1024))) return;
+    if (news.length === 0) this.#duplicate(turn, link, bucket, received);
+    else if (this.#takeNews(turn, link, bucket, received, equal(news, seqs))) return;
+    if (spend(link.quotas.stale, turn.now, 1 + Math.floor(countBytes(frames) / 1024))) return;
     turn.suspect(link, 'endless pushes without news');
   }
 
   /** @returns whether there was any, be it that we have no room for it now */
-  #takeNews(turn: Turn, link: Link, bucket: Bucket, { frame, hops }: Push, isAllNew: boolean): boolean {
+  #takeNews(turn: Turn, link: Link, bucket: Bucket, received: News, isAllNew: boolean): boolean {
     const { clock } = this.#core;
+    const { frames, hops } = received;
+    const [frame] = frames;
     const { origin } = frame;
-    examine(frame);
-    checkStampsRise(frame);
-    const { entries } = frame;
-    const told = clock.isBeyond(frame.stamp(frame.count - 1), turn.wall)
+    for (const one of frames) {
+      examine(one);
+      checkStampsRise(one);
+    }
+    const entries = frames.length === 1 ? frame.entries : entriesIn(frames);
+    const told = frames.some((one) => clock.isBeyond(one.stamp(one.count - 1), turn.wall))
       ? entries.filter(({ stamp }) => !clock.isBeyond(stamp, turn.wall))
       : entries;
-    const fresh = isAllNew ? told : told.filter((entry) => !bucket.vector.covers(entry));
-    this.#count(link, entries.length, told.length - fresh.length);
+    const toldSeqs = told === entries ? received.seqs : seqsOf(told);
+    const uncovered = isAllNew ? told : told.filter((entry) => !bucket.vector.covers(entry));
+    this.#count(link, entries.length, told.length - uncovered.length);
+    // A leader decides a transaction frame by frame, and its readers wait for the end of the transaction.
+    const fresh =
+      bucket.policy.name === 'leader'
+        ? uncovered
+        : omitIncompleteBatches(uncovered, () => union(bucket.vector.get(origin), toldSeqs));
     if (bucket.policy.areTooMany?.(fresh) === true) throw new MalformedMessage('too many values of one key');
-    const seqs = fresh === entries ? frame.seqs : seqsOf(fresh);
+    const seqs = fresh === entries ? received.seqs : seqsOf(fresh);
     const news = new VersionVector([[origin, seqs]]);
     checkCompact(bucket.vector, news);
     if (leaveAside(turn, link, bucket, news).size > 0) return true;
     if (fresh.length > 0 && this.#wouldFragment(bucket, frame)) return true;
     // What is held back might be made up.
-    know(link, bucket, origin, told === entries ? frame.seqs : seqsOf(told));
+    know(link, bucket, origin, toldSeqs);
+    // The sender has overwritten a part of the batch. A delta brings the rest with the overwriting writes.
+    if (fresh !== uncovered) turn.tell({ kind: 'mayFetch' });
     if (fresh.length === 0) return false;
     for (const entry of fresh) take(this.#core, turn, bucket, entry);
     turn.cover(bucket, origin, seqs);
-    this.#arrived(turn, link, bucket, frame, hops);
-    const next = fresh === entries ? frame : Frame.of(bucket.name, fresh);
-    turn.keep(next);
-    this.#spread(turn, bucket, { frame: next, seqs, hops, from: link });
+    this.#arrived(turn, link, bucket, received);
+    if (fresh === entries) this.#spread(turn, bucket, received);
+    else
+      for (const next of encodePushes(bucket, fresh, 0))
+        this.#spread(turn, bucket, { frames: next, seqs: listSeqs(next), hops, from: link });
     return true;
   }
 
   /** Ways over which the same comes late are closed; what is announced stays announced. */
-  #duplicate(turn: Turn, link: Link, bucket: Bucket, { frame, hops }: Push, seqs: Intervals): void {
-    const { origin, count } = frame;
+  #duplicate(turn: Turn, link: Link, bucket: Bucket, { frames, seqs, hops }: News): void {
+    const [{ origin }, count] = [frames[0], countWrites(frames)];
     this.#count(link, count, count);
     know(link, bucket, origin, seqs);
     if (hops === 0) return this.#announcements.hadIt(turn, bucket, origin, seqs);
@@ -113,16 +138,17 @@ export class Pushes {
   }
 
   /** A push has brought news: its way is good. */
-  #arrived(turn: Turn, link: Link, bucket: Bucket, frame: Frame, hops: number): void {
+  #arrived(turn: Turn, link: Link, bucket: Bucket, { frames, seqs, hops }: News): void {
     const { counters } = this.#core;
-    counters.newsBytesReceived += frame.length;
+    const [{ origin }] = frames;
+    counters.newsBytesReceived += countBytes(frames);
     if (hops > 0) {
       counters.hopsCounted++;
       counters.hops += hops;
       counters.hopsMost = Math.max(counters.hopsMost, hops);
       // What was asked for says nothing about the way that writes take by themselves.
-      this.#broadcast.news(frame.origin, link.id);
-    } else this.#announcements.helped(turn, bucket, frame.origin, frame.seqs);
+      this.#broadcast.news(origin, link.id);
+    } else this.#announcements.helped(turn, bucket, origin, seqs);
     this.#grafts.pushed(link);
   }
 
@@ -138,11 +164,14 @@ export class Pushes {
     link.traffic.pushesReceived += operations;
   }
 
-  /** One frame to every link that broadcast names and that can take it; the others are told of it later. */
-  #spread(turn: Turn, bucket: Bucket, { frame, seqs, hops, from }: News): void {
-    const { origin, count } = frame;
-    if (frame.length > EAGER_VALUE_BYTES && count === 1)
-      return this.#announcements.offer(turn, bucket, origin, seqs);
+  /**
+   * Hands the frames to the store, and sends them as one push to every link that broadcast names and that has
+   * room. The other links get an announcement later.
+   */
+  #spread(turn: Turn, bucket: Bucket, { frames, seqs, hops, from }: News): void {
+    const [{ origin }, count] = [frames[0], countWrites(frames)];
+    for (const frame of frames) turn.keep(frame);
+    if (frames.some(isLargeValue)) return this.#announcements.offer(turn, bucket, origin, seqs);
     let bytes: Uint8Array | undefined;
     for (const id of this.#broadcast.targets(origin, from?.id, hops)) {
       const link = this.#core.links.get(id);
@@ -152,7 +181,7 @@ export class Pushes {
         link.flow.lagging = true;
         this.#core.counters.pushesDropped += count;
       } else {
-        bytes ??= frame.after(from && hops === 0 ? 0 : Math.min(hops + 1, MAX_HOPS));
+        bytes ??= encodePush(frames, from && hops === 0 ? 0 : Math.min(hops + 1, MAX_HOPS));
         turn.sendBytes(link, bytes);
         know(link, bucket, origin, seqs);
         this.#sent.add(link, bucket, origin, seqs);
@@ -162,6 +191,14 @@ export class Pushes {
     }
     this.#announcements.announce(turn, bucket, origin, seqs);
   }
+}
+
+const isLargeValue = ({ length, count }: Frame): boolean => length > EAGER_VALUE_BYTES && count === 1;
+
+function encodePushes({ name }: Bucket, entries: readonly Entry[], hops: number): PushFrames[] {
+  const frames: Frame[] = [];
+  for (const part of parts(entries)) frames.push(Frame.of(name, part, hops));
+  return groupIntoPushes(frames);
 }
 
 const seqsOf = (entries: readonly { seq: number }[]): Intervals =>

@@ -31,7 +31,9 @@ export function takeAnswer(
   const rivalled = new Set<ListedEntry>();
   const waiting = new Set<ListedEntry>();
   for (const { entry, items: against } of rivals) {
-    const hasCome = takeRival(core, turn, session, entry, against);
+    const hasCome = isOfMissingBatch(session.bucket, entry)
+      ? deferToDelta(session, entry)
+      : takeRival(core, turn, session, entry, against);
     for (const item of against) {
       rivalled.add(item);
       if (!hasCome) waiting.add(item);
@@ -50,6 +52,19 @@ export function takeAnswer(
   turn.raiseFloor(session.bucket, floorFor(floor, VersionVector.ofDots(dropped), vector));
   if (dropped.length > 0) turn.tell({ kind: 'shed', bucket: session.bucket, there: session.start });
   return answered;
+}
+
+/** An answer brings single entries, so it cannot bring an atomic batch. */
+const isOfMissingBatch = ({ vector, policy }: Bucket, entry: Entry): boolean =>
+  entry.batch !== undefined && policy.name !== 'leader' && !vector.covers(entry);
+
+/**
+ * Leaves a write of an atomic batch to the delta that follows the session.
+ * @returns whether the entries that it supersedes must go now. That is so if the other peer may drop the write
+ * without raising its floor, because the delta would then only claim it.
+ */
+function deferToDelta({ start }: Begun, entry: Entry): boolean {
+  return !isLive(entry) && start.floor.covers(entry);
 }
 
 /** @returns whether it was taken, be it that it came to stand or not */

@@ -1,3 +1,4 @@
+import { splitIntoBatches } from '../../data/atomic-batch.js';
 import { RumeurError, toRumeurError } from '../../data/base/errors.js';
 import type { OriginId } from '../../data/base/ids.js';
 import type { Cell } from '../../data/cell.js';
@@ -8,6 +9,8 @@ import { hasValue, shownIn } from '../../data/mortal.js';
 import type { LocalOp } from '../../data/op.js';
 import type { Content, WriterState } from '../../data/policy.js';
 import { type Stamp, stampAt } from '../../data/stamp.js';
+import { checkBatchSize } from '../../wire/batch-size.js';
+import type { Sized } from '../../wire/rough-size.js';
 import type { Answer } from '../answers.js';
 import type { Bucket } from '../bucket.js';
 import { isExhausted } from '../clock.js';
@@ -17,12 +20,16 @@ import { reportFailure } from '../parts.js';
 import type { LocalWrite, OpResult, Written } from '../step.js';
 import type { Turn } from '../turn.js';
 import { Once } from './once.js';
+import { findGreatestAbove, type OpenBatch } from './open-batch.js';
 
 /** What an op finds, and what it makes of it: `undefined` when there is nothing to write. */
 interface Prepared {
   readonly cell: Cell;
   readonly content: Content | undefined;
 }
+
+/** An entry that a batch is about to write. */
+type Planned = Sized & { readonly above: Stamp | undefined };
 
 /** New entries, by bucket. */
 type News = Map<Bucket, Entry[]>;
@@ -100,9 +107,10 @@ export class Writer {
     const { ops } = write;
     // Lists of their full length at once: one that grows takes room for many, and most writes have one op.
     const prepared = new Array<Prepared | undefined>(ops.length);
+    let batch: OpenBatch | undefined;
     try {
-      if (hasKeyTwice(ops)) this.#rehearseInOrder(turn, bucket, ops);
-      else for (let i = 0; i < ops.length; i++) prepared[i] = this.#rehearse(turn, bucket, ops[i] as LocalOp);
+      if (ops.length === 1) prepared[0] = this.#rehearse(turn, bucket, ops[0] as LocalOp);
+      else batch = this.#rehearseBatch(turn, bucket, ops, prepared);
     } catch (error) {
       return toRumeurError(error);
     }
@@ -113,7 +121,7 @@ export class Writer {
       const op = ops[i] as LocalOp;
       // Where one key has several ops, what the later ones meet is known when the earlier ones are written.
       const { cell, content } = prepared[i] ?? this.#prepare(turn, bucket, op);
-      const entry = content && this.#issue(turn, bucket, op.key, cell, content);
+      const entry = content && this.#issue(turn, bucket, op.key, cell, content, batch);
       if (entry) entries.push(entry);
       const found = this.#shownIn(turn, cell).length > 0;
       results[i] = entry ? { found, entry, cell: turn.get(bucket, op.key) } : { found, cell };
@@ -128,8 +136,36 @@ export class Writer {
     return prepared;
   }
 
+  /**
+   * Validates all ops of a batch and its size, and takes its stamp.
+   * @param prepared receives the result for each op, unless a key occurs twice
+   * @returns `undefined` if the ops make fewer than two entries
+   * @throws RumeurError
+   */
+  #rehearseBatch(
+    turn: Turn,
+    bucket: Bucket,
+    ops: readonly LocalOp[],
+    prepared: (Prepared | undefined)[],
+  ): OpenBatch | undefined {
+    const planned: Planned[] = [];
+    if (hasKeyTwice(ops)) this.#rehearseInOrder(turn, bucket, ops, planned);
+    else
+      for (const [i, op] of ops.entries()) {
+        const { content } = (prepared[i] = this.#rehearse(turn, bucket, op));
+        if (content) planned.push(plan(op.key, content));
+      }
+    if (planned.length < 2) return undefined;
+    checkBatchSize(planned);
+    const first = bucket.ownSeq + 1;
+    return {
+      stamp: this.#core.clock.next(turn.wall, findGreatestAbove(planned)),
+      range: { first, last: first },
+    };
+  }
+
   /** Goes through the ops as if each were written. @throws RumeurError of the first that must be refused */
-  #rehearseInOrder(turn: Turn, bucket: Bucket, ops: readonly LocalOp[]): void {
+  #rehearseInOrder(turn: Turn, bucket: Bucket, ops: readonly LocalOp[], planned: Planned[]): void {
     const { clock, origin } = this.#core;
     const imagined = new Map<string, Cell>();
     const imaginedStamps = new Map<string, Stamp>();
@@ -142,6 +178,7 @@ export class Writer {
         op.key,
         content.above === imaginedStamps.get(op.key) ? undefined : content.above,
       );
+      planned.push(plan(op.key, content));
       const seq = Number.MAX_SAFE_INTEGER - ops.length + i;
       const stamp = ((content.above ?? clock.last) + 1n) as Stamp;
       const entry = sealEntry({ origin, seq, stamp, key: op.key, ...content });
@@ -174,12 +211,21 @@ export class Writer {
   }
 
   /** The next write of our origin, where `cell` stands; who calls covers it. What it replaces was checked to lie within the horizon. */
-  #issue(turn: Turn, bucket: Bucket, key: string, cell: Cell, content: Content, formerStamp?: Stamp): Entry {
+  #issue(
+    turn: Turn,
+    bucket: Bucket,
+    key: string,
+    cell: Cell,
+    content: Content,
+    batch?: OpenBatch,
+    formerStamp?: Stamp,
+  ): Entry {
     const { clock, origin, counters } = this.#core;
     const { value, context, meta, above } = content;
-    const stamp = formerStamp ?? clock.next(turn.wall, above);
+    const stamp = batch?.stamp ?? formerStamp ?? clock.next(turn.wall, above);
     const seq = ++bucket.ownSeq;
-    const entry = sealEntry({ origin, seq, stamp, key, value, context, meta });
+    if (batch && seq > batch.range.last) batch.range.last = seq;
+    const entry = sealEntry({ origin, seq, stamp, key, value, context, meta, batch: batch?.range });
     turn.apply(bucket, entry, cell);
     counters.writes++;
     return entry;
@@ -217,16 +263,36 @@ export class Writer {
     this.#changeOrigin(turn, burnt);
     this.#core.burnt = undefined;
     for (const { bucket, writer, entries, dots } of lost) {
-      const news = entries.map((entry) => {
-        turn.remove(bucket, entry);
-        const content = bucket.policy.renew(entry, writer);
-        // Where the first write stands, a later stamp would let it lose to what it had beaten.
-        const stamp = bucket.policy.superseder === 'older' ? entry.stamp : undefined;
-        return this.#issue(turn, bucket, entry.key, turn.get(bucket, entry.key), content, stamp);
-      });
+      const news = splitIntoBatches(entries).flatMap((group) => this.#reissue(turn, bucket, group, writer));
+      // This includes the seqs of overwritten writes of batches.
+      if (bucket.ownSeq > 0) turn.cover(bucket, this.#core.origin, [1, bucket.ownSeq]);
       publish(turn, bucket, news);
       if (dots.length > 0) turn.uncover(bucket, former, dots);
     }
+  }
+
+  /**
+   * Writes a single entry, or the remaining entries of a batch, under the new origin. The batch keeps a seq for
+   * each overwritten write. Other peers then fetch it by a delta, which brings the overwriting writes first.
+   */
+  #reissue(turn: Turn, bucket: Bucket, entries: readonly Entry[], writer: WriterState): Entry[] {
+    const { stamp: formerStamp, batch: former } = entries[0] as Entry;
+    const contents = entries.map((entry) => bucket.policy.renew(entry, writer));
+    // Where the first write stands, a later stamp would let it lose to what it had beaten.
+    const stamp =
+      bucket.policy.superseder === 'older'
+        ? formerStamp
+        : this.#core.clock.next(turn.wall, findGreatestAbove(contents));
+    const shift = former ? bucket.ownSeq + 1 - former.first : 0;
+    const batch = former && { stamp, range: { first: former.first + shift, last: former.last + shift } };
+    const news = entries.map((entry, i) => {
+      turn.remove(bucket, entry);
+      if (batch) bucket.ownSeq = entry.seq + shift - 1;
+      const cell = turn.get(bucket, entry.key);
+      return this.#issue(turn, bucket, entry.key, cell, contents[i] as Content, batch, stamp);
+    });
+    if (batch) bucket.ownSeq = batch.range.last;
+    return news;
   }
 
   /**
@@ -254,6 +320,14 @@ export class Writer {
     });
   }
 }
+
+const plan = (key: string, { value, context, meta, above }: Content): Planned => ({
+  key,
+  value,
+  context,
+  meta,
+  above,
+});
 
 const hasKeyTwice = (ops: readonly LocalOp[]): boolean =>
   ops.length > 1 && new Set(ops.map(({ key }) => key)).size < ops.length;

@@ -12,6 +12,10 @@ export class BucketIndex {
   readonly order = new KeyOrder();
   readonly #origins = new Map<OriginId, OriginFrames>();
 
+  get origins(): Iterable<OriginId> {
+    return this.#origins.keys();
+  }
+
   framesOf(origin: OriginId): OriginFrames | undefined {
     return this.#origins.get(origin);
   }

@@ -1,5 +1,5 @@
 import { firstWhere } from '../../data/base/first-where.js';
-import type { BucketName } from '../../data/base/ids.js';
+import type { BucketName, OriginId } from '../../data/base/ids.js';
 import { type Cell, EMPTY_CELL } from '../../data/cell.js';
 import { isCheckOfValue } from '../../data/check.js';
 import { type Dot, isSameDot } from '../../data/dot.js';
@@ -37,6 +37,11 @@ export class Index implements View {
 
   get buckets(): Iterable<BucketName> {
     return this.#buckets.keys();
+  }
+
+  /** Returns the origins that have frames in a bucket. */
+  origins(name: BucketName): Iterable<OriginId> {
+    return this.#buckets.get(name)?.origins ?? [];
   }
 
   /** A frame has come to the end of the log, and its writes stand. */

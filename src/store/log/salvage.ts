@@ -1,5 +1,11 @@
 import type { BucketName } from '../../data/base/ids.js';
 import type { Entry } from '../../data/entry.js';
+import type { Intervals } from '../../data/intervals.js';
+import { lww } from '../../data/policies/lww.js';
+import type { Policy } from '../../data/policy.js';
+import { VersionVector } from '../../data/version-vector.js';
+import { scan } from '../../replica/deltas/scan.js';
+import { BatchCutter } from '../../wire/batch-size.js';
 import { type Frame, FrameEntry } from '../../wire/frame/frame.js';
 import { Index } from '../index/index.js';
 import { Alarm } from './alarm.js';
@@ -21,6 +27,8 @@ type Change = LogRecord & { readonly kind: 'change' };
 /** In one part: entries, and bytes of their frames. */
 const MOST = 1_000;
 const MOST_BYTES = 2 ** 20;
+
+const ALL_SEQS: Intervals = [1, Number.MAX_SAFE_INTEGER];
 
 /**
  * All that stood in the segments of a life that ended by damage, as far as it can be read: drops hold there too. Where several writes
@@ -84,22 +92,33 @@ export class Salvage {
     return readable.frames();
   }
 
-  /** In parts of a size that one turn can take. */
-  *found(): Generator<Salvaged, void> {
+  /**
+   * In parts of a size that one turn can take. As in a delta, superseding writes come first and no part ends
+   * inside an atomic batch, so the store holds whole batches after each part.
+   * @param buckets provides the policies; a bucket that is missing there counts as last-writer-wins
+   */
+  *found(buckets?: ReadonlyMap<BucketName, { readonly policy: Policy }>): Generator<Salvaged, void> {
     for (const life of this.#lives)
       for (const bucket of life.buckets) {
-        let entries: Entry[] = [];
-        let bytes = 0;
-        for (const cell of life.cells(bucket, {})) {
-          entries.push(...cell);
-          for (const entry of cell) bytes += sizeOf(entry);
-          if (entries.length < MOST && bytes < MOST_BYTES) continue;
-          yield { bucket, entries };
-          [entries, bytes] = [[], 0];
-        }
-        if (entries.length > 0) yield { bucket, entries };
+        const policy = buckets?.get(bucket)?.policy ?? lww;
+        const vector = new VersionVector(Array.from(life.origins(bucket), (origin) => [origin, ALL_SEQS]));
+        const all = scan(life, { name: bucket, vector, policy }, new VersionVector(), new Map());
+        for (const entries of splitIntoParts(all)) yield { bucket, entries };
       }
   }
+}
+
+function* splitIntoParts(all: Iterable<Entry>): Generator<Entry[], void> {
+  let [entries, bytes, cutter] = [[] as Entry[], 0, new BatchCutter()];
+  for (const entry of all) {
+    if (cutter.endsBefore(entries.at(-1), entry, entries.length >= MOST || bytes >= MOST_BYTES)) {
+      yield entries;
+      [entries, bytes, cutter] = [[], 0, new BatchCutter()];
+    }
+    entries.push(entry);
+    bytes += sizeOf(entry);
+  }
+  if (entries.length > 0) yield entries;
 }
 
 /** About, without reading it. */

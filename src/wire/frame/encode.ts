@@ -2,16 +2,19 @@ import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
 import type { BucketName } from '../../data/base/ids.js';
 import type { Entry } from '../../data/entry.js';
+import { findBatchRuns, measureBatchTable, writeBatchTable } from './batches.js';
 import { packContexts } from './contexts.js';
 import {
   CHECKED_FROM,
   FIXED,
   FRAME_KIND,
+  HAS_BATCHES,
   HAS_META,
   HOPS_AT,
   LISTED,
   LISTED_ROW,
   META_PREFIX,
+  ONE_STAMP,
   ROW,
 } from './layout.js';
 import { packMetas } from './meta.js';
@@ -19,13 +22,17 @@ import { packMetas } from './meta.js';
 /** The bytes of a frame. @param writes of one origin, ascending by seq, less than `FRAME_SPAN` apart */
 export function encodeFrame(bucket: BucketName, writes: readonly Entry[], hops: number): Buffer {
   const [first, count] = [writes[0] as Entry, writes.length];
-  const isListed = !writes.every(
-    ({ seq, stamp }, i) => seq === first.seq + i && stamp === first.stamp + BigInt(i),
-  );
+  const runs = findBatchRuns(writes);
+  const hasOneStamp =
+    runs.length > 0 && writes.every(({ seq, stamp }, i) => seq === first.seq + i && stamp === first.stamp);
+  const isListed =
+    !hasOneStamp &&
+    !writes.every(({ seq, stamp }, i) => seq === first.seq + i && stamp === first.stamp + BigInt(i));
   const keys = JSON.stringify(writes.map(({ key }) => key));
   const contexts = packContexts(first.origin, writes);
   const rowsAt = FIXED + bucket.length;
-  const keysAt = rowsAt + (isListed ? ROW + LISTED_ROW : ROW) * count;
+  const rowsEnd = rowsAt + (isListed ? ROW + LISTED_ROW : ROW) * count;
+  const keysAt = runs.length === 0 ? rowsEnd : rowsEnd + measureBatchTable(runs.length);
   const keysEnd = keysAt + Buffer.byteLength(keys);
   const metas = packMetas(writes);
   const contextsAt = metas === '' ? keysEnd : keysEnd + META_PREFIX + Buffer.byteLength(metas);
@@ -45,7 +52,11 @@ export function encodeFrame(bucket: BucketName, writes: readonly Entry[], hops: 
   bytes.writeDoubleLE(first.seq, 24);
   bytes.writeBigUInt64LE(first.stamp, 32);
   bytes.write(first.origin, 40, 'latin1');
-  bytes[61] = (isListed ? LISTED : 0) | (metas === '' ? 0 : HAS_META);
+  bytes[61] =
+    (isListed ? LISTED : 0) |
+    (metas === '' ? 0 : HAS_META) |
+    (runs.length === 0 ? 0 : HAS_BATCHES) |
+    (hasOneStamp ? ONE_STAMP : 0);
   bytes[62] = bucket.length;
   bytes.write(bucket, FIXED, 'latin1');
   let end = 0;
@@ -60,6 +71,7 @@ export function encodeFrame(bucket: BucketName, writes: readonly Entry[], hops: 
     bytes.writeUInt32LE(seq - first.seq, at);
     bytes.writeBigUInt64LE(stamp, at + 4);
   }
+  if (runs.length > 0) writeBatchTable(bytes, rowsEnd, runs, writes);
   bytes.write(keys, keysAt);
   if (metas !== '') bytes.writeUInt32LE(bytes.write(metas, keysEnd + META_PREFIX), keysEnd);
   bytes.set(contexts, contextsAt);

@@ -12,6 +12,8 @@ export function examine(frame: Frame): void {
   if (frame.isExamined) return;
   if (!isId(frame.origin) || !isBucketName(frame.bucket)) throw malformed('wrong names');
   if (frame.stamp(frame.count - 1) >= 1n << 64n) throw malformed('a wrong stamp');
+  // Reading one batch validates the whole table.
+  frame.batch(0);
   checkKeys(frame);
   checkValues(frame);
   frame.isExamined = true;
@@ -19,8 +21,13 @@ export function examine(frame: Frame): void {
 
 /** News comes in the order in which it was written; what stands of an origin that was used twice need not. @throws MalformedMessage */
 export function checkStampsRise(frame: Frame): void {
-  for (let i = 1; i < frame.count && !frame.isDense; i++)
-    if (frame.stamp(i) <= frame.stamp(i - 1)) throw malformed('stamps out of order');
+  for (let i = 1; i < frame.count && !frame.hasConsecutiveStamps; i++) {
+    const [previous, stamp] = [frame.stamp(i - 1), frame.stamp(i)];
+    if (stamp > previous) continue;
+    const batch = frame.batch(i);
+    if (stamp < previous || batch === undefined || batch !== frame.batch(i - 1))
+      throw malformed('stamps out of order');
+  }
 }
 
 /** Frames that answer a question are of the bucket that it was about. @throws MalformedMessage */

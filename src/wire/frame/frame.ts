@@ -1,5 +1,6 @@
 import { firstWhere } from '../../data/base/first-where.js';
 import { Buffer, isAscii } from 'node:buffer';
+import type { BatchRange } from '../../data/atomic-batch.js';
 import type { BucketName, OriginId } from '../../data/base/ids.js';
 import { checkOf } from '../../data/check.js';
 import type { Entry } from '../../data/entry.js';
@@ -8,11 +9,13 @@ import type { EntryMeta } from '../../data/meta.js';
 import type { Stamp } from '../../data/stamp.js';
 import type { VersionVector } from '../../data/version-vector.js';
 import { MAX_OPERATIONS } from '../limits.js';
+import { type BatchRun, findBatch, measureBatchTable, readBatchTable } from './batches.js';
 import { unpackContexts } from './contexts.js';
 import { encodeFrame } from './encode.js';
 import type { Shelf } from './shelf.js';
 import {
   FIXED,
+  HAS_BATCHES,
   HAS_META,
   headSize,
   HOPS_AT,
@@ -21,6 +24,7 @@ import {
   LISTED_ROW,
   malformed,
   META_PREFIX,
+  ONE_STAMP,
   ROW,
 } from './layout.js';
 import { unpackMetas } from './meta.js';
@@ -43,6 +47,7 @@ export class Frame {
   /** `examine` has found nothing wrong in it. */
   isExamined = false;
   readonly #stamp: Stamp;
+  readonly #flags: number;
   readonly #keysEnd: number;
   readonly #contextsAt: number;
   readonly #valuesAt: number;
@@ -53,6 +58,7 @@ export class Frame {
   #at = 0;
   #keys: readonly string[] | undefined;
   #entries: readonly Entry[] | undefined;
+  #batchRuns: readonly BatchRun[] | undefined;
   /** All values as one string, if they are ASCII; else empty. */
   #texts: string | undefined;
 
@@ -61,6 +67,7 @@ export class Frame {
     this.#bytes = bytes;
     this.length = bytes.readUInt32LE(8);
     this.#valuesAt = bytes.readUInt32LE(12);
+    this.#flags = bytes[61] as number;
     this.#keysEnd = bytes.readUInt32LE(16);
     this.#contextsAt = findContexts(bytes);
     this.count = bytes.readUInt32LE(20);
@@ -116,10 +123,8 @@ export class Frame {
     const valuesAt = bytes.readUInt32LE(12);
     if (!isHeadSound(bytes, valuesAt)) throw malformed('a wrong checksum');
     const [keysEnd, count] = [bytes.readUInt32LE(16), bytes.readUInt32LE(20)];
-    const row = (bytes[61] as number) & LISTED ? ROW + LISTED_ROW : ROW;
-    const rowsEnd = FIXED + (bytes[62] as number) + row * count;
     const isSound =
-      count > 0 && count <= MAX_OPERATIONS && rowsEnd < keysEnd && findContexts(bytes) <= valuesAt;
+      count > 0 && count <= MAX_OPERATIONS && findKeys(bytes) < keysEnd && findContexts(bytes) <= valuesAt;
     if (!isSound) throw malformed('a wrong layout');
     return new Frame(bytes);
   }
@@ -141,6 +146,7 @@ export class Frame {
     this.#keys = undefined;
     this.#entries = undefined;
     this.#texts = undefined;
+    this.#batchRuns = undefined;
   }
 
   /** Whether its bytes are those that were looked at when it came or was read, and need not be read again. */
@@ -204,7 +210,23 @@ export class Frame {
   }
 
   stamp(i: number): Stamp {
-    return (this.#stamps === undefined ? this.#stamp + BigInt(i) : this.#stamps[i]) as Stamp;
+    if (this.#stamps !== undefined) return this.#stamps[i] as Stamp;
+    return this.#flags & ONE_STAMP ? this.#stamp : ((this.#stamp + BigInt(i)) as Stamp);
+  }
+
+  /** Whether the stamps count up by one. */
+  get hasConsecutiveStamps(): boolean {
+    return (this.#flags & (LISTED | ONE_STAMP)) === 0;
+  }
+
+  /** Returns the atomic batch of a write. @throws MalformedMessage if the batch table is invalid */
+  batch(i: number): BatchRange | undefined {
+    if ((this.#flags & HAS_BATCHES) === 0) return undefined;
+    if (this.#batchRuns === undefined) {
+      const head = this.#head();
+      this.#batchRuns = readBatchTable(head.subarray(findRowsEnd(head)), this);
+    }
+    return findBatch(this.#batchRuns, i);
   }
 
   check(i: number): number {
@@ -233,8 +255,8 @@ export class Frame {
 
   /** The same as JSON text. */
   get packedKeys(): Buffer {
-    const at = this.#rowAt(this.count) + (this.#seqs === undefined ? 0 : LISTED_ROW * this.count);
-    return this.#head().subarray(at, this.#keysEnd);
+    const head = this.#head();
+    return head.subarray(findKeys(head), this.#keysEnd);
   }
 
   /**
@@ -340,6 +362,19 @@ let lastMetas: { readonly frame: Frame; readonly metas: readonly (EntryMeta | un
 
 const NONE: readonly undefined[] = [];
 
+function findRowsEnd(head: Buffer): number {
+  const row = (head[61] as number) & LISTED ? ROW + LISTED_ROW : ROW;
+  return FIXED + (head[62] as number) + row * head.readUInt32LE(20);
+}
+
+/** Returns the offset of the keys in a head: after the rows and the batch table. Infinite if it is cut off. */
+function findKeys(head: Buffer): number {
+  const rowsEnd = findRowsEnd(head);
+  if (((head[61] as number) & HAS_BATCHES) === 0) return rowsEnd;
+  if (rowsEnd + measureBatchTable(0) > head.length) return Infinity;
+  return rowsEnd + measureBatchTable(head.readUInt32LE(rowsEnd));
+}
+
 /** Returns the offset of the contexts in a head: after the keys and the metadata. Infinite if it is cut off. */
 function findContexts(head: Buffer): number {
   const keysEnd = head.readUInt32LE(16);
@@ -392,6 +427,10 @@ export class FrameEntry implements Entry {
 
   get context(): VersionVector | undefined {
     return this.frame.context(this.#i);
+  }
+
+  get batch(): BatchRange | undefined {
+    return this.frame.batch(this.#i);
   }
 
   get meta(): EntryMeta | undefined {

@@ -1,3 +1,4 @@
+import { isSameBatch } from '../../data/atomic-batch.js';
 import type { BucketName, OriginId } from '../../data/base/ids.js';
 import type { Entry } from '../../data/entry.js';
 import { VersionVector } from '../../data/version-vector.js';
@@ -47,13 +48,26 @@ export function framesOf(bucket: BucketName, entries: readonly Entry[]): Frame[]
   return grouped.frames();
 }
 
-/** Parts of about the size of a message. @param writes ascending by seq */
+/** A batch with this many writes gets frames of its own: they need not list seqs and stamps. */
+const MIN_SEPARATE_BATCH_WRITES = 64;
+
+/**
+ * Parts of about the size of a message. An atomic batch lies within one part, or has parts of its own.
+ * @param writes ascending by seq
+ */
 export function* parts(writes: readonly Entry[]): Iterable<Entry[]> {
   let part: Entry[] = [];
   let size = 0;
-  for (const write of writes) {
+  let batch = NO_BATCH;
+  for (let i = 0; i < writes.length; i++) {
+    const write = writes[i] as Entry;
     const bytes = roughSize(write);
-    const isFull = size + bytes > TARGET_FRAME_BYTES || write.seq - (part[0]?.seq ?? write.seq) >= FRAME_SPAN;
+    let isFull = size + bytes > TARGET_FRAME_BYTES || write.seq - (part[0]?.seq ?? write.seq) >= FRAME_SPAN;
+    if (i >= batch.end) {
+      isFull ||= batch.isSeparate;
+      batch = write.batch === undefined ? NO_BATCH : measureBatch(writes, i);
+      isFull ||= batch.isSeparate || size + batch.bytes > TARGET_FRAME_BYTES;
+    }
     if (part.length > 0 && isFull) {
       yield part;
       [part, size] = [[], 0];
@@ -63,6 +77,25 @@ export function* parts(writes: readonly Entry[]): Iterable<Entry[]> {
   }
   if (part.length > 0) yield part;
   return undefined;
+}
+
+interface MeasuredBatch {
+  /** The index after its last write. */
+  readonly end: number;
+  /** Its size, unless it is separate. */
+  readonly bytes: number;
+  readonly isSeparate: boolean;
+}
+
+const NO_BATCH: MeasuredBatch = { end: 0, bytes: 0, isSeparate: false };
+
+function measureBatch(writes: readonly Entry[], start: number): MeasuredBatch {
+  const first = writes[start] as Entry;
+  let end = start + 1;
+  while (end < writes.length && isSameBatch(first, writes[end] as Entry)) end++;
+  if (end - start >= MIN_SEPARATE_BATCH_WRITES) return { end, bytes: 0, isSeparate: true };
+  const bytes = writes.slice(start, end).reduce((sum, write) => sum + roughSize(write), 0);
+  return { end, bytes, isSeparate: bytes > TARGET_FRAME_BYTES };
 }
 
 /** The dots of all writes in these frames. */

@@ -18,6 +18,10 @@ export const CHECKED_FROM = 8;
 export const LISTED = 1;
 /** A flag: the head has a metadata section, before the contexts. */
 export const HAS_META = 2;
+/** A flag: the head has a table of atomic batches, before the keys. */
+export const HAS_BATCHES = 4;
+/** A flag for frames that are not listed: all writes have the first stamp. */
+export const ONE_STAMP = 8;
 /** The metadata section begins with its length in bytes, as a u32. */
 export const META_PREFIX = 4;
 /** Of each write: where its value ends, and its check. */

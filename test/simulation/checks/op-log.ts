@@ -1,3 +1,4 @@
+import { isSameBatch } from '../../../src/data/atomic-batch.js';
 import type { BucketName, OriginId } from '../../../src/data/base/ids.js';
 import { type Dot, dotToText } from '../../../src/data/dot.js';
 import type { Entry } from '../../../src/data/entry.js';
@@ -33,12 +34,12 @@ export class BucketLog {
     return this.#byKey.keys();
   }
 
-  /** Predicate 7: within an origin seq and stamp rise strictly, and no dot is used twice (invariant 3). */
+  /** Predicate 7: within an origin seq and stamp rise (see `isAbove`), and no dot is used twice (invariant 3). */
   record(entry: Entry, tainted: boolean): void {
     const dot = dotToText(entry);
     if (this.#byDot.has(dot)) this.reused.add(dot);
     const former = this.#last.get(entry.origin);
-    if (former && !tainted && (entry.seq <= former.seq || entry.stamp <= former.stamp)) {
+    if (former && !tainted && (entry.seq <= former.seq || !isAbove(entry, former))) {
       throw new Violation('origin', `${dot} comes after ${dotToText(former)} and is not above it`);
     }
     this.ops.push(entry);
@@ -55,6 +56,10 @@ export class BucketLog {
     return this.policy.admit([former], next)?.every((entry) => !isSameDot(entry, former)) === true;
   }
 }
+
+/** Whether `next` has the greater stamp. Only the writes of one batch share a stamp. */
+export const isAbove = (next: Entry, former: Entry): boolean =>
+  next.stamp > former.stamp || (next.stamp === former.stamp && isSameBatch(next, former));
 
 export const isSameDot = (a: Dot, b: Dot): boolean => a.origin === b.origin && a.seq === b.seq;
 

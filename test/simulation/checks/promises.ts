@@ -62,7 +62,7 @@ export class Promises {
 }
 
 /** The keys in all records that reach into these bytes; behind them the newest segment may be taken for torn. */
-function touchedBy(peer: SimPeer, { name, from, to }: Damage): Set<string> | undefined {
+export function touchedBy(peer: SimPeer, { name, from, to }: Damage): Set<string> | undefined {
   const file = peer.disk.files.get(name);
   const touched = new Set<string>();
   if (!file) return touched;

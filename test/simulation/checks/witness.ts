@@ -12,8 +12,9 @@ import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { Acknowledged } from '../../../simulator/sim-peer-options.js';
 import { EPOCH, type Observer, type World } from '../../../simulator/world.js';
 import { Violation } from '../violation.js';
+import { BatchWatch } from './batches.js';
 import { checkCell } from './cells.js';
-import { isSameDot, OpLog } from './op-log.js';
+import { isAbove, isSameDot, OpLog } from './op-log.js';
 import { setOf } from './per-peer.js';
 import { Promises } from './promises.js';
 import { PutBackWatch } from './put-back.js';
@@ -52,6 +53,9 @@ export class Witness implements Observer {
   readonly harmed = new Set<SimPeer>();
   /** Tombstones that somebody has dropped, as bucket and dot. */
   readonly dropped = new Set<string>();
+  readonly #batches = new BatchWatch(this.log, (name, entry) =>
+    [this.dropped, ...this.#shed.values()].some((dots) => dots.has(`${name} ${dotToText(entry)}`)),
+  );
   readonly #floors = new FloorWatch();
   readonly #sessions = new SessionWatch();
   readonly #putBack: PutBackWatch;
@@ -116,6 +120,7 @@ export class Witness implements Observer {
     for (const name of this.#world.buckets) {
       const log = this.log.of(peer, name);
       for (const key of log.keys()) this.#checkCell(peer, name, key);
+      this.#batches.check(peer, name);
     }
     this.count('coverage');
   }
@@ -148,6 +153,7 @@ export class Witness implements Observer {
       this.#checkCell(peer, name, key);
     }
     this.count('cells', changed.size);
+    this.#batches.handled(peer, input, step);
     this.#floors.handled(peer, step);
     checkAnnouncements(peer, input, step);
     this.#sessions.handled(peer, input, step);
@@ -198,7 +204,7 @@ export class Witness implements Observer {
       log.record(entry, this.#world.tainted);
       if (peer.tainted) this.burnt.add(entry.origin);
       const replaced = before.filter((former) => !after.some((stays) => isSameDot(stays, former)));
-      const above = replaced.find((former) => former.stamp >= entry.stamp);
+      const above = replaced.find((former) => !isAbove(entry, former));
       if (above && !this.#world.tainted) {
         throw new Violation('stamp', `${dotToText(entry)} replaces ${dotToText(above)} and is not above it`);
       }
@@ -273,6 +279,7 @@ export class Witness implements Observer {
   damaged(peer: SimPeer, damage: Damage): void {
     this.harmed.add(peer);
     this.promises.damaged(peer, damage);
+    this.#batches.damaged(peer, damage);
   }
 
   diskReplaced(peer: SimPeer): void {

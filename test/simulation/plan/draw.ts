@@ -1,5 +1,6 @@
 import { Random } from '../../../src/data/base/random.js';
 import { POLICIES, type PolicyName } from '../../../src/data/policy.js';
+import { addBatches } from './batches.js';
 import { drawFault, drawFaultNames } from './draw-faults.js';
 import { Workload } from './workload.js';
 import type { Action, ActionName, Plan, PlannedPeer, Setup } from './plan.js';
@@ -29,6 +30,8 @@ export interface DrawOptions {
   readonly actions?: number;
   /** How many keys there are. */
   readonly keys?: number;
+  /** The share of the writes that are atomic batches, from 0 to 1. */
+  readonly batches?: number;
   /** What is not up to chance. */
   readonly setup?: Partial<Setup>;
 }
@@ -39,7 +42,8 @@ export function drawPlan(seed: number, options: DrawOptions = {}): Plan {
   const faults = options.faults ?? drawFaultNames(random);
   const setup = { ...drawSetup(random, faults, options.policies), ...options.setup };
   const workload = new Workload(random, setup, options.keys);
-  return { seed, setup, actions: drawActions(random, workload, setup, faults, options.actions ?? ACTIONS) };
+  const actions = drawActions(random, workload, setup, faults, options.actions ?? ACTIONS);
+  return { seed, setup, actions: addBatches(seed, setup, actions, workload.keys, options.batches) };
 }
 
 function drawSetup(

@@ -38,6 +38,14 @@ export type Write =
   /** Sets or deletes with a remembered context, perhaps at another peer. */
   | { readonly do: 'resolve'; readonly key: string; readonly slot: number; readonly n: number | null };
 
+export type BatchedWrite = Extract<Write, { do: 'set' | 'delete' | 'incr' | 'sadd' | 'srem' }>;
+
+/** Several writes in one commit. */
+export interface BatchWrite {
+  readonly do: 'batch';
+  readonly writes: readonly BatchedWrite[];
+}
+
 /** What happens to one peer. */
 export type PeerFault =
   /** `kept`: the share of the unflushed batches that survives; `silent`: the machine dies, and nobody is told. */
@@ -74,7 +82,7 @@ export type NetworkFault =
   | { readonly do: 'join'; readonly as: PlannedPeer };
 
 export type Action = { readonly at: number } & (
-  | ({ readonly peer: number; readonly bucket: string } & Write)
+  | ({ readonly peer: number; readonly bucket: string } & (Write | BatchWrite))
   | ({ readonly peer: number } & PeerFault)
   | NetworkFault
 );

@@ -15,6 +15,7 @@ import { Frame } from '../../../src/wire/frame/frame.js';
 import { entriesIn, framesOf } from '../../../src/wire/frame/group.js';
 import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../../src/wire/limits.js';
 import type { Answer, Chunk, DeltaRequest, Hello, Message, Push } from '../../../src/wire/messages.js';
+import { listFrames } from '../../../src/wire/push.js';
 import type { Bucket } from '../../../src/replica/bucket.js';
 import { activeLinks } from '../../../src/replica/core.js';
 import { Replica, type ReplicaSettings } from '../../../src/replica/replica.js';
@@ -75,7 +76,7 @@ export const push = (...ops: Write[]): Push => ({ type: 'push', hops: 1, frame: 
 
 /** `a1 b2`: the dots of what these messages bring, one text for each of them. */
 export const dotsIn = (messages: readonly (Push | Chunk | Answer)[]): string[] =>
-  messages.map((m) => dotsOf(entriesIn(m.type === 'push' ? [m.frame] : m.frames)));
+  messages.map((m) => dotsOf(entriesIn(m.type === 'push' ? listFrames(m) : m.frames)));
 
 export const request = (change: Partial<DeltaRequest> = {}): DeltaRequest => ({
   type: 'deltaRequest',
@@ -247,6 +248,15 @@ export class Subject {
       writes: [{ bucket: BUCKET, ops: list }],
     });
     return wrote.written?.[0] as Written;
+  }
+
+  /** Makes separate writes in one turn, whereas `write` makes one atomic batch. */
+  writeEach(...ops: (readonly [key: string, value: string])[]): void {
+    const writes = ops.map(([key, value]) => ({
+      bucket: BUCKET,
+      ops: [{ key, value: JSON.stringify(value) }],
+    }));
+    this.take({ kind: 'writes', writes });
   }
 
   /** Takes writes of other origins, as if a peer had pushed them. */

@@ -64,7 +64,7 @@ describe('what is not pushed', () => {
     const subject = new Subject();
     const [a, b] = [subject.meet('A'), subject.meet('B')] as const;
     subject.clear();
-    subject.write(['large', 'x'.repeat(EAGER_VALUE_BYTES)], ['small', 'x']);
+    subject.writeEach(['large', 'x'.repeat(EAGER_VALUE_BYTES)], ['small', 'x']);
     for (const link of [a, b]) {
       expect(subject.sent('have', link)).toMatchObject([{ onRequest: true }]);
       expect(subject.sent('push', link)).toMatchObject([{ frame: { first: 2, last: 2 } }]);

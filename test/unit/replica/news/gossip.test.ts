@@ -140,7 +140,7 @@ describe('a push', () => {
   test('of many writes is split into frames', () => {
     const { subject, a } = hub();
     const value = 'v'.repeat(40_000);
-    subject.write(['a', value], ['b', value], ['c', 'small'], ['d', value]);
+    subject.writeEach(['a', value], ['b', value], ['c', 'small'], ['d', value]);
     expect(dotsIn(subject.sent('push', a))).toEqual(['m1', 'm2 m3', 'm4']);
   });
 });

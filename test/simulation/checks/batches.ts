@@ -1,0 +1,67 @@
+import type { BucketName } from '../../../src/data/base/ids.js';
+import { dotToText } from '../../../src/data/dot.js';
+import type { Entry } from '../../../src/data/entry.js';
+import type { Input, Step } from '../../../src/replica/step.js';
+import type { Damage } from '../../../simulator/disk/disk.js';
+import type { SimPeer } from '../../../simulator/sim-peer.js';
+import { Violation } from '../violation.js';
+import type { BucketLog, OpLog } from './op-log.js';
+import { touchedBy } from './promises.js';
+
+/**
+ * Checks that every peer covers all writes of an atomic batch or none. The coverage check adds that a covered
+ * write is stored or superseded. Batches are taken from the inputs, not from what the entries say.
+ */
+export class BatchWatch {
+  readonly #log: OpLog;
+  readonly #wasRemoved: (name: BucketName, entry: Entry) => boolean;
+  readonly #batches = new Map<BucketLog, Entry[][]>();
+  #hasDamage = false;
+  /** Bucket and key of the writes that damage may have destroyed; `undefined` if that could be any. */
+  #damaged: Set<string> | undefined = new Set();
+
+  /** @param wasRemoved whether any peer has dropped this tombstone, or shed this value */
+  constructor(log: OpLog, wasRemoved: (name: BucketName, entry: Entry) => boolean) {
+    this.#log = log;
+    this.#wasRemoved = wasRemoved;
+  }
+
+  damaged(peer: SimPeer, damage: Damage): void {
+    this.#hasDamage = true;
+    const touched = touchedBy(peer, damage);
+    this.#damaged = touched && this.#damaged && new Set([...this.#damaged, ...touched]);
+  }
+
+  handled(peer: SimPeer, input: Input, { persist, written = [] }: Step): void {
+    for (const [i, { bucket }] of (input.kind === 'writes' ? input.writes : []).entries()) {
+      const results = written[i];
+      if (results === undefined || results instanceof Error) continue;
+      const entries = results.flatMap(({ entry }) => entry ?? []);
+      const log = this.#log.of(peer, bucket);
+      if (entries.length > 1) this.#batches.set(log, [...(this.#batches.get(log) ?? []), entries]);
+    }
+    for (const name of new Set(persist?.vectors.map(({ bucket }) => bucket))) this.check(peer, name);
+  }
+
+  check(peer: SimPeer, name: BucketName): void {
+    const { vector } = peer.bucketNamed(name);
+    const log = this.#log.of(peer, name);
+    for (const batch of this.#batches.get(log) ?? []) {
+      const covered = batch.find((entry) => vector.covers(entry));
+      if (!covered || batch.some(({ key }) => this.#damaged?.has(`${name} ${key}`) !== false)) continue;
+      const missing = batch.find((entry) => !vector.covers(entry) && !this.#isReplaced(peer, name, entry));
+      if (!missing) continue;
+      const text = `covers ${dotToText(covered)} without ${dotToText(missing)} of the same batch`;
+      throw new Violation('torn', `${peer.url}, bucket '${name}': ${text}`);
+    }
+  }
+
+  /** Salvage covers only the writes that it puts back. An overwritten write of a batch stays uncovered. */
+  #isReplaced(peer: SimPeer, name: BucketName, entry: Entry): boolean {
+    if (!this.#hasDamage) return false;
+    const { vector } = peer.bucketNamed(name);
+    const log = this.#log.of(peer, name);
+    const superseders = log.of(entry.key).filter((other) => log.supersedes(other, entry));
+    return [entry, ...superseders].some((op) => vector.covers(op) || this.#wasRemoved(name, op));
+  }
+}
