@@ -2,15 +2,32 @@
 if (process.env.RUMEUR_TEST !== 'long') delete process.env.NODE_EXTRA_CA_CERTS;
 
 const ALL = ['**/*.test.ts'];
-const LONG = '**/*.long.test.ts';
-const SYSTEM = '**/*.system.test.ts';
+const LONG = ['**/*.long.test.ts'];
+const SYSTEM = ['**/*.system.test.ts', '**/test/browser/**/*.test.ts'];
+/** `npm test` must finish within 180 s on two cores. Add a suite here if it takes more than about 5 s alone. */
+const SLOW = [
+  'e2e/bad-input.{cluster,load,operations,peers,values}',
+  'e2e/cli.{policies,start,transfer,watch}',
+  'e2e/closed/{attacks.clients,attacks.eviction,attacks.port,callers,grants,members}',
+  'e2e/{course,crash,damage,feed.moves,feed.watch,flood,generated-client,guard,hostile-peer}',
+  'e2e/{leader-demo,leader.library,leader.story,library.synced}',
+  'e2e/{playground,signals,survey,topologies,verify}',
+  'house/figures',
+  'simulation/{clock-set-right,closed/halves,crowd,eviction,gossip,leader/stories,suspicion,waves}',
+  'suites/abstract-level',
+  'unit/cli/simulate',
+].map((names) => `**/test/${names}.test.ts`);
+
+const exclude = (...patterns) => patterns.flat().map((pattern) => `!${pattern}`);
 
 /** The files of each group of tests. scripts/test.mjs selects a group through `RUMEUR_TEST`. */
 const GROUPS = {
   // `npm test`: needs only Node.js.
-  core: [...ALL, `!${LONG}`, `!${SYSTEM}`],
+  core: [...ALL, ...exclude(SLOW, SYSTEM, LONG)],
+  // `npm run test:slow`: also needs POSIX utilities, such as cp and mkfifo.
+  slow: SLOW,
   // `npm run test:system`: needs other programs, such as a browser or a proxy.
-  system: [SYSTEM],
+  system: [...SYSTEM, ...exclude(LONG)],
   // `npm run test:long`: every test, in its long form.
   long: ALL,
 };
@@ -20,7 +37,7 @@ export default {
   testEnvironment: 'node',
   roots: ['<rootDir>/test'],
   // `npm run jest -- <path>` selects no group and runs any file except the long ones.
-  testMatch: GROUPS[process.env.RUMEUR_TEST] ?? [...ALL, `!${LONG}`],
+  testMatch: GROUPS[process.env.RUMEUR_TEST] ?? [...ALL, ...exclude(LONG)],
   extensionsToTreatAsEsm: ['.ts'],
   moduleNameMapper: { '^(\\.{1,2}/.*)\\.js$': '$1' },
   transform: {

@@ -76,12 +76,14 @@ async function bundleLibrary() {
 }
 
 if (existsSync(`${ROOT}tsconfig.build.json`)) {
+  // An interrupted build must not count as complete.
+  rmSync(`${ROOT}dist/.built`, { force: true });
   const inCommands = await bundleCommands();
   const inLibrary = await bundleLibrary();
   const { inConsole } = await import('./build-console.mjs');
   writeFileSync(`${ROOT}${BUNDLED}`, JSON.stringify([...inCommands, ...inLibrary, ...inConsole]));
   process.exitCode = compileAll();
   copyFileSync(`${ROOT}${CLIENT}`, `${ROOT}dist/${CLIENT}`);
-  // Its time tells `npm start` whether a source has changed since.
+  // setup.mjs compares the time of this file with the times of the sources.
   if (process.exitCode === 0) writeFileSync(`${ROOT}dist/.built`, '');
 }

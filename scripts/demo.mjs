@@ -1,10 +1,6 @@
 // The system telling its own story: `npm run demo -- --help`. The code is in cli/demo/, compiled to dist/.
-import { existsSync } from 'node:fs';
+import { installAndBuild } from './setup.mjs';
 
-const main = new URL('../dist/cli/demo/main.js', import.meta.url);
-if (!existsSync(main)) {
-  console.error('demo: not built yet; run `npm ci` (or `npm run build`) first');
-  process.exit(2);
-}
-const { main: run } = await import(main.href);
+installAndBuild();
+const { main: run } = await import('../dist/cli/demo/main.js');
 process.exitCode = await run(process.argv.slice(2));

@@ -1,26 +1,11 @@
-// npm start [-- <n>]: builds if needed, then does what `rumeur demo` does.
+// npm start [-- <n>]: installs and builds if needed, then does what `rumeur demo` does.
 // npm start -- <config>...: runs the real peers of these configs in this terminal instead.
-import { spawnSync } from 'node:child_process';
-import { readdirSync, statSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { installAndBuild } from './setup.mjs';
 
 const inPackage = (path) => fileURLToPath(new URL(`../${path}`, import.meta.url));
-const changedAt = (path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
 
-function isBuilt() {
-  const sources = ['src', 'cli', 'simulator', 'console'].flatMap((folder) =>
-    readdirSync(inPackage(folder), { recursive: true })
-      .filter((file) => /\.(tsx?|css)$/.test(file))
-      .map((file) => inPackage(`${folder}/${file}`)),
-  );
-  const built = changedAt(inPackage('dist/.built'));
-  return built > 0 && sources.every((source) => changedAt(source) <= built);
-}
-
-if (!isBuilt()) {
-  const { status } = spawnSync(process.execPath, [inPackage('scripts/build.mjs')], { stdio: 'inherit' });
-  if (status !== 0) process.exit(status ?? 1);
-}
+installAndBuild();
 
 async function runConfigs(configs) {
   const { errorText } = await import('../dist/cli/output.js');

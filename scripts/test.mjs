@@ -1,7 +1,8 @@
-// Builds the project and runs one group of tests: `node scripts/test.mjs <group> [arguments for Jest]`.
+// Installs and builds if needed, then runs one group of tests: `node scripts/test.mjs <group> [Jest arguments]`.
 // jest.config.js defines the groups.
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { installAndBuild } from './setup.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const [group, ...args] = process.argv.slice(2);
@@ -12,12 +13,12 @@ const JEST = [
 ];
 
 function run(...argv) {
-  const env = { ...process.env, RUMEUR_TEST: group };
+  const env = { ...process.env, NODE_ENV: 'test', RUMEUR_TEST: group };
   const { status } = spawnSync(process.execPath, argv, { cwd: root, stdio: 'inherit', env });
   if (status !== 0) process.exit(status ?? 1);
 }
 
-run('scripts/build.mjs');
+installAndBuild();
 run(...JEST, ...args);
 // The complete run before a release ends with the torture tests.
 if (group === 'long' && args.length === 0) run('scripts/torture.mjs');

@@ -16,15 +16,6 @@ const USUAL_PLACES = [
   'C:\\Program Files\\Google\\Chrome\\Application\\chrome.exe',
 ];
 
-/** Why tests that need a browser are skipped; it is said aloud. Never in CI, nor where one was named: there they fail without it. */
-export function whyNoBrowser(): string | undefined {
-  const { CI, RUMEUR_CHROMIUM } = process.env;
-  if (CI !== undefined || RUMEUR_CHROMIUM !== undefined || USUAL_PLACES.some((path) => existsSync(path)))
-    return undefined;
-  process.stderr.write(`SKIPPED, the tests in a browser: ${NONE}\n`);
-  return NONE;
-}
-
 /**
  * A real browser for tests. `RUMEUR_CHROMIUM` names its executable where it is in none of the usual places.
  *

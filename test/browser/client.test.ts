@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -6,7 +6,6 @@ import type { Browser, Page } from 'playwright-core';
 import { Cluster, type PeerProcess } from '../tools/peer-process.js';
 import type { Ack } from '../tools/socket-client.js';
 import { launchChromium } from './chromium.js';
-import { withBrowser } from './with-browser.js';
 
 /** Leaves in the page a connected `socket` with default options, what it heard in `heard`, and the way to `call`. */
 const CONNECT = `new Promise((resolve) => {
@@ -19,7 +18,7 @@ const CONNECT = `new Promise((resolve) => {
 })`;
 
 /** The events of the contract, as a page of the peer's own origin uses them: the bundle comes from the peer. */
-withBrowser('a client in a browser', () => {
+describe('a client in a browser', () => {
   const cluster = new Cluster();
   let browser: Browser;
   let peer: PeerProcess;
@@ -165,7 +164,7 @@ withBrowser('a client in a browser', () => {
   });
 });
 
-withBrowser('a page of another origin, before a peer process', () => {
+describe('a page of another origin, before a peer process', () => {
   const cluster = new Cluster();
   const site = createServer((_request, response) => {
     response.writeHead(200, { 'content-type': 'text/html' }).end('<!doctype html><title>foreign</title>');

@@ -1,16 +1,15 @@
-import { expect, test } from '@jest/globals';
+import { describe, expect, test } from '@jest/globals';
 import { blocksOf, readPage } from '../tools/markdown.js';
 import { Cluster } from '../tools/peer-process.js';
 import { freePorts } from '../tools/ports.js';
 import { launchChromium } from './chromium.js';
-import { withBrowser } from './with-browser.js';
 
 /** The script that README.md shows. */
 const script = blocksOf(readPage('README.md'))
   .map(({ text }) => /<script>([^]*EventSource[^]*)<\/script>/.exec(text)?.[1])
   .find((text) => text !== undefined);
 
-withBrowser('the feed in a browser', () => {
+describe('the feed in a browser', () => {
   test('a page goes on by itself when its peer has died and is back', async () => {
     expect(script).toBeDefined();
     const cluster = new Cluster();

@@ -1,13 +1,12 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import type { Browser, BrowserContext, Page } from 'playwright-core';
 import { Server } from 'socket.io';
 
 import { GuardedHttpServer } from '../../src/peer/transport/http-server.js';
 import { launchChromium } from './chromium.js';
-import { withBrowser } from './with-browser.js';
 
 /**
  * The answers that a page's requests got on the wire, whether or not the browser shows them to the page; those
@@ -81,7 +80,7 @@ const fetchFrom = (page: Page, url: string, options: object = {}): Promise<unkno
     `fetch(${JSON.stringify(url)}, ${JSON.stringify(options)}).then((answer) => 'answered ' + answer.type, () => 'failed')`,
   );
 
-withBrowser('the guard, before a real browser', () => {
+describe('the guard, before a real browser', () => {
   let browser: Browser;
   let server: GuardedHttpServer;
   let clients: Server;

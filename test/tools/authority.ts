@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { requireProgram } from './programs.js';
 
 const NEW = ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-days', '30'];
 
@@ -25,8 +26,12 @@ export class Authority {
 
 function make(base: string, daysAgo: number, args: readonly string[]): { cert: string; key: string } {
   const [cert, key] = [`${base}.crt`, `${base}.key`];
-  execFileSync('faketime', ['-f', `-${daysAgo}d`, 'openssl', ...NEW, ...args, '-out', cert, '-keyout', key], {
-    stdio: 'pipe',
-  });
+  execFileSync(
+    requireProgram('faketime'),
+    ['-f', `-${daysAgo}d`, requireProgram('openssl'), ...NEW, ...args, '-out', cert, '-keyout', key],
+    {
+      stdio: 'pipe',
+    },
+  );
   return { cert: readFileSync(cert, 'utf8'), key: readFileSync(key, 'utf8') };
 }

@@ -23,9 +23,11 @@ const ADMIN_DIRECTORIES = ['/usr/sbin', '/sbin'];
 /**
  * Returns the absolute path of a program. Call it only from a `*.system.test.ts` or `*.long.test.ts` file.
  *
- * @throws Error if the program is not installed; the message names its Debian package
+ * @throws Error if the program is not installed, with the name of its Debian package; or in `npm test`
  */
 export function requireProgram(name: keyof typeof PACKAGES): string {
+  if (process.env['RUMEUR_TEST'] === 'core')
+    throw new Error(`npm test must need only Node.js: move the test that runs ${name} to *.system.test.ts`);
   const directories = [...(process.env['PATH'] ?? '').split(delimiter), ...ADMIN_DIRECTORIES];
   const path = directories.map((directory) => join(directory, name)).find((file) => existsSync(file));
   if (path !== undefined) return path;

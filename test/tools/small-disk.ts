@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { requireProgram } from './programs.js';
 
 /** A file system in memory of its own, so small that it is soon full. */
 export class SmallDisk {
@@ -14,10 +15,11 @@ export class SmallDisk {
 
   /** `undefined` where this process may not mount. */
   static mount(mebibytes: number): SmallDisk | undefined {
+    const mount = requireProgram('mount');
     const path = mkdtempSync(join(tmpdir(), 'rumeur-disk-'));
     try {
       const options = ['-t', 'tmpfs', '-o', `size=${mebibytes}m`, 'tmpfs', path];
-      execFileSync('mount', options, { stdio: 'ignore' });
+      execFileSync(mount, options, { stdio: 'ignore' });
       return new SmallDisk(path);
     } catch {
       rmSync(path, { recursive: true });

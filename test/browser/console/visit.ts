@@ -1,10 +1,9 @@
-import { afterAll, afterEach, beforeAll, expect } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, describe, expect } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { Browser, BrowserContextOptions, Locator, Page } from 'playwright-core';
 import { eventually } from '../../tools/eventually.js';
 import { launchChromium } from '../chromium.js';
-import { withBrowser } from '../with-browser.js';
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 export const PHONE = { width: 375, height: 740 };
@@ -17,7 +16,7 @@ export type Visit = (
 
 /** Tests of pages, which are still unless they ask for motion. Each fails if a page logs an error, or asks anybody but peers. */
 export function inBrowser(title: string, tests: (visit: Visit) => void): void {
-  withBrowser(title, () => {
+  describe(title, () => {
     let browser: Browser;
     const faults: string[] = [];
     beforeAll(async () => void (browser = await launchChromium()));

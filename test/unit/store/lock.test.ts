@@ -1,35 +1,13 @@
-import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import process from 'node:process';
-import { afterEach, describe, expect, test } from '@jest/globals';
+import { describe, expect, test } from '@jest/globals';
 import { lockDirectory } from '../../../src/store/lock.js';
 import { fewOf } from '../../tools/long.js';
-import { SmallDisk } from '../../tools/small-disk.js';
-import { temporaryFolder } from './folder.js';
-import { LockChild } from './lock-child.js';
+import { folder, hold, inUseBy, start } from './lock-holders.js';
 
-const folder = temporaryFolder();
-const children: LockChild[] = [];
-const start = (args: readonly string[], before?: readonly string[]): LockChild => {
-  const child = new LockChild(args, before);
-  children.push(child);
-  return child;
-};
-const hold = async (directory = folder(), before?: readonly string[]): Promise<LockChild> => {
-  const child = start(['hold', directory], before);
-  expect(await child.next()).toEqual({ at: 'held' });
-  return child;
-};
-const inUseBy = (who: string, directory = folder()): object => ({
-  code: 'IN_USE',
-  message: `the data directory ${directory} is in use by ${who}`,
-  hint: 'stop that peer, or give this one a dataDir of its own',
-});
 const onLinux = process.platform === 'linux' ? test : test.skip;
-
-afterEach(() => Promise.all(children.splice(0).map((child) => child.kill())));
 
 describe('one holder', () => {
   test('is named to whom it keeps out, and lets the next one in when it ends in order', async () => {
@@ -70,13 +48,6 @@ describe('one holder', () => {
     expect(await readdir(folder())).toEqual(['in-use']);
     await lock.release();
     expect(await readdir(folder())).toEqual([]);
-  });
-
-  onLinux('is seen from another container, which has a network of its own', async () => {
-    const apart = ['unshare', '--map-root-user', '--net'];
-    if (spawnSync('unshare', [...apart.slice(1), 'true']).status !== 0) return;
-    const child = await hold(folder(), apart);
-    await expect(lockDirectory(folder())).rejects.toMatchObject(inUseBy(`process ${child.process.pid}`));
   });
 });
 
@@ -148,35 +119,4 @@ describe('directories', () => {
   test('must be there', async () => {
     await expect(lockDirectory(join(folder(), 'none'))).rejects.toMatchObject({ code: 'ENOENT' });
   });
-});
-
-describe('disks', () => {
-  const withDisk = async (run: (disk: SmallDisk) => Promise<void>): Promise<void> => {
-    const disk = SmallDisk.mount(1);
-    if (disk === undefined) return;
-    try {
-      await run(disk);
-    } finally {
-      disk.unmount();
-    }
-  };
-
-  test('that are read-only need no lock', () =>
-    withDisk(async (disk) => {
-      await (await hold(disk.path)).kill();
-      disk.remount('ro');
-      const locks = await Promise.all([lockDirectory(disk.path), lockDirectory(disk.path)]);
-      expect(locks.map(({ isReadOnly }) => isReadOnly)).toEqual([true, true]);
-      for (const lock of locks) await lock.release();
-    }));
-
-  test('that are full can be locked', () =>
-    withDisk(async (disk) => {
-      // No room for another folder or socket: the one there is the root.
-      execFileSync('mount', ['-o', 'remount,nr_inodes=1', disk.path]);
-      const child = await hold(disk.path);
-      await expect(lockDirectory(disk.path)).rejects.toMatchObject(
-        inUseBy(`process ${child.process.pid}`, disk.path),
-      );
-    }));
 });

@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { eventually } from '../tools/eventually.js';
 import { readPage } from '../tools/markdown.js';
 import { Clipboard, isAsShown, type Step, stepsOf } from '../tools/steps.js';
+import { requireProgram } from '../tools/programs.js';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const NODE = process.env['RUMEUR_NODE'] ?? process.execPath;
@@ -16,8 +17,6 @@ const README = readFileSync(join(ROOT, 'README.md'), 'utf8');
 
 /** Commands that are only looked up: each is run elsewhere. */
 const NOT_RUN: Readonly<Record<string, string>> = {
-  'npm ci':
-    'it is how every run of these tests begins, and here it would pull node_modules from under the others',
   'npm test': 'that is us',
   'npm run demo': 'it takes minutes, and judges itself by its exit code',
   'node cli.js simulate --peers 12 --loss 2 --partition 5s --seed 7':
@@ -52,6 +51,7 @@ const env: NodeJS.ProcessEnv = Object.fromEntries(
 env['PATH'] = `${dirname(NODE)}${delimiter}${process.env['PATH'] ?? ''}`;
 
 beforeAll(async () => {
+  requireProgram('curl');
   for (const port of PORTS) await assertFree(port);
   const isLeftOut = (path: string): boolean =>
     /(^|[/\\])(\.git|\.rumeur|rumeur\.json|web\.token|node_modules|coverage|api)$/.test(
@@ -165,8 +165,7 @@ function assertScript(command: string): void {
   };
   const name = command.split(' ').at(-1) ?? '';
   const file = /^node (\S+)/.exec(scripts[name] ?? '')?.[1];
-  if (name === 'ci') expect(existsSync(join(ROOT, 'package-lock.json'))).toBe(true);
-  else expect(scripts).toHaveProperty(name);
+  expect(scripts).toHaveProperty(name);
   if (file !== undefined && !existsSync(join(ROOT, file)))
     throw new Error(`${command} runs ${file}, which is missing`);
 }

@@ -6,6 +6,7 @@ import { Cluster, type PeerProcess } from '../tools/peer-process.js';
 import { SmallDisk } from '../tools/small-disk.js';
 import { type Ack, call, next } from '../tools/socket-client.js';
 import { longTest } from '../tools/long.js';
+import { requireProgram } from '../tools/programs.js';
 
 const VALUE = 'x'.repeat(20_000);
 
@@ -116,7 +117,7 @@ describe('a disk that is full', () => {
     const peer = cluster.configure('one', { port: 0 });
     peer.launcher = ['bash', '-c', 'ulimit -S -f 1000; exec "$@"', 'peer'];
     const more = (): void => {
-      execFileSync('prlimit', ['--pid', String(peer.pid), '--fsize=unlimited']);
+      execFileSync(requireProgram('prlimit'), ['--pid', String(peer.pid), '--fsize=unlimited']);
     };
     await survives(peer, { less: () => undefined, more });
   }

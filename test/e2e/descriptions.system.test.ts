@@ -9,6 +9,7 @@ import type { Peer } from '../../src/index.js';
 import { ClosedPeers } from '../tools/closed-peers.js';
 import { Description } from '../tools/described.js';
 import { call, connect } from '../tools/socket-client.js';
+import { requireProgram } from '../tools/programs.js';
 
 const require = createRequire(import.meta.url);
 
@@ -68,6 +69,7 @@ describe('the page for people', () => {
   });
 
   test('tells of each operation, with examples that work', async () => {
+    requireProgram('curl');
     const examples = [...page.matchAll(/<pre><code>([^]*?)<\/code>/g)].map(([, text = '']) =>
       text
         .replace(/&#(\d+);/g, (_, code) => String.fromCharCode(Number(code)))

@@ -13,6 +13,7 @@ import { eventually } from '../../tools/eventually.js';
 import { CLI, cli, type CliResult, Cluster, NODE, type PeerProcess } from '../../tools/peer-process.js';
 import { freePorts } from '../../tools/ports.js';
 import { Terminal } from '../../tools/terminal.js';
+import { requireProgram } from '../../tools/programs.js';
 
 const cluster = new Cluster();
 const authority = new Authority(cluster.folder, 'ca');
@@ -144,7 +145,7 @@ describe('from afar', () => {
     );
     const pin = await said(first.cli('fingerprint', '--curl'));
     const args = ['-sk', '--pinnedpubkey', pin, `https://127.0.0.1:${port}/livez`];
-    expect(String(execFileSync('curl', args))).toContain('ok');
+    expect(String(execFileSync(requireProgram('curl'), args))).toContain('ok');
   });
 
   test('what goes on ends with its token', async () => {
@@ -222,7 +223,9 @@ describe('join', () => {
     const line = (await invite()).replace(`:${port}`, `:${await listening(silent)}`);
     const { child } = begin('join', line);
     await once(silent, 'connection');
-    expect(String(execFileSync('ps', ['-ww', '-o', 'args=', '-p', String(child.pid)])).trim()).toBe('rumeur');
+    expect(
+      String(execFileSync(requireProgram('ps'), ['-ww', '-o', 'args=', '-p', String(child.pid)])).trim(),
+    ).toBe('rumeur');
   });
 });
 

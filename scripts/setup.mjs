@@ -1,0 +1,69 @@
+// Prepares a checkout for `npm start` and `npm test`: installs missing dependencies and rebuilds a stale dist/.
+// This module runs before the dependencies exist, so it imports only Node.js modules.
+import { spawnSync } from 'node:child_process';
+import { existsSync, lstatSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+const ROOT = fileURLToPath(new URL('..', import.meta.url));
+const SOURCE_FOLDERS = ['src', 'cli', 'simulator', 'console', 'bench', 'test', 'scripts'];
+const SOURCE_FILES = ['package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json'];
+
+const readPackages = (path) => JSON.parse(readFileSync(join(ROOT, path), 'utf8')).packages;
+const modifiedAt = (path) => statSync(join(ROOT, path), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+
+/** npm writes node_modules/.package-lock.json last, so an interrupted install leaves none. */
+function readInstalledPackages() {
+  try {
+    return readPackages('node_modules/.package-lock.json') ?? {};
+  } catch {
+    return {};
+  }
+}
+
+function isInstalled() {
+  // `npm ci` would empty the target of the link, which belongs to another checkout.
+  if (lstatSync(join(ROOT, 'node_modules'), { throwIfNoEntry: false })?.isSymbolicLink()) return true;
+  const installed = readInstalledPackages();
+  return Object.entries(readPackages('package-lock.json')).every(([path, { version, optional }]) => {
+    // npm skips the optional packages of other platforms.
+    if (path === '' || (optional && installed[path] === undefined)) return true;
+    return installed[path]?.version === version && existsSync(join(ROOT, path, 'package.json'));
+  });
+}
+
+function isBuilt() {
+  const sources = SOURCE_FOLDERS.filter((folder) => existsSync(join(ROOT, folder))).flatMap((folder) =>
+    readdirSync(join(ROOT, folder), { recursive: true })
+      .filter((file) => /\.(tsx?|[cm]js|css)$/.test(file) && !file.endsWith('.test.ts'))
+      .map((file) => join(folder, file)),
+  );
+  const builtAt = modifiedAt('dist/.built');
+  return builtAt > 0 && [...sources, ...SOURCE_FILES].every((source) => modifiedAt(source) <= builtAt);
+}
+
+/** Sends the output to stderr, because `npm start -- --json` prints its result on stdout. */
+function runOrExit(step, command, args, options = {}) {
+  const { status, error } = spawnSync(command, args, { cwd: ROOT, stdio: ['ignore', 2, 2], ...options });
+  if (status === 0) return;
+  console.error(
+    `${step} failed${error ? `: ${error.message}` : ''}. Fix the cause and run the command again.`,
+  );
+  process.exit(status ?? 1);
+}
+
+function install() {
+  console.error('Installing the dependencies with npm ci.');
+  // The build needs the development dependencies, which NODE_ENV=production would omit.
+  const args = ['ci', '--include=dev', '--include=optional', '--ignore-scripts', '--no-audit'];
+  const npm = process.env.npm_execpath;
+  if (npm?.endsWith('npm-cli.js')) runOrExit('npm ci', process.execPath, [npm, ...args]);
+  else runOrExit('npm ci', 'npm', args, { shell: process.platform === 'win32' });
+}
+
+/** Installs and builds as needed. Exits the process if a step fails. */
+export function installAndBuild() {
+  const needsInstall = !isInstalled();
+  if (needsInstall) install();
+  if (needsInstall || !isBuilt()) runOrExit('The build', process.execPath, ['scripts/build.mjs']);
+}

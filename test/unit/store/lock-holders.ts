@@ -1,0 +1,24 @@
+import { afterEach, expect } from '@jest/globals';
+import { temporaryFolder } from './folder.js';
+import { LockChild } from './lock-child.js';
+
+// Helpers for the tests of the data directory lock. Importing this module registers the cleanup hooks.
+export const folder = temporaryFolder();
+const children: LockChild[] = [];
+export const start = (args: readonly string[], before?: readonly string[]): LockChild => {
+  const child = new LockChild(args, before);
+  children.push(child);
+  return child;
+};
+export const hold = async (directory = folder(), before?: readonly string[]): Promise<LockChild> => {
+  const child = start(['hold', directory], before);
+  expect(await child.next()).toEqual({ at: 'held' });
+  return child;
+};
+export const inUseBy = (who: string, directory = folder()): object => ({
+  code: 'IN_USE',
+  message: `the data directory ${directory} is in use by ${who}`,
+  hint: 'stop that peer, or give this one a dataDir of its own',
+});
+
+afterEach(() => Promise.all(children.splice(0).map((child) => child.kill())));
