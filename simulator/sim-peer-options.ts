@@ -51,7 +51,10 @@ export interface Acknowledged {
 
 export function acknowledgedOf(written: Written, write: LocalWrite | undefined): Acknowledged[] {
   if (written instanceof Error || !write) return [];
-  return written.flatMap(({ entry }) => (entry ? [{ bucket: write.bucket, entry }] : []));
+  // A replayed result has no cell. Its write was made earlier, perhaps at another peer.
+  return written.flatMap(({ entry, cell }) =>
+    entry && cell.length > 0 ? [{ bucket: write.bucket, entry }] : [],
+  );
 }
 
 export const DEFAULTS: SimPeerOptions = {
@@ -89,6 +92,7 @@ export function settingsOf(
     links: options.links,
     // One or two entries: deltas of many chunks.
     deltaChunkBytes: 40,
+    idempotencyBytes: 2 ** 27,
     announceMs: 5000,
     evictAfterMs: 7 * 86_400_000,
     cluster: 'simulated',

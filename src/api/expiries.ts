@@ -3,6 +3,7 @@ import { Heap } from '../data/base/heap.js';
 import type { BucketName, OriginId } from '../data/base/ids.js';
 import { copyOf } from '../data/base/bytes.js';
 import type { Cell } from '../data/cell.js';
+import { isRecordKey } from '../data/idempotency.js';
 import { type Clock, endOf } from '../data/mortal.js';
 import type { PolicyName } from '../data/policy.js';
 import type { Bucket } from '../replica/bucket.js';
@@ -115,7 +116,7 @@ export class Expiries {
     let left = AT_ONCE;
     for (const entry of view.tombstones(bucket, origin, from, Number.MAX_SAFE_INTEGER)) {
       if (left-- === 0) return entry.seq;
-      if (policy.isReserved?.(entry.key) === true) continue;
+      if (policy.isReserved?.(entry.key) === true || isRecordKey(entry.key)) continue;
       const at = endOf(entry);
       if (this.#ends.get(bucket)?.get(entry.key) === at) continue;
       if (at < Infinity && at > this.#now()) this.#add({ bucket, key: copyOf(entry.key), at });

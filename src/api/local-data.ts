@@ -3,6 +3,7 @@ import type { BucketName, OriginId } from '../data/base/ids.js';
 import { TableRegistry } from '../data/base/table-registry.js';
 import { isLive } from '../data/cell.js';
 import type { MembersOp } from '../data/deed.js';
+import { toRecordId } from '../data/idempotency.js';
 import { counterValue } from '../data/policies/counter.js';
 import { memberKey, PRESENT } from '../data/policies/set.js';
 import type { PolicyName } from '../data/policy.js';
@@ -198,7 +199,8 @@ export class LocalData {
     const bucket = this.bucket(name);
     const ops = this.timed(name, given);
     if (bucket.policy.name === 'set') return this.#deleteSets(bucket, ops);
-    if (bucket.policy.name === 'siblings') return this.#writeBounded(bucket, ops);
+    if (bucket.policy.name === 'siblings' && !this.#isRetry(bucket, ops))
+      return this.#writeBounded(bucket, ops);
     return this.levels.write(() => this.loop.writeAs(bucket.name, ops, resultsOf));
   }
 
@@ -208,10 +210,17 @@ export class LocalData {
     this.bucketWith('lww', bucket, 'or write without tags and a time to live');
     const now = this.now();
     return ops.map((op) => {
-      const { ttlMs, ...rest } = op;
+      const { ttlMs } = op;
       const canEnd = 'touch' in op || ('value' in op && op.value !== null);
-      return ttlMs !== undefined && canEnd ? { ...rest, endsAt: now + ttlMs } : op;
+      // The op keeps `ttlMs`: the fingerprint of an idempotent request covers it instead of `endsAt`.
+      return ttlMs !== undefined && canEnd ? { ...op, endsAt: now + ttlMs } : op;
     });
+  }
+
+  /** Whether this peer has a record of the write's idempotency key, so that nothing will be written. */
+  #isRetry({ name }: Bucket, ops: readonly WriteOp[]): boolean {
+    const once = ops[0]?.once;
+    return once !== undefined && this.replica.core.idempotency.find(name, toRecordId(once)).length > 0;
   }
 
   /** Where values may gather under a key. */

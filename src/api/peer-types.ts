@@ -79,9 +79,11 @@ export interface WriteOptions extends BucketOption, SafetyOptions {
 /** How a write is asked for again, and who is to have it. */
 export interface SafetyOptions {
   /**
-   * An id for this write alone, up to 255 characters: whoever asks again with it within ten minutes, at the same peer, gets the same answer, also
-   * after a restart, and nothing is written twice. It goes to other peers when it is on the disk here. The last 20,000 such writes are remembered.
-   * In a bucket with a leader it holds at any peer, and over an election.
+   * An idempotency key of up to 255 characters. For ten minutes, every peer that has the write answers a
+   * retry with the first outcome, even a rejection or a no-op, and writes nothing. A peer that does not have
+   * the write yet cannot know the key and executes the retry, except in a leader bucket.
+   * Fails with `ARGUMENT_INVALID` if the key was used for a different request, and with `IDEMPOTENCY_LIMIT` if
+   * the caller has too many keys. See docs/IDEMPOTENCY.md.
    */
   readonly once?: string | undefined;
   /**

@@ -27,10 +27,13 @@ export interface QuorumTarget {
   readonly dots: readonly string[];
   /** Keys whose stored entries count as well, because the call relied on them. */
   readonly keys: readonly string[];
+  /** The call's idempotency key. Its record counts as well, even if the call wrote nothing else. */
+  readonly once?: string | undefined;
 }
 
 /** How long a write is waited for, and by how many. */
 export interface QuorumTerms {
+  readonly once?: string;
   readonly waitFor?: Quorum;
   readonly timeoutMs?: number;
 }
@@ -75,7 +78,7 @@ export async function allWithQuorum<W extends Dotted>(
   bucket: string,
   ops: readonly { readonly key: string }[],
   written: W[],
-  { waitFor, timeoutMs = QUORUM_WITHIN_MS }: Given<QuorumTerms>,
+  { once, waitFor, timeoutMs = QUORUM_WITHIN_MS }: Given<QuorumTerms>,
 ): Promise<Confirmed<W>[]> {
   if (waitFor === undefined) return written;
   const policy = witness.policyOf(bucket);
@@ -87,7 +90,7 @@ export async function allWithQuorum<W extends Dotted>(
   const dots = written.flatMap(({ dot }) => dot ?? []);
   // Deleting a set writes one entry for each member, and the result names only the last.
   const keys = ops.flatMap(({ key }, i) => (policy === 'set' || written[i]?.dot === undefined ? key : []));
-  const confirmation = await witness.confirm(bucket, { dots, keys }, waitFor, timeoutMs);
+  const confirmation = await witness.confirm(bucket, { dots, keys, once }, waitFor, timeoutMs);
   if (confirmation.isReached) return written.map((one) => ({ ...one, heldBy: confirmation.holders }));
   throw buildQuorumError(
     confirmation,

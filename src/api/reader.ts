@@ -2,6 +2,8 @@ import { Buffer } from 'node:buffer';
 import { compareUtf8 } from '../data/base/bytes.js';
 import type { RumeurError } from '../data/base/errors.js';
 import { type Cell, keyOf } from '../data/cell.js';
+import type { Entry } from '../data/entry.js';
+import { excludeRecords, toRecordId } from '../data/idempotency.js';
 import { type Clock, endOf, shownIn } from '../data/mortal.js';
 import { contextToText } from '../data/policies/context-text.js';
 import { FIRST_KEY, membersIn } from '../data/policies/leader.js';
@@ -22,7 +24,9 @@ type Refusal = () => RumeurError | undefined;
 /** Reads the store in the words of each bucket's policy. */
 export class Reader {
   readonly #view: View;
-  readonly #sets = new SetReader((bucket, range) => this.#checked().cells(bucket.name, range));
+  readonly #sets = new SetReader((bucket, range) =>
+    this.#checked().cells(bucket.name, excludeRecords(range)),
+  );
   readonly #slow = new SlowReads();
   readonly #now: Clock;
   readonly #over: Refusal;
@@ -47,6 +51,11 @@ export class Reader {
   /** What stands under a key of the store. */
   cell({ name, policy }: Bucket, key: string): Cell {
     return policy.isReserved?.(key) === true ? [] : this.#checked().get(name, key);
+  }
+
+  /** Returns the idempotency records of a key. */
+  readRecords({ name }: Bucket, once: string): Entry[] {
+    return [...this.#checked().cells(name, { prefix: toRecordId(once) })].flat();
   }
 
   read(bucket: Bucket, key: string): Soon<string | undefined> {
@@ -132,7 +141,7 @@ export class Reader {
 
   #cells({ name, conflicts }: Bucket, range: ScanRange): Iterable<Cell> {
     const view = this.#checked();
-    if (range.conflicts !== true) return view.cells(name, range);
+    if (range.conflicts !== true) return view.cells(name, excludeRecords(range));
     return conflicts?.cells(range, (key) => view.get(name, key)) ?? [];
   }
 

@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { RumeurError } from '../data/base/errors.js';
+import { isRecordKey } from '../data/idempotency.js';
 import { MAX_KEY_BYTES } from '../wire/limits.js';
 import { areBytes, bytesFromJson, bytesToJson, isByteArray } from './bytes-value.js';
 import { checkJson, describe, invalid, tooDeep, tooLarge, type ValueLimits } from './json.js';
@@ -18,6 +19,11 @@ const ANY_KEY = { keyBytes: MAX_KEY_BYTES };
 export function checkKey(key: unknown, limits: KeyLimits = ANY_KEY): asserts key is string {
   checkString(key, 'a key');
   if (key === '') throw new RumeurError('KEY_EMPTY', 'a key has at least one character');
+  if (isRecordKey(key)) {
+    throw new RumeurError('KEY_INVALID', 'a key must not start with U+10FFFF twice', {
+      hint: 'that prefix is reserved for idempotency records; choose another key',
+    });
+  }
   checkKeyPart(key, 'the key', limits);
 }
 

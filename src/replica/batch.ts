@@ -5,7 +5,6 @@ import type { Stamp } from '../data/stamp.js';
 import type { AddressRecord } from '../wire/address-book.js';
 import type { Frame } from '../wire/frame/frame.js';
 import type { MemberRecord } from '../wire/members.js';
-import type { Answer } from './answers.js';
 import type { Sums } from './sums.js';
 import type { LedgerRow, StoredLedger } from './pledge.js';
 
@@ -36,8 +35,6 @@ export interface Batch {
   readonly origin?: OriginId | undefined;
   /** The whole address book, when it changed: a few hundred rows at most. */
   readonly addresses?: readonly AddressRecord[] | undefined;
-  /** What writes with an id of their caller have come to. */
-  readonly answers?: readonly Answer[] | undefined;
   /** What has changed of the votes and undecided writes of buckets with a leader, in order. */
   readonly ledgers?: readonly LedgerRow[] | undefined;
 }
@@ -72,7 +69,6 @@ export interface StoredState {
   readonly buckets: ReadonlyMap<BucketName, StoredBucket>;
   readonly addresses: readonly AddressRecord[];
   readonly members: readonly MemberRecord[];
-  readonly answers?: readonly Answer[];
   /** What a former life of the store held, which had ended by damage, is still to be put back. */
   readonly isPartial: boolean;
 }

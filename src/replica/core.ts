@@ -8,6 +8,7 @@ import type { MemberRecord } from '../wire/members.js';
 import type { BucketDigest } from '../wire/messages.js';
 import { type Bucket, isAhead } from './bucket.js';
 import type { Clock } from './clock.js';
+import type { IdempotencyTable } from './idempotency-table.js';
 import type { OwnDelay } from './own-delay.js';
 import type { View } from './view.js';
 import type { Register } from '../data/trust/register.js';
@@ -32,6 +33,7 @@ export interface ReplicaOptions {
   /** How many links are kept. */
   readonly links: number;
   readonly deltaChunkBytes: number;
+  readonly idempotencyBytes: number;
   /** Whether the store outlives the process: only such peers are members, whom tombstones wait for (rule 10). */
   readonly durable: boolean;
   /** Of a closed cluster: who its members are. Records also come into it from outside, between two turns. */
@@ -127,6 +129,7 @@ export interface Core {
   readonly links: Map<LinkId, Link>;
   readonly addresses: AddressBook;
   readonly counters: Counters;
+  readonly idempotency: IdempotencyTable;
   /** Parts register their growing tables here, for the metrics. */
   readonly tables: TableRegistry;
   /** The origin under which we write now. */

@@ -1,4 +1,5 @@
 import type { PeerId } from '../data/base/ids.js';
+import type { Cell } from '../data/cell.js';
 import type { Entry } from '../data/entry.js';
 import type { VersionVector } from '../data/version-vector.js';
 import type { Link } from '../wire/link.js';
@@ -23,6 +24,8 @@ export type Fact =
   | { readonly kind: 'malformed'; readonly link: Link; readonly why: string }
   /** We have written; the entries ascend by seq. */
   | { readonly kind: 'wrote'; readonly bucket: Bucket; readonly entries: readonly Entry[] }
+  /** An idempotency record was stored, or deleted if `cell` is empty. */
+  | { readonly kind: 'recorded'; readonly bucket: Bucket; readonly key: string; readonly cell: Cell }
   /** A majority has these writes, which are all new here. `from`: the link to their leader, unless we are it. */
   | {
       readonly kind: 'decided';

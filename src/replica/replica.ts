@@ -10,6 +10,7 @@ import { type Bucket, openBucket } from './bucket.js';
 import { Clock } from './clock.js';
 import { type Core, newCounters, NOBODY, type ReplicaOptions } from './core.js';
 import { Deltas } from './deltas/deltas.js';
+import { IdempotencyTable } from './idempotency-table.js';
 import { Links } from './links/links.js';
 import type { Parting } from './links/partings.js';
 import type { Liveness } from './links/suspicions.js';
@@ -103,7 +104,7 @@ export class Replica {
       new News(core, broadcast),
       new Reconciliation(core),
       this.#retention,
-      new Writes(core, stored.answers),
+      new Writes(core),
       waves,
       new Topics(core, waves),
       new Quorums(core, waves),
@@ -200,6 +201,7 @@ function openCore(settings: ReplicaSettings, stored: StoredState, view: View, ra
       random,
     ),
     counters: newCounters(),
+    idempotency: new IdempotencyTable(settings.idempotencyBytes),
     tables: new TableRegistry(),
     origin: stored.origin,
     burnt: undefined,

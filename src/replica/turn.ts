@@ -2,6 +2,7 @@ import { getOrMake } from '../data/base/get-or-make.js';
 import type { BucketName, LinkId, OriginId, PeerId } from '../data/base/ids.js';
 import { type Cell, hasLive, isLive, standing, without } from '../data/cell.js';
 import { type Entry, isSameWrite } from '../data/entry.js';
+import { isRecordKey } from '../data/idempotency.js';
 import { hasValue } from '../data/mortal.js';
 import type { Intervals } from '../data/intervals.js';
 import type { VersionVector } from '../data/version-vector.js';
@@ -11,7 +12,6 @@ import type { Link } from '../wire/link.js';
 import type { MemberRecord } from '../wire/members.js';
 import type { Message } from '../wire/messages.js';
 import type { Stamp } from '../data/stamp.js';
-import type { Answer } from './answers.js';
 import type { Batch, Put, VectorRow } from './batch.js';
 import type { Bucket } from './bucket.js';
 import type { Counters } from './core.js';
@@ -55,7 +55,6 @@ export class Turn {
   readonly #dials: string[] = [];
   readonly #replies: Reply[] = [];
   #written: Written[] | undefined;
-  #answers: Answer[] | undefined;
   #ledgers: LedgerRow[] | undefined;
   #deliveries: Delivery[] | undefined;
   /** What watchers are told. */
@@ -132,6 +131,7 @@ export class Turn {
     else if (before.length === 0) this.#inserted++;
     else this.#replaced++;
     this.#put(bucket, entry.key, before, after);
+    if (isRecordKey(entry.key)) return this.tell({ kind: 'recorded', bucket, key: entry.key, cell: after });
     if (bucket.policy.isReserved?.(entry.key) === true) return;
     bucket.keys += Number(hasLive(after)) - Number(hasLive(before));
     bucket.conflicts?.changed(before, after);
@@ -252,11 +252,6 @@ export class Turn {
     (this.#written ??= []).push(written);
   }
 
-  /** Stores what a write has come to in one commit with it. */
-  remember(answer: Answer): void {
-    (this.#answers ??= []).push(answer);
-  }
-
   reply(request: number, outcome: Reply['outcome']): void {
     this.#replies.push({ request, outcome });
   }
@@ -284,15 +279,7 @@ export class Turn {
 
   #batch(more: Pick<Batch, 'clock' | 'origin' | 'addresses'>): Batch | undefined {
     const puts = this.#puts;
-    const changed = [
-      puts,
-      this.#vectors,
-      this.#floors,
-      this.#dropped,
-      this.#members,
-      this.#answers,
-      this.#ledgers,
-    ];
+    const changed = [puts, this.#vectors, this.#floors, this.#dropped, this.#members, this.#ledgers];
     const isIdle = changed.every((part) => part === undefined);
     if (isIdle && (more.clock ?? more.origin ?? more.addresses) === undefined) return undefined;
     const members = [...(this.#members ?? [])];
@@ -316,14 +303,13 @@ export class Turn {
       clock: more.clock,
       origin: more.origin,
       addresses: more.addresses,
-      answers: this.#answers,
       ledgers: this.#ledgers,
     };
   }
 }
 
 function count(bucket: Bucket, entry: Entry, by: 1 | -1): void {
-  if (!isLive(entry)) bucket.tombstones += by;
+  if (!isLive(entry)) bucket.tombstones += isRecordKey(entry.key) ? 0 : by;
   else if (by > 0) bucket.sums.add(entry);
   else bucket.sums.remove(entry);
 }

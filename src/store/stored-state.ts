@@ -1,5 +1,6 @@
 import type { BucketName, OriginId, PeerId } from '../data/base/ids.js';
 import { hasLive, isLive, keyOf } from '../data/cell.js';
+import { isRecordKey } from '../data/idempotency.js';
 import type { StoredBucket, StoredState } from '../replica/batch.js';
 import { Sums } from '../replica/sums.js';
 import type { Index } from './index/index.js';
@@ -34,7 +35,6 @@ export function* storedState(
     buckets,
     addresses: state.addresses,
     members: state.memberRecords,
-    answers: state.answers.all(),
     isPartial: aside.length > 0,
   };
 }
@@ -45,13 +45,13 @@ function* countsOf(
   firstKey: string,
 ): Generator<undefined, Pick<StoredBucket, 'keys' | 'tombstones' | 'sums'>, undefined> {
   const sums = new Sums();
-  let [keys, tombstones] = [0, 0];
+  let [cells, keys, tombstones] = [0, 0, 0];
   for (const cell of index.all(name)) {
-    if (hasLive(cell) && keyOf(cell) >= firstKey) keys++;
+    if (hasLive(cell) && keyOf(cell) >= firstKey && !isRecordKey(keyOf(cell))) keys++;
     for (const entry of cell)
       if (isLive(entry)) sums.add(entry);
-      else tombstones++;
-    if ((keys + tombstones) % PIECE === 0) yield;
+      else if (!isRecordKey(entry.key)) tombstones++;
+    if (++cells % PIECE === 0) yield;
   }
   return { keys, tombstones, sums };
 }

@@ -1,6 +1,7 @@
 import { CAUSAL_MUTANTS } from './mutants/causal.js';
 import { DAMAGE_MUTANTS } from './mutants/damage.js';
 import { DELTA_MUTANTS } from './mutants/deltas.js';
+import { IDEMPOTENCY_MUTANTS } from './mutants/idempotency.js';
 import type { Mutant } from './mutants/mutant.js';
 import { RECONCILIATION_MUTANTS } from './mutants/reconciliation.js';
 import { REST_MUTANTS } from './mutants/rest.js';
@@ -15,5 +16,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...REST_MUTANTS,
   ...DAMAGE_MUTANTS,
   ...CAUSAL_MUTANTS,
+  ...IDEMPOTENCY_MUTANTS,
   ...STORE_MUTANTS,
 ];

@@ -3,6 +3,8 @@ import type { BucketName } from '../../src/data/base/ids.js';
 import { counterValue } from '../../src/data/policies/counter.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import { urlOf, World } from '../../simulator/world.js';
+import { IDEMPOTENCY_STORIES } from './mutants/idempotency.js';
+import { runPlan } from './scenario.js';
 
 const VISITS = 'visits' as BucketName;
 
@@ -26,4 +28,19 @@ test('a write that is to be made once is, wherever its peer crashes, and whoever
     const counted = [one, other].map((peer) => counterValue(peer.replica.core.view.get(VISITS, 'k')));
     expect([crashAfter, ...counted]).toEqual([crashAfter, 1, 1]);
   }
+});
+
+test.each(['lww', 'fww'] as const)(
+  '%s: records last ten minutes across a restart, and expire although a member is down',
+  (policy) => {
+    const plan = IDEMPOTENCY_STORIES.LATE_RETRIES(1);
+    const { tally, world } = runPlan({ ...plan, setup: { ...plan.setup, policies: { a: policy } } });
+    expect([tally.get('replays'), tally.get('remoteReplays')]).toEqual([1, 1]);
+    // Two values are left, and the record of the last retry, which was executed as a new request.
+    for (const peer of world.peers) expect([...peer.view.cells('a' as BucketName, {})]).toHaveLength(3);
+  },
+);
+
+test('a caller that floods both sides of a partition does not lock out another caller', () => {
+  expect(runPlan(IDEMPOTENCY_STORIES.FLOOD(1)).tally.get('refusedKeys')).toBeGreaterThan(0);
 });

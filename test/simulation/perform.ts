@@ -1,3 +1,4 @@
+import { withOnce } from '../../src/api/arguments.js';
 import type { BucketName } from '../../src/data/base/ids.js';
 import type { LocalOp, WriteContext } from '../../src/data/op.js';
 import { buildReadContext } from '../../src/data/policies/read-context.js';
@@ -5,7 +6,16 @@ import { memberKey } from '../../src/data/policies/set.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import type { SimPeerOptions } from '../../simulator/sim-peer-options.js';
 import { urlOf, type World } from '../../simulator/world.js';
-import type { Action, BatchWrite, NetworkFault, PeerFault, PlannedPeer, Setup, Write } from './plan/plan.js';
+import type {
+  Action,
+  BatchWrite,
+  Idempotent,
+  NetworkFault,
+  PeerFault,
+  PlannedPeer,
+  Setup,
+  Write,
+} from './plan/plan.js';
 
 /** Carries out planned actions in a world. What cannot be done any more, as a plan was reduced, is left out. */
 export class Performer {
@@ -32,7 +42,7 @@ export class Performer {
     this.#world.addPeer(optionsOf({ ...as, friends }, this.#setup));
   }
 
-  #write(action: { peer: number; bucket: string } & (Write | BatchWrite)): boolean {
+  #write(action: { peer: number; bucket: string } & Idempotent & (Write | BatchWrite)): boolean {
     const peer = this.#world.peers[action.peer];
     const name = action.bucket as BucketName;
     if (!peer?.running) return false;
@@ -45,13 +55,13 @@ export class Performer {
     if (action.do === 'batch') {
       const { isAwake } = peer;
       const ops = action.writes.flatMap((write) => this.#opOf(write, name) ?? []);
-      peer.take({ kind: 'writes', writes: [{ bucket: name, ops }] });
+      peer.take({ kind: 'writes', writes: [{ bucket: name, ops: withOnce(ops, action.once) }] });
       return isAwake;
     }
     const op = this.#opOf(action, name);
     // What waits for a process that is stopped may never be taken.
     const { isAwake } = peer;
-    if (op) peer.write(name, op);
+    if (op) peer.write(name, { ...op, ...toIdempotentTerms(action) });
     return op !== undefined && isAwake;
   }
 
@@ -165,6 +175,11 @@ export class Performer {
   }
 }
 
+const toIdempotentTerms = ({ once, ifAbsent }: Idempotent): { once?: string; ifDot?: null } => ({
+  ...(once !== undefined && { once }),
+  ...(ifAbsent === true && { ifDot: null }),
+});
+
 const slotOf = (name: BucketName, { slot, key }: { slot: number; key: string }): string =>
   `${name} ${slot} ${key}`;
 
@@ -178,7 +193,7 @@ const endOf = (n: number): { endsAt?: number } =>
 const valueOf = (n: number): string => JSON.stringify(`v${n}`);
 
 export function optionsOf(planned: PlannedPeer, setup: Setup): Partial<SimPeerOptions> {
-  const { announceMs, evictAfterMs, deltaChunkBytes } = setup;
+  const { announceMs, evictAfterMs, deltaChunkBytes, idempotencyBytes = 2 ** 27 } = setup;
   const { discovery, durable, flushMs, busyMs, policies, friends } = planned;
   return {
     peers: friends.map(urlOf),
@@ -187,6 +202,6 @@ export function optionsOf(planned: PlannedPeer, setup: Setup): Partial<SimPeerOp
     flushMs,
     busyMs,
     policies,
-    settings: { announceMs, evictAfterMs, deltaChunkBytes },
+    settings: { announceMs, evictAfterMs, deltaChunkBytes, idempotencyBytes },
   };
 }

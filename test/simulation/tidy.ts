@@ -1,3 +1,4 @@
+import { isRecordKey } from '../../src/data/idempotency.js';
 import { endOf } from '../../src/data/mortal.js';
 import type { PeerId } from '../../src/data/base/ids.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
@@ -51,6 +52,7 @@ const YEAR_2100 = 4.1e12;
 const endsIn = (world: World): number[] =>
   world.peers
     .flatMap(({ view }) => world.buckets.flatMap((name) => [...view.cells(name, {})].flat()))
+    .filter(({ key }) => !isRecordKey(key))
     .map(endOf)
     .filter((end) => end < Infinity);
 

@@ -1,6 +1,6 @@
 import { type ErrorCode, RumeurError } from '../../data/base/errors.js';
+import { scopeToCaller } from '../../data/idempotency.js';
 import { type Access, covers, type Keys, SOME_KEY } from '../../data/trust/grant.js';
-import { digestOf } from '../../data/trust/names.js';
 import { timed } from '../meter.js';
 import type { Caller, Identity, Operation, Pass, Reply } from '../operations/operation.js';
 import type { Options } from '../operations/options.js';
@@ -112,7 +112,7 @@ export class CheckedPass implements Pass {
     const { id = 'anybody', account } = this.holder;
     return options.once === undefined || !account
       ? options
-      : { ...options, once: digestOf(`${id} ${options.once}`) };
+      : { ...options, once: scopeToCaller(id, options.once) };
   }
 
   /** @returns the way to give it back. @throws `RATE_LIMITED` */

@@ -25,6 +25,7 @@ export const STATUSES: Readonly<Record<ErrorCode, number>> = {
   DISK_FAILED: 503,
   OVERLOADED: 503,
   RATE_LIMITED: 429,
+  IDEMPOTENCY_LIMIT: 429,
   WATCH_OVERFLOW: 503,
   POSITION_GONE: 410,
   // It is written, and goes on spreading.

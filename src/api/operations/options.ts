@@ -148,7 +148,7 @@ export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
     minLength: 1,
     maxLength: 255,
     description:
-      'an id for this write alone: whoever asks again with it within ten minutes gets the same answer, and nothing is written twice; of the last 20,000 writes of this kind',
+      'an idempotency key: for ten minutes, every peer that has the write answers a retry with the first outcome, even a rejection. A peer that does not have the write yet cannot know the key and executes the retry, except in a leader bucket',
   },
   waitFor: {
     type: ['integer', 'string'],

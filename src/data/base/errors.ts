@@ -26,6 +26,7 @@ export const ERROR_CODES = [
   'DISK_FAILED',
   'OVERLOADED',
   'RATE_LIMITED',
+  'IDEMPOTENCY_LIMIT',
   'WATCH_OVERFLOW',
   'POSITION_GONE',
   'QUORUM_NOT_REACHED',
@@ -50,6 +51,7 @@ export type ErrorCode = (typeof ERROR_CODES)[number];
 const RETRYABLE: ReadonlySet<ErrorCode> = new Set([
   'OVERLOADED',
   'RATE_LIMITED',
+  'IDEMPOTENCY_LIMIT',
   'DISK_FULL',
   'DISK_FAILED',
   'IN_USE',
@@ -88,7 +90,7 @@ export class RumeurError extends Error {
     this.about = options.about;
   }
 
-  /** Whether the same may go well when it is tried again later: `OVERLOADED`, `RATE_LIMITED`, `DISK_FULL`, `DISK_FAILED`, `IN_USE`, `NOT_LEADER`, `BUSY`, `CATCHING_UP`. */
+  /** Whether the same may go well when it is tried again later: `OVERLOADED`, `RATE_LIMITED`, `IDEMPOTENCY_LIMIT`, `DISK_FULL`, `DISK_FAILED`, `IN_USE`, `NOT_LEADER`, `BUSY`, `CATCHING_UP`. */
   get retryable(): boolean {
     return RETRYABLE.has(this.code);
   }

@@ -195,6 +195,11 @@ const limits = section(
       1000,
       'Most concurrent values of a key in a bucket with the policy siblings; a write that would make more is refused as OVERLOADED.',
     ).default(64),
+    idempotencyBytes: whole(
+      65_536,
+      2 ** 34,
+      'Most bytes of idempotency records. One caller gets half at most; beyond its share, new keys are refused as IDEMPOTENCY_LIMIT.',
+    ).default(134_217_728),
     deltaChunkBytes: whole(
       1024,
       1_048_576,

@@ -47,7 +47,9 @@ export class Office {
       const outcome = this.#attempt(turn, petition);
       if (!outcome) continue;
       const answer = (later: Turn): void => petition.answer(later, outcome);
-      if (deed.do === 'write' && deed.isHasty && leader.draft.last > last) hasty.push(answer);
+      // A rejection writes an idempotency record, but is final only when that record is decided.
+      const hasWritten = leader.draft.last > last && !(outcome instanceof RumeurError);
+      if (deed.do === 'write' && deed.isHasty && hasWritten) hasty.push(answer);
       else leader.whenCertain(answer);
     }
     leader.propose(turn);
@@ -74,6 +76,7 @@ export class Office {
           rows: transact(
             turn,
             this.#leader.draft,
+            this.#hall.core.idempotency,
             deed.ops,
             () => turn.wall + clockOffset(this.#hall.core, turn),
           ),

@@ -3,10 +3,9 @@ import { isId, type PeerId } from '../../data/base/ids.js';
 import type { Entry } from '../../data/entry.js';
 import { RESERVED } from '../../data/policies/leader.js';
 import type { LockWish } from '../../data/deed.js';
-import { answerRows, boundedList, lockMode } from '../../wire/deeds.js';
+import { boundedList, lockMode } from '../../wire/deeds.js';
 import type { Voter } from '../../wire/founding.js';
 import { MAX_VOTERS } from '../../wire/limits.js';
-import type { Answer } from '../answers.js';
 import { MOST_SHARING } from './bounds.js';
 
 /* What a bucket with a leader knows of itself are ordinary writes, as JSON, under keys that no user sees. */
@@ -17,8 +16,6 @@ export const VOTERS_KEY = `${RESERVED}voters`;
 export const LEADER_KEY = `${RESERVED}leader`;
 /** Before the name of a lock: those who hold it. */
 export const LOCK_PREFIX = `${RESERVED}lock:`;
-/** Before the id that a caller gave a write: what it has come to. */
-export const ONCE_PREFIX = `${RESERVED}once:`;
 
 export interface Reign {
   readonly term: number;
@@ -59,8 +56,4 @@ export const holdersIn = reader<readonly Holder[]>(() =>
     z.object({ id: z.string(), mode: lockMode(), ttlMs: z.number(), by: z.string(), token: z.int() }),
     MOST_SHARING,
   ),
-);
-
-export const answerIn = reader<Pick<Answer, 'about' | 'results'>>(() =>
-  z.object({ about: z.number(), results: answerRows() }),
 );

@@ -4,15 +4,23 @@ import { checkUnchanged } from '../../data/condition.js';
 import type { AnswerRow, LeaderOp, MembersOp } from '../../data/deed.js';
 import { dotToText } from '../../data/dot.js';
 import type { Entry } from '../../data/entry.js';
+import { toRecordId } from '../../data/idempotency.js';
 import { buildMeta } from '../../data/meta.js';
-import { type Clock, KEPT_MS, shownIn } from '../../data/mortal.js';
+import { type Clock, shownIn } from '../../data/mortal.js';
 import type { IncrementOp } from '../../data/op.js';
 import { FIRST_KEY, membersIn, stampOfWrite } from '../../data/policies/leader.js';
 import { stampToText } from '../../data/stamp.js';
-import { aboutOf, misused, REMEMBERED_MS } from '../answers.js';
+import {
+  createKeyReusedError,
+  decodeRecord,
+  encodeRecord,
+  fingerprintRequest,
+  isFinalRejection,
+  type RecordedOutcome,
+} from '../idempotency-record.js';
+import type { IdempotencyTable } from '../idempotency-table.js';
 import type { Turn } from '../turn.js';
 import type { Draft } from './draft.js';
-import { answerIn, ONCE_PREFIX } from './records.js';
 import { MOST_TAIL_BYTES, tooLarge } from './bounds.js';
 
 /** What an op makes of a key; without a `value` nothing is written. */
@@ -21,34 +29,45 @@ interface Effect extends Partial<Pick<Entry, 'value' | 'meta'>> {
 }
 
 /**
- * Drafts all of the ops, or with an error none. What a write with an id of its caller has come to is a part of it: so every later
- * leader answers the same. @throws RumeurError `CHANGED`, `KEY_INVALID`, `VALUE_INVALID`, `VALUE_TOO_LARGE`, `ARGUMENT_INVALID`
+ * Drafts all of the ops, or with an error none. With an idempotency key, the outcome is recorded in the same
+ * transaction, even if it is a no-op or a rejection. So every later leader returns the same outcome.
+ * @throws RumeurError `CHANGED`, `KEY_INVALID`, `VALUE_INVALID`, `VALUE_TOO_LARGE`, `ARGUMENT_INVALID`,
+ * `IDEMPOTENCY_LIMIT`
  */
 export function transact(
   turn: Turn,
   draft: Draft,
+  table: IdempotencyTable,
   ops: readonly LeaderOp[],
   now: Clock,
 ): readonly AnswerRow[] {
-  const id = ops[0]?.once;
-  if (id === undefined) {
+  const once = ops[0]?.once;
+  if (once === undefined) {
     const { entries, rowsUpTo } = rehearse(turn, draft, ops, now);
     draft.commit(entries);
     return rowsUpTo(draft.last);
   }
-  const [key, about] = [ONCE_PREFIX + id, aboutOf('', ops)];
-  const known = answerIn(draft.get(turn, key)[0]);
-  if (known && known.about !== about) throw misused(id);
-  if (known) return known.results;
-  const { entries, rowsUpTo } = rehearse(turn, draft, ops, now);
-  const results = rowsUpTo(Infinity);
-  // It counts for as long as it is kept, which is longer than any value is shown.
-  const meta = buildMeta(Math.max(1, now() + REMEMBERED_MS - KEPT_MS));
-  draft.commit([
-    ...entries,
-    draft.entry(entries.length, key, { value: JSON.stringify({ about, results }), meta }),
-  ]);
-  return results;
+  const [key, fingerprint] = [toRecordId(once), fingerprintRequest(ops)];
+  const known = decodeRecord(draft.get(turn, key)[0]);
+  if (known && known.fingerprint !== fingerprint) throw createKeyReusedError();
+  if (known?.outcome instanceof RumeurError) throw known.outcome;
+  if (known) return known.outcome;
+  const refusal = table.checkRoom(key);
+  if (refusal) throw refusal;
+  const commit = (entries: readonly Entry[], outcome: RecordedOutcome): void =>
+    draft.commit([
+      ...entries,
+      draft.entry(entries.length, key, encodeRecord({ fingerprint, outcome }, now())),
+    ]);
+  try {
+    const { entries, rowsUpTo } = rehearse(turn, draft, ops, now);
+    const rows = rowsUpTo(Infinity);
+    commit(entries, rows);
+    return rows;
+  } catch (error) {
+    if (isFinalRejection(error)) commit([], error);
+    throw error;
+  }
 }
 
 interface Rehearsal {

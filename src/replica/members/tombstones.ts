@@ -1,4 +1,5 @@
 import type { Entry } from '../../data/entry.js';
+import { isRecordKey } from '../../data/idempotency.js';
 import { pairs } from '../../data/intervals.js';
 import { endOf, KEPT_MS } from '../../data/mortal.js';
 import { type Stamp, stampAt } from '../../data/stamp.js';
@@ -119,7 +120,7 @@ export class Tombstones {
     let [looked, dropped, upTo] = [0, 0, bucket.droppedUpTo];
     for (const row of this.#candidates(bucket, progress, consent)) {
       if (looked++ === SLICE) break;
-      if (!this.#hasLongEnded(turn, row)) continue;
+      if (isRecordKey(row.key) || !this.#hasLongEnded(turn, row)) continue;
       if (this.#isAwaited(bucket, row) || !turn.remove(bucket, row)) {
         progress.kept.add(row.origin, row.seq, row.seq);
         continue;

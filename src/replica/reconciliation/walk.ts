@@ -1,6 +1,7 @@
 import type { OriginId } from '../../data/base/ids.js';
 import { isLive, standing } from '../../data/cell.js';
 import type { Entry } from '../../data/entry.js';
+import { isRecordKey } from '../../data/idempotency.js';
 import { pairs } from '../../data/intervals.js';
 import { endOf } from '../../data/mortal.js';
 import type { VersionVector } from '../../data/version-vector.js';
@@ -203,7 +204,8 @@ export class Walk {
     const entries: Entry[] = [];
     // One more than is listed, so that the rest is come back to.
     for (const entry of this.#view.tombstones(name, origin, from, to))
-      if (endOf(entry) < Infinity && entries.push(entry) > this.#mostListed) break;
+      if (isRecordKey(entry.key) || endOf(entry) === Infinity) continue;
+      else if (entries.push(entry) > this.#mostListed) break;
     return entries;
   }
 

@@ -1,43 +1,81 @@
 import { RumeurError } from '../../data/base/errors.js';
-import { dotFromText, dotToText } from '../../data/dot.js';
 import type { AnswerRow } from '../../data/deed.js';
+import { dotFromText, dotToText } from '../../data/dot.js';
+import { compareWrites } from '../../data/entry.js';
+import { toRecordId } from '../../data/idempotency.js';
+import type { LocalOp } from '../../data/op.js';
 import { counterValue } from '../../data/policies/counter.js';
+import type { Content } from '../../data/policy.js';
 import { stampFromText, stampToText, STAMP_ZERO } from '../../data/stamp.js';
-import { type Answer, aboutOf, Answers, misused } from '../answers.js';
-import type { LocalWrite, OpResult, Written } from '../step.js';
+import type { Bucket } from '../bucket.js';
+import { clockOffset } from '../clock-offset.js';
+import type { Core } from '../core.js';
+import {
+  createKeyReusedError,
+  decodeRecord,
+  encodeRecord,
+  fingerprintRequest,
+  type IdempotencyRecord,
+  isFinalRejection,
+  type RecordedOutcome,
+} from '../idempotency-record.js';
+import type { OpResult, Written } from '../step.js';
 import type { Turn } from '../turn.js';
 
-/**
- * A write that carries an id of its caller is made once: whoever did not hear the answer asks again, and gets the same one. It is stored in
- * one commit with the write, so neither is there without the other.
- */
-export class Once {
-  readonly #answers: Answers;
-
-  constructor(stored: readonly Answer[]) {
-    this.#answers = new Answers(stored);
-  }
-
-  /** @param act makes the write, if it has not been made yet */
-  answer(
-    turn: Turn,
-    id: string,
-    { bucket, ops }: LocalWrite,
-    isCounter: boolean,
-    act: () => Written,
-  ): Written {
-    const about = aboutOf(bucket, ops);
-    const known = this.#answers.get(id, turn.wall);
-    if (known && known.about !== about) return misused(id);
-    if (known) return known.results.map((row, i) => resultOf(row, ops[i]?.key ?? ''));
-    const written = act();
-    if (written instanceof RumeurError) return written;
-    const answer = { id, at: turn.wall, about, results: written.map((result) => rowOf(result, isCounter)) };
-    this.#answers.add(answer);
-    turn.remember(answer);
-    return written;
-  }
+/** A write with an idempotency key, in a bucket without a leader. */
+export interface IdempotentWrite {
+  readonly bucket: Bucket;
+  readonly once: string;
+  readonly ops: readonly LocalOp[];
+  /** Applies the ops, or rejects all of them. */
+  readonly execute: () => Written;
+  /** Writes one more entry in the same atomic batch, directly after those of `execute`. */
+  readonly append: (key: string, content: Content) => void;
 }
+
+/**
+ * Returns the recorded outcome if this peer has a record of the key. Otherwise executes the write and records
+ * its outcome, which may be a no-op or a final rejection.
+ */
+export function writeOnce(core: Core, turn: Turn, write: IdempotentWrite): Written {
+  const { bucket, ops } = write;
+  const [recordId, fingerprint] = [toRecordId(write.once), fingerprintRequest(ops)];
+  const known = findOutcome(readRecords(core, turn, bucket, recordId), fingerprint);
+  if (known instanceof RumeurError) return known;
+  if (known) return known.map((row, i) => resultOf(row, ops[i]?.key ?? ''));
+  const written = core.idempotency.checkRoom(recordId) ?? write.execute();
+  const isCounter = bucket.policy.name === 'counter';
+  const outcome = written instanceof RumeurError ? written : written.map((one) => rowOf(one, isCounter));
+  if (written instanceof RumeurError && !isFinalRejection(written)) return written;
+  // The dot makes the store key unique, so no record supersedes another one, whatever the policy is.
+  const key = recordId + dotToText({ origin: core.origin, seq: bucket.ownSeq + 1 });
+  write.append(key, encodeRecord({ fingerprint, outcome }, turn.wall + clockOffset(core, turn)));
+  return written;
+}
+
+/** Returns the records of an idempotency key, oldest first. */
+const readRecords = (core: Core, turn: Turn, bucket: Bucket, recordId: string): IdempotencyRecord[] =>
+  core.idempotency
+    .find(bucket.name, recordId)
+    .flatMap(({ key }) => turn.get(bucket, key))
+    .sort(compareWrites)
+    .flatMap((entry) => decodeRecord(entry) ?? []);
+
+/**
+ * Two peers execute the same key if neither has the other's record yet. Afterwards, all peers return the first
+ * outcome that wrote something: a rejection or a no-op would hide that the write was applied.
+ */
+function findOutcome(
+  records: readonly IdempotencyRecord[],
+  fingerprint: string,
+): RecordedOutcome | undefined {
+  if (records.length === 0) return undefined;
+  const outcomes = records.filter((one) => one.fingerprint === fingerprint).map(({ outcome }) => outcome);
+  return outcomes.find(hasWritten) ?? outcomes[0] ?? createKeyReusedError();
+}
+
+const hasWritten = (outcome: RecordedOutcome): boolean =>
+  !(outcome instanceof RumeurError) && outcome.some(({ dot }) => dot !== undefined);
 
 const rowOf = ({ found, entry, cell }: OpResult, isCounter: boolean): AnswerRow => ({
   found,

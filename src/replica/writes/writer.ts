@@ -1,9 +1,11 @@
 import { splitIntoBatches } from '../../data/atomic-batch.js';
 import { RumeurError, toRumeurError } from '../../data/base/errors.js';
+import { getOrMake } from '../../data/base/get-or-make.js';
 import type { OriginId } from '../../data/base/ids.js';
-import type { Cell } from '../../data/cell.js';
+import { type Cell, EMPTY_CELL } from '../../data/cell.js';
 import { checkUnchanged } from '../../data/condition.js';
 import { type Entry, sealEntry } from '../../data/entry.js';
+import { isRecordKey } from '../../data/idempotency.js';
 import { fromAscending, highest, type Intervals, NO_INTERVALS, subtract } from '../../data/intervals.js';
 import { hasValue, shownIn } from '../../data/mortal.js';
 import type { LocalOp } from '../../data/op.js';
@@ -11,7 +13,6 @@ import type { Content, WriterState } from '../../data/policy.js';
 import { type Stamp, stampAt } from '../../data/stamp.js';
 import { checkBatchSize } from '../../wire/batch-size.js';
 import type { Sized } from '../../wire/rough-size.js';
-import type { Answer } from '../answers.js';
 import type { Bucket } from '../bucket.js';
 import { isExhausted } from '../clock.js';
 import { clockOffset } from '../clock-offset.js';
@@ -19,7 +20,7 @@ import type { Core } from '../core.js';
 import { reportFailure } from '../parts.js';
 import type { LocalWrite, OpResult, Written } from '../step.js';
 import type { Turn } from '../turn.js';
-import { Once } from './once.js';
+import { writeOnce } from './once.js';
 import { findGreatestAbove, type OpenBatch } from './open-batch.js';
 
 /** What an op finds, and what it makes of it: `undefined` when there is nothing to write. */
@@ -31,23 +32,26 @@ interface Prepared {
 /** An entry that a batch is about to write. */
 type Planned = Sized & { readonly above: Stamp | undefined };
 
+/** Reserves the last entry of a write for its idempotency record. */
+interface RecordSlot {
+  /** The batch that the record must join. Absent if the ops wrote nothing. */
+  batch?: OpenBatch | undefined;
+}
+
 /** New entries, by bucket. */
 type News = Map<Bucket, Entry[]>;
 
 /** Takes local writes: gives each a dot and a stamp, and hands what is new to gossip. */
 export class Writer {
   readonly #core: Core;
-  readonly #once: Once;
   /**
    * Writes that are to be made once go out when they are on the disk, with what they have come to: would others bring them back after a crash, nobody here
    * knew that they had been made.
    */
   readonly #promised: { readonly mark: number; readonly news: News }[] = [];
 
-  /** @param answers those that the store held when it was opened */
-  constructor(core: Core, answers: readonly Answer[]) {
+  constructor(core: Core) {
     this.#core = core;
-    this.#once = new Once(answers);
     for (const bucket of core.buckets.values())
       bucket.ownSeq = bucket.ownSeqAtOpen = highest(bucket.vector.get(core.origin));
   }
@@ -70,8 +74,7 @@ export class Writer {
       this.#changeOrigin(turn, 'the wall clock ran ahead and was set right');
     }
     for (const write of writes) {
-      const written =
-        refusal ?? this.#tryOne(turn, write, write.ops[0]?.once === undefined ? news : promised);
+      const written = this.#tryOne(turn, write, write.ops[0]?.once === undefined ? news : promised, refusal);
       if (isAwaited) turn.answerWrite(written);
     }
     for (const [bucket, entries] of news) publish(turn, bucket, entries);
@@ -88,12 +91,22 @@ export class Writer {
   }
 
   /** Also where a mistake of ours cuts it short, what has been written until then is covered and goes out. */
-  #tryOne(turn: Turn, write: LocalWrite, news: News): Written {
+  #tryOne(turn: Turn, write: LocalWrite, news: News, refusal: RumeurError | undefined): Written {
     try {
-      const id = write.ops[0]?.once;
-      if (id === undefined) return this.#writeOne(turn, write, news);
-      const isCounter = this.#core.buckets.get(write.bucket)?.policy.name === 'counter';
-      return this.#once.answer(turn, id, write, isCounter, () => this.#writeOne(turn, write, news));
+      const once = write.ops[0]?.once;
+      const bucket = once === undefined ? undefined : this.#core.buckets.get(write.bucket);
+      if (once === undefined || !bucket) return refusal ?? this.#writeOne(turn, write, news);
+      const slot: RecordSlot = {};
+      return writeOnce(this.#core, turn, {
+        bucket,
+        once,
+        ops: write.ops,
+        execute: () => refusal ?? this.#writeOne(turn, write, news, slot),
+        append: (key, content) => {
+          const record = this.#issue(turn, bucket, key, EMPTY_CELL, content, slot.batch);
+          getOrMake(news, bucket, () => []).push(record);
+        },
+      });
     } catch (error) {
       reportFailure(turn, 'a write', error);
       return toRumeurError(error);
@@ -101,7 +114,7 @@ export class Writer {
   }
 
   /** All ops of a write or, with an error, none: what they are worth is found out before the first is applied. */
-  #writeOne(turn: Turn, write: LocalWrite, news: News): Written {
+  #writeOne(turn: Turn, write: LocalWrite, news: News, slot?: RecordSlot): Written {
     const bucket = this.#core.buckets.get(write.bucket);
     if (!bucket) return new RumeurError('BUCKET_UNKNOWN', `there is no bucket '${write.bucket}'`);
     const { ops } = write;
@@ -109,8 +122,9 @@ export class Writer {
     const prepared = new Array<Prepared | undefined>(ops.length);
     let batch: OpenBatch | undefined;
     try {
-      if (ops.length === 1) prepared[0] = this.#rehearse(turn, bucket, ops[0] as LocalOp);
-      else batch = this.#rehearseBatch(turn, bucket, ops, prepared);
+      if (ops.length === 1 && !slot) prepared[0] = this.#rehearse(turn, bucket, ops[0] as LocalOp);
+      else batch = this.#rehearseBatch(turn, bucket, ops, prepared, slot ? [planRecord(ops.length)] : []);
+      if (slot) slot.batch = batch;
     } catch (error) {
       return toRumeurError(error);
     }
@@ -139,6 +153,7 @@ export class Writer {
   /**
    * Validates all ops of a batch and its size, and takes its stamp.
    * @param prepared receives the result for each op, unless a key occurs twice
+   * @param planned the entries that the batch will have besides those of `ops`
    * @returns `undefined` if the ops make fewer than two entries
    * @throws RumeurError
    */
@@ -147,8 +162,8 @@ export class Writer {
     bucket: Bucket,
     ops: readonly LocalOp[],
     prepared: (Prepared | undefined)[],
+    planned: Planned[],
   ): OpenBatch | undefined {
-    const planned: Planned[] = [];
     if (hasKeyTwice(ops)) this.#rehearseInOrder(turn, bucket, ops, planned);
     else
       for (const [i, op] of ops.entries()) {
@@ -227,7 +242,7 @@ export class Writer {
     if (batch && seq > batch.range.last) batch.range.last = seq;
     const entry = sealEntry({ origin, seq, stamp, key, value, context, meta, batch: batch?.range });
     turn.apply(bucket, entry, cell);
-    counters.writes++;
+    if (!isRecordKey(key)) counters.writes++;
     return entry;
   }
 
@@ -277,7 +292,9 @@ export class Writer {
    */
   #reissue(turn: Turn, bucket: Bucket, entries: readonly Entry[], writer: WriterState): Entry[] {
     const { stamp: formerStamp, batch: former } = entries[0] as Entry;
-    const contents = entries.map((entry) => bucket.policy.renew(entry, writer));
+    const contents = entries.map((entry): Content =>
+      isRecordKey(entry.key) ? { value: entry.value, meta: entry.meta } : bucket.policy.renew(entry, writer),
+    );
     // Where the first write stands, a later stamp would let it lose to what it had beaten.
     const stamp =
       bucket.policy.superseder === 'older'
@@ -328,6 +345,9 @@ const plan = (key: string, { value, context, meta, above }: Content): Planned =>
   meta,
   above,
 });
+
+/** A placeholder that is at least as large as the idempotency record of so many ops. */
+const planRecord = (opCount: number): Planned => plan('', { value: ' '.repeat(512 + 128 * opCount) });
 
 const hasKeyTwice = (ops: readonly LocalOp[]): boolean =>
   ops.length > 1 && new Set(ops.map(({ key }) => key)).size < ops.length;

@@ -1,9 +1,9 @@
 import type { Link } from '../../wire/link.js';
 import { bucketOn, type Core } from '../core.js';
-import type { Answer } from '../answers.js';
 import type { Handlers, Inputs, Listeners, Part } from '../part.js';
 import type { Turn } from '../turn.js';
 import { OwnOrigin } from './own-origin.js';
+import { RecordRetention } from './record-retention.js';
 import { Restoration } from './restoration.js';
 import { Writer } from './writer.js';
 
@@ -13,19 +13,20 @@ export class Writes implements Part {
   readonly #core: Core;
   readonly #writer: Writer;
   readonly #restoration: Restoration;
+  readonly #records: RecordRetention;
   readonly handlers: Handlers;
   readonly inputs: Inputs;
   readonly on: Listeners;
 
-  /** @param answers what writes with an id of their caller have come to, as the store held it */
-  constructor(core: Core, answers: readonly Answer[] = []) {
-    const writer = new Writer(core, answers);
+  constructor(core: Core) {
+    const writer = new Writer(core);
     const ownOrigin = new OwnOrigin(core);
     const restoration = new Restoration(core);
     const check = (turn: Turn, link: Link): void => ownOrigin.check(turn, link);
     this.#core = core;
     this.#writer = writer;
     this.#restoration = restoration;
+    this.#records = new RecordRetention(core);
     // Whatever tells what others cover may show writes of our origin that we never made.
     this.handlers = {
       push: (turn, link, { frame }) => {
@@ -52,6 +53,7 @@ export class Writes implements Part {
     this.on = {
       unwritten: (turn, { write }) => writer.write(turn, [write], false),
       wrote: (_turn, { bucket, entries }) => ownOrigin.wrote(bucket, entries),
+      recorded: (turn, { bucket, key, cell }) => this.#records.update(turn, bucket.name, key, cell),
       told: (turn, { link, bucket, covered }) => ownOrigin.told(turn, link, bucket, covered),
       same: (_turn, { bucket }) => ownOrigin.forgetAlone(bucket),
       reconciled: (turn, { link, report }) => {
@@ -62,14 +64,17 @@ export class Writes implements Part {
   }
 
   begin(turn: Turn): void {
+    this.#records.load(turn);
     this.#writer.renew(turn);
   }
 
   wake(turn: Turn): void {
     this.#restoration.wake(turn);
+    this.#records.deleteExpired(turn);
   }
 
   nextWakeAt(now: number): number {
-    return this.#core.burnt === undefined ? this.#restoration.nextWakeAt(now) : now;
+    if (this.#core.burnt !== undefined) return now;
+    return Math.min(this.#restoration.nextWakeAt(now), this.#core.idempotency.nextDeleteAt);
   }
 }

@@ -2,7 +2,6 @@ import type { BucketName, OriginId, PeerId } from '../../data/base/ids.js';
 import type { Intervals } from '../../data/intervals.js';
 import { type Stamp, stampFromText, stampToText, STAMP_ZERO } from '../../data/stamp.js';
 import { VersionVector } from '../../data/version-vector.js';
-import type { Answer } from '../../replica/answers.js';
 import type { AddressRecord } from '../../wire/address-book.js';
 import { type MemberRecord, WORDS, type Words } from '../../wire/members.js';
 import type { LedgerRow, StoredLedger } from '../../replica/pledge.js';
@@ -34,8 +33,6 @@ export interface ChangeNote {
   addresses?: readonly AddressRecord[];
   members?: readonly MemberNote[];
   forgotten?: readonly PeerId[];
-  /** What writes with an id of their caller have come to. */
-  answers?: readonly Answer[];
   /** Votes and undecided writes of buckets with a leader. */
   ledgers?: readonly LedgerRow[];
   /** All that was found in the segments that are set aside, and that nobody else had, is back. */
@@ -74,7 +71,6 @@ export interface HeadNote {
   readonly buckets: readonly BucketNote[];
   readonly addresses: readonly AddressRecord[];
   readonly members: readonly MemberNote[];
-  readonly answers?: readonly Answer[];
   /** The older segments that count, and how long they are, oldest first. */
   readonly segments: readonly (readonly [number: number, length: number])[];
   /** Those of a former life of the store that ended by damage: what they hold may still have to be put back. */

@@ -4,7 +4,6 @@ import { type Stamp, STAMP_ZERO, stampToText } from '../../data/stamp.js';
 import { VersionVector } from '../../data/version-vector.js';
 import type { AddressRecord } from '../../wire/address-book.js';
 import type { Frame } from '../../wire/frame/frame.js';
-import { Answers } from '../../replica/answers.js';
 import type { Batch } from '../../replica/batch.js';
 import type { MemberRecord } from '../../wire/members.js';
 import {
@@ -37,7 +36,6 @@ export class SmallState {
   cluster: string | undefined;
   origin: OriginId | undefined;
   addresses: readonly AddressRecord[] = [];
-  answers = new Answers();
 
   bucket(name: BucketName): BucketState {
     let bucket = this.buckets.get(name);
@@ -68,7 +66,7 @@ export class SmallState {
   }
 
   #changesOf(batch: Batch): ChangeNote {
-    const { vectors, floors, dropped, clock, origin, addresses, members, forgotten, answers } = batch;
+    const { vectors, floors, dropped, clock, origin, addresses, members, forgotten } = batch;
     const note: ChangeNote = {};
     for (const { bucket, origin: writer, intervals } of vectors) {
       const known = this.bucket(bucket).vector.get(writer);
@@ -86,7 +84,6 @@ export class SmallState {
     if (addresses !== undefined) note.addresses = addresses;
     if (members.length > 0) note.members = members.map(memberToNote);
     if (forgotten !== undefined) note.forgotten = forgotten;
-    if (answers !== undefined) note.answers = answers;
     if (batch.ledgers !== undefined) note.ledgers = batch.ledgers;
     return note;
   }
@@ -106,14 +103,12 @@ export class SmallState {
     if (note.addresses !== undefined) this.addresses = note.addresses;
     for (const member of note.members ?? []) this.members.set(member.peer, member);
     for (const peer of note.forgotten ?? []) this.members.delete(peer);
-    for (const answer of note.answers ?? []) this.answers.add(answer);
     for (const row of note.ledgers ?? [])
       this.bucket(row.bucket).ledger = ledgerAfter(this.bucket(row.bucket).ledger, row);
   }
 
   /** As a head tells it. */
-  toNote(): Pick<HeadNote, 'clock' | 'cluster' | 'buckets' | 'addresses' | 'members' | 'answers'> {
-    const answers = this.answers.all();
+  toNote(): Pick<HeadNote, 'clock' | 'cluster' | 'buckets' | 'addresses' | 'members'> {
     return {
       clock: stampToText(this.clock),
       ...(this.cluster === undefined ? {} : { cluster: this.cluster }),
@@ -127,7 +122,6 @@ export class SmallState {
       })),
       addresses: this.addresses,
       members: [...this.members.values()],
-      ...(answers.length === 0 ? {} : { answers }),
     };
   }
 
@@ -148,7 +142,6 @@ export class SmallState {
     this.cluster = head.cluster;
     this.origin = head.origin;
     this.addresses = head.addresses;
-    this.answers = new Answers(head.answers);
   }
 
   get memberRecords(): MemberRecord[] {

@@ -36,7 +36,7 @@ export class BatchWatch {
     for (const [i, { bucket }] of (input.kind === 'writes' ? input.writes : []).entries()) {
       const results = written[i];
       if (results === undefined || results instanceof Error) continue;
-      const entries = results.flatMap(({ entry }) => entry ?? []);
+      const entries = results.flatMap(({ entry, cell }) => (entry && cell.length > 0 ? entry : []));
       const log = this.#log.of(peer, bucket);
       if (entries.length > 1) this.#batches.set(log, [...(this.#batches.get(log) ?? []), entries]);
     }

@@ -2,6 +2,7 @@ import { isSameBatch } from '../../../src/data/atomic-batch.js';
 import type { BucketName, OriginId } from '../../../src/data/base/ids.js';
 import { type Dot, dotToText } from '../../../src/data/dot.js';
 import type { Entry } from '../../../src/data/entry.js';
+import { isRecordKey } from '../../../src/data/idempotency.js';
 import { policyOf } from '../../../src/data/policies/all.js';
 import type { Policy } from '../../../src/data/policy.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
@@ -38,13 +39,15 @@ export class BucketLog {
   record(entry: Entry, tainted: boolean): void {
     const dot = dotToText(entry);
     if (this.#byDot.has(dot)) this.reused.add(dot);
-    const former = this.#last.get(entry.origin);
+    // The witness logs the idempotency records of a step after all its other writes.
+    const isRecord = isRecordKey(entry.key);
+    const former = isRecord ? undefined : this.#last.get(entry.origin);
     if (former && !tainted && (entry.seq <= former.seq || !isAbove(entry, former))) {
       throw new Violation('origin', `${dot} comes after ${dotToText(former)} and is not above it`);
     }
     this.ops.push(entry);
     this.#byDot.set(dot, entry);
-    this.#last.set(entry.origin, entry);
+    if (!isRecord) this.#last.set(entry.origin, entry);
     const ops = this.#byKey.get(entry.key);
     if (ops) ops.push(entry);
     else this.#byKey.set(entry.key, [entry]);

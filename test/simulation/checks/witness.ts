@@ -1,5 +1,6 @@
 import type { BucketName, OriginId, PeerId } from '../../../src/data/base/ids.js';
 import { isLive } from '../../../src/data/cell.js';
+import { isRecordKey } from '../../../src/data/idempotency.js';
 import { endOf } from '../../../src/data/mortal.js';
 import { dotToText } from '../../../src/data/dot.js';
 import type { Entry } from '../../../src/data/entry.js';
@@ -14,6 +15,7 @@ import { EPOCH, type Observer, type World } from '../../../simulator/world.js';
 import { Violation } from '../violation.js';
 import { BatchWatch } from './batches.js';
 import { checkCell } from './cells.js';
+import { IdempotencyWatch } from './idempotency.js';
 import { isAbove, isSameDot, OpLog } from './op-log.js';
 import { setOf } from './per-peer.js';
 import { Promises } from './promises.js';
@@ -59,6 +61,7 @@ export class Witness implements Observer {
   readonly #floors = new FloorWatch();
   readonly #sessions = new SessionWatch();
   readonly #putBack: PutBackWatch;
+  readonly #idempotency: IdempotencyWatch;
   readonly rounds = new RoundWatch();
   /** All disks must cover what is dropped: nobody outside ever writes. */
   readonly #membersOnly: boolean;
@@ -71,6 +74,7 @@ export class Witness implements Observer {
     this.#membersOnly = membersOnly;
     this.promises = new Promises(world);
     this.#putBack = new PutBackWatch(world);
+    this.#idempotency = new IdempotencyWatch(world, (what) => this.count(what));
     world.observer = this;
   }
 
@@ -126,6 +130,7 @@ export class Witness implements Observer {
   }
 
   #checkCell(peer: SimPeer, name: BucketName, key: string): void {
+    if (isRecordKey(key)) return;
     const shed = this.#shed.get(peer);
     const isShed = (op: Entry): boolean =>
       shed?.has(`${name} ${dotToText(op)}`) === true && peer.bucketNamed(name).floor.covers(op);
@@ -139,6 +144,7 @@ export class Witness implements Observer {
     this.count('reconciliations', step.notes.filter(({ event }) => event === 'reconciled').length);
     const batch = step.persist;
     for (const record of batch?.members ?? []) this.#members.get(peer)?.set(record.peer, record);
+    this.#idempotency.handled(peer, input, step);
     this.#recordWrites(peer, input, step);
     for (const put of batch?.puts ?? []) this.#record(peer, put);
     if (!this.#world.tainted) this.#checkRevived(peer, input, step);
@@ -181,7 +187,8 @@ export class Witness implements Observer {
       const results = written[i];
       if (results === undefined || results instanceof Error) continue;
       for (const { entry, cell } of results) {
-        if (!entry) continue;
+        // A replayed result has no cell.
+        if (!entry || cell.length === 0) continue;
         const place = placeOf(bucket, entry.key);
         this.#record(peer, { bucket, key: entry.key, before: cells.get(place) ?? [], after: cell });
         cells.set(place, cell);
@@ -245,6 +252,7 @@ export class Witness implements Observer {
 
   /** @param isSweep whether the peer may have looked for tombstones to drop: else it was told what is to go */
   #checkPut(peer: SimPeer, put: Put, isSweep: boolean): void {
+    if (isRecordKey(put.key)) return;
     const { bucket: name } = put;
     const log = this.log.of(peer, name);
     for (const entry of vanished(put, log)) {
@@ -278,6 +286,7 @@ export class Witness implements Observer {
 
   damaged(peer: SimPeer, damage: Damage): void {
     this.harmed.add(peer);
+    this.#idempotency.damaged();
     this.promises.damaged(peer, damage);
     this.#batches.damaged(peer, damage);
   }

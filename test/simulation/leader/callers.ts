@@ -5,6 +5,7 @@ import type { AnswerRow, Deed, LeaderOp, LockMode } from '../../../src/data/deed
 import { dotFromText } from '../../../src/data/dot.js';
 import { Violation } from '../violation.js';
 import { COUNTER, type History, KEYS, MORE } from './history.js';
+import { IdempotentCallers } from './idempotent-callers.js';
 import { assemblyOf, type Stage, WITHIN_MS } from './stage.js';
 
 const TTL_MS = 600;
@@ -20,12 +21,14 @@ export class Callers {
   readonly #refused = new Set<string | null>();
   /** Who believes that he holds the lock, and until when. */
   readonly #leases = new Map<string, { readonly mode: LockMode; readonly token: number; until: number }>();
+  readonly #idempotent: IdempotentCallers;
   #count = 0;
 
   constructor(stage: Stage, history: History) {
     this.#stage = stage;
     this.#history = history;
     this.#random = stage.world.stream('callers');
+    this.#idempotent = new IdempotentCallers(stage, history, () => this.somebody());
   }
 
   get locks(): number {
@@ -43,6 +46,7 @@ export class Callers {
   act(peer = this.somebody()): void {
     const key = this.#random.pick(KEYS) as string;
     const value = `"${++this.#count}"`;
+    if (this.#idempotent.tryAct(peer, key, value)) return;
     const deeds = [
       () => this.#write(peer, [{ key, value }]),
       () => this.#write(peer, [{ key, value: null }]),
@@ -180,6 +184,7 @@ export class Callers {
 
   /** At the end: nothing was written twice, and nothing that was refused. */
   checkAll(): void {
+    this.#idempotent.checkAll();
     const seen = new Set<string>();
     for (const { key, value, seq } of this.#history.writes) {
       if (!KEYS.includes(key) || value === null) continue;

@@ -114,7 +114,22 @@ export const MUTANTS: readonly Mutant[] = [
   ]),
   mutant('22: ids of callers are not looked up', /once/, [
     'transaction',
-    'if (known) return known.results;',
+    'if (known) return known.outcome;',
+    '',
+  ]),
+  mutant('22: a rejection is not recorded', /one outcome/, [
+    'transaction',
+    'if (isFinalRejection(error)) commit([], error);',
+    '',
+  ]),
+  mutant('22: a no-op is not recorded', /one outcome/, [
+    'transaction',
+    'commit(entries, rows);',
+    'if (entries.length > 0) commit(entries, rows);',
+  ]),
+  mutant('22: a rejection is returned before its record is decided', /one outcome/, [
+    'office',
+    ' && !(outcome instanceof RumeurError)',
     '',
   ]),
   mutant('not promised: a voter lies, and votes twice', /one leader a term/, [

@@ -21,7 +21,7 @@ export interface Mutant {
   /** The policy of their one bucket; `lww` by default. */
   readonly policy?: PolicyName;
   /** The world in which it shows, where chance alone takes long. */
-  readonly draw?: Pick<DrawOptions, 'keys' | 'setup' | 'batches'>;
+  readonly draw?: Pick<DrawOptions, 'keys' | 'setup' | 'batches' | 'retries'>;
   /** The plans instead of drawn ones, where it shows only after a certain story. */
   readonly plan?: (seed: number) => Plan;
   readonly sabotage: (world: World) => void;
@@ -42,7 +42,7 @@ export function huntMutant(mutant: Mutant, mostSeeds: number): { seeds: number; 
   for (let seed = 1; seed <= mostSeeds; seed++) {
     const result = plan
       ? tryPlan(plan(seed), 0, { sabotage })
-      : trySeed(seed, 0, { batches: 0, ...draw, faults, policies: [policy], sabotage });
+      : trySeed(seed, 0, { batches: 0, retries: 0, ...draw, faults, policies: [policy], sabotage });
     if (result.ok) continue;
     const { kind, message } = result.finding;
     if (kind !== 'rounds' || mutant.found.test(`${kind}: ${message}`))

@@ -2,6 +2,7 @@ import { Random } from '../../../src/data/base/random.js';
 import { POLICIES, type PolicyName } from '../../../src/data/policy.js';
 import { addBatches } from './batches.js';
 import { drawFault, drawFaultNames } from './draw-faults.js';
+import { addRetries } from './retries.js';
 import { Workload } from './workload.js';
 import type { Action, ActionName, Plan, PlannedPeer, Setup } from './plan.js';
 
@@ -32,12 +33,17 @@ export interface DrawOptions {
   readonly keys?: number;
   /** The share of the writes that are atomic batches, from 0 to 1. */
   readonly batches?: number;
+  /** The share of the writes that have an idempotency key and are retried, from 0 to 1. */
+  readonly retries?: number;
   /** What is not up to chance. */
   readonly setup?: Partial<Setup>;
 }
 
 /** The plan of a seed: what there is, and what happens when. */
-export function drawPlan(seed: number, options: DrawOptions = {}): Plan {
+export const drawPlan = (seed: number, options: DrawOptions = {}): Plan =>
+  addRetries(drawPlanWithoutRetries(seed, options), options.retries);
+
+function drawPlanWithoutRetries(seed: number, options: DrawOptions): Plan {
   const random = Random.fromNumber(seed);
   const faults = options.faults ?? drawFaultNames(random);
   const setup = { ...drawSetup(random, faults, options.policies), ...options.setup };

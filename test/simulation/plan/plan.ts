@@ -22,6 +22,7 @@ export interface Setup {
   readonly announceMs: number;
   readonly evictAfterMs: number;
   readonly deltaChunkBytes: number;
+  readonly idempotencyBytes?: number;
   readonly peers: readonly PlannedPeer[];
   /** Before the first action all peers meet and hear of each other as members, and nobody else ever writes. */
   readonly membersOnly: boolean;
@@ -81,8 +82,15 @@ export type NetworkFault =
   | { readonly do: 'setRight' }
   | { readonly do: 'join'; readonly as: PlannedPeer };
 
+/** Makes a write idempotent. Its retries are actions with the same `once`. */
+export interface Idempotent {
+  readonly once?: string;
+  /** The write is conditional: its key must not have a value. */
+  readonly ifAbsent?: boolean;
+}
+
 export type Action = { readonly at: number } & (
-  | ({ readonly peer: number; readonly bucket: string } & (Write | BatchWrite))
+  | ({ readonly peer: number; readonly bucket: string } & Idempotent & (Write | BatchWrite))
   | ({ readonly peer: number } & PeerFault)
   | NetworkFault
 );

@@ -34,6 +34,7 @@ async function start(pendingWrites: number, durability: Durability = 'flushed', 
     links: 1,
     addresses: 1,
     deltaChunkBytes: 1024,
+    idempotencyBytes: 2 ** 20,
     durable: true,
   };
   const ignore = (): void => undefined;

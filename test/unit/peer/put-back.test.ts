@@ -27,7 +27,7 @@ async function live(disk: HeldDisk) {
   const settings = {
     ...gossip,
     ...{ name: 'a', version: '0', url: null, cluster: cluster.name, buckets, leader, peers: [] },
-    ...{ links: 1, addresses: 1, deltaChunkBytes: 1024, durable: true },
+    ...{ links: 1, addresses: 1, deltaChunkBytes: 1024, idempotencyBytes: 2 ** 20, durable: true },
   };
   const replica = new Replica(settings, store.initial, store.view, [1, 2, 3, 4]);
   const loop = new Loop(replica, store, {

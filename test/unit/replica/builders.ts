@@ -130,6 +130,7 @@ const SETTINGS: ReplicaSettings = {
   lazyMs: 100,
   links: 4,
   deltaChunkBytes: 1,
+  idempotencyBytes: 2 ** 20,
   cluster: 'test',
   buckets: { [BUCKET]: { policy: 'lww' } },
   peers: [],

@@ -22,6 +22,7 @@ describe('errors', () => {
       'DISK_FAILED',
       'OVERLOADED',
       'RATE_LIMITED',
+      'IDEMPOTENCY_LIMIT',
       'NOT_LEADER',
       'BUSY',
       'CATCHING_UP',

@@ -68,6 +68,7 @@ describe('defaults', () => {
         addresses: 512,
         pendingWrites: 10000,
         siblings: 64,
+        idempotencyBytes: 134217728,
         deltaChunkBytes: 131072,
       },
       log: { level: 'info', format: undefined },

@@ -1,0 +1,57 @@
+/*
+ * The store keys of idempotency records.
+ *
+ * The outcome of a write with an idempotency key is stored as one more entry of the write's bucket, in the
+ * same commit. That entry, the record, replicates like any other, and no user write can supersede it. Its
+ * store key starts with a reserved prefix that sorts after all user keys. See docs/IDEMPOTENCY.md.
+ */
+import { compareUtf8, digest128, utf8 } from './base/bytes.js';
+
+/** How long a record is kept, in milliseconds. */
+export const RECORD_TTL_MS = 600_000;
+
+/** The last Unicode code point, twice. It is a noncharacter, so no real text contains it. */
+export const RECORD_PREFIX = '\u{10FFFF}\u{10FFFF}';
+
+const CALLER_LENGTH = 11;
+const DIGEST_LENGTH = 22;
+const CALLER_END = RECORD_PREFIX.length + CALLER_LENGTH;
+
+/** Separates the caller from the hash of its key. */
+const CALLER_SEPARATOR = '\n';
+
+/** Whether a store key belongs to an idempotency record. */
+export const isRecordKey = (key: string): boolean =>
+  key.charCodeAt(0) === 0xdbff && key.startsWith(RECORD_PREFIX);
+
+/** Returns the key range without the idempotency records. */
+export const excludeRecords = <R extends { readonly to?: string }>(range: R): R =>
+  range.to !== undefined && compareUtf8(range.to, RECORD_PREFIX) <= 0
+    ? range
+    : { ...range, to: RECORD_PREFIX };
+
+/** Returns 128 bits of the SHA-256 of a text, in 22 characters. */
+export const hashText = (text: string): string => digest128(utf8(text)).toString('base64url');
+
+/**
+ * Binds a client's idempotency key to its caller. Keys of different callers never collide.
+ * @param caller the same at every peer, such as the id of a token
+ */
+export const scopeToCaller = (caller: string, key: string): string =>
+  caller + CALLER_SEPARATOR + hashText(JSON.stringify(key));
+
+/**
+ * Returns the record id of an idempotency key. The store key of each of its records starts with this id.
+ * @param once the result of `scopeToCaller`, or the plain key of a caller without a token
+ */
+export function toRecordId(once: string): string {
+  const caller = once.slice(0, Math.max(0, once.indexOf(CALLER_SEPARATOR)));
+  // JSON escapes lone surrogates, which UTF-8 would all turn into the same character.
+  return RECORD_PREFIX + hashText(caller).slice(0, CALLER_LENGTH) + hashText(JSON.stringify(once));
+}
+
+/** Returns the record id in the store key of a record. */
+export const readRecordId = (key: string): string => key.slice(0, CALLER_END + DIGEST_LENGTH);
+
+/** Returns the hash of the caller in a record id, or in the store key of a record. */
+export const readCaller = (key: string): string => key.slice(RECORD_PREFIX.length, CALLER_END);

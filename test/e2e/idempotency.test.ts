@@ -1,0 +1,234 @@
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { randomUUID } from 'node:crypto';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { RECORD_PREFIX } from '../../src/data/idempotency.js';
+import { Peer } from '../../src/index.js';
+import { compactStore } from '../../src/store/offline.js';
+import { ClosedPeers } from '../tools/closed-peers.js';
+import { eventually } from '../tools/eventually.js';
+import { freePorts } from '../tools/ports.js';
+import { codeOf, leaderOf, openVoters } from '../tools/voters.js';
+
+const BUCKETS = {
+  default: {},
+  fww: { policy: 'fww' },
+  siblings: { policy: 'siblings' },
+  counter: { policy: 'counter' },
+  set: { policy: 'set' },
+} as const;
+
+type Request = (peer: Peer, once: string) => Promise<unknown>;
+
+/** The result of a request, or the code of its error. */
+const settle = (request: Promise<unknown>): Promise<unknown> =>
+  request.catch((error: unknown) => (error as { code: string }).code);
+
+async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
+  const all: T[] = [];
+  for await (const item of items) all.push(item);
+  return all;
+}
+
+describe('in buckets without a leader', () => {
+  let folder: string;
+  let ports: number[];
+  let a: Peer;
+  let b: Peer;
+
+  const open = (i: number): Promise<Peer> =>
+    Peer.open({
+      port: ports[i] as number,
+      name: `p${i}`,
+      peers: ports,
+      dataDir: join(folder, `p${i}`),
+      buckets: BUCKETS,
+      limits: { siblings: 1 },
+      gossip: { dialBackoffMs: [20, 200] },
+      log: { level: 'silent' },
+    });
+
+  const readVectors = (peer: Peer): unknown[] =>
+    Object.values(peer.status().buckets).map(({ vector }) => Object.entries(vector).sort());
+  const waitForSync = (): Promise<unknown> =>
+    eventually('both peers cover the same writes', () => {
+      return JSON.stringify(readVectors(a)) === JSON.stringify(readVectors(b));
+    });
+
+  /** Each request, and a later write that supersedes it or would change its outcome. */
+  // prettier-ignore
+  const CASES: readonly (readonly [string, Request, (peer: Peer) => Promise<unknown>])[] = [
+    ['set', (p, once) => p.set('k', 1, { once, ttlMs: 60_000, tags: ['t'] }), (p) => p.set('k', 2)],
+    ['delete', (p, once) => p.delete('k', { once }), (p) => p.set('k', 3)],
+    ['no-op', (p, once) => p.delete('absent', { once }), (p) => p.set('absent', 1)],
+    ['CHANGED', (p, once) => p.set('k', 4, { once, ifDot: null }), (p) => p.delete('k')],
+    ['batch', (p, once) => p.setMany([['x', 1], ['y', 1]], { once }), (p) => p.delete('x')],
+    ['fww', (p, once) => p.set('k', 1, { once, bucket: 'fww' }), (p) => p.set('l', 1, { bucket: 'fww' })],
+    ['EXISTS', (p, once) => p.set('k', 2, { once, bucket: 'fww' }), (p) => p.set('m', 1, { bucket: 'fww' })],
+    ['siblings', (p, once) => p.set('k', 1, { once, bucket: 'siblings' }), (p) => p.set('k', 2, { bucket: 'siblings' })],
+    ['incr', (p, once) => p.increment('n', 5, { once, bucket: 'counter' }), (p) => p.increment('n', 1, { bucket: 'counter' })],
+    ['sadd', (p, once) => p.add('s', ['x', 'y'], { once, bucket: 'set' }), (p) => p.remove('s', 'x', { bucket: 'set' })],
+    ['srem', (p, once) => p.remove('s', 'y', { once, bucket: 'set' }), (p) => p.add('s', 'y', { bucket: 'set' })],
+  ];
+
+  beforeAll(async () => {
+    folder = await mkdtemp(join(tmpdir(), 'rumeur-idempotency-'));
+    ports = await freePorts(2);
+    a = await open(0);
+  });
+  afterAll(async () => {
+    await Promise.all([a, b].map((peer) => peer.close()));
+    await rm(folder, { recursive: true, force: true });
+  });
+
+  test('a peer that catches up after an overwrite returns the first outcome, also after compaction', async () => {
+    const outcomes: Record<string, unknown> = {};
+    for (const [name, request, overwrite] of CASES) {
+      outcomes[name] = await settle(request(a, name));
+      await overwrite(a);
+    }
+    expect(outcomes).toMatchObject({ CHANGED: 'CHANGED', EXISTS: 'EXISTS', 'no-op': { found: false } });
+    b = await open(1);
+    await waitForSync();
+    const vectors = readVectors(b);
+    const expectReplays = async (peer: Peer): Promise<void> => {
+      for (const [name, request] of CASES)
+        expect([name, await settle(request(peer, name))]).toEqual([name, outcomes[name]]);
+      expect(readVectors(peer)).toEqual(vectors);
+    };
+    await expectReplays(b);
+    await b.close();
+    await compactStore(join(folder, 'p1'), () => randomUUID().slice(0, 21));
+    b = await open(1);
+    await expectReplays(b);
+    await expectReplays(a);
+  });
+
+  test('records do not show in reads, feeds and counts', async () => {
+    const expected = { default: ['absent', 'y'], fww: ['k', 'l', 'm'], counter: ['n'], set: ['s'] };
+    for (const [bucket, keys] of Object.entries(expected)) {
+      expect(await collect(b.keys({ bucket }))).toEqual(keys);
+      expect(await collect(b.keys({ bucket, reverse: true }))).toEqual(keys.toReversed());
+    }
+    expect(b.status().buckets['fww']).toMatchObject({ keys: 3, tombstones: 0 });
+    const seen: string[] = [];
+    for await (const item of b.watch({ bucket: 'fww', since: 'start' })) {
+      if (!('key' in item)) break;
+      seen.push(item.key);
+    }
+    expect(seen).toEqual(expected.fww);
+    expect(await codeOf(b.set(`${RECORD_PREFIX}x`, 1))).toBe('KEY_INVALID');
+  });
+
+  test.each([{ ttlMs: 5_000 }, { tags: ['other'] }, { ifDot: null }])(
+    'the same key with %j is a different request',
+    async (terms) => {
+      const options = { once: 'terms', ttlMs: 60_000, tags: ['t'] };
+      await a.set('terms', 1, options);
+      expect(await codeOf(a.set('terms', 1, { ...options, ...terms }))).toBe('ARGUMENT_INVALID');
+    },
+  );
+
+  test('two values with the same CRC-32 are different requests', async () => {
+    await a.set('crc', 'plumless', { once: 'crc' });
+    expect(await codeOf(a.set('crc', 'buckeroo', { once: 'crc' }))).toBe('ARGUMENT_INVALID');
+  });
+
+  test('a retry is answered although its key has reached the limit of siblings', async () => {
+    const bucket = 'siblings';
+    await a.set('full', 1, { bucket });
+    const { context } = await a.siblings('full', { bucket });
+    const options = { bucket, once: 'full', context: context as string };
+    const first = await a.set('full', 2, options);
+    expect(await a.set('full', 2, options)).toEqual(first);
+  });
+
+  test('a retry waits for its quorum again', async () => {
+    await waitForSync();
+    await b.close();
+    const options = { bucket: 'counter', once: 'quorum', waitFor: 2 };
+    const attempt = (): Promise<string> => codeOf(a.increment('q', 1, { ...options, timeoutMs: 50 }));
+    expect([await attempt(), await attempt()]).toEqual(['QUORUM_NOT_REACHED', 'QUORUM_NOT_REACHED']);
+    b = await open(1);
+    await waitForSync();
+    expect(await b.increment('q', 1, options)).toMatchObject({ value: 1, heldBy: [{}, {}] });
+  });
+
+  test('the quorum of a no-op has its record', async () => {
+    const options = { once: 'confirmed no-op', waitFor: 2 };
+    await a.delete('never set', options);
+    await b.set('never set', 1);
+    expect(await b.delete('never set', options)).toMatchObject({ found: false });
+  });
+
+  test.each(['POST /key/k/touch', 'DELETE /keys?prefix=k', 'POST /invalidate?tag=t', 'POST /topics/t'])(
+    '%s rejects a key instead of ignoring it',
+    async (request) => {
+      const [method, path] = request.split(' ') as [string, string];
+      const headers = { 'idempotency-key': 'x' };
+      const response = await fetch(a.url + path, { method, headers });
+      expect(await response.json()).toMatchObject({ error: expect.stringContaining('once') });
+    },
+  );
+});
+
+describe('in a leader bucket', () => {
+  let peers: Peer[];
+  beforeAll(async () => void (peers = await openVoters()));
+  afterAll(() => Promise.all(peers.map((peer) => peer.close())));
+
+  test('a rejection, a no-op and a write with a TTL keep their outcomes at every peer', async () => {
+    const leader = await leaderOf(peers);
+    const attempt = async (peer: Peer): Promise<unknown[]> => [
+      await settle(peer.set('seat', 'Bob', { once: 'rejected', ifDot: null })),
+      await settle(peer.delete('absent', { once: 'no-op' })),
+      await settle(peer.set('session', 1, { once: 'ttl', ttlMs: 60_000 })),
+    ];
+    await leader.set('seat', 'Ada');
+    const first = await attempt(leader);
+    expect(first).toMatchObject(['CHANGED', { found: false }, { dot: expect.any(String) }]);
+    await leader.delete('seat');
+    await leader.set('absent', 1);
+    for (const peer of peers) expect(await attempt(peer)).toEqual(first);
+    expect(await collect(leader.keys({ at: 'leader' }))).toEqual(['absent', 'session']);
+  });
+});
+
+describe.each(['counter', 'leader'] as const)('the limit, in a %s bucket', (policy) => {
+  const closed = new ClosedPeers();
+  afterAll(() => closed.close());
+
+  test('refuses the new keys of a token beyond its share, and evicts nothing', async () => {
+    const [port = 0] = await freePorts(1);
+    const peer = await closed.open('alpha', {
+      port,
+      storage: 'memory',
+      limits: { idempotencyBytes: 65_536 },
+      leader: { heartbeatMs: 10, electionTimeoutMs: 50 },
+      buckets: { default: policy === 'leader' ? { policy, voters: [port] } : { policy } },
+    });
+    await peer.whenSynced();
+    const createCaller = async (name: string): Promise<(key: string) => Promise<object>> => {
+      const { token } = await peer.createToken(name, { grants: ['read,write default:*'] });
+      return async (key) => {
+        const headers = { authorization: `Bearer ${token}`, 'idempotency-key': key };
+        const response = await fetch(`${peer.url}/key/${name}/incr`, { method: 'POST', headers });
+        return { status: response.status, ...((await response.json()) as object) };
+      };
+    };
+    const [bank, guest] = [await createCaller('bank'), await createCaller('guest')];
+    const paid = await bank('0');
+    const answers: object[] = [];
+    for (let i = 0; i < 40; i++) answers.push(await guest(`${i}`));
+    expect(answers[30]).toMatchObject({ status: 200, value: 31 });
+    expect(answers.at(-1)).toMatchObject({ status: 429, code: 'IDEMPOTENCY_LIMIT', retryable: true });
+    expect(await guest('0')).toEqual(answers[0]);
+    expect(await bank('0')).toEqual(paid);
+    expect(await bank('1')).toMatchObject({ status: 200, value: 2 });
+    const authorization = `Bearer ${closed.read(peer, 'adminToken')}`;
+    const metrics = await (await fetch(`${peer.url}/metrics`, { headers: { authorization } })).text();
+    expect(metrics).toMatch(/^rumeur_table_size\{table="idempotency_bytes"\} 3\d{4}$/m);
+    expect(metrics).toMatch(/^rumeur_table_limit\{table="idempotency_bytes"\} 65536$/m);
+  });
+});

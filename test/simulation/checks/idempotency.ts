@@ -1,0 +1,144 @@
+import type { BucketName } from '../../../src/data/base/ids.js';
+import { type Dot, dotToText } from '../../../src/data/dot.js';
+import type { Entry } from '../../../src/data/entry.js';
+import { isRecordKey, readCaller, RECORD_PREFIX, toRecordId } from '../../../src/data/idempotency.js';
+import type { Input, Step, Written } from '../../../src/replica/step.js';
+import type { SimPeer } from '../../../simulator/sim-peer.js';
+import { EPOCH, type World } from '../../../simulator/world.js';
+import { QUIET_CALLER } from '../plan/retries.js';
+import { Violation } from '../violation.js';
+
+const TEN_MINUTES_MS = 600_000;
+/** By then every peer has deleted a record: ten minutes, the allowed clock drift, and some slack. */
+const DELETED_AFTER_MS = TEN_MINUTES_MS + 70_000;
+/** No record counts for less, in bytes. */
+const MIN_RECORD_BYTES = 768;
+const TRANSIENT_CODES: readonly string[] = ['CLOCK_DRIFT', 'IDEMPOTENCY_LIMIT'];
+
+/** An attempt that a peer executed, as opposed to one that it answered from a record. */
+interface Execution {
+  readonly once: string;
+  readonly bucket: BucketName;
+  readonly peer: SimPeer;
+  readonly life: number;
+  readonly at: number;
+  readonly outcome: string;
+  readonly writes: readonly Dot[];
+  readonly record: Entry | undefined;
+}
+
+interface Attempt {
+  readonly once: string;
+  readonly bucket: BucketName;
+  readonly written: Written;
+  /** The record that the attempt added, if any. */
+  readonly record: Entry | undefined;
+}
+
+/**
+ * Checks the rules of docs/IDEMPOTENCY.md. A peer that covers an idempotent write holds its record for ten
+ * minutes, and answers a retry with the recorded outcome. The limit refuses only a caller beyond its share.
+ */
+export class IdempotencyWatch {
+  readonly #world: World;
+  readonly #count: (what: string) => void;
+  readonly #executions: Execution[] = [];
+  /** After damage or a wrong clock, records may be lost. Then only the executing process must remember. */
+  #mayLoseRecords = false;
+
+  constructor(world: World, count: (what: string) => void) {
+    this.#world = world;
+    this.#count = count;
+  }
+
+  damaged(): void {
+    this.#mayLoseRecords = true;
+  }
+
+  handled(peer: SimPeer, input: Input, step: Step): void {
+    const { tainted, time, now } = this.#world;
+    this.#mayLoseRecords ||= tainted || peer.options.skewMs !== 0 || time - now > EPOCH + 1;
+    for (const attempt of listAttempts(input, step)) this.#checkAttempt(peer, attempt);
+    if (step.persist && !this.#mayLoseRecords) this.#checkRecords(peer);
+  }
+
+  #checkAttempt(peer: SimPeer, attempt: Attempt): void {
+    const { once, bucket, written, record } = attempt;
+    const { now } = this.#world;
+    const outcome = describeOutcome(written);
+    const earlier = this.#executions.filter((one) => one.once === once);
+    const known = earlier.filter((one) => now - one.at < TEN_MINUTES_MS && this.#mustKnow(peer, one));
+    // A replayed result has no cell.
+    const results = written instanceof Error ? [] : written.filter(({ cell }) => cell.length > 0);
+    const writes = results.flatMap(({ entry }) => entry ?? []);
+    const same = earlier.filter((one) => one.outcome === outcome);
+    const isReplay = !record && writes.length === 0 && same.length > 0;
+    const fail = (kind: string, text: string): never => {
+      throw new Violation(kind, `${peer.url}, bucket '${bucket}', ${JSON.stringify(once)}: ${text}`);
+    };
+    const [first] = known;
+    if (first) {
+      const hidesWrite = known.some(hasWritten) && !same.some(hasWritten);
+      if (!isReplay || hidesWrite) fail('retry', `a retry got ${outcome} after ${first.outcome}`);
+      this.#count(known.some((one) => one.peer === peer) ? 'replays' : 'remoteReplays');
+    }
+    if (outcome === 'ARGUMENT_INVALID') fail('retry', 'the key collides with another request');
+    if (outcome === 'IDEMPOTENCY_LIMIT') {
+      if (once.startsWith(QUIET_CALLER)) fail('share', 'a caller without records is refused');
+      this.#count('refusedKeys');
+    }
+    if (isReplay && !this.#mayLoseRecords && same.every(({ at }) => now - at > DELETED_AFTER_MS))
+      fail('share', 'an expired record is still stored');
+    if (isReplay || TRANSIENT_CODES.includes(outcome)) return;
+    if (record && exceedsShare(peer, record)) fail('share', 'a caller exceeds half of the limit');
+    this.#executions.push({ once, bucket, peer, life: peer.life, at: now, outcome, writes, record });
+  }
+
+  #mustKnow(peer: SimPeer, execution: Execution): boolean {
+    if (execution.peer === peer && execution.life === peer.life) return true;
+    return !this.#mayLoseRecords && coversAny(peer, execution);
+  }
+
+  #checkRecords(peer: SimPeer): void {
+    for (const execution of this.#executions) {
+      const { bucket, record, at, outcome } = execution;
+      if (!record || this.#world.now - at >= TEN_MINUTES_MS || !coversAny(peer, execution)) continue;
+      if (peer.view.get(bucket, record.key).length > 0) continue;
+      throw new Violation('record', `${peer.url} covers ${outcome} in '${bucket}' without its record`);
+    }
+  }
+}
+
+const hasWritten = ({ writes }: Execution): boolean => writes.length > 0;
+
+function coversAny(peer: SimPeer, { bucket, writes, record }: Execution): boolean {
+  const { vector } = peer.bucketNamed(bucket);
+  return writes.some((dot) => vector.covers(dot)) || (record !== undefined && vector.covers(record));
+}
+
+/** Pairs the idempotent writes of an input with their results, and with the records that they added. */
+function listAttempts(input: Input, { persist, written = [] }: Step): Attempt[] {
+  if (input.kind !== 'writes') return [];
+  const added = new Set(persist?.puts.flatMap(({ key, after }) => (isRecordKey(key) ? after : [])));
+  return input.writes.flatMap(({ bucket, ops }, i) => {
+    const [once, result] = [ops[0]?.once, written[i]];
+    if (once === undefined || result === undefined) return [];
+    const id = toRecordId(once);
+    const record = [...added].find(({ key }) => key.startsWith(id));
+    if (record) added.delete(record);
+    return [{ once, bucket, written: result, record }];
+  });
+}
+
+const describeOutcome = (written: Written): string =>
+  written instanceof Error
+    ? written.code
+    : written.map(({ found, entry }) => `${entry ? dotToText(entry) : 'no-op'} (found: ${found})`).join(', ');
+
+/** Whether the record's caller had used up half of the limit before it added this record. */
+function exceedsShare(peer: SimPeer, { key }: Entry): boolean {
+  const { buckets, options } = peer.replica.core;
+  const prefix = RECORD_PREFIX + readCaller(key);
+  const records = [...buckets.keys()].flatMap((name) => [...peer.view.cells(name, { prefix })]);
+  return (records.length - 1) * MIN_RECORD_BYTES >= options.idempotencyBytes / 2;
+}

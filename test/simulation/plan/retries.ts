@@ -1,0 +1,61 @@
+import { Random } from '../../../src/data/base/random.js';
+import { scopeToCaller } from '../../../src/data/idempotency.js';
+import type { Action, Plan } from './plan.js';
+
+/** Makes all idempotent writes of a plan except one. It may use up its share of the records. */
+export const BUSY_CALLER = 'busy';
+/** Uses a single idempotency key, so no peer may refuse it. */
+export const QUIET_CALLER = 'quiet';
+
+/** The busy caller's half of this holds about nine records. */
+export const SMALL_LIMIT_BYTES = 16_000;
+const MAX_RETRIES = 3;
+/** These actions make the same request at every peer. */
+const REPEATABLE: readonly string[] = ['set', 'delete', 'incr', 'sadd', 'srem', 'batch'];
+
+type WriteAction = Extract<Action, { readonly bucket: string }>;
+
+const isRepeatable = (action: Action): action is WriteAction => REPEATABLE.includes(action.do);
+
+/** These plans write past the leader. The leader's own simulator plays its idempotency keys. */
+const hasLeader = ({ setup }: Plan, bucket: string): boolean =>
+  [setup, ...setup.peers].some(({ policies }) => policies[bucket] === 'leader');
+
+/**
+ * Gives some writes of a plan an idempotency key, and retries them later at the same peer and at other peers.
+ * It draws from a generator of its own, so the rest of the plan is the same with and without retries.
+ * @param share of the writes, from 0 to 1; by default the seed draws it
+ */
+export function addRetries(plan: Plan, share?: number): Plan {
+  const random = Random.fromNumber(plan.seed + 2 ** 30);
+  const chance = share ?? random.pick([0, 0, 0.1, 0.3]) ?? 0;
+  const isTight = random.float() < 0.3;
+  const keyed = plan.actions
+    .filter(isRepeatable)
+    .filter(({ bucket }) => !hasLeader(plan, bucket) && random.float() < chance);
+  if (keyed.length === 0) return plan;
+  const attempts = new Map<Action, Action[]>();
+  for (const [i, write] of keyed.entries()) {
+    // The quiet caller comes last, and picks a key that the busy caller has used.
+    const once =
+      i === keyed.length - 1 ? scopeToCaller(QUIET_CALLER, '0') : scopeToCaller(BUSY_CALLER, `${i}`);
+    const first = { ...write, once, ...(write.do === 'set' && random.float() < 0.4 && { ifAbsent: true }) };
+    const retries = Array.from({ length: random.integer(1, MAX_RETRIES) }, () => ({
+      ...first,
+      at: write.at + random.integer(0, random.pick([50, 2_000, 15_000]) ?? 0),
+      peer: random.float() < 0.3 ? write.peer : random.integer(0, plan.setup.peers.length - 1),
+    }));
+    attempts.set(write, [first, ...retries]);
+  }
+  // Later retries would prolong the faults.
+  const endAt = plan.actions.at(-1)?.at ?? 0;
+  const actions = plan.actions
+    .flatMap((action) => attempts.get(action) ?? action)
+    .map((action) => ({ ...action, at: Math.min(action.at, endAt) }))
+    .sort((a, b) => a.at - b.at);
+  return {
+    ...plan,
+    actions,
+    setup: { ...(isTight && { idempotencyBytes: SMALL_LIMIT_BYTES }), ...plan.setup },
+  };
+}
