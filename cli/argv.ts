@@ -42,6 +42,7 @@ const WITH_VALUE: ReadonlySet<string> = new Set([
   '--grant',
   '--out',
   '--prefix',
+  '--from-bucket',
 ]);
 
 interface Words {

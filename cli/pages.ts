@@ -12,6 +12,7 @@ export interface EntryRow {
   readonly siblings?: number;
   /** When the value ends, milliseconds since 1970; only where it does. */
   readonly expiresAt?: number;
+  readonly tags?: readonly string[];
 }
 
 /** All keys in byte order, a page at a time. @param options the event's, `prefix` and `bucket` among them */
@@ -81,12 +82,13 @@ function keyOf(row: unknown): string {
 
 function rowOf(row: unknown): EntryRow {
   if (!isRecord(row) || typeof row['key'] !== 'string') throw senseless('entries');
-  const { key, value, siblings, expiresAt } = row;
+  const { key, value, siblings, expiresAt, tags } = row;
   return {
     key,
     ...(typeof value === 'string' ? { value } : {}),
     ...(typeof siblings === 'number' ? { siblings } : {}),
     ...(typeof expiresAt === 'number' ? { expiresAt } : {}),
+    ...(Array.isArray(tags) ? { tags: tags.map(String) } : {}),
   };
 }
 

@@ -1,9 +1,11 @@
 import { RumeurError } from '../../src/data/base/errors.js';
-import { isRecord, type PeerClient } from '../client.js';
+import { DEFAULT_BUCKET } from '../../src/data/base/ids.js';
+import type { PeerClient } from '../client.js';
 import { AT, required, textOption, type CommandModule } from '../command.js';
+import { exitCodeBy } from '../guarded.js';
 import { note, print } from '../output.js';
-import { entryPages, keyPages, memberPages, type EntryRow } from '../pages.js';
-import type { Session } from '../session.js';
+import { type Buckets, canListAllBuckets, listBuckets, requireBucket } from '../transfer/buckets.js';
+import { type Page, readJsonPages, readNdjsonPages, type Selection } from '../transfer/export-pages.js';
 import { AtomicFile, formatOf, STANDARD, type Format } from '../transfer/files.js';
 import { Progress, shownSeconds } from '../transfer/progress.js';
 
@@ -15,11 +17,16 @@ export const command: CommandModule = {
       ['--prefix <prefix>', 'only keys that begin so, as for a token that may read no others'],
       AT,
     ],
-    details: `All keys of the bucket in the order of their bytes, values exactly as stored: NDJSON with
-{"key":...,"value":...} a line, or one JSON object. Of values that stand side by side each has a line,
-those after the first with "beside":true; JSON holds the greatest alone. A large set has several lines.
-A file appears only when it is complete. Keys that change meanwhile are exported as they are when it is their turn.`,
-    examples: ['config1 export data.ndjson', 'config1 export data.json', 'config1 export - | grep Ville'],
+    details: `Exports all buckets, or the one that --bucket names. NDJSON has a header with the buckets and their
+policies, one {"key":...,"value":...} per line with its bucket, expiry and tags, and a trailer by which import
+detects truncation. JSON is one object of key to value: it holds one bucket and no metadata, and the command
+warns about what it drops. An existing file is replaced only by a complete export. The export is not a
+snapshot: each key is exported as it is when it is read.`,
+    examples: [
+      'config1 export backup.ndjson',
+      'config1 export data.json --bucket default',
+      'config1 export - | grep Ville',
+    ],
   },
 
   async run(context) {
@@ -27,33 +34,74 @@ A file appears only when it is complete. Keys that change meanwhile are exported
     const file = required(context, 0);
     const format = formatOf(file, textOption(context, 'format'));
     const client = await session.connect();
-    const { keys: total, policy } = await bucketOf(client, session);
+    const { bucket: named, at } = session.options;
+    const buckets = await selectBuckets(client, named, format);
+    const selection: Selection = {
+      policies: new Map([...buckets].map(([name, { policy }]) => [name, policy])),
+      prefix: textOption(context, 'prefix') ?? '',
+      // Among all buckets, --at applies to those that have a leader.
+      readOptions: (name) =>
+        at !== undefined && (buckets.size === 1 || buckets.get(name)?.policy === 'leader') ? { at } : {},
+    };
+    const total = [...buckets.values()].reduce((sum, { keys = 0 }) => sum + keys, 0);
     const progress = new Progress({ label: 'export', total });
-    const prefix = textOption(context, 'prefix') ?? '';
     const pages =
-      policy === 'set' && format === 'ndjson'
-        ? setPages(client, session, prefix)
-        : textPages(client, session, prefix, format);
+      format === 'json'
+        ? readJsonPages(client, selection, (text) => progress.say(formatJsonWarning(text)))
+        : readNdjsonPages(client, selection);
     let keys: number;
     try {
       keys = await (file === STANDARD
-        ? writeAll(pages, format, progress, print)
-        : toFile(file, (write) => writeAll(pages, format, progress, write)));
+        ? writeAll(pages, progress, print)
+        : toFile(file, (write) => writeAll(pages, progress, write)));
     } finally {
       progress.end();
     }
-    note(
-      `${keys.toLocaleString('en-US')} key${keys === 1 ? '' : 's'} exported in ${shownSeconds(progress.seconds)}`,
-    );
-    if (session.json && file !== STANDARD) await print(`${JSON.stringify({ exported: keys })}\n`);
+    const names = [...buckets.keys()];
+    const exported = `${keys.toLocaleString('en-US')} key${keys === 1 ? '' : 's'} exported`;
+    const source = `bucket${names.length === 1 ? '' : 's'} ${names.join(', ')}`;
+    note(`${exported} in ${shownSeconds(progress.seconds)} from the ${source}`);
+    if (session.json && file !== STANDARD)
+      await print(`${JSON.stringify({ exported: keys, buckets: names })}\n`);
     return undefined;
   },
 };
+
+const formatJsonWarning = (text: string): string => `warning: ${text}; --format ndjson exports everything`;
+
+/** @throws RumeurError `BUCKET_UNKNOWN`; `FORBIDDEN` if the export would silently miss buckets */
+async function selectBuckets(
+  client: PeerClient,
+  named: string | undefined,
+  format: Format,
+): Promise<Buckets> {
+  const buckets = await listBuckets(client);
+  if (named === undefined && !(await canListAllBuckets(client)))
+    throw new RumeurError('FORBIDDEN', 'cannot export all buckets: the token does not cover all of them', {
+      hint: `use a token with "read *:*", or name one with --bucket: ${[...buckets.keys()].join(', ')}`,
+    });
+  if (named === undefined && format === 'ndjson') return buckets;
+  const name = named ?? DEFAULT_BUCKET;
+  const bucket = requireBucket(buckets, name);
+  const others = [...buckets].filter(([other, { keys }]) => other !== name && keys !== 0);
+  if (named === undefined && others.length > 0)
+    note(
+      formatJsonWarning(
+        `the JSON format leaves out the buckets ${others.map(([other]) => other).join(', ')}`,
+      ),
+    );
+  if (format === 'json' && bucket.policy !== 'lww')
+    note(formatJsonWarning(`the JSON format does not record the policy "${bucket.policy}" of ${name}`));
+  return new Map([[name, bucket]]);
+}
 
 type Write = (text: string) => Promise<void>;
 
 async function toFile(path: string, fill: (write: Write) => Promise<number>): Promise<number> {
   const file = await AtomicFile.create(path);
+  const interrupt = (signal: NodeJS.Signals): void =>
+    void file.discard().finally(() => process.exit(exitCodeBy(signal)));
+  process.once('SIGINT', interrupt).once('SIGTERM', interrupt);
   try {
     const keys = await fill((text) => file.write(text));
     await file.finish();
@@ -61,117 +109,18 @@ async function toFile(path: string, fill: (write: Write) => Promise<number>): Pr
   } catch (error) {
     await file.discard();
     throw error;
+  } finally {
+    process.off('SIGINT', interrupt).off('SIGTERM', interrupt);
   }
 }
 
-interface Page {
-  readonly keys: number;
-  readonly text: string;
-}
-
 /** @returns how many keys */
-async function writeAll(
-  pages: AsyncIterable<Page>,
-  format: Format,
-  progress: Progress,
-  write: Write,
-): Promise<number> {
+async function writeAll(pages: AsyncIterable<Page>, progress: Progress, write: Write): Promise<number> {
   let keys = 0;
-  if (format === 'json') await write('{');
   for await (const page of pages) {
     if (page.text !== '') await write(page.text);
     keys += page.keys;
     progress.update(keys, keys);
   }
-  if (format === 'json') await write(keys === 0 ? '}\n' : '\n}\n');
   return keys;
-}
-
-async function* textPages(
-  client: PeerClient,
-  session: Session,
-  prefix: string,
-  format: Format,
-): AsyncGenerator<Page> {
-  let isFirst = true;
-  for await (const rows of entryPages(client, session.rawOptions({ prefix }))) {
-    if (rows.length === 0) continue;
-    const text =
-      format === 'json'
-        ? members(rows, isFirst)
-        : (await Promise.all(rows.map((row) => linesOf(client, session, row)))).join('');
-    isFirst = false;
-    yield { keys: rows.length, text };
-  }
-}
-
-/** A set may be larger than any answer: its members come page by page, in a line each. */
-async function* setPages(client: PeerClient, { options }: Session, prefix: string): AsyncGenerator<Page> {
-  const where = options.bucket === undefined ? {} : { bucket: options.bucket };
-  for await (const keys of keyPages(client, { ...where, prefix })) {
-    for (const key of keys) {
-      const name = JSON.stringify(key);
-      for await (const page of memberPages(client, key, where)) {
-        if (page.length > 0) yield { keys: 0, text: `{"key":${name},"value":${JSON.stringify(page)}}\n` };
-      }
-      yield { keys: 1, text: '' };
-    }
-  }
-}
-
-async function linesOf(
-  client: PeerClient,
-  session: Session,
-  { key, value, siblings, expiresAt }: EntryRow,
-): Promise<string> {
-  const name = JSON.stringify(key);
-  const ends = expiresAt === undefined ? '' : `"expiresAt":${expiresAt},`;
-  if (siblings === undefined && value !== undefined) return `{"key":${name},${ends}${memberOf(value)}}\n`;
-  const wanted = session.rawOptions(siblings === undefined ? {} : { siblings: true });
-  const { value: held, found } = await client.call('get', key, wanted);
-  // It may be gone by now.
-  if (found !== true) return '';
-  return (Array.isArray(held) ? held : [held])
-    .map((one, i) => `{"key":${name},${i === 0 ? '' : '"beside":true,'}${ends}${memberOf(one)}}\n`)
-    .join('');
-}
-
-/** A value, or bytes, which are no text. */
-const memberOf = (value: unknown): string =>
-  value instanceof Uint8Array
-    ? `"base64":"${Buffer.from(value).toString('base64')}"`
-    : `"value":${onOneLine(String(value))}`;
-
-/** @throws RumeurError `VALUE_INVALID` for bytes */
-const members = (rows: readonly EntryRow[], isFirst: boolean): string =>
-  (isFirst ? '\n' : ',\n') +
-  rows
-    .map(({ key, value }) => {
-      if (value !== undefined) return `${JSON.stringify(key)}:${onOneLine(value)}`;
-      throw new RumeurError(
-        'VALUE_INVALID',
-        `${JSON.stringify(key)} holds bytes, which one JSON object cannot tell`,
-        {
-          hint: 'use --format ndjson',
-        },
-      );
-    })
-    .join(',\n');
-
-/** Within the strings of JSON line breaks are escaped: those that are there stand between its tokens, where any white space will do. */
-const onOneLine = (json: string): string => (/[\r\n]/.test(json) ? json.replace(/[\r\n]/g, ' ') : json);
-
-async function bucketOf(
-  client: PeerClient,
-  { options }: Session,
-): Promise<{ readonly keys: number; readonly policy: unknown }> {
-  const { value } = await client.call('buckets', {});
-  const bucket = options.bucket ?? 'default';
-  const buckets = isRecord(value) ? value : {};
-  const info = Object.hasOwn(buckets, bucket) ? buckets[bucket] : undefined;
-  // Who may not read all of it is told no count.
-  if (isRecord(info)) return { keys: Number(info['keys'] ?? 0), policy: info['policy'] };
-  throw new RumeurError('BUCKET_UNKNOWN', `the peer has no bucket ${JSON.stringify(bucket)}`, {
-    hint: `it has ${Object.keys(buckets).join(', ')}`,
-  });
 }

@@ -1,14 +1,21 @@
 import type { ValueLimits } from '../../src/api/values.js';
-import { required, textOption, type CommandModule } from '../command.js';
+import { RumeurError } from '../../src/data/base/errors.js';
+import { getOrMake } from '../../src/data/base/get-or-make.js';
+import type { PeerClient } from '../client.js';
+import { required, textOption, type CommandContext, type CommandModule } from '../command.js';
 import { EXIT } from '../exit-codes.js';
 import { note, print } from '../output.js';
 import type { Session } from '../session.js';
-import { formatOf, sizeOf, spooled, STANDARD, type Format } from '../transfer/files.js';
+import { listBuckets, requireBucket } from '../transfer/buckets.js';
+import { bytesOf, formatOf, peek, sizeOf, spooled, STANDARD, type Format } from '../transfer/files.js';
+import { Inventory } from '../transfer/inventory.js';
+import { HEADER_PEEK_BYTES, isManifest, startsWithHeader } from '../transfer/manifest.js';
 import { Progress, shownSeconds } from '../transfer/progress.js';
-import { isBad } from '../transfer/record.js';
-import { BatchSender, type Sink } from '../transfer/sender.js';
+import { checkedEntry, type Entry, isBad, type Parsed } from '../transfer/record.js';
+import { BatchSender } from '../transfer/sender.js';
 import { sinkTo } from '../transfer/sink.js';
 import { portionsOf } from '../transfer/source.js';
+import { Targets } from '../transfer/targets.js';
 
 export const command: CommandModule = {
   usage: {
@@ -16,121 +23,190 @@ export const command: CommandModule = {
     options: [
       ['--format <format>', 'ndjson or json (default: by the name; stdin is ndjson)'],
       ['--strict', 'read and check everything before the first write; with a bad line nothing is written'],
+      ['--from-bucket <name>', 'import only this bucket of the file'],
     ],
-    details: `NDJSON holds {"key": ..., "value": ...} a line, JSON one object of key to value. A bad line is
+    details: `NDJSON holds {"key": ..., "value": ...} a line, JSON one object of key to value. Each record goes to
+the bucket that it was exported from, unless --bucket names another. Nothing is written if an export is
+truncated, or if one of its buckets is missing at the peer or has another policy. A bad line is
 reported with its number and the rest goes on; the exit code is then 4. No digit of a number is
 lost. It may be interrupted and run again: a key that is written twice holds the same. Counters are
 brought to the number that the file has, and sets get its members beside those that they have.`,
     examples: [
       'config1 import data.ndjson',
       'config1 import data.json --strict',
+      'config1 import backup.ndjson --from-bucket orders --bucket restored',
       'config1 import - < data.ndjson',
     ],
   },
 
   async run(context) {
-    const { session } = context;
     const named = required(context, 0);
     const format = formatOf(named, textOption(context, 'format'));
-    if (context.options['strict'] !== true) return new Import(named, format, session).send();
-    const isFile = named !== STANDARD && (await sizeOf(named)) !== undefined;
-    if (isFile) return new Import(named, format, session).sendIfSound();
-    const { file, remove } = await spooled(named);
+    const size = named === STANDARD ? undefined : await sizeOf(named);
+    const { head, chunks } = await peek(bytesOf(named), HEADER_PEEK_BYTES);
+    if (head.length === 0)
+      throw new RumeurError('VALUE_INVALID', `${named === STANDARD ? 'stdin' : named} is empty`, {
+        hint: 'check the command that wrote it: even the export of an empty database has a header',
+      });
+    const isStrict = context.options['strict'] === true;
+    const isChecked = isStrict || (format === 'ndjson' && startsWithHeader(head));
+    if (!isChecked) return (await Import.open(context, { file: named, format, size })).send(chunks);
+    // The check reads the input twice, so a pipe goes to a temporary file first.
+    const spool = size === undefined ? await spooled(chunks) : undefined;
     try {
-      return await new Import(file, format, session).sendIfSound();
+      const file = spool?.file ?? named;
+      const job = await Import.open(context, { file, format, size: await sizeOf(file) });
+      return (await job.check(isStrict)) ? await job.send() : EXIT.refused;
     } finally {
-      await remove();
+      await spool?.remove();
     }
   },
 };
 
+interface Input {
+  readonly file: string;
+  readonly format: Format;
+  /** In bytes; `undefined` for a pipe. */
+  readonly size: number | undefined;
+}
+
+interface Destination {
+  readonly session: Session;
+  readonly client: PeerClient;
+  readonly targets: Targets;
+  readonly limits: ValueLimits;
+}
+
+interface Routed {
+  readonly entry: Entry;
+  readonly bucket: string;
+  readonly policy: string;
+}
+
 class Import {
-  readonly #file: string;
-  readonly #format: Format;
-  readonly #session: Session;
+  readonly #input: Input;
+  readonly #to: Destination;
+  readonly #senders = new Map<string, BatchSender>();
   #bad = 0;
+  #expired = 0;
 
-  constructor(file: string, format: Format, session: Session) {
-    this.#file = file;
-    this.#format = format;
-    this.#session = session;
+  private constructor(input: Input, to: Destination) {
+    this.#input = input;
+    this.#to = to;
   }
 
-  /** @returns the exit code */
-  async sendIfSound(): Promise<number> {
-    const sink = await this.#sink();
-    const limits = await this.#limitsOf(sink);
-    await this.#readAll(new Progress({ label: 'check', total: await this.#total() }), limits);
-    if (this.#bad === 0) return this.send(sink);
-    note(`nothing was written: ${count(this.#bad, `bad ${this.#unit}`)}`);
-    if (this.#session.json) await print(`${JSON.stringify({ written: 0, bad: this.#bad })}\n`);
-    return EXIT.refused;
+  /** @throws RumeurError `BUCKET_UNKNOWN`, and the errors of `Session.connect` */
+  static async open(context: CommandContext, input: Input): Promise<Import> {
+    const { session } = context;
+    const client = await session.connect();
+    const buckets = await listBuckets(client);
+    const to = session.options.bucket;
+    if (to !== undefined) requireBucket(buckets, to);
+    const targets = new Targets(buckets, { from: textOption(context, 'fromBucket'), to });
+    return new Import(input, { session, client, targets, limits: (await session.target()).limits });
   }
 
-  /** @returns the exit code */
-  async send(given?: Sink): Promise<number> {
-    const total = await this.#total();
-    const sink = given ?? (await this.#sink());
-    const limits = await this.#limitsOf(sink);
-    const progress = new Progress({ label: 'import', total });
-    const sender = this.#senderTo(sink, progress);
+  /**
+   * Reads the whole input without writing.
+   * @returns false if `isStrict` and a line is bad
+   * @throws RumeurError if the export is incomplete, or does not fit the peer's buckets or the token
+   */
+  async check(isStrict: boolean): Promise<boolean> {
+    const { session, client, targets } = this.#to;
+    const progress = new Progress({ label: 'check', total: this.#input.size });
+    const inventory = new Inventory();
+    let lines = 0;
     try {
-      await this.#sendAll(sender, progress, limits);
+      for await (const { entries, position } of this.#read()) {
+        for (const line of entries) {
+          inventory.add(line);
+          lines++;
+          if (isStrict && !isManifest(line)) this.#route(line, progress);
+        }
+        progress.update(position, lines);
+      }
     } finally {
       progress.end();
-      this.#summarize(sender.written, progress.seconds);
     }
-    if (this.#session.json) {
+    inventory.checkComplete();
+    // An empty batch writes nothing, but needs a write grant on the bucket.
+    for (const bucket of targets.check(inventory)) await client.call('setMany', [], { bucket });
+    if (this.#bad === 0) return true;
+    note(`nothing was written: ${count(this.#bad, `bad ${this.#unit}`)}`);
+    if (session.json) await print(`${JSON.stringify({ written: 0, bad: this.#bad })}\n`);
+    return false;
+  }
+
+  /** @returns the exit code */
+  async send(chunks?: AsyncIterable<Uint8Array>): Promise<number> {
+    const progress = new Progress({ label: 'import', total: this.#input.size });
+    try {
+      await this.#sendAll(progress, chunks);
+    } finally {
+      progress.end();
+      this.#summarize(progress.seconds);
+    }
+    if (this.#to.session.json) {
       const seconds = Math.round(progress.seconds * 1000) / 1000;
-      await print(`${JSON.stringify({ written: sender.written, bad: this.#bad, seconds })}\n`);
+      const result = { written: this.#written, bad: this.#bad, expired: this.#expired, seconds };
+      await print(`${JSON.stringify(result)}\n`);
     }
     return this.#bad === 0 ? EXIT.done : EXIT.refused;
   }
 
-  async #sink(): Promise<Sink> {
-    return sinkTo(await this.#session.connect(), this.#session.options.bucket);
+  /** The size of a value is checked later, in `#route`, because its limit depends on the target. */
+  #read(chunks?: AsyncIterable<Uint8Array>): ReturnType<typeof portionsOf> {
+    const { file, format } = this.#input;
+    return portionsOf(file, format, { ...this.#to.limits, valueBytes: Infinity }, chunks);
   }
 
-  async #limitsOf({ isOfParts = false }: Sink): Promise<ValueLimits> {
-    const { limits } = await this.#session.target();
-    return isOfParts ? { ...limits, valueBytes: Infinity } : limits;
-  }
-
-  async #total(): Promise<number | undefined> {
-    return this.#file === STANDARD ? undefined : sizeOf(this.#file);
-  }
-
-  async #readAll(progress: Progress, limits: ValueLimits): Promise<void> {
-    let keys = 0;
-    try {
-      for await (const { entries, position } of portionsOf(this.#file, this.#format, limits)) {
-        for (const entry of entries) {
-          if (isBad(entry)) this.#report(progress, entry.number, entry.problem);
-          else keys++;
-        }
-        progress.update(position, keys);
+  async #sendAll(progress: Progress, chunks: AsyncIterable<Uint8Array> | undefined): Promise<void> {
+    const inventory = new Inventory();
+    for await (const { entries, position } of this.#read(chunks)) {
+      for (const line of entries) {
+        inventory.add(line);
+        const routed = isManifest(line) ? undefined : this.#route(line, progress);
+        if (!routed) continue;
+        if ((routed.entry.expiresAt ?? Infinity) <= Date.now()) this.#expired++;
+        else await this.#senderTo(routed, progress).add(routed.entry);
       }
-    } finally {
-      progress.end();
+      progress.update(position, this.#written);
     }
+    for (const sender of this.#senders.values()) await sender.finish();
+    inventory.checkComplete();
+    // Input without a header is not checked in advance, so a mistyped --from-bucket shows only now.
+    if (chunks && this.#bad === 0) this.#to.targets.check(inventory);
   }
 
-  async #sendAll(sender: BatchSender, progress: Progress, limits: ValueLimits): Promise<void> {
-    for await (const { entries, position } of portionsOf(this.#file, this.#format, limits)) {
-      for (const entry of entries) {
-        if (isBad(entry)) this.#report(progress, entry.number, entry.problem);
-        else await sender.add(entry);
-      }
-      progress.update(position, sender.written);
-    }
-    await sender.finish();
+  /** Finds the target of a line. Reports a bad line. Returns nothing for a line that is not to be written. */
+  #route(line: Parsed, progress: Progress): Routed | undefined {
+    const { targets, limits } = this.#to;
+    const reject = (problem: string): undefined => void this.#report(progress, line.number, problem);
+    if (isBad(line)) return reject(line.problem);
+    if (!targets.isSelected(line)) return undefined;
+    const target = targets.resolve(line);
+    if ('problem' in target) return reject(target.problem);
+    // A set is written member by member, so its line may be larger than any value.
+    const mayBeTooLarge = target.policy !== 'set' && line.value.length > limits.valueBytes / 3;
+    const checked = mayBeTooLarge ? checkedEntry(line, limits) : line;
+    return isBad(checked) ? reject(checked.problem) : { entry: line, ...target };
   }
 
-  #senderTo(sink: Sink, progress: Progress): BatchSender {
-    return new BatchSender(sink, {
-      onBad: ({ number }, { message, code }) => this.#report(progress, number, `${message} (${code})`),
-      patienceMs: this.#session.options.timeoutMs,
-    });
+  #senderTo({ bucket, policy }: Routed, progress: Progress): BatchSender {
+    const { client, session } = this.#to;
+    return getOrMake(
+      this.#senders,
+      bucket,
+      () =>
+        new BatchSender(sinkTo(client, bucket, policy), {
+          onBad: ({ number }, { message, code }) => this.#report(progress, number, `${message} (${code})`),
+          patienceMs: session.options.timeoutMs,
+        }),
+    );
+  }
+
+  get #written(): number {
+    return [...this.#senders.values()].reduce((sum, { written }) => sum + written, 0);
   }
 
   #report(progress: Progress, number: number, problem: string): void {
@@ -140,12 +216,13 @@ class Import {
 
   /** What is counted: `line` or `member`. */
   get #unit(): string {
-    return this.#format === 'json' ? 'member' : 'line';
+    return this.#input.format === 'json' ? 'member' : 'line';
   }
 
-  #summarize(written: number, seconds: number): void {
+  #summarize(seconds: number): void {
+    const expired = this.#expired === 0 ? '' : `, ${count(this.#expired, 'expired key')} skipped`;
     const bad = this.#bad === 0 ? '' : `, ${count(this.#bad, `bad ${this.#unit}`)} left out`;
-    note(`${count(written, 'key')} written in ${shownSeconds(seconds)}${bad}`);
+    note(`${count(this.#written, 'key')} written in ${shownSeconds(seconds)}${expired}${bad}`);
   }
 }
 

@@ -38,7 +38,7 @@ export const command: CommandModule = {
     details: `Prints OK when the write is as durable as the peer is configured. The value is JSON if it
 parses as JSON without losing a digit or a duplicate member, else a string: 42, true and
 {"a":1} are JSON; Lyon, 1.10 and numbers of 21 digits are strings. A file or stdin follows the
-same rule, without its last line break.`,
+same rule, without its last line break and without a UTF-8 byte order mark; --bytes keeps both.`,
     examples: [
       'config1 set Ville Lyon',
       `config1 set compte '{"solde": 12.5}'`,
@@ -128,7 +128,7 @@ async function fileBytes(file: string): Promise<Uint8Array> {
 
 function utf8Text(bytes: Uint8Array, source: string): string {
   try {
-    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes);
+    return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
   } catch (cause) {
     throw new RumeurError('VALUE_INVALID', `${source} is not UTF-8 text`, {
       cause,

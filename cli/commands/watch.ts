@@ -73,6 +73,8 @@ interface Change {
   readonly siblings: number | undefined;
   /** Of sets: what came or went. */
   readonly member: { readonly name: string; readonly added: boolean } | undefined;
+  /** `expiresAt` and `tags`, as members of a JSON object with a leading comma; may be empty. */
+  readonly metadata: string;
   readonly dot: string;
   readonly stamp: string;
   readonly position: string | undefined;
@@ -87,6 +89,9 @@ function read(message: unknown): Change {
     value: value instanceof Uint8Array ? value.length : typeof value === 'string' ? value : undefined,
     siblings: typeof siblings === 'number' ? siblings : undefined,
     member: typeof member === 'string' ? { name: member, added: added === true } : undefined,
+    metadata: ['expiresAt', 'tags']
+      .map((name) => (message[name] === undefined ? '' : `,"${name}":${JSON.stringify(message[name])}`))
+      .join(''),
     dot: String(dot),
     stamp: String(stamp),
     position: typeof position === 'string' ? position : undefined,
@@ -103,10 +108,10 @@ export function changeLine(message: unknown): string {
 
 /** The value stands in it as it was stored, digit by digit. */
 export function changeJson(message: unknown): string {
-  const { bucket, key, dot, stamp, position, ...what } = read(message);
+  const { bucket, key, dot, stamp, position, metadata, ...what } = read(message);
   const where = position === undefined ? '' : `,"position":${JSON.stringify(position)}`;
   const head = `"bucket":${JSON.stringify(bucket)},"key":${JSON.stringify(key)}`;
-  return `{${head},${whatJson(what)},"dot":${JSON.stringify(dot)},"stamp":${JSON.stringify(stamp)}${where}}`;
+  return `{${head},${whatJson(what)}${metadata},"dot":${JSON.stringify(dot)},"stamp":${JSON.stringify(stamp)}${where}}`;
 }
 
 function whatJson({ value, siblings, member }: Pick<Change, 'value' | 'siblings' | 'member'>): string {

@@ -49,13 +49,33 @@ export async function* bytesOf(file: string): AsyncGenerator<Uint8Array> {
   }
 }
 
+/** Returns the first `length` bytes of a stream, or all of a shorter one, and a stream that still has them. */
+export async function peek(
+  source: AsyncGenerator<Uint8Array>,
+  length: number,
+): Promise<{ head: Buffer; chunks: AsyncGenerator<Uint8Array> }> {
+  let head = Buffer.alloc(0);
+  while (head.length < length) {
+    const next = await source.next();
+    if (next.done === true) break;
+    head = Buffer.concat([head, next.value]);
+  }
+  async function* replay(): AsyncGenerator<Uint8Array> {
+    yield head;
+    yield* source;
+  }
+  return { head: head.subarray(0, length), chunks: replay() };
+}
+
 /** What can be read once, such as stdin or a pipe, as a file that can be read twice; `remove` when done. */
-export async function spooled(source: string): Promise<{ file: string; remove: () => Promise<void> }> {
+export async function spooled(
+  source: AsyncIterable<Uint8Array>,
+): Promise<{ file: string; remove: () => Promise<void> }> {
   const folder = await mkdtemp(join(tmpdir(), 'rumeur-import-'));
   const file = join(folder, 'spool');
   const remove = (): Promise<void> => rm(folder, { recursive: true, force: true });
   try {
-    await pipeline(bytesOf(source), createWriteStream(file));
+    await pipeline(source, createWriteStream(file));
   } catch (cause) {
     await remove();
     throw fileError('cannot keep what is read in a temporary file', cause);

@@ -1,5 +1,6 @@
 import { isJson } from '../../src/data/base/is-json.js';
 import { isRecord } from '../client.js';
+import type { Given } from '../../src/api/arguments.js';
 import { checkKey, encodeRaw, type ValueLimits } from '../../src/api/values.js';
 import { toRumeurError } from '../../src/data/base/errors.js';
 import { roundTrip, scanJson } from '../json-text.js';
@@ -7,12 +8,17 @@ import { roundTrip, scanJson } from '../json-text.js';
 /** One key to write; `number` is its line in the input, `value` JSON text or bytes. */
 export interface Entry {
   readonly number: number;
+  /** The bucket that the record was exported from; absent for `default`. */
+  readonly bucket?: string;
   readonly key: string;
   readonly value: string | Uint8Array;
   /** In a bucket of siblings: it stands beside what the lines before it say, instead of replacing that. */
   readonly beside?: true;
+  /** In a bucket of sets: further members of the set on the previous line. */
+  readonly continued?: true;
   /** When the value ends, milliseconds since 1970. */
   readonly expiresAt?: number;
+  readonly tags?: readonly string[];
 }
 
 /** Something that cannot be written, and why. */
@@ -49,43 +55,57 @@ export function checkedEntry(entry: Entry, limits: ValueLimits): Parsed {
 
 type Members = Omit<Entry, 'number'>;
 
-function membersOf(text: string): Members {
-  const parsed: unknown = JSON.parse(text);
-  // Nearly every line is as `export` writes it; then the text of the value is what stands after its name.
-  if (isRecord(parsed) && typeof parsed['key'] === 'string') {
-    const prefix = `{"key":${JSON.stringify(parsed['key'])},"value":`;
-    const value = text.startsWith(prefix) && text.endsWith('}') ? text.slice(prefix.length, -1) : undefined;
-    // A value that is JSON by itself has no other member behind it.
-    if (value !== undefined && (roundTrip(parsed['value']) === value || isJson(value)))
-      return { key: parsed['key'], value };
-  }
-  return slowly(text);
+const isTrue = (given: unknown): boolean => given === true;
+const isString = (given: unknown): boolean => typeof given === 'string';
+
+/** The members of a record apart from its value, each with its check and what the check expects. */
+const FIELDS = new Map<string, readonly [isValid: (given: unknown) => boolean, problem: string]>([
+  ['bucket', [isString, 'must be a string']],
+  ['key', [isString, 'is no string']],
+  ['beside', [isTrue, 'is not true']],
+  ['continued', [isTrue, 'must be true']],
+  ['expiresAt', [Number.isSafeInteger, 'must be a whole number of milliseconds']],
+  ['tags', [(given) => Array.isArray(given) && given.every(isString), 'must be an array of strings']],
+]);
+
+/** Formats one line of an export. The value comes last, so that `parseLine` can copy its text unchanged. */
+export function formatRecord({ value, ...fields }: Given<Members> & Pick<Members, 'value'>): string {
+  const content =
+    typeof value === 'string'
+      ? `"value":${onOneLine(value)}`
+      : `"base64":"${Buffer.from(value).toString('base64')}"`;
+  return `${JSON.stringify(fields).slice(0, -1)},${content}}\n`;
 }
 
-function slowly(text: string): Members {
+/** Within the strings of JSON line breaks are escaped: those that are there stand between its tokens, where any white space will do. */
+export const onOneLine = (json: string): string =>
+  /[\r\n]/.test(json) ? json.replace(/[\r\n]/g, ' ') : json;
+
+function membersOf(text: string): Members {
+  const parsed: unknown = JSON.parse(text);
+  if (!isRecord(parsed)) throw new Error('not an object with "key" and "value"');
+  const { value, base64, ...fields } = parsed;
+  if (fields['key'] === undefined) throw new Error('no "key"');
+  if (value === undefined && base64 === undefined) throw new Error('no "value"');
+  for (const name of Object.keys(fields)) {
+    const field = FIELDS.get(name);
+    if (!field) throw new Error(`unknown member ${JSON.stringify(name)} beside "key" and "value"`);
+    if (!field[0](fields[name])) throw new Error(`"${name}" ${field[1]}`);
+  }
+  return { ...(fields as Omit<Members, 'value'>), value: extractValue(text, fields, value) };
+}
+
+function extractValue(text: string, fields: object, parsedValue: unknown): string | Uint8Array {
+  // Nearly every line is as `export` writes it; then the text of the value is what stands after its name.
+  const prefix = `${JSON.stringify(fields).slice(0, -1)},"value":`;
+  const value = text.startsWith(prefix) && text.endsWith('}') ? text.slice(prefix.length, -1) : undefined;
+  // A value that is JSON by itself has no other member behind it.
+  if (value !== undefined && (roundTrip(parsedValue) === value || isJson(value))) return value;
   const { members, duplicate } = scanJson(text);
-  if (members === undefined) throw new Error('not an object with "key" and "value"');
   if (duplicate !== undefined) throw new Error(`the member ${JSON.stringify(duplicate)} occurs twice`);
   const named = new Map(members);
-  const key = named.get('key');
   const base64 = named.get('base64');
-  const value = base64 === undefined ? named.get('value') : bytesIn(base64);
-  if (key === undefined) throw new Error('no "key"');
-  if (value === undefined) throw new Error('no "value"');
-  const beside = named.get('beside');
-  const other = members.find(([name]) => !['key', 'value', 'base64', 'beside', 'expiresAt'].includes(name));
-  if (other !== undefined)
-    throw new Error(`unknown member ${JSON.stringify(other[0])} beside "key" and "value"`);
-  if (!key.startsWith('"')) throw new Error('"key" is no string');
-  if (beside !== undefined && beside !== 'true') throw new Error('"beside" is not true');
-  const expiresAt = Number(named.get('expiresAt') ?? Infinity);
-  if (Number.isNaN(expiresAt)) throw new Error('"expiresAt" is no number of milliseconds');
-  return {
-    key: JSON.parse(key) as string,
-    value,
-    ...(beside === undefined ? {} : { beside: true }),
-    ...(expiresAt === Infinity ? {} : { expiresAt }),
-  };
+  return base64 === undefined ? (named.get('value') as string) : bytesIn(base64);
 }
 
 /** @throws Error for what is no string of base64 */

@@ -72,7 +72,7 @@ export class BatchSender {
 
   /** Resolves when there is room for the next. @throws RumeurError what stopped the whole transfer */
   async add(entry: Entry): Promise<void> {
-    const characters = entry.key.length + entry.value.length;
+    const characters = entry.key.length + entry.value.length + (entry.tags?.join().length ?? 0);
     const isFull = this.#next.length >= BATCH_ENTRIES || this.#nextCharacters + characters > BATCH_CHARACTERS;
     // Values that stand side by side are written again together, if at all.
     if (isFull && entry.beside !== true) await this.#send();
@@ -141,7 +141,8 @@ export class BatchSender {
   /** Without the keys that a later batch has written meanwhile: their older values must not replace it. */
   #stillWanted(batch: Batch): readonly Entry[] {
     const later = this.#window.slice(this.#window.indexOf(batch) + 1);
-    if (later.length === 0) return batch.entries;
+    // The parts of a set add up, so a later part does not replace an earlier one.
+    if (later.length === 0 || this.#sink.isOfParts === true) return batch.entries;
     const overwritten = new Set(later.flatMap(({ entries }) => entries.map(({ key }) => key)));
     return batch.entries.filter(({ key }) => !overwritten.has(key));
   }

@@ -18,11 +18,8 @@ type Write = (entry: Entry) => Promise<unknown>;
  * How the entries of a file get into a bucket so that its keys hold what the file says: by `set` or, where the policy has
  * other commands, by those.
  */
-export async function sinkTo(client: PeerClient, bucket: string | undefined): Promise<Sink> {
-  const { value } = await client.call('buckets', {});
-  const buckets = value as Readonly<Record<string, { readonly policy: string }>>;
-  const name = bucket ?? 'default';
-  const plain = { bucket: name };
+export function sinkTo(client: PeerClient, bucket: string, policy: string): Sink {
+  const plain = { bucket };
   const options = { ...plain, raw: true };
   const callWith =
     (given: object): Call =>
@@ -30,21 +27,18 @@ export async function sinkTo(client: PeerClient, bucket: string | undefined): Pr
       client.call(event, key, ...more, given);
   const call = callWith(options);
   const setMany = async (entries: readonly Entry[]): Promise<void> => {
-    // What has ended since it was exported is not to begin again.
-    const rows = entries.filter(({ expiresAt = Infinity }) => expiresAt > Date.now());
-    if (rows.some(({ expiresAt }) => expiresAt !== undefined))
-      await client.call('write', rows.map(changeOf), options);
+    if (entries.some(({ expiresAt, tags }) => (expiresAt ?? tags) !== undefined))
+      await client.call('write', entries.map(changeOf), options);
     else
       await client.call(
         'setMany',
-        rows.map(({ key, value: text }) => [key, text]),
+        entries.map(({ key, value: text }) => [key, text]),
         options,
       );
   };
-  const policy = Object.hasOwn(buckets, name) ? (buckets[name]?.policy ?? '') : '';
   switch (policy) {
     case 'counter':
-      return inTurn((entry) => countTo(callWith(plain), entry));
+      return inTurn((entry) => countTo(client, bucket, entry));
     case 'set':
       return { ...inTurn((entry) => addAll(callWith(plain), entry)), isOfParts: true };
     case 'siblings':
@@ -61,10 +55,16 @@ export async function sinkTo(client: PeerClient, bucket: string | undefined): Pr
   }
 }
 
-const changeOf = ({ key, value, expiresAt }: Entry): object =>
-  expiresAt === undefined
-    ? { key, value }
-    : { key, value, ttlMs: Math.max(1, Math.ceil(expiresAt - Date.now())) };
+/** Names the part of a record that a bucket with this policy cannot store, if there is one. */
+export function findUnsupported(entry: Entry, policy: string): string | undefined {
+  const hasMetadata = policy === 'lww' || policy === 'leader';
+  if (entry.tags !== undefined && !hasMetadata) return 'tags';
+  if (entry.expiresAt !== undefined && !hasMetadata && policy !== 'counter') return 'an expiry time';
+  if (entry.beside === true && policy !== 'siblings') return 'a second value under one key';
+  return entry.continued === true && policy !== 'set' ? 'further members of a set' : undefined;
+}
+
+const changeOf = ({ key, value, expiresAt, tags }: Entry): object => ({ key, value, expiresAt, tags });
 
 type Call = (event: string, key: string, ...more: readonly unknown[]) => Promise<Answer>;
 
@@ -90,12 +90,19 @@ function inTurn(write: Write): Sink {
 }
 
 /** Counts by what is missing. Increments that others make meanwhile count beside it. */
-async function countTo(call: Call, { key, value }: Entry): Promise<void> {
+async function countTo(client: PeerClient, bucket: string, { key, value, expiresAt }: Entry): Promise<void> {
   const sum = typeof value === 'string' ? Number(value) : NaN;
   if (!Number.isInteger(sum)) throw invalid('a counter holds a whole number', value);
   if (!Number.isSafeInteger(sum)) throw invalid('one peer alone counts up to 2^53 - 1', value);
-  const { value: present } = await call('get', key);
-  if (sum !== Number(present)) await call('incr', key, sum - Number(present));
+  const { value: row } = await client.call('entry', key, { bucket });
+  const present = row as { readonly value: number; readonly expiresAt?: number } | null;
+  if (present && present.expiresAt === expiresAt) {
+    if (sum !== present.value) await client.call('incr', key, sum - present.value, { bucket });
+    return;
+  }
+  // Only the increment that creates a counter sets its expiry.
+  if (present) await client.call('delete', key, { bucket });
+  await client.call('incr', key, sum, { bucket, expiresAt });
 }
 
 async function addAll(call: Call, { key, value }: Entry): Promise<void> {

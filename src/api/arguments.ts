@@ -3,7 +3,7 @@ import type { WriteContext } from '../data/op.js';
 import { contextFromText } from '../data/policies/context-text.js';
 import { describe } from './json.js';
 import { CHANGE_MEMBERS, MAX_LIST } from './operations/argument-schemas.js';
-import { checkOption } from './operations/options.js';
+import { checkOption, LONGEST_TTL_MS } from './operations/options.js';
 import { quote } from './suggest.js';
 import { checkKeyPart, type KeyLimits } from './values.js';
 
@@ -59,7 +59,7 @@ const refusal = (what: string): RumeurError => new RumeurError('ARGUMENT_INVALID
 export const changeOps = <T extends object>(
   given: unknown,
   opOf: (key: unknown, value: unknown) => T,
-): (T & Pick<Terms, 'ifDot' | 'ttlMs' | 'tags'>)[] =>
+): (T & Pick<Terms, 'ifDot' | 'ttlMs' | 'expiresAt' | 'tags'>)[] =>
   opsOf(given, 'changes', 'change', (change) => {
     const wanted = 'not { key, value } or { key, deleted: true }';
     if (typeof change !== 'object' || change === null) return `is ${describe(change)}, ${wanted}`;
@@ -70,7 +70,7 @@ export const changeOps = <T extends object>(
     if (!isSound) return `has no value or two fates, ${wanted}`;
     return () => {
       for (const [name, term] of Object.entries(terms))
-        if (term !== undefined) checkOption(['ifDot', 'ttlMs', 'tags'], name, term, refusal);
+        if (term !== undefined) checkOption(['ifDot', 'ttlMs', 'expiresAt', 'tags'], name, term, refusal);
       return { ...opOf(key, value), ...termsIn(terms) };
     };
   });
@@ -125,6 +125,7 @@ export interface Terms {
   readonly context?: string;
   readonly ifDot?: string | null;
   readonly ttlMs?: number;
+  readonly expiresAt?: number;
   readonly once?: string;
   readonly tags?: readonly string[];
 }
@@ -139,16 +140,31 @@ export const withOnce = <T extends object>(ops: readonly T[], once: string | und
  */
 export function termsIn(
   terms: Given<Terms>,
-): { context?: WriteContext; ifDot?: string | null } & Pick<Terms, 'ttlMs' | 'once' | 'tags'> {
-  const { context, ttlMs, once, tags } = terms;
-  if ((context ?? ttlMs ?? once ?? tags) === undefined) return conditionIn(terms);
+): { context?: WriteContext; ifDot?: string | null } & Pick<Terms, 'ttlMs' | 'expiresAt' | 'once' | 'tags'> {
+  const { context, ttlMs, expiresAt, once, tags } = terms;
+  if ((context ?? ttlMs ?? expiresAt ?? once ?? tags) === undefined) return conditionIn(terms);
   return {
     ...(once === undefined ? {} : { once }),
     ...(tags === undefined ? {} : { tags }),
     ...(context === undefined ? {} : { context: contextFromText(context) }),
     ...(ttlMs === undefined ? {} : { ttlMs }),
+    ...(expiresAt === undefined ? {} : { expiresAt }),
     ...conditionIn(terms),
   };
+}
+
+/**
+ * Returns when a value expires, in milliseconds since 1970, or `undefined` for never.
+ * @throws `ARGUMENT_INVALID` if both options are given, or if `expiresAt` is beyond the longest TTL
+ */
+export function resolveExpiry(
+  { ttlMs, expiresAt }: Given<Pick<Terms, 'ttlMs' | 'expiresAt'>>,
+  now: number,
+): number | undefined {
+  if (expiresAt === undefined) return ttlMs === undefined ? undefined : now + ttlMs;
+  if (ttlMs !== undefined) throw refusal('give either a TTL or expiresAt, not both');
+  if (expiresAt > now + LONGEST_TTL_MS) throw refusal('expiresAt must be at most ten years from now');
+  return expiresAt;
 }
 
 /** Most writes have none: nothing is made for them. */

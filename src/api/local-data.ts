@@ -15,7 +15,7 @@ import type { Bucket } from '../replica/bucket.js';
 import { clockOffset } from '../replica/clock-offset.js';
 import type { Replica } from '../replica/replica.js';
 import type { Change, OpResult } from '../replica/step.js';
-import { withOnce } from './arguments.js';
+import { resolveExpiry, withOnce } from './arguments.js';
 import { waitForContexts } from './context-wait.js';
 import { checkDeletes, Deletions, deleteSet } from './delete-set.js';
 import { canExpire, Expiries } from './expiries.js';
@@ -210,10 +210,10 @@ export class LocalData {
     this.bucketWith('lww', bucket, 'or write without tags and a time to live');
     const now = this.now();
     return ops.map((op) => {
-      const { ttlMs } = op;
+      const endsAt = resolveExpiry(op, now);
       const canEnd = 'touch' in op || ('value' in op && op.value !== null);
       // The op keeps `ttlMs`: the fingerprint of an idempotent request covers it instead of `endsAt`.
-      return ttlMs !== undefined && canEnd ? { ...op, endsAt: now + ttlMs } : op;
+      return endsAt !== undefined && canEnd ? { ...op, endsAt } : op;
     });
   }
 
@@ -365,6 +365,6 @@ export class LocalData {
 }
 
 /** What only values of the policies lww and leader can have. */
-const hasTerms = (op: WriteOp): boolean => op.ttlMs !== undefined || 'tags' in op;
+const hasTerms = (op: WriteOp): boolean => (op.ttlMs ?? op.expiresAt) !== undefined || 'tags' in op;
 
 const PLAIN_GET = 'a plain get reads this one';

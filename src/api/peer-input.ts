@@ -47,10 +47,13 @@ export function toChange<T>({
   siblings,
   member,
   expiresAt,
+  tags,
 }: RowChange): PeerChange<T> {
   if (member) return { bucket, key, dot, stamp, member: member.name, added: member.added };
   if (value === null) return { bucket, key, dot, stamp, deleted: true };
   const shown = decodeValue(value) as T;
+  if (tags)
+    return { bucket, key, dot, stamp, value: shown, ...(expiresAt !== undefined && { expiresAt }), tags };
   if (expiresAt !== undefined) return { bucket, key, dot, stamp, value: shown, expiresAt };
   if (siblings === undefined) return { bucket, key, dot, stamp, value: shown };
   return { bucket, key, dot, stamp, value: shown, siblings };

@@ -98,10 +98,11 @@ export interface SafetyOptions {
 }
 
 /** One of several changes: a value, or that the key is to go. */
-export type KeyChange<T = unknown> = { readonly key: string } & Pick<
-  WriteOptions,
-  'ifDot' | 'ttlMs' | 'tags'
-> &
+export type KeyChange<T = unknown> = {
+  readonly key: string;
+  /** When the value expires, in milliseconds since 1970; an alternative to `ttlMs`. */
+  readonly expiresAt?: number | undefined;
+} & Pick<WriteOptions, 'ifDot' | 'ttlMs' | 'tags'> &
   ({ readonly value: T; readonly deleted?: never } | { readonly deleted: true; readonly value?: never });
 
 /** Which keys of a bucket, in the order of their UTF-8 bytes. */
@@ -146,6 +147,8 @@ export interface KeyValue<T = Json> extends Written {
   readonly siblings?: number;
   /** When the value ends, milliseconds since 1970; only where it does. */
   readonly expiresAt?: number;
+  /** The tags of the value; only if it has any. */
+  readonly tags?: readonly string[];
 }
 
 /** The values that stand side by side under a key, ascending by stamp. */
@@ -164,6 +167,7 @@ export type PeerChange<T = Json> = Written & { readonly bucket: string; readonly
         readonly value: T;
         readonly siblings?: number;
         readonly expiresAt?: number;
+        readonly tags?: readonly string[];
         readonly deleted?: never;
         readonly member?: never;
         readonly added?: never;

@@ -13,7 +13,7 @@ import type { Bucket } from '../replica/bucket.js';
 import type { View } from '../replica/view.js';
 import { omittedOf, type Visible, visibleOf } from './cells.js';
 import { PageBuilder } from './page.js';
-import { namesOf, rowOf } from './rows.js';
+import { addTags, measureTags, namesOf, rowOf } from './rows.js';
 import type { MemberRange, Page, Row, ScanRange, Siblings, Soon } from './service.js';
 import { SetReader } from './set-reader.js';
 import { SlowReads } from './slow-reads.js';
@@ -71,7 +71,7 @@ export class Reader {
   entry(bucket: Bucket, key: string): Soon<Row | undefined> {
     if (bucket.policy.name === 'set') return this.#set(bucket, key);
     const visible = this.#visible(bucket, key);
-    return visible && shownRow(key, visible);
+    return visible && addTags(shownRow(key, visible), visible.entry);
   }
 
   #set(bucket: Bucket, key: string): Soon<Row | undefined> {
@@ -132,7 +132,7 @@ export class Reader {
     for (const cell of this.#cells(bucket, range)) {
       const [key, row] = [keyOf(cell), this.#row(bucket.policy.name, cell, range)];
       const goesOn = row
-        ? page.add(row, key, Buffer.byteLength(key) + Buffer.byteLength(row.value))
+        ? page.add(row, key, Buffer.byteLength(key) + Buffer.byteLength(row.value) + measureTags(row))
         : page.pass(key);
       if (!goesOn) return page.part;
     }
@@ -151,10 +151,10 @@ export class Reader {
       const named = namedIn(policy, cell, this.#now);
       if (!named || keysOnly) return named && shownRow(keyOf(cell), named);
       const omitted = omittedOf(policy, named.entry, maxValueBytes);
-      if (omitted !== undefined) return { ...shownRow(keyOf(cell), named), omitted };
+      if (omitted !== undefined) return addTags({ ...shownRow(keyOf(cell), named), omitted }, named.entry);
     }
     const visible = visibleOf(policy, cell, this.#now);
-    return visible && shownRow(keyOf(cell), visible);
+    return visible && addTags(shownRow(keyOf(cell), visible), visible.entry);
   }
 
   /** The view, asked for in each turn in which it is read: it may have been closed since the last one. */

@@ -14,6 +14,8 @@ export interface Row {
   readonly siblings?: number;
   /** When the value ends, milliseconds since 1970; only where it does. */
   readonly expiresAt?: number;
+  /** The tags of the value; only if it has any. */
+  readonly tags?: readonly string[];
   /** The bytes of a value beyond `maxValueBytes`, which is empty then. Of a set they, dot and stamp are of its first members. */
   readonly omitted?: number;
 }

@@ -6,7 +6,7 @@ import { splitMemberKey } from '../data/policies/set.js';
 import type { PolicyName } from '../data/policy.js';
 import type { Change } from '../replica/step.js';
 import { visibleOf } from './cells.js';
-import { namesOf } from './rows.js';
+import { addTags, namesOf } from './rows.js';
 import type { RowChange } from './told.js';
 
 /**
@@ -32,6 +32,7 @@ export function rowChange(
   const visible = visibleOf(policy, cell, now);
   if (!visible) return { bucket, key, value: null, dot, stamp };
   const { value, siblings, endsAt } = visible;
-  if (endsAt < Infinity) return { bucket, key, value, dot, stamp, expiresAt: endsAt };
-  return siblings === 1 ? { bucket, key, value, dot, stamp } : { bucket, key, value, dot, stamp, siblings };
+  if (endsAt < Infinity) return addTags({ bucket, key, value, dot, stamp, expiresAt: endsAt }, visible.entry);
+  if (siblings > 1) return { bucket, key, value, dot, stamp, siblings };
+  return addTags({ bucket, key, value, dot, stamp }, visible.entry);
 }

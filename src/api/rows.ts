@@ -6,6 +6,14 @@ import type { Row, WriteResult } from './service.js';
 
 export const rowOf = (key: string, value: string, entry: Entry): Row => ({ key, value, ...namesOf(entry) });
 
+/** Adds a copy of the entry's tags, if it has any. This may read the entry's frame from the disk. */
+export function addTags<T extends object>(row: T, { meta }: Entry): T & Pick<Row, 'tags'> {
+  return meta?.tags ? { ...row, tags: [...meta.tags] } : row;
+}
+
+/** Approximate size of a row's tags, for the size limit of a page. */
+export const measureTags = ({ tags }: Pick<Row, 'tags'>): number => tags?.join().length ?? 0;
+
 /** Dot and stamp of a write as text. */
 export const namesOf = (entry: Pick<Entry, 'origin' | 'seq' | 'stamp'>): { dot: string; stamp: string } => ({
   dot: dotToText(entry),

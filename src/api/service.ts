@@ -29,6 +29,8 @@ export type * from './reads.js';
 export type WriteOp = LocalOp & {
   /** How long the value is there, milliseconds; without it, until it is replaced. @throws `POLICY` where another policy than lww or leader rules */
   readonly ttlMs?: number;
+  /** An absolute alternative to `ttlMs`, in milliseconds since 1970. */
+  readonly expiresAt?: number;
 };
 
 /** `found`: whether a live value stood under the key before. A delete that found nothing writes nothing. */

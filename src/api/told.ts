@@ -12,6 +12,8 @@ export interface RowChange {
   readonly siblings?: number;
   /** When the value ends, milliseconds since 1970; only where it does, or has just done so. */
   readonly expiresAt?: number;
+  /** The tags of the value; only if it has any. */
+  readonly tags?: readonly string[];
   /** Of sets only: which member came or went. */
   readonly member?: { readonly name: string; readonly added: boolean };
 }

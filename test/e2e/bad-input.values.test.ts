@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { compareUtf8 } from '../../src/data/base/bytes.js';
+import { extractRecords } from '../tools/export-file.js';
 import { cli, Cluster, type PeerProcess } from '../tools/peer-process.js';
 
 /** Names that trip programs up. All of them are good keys, and good members of values. */
@@ -106,7 +107,7 @@ describe('hard names and values come back exactly', () => {
     const exported = await cli(['--url', two.url, 'export', '-']);
     expect(exported.code).toBe(0);
     const expected = [...ROWS].sort(([a], [b]) => compareUtf8(a, b)).map(([key, text]) => ({ key, text }));
-    const lines = exported.stdout.trimEnd().split('\n');
+    const lines = extractRecords(exported.stdout).trimEnd().split('\n');
     expect(lines).toHaveLength(expected.length);
     for (const [i, { key, text }] of expected.entries()) {
       expect((JSON.parse(lines[i] ?? '') as { key: string }).key).toBe(key);

@@ -1,8 +1,8 @@
-// Needs `script` (util-linux), which gives the command a terminal, and `ps` (procps).
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { listFromPs } from '../../cli/lock/process-table.js';
 import { LockedJob, startLoneLeader } from '../tools/locked-job.js';
 import { CLI, Cluster, NODE, type PeerProcess } from '../tools/peer-process.js';
+import { requireProgram } from '../tools/programs.js';
 import { Terminal } from '../tools/terminal.js';
 
 const cluster = new Cluster();
@@ -20,7 +20,7 @@ afterAll(async () => {
 /** The shell outlives the command, as an interactive one does. Otherwise SIGHUP would end the job. */
 function lockAtTerminal(words: string): Terminal {
   const line = `"${NODE}" "${CLI}" "${peer.config}" lock ${words}; echo "exit code $?"; read line`;
-  const terminal = new Terminal(['script', '-qec', line, '/dev/null'], cluster.folder);
+  const terminal = new Terminal([requireProgram('script'), '-qec', line, '/dev/null'], cluster.folder);
   cleanups.push(() => terminal.kill());
   return terminal;
 }
@@ -44,6 +44,7 @@ test('a lost lock at a terminal terminates all descendants', async () => {
 });
 
 test('the fallback for systems without /proc lists processes with ps', () => {
+  requireProgram('ps');
   expect(listFromPs()).toContainEqual({
     pid: process.pid,
     parent: process.ppid,

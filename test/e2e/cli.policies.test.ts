@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { extractRecords } from '../tools/export-file.js';
 import { cli, Cluster, type PeerProcess } from '../tools/peer-process.js';
 import { freePorts } from '../tools/ports.js';
 
@@ -118,8 +119,12 @@ describe('commands in buckets of each policy', () => {
   test('export shows what keys hold, in every bucket', async () => {
     await run('incr', 'n', '7', '--bucket', 'visits');
     await run('sadd', 's', 'x', '--bucket', 'tags');
-    expect((await run('export', '-', '--bucket', 'visits')).stdout).toContain('{"key":"n","value":7}\n');
-    expect((await run('export', '-', '--bucket', 'tags')).stdout).toBe('{"key":"s","value":["x"]}\n');
+    expect((await run('export', '-', '--bucket', 'visits')).stdout).toContain(
+      '{"bucket":"visits","key":"n","value":7}\n',
+    );
+    expect(extractRecords((await run('export', '-', '--bucket', 'tags')).stdout)).toBe(
+      '{"bucket":"tags","key":"s","value":["x"]}\n',
+    );
   });
 
   test('lists go on where a page of removed members has no rows', async () => {
@@ -133,7 +138,9 @@ describe('commands in buckets of each policy', () => {
     expect(await peer.value('smembers', 'many', { bucket: 'tags' })).toEqual([]);
     expect(await run('smembers', 'many', ...tags)).toEqual(prints('z\n'));
     expect(await run('keys', 'many', '--json', ...tags)).toEqual(prints('["many"]\n'));
-    expect((await run('export', '-', ...tags)).stdout).toContain('{"key":"many","value":["z"]}\n');
+    expect((await run('export', '-', ...tags)).stdout).toContain(
+      '{"bucket":"tags","key":"many","value":["z"]}\n',
+    );
   });
 
   test('explain', async () => {

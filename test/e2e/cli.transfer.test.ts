@@ -5,6 +5,7 @@ import { lstat, mkdir, readdir, readFile, stat, symlink, writeFile } from 'node:
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { BucketPolicy } from '../../src/index.js';
+import { extractRecords } from '../tools/export-file.js';
 import { call, connect, valueOf } from '../tools/socket-client.js';
 import { cli, Cluster, type PeerProcess } from '../tools/peer-process.js';
 import { freePorts } from '../tools/ports.js';
@@ -15,6 +16,11 @@ describe('import and export', () => {
   let cluster: Cluster;
   let peer: PeerProcess;
   const run = (...args: string[]) => peer.cli(...args);
+  /** The records of a bucket's export, without the member that names the bucket. */
+  const recordsIn = (text: string, bucket: string) =>
+    extractRecords(text).replaceAll(`{"bucket":"${bucket}",`, '{');
+  const exportRecords = async (bucket: string) =>
+    recordsIn((await run('export', '-', '--bucket', bucket)).stdout, bucket);
   const path = (name: string) => join(cluster.folder, name);
 
   beforeAll(async () => {
@@ -60,8 +66,8 @@ describe('import and export', () => {
       stdout: '',
       stderr: expect.stringMatching(/^5,006 keys exported/),
     });
-    expect(await readFile(path('out.ndjson'), 'utf8')).toBe(`${lines.join('\n')}\n`);
-    expect((await run('export', '-', '--bucket', 'trip')).stdout).toBe(`${lines.join('\n')}\n`);
+    expect(recordsIn(await readFile(path('out.ndjson'), 'utf8'), 'trip')).toBe(`${lines.join('\n')}\n`);
+    expect(await exportRecords('trip')).toBe(`${lines.join('\n')}\n`);
     expect((await readdir(cluster.folder)).filter((name) => name.endsWith('.tmp'))).toEqual([]);
   });
 
@@ -73,11 +79,11 @@ describe('import and export', () => {
       '{"key":"c","value":3}',
     ];
     await writeFile(path('ends.ndjson'), lines.join('\n'));
-    expect(await run('import', path('ends.ndjson'), '--bucket', 'ends')).toMatchObject({ code: 0 });
-    const { stdout } = await run('export', '-', '--bucket', 'ends');
-    const [a, c] = stdout.trim().split('\n');
-    expect([a?.replace(/\d{13}/, 'T'), c]).toEqual(['{"key":"a","expiresAt":T,"value":1.10}', lines[2]]);
-    expect(Math.abs(Number(/\d{13}/.exec(a ?? '')) - expiresAt)).toBeLessThan(1000);
+    expect(await run('import', path('ends.ndjson'), '--bucket', 'ends')).toMatchObject({
+      code: 0,
+      stderr: expect.stringMatching(/^2 keys written .*, 1 expired key skipped/),
+    });
+    expect(await exportRecords('ends')).toBe(`${lines[0]}\n${lines[2]}\n`);
     expect((await run('explain', 'a', '--bucket', 'ends')).stdout).toMatch(/^ +ends +\d{4}-/m);
   });
 
@@ -195,9 +201,7 @@ describe('import and export', () => {
           code: 0,
           stderr: expect.not.stringContaining('bad'),
         });
-      const [before, after] = await Promise.all(
-        [bucket, there].map(async (name) => (await run('export', '-', '--bucket', name)).stdout),
-      );
+      const [before, after] = await Promise.all([bucket, there].map(exportRecords));
       expect(after).toBe(before);
       expect(after).not.toBe('');
     }
@@ -215,7 +219,8 @@ describe('import and export', () => {
     await writeFile(path('nas/b.ndjson'), 'old', { mode: 0o600 });
     await symlink('nas/b.ndjson', path('b.ndjson'));
     await symlink('nas/new.ndjson', path('new.ndjson'));
-    const lines = '{"key":"a","value":1}\n';
+    const lines = (await run('export', '-', '--bucket', 'pipe')).stdout;
+    expect(recordsIn(lines, 'pipe')).toBe('{"key":"a","value":1}\n');
     for (const name of ['b.ndjson', 'new.ndjson']) {
       expect(await run('export', path(name), '--bucket', 'pipe')).toMatchObject({ code: 0 });
       expect((await lstat(path(name))).isSymbolicLink()).toBe(true);

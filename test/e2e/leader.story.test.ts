@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { extractRecords } from '../tools/export-file.js';
 import { Description } from '../tools/described.js';
 import { eventually } from '../tools/eventually.js';
 import { cli, type CliResult, Cluster, type PeerProcess } from '../tools/peer-process.js';
@@ -123,7 +124,9 @@ test('commands have conditions, read at the leader, and hand a token to a progra
   expect(await node1.cli('set', 'seat', 'Eve', '--if-dot', dot)).toMatchObject({ code: 0 });
   expect(await node1.cli('delete', 'seat', '--if-dot', dot)).toMatchObject({ code: 4 });
   expect((await node2.cli('get', 'seat', '--at', 'leader')).stdout).toBe('Eve\n');
-  expect((await node2.cli('export', '-', '--at', 'leader')).stdout).toBe('{"key":"seat","value":"Eve"}\n');
+  expect(extractRecords((await node2.cli('export', '-', '--at', 'leader')).stdout)).toBe(
+    '{"key":"seat","value":"Eve"}\n',
+  );
   expect((await node2.cli('status')).stdout).toContain('bucket default: node1 leads');
   expect(await lock('t', '--', 'sh', '-c', 'echo $RUMEUR_LOCK_TOKEN; exit 9')).toMatchObject({
     code: 9,

@@ -12,6 +12,7 @@ import type { Forgotten } from '../../replica/forgotten.js';
 import type { View } from '../../replica/view.js';
 import { BatchCutter } from '../../wire/batch-size.js';
 import { rowChange } from '../row-change.js';
+import { measureTags } from '../rows.js';
 import type { RowChange } from '../told.js';
 import type { Meanwhile } from './hearing.js';
 import { type Position, positionFromText, positionToText, type Subject } from './position.js';
@@ -100,7 +101,7 @@ export class Reading {
       const row = this.#rowOf(present, entry);
       if (!row) continue;
       rows.push(row);
-      left -= CHANGE_CHARACTERS + row.key.length + (row.value?.length ?? 0);
+      left -= CHANGE_CHARACTERS + row.key.length + (row.value?.length ?? 0) + measureTags(row);
     }
     const told = VersionVector.ofDots(dots);
     const claims = claimsOf(bucket, covered, dots, isLast);

@@ -28,12 +28,14 @@ const written = {
   stamp: z.string().describe('its hybrid logical clock, 16 hex digits'),
 };
 const key = z.string();
+const tags = z.array(z.string()).exactOptional();
 export const row = z.strictObject({
   key,
   ...held,
   ...written,
   siblings: count.exactOptional(),
   expiresAt: z.number().exactOptional(),
+  tags,
 });
 const omitted = count.exactOptional().describe('instead of a value beyond `maxValueBytes`: its bytes');
 const listedRow = row.extend({
@@ -210,6 +212,7 @@ export const change = z.strictObject({
   deleted: z.literal(true).exactOptional().describe('nothing is left under the key'),
   siblings: count.exactOptional(),
   expiresAt: z.number().exactOptional(),
+  tags,
   member: z.string().exactOptional().describe('of sets: which one came or went'),
   added: z.boolean().exactOptional(),
   ...written,

@@ -25,6 +25,7 @@ const change: Schema = {
     deleted: { type: 'boolean', description: 'true instead of a value: the key is deleted' },
     ifDot: OPTIONS.ifDot,
     ttlMs: OPTIONS.ttlMs,
+    expiresAt: OPTIONS.expiresAt,
     tags: OPTIONS.tags,
   },
   required: ['key'],

@@ -5,11 +5,12 @@ import type { RowChange } from '../told.js';
  * @param show tells of a stored value
  */
 export function contentOf(
-  { value, siblings, member, expiresAt }: RowChange,
+  { value, siblings, member, expiresAt, tags }: RowChange,
   show: (value: string) => object,
 ): object {
   if (member) return { member: member.name, added: member.added };
   if (value === null) return { deleted: true };
+  if (tags) return { ...show(value), ...(expiresAt !== undefined && { expiresAt }), tags };
   if (expiresAt !== undefined) return { ...show(value), expiresAt };
   return siblings === undefined ? show(value) : { ...show(value), siblings };
 }

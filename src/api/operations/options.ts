@@ -9,7 +9,7 @@ export const MAX_PAGE_ROWS = 10_000;
 /** A page of entries ends early at this size. */
 export const MAX_PAGE_BYTES = 8 * 2 ** 20;
 /** Ten years. */
-const LONGEST_TTL_MS = 10 * 365 * 86_400_000;
+export const LONGEST_TTL_MS = 10 * 365 * 86_400_000;
 
 /** Timers are not set for longer. */
 const LONGEST_WAIT_MS = 2 ** 31 - 1;
@@ -51,6 +51,7 @@ export interface Options {
   readonly context?: string;
   readonly ifDot?: string | null;
   readonly ttlMs?: number;
+  readonly expiresAt?: number;
   readonly evict?: boolean;
   readonly peer?: string;
   readonly url?: string;
@@ -118,6 +119,12 @@ export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
     maximum: LONGEST_TTL_MS,
     description:
       'how long the value is there, milliseconds; without it, until it is replaced. Of a lock, an invitation or a token, how long it holds',
+  },
+  expiresAt: {
+    type: 'integer',
+    minimum: 1,
+    maximum: Number.MAX_SAFE_INTEGER,
+    description: 'when the value expires, in milliseconds since 1970; an alternative to a TTL',
   },
   evict: flag('the peer will not come back: no other peer lets it in, and no tombstone waits for it'),
   peer: text('the url, name or id of a peer'),

@@ -8,6 +8,7 @@ import { createServer as createTlsServer } from 'node:tls';
 import type { ConfigInput } from '../../../src/index.js';
 import { keyFilesIn } from '../../../src/peer/trust/key-files.js';
 import { readInvitation } from '../../../src/wire/invitation.js';
+import { extractRecords } from '../../tools/export-file.js';
 import { Authority } from '../../tools/authority.js';
 import { eventually } from '../../tools/eventually.js';
 import { CLI, cli, type CliResult, Cluster, NODE, type PeerProcess } from '../../tools/peer-process.js';
@@ -117,9 +118,17 @@ describe('from afar', () => {
     expect(await said(first.cli('token', 'list'))).toMatch(/^web .*carts:k\*; write default:in\/\*$/m);
     await said(cli([...web, 'import', '-'], { input: '{"key":"in/1","value":1}' }));
     await said(cli([...web, 'set', 'k', '1', '--bucket', 'carts']));
-    expect(await said(cli([...web, 'export', '-', '--prefix', 'k', '--bucket', 'carts']))).toBe(
-      '{"key":"k","value":1}',
-    );
+    expect(
+      extractRecords(await said(cli([...web, 'export', '-', '--prefix', 'k', '--bucket', 'carts']))),
+    ).toBe('{"bucket":"carts","key":"k","value":1}\n');
+    // The peer hides the other buckets from this token, so its export would only look complete.
+    const narrow = await token('narrow', 'read default:*');
+    expect(await refusal(cli([...narrow, 'export', '-']))).toContain('cannot export all buckets');
+    const input = await said(cli([...narrow, 'export', '-', '--bucket', 'default']));
+    expect(await refusal(cli([...narrow, 'import', '-'], { input }))).toMatch(/^rumeur: .*FORBIDDEN/);
+    // Editors on Windows add a byte order mark.
+    writeFileSync(at('narrow'), `\uFEFF${readFileSync(at('narrow'), 'utf8')}\r\n`);
+    expect(await said(cli([...narrow, 'whoami']))).toMatch(/^narrow/);
     expect(await refusal(cli([...web, 'get', 'Ville']))).toContain('(FORBIDDEN)');
     expect(
       await refusal(first.cli('token', 'create', 'x', '--grant', 'read *:*', '--out', at('web'))),

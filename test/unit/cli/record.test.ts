@@ -45,6 +45,17 @@ describe('a line', () => {
     expect(parsed).toMatchObject({ number: 7, problem: expect.stringMatching(problem) });
   });
 
+  test('with metadata keeps the text of its value, duplicate members included', () => {
+    expect(line('{"bucket":"b","key":"a","expiresAt":5,"tags":["t"],"value":{"b":1, "b":2}}')).toEqual({
+      number: 7,
+      bucket: 'b',
+      key: 'a',
+      expiresAt: 5,
+      tags: ['t'],
+      value: '{"b":1, "b":2}',
+    });
+  });
+
   test('of any key and value comes back as it is', () => {
     const limits = { keyBytes: 1024, valueBytes: 1e6, valueDepth: 256 };
     fc.assert(

@@ -101,3 +101,12 @@ describe('BatchSender', () => {
     expect(place.batches.length).toBeLessThan(10);
   });
 });
+
+test('a retried batch keeps the parts of a set that a later batch also adds to', async () => {
+  const place = Object.assign(new Place(), { isOfParts: true });
+  place.next.push('OVERLOADED');
+  const sender = new BatchSender(place, { onBad: () => undefined, patienceMs: 1000 });
+  for (let i = 0; i < 1001; i++) await sender.add(entry(i, 'set'));
+  await sender.finish();
+  expect(place.batches).toEqual([1, 1000]);
+});

@@ -1,0 +1,34 @@
+import { RumeurError } from '../../src/data/base/errors.js';
+import { ALL_KEYS, CLUSTER, covers, EVERYWHERE, parseGrant, SOME_KEY } from '../../src/data/trust/grant.js';
+import type { PeerClient } from '../client.js';
+
+export interface BucketSummary {
+  readonly policy: string;
+  /** Absent if the token may not read the whole bucket. */
+  readonly keys?: number;
+}
+
+export type Buckets = ReadonlyMap<string, BucketSummary>;
+
+/** Returns the buckets that the caller's token has a grant for. */
+export async function listBuckets(client: PeerClient): Promise<Buckets> {
+  const { value } = await client.call('buckets', {});
+  return new Map(Object.entries(value as Record<string, BucketSummary>));
+}
+
+/** @throws RumeurError `BUCKET_UNKNOWN` */
+export function requireBucket(buckets: Buckets, name: string): BucketSummary {
+  const found = buckets.get(name);
+  if (found) return found;
+  throw new RumeurError('BUCKET_UNKNOWN', `the peer has no bucket ${JSON.stringify(name)}`, {
+    hint: `it has ${[...buckets.keys()].join(', ')}`,
+  });
+}
+
+/** Whether `listBuckets` is complete. A peer hides the buckets that a token has no grant for. */
+export async function canListAllBuckets(client: PeerClient): Promise<boolean> {
+  const { value } = await client.call('whoami', {});
+  return (value as { grants: readonly string[] }).grants
+    .flatMap((text) => parseGrant(text) ?? [])
+    .some((grant) => covers(grant, 'read', CLUSTER, ALL_KEYS) || covers(grant, 'read', EVERYWHERE, SOME_KEY));
+}

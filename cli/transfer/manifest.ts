@@ -1,0 +1,60 @@
+/*
+ * An NDJSON export starts with a header that lists its buckets, and ends with a trailer that counts its
+ * records. `import` uses the two lines to check the target and to detect a truncated file. Files without a
+ * header are plain records, and have no such protection.
+ */
+import { RumeurError } from '../../src/data/base/errors.js';
+import { isJson } from '../../src/data/base/is-json.js';
+import { isRecord } from '../client.js';
+
+const FORMAT_VERSION = 1;
+const HEADER_START = '{"rumeurExport":';
+const TRAILER_START = '{"rumeurExportEnd":';
+
+/** Policy by bucket name. */
+export type Policies = ReadonlyMap<string, string>;
+
+export type Manifest =
+  | { readonly kind: 'header'; readonly policies: Policies }
+  | { readonly kind: 'trailer'; readonly records: number };
+
+export const isManifest = (line: object): line is Manifest => 'kind' in line;
+
+export function formatHeader(policies: Policies): string {
+  const buckets = Object.fromEntries([...policies].map(([name, policy]) => [name, { policy }]));
+  return `${JSON.stringify({ rumeurExport: FORMAT_VERSION, buckets })}\n`;
+}
+
+export const formatTrailer = (records: number): string =>
+  `${JSON.stringify({ rumeurExportEnd: true, records })}\n`;
+
+/** How many bytes `startsWithHeader` needs. A byte order mark takes three. */
+export const HEADER_PEEK_BYTES = HEADER_START.length + 3;
+
+export const startsWithHeader = (head: Uint8Array): boolean =>
+  new TextDecoder().decode(head).startsWith(HEADER_START);
+
+export const incompleteExport = (cause: string): RumeurError =>
+  new RumeurError('VALUE_INVALID', `the export is incomplete: ${cause}`, {
+    hint: 'export again; to import the records that are left, remove the lines with "rumeurExport"',
+  });
+
+/**
+ * Returns `undefined` for a line that is neither a header nor a trailer.
+ * @throws RumeurError `VALUE_INVALID` if it is a damaged one, or of another format version
+ */
+export function parseManifestLine(number: number, text: string): Manifest | undefined {
+  const isHeader = text.startsWith(HEADER_START);
+  if (!isHeader && !text.startsWith(TRAILER_START)) return undefined;
+  const { rumeurExport, buckets, records } = (isJson(text) ? JSON.parse(text) : {}) as Record<
+    string,
+    unknown
+  >;
+  if (!isHeader && typeof records === 'number') return { kind: 'trailer', records };
+  if (rumeurExport !== FORMAT_VERSION || !isRecord(buckets))
+    throw incompleteExport(`line ${number} is not a valid header or trailer of format ${FORMAT_VERSION}`);
+  const policies = Object.entries(buckets).map(
+    ([name, info]) => [name, isRecord(info) ? String(info['policy']) : ''] as const,
+  );
+  return { kind: 'header', policies: new Map(policies) };
+}
