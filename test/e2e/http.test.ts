@@ -344,7 +344,7 @@ describe('what is wrong', () => {
       error: 'Invalid JSON',
       hint: expect.stringContaining('in quotes'),
     });
-    expect((await ask('POST', '/status')).headers.get('allow')).toBe('GET');
+    expect((await ask('POST', '/status')).headers.get('allow')).toBe('GET, HEAD, OPTIONS');
   });
 
   test('of a page of another origin is refused, and one that is allowed may read the answer', async () => {

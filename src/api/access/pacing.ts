@@ -24,7 +24,7 @@ export function after(ms: number, socket: Socket, next: () => void): void {
   }, ms).unref();
 }
 
-/** Has a request and its answer paid for. Where the answer does not wait for a large body, the rest of that is never read. */
+/** Has a request and its answer paid for. Where the answer does not wait for a large body, the connection is closed. */
 export function charge(
   account: Account | undefined,
   request: IncomingMessage,
@@ -32,7 +32,12 @@ export function charge(
 ): void {
   const { socket } = request;
   response.once('close', () => account?.settle(socket));
-  if (bodyBytesOf(request) <= SMALL_BODY_BYTES || !response.shouldKeepAlive) return;
+  if (bodyBytesOf(request) <= SMALL_BODY_BYTES) return;
+  // The caller also pays for what is discarded after an early response.
+  response.once('finish', () => {
+    if (!request.complete) socket.once('close', () => account?.settle(socket));
+  });
+  if (!response.shouldKeepAlive) return;
   response.shouldKeepAlive = false;
   request.once('end', () => (response.shouldKeepAlive = true));
 }

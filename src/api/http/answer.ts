@@ -7,6 +7,8 @@ import { JsonText, renderJson } from '../operations/json-text.js';
 import type { Operation, Reply } from '../operations/operation.js';
 import { subjectNameOf } from './call.js';
 import { httpErrorOf, STATUSES } from './errors.js';
+import { matchesEtag } from './etag.js';
+import { UnsupportedRequest } from './request-checks.js';
 
 const JSON_TYPE = 'application/json; charset=utf-8';
 const BYTES_TYPE = 'application/octet-stream';
@@ -28,15 +30,14 @@ export function sendJson(reply: FastifyReply, body: unknown, isDone = false): Fa
 
 function sendText(reply: FastifyReply, type: string, text: string | Buffer, isDone = false): FastifyReply {
   reply.server.room.answer(reply.raw, text.length, isDone);
+  // Without this field a caching proxy may serve a 200 or a 404 for a time of its own choice (RFC 9111, 4.2.2).
+  if (!reply.hasHeader('cache-control')) reply.header('cache-control', 'no-cache');
   return reply.header('content-type', type).header('x-content-type-options', 'nosniff').send(text);
 }
 
-export function sendError(
-  reply: FastifyReply,
-  error: RumeurError,
-  more: object = {},
-  status = STATUSES[error.code],
-): FastifyReply {
+export function sendError(reply: FastifyReply, error: RumeurError, more: object = {}): FastifyReply {
+  const status = error instanceof UnsupportedRequest ? error.status : STATUSES[error.code];
+  if (error instanceof UnsupportedRequest) reply.headers(error.headers);
   if (error.code === 'UNAUTHENTICATED') reply.header('www-authenticate', 'Bearer');
   if (error.retryable) reply.header('retry-after', '1');
   return sendJson(reply.code(status), { ...httpErrorOf(error), ...more });
@@ -89,6 +90,9 @@ function contentOf(written: string | Uint8Array | undefined): object {
 }
 
 const NOT_FOUND = new RumeurError('NOT_FOUND', 'Key not found');
+const NO_MATCH = new RumeurError('CHANGED', 'the value does not have the ETag that If-Match names', {
+  hint: 'read it without If-Match',
+});
 
 function sendEntry(
   request: FastifyRequest,
@@ -103,12 +107,12 @@ function sendEntry(
   const isBare = isBareWanted(request, held instanceof Uint8Array ? BYTES_FORMS : JSON_FORMS);
   const vary = reply.getHeader('vary');
   reply.header('vary', vary === undefined ? 'accept' : `${String(vary)}, accept`);
-  if (isOneWrite) {
-    // Each form has a tag of its own, or a cache would take one for the other.
-    const etag = `"${context ?? row.dot}${isBare ? ';bare' : ''}"`;
-    reply.header('etag', etag);
-    if (isKnown(request.headers['if-none-match'], etag)) return reply.code(304).send();
-  }
+  // Each form has a tag of its own, or a cache would take one for the other.
+  const etag = isOneWrite ? `"${context ?? row.dot}${isBare ? ';bare' : ''}"` : undefined;
+  const { 'if-match': ifMatch, 'if-none-match': ifNoneMatch } = request.headers;
+  if (ifMatch !== undefined && !matchesEtag(ifMatch, etag)) return sendError(reply, NO_MATCH, { key });
+  if (etag !== undefined) reply.header('etag', etag);
+  if (matchesEtag(ifNoneMatch, etag)) return reply.code(304).header('cache-control', 'no-cache').send();
   if (held instanceof Uint8Array)
     return isBare
       ? sendBare(reply, BYTES_TYPE, Buffer.from(held))
@@ -119,10 +123,6 @@ function sendEntry(
 /** What may be sent of a value, what comes first to who does not mind. */
 const BYTES_FORMS = [BYTES_TYPE, 'application/json'];
 const JSON_FORMS = ['application/json', 'text/plain'];
-
-const isKnown = (tags: string | undefined, etag: string): boolean =>
-  tags !== undefined &&
-  (tags === '*' || tags.split(',').some((tag) => tag.trim().replace(/^W\//, '') === etag));
 
 /** The value alone is sent to who asks for it, and bytes to who does not mind. */
 function isBareWanted({ query, raw }: FastifyRequest, types: readonly string[]): boolean {

@@ -1,5 +1,5 @@
 import type { RequestListener } from 'node:http';
-import { pipeline, Readable } from 'node:stream';
+import { Readable } from 'node:stream';
 import cors from '@fastify/cors';
 import accepts from 'accepts';
 import {
@@ -13,7 +13,7 @@ import { RumeurError, toRumeurError } from '../../data/base/errors.js';
 import type { ValueLimits } from '../json.js';
 import { readAt } from '../leader/read-at.js';
 import { renderLine } from '../operations/json-text.js';
-import type { Caller, Operation } from '../operations/operation.js';
+import type { Caller, Operation, Reply } from '../operations/operation.js';
 import { listing, rangeIn } from '../operations/pages.js';
 import { FREE_PASS } from '../operations/pass.js';
 import type { Page, PeerService, Row, Soon } from '../service.js';
@@ -27,10 +27,12 @@ import { addDocuments } from './documents.js';
 import { errorOf } from './errors.js';
 import { addProbes } from './health.js';
 import { addMetrics, type MetricsOptions } from './metrics.js';
+import { addMethodDiscovery } from './methods.js';
 import { monitorStatus } from './monitor.js';
 import type { Reception } from './reception.js';
+import { checkQueryEncoding, UnsupportedRequest } from './request-checks.js';
 import { Room } from './room.js';
-import { find, methodOf, methodsAt, pathOf, PATHS } from './routes.js';
+import { find, methodOf, pathOf, PATHS } from './routes.js';
 
 export interface HttpOptions extends MetricsOptions {
   /** What people call this peer. */
@@ -69,6 +71,7 @@ export async function openApp(service: PeerService, options: HttpOptions): Promi
   app.decorate('passOf', (request: FastifyRequest) => (reception ? reception.passOf(request) : FREE_PASS));
   app.removeAllContentTypeParsers();
   app.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body));
+  addMethodDiscovery(app);
   if (allowedOrigins.length > 0) {
     const methods = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'];
     await app.register(cors, {
@@ -78,6 +81,10 @@ export async function openApp(service: PeerService, options: HttpOptions): Promi
     });
   }
   reception?.guard(app, service);
+  app.addHook('onRequest', (request, _reply, done) => {
+    checkQueryEncoding(request.url);
+    done();
+  });
   app.setErrorHandler((thrown, request, reply) => {
     const error = errorOf(thrown);
     if (error.code === 'INTERNAL') report(error, `${request.method} ${pathOf(request)}`);
@@ -119,11 +126,11 @@ function signalOnClose({ raw }: FastifyReply): AbortSignal {
 const makeRoom: preParsingHookHandler = (request, reply, body, next) => {
   const { room, initialConfig } = request.server;
   const length = request.headers['content-length'];
-  if (length === undefined && request.headers['transfer-encoding'] !== undefined)
-    return next(
-      null,
-      pipeline(body, room.measured(reply.raw), () => undefined),
-    );
+  if (length === undefined && request.headers['transfer-encoding'] !== undefined) {
+    // `pipeline` would destroy the request on an error, and the rest of the body could not be discarded.
+    const measured = room.measured(reply.raw).on('error', () => undefined);
+    return next(null, body.once('error', (error) => measured.destroy(error)).pipe(measured));
+  }
   // What is larger than any body may be is refused as such.
   if (Number(length ?? 0) <= (initialConfig.bodyLimit ?? 0)) room.take(reply.raw, Number(length ?? 0));
   next(null, body);
@@ -151,10 +158,19 @@ function answer(caller: Metered, request: FastifyRequest, reply: FastifyReply): 
     return monitorStatus(caller, call.options.bucket).then((status) => void sendJson(reply, status));
   // First, as a bucket may be unknown: nobody would hear what becomes of something that has begun.
   const about = aboutOf(caller.service, operation, call);
-  const result = caller.meter.run(operation.name, () =>
-    caller.pass.perform(operation, caller, call.args, call.options),
-  );
+  const result = caller.meter.run(operation.name, () => perform(caller, operation, call));
   return soon(result, (answered) => void send(request, reply, operation, about, answered));
+}
+
+/** Performs the operation. With an `If-Match` list, it tries each version in turn; each attempt is atomic. */
+function perform(caller: Caller, operation: Operation, call: HttpCall): Soon<Reply> {
+  const result = caller.pass.perform(operation, caller, call.args, call.options);
+  if (call.otherDots === undefined) return result;
+  const [ifDot, ...otherDots] = call.otherDots;
+  return Promise.resolve(result).catch((error: unknown) => {
+    if (ifDot === undefined || toRumeurError(error).code !== 'CHANGED') throw error;
+    return perform(caller, operation, { ...call, options: { ...call.options, ifDot }, otherDots });
+  });
 }
 
 /** @throws `BUCKET_UNKNOWN` */
@@ -205,7 +221,7 @@ async function stream(
 
 function notFound(request: FastifyRequest, reply: FastifyReply): FastifyReply {
   const path = pathOf(request);
-  const methods = methodsAt(path);
+  const methods = request.server.listMethods(path);
   if (methods.length === 0) {
     const what = JSON.stringify(path.slice(0, 100));
     return sendError(
@@ -213,9 +229,7 @@ function notFound(request: FastifyRequest, reply: FastifyReply): FastifyReply {
       new RumeurError('NOT_FOUND', `nothing is at ${what}`, { hint: 'GET / tells what there is' }),
     );
   }
-  const error = new RumeurError('ARGUMENT_INVALID', `${request.method} is not possible here`, {
-    hint: `use ${methods.join(' or ')}`,
-  });
-  reply.header('allow', methods.join(', '));
-  return sendError(reply, error, {}, 405);
+  const allow = methods.join(', ');
+  const message = `the method ${request.method} is not allowed for this path`;
+  return sendError(reply, new UnsupportedRequest(405, message, `use one of ${allow}`, { allow }));
 }

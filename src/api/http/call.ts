@@ -6,6 +6,8 @@ import type { ArgumentName } from '../operations/argument-schemas.js';
 import { memberText, partsOf } from '../operations/json-parts.js';
 import type { Operation } from '../operations/operation.js';
 import { checkOption, OPTIONS, type OptionName, type Options } from '../operations/options.js';
+import { parseEtags } from './etag.js';
+import { checkBody } from './request-checks.js';
 import type { Found } from './routes.js';
 
 /** A request, as far as the operations need it. */
@@ -21,7 +23,11 @@ export interface HttpCall {
   readonly subject: string | undefined;
   readonly args: readonly unknown[];
   readonly options: Options;
+  /** The further versions of an `If-Match` list. Each is tried as `ifDot` if the write fails with `CHANGED`. */
+  readonly otherDots?: readonly string[];
 }
+
+type Condition = Options & Pick<HttpCall, 'otherDots'>;
 
 const NO_BODY = 'what it takes are parameters in the address, such as ?ttl=60';
 
@@ -31,24 +37,26 @@ export const queryOptionsOf = ({ options }: Pick<Operation, 'options'>): OptionN
   options.filter((name) => !ELSEWHERE.has(name));
 
 /** @throws `ARGUMENT_INVALID`, `VALUE_INVALID`, `KEY_INVALID` */
-export function callOf(
-  { operation, argument }: Found,
-  asked: Asked,
-  policyOf: (bucket: string) => BucketPolicy,
-): HttpCall {
+export function callOf(found: Found, asked: Asked, policyOf: (bucket: string) => BucketPolicy): HttpCall {
+  const { operation } = found;
   const given = optionsOf(operation, asked.query);
-  const options =
-    operation.access === 'read'
-      ? given
-      : Object.assign(
-          given,
-          onceIn(operation, asked.headers['idempotency-key']),
-          conditionsOf(operation, asked.headers, () => policyOf(given.bucket ?? 'default')),
-        );
+  if (operation.access === 'read') return buildCall(found, asked, given);
+  const { otherDots, ...condition } = conditionsOf(operation, asked.headers, () =>
+    policyOf(given.bucket ?? 'default'),
+  );
+  const call = buildCall(
+    found,
+    asked,
+    Object.assign(given, onceIn(operation, asked.headers['idempotency-key']), condition),
+  );
+  return otherDots ? { ...call, otherDots } : call;
+}
+
+function buildCall({ operation, argument }: Found, asked: Asked, options: Options): HttpCall {
   const subject = argument === undefined ? undefined : subjectOf(argument, asked.query);
   const own = subject === undefined ? [] : [subject];
   const name = bodyArgumentOf(operation);
-  if (asked.body !== undefined) checkForm(asked);
+  if (Buffer.isBuffer(asked.body)) checkBody(asked.headers, asked.body);
   if (name === undefined) {
     if (textOf(asked) !== '')
       throw new RumeurError('ARGUMENT_INVALID', 'this takes no body', { hint: NO_BODY });
@@ -72,6 +80,9 @@ function onceIn({ options }: Operation, key: string | readonly string[] | undefi
 const refusal = (what: string, hint?: string): RumeurError =>
   new RumeurError('ARGUMENT_INVALID', what, hint === undefined ? {} : { hint });
 
+const rejectRepeated = (name: string): RumeurError =>
+  refusal(`the request gives ${name} more than once`, 'give it once');
+
 /** What the argument in the path is called in answers; a peer is not named there. */
 export const subjectNameOf = ({ http }: Operation): string | undefined =>
   /\{(?!peer)(\w+)\}/.exec(http?.path ?? '')?.[1];
@@ -89,6 +100,7 @@ export const memberNameOf = (argument: ArgumentName): string | undefined =>
 /** What no path can carry, such as `..`, goes as a parameter. */
 export function subjectOf(argument: string, { key }: Asked['query']): string {
   if (argument === '' && typeof key === 'string') return key;
+  if (key !== undefined) throw rejectRepeated('key');
   return argument.includes('%') ? decodeURIComponent(argument) : argument;
 }
 
@@ -118,6 +130,7 @@ export function optionsOf(
         ? [text].flat()
         : valueOf((OPTIONS as Partial<typeof OPTIONS>)[option as OptionName]?.type, text);
     checkOption(isRaw ? ['raw'] : queryOptionsOf(operation), option, value, refusal);
+    if (option in options) throw rejectRepeated(option);
     if (!isRaw) options[option] = value;
   }
   return options;
@@ -138,15 +151,15 @@ function valueOf(type: unknown, text: string | readonly string[]): unknown {
   return String(type).includes('integer') && /^\d{1,15}$/.test(String(text)) ? Number(text) : text;
 }
 
-/** `"dot"`, as we give it in `ETag`, that of the bare value too; proxies that compress call it weak. */
-const TAG = /^(?:W\/)?"([^";]*)(?:;bare)?"$/;
+/** Each tag of an `If-Match` list costs one attempt to write. */
+const MAX_ETAGS = 16;
 
 /** `If-Match` and `If-None-Match` of a write: where all siblings were read the tag is the context of them, which the write replaces. */
 function conditionsOf(
   { options }: Operation,
   headers: Asked['headers'],
   policyOf: () => BucketPolicy,
-): Options {
+): Condition {
   const [match, noMatch] = [headers['if-match'], headers['if-none-match']];
   if (match === undefined && noMatch === undefined) return {};
   if (!options.includes('ifDot')) throw unfit('this takes no condition');
@@ -155,10 +168,16 @@ function conditionsOf(
     return { ifDot: null };
   }
   if (match === '*') return { ifDot: '*' };
-  const tag = TAG.exec(String(match))?.[1];
-  if (tag === undefined) throw unfit('If-Match is one ETag, in quotes, or *');
-  if (isDot(tag)) return { ifDot: tag };
-  if (policyOf() === 'siblings') return { context: tag };
+  const tags = parseEtags(String(match)) ?? [];
+  const [tag] = tags;
+  if (tag === undefined || tags.length > MAX_ETAGS)
+    throw unfit(`If-Match must be *, or 1 to ${MAX_ETAGS} ETags in quotes`);
+  const [ifDot, ...otherDots] = tags.filter((one) => isDot(one));
+  const hasContext = !tags.every((one) => isDot(one)) && policyOf() === 'siblings';
+  if (tags.length > 1 && (hasContext || headers['idempotency-key'] !== undefined))
+    throw unfit('If-Match must be a single ETag for siblings, and with an Idempotency-Key');
+  if (hasContext) return { context: tag };
+  if (ifDot !== undefined) return { ifDot, otherDots };
   throw new RumeurError('CHANGED', 'no value ever had this ETag', {
     hint: 'read the key again, and decide anew',
   });
@@ -166,22 +185,6 @@ function conditionsOf(
 
 const unfit = (message: string): RumeurError =>
   new RumeurError('ARGUMENT_INVALID', message, { hint: 'take the ETag from the answer to a GET of the key' });
-
-/** What a body may not be, by header field. */
-const FORMS: readonly (readonly [name: string, isUnfit: RegExp, what: string])[] = [
-  ['content-encoding', /^(?!identity$)./i, 'the body is compressed'],
-  ['content-range', /./, 'the body is a part of a value'],
-  ['content-type', /charset=(?!"?(?:utf-8|us-ascii)\b)/i, 'the body has another character set than UTF-8'],
-];
-
-/** Stored as it stands it would be read as something else. @throws `ARGUMENT_INVALID` */
-function checkForm({ headers }: Asked): void {
-  for (const [name, isUnfit, what] of FORMS)
-    if (headers[name] !== undefined && isUnfit.test(String(headers[name])))
-      throw new RumeurError('ARGUMENT_INVALID', `${what}, says ${name}`, {
-        hint: 'send the whole value in UTF-8, or bytes with content-type: application/octet-stream',
-      });
-}
 
 /** The text of a body in UTF-8. */
 function textOf({ body }: Asked): string {

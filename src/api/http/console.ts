@@ -7,6 +7,7 @@ import modules from 'node:module';
 import { dirname, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { type RumeurError, toRumeurError } from '../../data/base/errors.js';
+import { matchesEtag } from './etag.js';
 
 /** All that the build makes of `console/`; each lies there compressed. */
 const FILES: ReadonlyMap<string, string> = new Map([
@@ -60,7 +61,7 @@ export class ConsoleFiles {
       const file = this.#files.get(path) ?? (await read(path));
       this.#files.set(path, file);
       const isPacked = /\bgzip\b(?!;\s*q=0(\.0*)?(,|$))/.test(headers['accept-encoding'] ?? '');
-      response.writeHead(headers['if-none-match'] === file.etag ? 304 : 200, {
+      response.writeHead(matchesEtag(headers['if-none-match'], file.etag) ? 304 : 200, {
         ...this.#headers,
         'content-type': `${FILES.get(path)}; charset=utf-8`,
         etag: file.etag,

@@ -8,6 +8,7 @@ import {
 import type { Duplex } from 'node:stream';
 import { toRumeurError, type ErrorBody, type RumeurError } from '../../data/base/errors.js';
 import type { Verdict } from './guard.js';
+import { lingerAfterResponse } from './lingering-close.js';
 import { CLIENTS_PATH, PEERS_PATH, SHARED_PREFIX, TO_TLS } from './paths.js';
 import type { Seals } from './seals.js';
 import type { Fence } from './fence.js';
@@ -81,7 +82,9 @@ export abstract class Doors {
   protected request(request: IncomingMessage, response: ServerResponse): void {
     const { fence } = this.options;
     stripClientPrefix(request);
-    if (fence && isForPeers(request)) return this.#refuse(response, 426, NO_UPGRADE);
+    lingerAfterResponse(request, response, fence);
+    if (fence && isForPeers(request))
+      return this.#refuse(response.setHeader('upgrade', TO_TLS), 426, NO_UPGRADE);
     const refusal = this.#refusalOf(request);
     if (refusal) return this.#refuse(response, 403, refusal);
     try {
@@ -144,7 +147,7 @@ export abstract class Doors {
   /** A server with nothing mounted yet is starting: it does not deny what it will have. */
   #mountFor({ url }: IncomingMessage): { readonly inner: Server | undefined } | undefined {
     if (this.#mounts.length === 0) return { inner: undefined };
-    return this.#mounts.find(({ path }) => url?.startsWith(path));
+    return this.#mounts.find(({ path }) => url?.startsWith(path) === true || (url === '*' && path === '/'));
   }
 }
 
@@ -237,6 +240,7 @@ function endUpgrade(socket: Duplex, status: number, error: ErrorBody): void {
   const head = [
     `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}`,
     'connection: close',
+    ...(status === 426 ? [`upgrade: ${TO_TLS}`] : []),
     'content-type: application/json',
     `content-length: ${Buffer.byteLength(body)}`,
   ];

@@ -1,9 +1,10 @@
-import { createServer, type Server } from 'node:http';
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { toRumeurError } from '../../data/base/errors.js';
 import { type Address, Doors, type DoorsOptions, isForPeers } from './doors.js';
 import { createGuard, MAX_HEADERS, type GuardOptions } from './guard.js';
 import { listenError } from './listen-error.js';
+import { normalizeTarget } from './request-target.js';
 import { Silent } from './silent.js';
 import { inTurn } from './turns.js';
 import type { Fence } from './fence.js';
@@ -11,7 +12,7 @@ import type { Fence } from './fence.js';
 export interface GuardedHttpServerOptions extends GuardOptions, Omit<DoorsOptions, 'judge'> {
   /**
    * Connections at most, of peers, clients and others together. For one more, one goes that has asked for nothing or, behind a
-   * fence, has shown no token; without such a one it is closed at once. Default 1,200.
+   * fence, has shown no token; else the longest idle one. Without such a one it is closed at once. Default 1,200.
    */
   maxConnections?: number;
   /** How long open connections may take to end by themselves in `close`. Default 300. */
@@ -20,6 +21,11 @@ export interface GuardedHttpServerOptions extends GuardOptions, Omit<DoorsOption
 
 const HEADERS_TIMEOUT_MS = 10_000;
 const REQUEST_TIMEOUT_MS = 30_000;
+/**
+ * Longer than the idle timeout of load balancers, which is 60 s for most and 600 s for Google Cloud. If the
+ * peer closed first, a request that the load balancer sends at that moment would fail with 502.
+ */
+const KEEP_ALIVE_MS = 620_000;
 const MAX_HEADER_BYTES = 16_384;
 
 /** The HTTP server of a peer that has a port of its own. */
@@ -28,6 +34,8 @@ export class GuardedHttpServer extends Doors {
   #host = '';
   readonly #sockets = new Set<Socket>();
   readonly #silent = new Silent<Socket>();
+  /** Keep-alive connections between two requests. They are closed early if a new connection needs the slot. */
+  readonly #idle = new Silent<Socket>();
   readonly #maxConnections: number;
   readonly #closeGraceMs: number;
   #closed: Promise<void> | undefined;
@@ -40,15 +48,20 @@ export class GuardedHttpServer extends Doors {
     this.#server = createServer({
       headersTimeout: HEADERS_TIMEOUT_MS,
       requestTimeout: REQUEST_TIMEOUT_MS,
+      keepAliveTimeout: KEEP_ALIVE_MS,
       maxHeaderSize: MAX_HEADER_BYTES,
     });
     // Node leaves out the fields beyond without a word: one more than the guard takes, so that it notices.
     this.#server.maxHeadersCount = MAX_HEADERS + 1;
     if (options.fence) this.#putBehind(options.fence);
     else this.#server.on('connection', (socket) => this.#track(socket));
-    this.#server.on('request', (request, response) => {
-      if (!options.fence) this.#silent.forget(request.socket);
-      inTurn(response, options.fence, () => this.request(request, response));
+    this.#server.on('request', (request, response) => this.#receive(request, response));
+    // Asks for the body only when a handler reads it, so a rejected client uploads nothing (RFC 9110, 10.1.1).
+    this.#server.on('checkContinue', (request, response) => {
+      request.once('resume', () => {
+        if (!response.headersSent) response.writeContinue();
+      });
+      this.#receive(request, response);
     });
     // Node would answer any number of them, past all bounds.
     this.#server.on('checkExpectation', (request, response) => {
@@ -56,9 +69,24 @@ export class GuardedHttpServer extends Doors {
       response.writeHead(417, { connection: 'close' }).end();
     });
     this.#server.on('upgrade', (request, socket, head) => {
+      this.#idle.forget(request.socket);
+      normalizeTarget(request);
       const hasLeft = this.upgrade(this.#server, request, socket, head);
       // Who says that he is a peer has a deadline of his own.
       if (!options.fence || (hasLeft && isForPeers(request))) this.#silent.forget(request.socket);
+    });
+  }
+
+  #receive(request: IncomingMessage, response: ServerResponse): void {
+    const [{ socket }, { fence }] = [request, this.options];
+    if (!fence) this.#silent.forget(socket);
+    normalizeTarget(request);
+    inTurn(response, fence, () => {
+      this.#idle.forget(socket);
+      response.on('finish', () => {
+        if (!socket.destroyed) this.#idle.came(socket);
+      });
+      this.request(request, response);
     });
   }
 
@@ -128,6 +156,7 @@ export class GuardedHttpServer extends Doors {
   #forget(socket: Socket): void {
     this.#sockets.delete(socket);
     this.#silent.forget(socket);
+    this.#idle.forget(socket);
   }
 
   #takeStranger(): Socket | undefined {
@@ -143,8 +172,8 @@ export class GuardedHttpServer extends Doors {
     // Every error is followed by close; without a listener one on an upgraded socket would end the process.
     socket.on('error', () => undefined);
     const isFull = this.#sockets.size >= this.#maxConnections;
-    const toGo = isFull ? (this.#takeStranger() ?? socket) : undefined;
-    toGo?.destroy();
+    const toGo = isFull ? (this.#takeStranger() ?? this.#idle.takeOldest() ?? socket) : undefined;
+    if (toGo) this.#forget(toGo.destroy());
     if (toGo === socket) return;
     this.#sockets.add(socket);
     this.#silent.came(socket);

@@ -6,6 +6,7 @@ import { RumeurError } from '../../data/base/errors.js';
 import { type Address, Doors, type DoorsOptions, ignoreOffer, refuseUpgrade } from './doors.js';
 import { createGuard, type GuardOptions, type Verdict } from './guard.js';
 import { PEERS_PATH, SHARED_PREFIX } from './paths.js';
+import { normalizeTarget } from './request-target.js';
 import { inTurn } from './turns.js';
 
 export interface SharedHttpServerOptions extends GuardOptions, Omit<DoorsOptions, 'judge'> {
@@ -101,6 +102,7 @@ export class SharedHttpServer extends Doors {
     }
     // As Express does it, so that who answers can tell where it is.
     Object.assign(request, { baseUrl: SHARED_PREFIX, url: url.slice(SHARED_PREFIX.length) });
+    normalizeTarget(request);
     inTurn(answer as ServerResponse, this.options.fence, () => {
       this.#keep(answer);
       this.request(request, answer as ServerResponse);

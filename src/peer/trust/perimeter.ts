@@ -5,6 +5,7 @@ import { isLoopbackHost } from '../../data/base/addresses.js';
 import type { Config } from '../config/config.js';
 import type { Fence } from '../transport/fence.js';
 import { createGuard, type Guard, type Verdict } from '../transport/guard.js';
+import { isAnonymousProbe } from '../transport/request-target.js';
 import type { Credentials } from './credentials.js';
 import { byFirstByte } from './first-byte.js';
 import { Manners } from './manners.js';
@@ -69,7 +70,7 @@ export class Perimeter implements Fence {
   judge(request: IncomingMessage): Verdict {
     const { address, scheme } = this.visitorOf(request);
     const isFromHere = isLoopbackHost(address) || address === plainly(request.socket.localAddress);
-    return scheme === 'https' || isFromHere || this.#insecure
+    return scheme === 'https' || isFromHere || this.#insecure || isAnonymousProbe(request)
       ? this.#guards[scheme](request.rawHeaders)
       : IN_THE_CLEAR;
   }

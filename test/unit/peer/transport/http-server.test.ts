@@ -105,7 +105,7 @@ describe('GuardedHttpServer', () => {
   });
 
   test('unknown paths are 404 with JSON, upgrades too', async () => {
-    for (const path of ['/nowhere', '/rumeur', '/socket.io', '//', '/%00', 'http://evil.example/']) {
+    for (const path of ['/nowhere', '/rumeur', '/socket.io', '//', '/%00', 'http://localhost/']) {
       const answer = await request(port, path, local);
       expect(answer.status).toBe(404);
       expect(JSON.parse(answer.text)).toMatchObject({ code: 'NOT_FOUND' });
@@ -155,8 +155,8 @@ describe('GuardedHttpServer', () => {
       'HTTP/1.1 400',
       'HTTP/1.1 431',
     ]);
-    const http10 = await exchange(port, 'GET / HTTP/1.0\r\n\r\n');
-    expect(http10).toMatch(/^HTTP\/1\.1 403 /);
+    expect(await exchange(port, 'GET / HTTP/1.1\r\n\r\n')).toMatch(/^HTTP\/1\.1 400 /);
+    expect(await exchange(port, 'GET / HTTP/1.0\r\nHost: evil.example\r\n\r\n')).toMatch(/^HTTP\/1\.1 403 /);
     const many = Array.from({ length: 200 }, (_, i) => [`X-${i}`, '1']);
     const hidden = {
       ...local,
@@ -231,6 +231,31 @@ describe('GuardedHttpServer', () => {
       'one more is answered',
       async () => (await request(smallPort, '/', local)).status === 200,
     );
+    await small.close();
+  });
+
+  test('an idle keep-alive connection gives its slot to a new connection, and a busy one does not', async () => {
+    const small = new GuardedHttpServer({ host: '127.0.0.1', maxConnections: 2 });
+    small
+      .mount('/')
+      .on('request', ({ url }, response) => (url === '/stream' ? response.write('.') : response.end()));
+    const smallPort = await small.listen('127.0.0.1', 0);
+    const [busy, idle] = [await open(smallPort), await open(smallPort)];
+    for (const [socket, path] of [
+      [busy, '/'],
+      [busy, '/stream'],
+      [idle, '/'],
+    ] as const) {
+      socket.write(`GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`);
+      await once(socket, 'data');
+    }
+    const evicted = closing(idle);
+    await eventually(
+      'one more is answered',
+      async () => (await request(smallPort, '/', local)).status === 200,
+    );
+    await evicted;
+    expect(busy.closed).toBe(false);
     await small.close();
   });
 
