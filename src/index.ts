@@ -67,3 +67,4 @@ export type { ConfigInput } from './peer/config/config.js';
 
 export type { Invitation, InviteOptions, Joined } from './api/admission-types.js';
 export type { NewToken, TokenInfo, TokenOptions } from './api/token-types.js';
+export type { MemoryState, MemoryStatus } from './data/memory-state.js';

@@ -1,5 +1,6 @@
 import { pc } from '../colors.js';
 import type { PeerInfo, Status } from '../../src/api/service.js';
+import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/data/memory-state.js';
 import type { CommandModule } from '../command.js';
 import { duration } from '../duration.js';
 import { gossipLines } from '../gossip-text.js';
@@ -41,6 +42,7 @@ export function statusText(status: Status, now = Date.now(), members: readonly P
     `cluster ${shownName(cluster)}, version ${version}, storage ${storage}, durability ${durability}, up ${duration(uptimeMs)}`,
     ...trustLines(status, members, now),
     ...diskLines(status, now),
+    ...formatMemory(status),
     syncLine(status),
   ];
   const buckets = Object.entries(status.buckets).map(([bucket, info]) => [
@@ -84,6 +86,14 @@ function diskLines({ readOnly, failure, disk }: Status, now: number): string[] {
     lines.push(pc.yellow(unreadable === 0 ? found : `${found}, ${lost}`));
   }
   return lines;
+}
+
+/** Returns a line about the heap, unless the memory state is `ok`. */
+function formatMemory({ memory }: Status): string[] {
+  if (!memory || memory.state === 'ok') return [];
+  const { state, usedBytes, limitBytes } = memory;
+  const text = `heap ${shownSize(usedBytes)}, limit ${shownSize(limitBytes)}: ${MEMORY_EFFECTS[state]}; ${MEMORY_HINT}`;
+  return [state === 'warning' ? pc.yellow(text) : pc.red(text)];
 }
 
 /** Deletes that are remembered, and for whom. */

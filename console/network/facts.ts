@@ -85,6 +85,8 @@ export function conditionOf(
     };
   if (status.failure)
     return { state: 'fault', note: status.failure.code === 'DISK_FULL' ? 'disk full' : 'takes no writes' };
+  if (status.memory)
+    return { state: 'fault', note: status.memory === 'warning' ? 'low on memory' : 'out of memory' };
   if (isStarting(peer)) return { state: 'idle', note: 'starting' };
   if (!groups[0]?.includes(peer))
     return { state: 'cut', note: lack > 0 ? `cut off, lacks ${figure(lack)}` : 'cut off' };

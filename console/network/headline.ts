@@ -1,4 +1,5 @@
 import type { Survey, SurveyedPeer } from '../../src/api/survey/types.js';
+import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/data/memory-state.js';
 import type { State } from '../base/state.js';
 import { duration, figure, lasting, listed, many, sum } from '../base/words.js';
 import {
@@ -75,6 +76,23 @@ const failed: Check = ({ up }) => {
       : `${first.name} says: ${first.status.failure?.message}.`,
     remedy: lookAt(first),
   };
+};
+
+/** Reports the peers in the worst memory state. */
+const checkMemory: Check = ({ up }) => {
+  for (const state of ['critical', 'full', 'warning'] as const) {
+    const all = up.filter(({ status }) => status.memory === state);
+    const [first] = all;
+    if (!first) continue;
+    const problem = state === 'warning' ? 'low on memory' : 'out of memory';
+    return {
+      state: 'fault',
+      sentence: `${listed(namesOf(all))} ${verb(all, 'is', 'are')} ${problem}`,
+      detail: `At ${first.name}, ${MEMORY_EFFECTS[state]}: ${MEMORY_HINT}.`,
+      remedy: lookAt(first),
+    };
+  }
+  return undefined;
 };
 
 /** Who is silent may be down or beyond a cut: a steward knows, or its machine tells. */
@@ -260,6 +278,7 @@ function allIsWell(cluster: Cluster): Finding {
 const CHECKS: readonly Check[] = [
   cut,
   failed,
+  checkMemory,
   silent,
   starting,
   leaderless,

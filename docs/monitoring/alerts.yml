@@ -99,3 +99,21 @@ groups:
           summary: '{{ $labels.instance }} knows of no leader of the bucket {{ $labels.bucket }}'
           action: It gets no writes and no locks there. The command voters tells who is missing; bring them back.
           runbook: docs/OPERATIONS.md#voters
+
+      - alert: RumeurMemoryLow
+        expr: rumeur_memory_state == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The heap of {{ $labels.instance }} is filling up, and it will soon reject new keys'
+          action: Delete keys, or restart the peers one by one with a larger --max-old-space-size.
+          runbook: docs/LIMITS.md#when-the-heap-is-full
+
+      - alert: RumeurMemoryFull
+        expr: rumeur_memory_state >= 2
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'The heap of {{ $labels.instance }} is full, and it rejects new keys'
+          action: Delete keys, or restart the peers one by one with a larger --max-old-space-size.
+          runbook: docs/LIMITS.md#when-the-heap-is-full

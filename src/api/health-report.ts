@@ -4,6 +4,6 @@ export interface Health {
   readonly life: string | undefined;
   /** Nothing can be read. */
   readonly store: string | undefined;
-  /** What the others have has not come yet, since this peer was started. */
+  /** What the others have has not come yet, since this peer was started; or a full heap has paused replication. */
   readonly sync: string | undefined;
 }

@@ -1,4 +1,5 @@
 import type { RumeurError } from '../data/base/errors.js';
+import { MEMORY_EFFECTS, MEMORY_HINT } from '../data/memory-state.js';
 import type { Core } from '../replica/core.js';
 import { lacking } from '../replica/known.js';
 import type { Link } from '../wire/link.js';
@@ -37,14 +38,18 @@ export class Doctor {
     const isBroken = failure?.code === 'INTERNAL' && now - failure.since > BROKEN_FOR_MS;
     this.#hasSynced ||= now - this.#startedAt >= SYNC_WITHIN_MS || (hasLeaders && hasAll(core, links));
     const awaited = hasLeaders ? 'it is still fetching what the others have' : 'it knows of no leader yet';
+    const isStale = core.memory === 'critical' && lacksWrites(core, links);
     return {
       life: isBroken ? 'the peer does not get over a mistake by itself' : undefined,
       store:
         over?.message ?? (core.isWhole ? undefined : 'what it had before it was damaged is being put back'),
-      sync: this.#hasSynced ? undefined : awaited,
+      sync: isStale ? `${MEMORY_EFFECTS.critical}: ${MEMORY_HINT}` : this.#hasSynced ? undefined : awaited,
     };
   }
 }
+
+const lacksWrites = ({ buckets }: Core, links: readonly Link[]): boolean =>
+  links.some((link) => [...buckets.values()].some((bucket) => lacking(link, bucket).size > 0));
 
 /** Whether nothing is left to fetch from whoever is there. One that is away makes nobody wait, unless there is nobody else. */
 function hasAll(core: Core, links: readonly Link[]): boolean {

@@ -280,7 +280,7 @@ export class LocalService extends LedData implements PeerService {
   }
 
   status(): Status {
-    const { replica, failure, handle } = this.lives.life;
+    const { replica, failure, handle, memory } = this.lives.life;
     const { core, members } = replica;
     const { disk } = this.lives;
     const links = this.#links();
@@ -317,6 +317,7 @@ export class LocalService extends LedData implements PeerService {
       durability: this.config.durability,
       readOnly: failure !== undefined || disk.error !== undefined,
       ...diskOf(disk),
+      ...(memory && { memory: memory.status }),
       buckets,
       peers: syncOf(core, links, replica),
       inSync:

@@ -19,6 +19,7 @@ import type { Overview } from './survey/overview.js';
 import type { RowChange, Told, TopicMessage } from './told.js';
 import type { Invitation, InviteOptions, Joined } from './admission-types.js';
 import type { TokenService } from './token-types.js';
+import type { MemoryStatus } from '../data/memory-state.js';
 
 export type * from './reads.js';
 
@@ -204,6 +205,8 @@ export interface Status {
   failure?: { code: ErrorCode; message: string; since: number };
   /** Absent for a store in memory. */
   disk?: DiskStatus;
+  /** How full the JavaScript heap is. Absent while the store is read-only. */
+  memory?: MemoryStatus;
   buckets: Record<string, BucketStatus>;
   peers: PeerSync[];
   /** Addresses at which no peer was met yet; absent when there are none. */

@@ -8,6 +8,7 @@ import type { Loop } from './loop.js';
 import type { Place } from './place.js';
 import { VERSION } from './version.js';
 import type { Register } from '../data/trust/register.js';
+import type { MemoryStatus } from '../data/memory-state.js';
 
 /** One opened handle of the store. */
 export interface Handle {
@@ -26,6 +27,8 @@ export interface Life {
   readonly handle: Handle;
   /** Absent where nothing can be written: see `failure`. */
   readonly loop: Loop | undefined;
+  /** Absent while the store is read-only. */
+  readonly memory?: { readonly status: MemoryStatus };
   /** Why nothing can be written any more, or yet. */
   readonly failure: RumeurError | undefined;
 }

@@ -20,6 +20,7 @@ import type { Transport } from './transport/transport.js';
 import { Backlog } from './backlog.js';
 import { slowNote, stalledError } from './disk-notes.js';
 import { Inbox } from './inbox.js';
+import type { MemoryMonitor } from './memory-monitor.js';
 import { type AnswerTo, type Question, Requests } from './requests.js';
 
 /** What was asked of a peer that has been closed. */
@@ -42,6 +43,8 @@ export interface LoopOptions {
   readonly durability: Durability;
   /** Unanswered writes beyond which further ones are refused with `OVERLOADED`. */
   readonly pendingWrites: number;
+  /** Supplies the memory state. Without it the state stays `ok`. */
+  readonly memory?: Pick<MemoryMonitor, 'state' | 'update'>;
   /** The wall clock, milliseconds since 1970. */
   readonly wallClock: () => number;
   /** @param at when its turn began, by the wall clock: before anybody else has heard of it from us */
@@ -209,6 +212,9 @@ export class Loop {
 
   /** What has come in goes first, as it may be what is waited for; but without end it must not put off everything else. */
   #next(): Input | undefined {
+    // A new memory state overtakes the queue, which may hold more keys than the heap can.
+    const state = this.#options.memory?.state ?? 'ok';
+    if (state !== this.#replica.core.memory) return { kind: 'memory', state };
     const dueAt = Math.max(this.#wakeAt, this.#wokenAt);
     const isOverdue = this.#isDue() && performance.now() - dueAt > OVERDUE_MS;
     const input = (isOverdue ? undefined : this.#inbox.take()) ?? (this.#isDue() ? WAKE : undefined);
@@ -255,6 +261,7 @@ export class Loop {
     for (const delivery of step.deliveries ?? []) this.#options.onDelivery(delivery);
     for (const note of step.notes) this.#options.onNote(note);
     this.#wakeAt = step.wakeAt;
+    if (step.persist) this.#options.memory?.update();
   }
 
   #tellWhenFlushed(mark: number): void {

@@ -8,7 +8,9 @@ import { type LinkServer, SocketIoTransport } from './transport/socket-io.js';
 import type { AroundTransport, OpenTransport, Transport, TransportEvents } from './transport/transport.js';
 import { type Handle, type Life, type ReplicaOptions, replicaOf } from './life.js';
 import type { PutBack } from './disk-notes.js';
+import { processHeap } from './heap.js';
 import { Loop } from './loop.js';
+import { MemoryMonitor } from './memory-monitor.js';
 import { putBack } from './put-back.js';
 import type { Seals } from './transport/seals.js';
 
@@ -34,6 +36,7 @@ export class Session implements Life {
   readonly replica: Replica;
   readonly loop: Loop;
   readonly handle: Handle;
+  readonly memory: MemoryMonitor;
   readonly #storage: Store;
   readonly #transport: Transport | undefined;
 
@@ -43,8 +46,18 @@ export class Session implements Life {
     this.#storage = storage;
     this.handle = handle;
     this.replica = replicaOf(options, storage.initial, storage.view);
+    this.memory = new MemoryMonitor(storage, {
+      heap: processHeap,
+      heapPercent: config.limits.heapPercent,
+      onChange: (note) => {
+        options.onNote(note);
+        this.loop.enqueue({ kind: 'wake' });
+      },
+      onError: (error) => this.loop.fail(toRumeurError(error)),
+    });
     this.loop = new Loop(this.replica, storage, {
       ...options,
+      memory: this.memory,
       durability: config.durability,
       pendingWrites: config.limits.pendingWrites,
       onFailure: (error) => {
@@ -54,6 +67,7 @@ export class Session implements Life {
     });
     this.#transport = openTransport(this.loop, options);
     this.loop.start(this.#transport);
+    this.memory.measure();
     void this.#putBack(options.onPutBack);
   }
 
@@ -86,6 +100,7 @@ export class Session implements Life {
 
   /** Closes the links, and takes and dials no further ones. */
   async stop(): Promise<void> {
+    this.memory.close();
     await this.#transport?.stop();
   }
 

@@ -12,6 +12,7 @@ import type { IdempotencyTable } from './idempotency-table.js';
 import type { OwnDelay } from './own-delay.js';
 import type { View } from './view.js';
 import type { Register } from '../data/trust/register.js';
+import type { MemoryState } from '../data/memory-state.js';
 
 /** What the replica is configured with; every number in milliseconds or bytes as its name says. docs/CONFIG.md tells what the first of them do. */
 export interface ReplicaOptions {
@@ -137,6 +138,8 @@ export interface Core {
   /** Why nothing may be written under it any more: a new one follows before the next input. */
   burnt: string | undefined;
   members: MemberBook;
+  /** How full the heap is, as the shell last reported it. */
+  memory: MemoryState;
   /** Whether there are too many peers to be linked to all. */
   isCrowded: boolean;
   /** Counts the flushes that were asked for. */

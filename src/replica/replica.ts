@@ -17,6 +17,7 @@ import type { Liveness } from './links/suspicions.js';
 import type { Members } from './members/members.js';
 import { Retention } from './members/retention.js';
 import type { Broadcast } from './news/broadcast.js';
+import { MemoryPressure } from './memory-pressure.js';
 import { isMesh } from './mesh.js';
 import { News } from './news/news.js';
 import { Plumtree } from './news/plumtree.js';
@@ -109,6 +110,7 @@ export class Replica {
       new Topics(core, waves),
       new Quorums(core, waves),
       new Surveys(core),
+      new MemoryPressure(core),
       this.trace,
       ...admissionOf(core),
     ]);
@@ -206,6 +208,7 @@ function openCore(settings: ReplicaSettings, stored: StoredState, view: View, ra
     origin: stored.origin,
     burnt: undefined,
     members: NOBODY,
+    memory: 'ok',
     isCrowded: false,
     flushes: 0,
     isWhole: !stored.isPartial,

@@ -11,6 +11,7 @@ import type { Deed, Verdict } from '../data/deed.js';
 import type { Remains } from '../data/leadership.js';
 import type { Sought, SurveyReport, SurveyRequest } from '../wire/messages.js';
 import type { Proven } from '../wire/proven.js';
+import type { MemoryState } from '../data/memory-state.js';
 
 /** One local write, or several in one commit: all of `ops` or, with an error, none. */
 export interface LocalWrite {
@@ -88,6 +89,8 @@ export type Input =
   | { readonly kind: 'refound'; readonly request: number; readonly bucket: BucketName }
   /** Everything persisted up to the step with this mark is on the disk. */
   | { readonly kind: 'flushed'; readonly mark: number }
+  /** The memory state of the process has changed. A replica starts with `ok`. */
+  | { readonly kind: 'memory'; readonly state: MemoryState }
   /** The time that the last step asked for has come. */
   | { readonly kind: 'wake' }
   /** The process is about to leave. */

@@ -72,6 +72,14 @@ export class LogStore implements Store {
     return this.#log.waitingBytes;
   }
 
+  get indexBytes(): number {
+    return this.#log.index.heapBytes;
+  }
+
+  get reclaimableBytes(): number {
+    return this.#log.reclaimableBytes;
+  }
+
   get busySince(): number | undefined {
     return this.#port.busySince;
   }
@@ -131,9 +139,13 @@ export class LogStore implements Store {
   }
 
   async compact(): Promise<void> {
+    await inSlices(this.#renew(), () => (this.backlog > MOST_UNWRITTEN ? this.committed() : undefined));
+    if (this.#closing === undefined) await this.flushed();
+  }
+
+  *#renew(): Generator<undefined, void> {
     const work = this.#log.renew();
-    while (work.next().done !== true) if (this.backlog > MOST_UNWRITTEN) await this.committed();
-    await this.flushed();
+    while (this.#closing === undefined && this.#failure === undefined && work.next().done !== true) yield;
   }
 
   /** One look after the other: a disk that hangs must not have all threads. */
@@ -165,6 +177,7 @@ export class LogStore implements Store {
         });
       });
     } finally {
+      this.#log.index.clear();
       await this.#release();
     }
   }

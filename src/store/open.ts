@@ -36,6 +36,8 @@ export interface StoreOptions {
   readonly onDoubt?: () => void;
   /** Told when a store has begun that can be built upon. */
   readonly onBegun?: () => void;
+  /** Called after each megabyte of the log that is loaded. If it rejects, the store does not open. */
+  readonly checkMemory?: () => Promise<void>;
 }
 
 /** Files of stores of version 0.1 and before. */
@@ -58,7 +60,7 @@ export async function openStore(options: StoreOptions): Promise<ReadableStore> {
     };
     try {
       refuseFormer(port, directory);
-      const found = await replay(port, options.onDamage);
+      const found = await replay(port, options);
       if (options.terms) checkTerms(found, options.terms, directory);
       const held = { ...options, directory, isReadOnly: lock.isReadOnly, release };
       return new ReadableLog(port, found, await storedIn(found), held);
@@ -73,7 +75,7 @@ export async function openStore(options: StoreOptions): Promise<ReadableStore> {
 
 /** A store that ends with its process. @param port its files; default: none yet */
 export async function openMemory(newId: () => string, port: Port = new MemoryPort()): Promise<ReadableStore> {
-  const found = await replay(port, undefined);
+  const found = await replay(port, {});
   const release = (): Promise<void> => Promise.resolve();
   const held = { directory: undefined, newId, isReadOnly: false, release };
   return new ReadableLog(port, found, await storedIn(found), held);
@@ -91,9 +93,12 @@ function refuseFormer(port: Port, directory: string): void {
   );
 }
 
-async function replay(port: Port, onDamage: StoreOptions['onDamage']): Promise<Found> {
+async function replay(
+  port: Port,
+  { onDamage, checkMemory }: Pick<StoreOptions, 'onDamage' | 'checkMemory'>,
+): Promise<Found> {
   try {
-    return await inSlices(new Replay(port).run(false));
+    return await inSlices(new Replay(port).run(false), checkMemory);
   } catch (error) {
     if (!(error instanceof DamagedLog)) throw error;
     onDamage?.(error);
@@ -148,6 +153,7 @@ class ReadableLog implements ReadableStore {
       return await this.#begin(ids, { ...stored, peerId: ids.peer, origin: ids.origin });
     } catch (error) {
       await release();
+      this.#found.index.clear();
       throw toDiskError(error, directory);
     }
   }

@@ -3,12 +3,20 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 /** How long work that is not urgent may keep others from their turn, milliseconds. */
 const SLICE_MS = 8;
 
-/** Runs long work to its end, and lets others have their turn in between. */
-export async function inSlices<T>(work: Generator<unknown, T>): Promise<T> {
+/**
+ * Runs long work to its end, and lets others have their turn in between.
+ * @param afterStep called after each step; the work waits for its promise, and ends if it throws
+ */
+export async function inSlices<T>(
+  work: Generator<unknown, T>,
+  afterStep?: () => Promise<void> | undefined,
+): Promise<T> {
   let until = performance.now() + SLICE_MS;
   for (;;) {
     const step = work.next();
     if (step.done === true) return step.value;
+    const waiting = afterStep?.();
+    if (waiting) await waiting;
     if (performance.now() < until) continue;
     await nextTurn();
     until = performance.now() + SLICE_MS;

@@ -52,6 +52,10 @@ export interface Store {
   commit(batch: Batch): void;
   /** Bytes that were committed and have not been handed to the operating system. */
   readonly backlog: number;
+  /** Estimated heap bytes of the index. */
+  readonly indexBytes: number;
+  /** The part of `indexBytes` that `compact` frees at most. */
+  readonly reclaimableBytes: number;
   /** When the disk began with what it is doing, by the monotonic clock; `undefined` while it does nothing. */
   readonly busySince: number | undefined;
   /**
@@ -71,7 +75,7 @@ export interface Store {
   salvage(): Promise<Salvage | undefined>;
   /** All that nobody else had of it has been committed. */
   forgetSalvage(): void;
-  /** Writes all that stands anew, and gives the rest back. */
+  /** Writes all that stands anew, and gives the rest back. Commits may continue; `close` ends it early. */
   compact(): Promise<void>;
   /** Flushes, marks the store as closed in order and releases it. Once more does nothing. */
   close(): Promise<void>;

@@ -39,7 +39,7 @@ describe.each(['nginx', 'haproxy'] as const)('%s with the configuration from doc
   beforeAll(async () => {
     one = await peers.open('one', { proxies: ['127.0.0.1'] });
     two = await peers.invited('two', one, { proxies: ['127.0.0.1'] });
-    ({ token } = await one.createToken('app', { grants: ['read,write *:*'] }));
+    ({ token } = await one.createToken('app', { grants: ['read,write default:*', 'read @cluster:*'] }));
     [port = 0] = await freePorts(1);
     const pem = peers.write('proxy.pem', `${peers.read(one, 'certificate')}\n${peers.read(one, 'key')}\n`);
     const config = (

@@ -23,6 +23,7 @@ export const STATUSES: Readonly<Record<ErrorCode, number>> = {
   READ_ONLY: 503,
   DISK_FULL: 507,
   DISK_FAILED: 503,
+  MEMORY_FULL: 507,
   OVERLOADED: 503,
   RATE_LIMITED: 429,
   IDEMPOTENCY_LIMIT: 429,

@@ -3,6 +3,7 @@ import type { FastifyInstance } from 'fastify';
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom-client';
 import type { TableUsage } from '../../data/base/table-registry.js';
 import type { Leadership } from '../../data/leadership.js';
+import { MEMORY_STATES } from '../../data/memory-state.js';
 import type { Room } from '../../peer/recovery.js';
 import type { Meter } from '../meter.js';
 import type { PeerInfo, PeerService, PeerSync, Status } from '../service.js';
@@ -111,6 +112,26 @@ const GAUGES: readonly (readonly [
     ({ room }) => (room ? [[room.freeBytes]] : []),
   ],
   ['disk_size_bytes', 'How large that file system is.', ({ room }) => (room ? [[room.totalBytes]] : [])],
+  [
+    'memory_state',
+    'State of the heap: 0 ok, 1 warning, 2 full (new keys are rejected), 3 critical (only deletes are accepted).',
+    ({ memory }) => (memory ? [[MEMORY_STATES.indexOf(memory.state)]] : []),
+  ],
+  [
+    'memory_used_bytes',
+    'Estimated live heap of the process.',
+    ({ memory }) => (memory ? [[memory.usedBytes]] : []),
+  ],
+  [
+    'memory_limit_bytes',
+    'Live heap at which the peer rejects new keys.',
+    ({ memory }) => (memory ? [[memory.limitBytes]] : []),
+  ],
+  [
+    'memory_index_bytes',
+    'Estimated heap of the key index.',
+    ({ memory }) => (memory ? [[memory.indexBytes]] : []),
+  ],
   [
     'table_size',
     'Size of an in-memory table: entries, or bytes if its name ends in _bytes.',

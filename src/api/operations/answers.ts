@@ -16,6 +16,7 @@ import type { OperationName } from './table.js';
 import type { ServiceLevels } from '../service-levels.js';
 import { history, report, scene, survey, trace } from '../survey/schemas.js';
 import { code, count, id, leadership, policy } from './shapes.js';
+import { MEMORY_STATES } from '../../data/memory-state.js';
 
 /* What is answered, as schemas: for the descriptions of the API, and for tests of what a peer answers. `satisfies` keeps them in step with the types. */
 
@@ -136,6 +137,14 @@ export const status = z.strictObject({
   readOnly: z.boolean(),
   failure: z.strictObject({ code, message: z.string(), since: z.number() }).exactOptional(),
   disk: disk.exactOptional(),
+  memory: z
+    .strictObject({
+      state: z.enum(MEMORY_STATES),
+      usedBytes: z.number(),
+      limitBytes: z.number(),
+      indexBytes: z.number(),
+    })
+    .exactOptional(),
   buckets: z.record(z.string(), bucketStatus),
   peers: z.array(peerSync),
   unmet: z.array(z.strictObject({ url: z.string(), state })).exactOptional(),

@@ -76,6 +76,7 @@ export function reportOf(present: Present, sought: readonly Sought[]): Report {
       version,
       uptimeMs,
       ...(failure && { failure: { code: failure.code, message: failure.message } }),
+      ...(replica.core.memory !== 'ok' && { memory: replica.core.memory }),
       buckets: Object.fromEntries(buckets),
       links: linksOf(present),
       writes: ownWrites(present),

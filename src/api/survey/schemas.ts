@@ -6,6 +6,7 @@ import { MOST_NAMED } from './recorder.js';
 import type { Report } from './report.js';
 import { MAX_DELAY_MS, type Move, type Scene } from './scene.js';
 import type { Brief, RecentHistory, Survey, Trace } from './types.js';
+import { MEMORY_STATES } from '../../data/memory-state.js';
 
 /* Other peers' reports are read by these too: fields that are unknown here are left aside. */
 
@@ -20,6 +21,7 @@ const brief = z.object({
   version: text,
   uptimeMs: number,
   failure: z.object({ code, message: text }).exactOptional(),
+  memory: z.enum(MEMORY_STATES).exactOptional(),
   buckets: z.record(
     bucket,
     z.object({

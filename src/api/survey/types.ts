@@ -1,5 +1,6 @@
 import type { ErrorCode } from '../../data/base/errors.js';
 import type { Leadership } from '../../data/leadership.js';
+import type { MemoryState } from '../../data/memory-state.js';
 import type { BucketPolicy } from '../bucket-policy.js';
 import type { Scene } from './scene.js';
 
@@ -42,6 +43,8 @@ export interface Brief {
   readonly uptimeMs: number;
   /** Why nothing can be written there; absent when all is well. */
   readonly failure?: { readonly code: ErrorCode; readonly message: string };
+  /** How full its heap is; absent in the state `ok`. */
+  readonly memory?: MemoryState;
   readonly buckets: Readonly<Record<string, BucketBrief>>;
   /** Those whose other end answers. */
   readonly links: readonly LinkBrief[];

@@ -24,6 +24,7 @@ export const ERROR_CODES = [
   'READ_ONLY',
   'DISK_FULL',
   'DISK_FAILED',
+  'MEMORY_FULL',
   'OVERLOADED',
   'RATE_LIMITED',
   'IDEMPOTENCY_LIMIT',
@@ -54,6 +55,7 @@ const RETRYABLE: ReadonlySet<ErrorCode> = new Set([
   'IDEMPOTENCY_LIMIT',
   'DISK_FULL',
   'DISK_FAILED',
+  'MEMORY_FULL',
   'IN_USE',
   'NOT_LEADER',
   'BUSY',
@@ -90,7 +92,7 @@ export class RumeurError extends Error {
     this.about = options.about;
   }
 
-  /** Whether the same may go well when it is tried again later: `OVERLOADED`, `RATE_LIMITED`, `IDEMPOTENCY_LIMIT`, `DISK_FULL`, `DISK_FAILED`, `IN_USE`, `NOT_LEADER`, `BUSY`, `CATCHING_UP`. */
+  /** Whether the same may go well when it is tried again later: `OVERLOADED`, `RATE_LIMITED`, `IDEMPOTENCY_LIMIT`, `DISK_FULL`, `DISK_FAILED`, `MEMORY_FULL`, `IN_USE`, `NOT_LEADER`, `BUSY`, `CATCHING_UP`. */
   get retryable(): boolean {
     return RETRYABLE.has(this.code);
   }

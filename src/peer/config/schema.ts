@@ -190,6 +190,11 @@ const limits = section(
       10_000_000,
       'Most writes waiting for the disk; beyond it writes are refused as OVERLOADED.',
     ).default(10_000),
+    heapPercent: whole(
+      20,
+      75,
+      'The share of the JavaScript heap, in percent, at which the peer rejects new keys with MEMORY_FULL. All live memory of the process counts. The peer warns 15 points earlier.',
+    ).default(65),
     siblings: whole(
       1,
       1000,

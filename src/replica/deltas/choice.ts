@@ -2,6 +2,7 @@ import type { Link } from '../../wire/link.js';
 import type { Bucket } from '../bucket.js';
 import { activeLinks, type Core } from '../core.js';
 import { lacking } from '../known.js';
+import { isReplicationPaused } from '../memory-pressure.js';
 import { overstays } from '../occupancy.js';
 import type { Turn } from '../turn.js';
 import type { DeltaPull } from './pull.js';
@@ -10,6 +11,11 @@ import type { DeltaPull } from './pull.js';
 const LOOK_MS = 5000;
 /** How often the wall clock, which may jump, is looked at while writes are held back, milliseconds. */
 const HELD_CHECK_MS = 1000;
+/**
+ * How often a peer with paused replication still requests a delta, milliseconds. The answer may be that
+ * the other peers have collected tombstones. The repair that follows removes keys, and frees memory.
+ */
+const PAUSED_REQUEST_MS = 30_000;
 
 /** When we fetch what we lack, and of whom: one neighbour at a time for each bucket, as two would send the same. */
 export class PullChoice {
@@ -19,6 +25,8 @@ export class PullChoice {
   #dueAt = Infinity;
   /** When to look again whether others wait for who keeps a bucket too long. */
   #lookAt = 0;
+  /** When each bucket last requested a delta while its replication was paused. */
+  readonly #pausedRequestAt = new Map<Bucket, number>();
 
   constructor(core: Core, pull: DeltaPull) {
     this.#core = core;
@@ -49,6 +57,9 @@ export class PullChoice {
   /** With the neighbour that has most of it; who has failed lately goes last, as anybody can say that it has much. */
   #start(turn: Turn, bucket: Bucket): boolean {
     if (bucket.occupancy) return false;
+    const isPaused = isReplicationPaused(this.#core, bucket);
+    if (isPaused && turn.now < (this.#pausedRequestAt.get(bucket) ?? -Infinity) + PAUSED_REQUEST_MS)
+      return false;
     let best: { link: Link; count: number; rank: number } | undefined;
     for (const link of activeLinks(this.#core)) {
       const count = lacking(link, bucket).count();
@@ -56,6 +67,7 @@ export class PullChoice {
       const isBetter = !best || rank < best.rank || (rank === best.rank && count > best.count);
       if (count > 0 && isBetter) best = { link, count, rank };
     }
+    if (best && isPaused) this.#pausedRequestAt.set(bucket, turn.now);
     if (best) this.#pull.start(turn, best.link, bucket);
     return best !== undefined;
   }

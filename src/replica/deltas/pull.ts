@@ -14,6 +14,7 @@ import { checkCompact, isFragmented } from '../compactness.js';
 import type { Core } from '../core.js';
 import { take } from '../intake.js';
 import { forget, lacking } from '../known.js';
+import { isReplicationPaused } from '../memory-pressure.js';
 import type { Occupancy } from '../occupancy.js';
 import { leaveAside } from '../origin-room.js';
 import type { Turn } from '../turn.js';
@@ -104,6 +105,8 @@ export class DeltaPull {
     if (!pull) return;
     const { bucket } = pull;
     if (chunk.n !== pull.nextChunk++) throw new MalformedMessage('a chunk out of order');
+    if (chunk.frames.length > 0 && isReplicationPaused(this.#core, bucket))
+      return this.#cancel(turn, pull, 'out of memory');
     checkBucket(chunk.frames, bucket.name);
     const news = dotsIn(chunk.frames);
     news.merge(chunk.claims);

@@ -7,6 +7,8 @@ import type { Content } from '../../data/policy.js';
 import type { Frame } from '../../wire/frame/frame.js';
 import { framesOf } from '../../wire/frame/group.js';
 import { MAX_KEY_BYTES } from '../../wire/limits.js';
+import type { Core } from '../core.js';
+import { checkMemory } from '../memory-pressure.js';
 import type { Turn } from '../turn.js';
 import { MOST_TAIL_BYTES, MOST_VALUE_BYTES, tooLarge, weightOfWrite } from './bounds.js';
 import type { Ledger } from './ledger.js';
@@ -18,10 +20,12 @@ export class Draft {
   /** Of the writes that are not proposed yet. */
   bytes = 0;
   readonly #ledger: Ledger;
+  readonly #core: Pick<Core, 'memory'>;
   readonly #undecided = new Map<string, Entry>();
   #fresh: Entry[] = [];
 
-  constructor(ledger: Ledger) {
+  constructor(ledger: Ledger, core: Pick<Core, 'memory'>) {
+    this.#core = core;
     this.#ledger = ledger;
     this.last = ledger.last;
   }
@@ -29,6 +33,12 @@ export class Draft {
   get(turn: Turn, key: string): Cell {
     const entry = this.#undecided.get(key);
     return entry ? [entry] : turn.get(this.#ledger.bucket, key);
+  }
+
+  /** Checks that the leader has memory for a value under this key. @throws RumeurError `MEMORY_FULL` */
+  checkMemory(turn: Turn, key: string): void {
+    const { memory } = this.#core;
+    if (memory !== 'ok') checkMemory(memory, this.get(turn, key));
   }
 
   /** A write of the next transaction. @param place in that, from 0 */

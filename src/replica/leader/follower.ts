@@ -5,6 +5,7 @@ import type { Link } from '../../wire/link.js';
 import { MalformedMessage } from '../../wire/malformed.js';
 import type { Propose } from '../../wire/messages.js';
 import { learn } from '../known.js';
+import { isReplicationPaused } from '../memory-pressure.js';
 import type { Turn } from '../turn.js';
 import { MOST_TAIL_BYTES, weightOf } from './bounds.js';
 import type { Hall } from './hall.js';
@@ -82,10 +83,10 @@ export class Follower {
 
   /** What a leader says is decided counts only for what it has sent itself. */
   #decide(turn: Turn, link: Link, known: readonly Frame[], upTo: number): void {
-    const { ledger, company } = this.#hall;
+    const { ledger, company, core } = this.#hall;
     const own = ledger.pledge.tailTerm === this.reign.term ? ledger.tail : [];
     const frames = [...new Set([...own, ...known])].filter(({ last }) => last <= upTo);
-    if (frames.length === 0 || ledger.isBelowFloor) return;
+    if (frames.length === 0 || ledger.isBelowFloor || isReplicationPaused(core, ledger.bucket)) return;
     const voters = ledger.voters.flatMap((voter) => company.linkToVoter(voter) ?? []);
     for (const frame of frames) ledger.decide(turn, frame, voters, link);
   }

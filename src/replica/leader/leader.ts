@@ -55,7 +55,7 @@ export class Leader {
     this.reign = { term: ledger.pledge.term, peer: core.self.peer, name: core.options.name };
     this.#decided = ledger.decided;
     this.#tail = [...ledger.tail];
-    this.draft = new Draft(ledger);
+    this.draft = new Draft(ledger, core);
     this.draft.record(LEADER_KEY, this.reign);
     this.#first = this.#changeAt = this.draft.last;
     this.#list(turn, lists);

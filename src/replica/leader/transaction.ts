@@ -90,6 +90,7 @@ function rehearse(turn: Turn, draft: Draft, ops: readonly LeaderOp[], now: Clock
     if (!('value' in op)) read += shown[0]?.value?.length ?? 0;
     if (read > MOST_TAIL_BYTES) throw tooLarge('transaction', read, MOST_TAIL_BYTES);
     const { value, meta, sum } = effectOf(op, shown[0]);
+    if (typeof value === 'string') draft.checkMemory(turn, op.key);
     const entry = value === undefined ? undefined : draft.entry(entries.length, op.key, { value, meta });
     if (entry) {
       entries.push(entry);

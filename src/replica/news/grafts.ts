@@ -8,6 +8,7 @@ import type { Have } from '../../wire/messages.js';
 import type { Bucket } from '../bucket.js';
 import { activeLinks, bucketOn, type Core } from '../core.js';
 import { hasTooManyGaps, learn } from '../known.js';
+import { isReplicationPaused } from '../memory-pressure.js';
 import { withoutRoom } from '../origin-room.js';
 import { spend } from '../quotas.js';
 import type { Turn } from '../turn.js';
@@ -86,6 +87,7 @@ export class Grafts {
       const bucket = bucketOn(this.#core, link, name);
       if (!bucket) continue;
       learn(link, name, vector);
+      if (isReplicationPaused(this.#core, bucket)) continue;
       const news = vector.minus(bucket.vector);
       const missing = news.size === 0 ? news : news.minus(withoutRoom(bucket.vector, news));
       for (const [origin, set] of missing.entries())

@@ -23,7 +23,8 @@ import type { Bucket } from '../bucket.js';
 import { checkCompact, isFragmented } from '../compactness.js';
 import { bucketOn, type Core } from '../core.js';
 import { take } from '../intake.js';
-import { isKnown, know } from '../known.js';
+import { isKnown, know, learn } from '../known.js';
+import { isReplicationPaused } from '../memory-pressure.js';
 import { leaveAside } from '../origin-room.js';
 import { spend } from '../quotas.js';
 import type { Turn } from '../turn.js';
@@ -112,6 +113,10 @@ export class Pushes {
     const news = new VersionVector([[origin, seqs]]);
     checkCompact(bucket.vector, news);
     if (leaveAside(turn, link, bucket, news).size > 0) return true;
+    if (isReplicationPaused(this.#core, bucket)) {
+      learn(link, bucket.name, news);
+      return true;
+    }
     if (fresh.length > 0 && this.#wouldFragment(bucket, frame)) return true;
     // What is held back might be made up.
     know(link, bucket, origin, toldSeqs);

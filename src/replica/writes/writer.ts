@@ -13,10 +13,12 @@ import type { Content, WriterState } from '../../data/policy.js';
 import { type Stamp, stampAt } from '../../data/stamp.js';
 import { checkBatchSize } from '../../wire/batch-size.js';
 import type { Sized } from '../../wire/rough-size.js';
+import { TRUST_BUCKET } from '../../data/trust/names.js';
 import type { Bucket } from '../bucket.js';
 import { isExhausted } from '../clock.js';
 import { clockOffset } from '../clock-offset.js';
 import type { Core } from '../core.js';
+import { checkMemory } from '../memory-pressure.js';
 import { reportFailure } from '../parts.js';
 import type { LocalWrite, OpResult, Written } from '../step.js';
 import type { Turn } from '../turn.js';
@@ -208,7 +210,9 @@ export class Writer {
     // What has ended by itself is neither deleted nor renewed.
     if (isForPresent(op) && cell.some(hasValue) && this.#shownIn(turn, cell).length === 0)
       return { cell, content: undefined };
-    return { cell, content: bucket.policy.prepare(cell, op, this.#stateIn(bucket)) };
+    const content = bucket.policy.prepare(cell, op, this.#stateIn(bucket));
+    if (content && !isDelete(op) && bucket.name !== TRUST_BUCKET) checkMemory(this.#core.memory, cell);
+    return { cell, content };
   }
 
   #shownIn(turn: Turn, cell: Cell): Cell {
@@ -353,7 +357,9 @@ const hasKeyTwice = (ops: readonly LocalOp[]): boolean =>
   ops.length > 1 && new Set(ops.map(({ key }) => key)).size < ops.length;
 
 /** Whether it says something about a value that is there, and puts none. */
-const isForPresent = (op: LocalOp): boolean => 'touch' in op || ('value' in op && op.value === null);
+const isForPresent = (op: LocalOp): boolean => 'touch' in op || isDelete(op);
+
+const isDelete = (op: LocalOp): boolean => 'value' in op && op.value === null;
 
 /** Our own new writes follow each other. */
 function publish(turn: Turn, bucket: Bucket, entries: readonly Entry[]): void {

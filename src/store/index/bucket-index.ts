@@ -1,4 +1,5 @@
 import type { OriginId } from '../../data/base/ids.js';
+import { ShardedMap } from '../../data/base/sharded-map.js';
 import { KeyOrder } from '../../replica/key-order.js';
 import { OriginFrames } from './origin-frames.js';
 import type { Placed } from './placed.js';
@@ -6,11 +7,16 @@ import type { Placed } from './placed.js';
 /** Where the writes lie that stand under a key: nearly always one. */
 export type Places = number | readonly number[];
 
+/** Heap bytes of a key without its characters: the string's header, the map entry and the slot in the order. */
+const KEY_BYTES = 72;
+
 /** What is known in memory of a bucket: of each key where its writes lie, of each origin its frames. */
 export class BucketIndex {
-  readonly places = new Map<string, Places>();
+  readonly places = new ShardedMap<Places>();
   readonly order = new KeyOrder();
   readonly #origins = new Map<OriginId, OriginFrames>();
+  /** Estimated heap bytes of the keys. */
+  keyBytes = 0;
 
   get origins(): Iterable<OriginId> {
     return this.#origins.keys();
@@ -36,11 +42,13 @@ export class BucketIndex {
   insert(key: string, place: number): void {
     this.places.set(key, place);
     this.order.add(key);
+    this.keyBytes += KEY_BYTES + key.length;
   }
 
   /** Nothing stands under the key any more. */
   remove(key: string): void {
     this.places.delete(key);
     this.order.remove(key);
+    this.keyBytes -= KEY_BYTES + key.length;
   }
 }

@@ -17,6 +17,9 @@ import type { Placed } from './placed.js';
  */
 export type Standing = 'alone' | 'new' | 'beside';
 
+/** Heap bytes that the index keeps for each frame, until compaction merges the frame with others. */
+export const FRAME_BYTES = 400;
+
 /**
  * All that is in memory of the log: where what stands lies in it. Changes come from `commit` and from a replay alike, in the
  * order of the log.
@@ -33,6 +36,23 @@ export class Index implements View {
   /** About how much of the log stands. */
   get standingBytes(): number {
     return this.#standingBytes;
+  }
+
+  get frameCount(): number {
+    return this.#frames.length;
+  }
+
+  /** Estimated heap bytes of the whole index. */
+  get heapBytes(): number {
+    let bytes = FRAME_BYTES * this.#frames.length;
+    for (const { keyBytes } of this.#buckets.values()) bytes += keyBytes;
+    return bytes;
+  }
+
+  /** Frees the memory of a closed store, so that the store fits in the heap when it is opened again. */
+  clear(): void {
+    this.#buckets.clear();
+    this.#frames = [];
   }
 
   get buckets(): Iterable<BucketName> {

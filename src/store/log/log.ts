@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { type OriginId, type PeerId } from '../../data/base/ids.js';
 import type { Batch } from '../../replica/batch.js';
-import type { Index } from '../index/index.js';
+import { FRAME_BYTES, type Index } from '../index/index.js';
 import type { SmallState } from '../state/small-state.js';
 import { FORMAT } from '../state/notes.js';
 import type { Alarm } from './alarm.js';
@@ -51,6 +51,8 @@ export class Log {
   /** The number of the segment into which goes what is queued now, and the bytes of it. */
   #segment: number;
   #filled = 0;
+  /** Frames that were replayed or committed since `renew` last started. */
+  #unmergedFrames: number;
   #isCompacting = false;
   #isClosing = false;
   /** Those that are not compacted, oldest first, up to that one. */
@@ -69,6 +71,7 @@ export class Log {
     const { index, state, alarm, next } = replayed;
     this.#port = port;
     this.index = index;
+    this.#unmergedFrames = index.frameCount;
     this.state = state;
     this.peer = ids.peer;
     state.origin = ids.origin;
@@ -105,12 +108,18 @@ export class Log {
     return this.#writer.waitingBytes;
   }
 
+  /** Heap bytes that `renew` frees at most, by merging frames. */
+  get reclaimableBytes(): number {
+    return FRAME_BYTES * Math.min(this.#unmergedFrames, this.index.frameCount);
+  }
+
   /** Takes a batch: reads see it when this returns. @throws what has made the log fail */
   commit(batch: Batch): void {
     if (this.#failure !== undefined) throw this.#failure;
     const { frames, note } = batch.frames ? { frames: batch.frames, note: {} } : toFrames(batch.puts);
     apply(this.index, this.#segment, frames, note, batch.areNew);
     for (const frame of frames) this.state.cover(frame);
+    this.#unmergedFrames += frames.length;
     this.#write(frames, { ...note, ...this.state.take(batch) });
   }
 
@@ -175,6 +184,7 @@ export class Log {
   /** Copies all that stands into new segments, and lets go of the others. Every `yield` is a moment for others to have their turn. */
   *renew(): Generator<undefined, void> {
     const last = this.#segment;
+    this.#unmergedFrames = 0;
     this.#roll();
     while ((this.#segments[0] as number) <= last && this.#compact()) yield;
     this.#roll();

@@ -67,6 +67,7 @@ describe('defaults', () => {
         watchesPerClient: 1000,
         addresses: 512,
         pendingWrites: 10000,
+        heapPercent: 65,
         siblings: 64,
         idempotencyBytes: 134217728,
         deltaChunkBytes: 131072,

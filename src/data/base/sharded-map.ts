@@ -1,0 +1,51 @@
+/** A map is split into shards when it reaches this number of entries. */
+const MAX_UNSHARDED = 2 ** 16;
+const SHARD_BITS = 8;
+
+/**
+ * A map of strings that can hold any number of entries, and that grows in small steps.
+ *
+ * A `Map` throws at 2^24 entries. It also doubles its table in one allocation: 58 MB at a million entries,
+ * which aborts a process whose heap is nearly full. The order of iteration is deterministic but unspecified.
+ */
+export class ShardedMap<V> {
+  #shards = [new Map<string, V>()];
+
+  get size(): number {
+    return this.#shards.reduce((sum, { size }) => sum + size, 0);
+  }
+
+  get(key: string): V | undefined {
+    return this.#findShard(key).get(key);
+  }
+
+  set(key: string, value: V): void {
+    const shard = this.#findShard(key).set(key, value);
+    if (this.#shards.length > 1 || shard.size < MAX_UNSHARDED) return;
+    this.#shards = Array.from({ length: 2 ** SHARD_BITS }, () => new Map<string, V>());
+    for (const [oldKey, oldValue] of shard) this.#findShard(oldKey).set(oldKey, oldValue);
+  }
+
+  delete(key: string): boolean {
+    return this.#findShard(key).delete(key);
+  }
+
+  *[Symbol.iterator](): Iterator<[string, V]> {
+    for (const shard of this.#shards) yield* shard;
+  }
+
+  #findShard(key: string): Map<string, V> {
+    const shards = this.#shards;
+    return shards[shards.length === 1 ? 0 : hashKey(key) >>> (32 - SHARD_BITS)] as Map<string, V>;
+  }
+}
+
+/**
+ * FNV-1a over the UTF-16 code units. The last unit is left out, so that consecutive keys use the same shard,
+ * which is then in the processor's cache.
+ */
+function hashKey(key: string): number {
+  let hash = 0x811c9dc5;
+  for (let i = 0; i < key.length - 1; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193);
+  return Math.imul(hash, 0x9e3779b1);
+}

@@ -1,0 +1,151 @@
+import { describe, expect, test } from '@jest/globals';
+import type { SimPeer } from '../../simulator/sim-peer.js';
+import { BUCKET, urlOf, World } from '../../simulator/world.js';
+import { RumeurError } from '../../src/data/base/errors.js';
+import type { BucketName } from '../../src/data/base/ids.js';
+import type { Deed } from '../../src/data/deed.js';
+import type { MemoryState } from '../../src/data/memory-state.js';
+import type { LocalOp } from '../../src/data/op.js';
+import { memberKey, PRESENT } from '../../src/data/policies/set.js';
+import type { PolicyName } from '../../src/data/policy.js';
+import { Stage } from './leader/stage.js';
+
+const setMemory = (peer: SimPeer, state: MemoryState): void => peer.take({ kind: 'memory', state });
+const listKeys = (peer: SimPeer): string[] =>
+  [...peer.view.cells(BUCKET, {})].flatMap(([entry]) => (entry && entry.key > '\u0001' ? entry.key : []));
+const makeKeys = (prefix: string, count: number): string[] =>
+  Array.from({ length: count }, (_, i) => `${prefix}${i}`);
+const advance = (world: World, ms: number): void => void world.run(world.now + ms);
+
+/** Commits the ops at the peer, and returns `ok` or the error code. */
+function commit(world: World, peer: SimPeer, ops: LocalOp[], bucket: BucketName = BUCKET): string {
+  let outcome = 'unanswered';
+  world.observer.handled = (_peer, _input, { written: [result] = [] }) => {
+    if (result) outcome = result instanceof RumeurError ? result.code : 'ok';
+  };
+  peer.take({ kind: 'writes', writes: [{ bucket, ops }] });
+  advance(world, 200);
+  return outcome;
+}
+
+function openPair(seed: number): [World, SimPeer, SimPeer] {
+  const world = new World(seed);
+  const [large, small] = [world.addPeer({}), world.addPeer({ peers: [urlOf(0)] })];
+  advance(world, 2_000);
+  return [world, large, small];
+}
+
+describe.each<[PolicyName, (key: string) => LocalOp]>([
+  ['lww', (key) => ({ key, value: '1' })],
+  ['siblings', (key) => ({ key, value: '1' })],
+  ['counter', (key) => ({ key, increment: 1 })],
+  ['set', (key) => ({ key: memberKey('set', key), value: PRESENT })],
+])('a %s bucket', (policy, put) => {
+  test.each<[MemoryState, string, string]>([
+    ['warning', 'ok', 'ok'],
+    ['full', 'MEMORY_FULL', 'ok'],
+    ['critical', 'MEMORY_FULL', 'MEMORY_FULL'],
+  ])('in the state %s answers a new key with %s and an overwrite with %s', (state, onNew, onOverwrite) => {
+    const world = new World(1, { policies: { [BUCKET]: policy } });
+    const peer = world.addPeer({});
+    commit(world, peer, [put('old')]);
+    setMemory(peer, state);
+    expect(commit(world, peer, [put('new')])).toBe(onNew);
+    expect(commit(world, peer, [put('old')])).toBe(onOverwrite);
+    expect(commit(world, peer, [{ key: put('old').key, value: null }])).toBe('ok');
+    setMemory(peer, 'ok');
+    expect(commit(world, peer, [put('new')])).toBe('ok');
+  });
+});
+
+test('a batch with one new key is rejected as a whole', () => {
+  const [world, peer] = openPair(1);
+  commit(world, peer, [{ key: 'old', value: '1' }]);
+  setMemory(peer, 'full');
+  const ops = ['old', 'new'].map((key) => ({ key, value: '2' }));
+  expect(commit(world, peer, ops)).toBe('MEMORY_FULL');
+  expect(peer.view.get(BUCKET, 'old')[0]?.value).toBe('1');
+});
+
+describe.each([1, 2, 3])('replication, seed %i', (seed) => {
+  test('continues at a full peer', () => {
+    const [world, large, small] = openPair(seed);
+    setMemory(small, 'full');
+    large.set('k', 'v');
+    advance(world, 1_000);
+    expect(listKeys(small)).toEqual(['k']);
+  });
+
+  test('pauses at a critical peer, which covers only what it has, and resumes afterwards', () => {
+    const [world, large, small] = openPair(seed);
+    large.set('old', 'v');
+    advance(world, 1_000);
+    setMemory(small, 'critical');
+    for (let round = 0; round < 100; round++) {
+      large.setAll(makeKeys(`${round}:`, 10), 'v');
+      advance(world, 1_000);
+    }
+    expect([listKeys(small), small.bucket.vector.count()]).toEqual([['old'], 1]);
+    // It neither downloads the data again and again, nor loses its link.
+    expect(small.replica.core.counters.graftsSent).toBe(0);
+    expect(large.replica.core.counters.deltaEntriesSent).toBeLessThan(4_000);
+    expect([large, small].map((peer) => peer.hasNoted('disconnected'))).toEqual([false, false]);
+    setMemory(small, 'full');
+    advance(world, 5_000);
+    expect(listKeys(small)).toEqual(listKeys(large));
+  });
+
+  test('lets a critical peer remove deleted keys after an eviction', () => {
+    const [world, large, small] = openPair(seed);
+    large.setAll(makeKeys('old', 10), 'v');
+    advance(world, 10_000);
+    setMemory(small, 'critical');
+    for (const key of makeKeys('old', 10)) large.delete(key);
+    advance(world, 60_000);
+    expect([large.bucket.tombstones, small.bucket.keys]).toEqual([10, 10]);
+    large.ask({ kind: 'evict', target: small.replica.peerId });
+    advance(world, 60_000);
+    expect(large.bucket.tombstones).toBe(0);
+    large.ask({ kind: 'addPeer', url: small.url });
+    advance(world, 120_000);
+    expect(listKeys(small)).toEqual([]);
+  });
+});
+
+describe('a leader bucket', () => {
+  const write = (key: string, value: string | null): Deed => ({
+    do: 'write',
+    ops: [{ key, value }],
+    isHasty: false,
+  });
+
+  function openVoters(): [Stage, SimPeer, SimPeer] {
+    const stage = new Stage(1);
+    const [leader, follower] = [0, 1, 2].map(() => stage.add([0, 1, 2])) as [SimPeer, SimPeer];
+    stage.within(1_000);
+    expect(stage.leaders).toEqual([leader]);
+    stage.answerTo(leader, write('old', '1'));
+    stage.within(200);
+    return [stage, leader, follower];
+  }
+
+  test('rejects new keys when the leader is full, also through a follower', () => {
+    const [stage, leader, follower] = openVoters();
+    setMemory(leader, 'full');
+    expect(stage.answerTo(follower, write('new', '1'))).toMatchObject({ code: 'MEMORY_FULL' });
+    expect(stage.answerTo(follower, write('old', '2'))).toHaveProperty('rows');
+    expect(stage.answerTo(follower, write('old', null))).toHaveProperty('rows');
+  });
+
+  test('continues without a critical follower, which catches up afterwards', () => {
+    const [stage, leader, follower] = openVoters();
+    setMemory(follower, 'critical');
+    for (const key of makeKeys('new', 20))
+      expect(stage.answerTo(leader, write(key, '1'))).toHaveProperty('rows');
+    stage.within(5_000);
+    expect(listKeys(follower)).toEqual(['old']);
+    setMemory(follower, 'ok');
+    stage.within(2_000);
+    expect(listKeys(follower)).toEqual(listKeys(leader));
+  });
+});
