@@ -145,9 +145,11 @@ export abstract class Doors {
   }
 
   /** A server with nothing mounted yet is starting: it does not deny what it will have. */
-  #mountFor({ url }: IncomingMessage): { readonly inner: Server | undefined } | undefined {
+  #mountFor({ url, method }: IncomingMessage): { readonly inner: Server | undefined } | undefined {
     if (this.#mounts.length === 0) return { inner: undefined };
-    return this.#mounts.find(({ path }) => url?.startsWith(path) === true || (url === '*' && path === '/'));
+    return this.#mounts.find(
+      ({ path }) => url?.startsWith(path) === true || (url === '*' && method === 'OPTIONS' && path === '/'),
+    );
   }
 }
 
