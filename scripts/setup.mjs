@@ -44,7 +44,11 @@ function isBuilt() {
 
 /** Sends the output to stderr, because `npm start -- --json` prints its result on stdout. */
 function runOrExit(step, command, args, options = {}) {
+  // After Ctrl-C, npm removes what it has unpacked. Wait for that, or it would damage the next install.
+  const ignoreSignal = () => undefined;
+  process.on('SIGINT', ignoreSignal);
   const { status, error } = spawnSync(command, args, { cwd: ROOT, stdio: ['ignore', 2, 2], ...options });
+  process.off('SIGINT', ignoreSignal);
   if (status === 0) return;
   console.error(
     `${step} failed${error ? `: ${error.message}` : ''}. Fix the cause and run the command again.`,
