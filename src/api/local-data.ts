@@ -320,6 +320,7 @@ export class LocalData {
 
   /** Called by the loop after each commit. */
   changed(change: Change, now: number): void {
+    this.#present?.reader.recordChange(change);
     this.history.add(change, now);
     const policy = this.bucket(change.bucket).policy.name;
     if (canExpire(policy)) this.#expiries.note(change.bucket, change.entry.key, change.cell);

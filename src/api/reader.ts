@@ -10,13 +10,15 @@ import { FIRST_KEY, membersIn } from '../data/policies/leader.js';
 import { buildReadContext } from '../data/policies/read-context.js';
 import type { PolicyName } from '../data/policy.js';
 import type { Bucket } from '../replica/bucket.js';
+import type { Change } from '../replica/step.js';
 import type { View } from '../replica/view.js';
 import { omittedOf, type Visible, visibleOf } from './cells.js';
 import { PageBuilder } from './page.js';
 import { addTags, measureTags, namesOf, rowOf } from './rows.js';
 import type { MemberRange, Page, Row, ScanRange, Siblings, Soon } from './service.js';
-import { SetReader } from './set-reader.js';
+import { type InTurns, SetReader } from './set-reader.js';
 import { SlowReads } from './slow-reads.js';
+import { FormerView } from './snapshot/former-view.js';
 import { soon } from './soon.js';
 
 type Refusal = () => RumeurError | undefined;
@@ -28,6 +30,8 @@ export class Reader {
     this.#checked().cells(bucket.name, excludeRecords(range)),
   );
   readonly #slow = new SlowReads();
+  /** The views of the reads of large sets that are under way, each with its bucket. */
+  readonly #frozen = new Map<FormerView, string>();
   readonly #now: Clock;
   readonly #over: Refusal;
   readonly #lacks: Refusal;
@@ -75,7 +79,29 @@ export class Reader {
   }
 
   #set(bucket: Bucket, key: string): Soon<Row | undefined> {
-    return this.#whole().#slow.run(this.#sets.entry(bucket, key));
+    return this.#whole().#slow.run(this.#readAtOneMoment(bucket, (sets) => sets.entry(bucket, key)));
+  }
+
+  /** A read that takes several turns goes on in a copy-on-write view, so that it shows no part of a batch. */
+  *#readAtOneMoment<T>(bucket: Bucket, read: (sets: SetReader) => InTurns<T>): InTurns<T> {
+    let frozen: FormerView | undefined = undefined;
+    const work = read(new SetReader(({ name }, range) => (frozen ?? this.#checked()).cells(name, range)));
+    const first = work.next();
+    if (first.done === true) return first.value;
+    frozen = new FormerView(() => this.#checked());
+    this.#frozen.set(frozen, bucket.name);
+    try {
+      yield;
+      return yield* work;
+    } finally {
+      this.#frozen.delete(frozen);
+    }
+  }
+
+  /** Must be called for each change after its commit. */
+  recordChange(change: Change): void {
+    if (this.#frozen.size === 0) return;
+    for (const [view, bucket] of this.#frozen) if (bucket === change.bucket) view.changed(change);
   }
 
   #visible(bucket: Bucket, key: string): Visible | undefined {
@@ -124,7 +150,7 @@ export class Reader {
     if (bucket.policy.name !== 'set' || range.conflicts === true) return this.#values(bucket, range);
     return range.keysOnly === true
       ? this.#sets.keys(bucket, range)
-      : this.#slow.run(this.#sets.entries(bucket, range));
+      : this.#slow.run(this.#readAtOneMoment(bucket, (sets) => sets.entries(bucket, range)));
   }
 
   #values(bucket: Bucket, range: ScanRange): Page<Row> {

@@ -13,14 +13,16 @@ export class SlowReads {
   #running = 0;
 
   /**
-   * Runs `work`, which yields where it may be held; at once to its end where it never does. What it reads after that is of
-   * a later state of the store.
+   * Runs `work`, which yields where it may be held; at once to its end where it never does. The store may change
+   * after each yield.
    * @throws `OVERLOADED`
    */
   run<T>(work: Generator<undefined, T, undefined>): Soon<T> {
     const first = work.next();
     if (first.done === true) return first.value;
     if (this.#running < MOST) return this.#goOn(work);
+    // Lets it release what it holds.
+    work.return(undefined as T);
     throw new RumeurError(
       'OVERLOADED',
       `${MOST} reads of very large sets are under way, which is the limit`,

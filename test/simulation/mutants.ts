@@ -1,3 +1,4 @@
+import { BATCH_MUTANTS } from './mutants/batches.js';
 import { CAUSAL_MUTANTS } from './mutants/causal.js';
 import { DAMAGE_MUTANTS } from './mutants/damage.js';
 import { DELTA_MUTANTS } from './mutants/deltas.js';
@@ -18,4 +19,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...CAUSAL_MUTANTS,
   ...IDEMPOTENCY_MUTANTS,
   ...STORE_MUTANTS,
+  ...BATCH_MUTANTS,
 ];

@@ -6,6 +6,7 @@ import { memberKey } from '../../src/data/policies/set.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import type { SimPeerOptions } from '../../simulator/sim-peer-options.js';
 import { urlOf, type World } from '../../simulator/world.js';
+import { pad } from './plan/batches.js';
 import type {
   Action,
   BatchWrite,
@@ -54,7 +55,10 @@ export class Performer {
     }
     if (action.do === 'batch') {
       const { isAwake } = peer;
-      const ops = action.writes.flatMap((write) => this.#opOf(write, name) ?? []);
+      const ops = action.writes.flatMap((write) => {
+        const op = this.#opOf(write, name);
+        return op ? pad(op, write, action.padding) : [];
+      });
       peer.take({ kind: 'writes', writes: [{ bucket: name, ops: withOnce(ops, action.once) }] });
       return isAwake;
     }

@@ -16,7 +16,7 @@ export class BatchWatch {
   readonly #log: OpLog;
   readonly #wasRemoved: (name: BucketName, entry: Entry) => boolean;
   readonly #batches = new Map<BucketLog, Entry[][]>();
-  #hasDamage = false;
+  #hasSalvaged = false;
   /** Bucket and key of the writes that damage may have destroyed; `undefined` if that could be any. */
   #damaged: Set<string> | undefined = new Set();
 
@@ -26,8 +26,12 @@ export class BatchWatch {
     this.#wasRemoved = wasRemoved;
   }
 
+  /** A peer has started with an empty store after damage or a failed flush, and salvages the old one. */
+  salvaging(): void {
+    this.#hasSalvaged = true;
+  }
+
   damaged(peer: SimPeer, damage: Damage): void {
-    this.#hasDamage = true;
     const touched = touchedBy(peer, damage);
     this.#damaged = touched && this.#damaged && new Set([...this.#damaged, ...touched]);
   }
@@ -58,7 +62,7 @@ export class BatchWatch {
 
   /** Salvage covers only the writes that it puts back. An overwritten write of a batch stays uncovered. */
   #isReplaced(peer: SimPeer, name: BucketName, entry: Entry): boolean {
-    if (!this.#hasDamage) return false;
+    if (!this.#hasSalvaged) return false;
     const { vector } = peer.bucketNamed(name);
     const log = this.#log.of(peer, name);
     const superseders = log.of(entry.key).filter((other) => log.supersedes(other, entry));

@@ -106,6 +106,7 @@ export class Witness implements Observer {
     if (!peer.isWhole) {
       this.harmed.add(peer);
       this.#putBack.renewed(peer);
+      this.#batches.salvaging();
     }
     const { peerId } = peer.replica;
     this.#hasNewcomers ||= (this.#ids.get(peer) ?? peerId) !== peerId;

@@ -1,4 +1,5 @@
 import { Random } from '../../../src/data/base/random.js';
+import type { LocalOp } from '../../../src/data/op.js';
 import type { Action, BatchedWrite, Setup } from './plan.js';
 import { Workload } from './workload.js';
 
@@ -6,6 +7,9 @@ import { Workload } from './workload.js';
 const MAX_EXTRA_WRITES = 6;
 /** Keeps the values of these writes apart from those of the plan's own workload. */
 const FIRST_VALUE = 10_000;
+/** The share of batches with large values. The first size is pushed, the second one is announced. */
+const LARGE_SHARE = 0.05;
+const PADDINGS = [40_000, 70_000];
 
 /**
  * Turns some writes of a plan into atomic batches. It draws from a generator of its own, so the rest of the
@@ -35,9 +39,16 @@ export function addBatches(
     const { at, peer, bucket } = action;
     const extra = workloads.get(bucket)?.drawFor(at, peer, random.integer(1, MAX_EXTRA_WRITES)) ?? [];
     const writes = [action, ...extra.filter(isBatchable).map(renumber)].map(stripAddress);
-    return { at, peer, bucket, do: 'batch', writes };
+    const padding = random.float() < LARGE_SHARE ? random.pick(PADDINGS) : undefined;
+    return { at, peer, bucket, do: 'batch', writes, ...(padding && { padding }) };
   });
 }
+
+/** Makes the value of a `set` larger by this many bytes. */
+export const pad = (op: LocalOp, write: BatchedWrite, padding = 0): LocalOp =>
+  write.do === 'set' && padding > 0
+    ? { ...op, value: JSON.stringify(`v${write.n}${'.'.repeat(padding)}`) }
+    : op;
 
 type Batchable = Action & { readonly peer: number; readonly bucket: string } & BatchedWrite;
 

@@ -45,6 +45,8 @@ export type BatchedWrite = Extract<Write, { do: 'set' | 'delete' | 'incr' | 'sad
 export interface BatchWrite {
   readonly do: 'batch';
   readonly writes: readonly BatchedWrite[];
+  /** Bytes that are added to each value that is set, so that the batch spans several frames. */
+  readonly padding?: number;
 }
 
 /** What happens to one peer. */

@@ -84,6 +84,24 @@ describe('what only a damaged store held', () => {
     expect(last.held()).toEqual({ a: '"old a"', c: '"old c"' });
   });
 
+  test('is put back in whole batches, after the writes that overwrote a part of them', async () => {
+    const disk = new HeldDisk();
+    const { loop } = await live(disk);
+    await loop.write(DEFAULT_BUCKET, [{ key: 'lost', value: '"damage this"' }]);
+    for (const name of ['a', 'b', 'c']) {
+      const ops = Array.from({ length: 700 }, (_, i) => ({ key: `${i}${name}`, value: '1' }));
+      await loop.write(DEFAULT_BUCKET, ops);
+    }
+    await loop.write(DEFAULT_BUCKET, [{ key: '0a', value: '2' }]);
+    const copy = disk.copy((_name, bytes) => {
+      const at = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).indexOf('damage this');
+      if (at >= 0) bytes[at] = 0x58;
+    });
+    const parts = [...((await (await live(copy)).store.salvage())?.found() ?? [])];
+    expect(parts.map(({ entries }) => entries.length)).toEqual([1401, 699]);
+    expect(parts[0]?.entries[0]).toMatchObject({ key: '0a', value: '2' });
+  });
+
   test('is nothing where the store is sound', async () => {
     const disk = new HeldDisk();
     await (await live(disk)).loop.write(DEFAULT_BUCKET, [{ key: 'a', value: '1' }]);

@@ -1,0 +1,167 @@
+import { splitIntoBatches } from '../../../src/data/atomic-batch.js';
+import { type Entry, sealEntry } from '../../../src/data/entry.js';
+import { atLeast } from '../../../src/data/intervals.js';
+import { VersionVector } from '../../../src/data/version-vector.js';
+import { Frame } from '../../../src/wire/frame/frame.js';
+import { entriesIn, framesOf } from '../../../src/wire/frame/group.js';
+import type { Chunk } from '../../../src/wire/messages.js';
+import type { Input } from '../../../src/replica/step.js';
+import type { SimPeer } from '../../../simulator/sim-peer.js';
+import type { Action } from '../plan/plan.js';
+import {
+  around,
+  bucketOf,
+  chunks,
+  claims,
+  cutOff,
+  LINKS,
+  lowestOf,
+  messages,
+  type Mutant,
+  peers,
+  story,
+} from './mutant.js';
+
+const TORN = /^torn:/;
+const draw = { batches: 0.5 };
+
+const withBatch = (entry: Entry, batch: Entry['batch']): Entry => {
+  const { key, origin, seq, stamp, value, context, meta } = entry;
+  return sealEntry({ key, origin, seq, stamp, value, context, meta, batch });
+};
+
+/** Narrows each batch to the writes that the frame has, so that the receiver takes it for complete. */
+function pretendComplete(frame: Frame): Frame {
+  const entries = splitIntoBatches(frame.entries).flatMap((group) => {
+    const batch = { first: (group[0] as Entry).seq, last: (group.at(-1) as Entry).seq };
+    return group.map((entry) => withBatch(entry, entry.batch && batch));
+  });
+  return Frame.of(frame.bucket, entries);
+}
+
+/** Keeps the claims of a chunk from the lowest seq that it brings, as if there were no batches. */
+function claimFromLowestSeq(chunk: Chunk): VersionVector {
+  return new VersionVector(
+    [...lowestOf(chunk)].map(([origin, lowest]) => [origin, atLeast(chunk.claims.get(origin), lowest)]),
+  );
+}
+
+/** Leaves out the last write of the scan if it belongs to a batch. */
+function cutInsideBatch(chunk: Chunk, from: SimPeer): Chunk {
+  const [last, ...rest] = entriesIn(chunk.frames);
+  if (chunk.frames.length !== 1 || !last?.batch || rest.length === 0) return chunk;
+  const shorter = { ...chunk, frames: framesOf(bucketOf(from).name, rest) };
+  return { ...shorter, claims: claimFromLowestSeq(shorter) };
+}
+
+/** The replica gets the ops of each write as separate writes. */
+const separateWrites = peers(() => ({
+  replica: (replica) => {
+    let sizes: number[] = [];
+    around(replica, {
+      input: (input) => {
+        if (input.kind !== 'writes') return input;
+        sizes = input.writes.map(({ ops }) => ops.length);
+        const writes = input.writes.flatMap((write) => write.ops.map((op) => ({ ...write, ops: [op] })));
+        return { ...input, writes };
+      },
+      step: (step, input) => {
+        if (input.kind !== 'writes') return step;
+        const results = (step.written ?? []).map((one) => (one instanceof Error ? [] : one));
+        return { ...step, written: sizes.map((size) => results.splice(0, size).flat()) };
+      },
+    });
+  },
+}));
+
+const cutSalvage = (input: Input): Input =>
+  input.kind === 'restore'
+    ? { ...input, entries: input.entries.filter(({ seq, batch }) => seq !== batch?.first) }
+    : input;
+
+const batch = (at: number, peer: number, ...keys: string[]): Action => ({
+  ...{ at, peer, bucket: 'a', do: 'batch' },
+  writes: keys.map((key) => ({ do: 'set', key, n: 1 })),
+});
+
+/** Peer 0 overwrites a part of its batch under a clock that runs ahead. Peer 2 then holds that write back. */
+const OVERWRITTEN_FROM_THE_FUTURE: readonly Action[] = [
+  { ...cutOff(1000, 0) },
+  batch(1100, 0, 'k0', 'k1', 'k2'),
+  { at: 30_000, peer: 0, do: 'skew', ms: 3_600_000 },
+  { at: 30_100, peer: 0, bucket: 'a', do: 'set', key: 'k0', n: 2 },
+  { at: 30_200, do: 'setRight' },
+  { at: 30_300, do: 'heal' },
+  { at: 45_000, do: 'heal' },
+];
+
+/** The rules under "Atomic batches" in docs/REPLICATION.md. */
+export const BATCH_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'batches: the writer does not mark a batch',
+    faults: LINKS,
+    draw,
+    sabotage: separateWrites,
+    found: TORN,
+  },
+  {
+    name: 'batches: a push ends inside a batch',
+    draw,
+    sabotage: messages((message) =>
+      message.type === 'push' && message.moreFrames
+        ? { type: 'push', hops: message.hops, frame: pretendComplete(message.frame) }
+        : message,
+    ),
+    found: TORN,
+  },
+  {
+    name: 'batches: a chunk ends inside a batch',
+    faults: LINKS,
+    draw,
+    sabotage: chunks((chunk, from) => (chunk.last || chunk.exact ? chunk : cutInsideBatch(chunk, from))),
+    found: TORN,
+  },
+  {
+    name: 'batches: a claim ends inside a batch',
+    faults: LINKS,
+    draw,
+    sabotage: claims(claimFromLowestSeq),
+    found: TORN,
+  },
+  {
+    name: 'batches: a partly overwritten batch is taken from the answer to a graft',
+    draw: { ...draw, setup: { lostPushes: 0.2 } },
+    sabotage: messages((message) =>
+      message.type === 'push' && message.hops === 0 && !message.moreFrames
+        ? { ...message, frame: pretendComplete(message.frame) }
+        : message,
+    ),
+    found: TORN,
+  },
+  {
+    name: 'batches: a partly overwritten batch is taken while writes are held back',
+    plan: story(OVERWRITTEN_FROM_THE_FUTURE),
+    sabotage: chunks((chunk) =>
+      chunk.exact ? { ...chunk, frames: chunk.frames.map(pretendComplete) } : chunk,
+    ),
+    found: TORN,
+  },
+  {
+    name: 'batches: reconciliation takes single writes of a batch',
+    faults: ['evict', 'cut', 'heal', 'breakLink', 'join', 'restore', 'backUp'],
+    draw: { ...draw, setup: { announceMs: 100, membersOnly: false } },
+    sabotage: messages((message, from) => {
+      if (message.type !== 'answer') return message;
+      const entries = entriesIn(message.frames).map((entry) => withBatch(entry, undefined));
+      return { ...message, frames: framesOf(bucketOf(from).name, entries) };
+    }),
+    found: TORN,
+  },
+  {
+    name: 'batches: salvage puts back a part of a batch',
+    faults: ['diskFull', 'cut', 'start'],
+    draw: { ...draw, keys: 60 },
+    sabotage: peers(() => ({ replica: (replica) => around(replica, { input: cutSalvage }) })),
+    found: TORN,
+  },
+];
