@@ -20,6 +20,7 @@ describe('errors', () => {
     expect(retryable).toEqual([
       'DISK_FULL',
       'DISK_FAILED',
+      'MEMORY_FULL',
       'OVERLOADED',
       'RATE_LIMITED',
       'IDEMPOTENCY_LIMIT',
