@@ -2,13 +2,20 @@ import { RumeurError } from '../src/data/base/errors.js';
 import { isRecord } from './client.js';
 import { required, waitOption, type CommandContext } from './command.js';
 import { print } from './output.js';
+import { ttlOption } from './ttl.js';
+
+export const COUNTER_TTL = [
+  '--ttl <time>',
+  'when a new counter expires: 30s, 10m, 2h, 7d; an existing counter keeps its expiry (default: never)',
+] as const;
 
 /** Counts by the second argument, 1 without one, and prints what the peer then holds. */
 export async function count(event: 'incr' | 'decr', context: CommandContext): Promise<undefined> {
   const { session } = context;
   const key = required(context, 0);
   const by = stepOf(context.arguments[1] ?? '1');
-  const { value } = await session.callOnce(event, [key, by], session.eventOptions(waitOption(context)));
+  const options = session.eventOptions({ ...waitOption(context), ...ttlOption(context) });
+  const { value } = await session.callOnce(event, [key, by], options);
   const sum = isRecord(value) ? value['value'] : undefined;
   await print(session.json ? `${JSON.stringify(value)}\n` : `${String(sum)}\n`);
   return undefined;

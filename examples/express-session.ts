@@ -1,5 +1,5 @@
 import { type Cookie, type SessionData, Store } from 'express-session';
-import type { PeerBucket, RumeurError } from 'rumeur';
+import type { PeerBucket } from 'rumeur';
 
 type Callback<T = unknown> = (error?: unknown, result?: T) => void;
 
@@ -29,18 +29,9 @@ export class RumeurStore extends Store {
     answer(callback, () => this.#bucket.set(sid, session, { ttlMs: ttlOf(session.cookie) }));
   }
 
-  /** Renews the cookie alone: whoever has changed the session meanwhile has renewed it too. */
+  /** Renews only the TTL, so that it cannot undo a logout or a change at another server. */
   override touch(sid: string, { cookie }: SessionData, callback?: Callback) {
-    answer(callback, async () => {
-      const entry = await this.#bucket.entry(sid);
-      if (!entry) return;
-      try {
-        const terms = { ifDot: entry.dot, ttlMs: ttlOf(cookie) };
-        await this.#bucket.set(sid, { ...entry.value, cookie }, terms);
-      } catch (error) {
-        if ((error as RumeurError).code !== 'CHANGED') throw error;
-      }
-    });
+    answer(callback, () => this.#bucket.touch(sid, { ttlMs: ttlOf(cookie) }));
   }
 
   destroy(sid: string, callback?: Callback) {

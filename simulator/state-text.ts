@@ -3,7 +3,7 @@ import { shownIn } from '../src/data/mortal.js';
 import type { SimPeer } from './sim-peer.js';
 
 /** In a simulation no value ends about then, milliseconds since 1970. */
-const YEAR_2100 = 4.1e12;
+export const YEAR_2100 = 4.1e12;
 
 /** Everything that must be equal between replicas that cover the same dots. */
 export function stateText(peer: SimPeer, name: BucketName): string {

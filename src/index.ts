@@ -27,6 +27,7 @@ export type {
   PeerChange,
   RangeOptions,
   ReadOptions,
+  IncrementOptions,
   SafetyOptions,
   SiblingValues,
   SpanOptions,

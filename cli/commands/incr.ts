@@ -1,5 +1,5 @@
 import { WAIT_FOR, type CommandModule } from '../command.js';
-import { count } from '../counting.js';
+import { count, COUNTER_TTL } from '../counting.js';
 
 export const command: CommandModule = {
   usage: {
@@ -7,10 +7,14 @@ export const command: CommandModule = {
       ['<key>', 'the key, in a bucket with the policy counter'],
       ['[by]', 'a whole number (default: 1)'],
     ],
-    options: [WAIT_FOR],
+    options: [COUNTER_TTL, WAIT_FOR],
     details: `Prints the sum as this peer then knows it. Increments that are made at several peers at the same
 time all count.`,
-    examples: ['config1 incr page --bucket visits', 'config1 incr page 10 --bucket visits'],
+    examples: [
+      'config1 incr page --bucket visits',
+      'config1 incr page 10 --bucket visits',
+      'config1 incr requests:ada --ttl 1m --bucket visits',
+    ],
   },
   run: (context) => count('incr', context),
 };

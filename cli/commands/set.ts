@@ -30,6 +30,7 @@ export const command: CommandModule = {
       ['--file <file>', 'read the value from a file; what is no UTF-8 text is kept as bytes'],
       ['--bytes', 'keep the bytes of the file or of stdin as they are, whatever they look like'],
       TTL,
+      ['--tags <tags>', 'tags by which the value can be invalidated, separated by commas'],
       WAIT_FOR,
       IF_DOT,
       ['--if-absent', 'only if there is no value'],
@@ -60,7 +61,9 @@ same rule, without its last line break and without a UTF-8 byte order mark; --by
     const { limits } = await session.target();
     checkKey(key, limits);
     encodeRaw(value, limits);
+    const tags = textOption(context, 'tags')?.split(',');
     const terms = {
+      ...(tags && { tags }),
       ...contextOption(context),
       ...conditionOption(context),
       ...ttlOption(context),

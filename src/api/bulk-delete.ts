@@ -62,13 +62,17 @@ function parseInvalidateFilter(options: Given<Invalid> & BulkDeleteOptions): Inv
 /**
  * Validates the options of `invalidate` and runs it.
  *
+ * @param caller the name of the client's token
  * @returns the number of matching values at this peer
  */
 export function runInvalidate(
   service: PeerService,
   bucket: string,
   options: Given<Invalid> & BulkDeleteOptions,
+  caller?: string,
 ): Promise<number> {
   const filter = parseInvalidateFilter(options);
-  return options.dryRun === true ? service.countMatches(bucket, filter) : service.invalidate(bucket, filter);
+  return options.dryRun === true
+    ? service.countMatches(bucket, filter)
+    : service.invalidate(bucket, filter, caller);
 }

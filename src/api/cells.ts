@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import type { Cell } from '../data/cell.js';
 import type { Entry } from '../data/entry.js';
-import { type Clock, endOf, shownIn } from '../data/mortal.js';
+import { type Clock, endOf, findLastExpiry, shownIn } from '../data/mortal.js';
 import { counterValue, totalOf } from '../data/policies/counter.js';
 import type { PolicyName } from '../data/policy.js';
 import { FrameEntry } from '../wire/frame/frame.js';
@@ -23,7 +23,7 @@ export function visibleOf(policy: PolicyName, cell: Cell, now: Clock): Visible |
   const entry = shown.at(-1);
   if (!entry) return undefined;
   if (policy === 'counter')
-    return { value: String(counterValue(cell)), entry, siblings: 1, endsAt: Infinity };
+    return { value: String(counterValue(shown)), entry, siblings: 1, endsAt: findLastExpiry(shown) };
   return { value: entry.value as string, entry, siblings: shown.length, endsAt: endOf(entry) };
 }
 

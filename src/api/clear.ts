@@ -29,7 +29,13 @@ export async function clearRange(
   let after = range.after;
   do {
     const rest = after === undefined ? range : { ...range, after };
-    const page = await service.scan(bucket, { ...rest, limit: KEYS_A_COMMIT, keysOnly: true });
+    // Expired values are deleted too, without being counted: that frees their memory.
+    const page = await service.scan(bucket, {
+      ...rest,
+      limit: KEYS_A_COMMIT,
+      keysOnly: true,
+      withExpired: !dryRun,
+    });
     const ops = page.rows.map(({ key }) => ({ key, value: null }));
     if (dryRun) count += ops.length;
     // An empty write waits for the disk too: the keys may be absent because of deletes that are not flushed.

@@ -1,10 +1,11 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { withoutShadowed } from '../data/amendment.js';
 import { Heap } from '../data/base/heap.js';
 import type { BucketName, OriginId } from '../data/base/ids.js';
 import { copyOf } from '../data/base/bytes.js';
 import type { Cell } from '../data/cell.js';
 import { isRecordKey } from '../data/idempotency.js';
-import { type Clock, endOf } from '../data/mortal.js';
+import { type Clock, findLastExpiry, hasValue } from '../data/mortal.js';
 import type { PolicyName } from '../data/policy.js';
 import type { Bucket } from '../replica/bucket.js';
 import type { View } from '../replica/view.js';
@@ -25,7 +26,11 @@ interface End {
   readonly at: number;
 }
 
-export const canExpire = (policy: PolicyName): boolean => policy === 'lww' || policy === 'leader';
+export const canExpire = (policy: PolicyName): boolean =>
+  policy === 'lww' || policy === 'leader' || policy === 'counter';
+
+/** Returns when a key disappears, in milliseconds since 1970: 0 if it has no value, infinite if it is permanent. */
+const findKeyExpiry = (cell: Cell): number => findLastExpiry(withoutShadowed(cell).filter(hasValue));
 
 /** Of those that end at once, what was written together is told together: it lies together in the log. */
 interface Due extends End {
@@ -61,8 +66,7 @@ export class Expiries {
 
   /** What stands under a key now. */
   note(bucket: BucketName, key: string, cell: Cell): void {
-    const entry = cell.at(-1);
-    const at = entry ? endOf(entry) : Infinity;
+    const at = findKeyExpiry(cell);
     if (at < Infinity && at > this.#now()) this.#add({ bucket, key: copyOf(key), at });
     else this.#ends.get(bucket)?.delete(key);
   }
@@ -116,8 +120,8 @@ export class Expiries {
     let left = AT_ONCE;
     for (const entry of view.tombstones(bucket, origin, from, Number.MAX_SAFE_INTEGER)) {
       if (left-- === 0) return entry.seq;
-      if (policy.isReserved?.(entry.key) === true || isRecordKey(entry.key)) continue;
-      const at = endOf(entry);
+      if (!hasValue(entry) || policy.isReserved?.(entry.key) === true || isRecordKey(entry.key)) continue;
+      const at = findKeyExpiry(view.get(bucket, entry.key));
       if (this.#ends.get(bucket)?.get(entry.key) === at) continue;
       if (at < Infinity && at > this.#now()) this.#add({ bucket, key: copyOf(entry.key), at });
     }

@@ -1,10 +1,11 @@
+import { withoutShadowed } from '../data/amendment.js';
 import { RumeurError } from '../data/base/errors.js';
 import type { BucketName, OriginId } from '../data/base/ids.js';
 import { TableRegistry } from '../data/base/table-registry.js';
 import { isLive } from '../data/cell.js';
 import type { MembersOp } from '../data/deed.js';
 import { toRecordId } from '../data/idempotency.js';
-import { counterValue } from '../data/policies/counter.js';
+import type { IncrementOp } from '../data/op.js';
 import { memberKey, PRESENT } from '../data/policies/set.js';
 import type { PolicyName } from '../data/policy.js';
 import type { Config } from '../peer/config/config.js';
@@ -24,7 +25,7 @@ import { feed } from './feed/feed.js';
 import { type Present, Reading } from './feed/reading.js';
 import { History } from './history.js';
 import { LevelBook } from './level-book.js';
-import type { SafetyOptions } from './peer-types.js';
+import type { IncrementOptions } from './peer-types.js';
 import type { Reader } from './reader.js';
 import { namesOf, resultsOf } from './rows.js';
 import type {
@@ -238,12 +239,21 @@ export class LocalData {
     }
   }
 
-  async increment(name: string, key: string, by: number, safety?: SafetyOptions): Promise<Counted> {
+  async increment(name: string, key: string, by: number, options?: IncrementOptions): Promise<Counted> {
     const bucket = this.bucketWith('counter', name, 'or set a value that is a number');
-    const ops = withOnce([{ key, increment: by }], safety?.once);
+    const ops = withOnce([this.buildIncrement(key, by, options)], options?.once);
     const [result] = await this.levels.write(() => this.loop.write(bucket.name, ops));
-    if (!result?.entry) throw new RumeurError('INTERNAL', 'an increment without a result');
-    return { value: result.sum ?? counterValue(result.cell), ...namesOf(result.entry) };
+    if (!result?.entry || result.sum === undefined)
+      throw new RumeurError('INTERNAL', 'an increment without a result');
+    return { value: result.sum, ...namesOf(result.entry) };
+  }
+
+  protected buildIncrement(
+    key: string,
+    increment: number,
+    { ttlMs }: IncrementOptions = {},
+  ): IncrementOp & WriteOp {
+    return ttlMs === undefined ? { key, increment } : { key, increment, ttlMs, endsAt: this.now() + ttlMs };
   }
 
   addMembers(name: string, key: string, members: readonly string[], once?: string): Promise<number> {
@@ -330,7 +340,7 @@ export class LocalData {
   /** A value has ended by itself. The entry is not asked when: it would unpack the ends of its whole frame. */
   #ended(bucket: BucketName, key: string, expiresAt: number): void {
     const { handle, view } = this.lives.life;
-    const entry = handle.over ? undefined : view.get(bucket, key).at(-1);
+    const entry = handle.over ? undefined : withoutShadowed(view.get(bucket, key)).at(-1);
     if (entry && !isLive(entry))
       this.#watchers.tellRow(bucket, { bucket, key, value: null, expiresAt, ...namesOf(entry) });
   }

@@ -1,6 +1,8 @@
 import { RumeurError } from '../data/base/errors.js';
 import { isId, type PeerId } from '../data/base/ids.js';
 import { isSamePlace, parsePeerUrl } from '../data/base/url.js';
+import { isLive } from '../data/cell.js';
+import { hasValue } from '../data/mortal.js';
 import type { VersionVector } from '../data/version-vector.js';
 import type { Config } from '../peer/config/config.js';
 import type { Place } from '../peer/place.js';
@@ -20,7 +22,6 @@ import type { Confirmation, QuorumTarget } from './quorum.js';
 import { collectDots } from './quorum-dots.js';
 import { Readiness } from './readiness.js';
 import type { Held, PeerInfo, PeerService, Status, SyncCheck } from './service.js';
-import { countMatches } from './count-matches.js';
 import type { Invalid } from './pattern.js';
 import { Snapshots } from './snapshot/snapshots.js';
 import { Invalidations } from './tags/invalidations.js';
@@ -59,6 +60,7 @@ export class LocalService extends LedData implements PeerService {
   });
   readonly #invalidations = new Invalidations({
     now: () => this.now(),
+    tables: this.tables,
     view: () => this.surface.reader.whole(),
     handled: () => this.loop.handled(),
     scan: (bucket, range) => this.scan(bucket, range),
@@ -174,10 +176,11 @@ export class LocalService extends LedData implements PeerService {
     return this.#snapshots.take(new Map(all.map(({ name, refusal }) => [name, refusal])));
   }
 
-  invalidate(name: string, invalid: Invalid): Promise<number> {
+  invalidate(name: string, invalid: Invalid, caller = ''): Promise<number> {
     const { name: bucket } = this.bucketWith('lww', name, 'or delete by clear');
     const led = this.ledBuckets.get(name);
-    const act = (): Promise<number> => this.#invalidations.invalidate(bucket, invalid, !led);
+    const act = (): Promise<number> =>
+      this.#invalidations.invalidate({ bucket, invalid, caller, hasLeader: led !== undefined });
     if (led) return this.freshen(name).then(() => led.whenReady(act));
     // Values may be absent because of deletes that are not flushed. An empty write waits for them.
     return act().then((count) => this.loop.write(bucket, []).then(() => count));
@@ -186,11 +189,12 @@ export class LocalService extends LedData implements PeerService {
   async countMatches(name: string, filter: Invalid): Promise<number> {
     const { name: bucket } = this.bucketWith('lww', name, 'or delete by clear');
     if (this.ledBuckets.has(name)) await this.freshen(name);
-    return countMatches(this, () => this.surface.reader.whole(), bucket, filter);
+    return this.#invalidations.count(bucket, filter);
   }
 
   override changed(change: Change, at: number): void {
     if (change.bucket === TRUST_BUCKET) return;
+    if (isGarbageCollection(change)) return this.#invalidations.changed(change);
     // What a repair takes out is an old write.
     const hasTravelled = change.from !== undefined && change.from.how !== 'repair';
     this.#recorder.changed(hasTravelled ? this.levels.arrived(change.entry.stamp, at) : undefined);
@@ -335,3 +339,7 @@ export class LocalService extends LedData implements PeerService {
 
 const itself = (urlOrId: string): RumeurError =>
   new RumeurError('ARGUMENT_INVALID', `${quote(urlOrId)} is this peer itself`, { hint: 'name another peer' });
+
+/** Whether the change only removes an expired value. Readers learned of that when it expired. */
+const isGarbageCollection = ({ entry, cell, from }: Change): boolean =>
+  !from && !isLive(entry) && hasValue(entry) && !cell.includes(entry);

@@ -16,6 +16,7 @@ import type {
   PeerChange,
   RangeOptions,
   ReadOptions,
+  IncrementOptions,
   SafetyOptions,
   SiblingValues,
   SpanOptions,
@@ -142,7 +143,7 @@ export class PeerBucket<T = Json, Input = T> {
   }
 
   /** As `Peer.increment`. */
-  async increment(key: string, by?: number, options?: WithoutBucket & SafetyOptions): Promise<Counted> {
+  async increment(key: string, by?: number, options?: WithoutBucket & IncrementOptions): Promise<Counted> {
     return this.#peer.increment(key, by, this.#in(options));
   }
 

@@ -22,6 +22,7 @@ import type {
   AsValue,
   BucketOption,
   Deleted,
+  IncrementOptions,
   FeedItem,
   FeedOptions,
   Json,
@@ -146,10 +147,13 @@ export class PeerData extends PeerReads {
   }
 
   /**
-   * Deletes all values with a tag, a prefix or a pattern (`*` stands for any characters), in a bucket with the policy `lww` or `leader`: those that are here at
-   * once, and those that others wrote before, up to a minute later. Resolves with how many were here. Errors as `delete`
+   * Deletes all values with a tag, a prefix or a pattern (`*` stands for any characters), in a bucket with the policy `lww` or
+   * `leader`. It deletes only the versions that this peer has now, and earlier ones that reach it within a minute. A later or
+   * concurrent set at another peer wins.
    *
    * A missing or empty selector, or the pattern `*`, needs `all: true`. `{ dryRun: true }` only counts.
+   * @returns how many values this peer had
+   * @throws those of `delete`, and `RATE_LIMITED` after too many different invalidations within a minute
    */
   invalidate(which: BucketOption & Invalid & BulkDeleteOptions): Promise<number> {
     return this.#gate.attempt(which, () => {
@@ -158,7 +162,11 @@ export class PeerData extends PeerReads {
     });
   }
 
-  /** Gives a value a new time to live, or without `ttlMs` makes it stay; `found` says whether there was one. Errors as `set`. */
+  /**
+   * Renews the TTL of a value, or without `ttlMs` makes it permanent. `found` says whether there was a value. The renewal
+   * applies only to the version that this peer has: a concurrent set, delete or invalidation at another peer wins.
+   * @throws those of `set`
+   */
   touch(key: string, options: BucketOption & Pick<WriteOptions, 'ttlMs'> = NO_OPTIONS): Promise<Deleted> {
     return this.#gate.attempt(options, async () => {
       checkKey(key);
@@ -201,7 +209,7 @@ export class PeerData extends PeerReads {
    * @param by a whole number, default 1; negative to count down
    * @throws those of `set`, and `VALUE_INVALID` when the sum would not be a safe integer
    */
-  increment(key: string, by = 1, options: BucketOption & SafetyOptions = NO_OPTIONS): Promise<Counted> {
+  increment(key: string, by = 1, options: BucketOption & IncrementOptions = NO_OPTIONS): Promise<Counted> {
     const counted = this.#gate.attempt(options, () => {
       checkKey(key, this.#limits);
       return this.#service.increment(bucketOf(options, COUNT_OPTIONS), key, checkStep(by), options);

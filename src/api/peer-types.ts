@@ -76,6 +76,15 @@ export interface WriteOptions extends BucketOption, SafetyOptions {
   readonly tags?: readonly string[] | undefined;
 }
 
+/** How a counter is incremented. */
+export interface IncrementOptions extends SafetyOptions {
+  /**
+   * The TTL of the counter in milliseconds, if this increment creates it. Later increments do not move the expiry, so the
+   * counter is a fixed window. The first increment after the expiry starts from zero. Default: no expiry.
+   */
+  readonly ttlMs?: number | undefined;
+}
+
 /** How a write is asked for again, and who is to have it. */
 export interface SafetyOptions {
   /**

@@ -4,7 +4,7 @@ import type { RumeurError } from '../data/base/errors.js';
 import { type Cell, keyOf } from '../data/cell.js';
 import type { Entry } from '../data/entry.js';
 import { excludeRecords, toRecordId } from '../data/idempotency.js';
-import { type Clock, endOf, shownIn } from '../data/mortal.js';
+import { type Clock, findLastExpiry, shownIn } from '../data/mortal.js';
 import { contextToText } from '../data/policies/context-text.js';
 import { FIRST_KEY, membersIn } from '../data/policies/leader.js';
 import { buildReadContext } from '../data/policies/read-context.js';
@@ -172,9 +172,10 @@ export class Reader {
   }
 
   /** Values lie on the disk: none is read that is not wanted. */
-  #row(policy: PolicyName, cell: Cell, { keysOnly = false, maxValueBytes }: ScanRange): Row | undefined {
+  #row(policy: PolicyName, cell: Cell, range: ScanRange): Row | undefined {
+    const { keysOnly = false, withExpired = false, maxValueBytes } = range;
     if (keysOnly || maxValueBytes !== undefined) {
-      const named = namedIn(policy, cell, this.#now);
+      const named = namedIn(policy, cell, keysOnly && withExpired ? () => -Infinity : this.#now);
       if (!named || keysOnly) return named && shownRow(keyOf(cell), named);
       const omitted = omittedOf(policy, named.entry, maxValueBytes);
       if (omitted !== undefined) return addTags({ ...shownRow(keyOf(cell), named), omitted }, named.entry);
@@ -200,7 +201,7 @@ function namedIn(policy: PolicyName, cell: Cell, now: Clock): Visible | undefine
   const shown = shownIn(cell, now);
   const entry = shown.at(-1);
   const siblings = policy === 'siblings' ? shown.length : 1;
-  return entry && { value: '', entry, siblings, endsAt: endOf(entry) };
+  return entry && { value: '', entry, siblings, endsAt: findLastExpiry(shown) };
 }
 
 function shownRow(key: string, { value, entry, siblings, endsAt }: Visible): Row {

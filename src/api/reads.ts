@@ -59,6 +59,8 @@ export interface MemberRange {
 export interface ScanRange extends KeyRange {
   /** Leaves values out: those of the rows are empty. */
   readonly keysOnly?: boolean;
+  /** With `keysOnly`: also lists keys whose values have expired and are not garbage-collected yet. */
+  readonly withExpired?: boolean;
   /** Leaves those out whose JSON text is larger. */
   readonly maxValueBytes?: number | undefined;
   /** Only keys under which several values stand. Not for snapshots. */

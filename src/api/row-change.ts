@@ -28,7 +28,8 @@ export function rowChange(
   const { key } = entry;
   if (!key.startsWith(prefix) || (policy === 'leader' && key < FIRST_KEY)) return undefined;
   // Written out: a spread costs more than all the rest.
-  const { dot, stamp } = namesOf(entry);
+  // Under `lww` the write may be shadowed by the first entry of its cell.
+  const { dot, stamp } = namesOf(policy === 'lww' ? (cell[0] ?? entry) : entry);
   const visible = visibleOf(policy, cell, now);
   if (!visible) return { bucket, key, value: null, dot, stamp };
   const { value, siblings, endsAt } = visible;

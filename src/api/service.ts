@@ -10,7 +10,7 @@ import type { BucketComparison, VerifyOptions } from './comparison.js';
 import type { Explanation } from './explanation.js';
 import type { Health } from './health-report.js';
 import type { Led } from './leader/led.js';
-import type { SafetyOptions } from './peer-types.js';
+import type { IncrementOptions, SafetyOptions } from './peer-types.js';
 import type { Confirmation, QuorumTarget } from './quorum.js';
 import type { Invalid } from './pattern.js';
 import type { Held, Reads, Siblings, Soon } from './reads.js';
@@ -240,7 +240,7 @@ export interface DataService extends Reads {
    */
   write(bucket: string, ops: readonly WriteOp[], safety?: SafetyOptions): Promise<WriteResult[]>;
   /** @param by a safe integer, negative to decrement. @throws `VALUE_INVALID` when the sum would not be one */
-  increment(bucket: string, key: string, by: number, safety?: SafetyOptions): Promise<Counted>;
+  increment(bucket: string, key: string, by: number, options?: IncrementOptions): Promise<Counted>;
   /** One commit; resolves with how many of them were no members before. */
   addMembers(bucket: string, key: string, members: readonly string[], once?: string): Promise<number>;
   /** One commit; resolves with how many of them were members. */
@@ -300,9 +300,10 @@ export interface PeerService extends DataService {
   verify(options?: VerifyOptions): Promise<BucketComparison[]>;
   /**
    * Deletes values of a bucket with the policy lww: what is here at once, and what others wrote before when it comes.
-   * @returns how many were here. @throws `ARGUMENT_INVALID` when nothing is named
+   * @param caller the name of the client's token, for its share of the invalidation rules
+   * @returns how many were here. @throws `RATE_LIMITED` when the caller has used up that share
    */
-  invalidate(bucket: string, invalid: Invalid): Promise<number>;
+  invalidate(bucket: string, invalid: Invalid, caller?: string): Promise<number>;
   /** Returns the number of values that `invalidate` would delete at this peer. */
   countMatches(bucket: string, filter: Invalid): Promise<number>;
   /** Everything as it is now, for as long as it is read. */

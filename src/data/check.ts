@@ -32,3 +32,5 @@ export const isCheckOfValue = (check: number): boolean => (check & 1) === 1;
 
 /** Whether the check is that of a value with a TTL, expired or not. */
 export const isCheckOfExpiring = (check: number): boolean => (check & KIND_BITS) === EXPIRING;
+
+export const isCheckOfTombstone = (check: number): boolean => (check & KIND_BITS) === 0;

@@ -1,3 +1,8 @@
+import type { OriginId } from './base/ids.js';
+
+/** Names a set or a delete. The stamp is 16 hex digits. */
+export type VersionRef = readonly [stamp: string, origin: OriginId, seq: number];
+
 /**
  * The metadata of an entry: everything that a write says apart from its key, value and causal context.
  *
@@ -10,6 +15,8 @@ export interface EntryMeta {
   readonly expiresAt?: number;
   /** The tags by which the value can be invalidated. Never empty. */
   readonly tags?: readonly string[];
+  /** The version that this renewal or invalidation applies to. See `amendment.ts`. */
+  readonly amends?: VersionRef;
 }
 
 /** The limit for the metadata of one entry, in UTF-16 code units of its JSON text. */

@@ -1,3 +1,4 @@
+import { withoutShadowed } from './amendment.js';
 import { type Cell, isLive } from './cell.js';
 import { isCheckOfExpiring } from './check.js';
 import type { Entry } from './entry.js';
@@ -20,12 +21,19 @@ export const hasValue = (entry: Entry): boolean => isLive(entry) || isCheckOfExp
 export type Clock = () => number;
 
 /** The values that a cell shows now, ascending. */
-export function shownIn(cell: Cell, now: Clock): Cell {
+export function shownIn(stored: Cell, now: Clock): Cell {
+  const cell = withoutShadowed(stored);
   if (cell.every(isLive)) return cell;
   return cell.filter((entry) => isLive(entry) || isStill(endOf(entry), now));
 }
 
+/** Returns when the last of these values expires, in milliseconds since 1970; infinite if one is permanent. */
+export const findLastExpiry = (values: Cell): number =>
+  values.reduce((latest, value) => Math.max(latest, endOf(value)), 0);
+
 const isStill = (end: number, now: Clock): boolean => end < Infinity && end > now();
 
-/** A value that has ended is kept for so long, milliseconds: a clock that is an hour ahead must not cost anybody a value. */
-export const KEPT_MS = 2 * 3_600_000;
+/** How long an expired value is kept when all visible clocks agree that it has expired, in milliseconds. */
+export const MIN_RETENTION_MS = 60_000;
+/** How long it is kept otherwise: a clock that is an hour ahead must not destroy values. */
+export const MAX_RETENTION_MS = 2 * 3_600_000;

@@ -1,3 +1,4 @@
+import type { Version } from './amendment.js';
 import type { Stamp } from './stamp.js';
 import type { VersionVector } from './version-vector.js';
 
@@ -12,7 +13,7 @@ export interface WriteContext {
 }
 
 /** A local operation, as asked for; the policy of its bucket makes the content of a write of it. */
-export type LocalOp = PutOp | IncrementOp | TouchOp;
+export type LocalOp = PutOp | IncrementOp | TouchOp | InvalidateOp;
 
 export interface PutOp {
   readonly key: string;
@@ -25,6 +26,8 @@ export interface PutOp {
    * checked where the write is made, in the same turn.
    */
   readonly ifDot?: string | null;
+  /** Skips the op, without an error, unless the present value has this tag. Only a leader evaluates it. */
+  readonly ifTag?: string;
   /** When the value ends by itself, milliseconds since 1970. Only the policy `lww` heeds it. */
   readonly endsAt?: number;
   /** By which the value can be invalidated. Only the policy `lww` heeds them. */
@@ -37,16 +40,26 @@ export interface IncrementOp {
   readonly key: string;
   /** A safe integer, negative to decrement. */
   readonly increment: number;
+  /** When the counter expires if this increment creates it, in milliseconds since 1970. */
+  readonly endsAt?: number;
   /** As of a `PutOp`. */
   readonly once?: string;
 }
 
-/** Gives the value that stands a new time to live. It keeps its tags. */
+/** Renews the TTL of the present version, and keeps its tags. It loses against a concurrent set or delete. */
 export interface TouchOp {
   readonly key: string;
   readonly touch: true;
   /** As of a `PutOp`; without it the value stays. */
   readonly endsAt?: number;
+  /** As of a `PutOp`. */
+  readonly once?: string;
+}
+
+/** Deletes one version of a key in an `lww` bucket, with its renewals. Any later version wins against it. */
+export interface InvalidateOp {
+  readonly key: string;
+  readonly invalidates: Version;
   /** As of a `PutOp`. */
   readonly once?: string;
 }

@@ -26,11 +26,15 @@ export interface Policy {
   admit(cell: Cell, next: Entry): Cell | undefined;
   /**
    * The content of the write that `op` makes; `undefined` when there is nothing to write.
+   * @param shown the values of the cell that have not expired; default: the whole cell
    * @throws RumeurError `POLICY`, `EXISTS`, `VALUE_INVALID`
    */
-  prepare(cell: Cell, op: LocalOp, writer: WriterState): Content | undefined;
-  /** The content under which a write of a burnt origin is written again under a new one, its old self taken out. */
-  renew(entry: Entry, writer: WriterState): Content;
+  prepare(cell: Cell, op: LocalOp, writer: WriterState, shown?: Cell): Content | undefined;
+  /**
+   * The content under which a write of a burnt origin is written again under a new one, its old self taken out.
+   * @param cell the cell that held the entry; default: the entry alone
+   */
+  renew(entry: Entry, writer: WriterState, cell?: Cell): Content;
 }
 
 /** Who writes. */

@@ -11,7 +11,7 @@ export const JUMP_MS = 1_000;
  * How far each neighbour's clock is ahead of ours now, milliseconds. What was measured before ours jumped ahead proves nothing: the
  * machine may have slept. One that jumps back was set.
  */
-const clocksOfOthers = (core: Core, { now, wall }: Times): number[] =>
+export const clocksOfOthers = (core: Core, { now, wall }: Times): number[] =>
   activeLinks(core)
     .filter(({ clock }) => wall - now - clock.gap < JUMP_MS)
     .map(({ clock }) => clock.lead + now - wall);

@@ -4,15 +4,17 @@ import type { Entry } from '../data/entry.js';
 import { STAMP_ZERO } from '../data/stamp.js';
 import type { Bucket } from './bucket.js';
 import type { Core } from './core.js';
+import { invalidateIfCollected } from './stale-renewals.js';
 import type { Turn } from './turn.js';
 
 /** Takes another peer's write that is news, within the horizon, into its cell. The caller covers its dot. */
 export function take(core: Core, turn: Turn, bucket: Bucket, op: Entry): void {
   const mayBeLate = bucket.droppedUpTo > STAMP_ZERO && isLive(op) && op.stamp <= bucket.droppedUpTo;
   const isLate = mayBeLate && turn.get(bucket, op.key).length === 0;
-  if (!turn.apply(bucket, op)) core.counters.conflicts++;
   core.clock.observe(op.stamp);
-  if (isLate) reportLate(core, turn, bucket, op);
+  invalidateIfCollected(turn, bucket, op);
+  if (!turn.apply(bucket, op)) core.counters.conflicts++;
+  else if (isLate) reportLate(core, turn, bucket, op);
 }
 
 /**

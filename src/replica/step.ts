@@ -141,7 +141,7 @@ export interface OpResult {
   readonly entry?: Entry;
   /** What stands under the key now. */
   readonly cell: Cell;
-  /** Of a counter whose write was made before and is asked for again: what it came to then. */
+  /** The value of the counter after an increment. */
   readonly sum?: number;
 }
 

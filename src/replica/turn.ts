@@ -1,3 +1,4 @@
+import { withoutShadowed } from '../data/amendment.js';
 import { getOrMake } from '../data/base/get-or-make.js';
 import type { BucketName, LinkId, OriginId, PeerId } from '../data/base/ids.js';
 import { type Cell, hasLive, isLive, standing, without } from '../data/cell.js';
@@ -133,12 +134,14 @@ export class Turn {
     this.#put(bucket, entry.key, before, after);
     if (isRecordKey(entry.key)) return this.tell({ kind: 'recorded', bucket, key: entry.key, cell: after });
     if (bucket.policy.isReserved?.(entry.key) === true) return;
-    bucket.keys += Number(hasLive(after)) - Number(hasLive(before));
+    const [was, is] = [withoutShadowed(before), withoutShadowed(after)];
+    bucket.keys += Number(hasLive(is)) - Number(hasLive(was));
     bucket.conflicts?.changed(before, after);
-    // A value that has ended is no news when it is dropped.
-    if (hasLive(gone) || (come.length > 0 && (gone.some(hasValue) || come.some(hasValue)))) {
-      this.#noteChange({ bucket: bucket.name, entry, before, cell: after, from: this.source });
-    }
+    // Readers do not see shadowed entries come and go.
+    const isUnshadowed = was === before && is === after;
+    const [lost, gained] = isUnshadowed ? [gone, come] : [without(was, is), without(is, was)];
+    if (lost.some(hasValue) || gained.some(hasValue))
+      this.#noteChange({ bucket: bucket.name, entry, before: was, cell: is, from: this.source });
   }
 
   #put(bucket: Bucket, key: string, before: Cell, after: Cell): void {

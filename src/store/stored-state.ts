@@ -1,3 +1,4 @@
+import { withoutShadowed } from '../data/amendment.js';
 import type { BucketName, OriginId, PeerId } from '../data/base/ids.js';
 import { hasLive, isLive, keyOf } from '../data/cell.js';
 import { isRecordKey } from '../data/idempotency.js';
@@ -47,7 +48,7 @@ function* countsOf(
   const sums = new Sums();
   let [cells, keys, tombstones] = [0, 0, 0];
   for (const cell of index.all(name)) {
-    if (hasLive(cell) && keyOf(cell) >= firstKey && !isRecordKey(keyOf(cell))) keys++;
+    if (hasLive(withoutShadowed(cell)) && keyOf(cell) >= firstKey && !isRecordKey(keyOf(cell))) keys++;
     for (const entry of cell)
       if (isLive(entry)) sums.add(entry);
       else if (!isRecordKey(entry.key)) tombstones++;

@@ -53,10 +53,11 @@ function deedSchema(): z.ZodType<Deed> {
         .refine((text) => text.isWellFormed() && isJson(text))
         .nullable(),
       ifDot: word.nullable().exactOptional(),
+      ifTag: word.exactOptional(),
       tags: boundedList(word, 16).exactOptional(),
       endsAt,
     }),
-    z.object({ ...about, increment: z.int() }),
+    z.object({ ...about, increment: z.int(), endsAt }),
     z.object({ ...about, touch: z.literal(true), endsAt }),
     z.object({ ...about, members: boundedList(word, MOST_LISTED), areIn: z.boolean() }),
   ]);

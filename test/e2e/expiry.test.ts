@@ -66,8 +66,8 @@ describe('a value with a time to live', () => {
     expect(keys).toEqual(['stays']);
     const [a, b] = [one, two].map((peer) => peer.status().buckets['default']);
     expect([a?.hash, a?.keys]).toEqual([b?.hash, 1]);
-    expect(await one.delete('session')).toEqual({ found: false });
     expect((await one.verify()).map(({ result }) => result)).toEqual(['equal']);
+    expect(await one.delete('session')).toMatchObject({ found: false });
   });
 
   test('counts as a key at the very first look', async () => {

@@ -67,6 +67,8 @@ test('what was written before and comes late goes too', async () => {
   const [one, two] = peers;
   // It is written there, and mostly not here yet.
   await two.set('late', 'x', { tags: ['late'] });
+  // A write in the same millisecond as the invalidation counts as concurrent, and wins.
+  for (const writtenAt = Date.now(); Date.now() === writtenAt;);
   const count = await one.invalidate({ tag: 'late' });
   await eventually('it has come and gone', async () => {
     const { writes } = await one.explain('late');

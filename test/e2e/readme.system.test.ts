@@ -205,3 +205,10 @@ describe('the tour, line by line', () => {
 
   test('Ctrl-C ends what it has started', interruptAll);
 });
+
+describe('the caching guide, line by line', () => {
+  for (const step of stepsOf(readPage('docs/CACHING.md').text))
+    test(`line ${step.line}: ${step.text}`, () => perform(step), 90_000);
+
+  test('Ctrl-C ends what it has started', interruptAll);
+});

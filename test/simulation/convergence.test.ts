@@ -38,7 +38,18 @@ describe('simulated peers', () => {
       expect(tally.get('cells')).toBeGreaterThan(SEEDS * 100);
       if (SEEDS < 400) return;
       const faults = FAULT_NAMES.filter((name) => !TRAITS.has(name)).map((name) => ACTIONS[name] ?? name);
-      const writes = ['set', 'delete', 'incr', 'sadd', 'srem', 'read', 'resolve', 'batch'];
+      const writes = [
+        'set',
+        'delete',
+        'touch',
+        'invalidate',
+        'incr',
+        'sadd',
+        'srem',
+        'read',
+        'resolve',
+        'batch',
+      ];
       const checks = ['sheds', 'drops', 'promises', 'replays', 'remoteReplays', 'refusedKeys'];
       const missing = [...faults, ...writes, ...KINDS, ...checks].filter((what) => !tally.get(what));
       expect(missing).toEqual([]);

@@ -1,4 +1,5 @@
 import { BATCH_MUTANTS } from './mutants/batches.js';
+import { AMENDMENT_MUTANTS } from './mutants/amendments.js';
 import { CAUSAL_MUTANTS } from './mutants/causal.js';
 import { DAMAGE_MUTANTS } from './mutants/damage.js';
 import { DELTA_MUTANTS } from './mutants/deltas.js';
@@ -20,4 +21,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...IDEMPOTENCY_MUTANTS,
   ...STORE_MUTANTS,
   ...BATCH_MUTANTS,
+  ...AMENDMENT_MUTANTS,
 ];

@@ -1,4 +1,5 @@
 import { withOnce } from '../../src/api/arguments.js';
+import { versionOf } from '../../src/data/amendment.js';
 import type { BucketName } from '../../src/data/base/ids.js';
 import type { LocalOp, WriteContext } from '../../src/data/op.js';
 import { buildReadContext } from '../../src/data/policies/read-context.js';
@@ -15,6 +16,7 @@ import type {
   PeerFault,
   PlannedPeer,
   Setup,
+  Ttl,
   Write,
 } from './plan/plan.js';
 
@@ -56,20 +58,20 @@ export class Performer {
     if (action.do === 'batch') {
       const { isAwake } = peer;
       const ops = action.writes.flatMap((write) => {
-        const op = this.#opOf(write, name);
+        const op = this.#opOf(write, name, peer);
         return op ? pad(op, write, action.padding) : [];
       });
       peer.take({ kind: 'writes', writes: [{ bucket: name, ops: withOnce(ops, action.once) }] });
       return isAwake;
     }
-    const op = this.#opOf(action, name);
+    const op = this.#opOf(action, name, peer);
     // What waits for a process that is stopped may never be taken.
     const { isAwake } = peer;
     if (op) peer.write(name, { ...op, ...toIdempotentTerms(action) });
     return op !== undefined && isAwake;
   }
 
-  #opOf(action: Exclude<Write, { do: 'read' }>, name: BucketName): LocalOp | undefined {
+  #opOf(action: Exclude<Write, { do: 'read' }>, name: BucketName, peer: SimPeer): LocalOp | undefined {
     const { key } = action;
     switch (action.do) {
       case 'set':
@@ -77,7 +79,19 @@ export class Performer {
       case 'delete':
         return { key, value: null };
       case 'incr':
-        return { key, increment: action.by };
+        return { key, increment: action.by, ...this.#expiryOf(action.ttl) };
+      case 'touch':
+        return { key, touch: true, ...this.#expiryOf(action.ttl) };
+      case 'invalidate': {
+        let op: LocalOp | undefined;
+        peer.inspect(() => {
+          const [current] = peer.view.get(name, key);
+          if (!current?.value || peer.bucketNamed(name).policy.name !== 'lww') return;
+          const { origin, seq, stamp } = versionOf(current);
+          op = { key, invalidates: { origin, seq, stamp } };
+        });
+        return op;
+      }
       case 'sadd':
         return { key: memberKey(key, action.member), value: 'true' };
       case 'srem':
@@ -87,6 +101,13 @@ export class Performer {
         return context && { key, value: action.n === null ? null : valueOf(action.n), context };
       }
     }
+  }
+
+  #expiryOf(ttl: Ttl | undefined): { endsAt?: number; ttlMs?: number } {
+    const now = Math.ceil(this.#world.time);
+    const ends = { expired: PAST, short: now + SHORT_TTL_MS, hour: now + 3_600_000, long: FUTURE };
+    // As in the product, the fingerprint of a retry covers `ttlMs` instead of the expiry.
+    return ttl ? { endsAt: ends[ttl], ttlMs: Object.keys(ends).indexOf(ttl) } : {};
   }
 
   #break(action: ({ peer: number } & PeerFault) | NetworkFault): boolean {
@@ -189,6 +210,8 @@ const slotOf = (name: BucketName, { slot, key }: { slot: number; key: string }):
 
 /** Long ago, and when nobody will be there any more, milliseconds since 1970. */
 const [PAST, FUTURE] = [1, 3e15];
+
+const SHORT_TTL_MS = 3000;
 
 /** Some of the values end by themselves, a part of them at once. */
 const endOf = (n: number): { endsAt?: number } =>

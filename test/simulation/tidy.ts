@@ -1,7 +1,9 @@
+import { findShadowed, isRenewal } from '../../src/data/amendment.js';
 import { isRecordKey } from '../../src/data/idempotency.js';
-import { endOf } from '../../src/data/mortal.js';
+import { endOf, MIN_RETENTION_MS } from '../../src/data/mortal.js';
 import type { PeerId } from '../../src/data/base/ids.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
+import { YEAR_2100 } from '../../simulator/state-text.js';
 import type { World } from '../../simulator/world.js';
 import { isFullMesh } from './mesh.js';
 import type { Setup } from './plan/plan.js';
@@ -45,9 +47,6 @@ export const tombstonesIn = (world: World): number =>
     0,
   );
 
-/** What ends later does not end here. */
-const YEAR_2100 = 4.1e12;
-
 /** When the values with an end do so that stand anywhere. They count as tombstones from the beginning. */
 const endsIn = (world: World): number[] =>
   world.peers
@@ -55,6 +54,13 @@ const endsIn = (world: World): number[] =>
     .filter(({ key }) => !isRecordKey(key))
     .map(endOf)
     .filter((end) => end < Infinity);
+
+const hasShadowedRenewals = (world: World): boolean =>
+  world.peers.some(({ view }) =>
+    world.buckets.some((name) =>
+      [...view.cells(name, {})].some((cell) => findShadowed(cell).some(isRenewal)),
+    ),
+  );
 
 /** Why they stand, for people. */
 function reasons(world: World): string {
@@ -85,11 +91,17 @@ const LOOK_AGAIN_MS = 60_000;
 export function dropAll(world: World, { announceMs }: Setup): number {
   const from = world.now;
   const ends = endsIn(world);
-  const lasting = ends.filter((end) => end > YEAR_2100).length;
+  const countLasting = (): number => endsIn(world).filter((end) => end > YEAR_2100).length;
+  const lasting = countLasting();
+  const lastEnd = ends.reduce((last, end) => (end < YEAR_2100 ? Math.max(last, end) : last), 0);
+  const retainedMs = Math.max(0, lastEnd + MIN_RETENTION_MS - world.time);
   const usualMs = isFullMesh(world) ? ANNOUNCEMENTS * announceMs + SLACK_MS : BY_HEARSAY_MS;
-  const withinMs = usualMs + (ends.length > lasting ? LOOK_AGAIN_MS : 0);
-  if (world.run(from + withinMs, () => tombstonesIn(world) === lasting)) return world.now - from;
-  const left = tombstonesIn(world) - lasting;
+  // Collecting an expired value may invalidate a renewal that it shadowed, and that tombstone needs a round of its own.
+  const rounds = hasShadowedRenewals(world) ? 2 : 1;
+  const withinMs = rounds * usualMs + (ends.length > lasting ? retainedMs + LOOK_AGAIN_MS : 0);
+  const isDone = (): boolean => tombstonesIn(world) <= lasting && tombstonesIn(world) === countLasting();
+  if (world.run(from + withinMs, isDone)) return world.now - from;
+  const left = tombstonesIn(world) - countLasting();
   throw new Violation(
     'tombstones',
     `${left} stand ${withinMs} ms after everything is well: ${reasons(world)}`,

@@ -1,3 +1,4 @@
+import { withoutShadowed } from '../../data/amendment.js';
 import { RumeurError } from '../../data/base/errors.js';
 import type { OriginId } from '../../data/base/ids.js';
 import type { Cell } from '../../data/cell.js';
@@ -115,9 +116,8 @@ export class Reading {
   /** Of a value that it has not been told, or that is replaced, it hears as of any write. */
   #isNews({ view, bucket }: Present, ended: RowChange): boolean {
     const dot = dotFromText(ended.dot);
-    return (
-      this.#at.covered.covers(dot) && view.get(bucket.name, ended.key).every((entry) => isSame(entry, dot))
-    );
+    const latest = withoutShadowed(view.get(bucket.name, ended.key)).at(-1);
+    return this.#at.covered.covers(dot) && (!latest || isSame(latest, dot));
   }
 
   /** Whether every delete that it may have missed can still be told. */

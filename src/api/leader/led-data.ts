@@ -5,7 +5,7 @@ import type { Bucket } from '../../replica/bucket.js';
 import type { Assembly } from '../../replica/leader/assembly.js';
 import { withOnce } from '../arguments.js';
 import { LocalData } from '../local-data.js';
-import type { SafetyOptions } from '../peer-types.js';
+import type { IncrementOptions, SafetyOptions } from '../peer-types.js';
 import { QUORUM_WITHIN_MS } from '../quorum.js';
 import type { Counted, DataService, Soon, WriteOp, WriteResult } from '../service.js';
 import { type Host, LedBucket } from './led-bucket.js';
@@ -85,13 +85,16 @@ export class LedData extends LocalData implements DataService {
     if (!led) return super.write(name, ops);
     if (ops.some((op) => 'context' in op))
       this.bucketWith('siblings', name, 'or write with ifDot instead of a context');
-    return ops.length === 0 ? Promise.resolve([]) : this.#transact(led, this.timed(name, ops), safety);
+    // The leader orders invalidations like any delete, so they reach it as deletes.
+    const timed = this.timed(name, ops) as readonly LeaderOp[];
+    return ops.length === 0 ? Promise.resolve([]) : this.#transact(led, timed, safety);
   }
 
-  override increment(name: string, key: string, by: number, safety?: SafetyOptions): Promise<Counted> {
+  override increment(name: string, key: string, by: number, options?: IncrementOptions): Promise<Counted> {
     const led = this.ledBuckets.get(name);
-    if (!led) return super.increment(name, key, by, safety);
-    return this.#transact(led, withOnce([{ key, increment: by }], safety?.once), safety).then(([row]) => {
+    if (!led) return super.increment(name, key, by, options);
+    const ops = withOnce([this.buildIncrement(key, by, options)], options?.once);
+    return this.#transact(led, ops, options).then(([row]) => {
       const { sum, dot, stamp } = row as Required<AnswerRow>;
       return { value: sum, dot, stamp };
     });

@@ -12,6 +12,6 @@ export const publish: Handler = ({ service, limits }, [topic, message], { raw = 
   return { value: null };
 };
 
-export const invalidate: Handler = async ({ service }, _args, options) => ({
-  value: { count: await runInvalidate(service, bucketOf(options), options) },
+export const invalidate: Handler = async ({ service, pass }, _args, options) => ({
+  value: { count: await runInvalidate(service, bucketOf(options), options, pass.identity.name ?? '') },
 });

@@ -118,7 +118,7 @@ export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
     minimum: 1,
     maximum: LONGEST_TTL_MS,
     description:
-      'how long the value is there, milliseconds; without it, until it is replaced. Of a lock, an invitation or a token, how long it holds',
+      'how long the value is there, milliseconds; without it, until it is replaced. Of a counter, the window that its first increment starts. Of a lock, an invitation or a token, how long it holds',
   },
   expiresAt: {
     type: 'integer',

@@ -1,37 +1,26 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { RumeurError } from '../../data/base/errors.js';
-import { getOrMake } from '../../data/base/get-or-make.js';
+import { versionOf } from '../../data/amendment.js';
 import type { BucketName } from '../../data/base/ids.js';
-import type { Cell } from '../../data/cell.js';
-import { dotToText } from '../../data/dot.js';
-import { type Clock, hasValue, shownIn } from '../../data/mortal.js';
-import { type Stamp, stampAt } from '../../data/stamp.js';
+import { findLargest, type TableRegistry } from '../../data/base/table-registry.js';
+import type { Entry } from '../../data/entry.js';
+import { type Clock, endOf, hasValue } from '../../data/mortal.js';
+import { stampAt } from '../../data/stamp.js';
 import type { Change } from '../../replica/step.js';
 import type { View } from '../../replica/view.js';
-import { ByPrefix } from '../by-prefix.js';
-import { type Invalid, matcherOf, prefixIn } from '../pattern.js';
+import { type Invalid, prefixIn } from '../pattern.js';
 import type { DataService, WriteOp, WriteResult } from '../service.js';
-import { TagIndex } from './tag-index.js';
+import { buildSelector, InvalidationRules, MAX_RULE_BYTES } from './invalidation-rules.js';
+import { MAX_TAG_INDEX_BYTES, TagIndex, tagsOf } from './tag-index.js';
 
-/** Keys that are deleted in one commit. */
-const KEYS_A_COMMIT = 1_000;
-/** So long after an invalidation what others wrote before it may still come, milliseconds. */
-const LATE_MS = 60_000;
-
-interface Rule {
-  readonly bucket: BucketName;
-  /** The mark of the tag that is meant, else what the keys begin with. */
-  readonly prefix: string;
-  readonly isMeant: (cell: Cell) => boolean;
-  /** Writes up to this are meant. */
-  readonly upTo: Stamp;
-  /** By the monotonic clock. */
-  readonly until: number;
-}
+/** Keys that are invalidated in one commit. */
+const KEYS_PER_COMMIT = 1_000;
+/** How long a bucket whose tag index has overflowed is scanned before the index is tried again, in milliseconds. */
+const REINDEX_AFTER_MS = 600_000;
 
 /** Where values are looked up, and deleted. */
 export interface Place {
   readonly now: Clock;
+  readonly tables: TableRegistry;
   view(): View;
   /** Resolves when the writes so far can be read; `undefined` where none is on its way. */
   handled(): Promise<void> | undefined;
@@ -39,76 +28,79 @@ export interface Place {
   write(bucket: string, ops: readonly WriteOp[]): Promise<WriteResult[]>;
 }
 
+export interface InvalidationRequest {
+  readonly bucket: BucketName;
+  readonly invalid: Invalid;
+  /** Identifies the token of the caller, for its share of the rules. */
+  readonly caller: string;
+  /** A leader orders all writes, so no earlier write can arrive later. */
+  readonly hasLeader: boolean;
+}
+
+interface IndexSlot {
+  readonly index: TagIndex;
+  readonly loaded: Promise<void>;
+  /** The store that was indexed. A reopened store needs a new index. */
+  readonly view: View;
+  /** By the monotonic clock. */
+  readonly createdAt: number;
+}
+
 /**
- * Deletes what is invalid: what this peer has at once, and what others wrote before and is still on its way here when it comes.
+ * Invalidates values by tag, prefix or pattern: those that this peer has, and for a minute those that other peers
+ * wrote earlier and that arrive later. Each tombstone names the version that it invalidates, so it never deletes a
+ * concurrent or later write. The owner calls `changed` after every commit.
  */
 export class Invalidations {
   readonly #place: Place;
-  readonly #indexes = new Map<BucketName, { readonly index: TagIndex; readonly loaded: Promise<void> }>();
-  readonly #rules = new Map<BucketName, ByPrefix<Rule>>();
-  /** The same, the oldest first. */
-  readonly #inTurn = new Set<Rule>();
+  readonly #indexes = new Map<BucketName, IndexSlot>();
+  readonly #rules = new InvalidationRules();
 
   constructor(place: Place) {
     this.#place = place;
+    place.tables.register('invalidation_rules_bytes', MAX_RULE_BYTES, () => this.#rules.bytes);
+    place.tables.register('tag_index_bytes', MAX_TAG_INDEX_BYTES, () =>
+      findLargest(this.#indexes.values(), ({ index }) => index.bytes),
+    );
   }
 
   /**
-   * @param mayComeLate whether earlier writes may be on their way; of a leader none is, and its stamps are no times
-   * @returns how many values. @throws `ARGUMENT_INVALID` when nothing is named, as a variable may be empty
+   * @returns how many unexpired values were invalidated at this peer
+   * @throws RumeurError `RATE_LIMITED` after too many invalidations
    */
-  async invalidate(bucket: BucketName, invalid: Invalid, mayComeLate: boolean): Promise<number> {
-    const { tag, prefix, pattern } = invalid;
-    if ((tag ?? prefix ?? pattern) === undefined)
-      throw new RumeurError('ARGUMENT_INVALID', 'invalidate needs a tag, a prefix or a pattern', {
-        hint: 'the pattern * is all keys of the bucket',
-      });
-    const isMeant = meaningOf(invalid);
-    const mark = tag;
-    if (mayComeLate)
-      this.#add({
-        bucket,
-        prefix: mark ?? prefixIn(invalid),
-        isMeant,
-        upTo: stampAt(this.#place.now(), 0xffff),
-        until: performance.now() + LATE_MS,
-      });
+  async invalidate({ bucket, invalid, caller, hasLeader }: InvalidationRequest): Promise<number> {
+    if (!hasLeader) this.#rules.add(caller, bucket, invalid, stampAt(this.#place.now()));
+    const { tag } = invalid;
+    // A leader checks the tag again, because another write may reach it first.
+    const toOp = (entry: Entry): WriteOp =>
+      hasLeader
+        ? { key: entry.key, value: null, ...(tag !== undefined && { ifTag: tag }) }
+        : { key: entry.key, invalidates: versionOf(entry) };
     let count = 0;
-    for await (const keys of mark === undefined
-      ? this.#keysIn(bucket, invalid)
-      : this.#keysWith(bucket, mark))
-      count += await this.#delete(bucket, keys, isMeant);
+    for await (const keys of this.#findCandidates(bucket, invalid)) {
+      await this.#caughtUp();
+      const ops = this.#select(bucket, keys, invalid).map(toOp);
+      const results = ops.length === 0 ? [] : await this.#place.write(bucket, ops);
+      count += results.filter(({ found, dot }) => found && dot !== undefined).length;
+    }
     return count;
   }
 
-  #add(rule: Rule): void {
-    getOrMake(this.#rules, rule.bucket, () => new ByPrefix<Rule>()).add(rule);
-    this.#inTurn.add(rule);
-    this.#dropOld();
+  /** Returns how many unexpired values `invalidate` would delete at this peer. */
+  async count(bucket: BucketName, invalid: Invalid): Promise<number> {
+    let count = 0;
+    for await (const keys of this.#findCandidates(bucket, invalid))
+      count += this.#select(bucket, keys, invalid).filter((entry) => endOf(entry) > this.#place.now()).length;
+    return count;
   }
 
-  #dropOld(): void {
-    const now = performance.now();
-    for (const rule of this.#inTurn) {
-      if (rule.until > now) return;
-      this.#inTurn.delete(rule);
-      this.#rules.get(rule.bucket)?.delete(rule);
-    }
-  }
-
-  async #delete(bucket: BucketName, keys: readonly string[], isMeant: Rule['isMeant']): Promise<number> {
-    await this.#caughtUp();
-    const [view, { now }] = [this.#place.view(), this.#place];
-    const there = keys.filter((key) => {
-      const shown = shownIn(view.get(bucket, key), now);
-      return shown.length > 0 && isMeant(shown);
+  /** Returns the matching values. Expired ones are included, because another peer may have renewed them. */
+  #select(bucket: BucketName, keys: readonly string[], invalid: Invalid): Entry[] {
+    const [view, selects] = [this.#place.view(), buildSelector(invalid)];
+    return keys.flatMap((key) => {
+      const cell = view.get(bucket, key);
+      return cell[0] && hasValue(cell[0]) && selects(key, tagsOf(cell)) ? [cell[0]] : [];
     });
-    if (there.length === 0) return 0;
-    const results = await this.#place.write(
-      bucket,
-      there.map((key) => ({ key, value: null })),
-    );
-    return results.filter(({ found }) => found).length;
   }
 
   /** From here on until the end of this turn all that was written is seen, and what is written later comes later. */
@@ -116,68 +108,48 @@ export class Invalidations {
     for (let handled = this.#place.handled(); handled; handled = this.#place.handled()) await handled;
   }
 
-  async *#keysIn(bucket: BucketName, invalid: Invalid): AsyncGenerator<string[]> {
-    const range = { prefix: prefixIn(invalid) };
+  /** Yields pages of keys that include all that the invalidation selects. */
+  async *#findCandidates(bucket: BucketName, invalid: Invalid): AsyncGenerator<string[]> {
+    const tagged = invalid.tag === undefined ? undefined : await this.#findTagged(bucket, invalid.tag);
+    if (tagged) {
+      for (let i = 0; i < tagged.length; i += KEYS_PER_COMMIT) yield tagged.slice(i, i + KEYS_PER_COMMIT);
+      return;
+    }
+    const range = { prefix: prefixIn(invalid), limit: KEYS_PER_COMMIT, keysOnly: true, withExpired: true };
     for (let after: string | undefined, more = true; more; more = after !== undefined) {
-      const from = after === undefined ? range : { ...range, after };
-      const page = await this.#place.scan(bucket, { ...from, limit: KEYS_A_COMMIT, keysOnly: true });
+      const page = await this.#place.scan(bucket, after === undefined ? range : { ...range, after });
       yield page.rows.map(({ key }) => key);
       ({ after } = page);
       await nextTurn();
     }
   }
 
-  async *#keysWith(bucket: BucketName, mark: string): AsyncGenerator<string[]> {
-    const index = await this.#indexOf(bucket);
-    await this.#caughtUp();
-    const keys = index.keysWith(mark);
-    for (let i = 0; i < keys.length; i += KEYS_A_COMMIT) {
-      const some = keys.slice(i, i + KEYS_A_COMMIT);
-      yield some;
-      // By now most are deleted; where that has failed it is tried again.
-      const view = this.#place.view();
-      for (const key of some) if (!hasMark(view.get(bucket, key), mark)) index.forget(mark, key);
-    }
-  }
-
-  async #indexOf(bucket: BucketName): Promise<TagIndex> {
-    let known = this.#indexes.get(bucket);
-    if (known?.index.isStale !== false) {
+  /** Builds the index of the bucket on first use. Returns `undefined` if the index is too large. */
+  async #findTagged(bucket: BucketName, tag: string): Promise<string[] | undefined> {
+    const [view, now] = [this.#place.view(), performance.now()];
+    let slot = this.#indexes.get(bucket);
+    if (slot?.view !== view || (slot.index.hasOverflowed && now - slot.createdAt > REINDEX_AFTER_MS)) {
       const index = new TagIndex();
-      known = { index, loaded: index.load(() => this.#place.view(), bucket) };
-      this.#indexes.set(bucket, known);
+      slot = { index, view, createdAt: now, loaded: index.load(() => this.#place.view(), bucket) };
+      this.#indexes.set(bucket, slot);
     }
     try {
-      await known.loaded;
+      await slot.loaded;
     } catch (error) {
       this.#indexes.delete(bucket);
       throw error;
     }
-    return known.index;
+    await this.#caughtUp();
+    return slot.index.findKeys(tag);
   }
 
-  /** Called after each commit. */
-  changed({ bucket, entry, cell, from }: Change): void {
-    this.#indexes.get(bucket)?.index.note(cell);
-    if (!from || this.#inTurn.size === 0 || !cell.some(hasValue)) return;
-    this.#dropOld();
-    const isLate = ({ upTo, isMeant }: Rule): boolean => entry.stamp <= upTo && isMeant(cell);
-    const rules = this.#rules.get(bucket);
-    const names = [entry.key, ...(cell.at(-1)?.meta?.tags ?? [])];
-    if (!rules || !names.some((name) => [...rules.of(name)].some(isLate))) return;
-    const op = { key: entry.key, value: null, ifDot: dotToText(entry) };
-    // Whoever has replaced it meanwhile is right; and a peer that cannot write says so to everybody.
-    this.#place.write(bucket, [op]).catch(() => undefined);
+  changed({ bucket, entry: { key }, before, cell, from }: Change): void {
+    this.#indexes.get(bucket)?.index.update(key, before, cell);
+    const [current] = cell;
+    if (!from || !current || !hasValue(current) || this.#rules.isEmpty) return;
+    const version = versionOf(current);
+    if (!this.#rules.appliesTo(bucket, key, tagsOf(cell), version.stamp)) return;
+    // A peer that cannot write reports that in its status and its probes.
+    this.#place.write(bucket, [{ key, invalidates: version }]).catch(() => undefined);
   }
 }
-
-function meaningOf({ tag, prefix = '', pattern = '*' }: Invalid): Rule['isMeant'] {
-  const [mark, matches] = [tag, matcherOf(pattern)];
-  return (cell) => {
-    const entry = cell.at(-1);
-    if (!entry?.key.startsWith(prefix) || !matches(entry.key)) return false;
-    return mark === undefined || hasMark(cell, mark);
-  };
-}
-
-const hasMark = (cell: Cell, mark: string): boolean => cell.at(-1)?.meta?.tags?.includes(mark) === true;

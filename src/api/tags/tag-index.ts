@@ -1,66 +1,89 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { getHeapStatistics } from 'node:v8';
+import { withoutShadowed } from '../../data/amendment.js';
 import { copyOf } from '../../data/base/bytes.js';
-import { getOrMake } from '../../data/base/get-or-make.js';
 import type { BucketName } from '../../data/base/ids.js';
 import { type Cell, keyOf } from '../../data/cell.js';
 import type { View } from '../../replica/view.js';
 
-/** Keys that are looked at in one turn of the event loop. */
-const AT_ONCE = 1_000;
-/** Entries that may be out of date, at least. */
-const MOST_STALE = 10_000;
+/** Keys that are indexed in one turn of the event loop. */
+const KEYS_PER_TURN = 1_000;
+/** Estimated heap bytes of one pair of tag and key, apart from their text. */
+const PAIR_OVERHEAD_BYTES = 200;
+
+/** The limit for the index of one bucket: a sixteenth of the heap. */
+export const MAX_TAG_INDEX_BYTES = Math.floor(getHeapStatistics().heap_size_limit / 16);
+
+export const tagsOf = (cell: Cell): readonly string[] => withoutShadowed(cell)[0]?.meta?.tags ?? [];
 
 /**
- * Which keys of a bucket may have which tags. It is made when somebody first asks, and kept up to date from then on: what has been replaced stays in
- * it for a while, so whoever uses it looks at the key.
+ * Maps the tags of one bucket to the keys that have them.
+ *
+ * The owner calls `load` once and `update` for every change from then on. An index that outgrows its limit frees
+ * its memory and stops answering; the owner then scans the bucket instead.
  */
 export class TagIndex {
-  readonly #keys = new Map<string, Set<string>>();
-  #size = 0;
-  #sizeAtFirst = 0;
+  /** Estimated heap usage. */
+  bytes = 0;
+  readonly #maxBytes: number;
+  #keysByTag: Map<string, Set<string>> | undefined = new Map();
 
-  /** Looks at all that there is; what changes meanwhile is noted beside that. */
+  constructor(maxBytes = MAX_TAG_INDEX_BYTES) {
+    this.#maxBytes = maxBytes;
+  }
+
+  get hasOverflowed(): boolean {
+    return this.#keysByTag === undefined;
+  }
+
+  /** Indexes the stored keys, a slice in each turn of the event loop. @throws if the store cannot be read */
   async load(view: () => View, bucket: BucketName): Promise<void> {
-    for (let after: string | undefined, more = true; more;) {
+    for (let after: string | undefined, more = true; more && !this.hasOverflowed;) {
       more = false;
-      let left = AT_ONCE;
+      let left = KEYS_PER_TURN;
       for (const cell of view().cells(bucket, after === undefined ? {} : { after })) {
-        this.note(cell);
         after = keyOf(cell);
+        this.update(after, [], cell);
         if (--left > 0) continue;
         more = true;
         break;
       }
       await nextTurn();
     }
-    this.#sizeAtFirst = this.#size;
   }
 
-  /** What stands under a key now. */
-  note(cell: Cell): void {
-    for (const mark of cell.at(-1)?.meta?.tags ?? []) {
-      const keys = getOrMake(this.#keys, mark, () => new Set());
-      const { size } = keys;
-      keys.add(copyOf(keyOf(cell)));
-      this.#size += keys.size - size;
+  update(key: string, before: Cell, after: Cell): void {
+    if (this.hasOverflowed) return;
+    for (const tag of tagsOf(before)) this.#remove(tag, key);
+    for (const tag of tagsOf(after)) this.#add(tag, key);
+    if (this.bytes <= this.#maxBytes) return;
+    this.#keysByTag = undefined;
+    this.bytes = 0;
+  }
+
+  /** Returns the keys that have the tag, or `undefined` if the index has overflowed. */
+  findKeys(tag: string): string[] | undefined {
+    return this.#keysByTag && [...(this.#keysByTag.get(tag) ?? [])];
+  }
+
+  #add(tag: string, key: string): void {
+    let keys = this.#keysByTag?.get(tag);
+    if (keys?.has(key)) return;
+    // The copies keep no larger text alive that the strings were cut from.
+    if (!keys) {
+      keys = new Set();
+      this.#keysByTag?.set(copyOf(tag), keys);
     }
+    keys.add(copyOf(key));
+    this.bytes += sizeOfPair(tag, key);
   }
 
-  /** Whether more of it is out of date than it is worth. */
-  get isStale(): boolean {
-    return this.#size > MOST_STALE + 2 * this.#sizeAtFirst;
-  }
-
-  /** Those that have the tag, or had it. */
-  keysWith(mark: string): string[] {
-    return [...(this.#keys.get(mark) ?? [])];
-  }
-
-  /** A key has the tag no more. */
-  forget(mark: string, key: string): void {
-    const keys = this.#keys.get(mark);
-    if (keys?.delete(key) !== true) return;
-    this.#size--;
-    if (keys.size === 0) this.#keys.delete(mark);
+  #remove(tag: string, key: string): void {
+    const keys = this.#keysByTag?.get(tag);
+    if (!keys?.delete(key)) return;
+    if (keys.size === 0) this.#keysByTag?.delete(tag);
+    this.bytes -= sizeOfPair(tag, key);
   }
 }
+
+const sizeOfPair = (tag: string, key: string): number => PAIR_OVERHEAD_BYTES + tag.length + key.length;

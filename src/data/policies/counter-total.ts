@@ -1,6 +1,7 @@
 import { isId, type OriginId } from '../base/ids.js';
-import { type Cell, isLive } from '../cell.js';
+import type { Cell } from '../cell.js';
 import type { Entry } from '../entry.js';
+import { hasValue } from '../mortal.js';
 
 /**
  * What one write of a counter says. As JSON: `[total, base]`, with a third item when something was taken over:
@@ -72,7 +73,7 @@ export const totalIn = (entry: Entry | undefined): CounterTotal =>
 /** The sum over the origins, each with the latest total of it that any write names. */
 export function exactSum(cell: Cell): bigint {
   const latest = new Map<OriginId, OriginTotal>();
-  for (const entry of cell.filter(isLive)) {
+  for (const entry of cell.filter(hasValue)) {
     const { total, takenOver } = totalIn(entry);
     for (const named of [{ origin: entry.origin, seq: entry.seq, total }, ...takenOver]) {
       const known = latest.get(named.origin);

@@ -1,8 +1,10 @@
 import { RumeurError } from '../base/errors.js';
 import type { OriginId } from '../base/ids.js';
-import { type Cell, hasLive, isLive } from '../cell.js';
+import type { Cell } from '../cell.js';
 import { compareWrites, type Entry } from '../entry.js';
 import { highest } from '../intervals.js';
+import { buildMeta } from '../meta.js';
+import { findLastExpiry, hasValue } from '../mortal.js';
 import type { IncrementOp, PutOp } from '../op.js';
 import type { Content, Policy, WriterState } from '../policy.js';
 import { VersionVector } from '../version-vector.js';
@@ -14,17 +16,23 @@ import { asPut, refuseContext } from './refusals.js';
 /**
  * Each origin keeps one running total under a key, whose value is their sum. Of one origin's totals the greatest seq
  * stands. A delete supersedes the totals that it has seen; one that goes on concurrently stands whole.
+ *
+ * A total may have a TTL. It then counts until it expires, and the origin's next increment starts from zero.
  */
 export const counter: Policy = {
   name: 'counter',
   superseder: 'newer',
   admit: admitBy(supersedes),
-  prepare: (cell, op, writer) => ('increment' in op ? increment(cell, op, writer) : remove(cell, asPut(op))),
+  prepare: (cell, op, writer, shown = cell) =>
+    'increment' in op ? increment(cell, shown.filter(hasValue), op, writer) : remove(cell, asPut(op)),
   renew,
 };
 
-/** The value of the key; 0 when nothing is live. Concurrent increments may take it beyond the safe integers. */
-export const counterValue = (cell: Cell): number => Number(exactSum(cell));
+/**
+ * The value of the key; 0 without a total. Concurrent increments may take it beyond the safe integers.
+ * @param shown the cell without its expired totals
+ */
+export const counterValue = (shown: Cell): number => Number(exactSum(shown));
 
 /** What one write says that its origin has counted; 0 for what is no total. */
 export const totalOf = (value: string): number => parseTotal(value).total;
@@ -38,18 +46,23 @@ function supersedes(later: Entry, earlier: Entry): boolean {
  * written. Contexts are read in that way, so that it holds of forged ones too.
  */
 function comesAfter(later: Entry, earlier: Entry): boolean {
-  if (!isLive(earlier)) return later.context?.covers(earlier) === true;
-  if (isLive(later) && later.origin === earlier.origin && later.seq > earlier.seq) return true;
+  if (!hasValue(earlier)) return later.context?.covers(earlier) === true;
+  if (hasValue(later) && later.origin === earlier.origin && later.seq > earlier.seq) return true;
   return later.context !== undefined && highest(later.context.get(earlier.origin)) >= earlier.seq;
 }
 
-function increment(cell: Cell, { key, increment: by }: IncrementOp, writer: WriterState): Content {
-  const previous = ownTotal(cell, writer.origin);
+function increment(
+  cell: Cell,
+  shown: Cell,
+  { key, increment: by, endsAt }: IncrementOp,
+  writer: WriterState,
+): Content {
+  const previous = ownTotal(shown, writer.origin);
   const before = totalIn(previous);
   const isOfThisSession = previous !== undefined && previous.seq >= writer.firstSeq;
   const next = { ...before, total: before.total + by, base: isOfThisSession ? before.base : before.total };
   const isSafe = [by, next.total, next.total - next.base].every(Number.isSafeInteger);
-  if (!isSafe || !isSafeSum(exactSum(cell) + BigInt(by))) {
+  if (!isSafe || !isSafeSum(exactSum(shown) + BigInt(by))) {
     throw new RumeurError(
       'VALUE_INVALID',
       `'${key}' cannot be changed by ${by}: it counts in safe integers`,
@@ -59,8 +72,19 @@ function increment(cell: Cell, { key, increment: by }: IncrementOp, writer: Writ
     );
   }
   // What a renewed total has taken over goes on with it.
-  const context = previous?.context;
-  return { value: formatTotal(next), ...(context ? { context } : {}) };
+  const context = ownTotal(cell, writer.origin)?.context;
+  const meta = buildMeta(findWindowEnd(previous ? [previous] : shown, endsAt));
+  return { value: formatTotal(next), ...(context && { context }), ...(meta && { meta }) };
+}
+
+/**
+ * Returns when an increment expires, or `undefined` for never. Only the first increment starts a window. Later ones
+ * join it; if peers started windows concurrently, they join the one that ends last.
+ */
+function findWindowEnd(totals: Cell, requested: number | undefined): number | undefined {
+  if (totals.length === 0) return requested;
+  const end = findLastExpiry(totals);
+  return end < Infinity ? end : undefined;
 }
 
 const isSafeSum = (sum: bigint): boolean => Number.isSafeInteger(Number(sum));
@@ -69,7 +93,7 @@ const isSafeSum = (sum: bigint): boolean => Number.isSafeInteger(Number(sum));
 function ownTotal(cell: Cell, origin: OriginId): Entry | undefined {
   let latest: Entry | undefined;
   for (const entry of cell) {
-    if (entry.origin === origin && isLive(entry) && !(latest && latest.seq > entry.seq)) latest = entry;
+    if (entry.origin === origin && hasValue(entry) && !(latest && latest.seq > entry.seq)) latest = entry;
   }
   return latest;
 }
@@ -81,7 +105,7 @@ function remove(cell: Cell, op: PutOp): Content | undefined {
     });
   }
   refuseContext(op);
-  if (!hasLive(cell)) return undefined;
+  if (!cell.some(hasValue)) return undefined;
   const dots = new VersionVector();
   for (const { origin, seq, context } of cell) {
     dots.add(origin, 1, seq);
@@ -96,7 +120,7 @@ function remove(cell: Cell, op: PutOp): Content | undefined {
  * so the new total takes it over as the former origin's, for as long as no later one of that origin is known.
  */
 function renew(entry: Entry, writer: WriterState): Content {
-  if (!isLive(entry)) return renewSeen(entry, writer);
+  if (!hasValue(entry)) return renewSeen(entry, writer);
   const context = contextWithoutOwn(entry, writer);
   const { total, base, takenOver } = totalIn(entry);
   const last = writer.firstSeq - 1;
@@ -109,6 +133,7 @@ function renew(entry: Entry, writer: WriterState): Content {
       takenOver: base === 0 ? takenOver : [...takenOver, former],
     }),
     above: entry.stamp,
+    ...(entry.meta && { meta: entry.meta }),
     ...(context.size > 0 ? { context } : {}),
   };
 }

@@ -1,34 +1,71 @@
+import { isRenewal, supersedesByPrecedence, toVersionRef, versionOf } from '../amendment.js';
 import type { Cell } from '../cell.js';
-import { compareEntries } from '../entry.js';
+import { isSameDot } from '../dot.js';
+import { compareEntries, compareWrites, type Entry } from '../entry.js';
 import { buildMeta } from '../meta.js';
 import { hasValue } from '../mortal.js';
-import type { TouchOp } from '../op.js';
-import type { Content, Policy } from '../policy.js';
+import type { InvalidateOp, TouchOp } from '../op.js';
+import type { Content, Policy, WriterState } from '../policy.js';
+import { admitBy } from './causal.js';
 import { asPut, refuseContext } from './refusals.js';
 
-/** Last writer wins: the greatest write stands. */
+const admitByPrecedence = admitBy(supersedesByPrecedence);
+
+/** Last writer wins: readers see the greatest set or delete, with its amendments applied (`amendment.ts`). */
 export const lww: Policy = {
   name: 'lww',
   superseder: 'newer',
 
-  admit: ([current], next) => (current && compareEntries(next, current) <= 0 ? undefined : [next]),
+  admit(cell, next) {
+    const latest = cell.at(-1);
+    if (!latest || (compareEntries(next, latest) > 0 && next.meta?.amends === undefined)) return [next];
+    return admitByPrecedence(cell, next);
+  },
 
   prepare(cell, op, { droppedUpTo }) {
-    if ('touch' in op) return touch(cell, op);
+    // A tombstone that was dropped here may still stand elsewhere, and would win over a lesser write.
+    const above = cell.at(-1)?.stamp ?? droppedUpTo;
+    if ('touch' in op || 'invalidates' in op) {
+      const amendment = 'touch' in op ? prepareRenewal(cell, op) : prepareInvalidation(cell, op);
+      return amendment && { ...amendment, above };
+    }
     const put = asPut(op);
     refuseContext(put);
-    if (put.value === null && !cell.some(hasValue)) return undefined;
-    // A tombstone that was dropped here may still stand elsewhere, and would win over a lesser write.
-    const above = cell[0]?.stamp ?? droppedUpTo;
+    if (put.value === null && !(cell[0] && hasValue(cell[0]))) return undefined;
     const meta = buildMeta(put.endsAt, put.tags);
     return meta ? { value: put.value, above, meta } : { value: put.value, above };
   },
 
-  renew: ({ value, stamp, meta }) => ({ value, above: stamp, ...(meta && { meta }) }),
+  renew: rewriteUnderNewOrigin,
 };
 
-/** The same value with the same tags, written again: what has replaced it elsewhere meanwhile competes with that as with any write. */
-function touch([current]: Cell, { endsAt }: TouchOp): Content | undefined {
+function prepareRenewal([current]: Cell, { endsAt }: TouchOp): Content | undefined {
   if (!current || !hasValue(current)) return undefined;
-  return { value: current.value, above: current.stamp, meta: buildMeta(endsAt, current.meta?.tags) };
+  const meta = { ...buildMeta(endsAt, current.meta?.tags), amends: toVersionRef(versionOf(current)) };
+  return { value: current.value, meta };
+}
+
+function prepareInvalidation(cell: Cell, { invalidates }: InvalidateOp): Content | undefined {
+  const isObsolete = (entry: Entry): boolean => {
+    const order = compareWrites(versionOf(entry), invalidates);
+    return order > 0 || (order === 0 && !hasValue(entry));
+  };
+  // A shadowed renewal of the version is still removed.
+  const isNeeded =
+    !cell.some(isObsolete) ||
+    cell.some((entry) => isRenewal(entry) && compareWrites(versionOf(entry), invalidates) === 0);
+  return isNeeded ? { value: null, meta: { amends: toVersionRef(invalidates) } } : undefined;
+}
+
+/**
+ * A renewal of a version that was itself written under the reused origin becomes a set. Other peers use that
+ * version's dot for another write, and the renewal holds the only copy of the value.
+ */
+function rewriteUnderNewOrigin(entry: Entry, { firstSeq }: WriterState, cell: Cell = [entry]): Content {
+  const { value, stamp: above, meta } = entry;
+  const version = versionOf(entry);
+  const isOwnVersion = version.origin === entry.origin && version.seq >= firstSeq;
+  if (isRenewal(entry) && isOwnVersion && cell[0] && isSameDot(cell[0], entry))
+    return { value, above, meta: buildMeta(meta?.expiresAt, meta?.tags) };
+  return { value, above, ...(meta && { meta }) };
 }

@@ -4,10 +4,14 @@ import type { LocalOp, PutOp } from '../op.js';
 /** @throws `POLICY` when `op` counts, which only the policy `counter` does, or renews a time to live, which only `lww` knows */
 export function asPut(op: LocalOp): PutOp {
   if ('value' in op) return op;
-  if ('touch' in op)
-    throw new RumeurError('POLICY', `'${op.key}' is in a bucket where nothing ends by itself`, {
-      hint: 'a time to live goes with the policy "lww"',
-    });
+  if (!('increment' in op))
+    throw new RumeurError(
+      'POLICY',
+      `'${op.key}' cannot be renewed or invalidated: its bucket has another policy than "lww"`,
+      {
+        hint: 'use a bucket with the policy "lww" or "leader"',
+      },
+    );
   throw new RumeurError('POLICY', `'${op.key}' is not in a bucket that counts`, {
     hint: 'increment keys of a bucket with the policy "counter"',
   });

@@ -1,12 +1,13 @@
 import { compareUtf8 } from '../../data/base/bytes.js';
 import { RumeurError } from '../../data/base/errors.js';
+import type { Cell } from '../../data/cell.js';
 import { checkUnchanged } from '../../data/condition.js';
 import type { AnswerRow, LeaderOp, MembersOp } from '../../data/deed.js';
 import { dotToText } from '../../data/dot.js';
 import type { Entry } from '../../data/entry.js';
 import { toRecordId } from '../../data/idempotency.js';
 import { buildMeta } from '../../data/meta.js';
-import { type Clock, shownIn } from '../../data/mortal.js';
+import { type Clock, hasValue, shownIn } from '../../data/mortal.js';
 import type { IncrementOp } from '../../data/op.js';
 import { FIRST_KEY, membersIn, stampOfWrite } from '../../data/policies/leader.js';
 import { stampToText } from '../../data/stamp.js';
@@ -84,12 +85,13 @@ function rehearse(turn: Turn, draft: Draft, ops: readonly LeaderOp[], now: Clock
   const outcomes = ops.map((op) => {
     if (op.key < FIRST_KEY) throw reserved();
     const own = written.get(op.key);
-    const shown = shownIn(own ? [own] : draft.get(turn, op.key), now);
+    const cell = own ? [own] : draft.get(turn, op.key);
+    const shown = shownIn(cell, now);
     if ('ifDot' in op) checkUnchanged(shown, op);
     // A few short ops must not have large values read and written again without end.
     if (!('value' in op)) read += shown[0]?.value?.length ?? 0;
     if (read > MOST_TAIL_BYTES) throw tooLarge('transaction', read, MOST_TAIL_BYTES);
-    const { value, meta, sum } = effectOf(op, shown[0]);
+    const { value, meta, sum } = effectOf(op, cell, shown[0]);
     if (typeof value === 'string') draft.checkMemory(turn, op.key);
     const entry = value === undefined ? undefined : draft.entry(entries.length, op.key, { value, meta });
     if (entry) {
@@ -108,21 +110,23 @@ function rehearse(turn: Turn, draft: Draft, ops: readonly LeaderOp[], now: Clock
   return { entries, rowsUpTo };
 }
 
-function effectOf(op: LeaderOp, present: Entry | undefined): Effect {
+function effectOf(op: LeaderOp, cell: Cell, present: Entry | undefined): Effect {
   if ('increment' in op) return count(op, present);
   if ('members' in op) return changeMembers(op, present);
   if ('touch' in op)
     return present ? { value: present.value, meta: buildMeta(op.endsAt, present.meta?.tags) } : {};
-  if (op.value === null) return present ? { value: null } : {};
+  if (op.ifTag !== undefined && cell[0]?.meta?.tags?.includes(op.ifTag) !== true) return {};
+  // Deleting an expired value frees its memory sooner.
+  if (op.value === null) return cell.some(hasValue) ? { value: null } : {};
   return { value: op.value, meta: buildMeta(op.endsAt, op.tags) };
 }
 
-/** A counter is a value that is a whole number; as in Redis it keeps its time to live. */
-function count({ key, increment }: IncrementOp, present: Entry | undefined): Effect {
+/** A counter is a value that is a whole number; only the increment that creates it sets its TTL. */
+function count({ key, increment, endsAt }: IncrementOp, present: Entry | undefined): Effect {
   const before = Number(present?.value ?? 0);
   const sum = before + increment;
   if (Number.isSafeInteger(before) && Number.isSafeInteger(sum))
-    return { value: String(sum), meta: present?.meta, sum };
+    return { value: String(sum), meta: present ? present.meta : buildMeta(endsAt), sum };
   throw new RumeurError(
     'VALUE_INVALID',
     `'${key}' cannot be changed by ${increment}: its value and the sum must be safe integers`,

@@ -1,13 +1,14 @@
 import type { Entry } from '../../data/entry.js';
 import { isRecordKey } from '../../data/idempotency.js';
 import { pairs } from '../../data/intervals.js';
-import { endOf, KEPT_MS } from '../../data/mortal.js';
+import { endOf } from '../../data/mortal.js';
 import { type Stamp, stampAt } from '../../data/stamp.js';
 import { VersionVector } from '../../data/version-vector.js';
-import { clockOffset } from '../clock-offset.js';
 import type { Announcer } from './announcer.js';
 import type { Bucket } from '../bucket.js';
 import { activeLinks, type Core } from '../core.js';
+import { invalidateShadowedBy } from '../stale-renewals.js';
+import { ExpiryHorizon } from './expiry-horizon.js';
 import type { Members } from './members.js';
 import type { Roster } from './roster.js';
 import type { Turn } from '../turn.js';
@@ -47,6 +48,7 @@ export class Tombstones {
   readonly #members: Members;
   readonly #roster: Roster;
   readonly #announcer: Announcer;
+  readonly #horizon: ExpiryHorizon;
   readonly #progress = new Map<Bucket, Progress>();
   /** Buckets that are being looked through. */
   readonly #due = new Set<Bucket>();
@@ -57,10 +59,12 @@ export class Tombstones {
     this.#members = members;
     this.#roster = roster;
     this.#announcer = announcer;
+    this.#horizon = new ExpiryHorizon(core);
   }
 
   /** The next slice. The store must show everything that the vectors cover: not in a turn with writes of its own. */
   wake(turn: Turn): void {
+    this.#horizon.observe(turn);
     if (turn.now >= this.#lookAt) {
       this.#lookAt = turn.now + this.#announcer.pauseMs() / LOOKS;
       for (const bucket of this.#core.buckets.values())
@@ -118,10 +122,17 @@ export class Tombstones {
     const progress = this.#progress.get(bucket);
     if (!consent || !progress) return false;
     let [looked, dropped, upTo] = [0, 0, bucket.droppedUpTo];
+    const expiredUpTo = this.#horizon.read(turn, this.#core.members.hasOthers || this.#core.links.size > 0);
     for (const row of this.#candidates(bucket, progress, consent)) {
       if (looked++ === SLICE) break;
-      if (isRecordKey(row.key) || !this.#hasLongEnded(turn, row)) continue;
-      if (this.#isAwaited(bucket, row) || !turn.remove(bucket, row)) {
+      if (isRecordKey(row.key)) continue;
+      const end = endOf(row);
+      if (end < Infinity && end > expiredUpTo) continue;
+      if (
+        this.#isAwaited(bucket, row) ||
+        !invalidateShadowedBy(turn, bucket, row) ||
+        !turn.remove(bucket, row)
+      ) {
         progress.kept.add(row.origin, row.seq, row.seq);
         continue;
       }
@@ -157,15 +168,6 @@ export class Tombstones {
         seen.add(origin, lo, hi);
       }
     }
-  }
-
-  /** Of a value that ends: whether it has for so long that no clock is that wrong. Any other tombstone shows nothing. */
-  #hasLongEnded(turn: Turn, row: Entry): boolean {
-    const end = endOf(row);
-    if (end === Infinity) return true;
-    const offset = clockOffset(this.#core, turn);
-    const isSound = Math.abs(offset) <= this.#core.options.maxClockDriftMs;
-    return isSound && end <= turn.wall + offset - KEPT_MS;
   }
 
   /**

@@ -1,3 +1,4 @@
+import { toVersionRef } from '../../data/amendment.js';
 import type { OriginId } from '../../data/base/ids.js';
 import { type Cell, isLive, standing } from '../../data/cell.js';
 import { type Dot, isSameDot } from '../../data/dot.js';
@@ -20,9 +21,15 @@ export const SUM_OF_NOTHING = new Uint8Array(SUM_BYTES);
  */
 const asEntry = (item: ListedEntry): Entry => ({ ...item, value: '' });
 
-/** Whether `rival`, another write of the same key, supersedes the listed one. */
+/** A listed entry may be a renewal of any earlier version. As a renewal of the first one it loses the most often. */
+const asWeakest = (item: ListedEntry): Entry => ({
+  ...asEntry(item),
+  meta: { amends: toVersionRef({ origin: item.origin, seq: 0, stamp: STAMP_ZERO }) },
+});
+
+/** Whether `rival`, another write of the same key, may supersede the listed one. */
 export const supersedes = (policy: Policy, rival: Entry, item: ListedEntry): boolean =>
-  rival.key === item.key && !isSameDot(rival, item) && !policy.admit([rival], asEntry(item));
+  rival.key === item.key && !isSameDot(rival, item) && !policy.admit([rival], asWeakest(item));
 
 /** Whether the listed entry would take the place of a live one, as far as dots and stamps tell. */
 export function replacesLive(policy: Policy, cell: Cell, item: ListedEntry): boolean {

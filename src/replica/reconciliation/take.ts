@@ -8,6 +8,7 @@ import type { Bucket } from '../bucket.js';
 import { floorFor, isFragmented } from '../compactness.js';
 import type { Core } from '../core.js';
 import { hasRoomFor } from '../origin-room.js';
+import { invalidateIfCollected, invalidateShadowedBy } from '../stale-renewals.js';
 import type { Turn } from '../turn.js';
 import { readAnswer } from './answer.js';
 import { noteDifference } from '../report.js';
@@ -89,8 +90,10 @@ function takeRival(
   const twin = namesake && isSameWrite(namesake, entry) ? undefined : namesake;
   if (twin) takeTwin(turn, session, entry, twin);
   else {
+    core.clock.observe(entry.stamp);
+    invalidateIfCollected(turn, bucket, entry);
     if (!mayBeBuried(bucket, entry) && turn.apply(bucket, entry)) tally.repaired++;
-    cover(core, turn, session, entry);
+    cover(turn, session, entry);
   }
   return true;
 }
@@ -120,15 +123,15 @@ function takeTwin(turn: Turn, session: Begun, entry: Entry, twin: Entry): void {
   else tally.dropped++;
 }
 
-function cover(core: Core, turn: Turn, { bucket, known }: Begun, { origin, seq, stamp }: Entry): void {
+function cover(turn: Turn, { bucket, known }: Begun, { origin, seq }: Entry): void {
   known.add(origin, seq, seq);
   if (!bucket.vector.covers({ origin, seq })) turn.cover(bucket, origin, [seq, seq]);
-  core.clock.observe(stamp);
 }
 
 /** @returns whether it stood as it was listed */
 function drop(turn: Turn, { bucket, tally }: Begun, item: ListedEntry): boolean {
   const entry = listedIn(turn.get(bucket, item.key), item);
+  if (entry) invalidateShadowedBy(turn, bucket, entry);
   if (!entry || !turn.remove(bucket, entry)) return false;
   tally.dropped++;
   return true;

@@ -4,7 +4,6 @@ import { dotFromText, dotToText } from '../../data/dot.js';
 import { compareWrites } from '../../data/entry.js';
 import { toRecordId } from '../../data/idempotency.js';
 import type { LocalOp } from '../../data/op.js';
-import { counterValue } from '../../data/policies/counter.js';
 import type { Content } from '../../data/policy.js';
 import { stampFromText, stampToText, STAMP_ZERO } from '../../data/stamp.js';
 import type { Bucket } from '../bucket.js';
@@ -44,8 +43,7 @@ export function writeOnce(core: Core, turn: Turn, write: IdempotentWrite): Writt
   if (known instanceof RumeurError) return known;
   if (known) return known.map((row, i) => resultOf(row, ops[i]?.key ?? ''));
   const written = core.idempotency.checkRoom(recordId) ?? write.execute();
-  const isCounter = bucket.policy.name === 'counter';
-  const outcome = written instanceof RumeurError ? written : written.map((one) => rowOf(one, isCounter));
+  const outcome = written instanceof RumeurError ? written : written.map(rowOf);
   if (written instanceof RumeurError && !isFinalRejection(written)) return written;
   // The dot makes the store key unique, so no record supersedes another one, whatever the policy is.
   const key = recordId + dotToText({ origin: core.origin, seq: bucket.ownSeq + 1 });
@@ -77,10 +75,10 @@ function findOutcome(
 const hasWritten = (outcome: RecordedOutcome): boolean =>
   !(outcome instanceof RumeurError) && outcome.some(({ dot }) => dot !== undefined);
 
-const rowOf = ({ found, entry, cell }: OpResult, isCounter: boolean): AnswerRow => ({
+const rowOf = ({ found, entry, sum }: OpResult): AnswerRow => ({
   found,
   ...(entry ? { dot: dotToText(entry), stamp: stampToText(entry.stamp) } : {}),
-  ...(isCounter ? { sum: counterValue(cell) } : {}),
+  ...(sum === undefined ? {} : { sum }),
 });
 
 /** As the write itself gave it, but for what stands under the key by now. */

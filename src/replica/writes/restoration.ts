@@ -4,6 +4,7 @@ import type { Link } from '../../wire/link.js';
 import type { Bucket } from '../bucket.js';
 import { activeLinks, bucketOn, type Core } from '../core.js';
 import { lacking } from '../known.js';
+import { invalidateIfCollected } from '../stale-renewals.js';
 import type { Input } from '../step.js';
 import type { Turn } from '../turn.js';
 
@@ -103,9 +104,10 @@ export class Restoration {
 function putBack(core: Core, turn: Turn, bucket: Bucket, entries: readonly Entry[]): number {
   const lost = entries.filter((entry) => !bucket.vector.covers(entry));
   for (const entry of lost) {
-    turn.apply(bucket, entry);
     // One from the future was taken once, and must not draw our clock there.
     if (!core.clock.isBeyond(entry.stamp, turn.wall)) core.clock.observe(entry.stamp);
+    invalidateIfCollected(turn, bucket, entry);
+    turn.apply(bucket, entry);
   }
   const dots = lost.map(({ origin, seq }) => ({ origin, seq })).sort((a, b) => a.seq - b.seq);
   turn.coverAll(bucket, VersionVector.ofDots(dots));

@@ -7,8 +7,9 @@ import { checkUnchanged } from '../../data/condition.js';
 import { type Entry, sealEntry } from '../../data/entry.js';
 import { isRecordKey } from '../../data/idempotency.js';
 import { fromAscending, highest, type Intervals, NO_INTERVALS, subtract } from '../../data/intervals.js';
-import { hasValue, shownIn } from '../../data/mortal.js';
+import { shownIn } from '../../data/mortal.js';
 import type { LocalOp } from '../../data/op.js';
+import { counterValue } from '../../data/policies/counter.js';
 import type { Content, WriterState } from '../../data/policy.js';
 import { type Stamp, stampAt } from '../../data/stamp.js';
 import { checkBatchSize } from '../../wire/batch-size.js';
@@ -28,6 +29,8 @@ import { findGreatestAbove, type OpenBatch } from './open-batch.js';
 /** What an op finds, and what it makes of it: `undefined` when there is nothing to write. */
 interface Prepared {
   readonly cell: Cell;
+  /** Whether the key has an unexpired value. */
+  readonly found: boolean;
   readonly content: Content | undefined;
 }
 
@@ -136,11 +139,12 @@ export class Writer {
     for (let i = 0; i < ops.length; i++) {
       const op = ops[i] as LocalOp;
       // Where one key has several ops, what the later ones meet is known when the earlier ones are written.
-      const { cell, content } = prepared[i] ?? this.#prepare(turn, bucket, op);
+      const { cell, found, content } = prepared[i] ?? this.#prepare(turn, bucket, op);
       const entry = content && this.#issue(turn, bucket, op.key, cell, content, batch);
       if (entry) entries.push(entry);
-      const found = this.#shownIn(turn, cell).length > 0;
-      results[i] = entry ? { found, entry, cell: turn.get(bucket, op.key) } : { found, cell };
+      const result = entry ? { found, entry, cell: turn.get(bucket, op.key) } : { found, cell };
+      results[i] =
+        'increment' in op ? { ...result, sum: counterValue(this.#shownIn(turn, result.cell)) } : result;
     }
     return results;
   }
@@ -206,13 +210,15 @@ export class Writer {
 
   /** @throws RumeurError */
   #prepare(turn: Turn, bucket: Bucket, op: LocalOp, cell = turn.get(bucket, op.key)): Prepared {
-    if ('ifDot' in op) checkUnchanged(this.#shownIn(turn, cell), op);
-    // What has ended by itself is neither deleted nor renewed.
-    if (isForPresent(op) && cell.some(hasValue) && this.#shownIn(turn, cell).length === 0)
-      return { cell, content: undefined };
-    const content = bucket.policy.prepare(cell, op, this.#stateIn(bucket));
-    if (content && !isDelete(op) && bucket.name !== TRUST_BUCKET) checkMemory(this.#core.memory, cell);
-    return { cell, content };
+    const shown = this.#shownIn(turn, cell);
+    if ('ifDot' in op) checkUnchanged(shown, op);
+    const content = bucket.policy.prepare(cell, op, this.#stateIn(bucket), shown);
+    const found = shown.length > 0;
+    // An expired value cannot be renewed. It can be deleted, which wins against a renewal at another peer.
+    if ('touch' in op && !found) return { cell, found, content: undefined };
+    if (content && content.value !== null && bucket.name !== TRUST_BUCKET)
+      checkMemory(this.#core.memory, cell);
+    return { cell, found, content };
   }
 
   #shownIn(turn: Turn, cell: Cell): Cell {
@@ -297,7 +303,9 @@ export class Writer {
   #reissue(turn: Turn, bucket: Bucket, entries: readonly Entry[], writer: WriterState): Entry[] {
     const { stamp: formerStamp, batch: former } = entries[0] as Entry;
     const contents = entries.map((entry): Content =>
-      isRecordKey(entry.key) ? { value: entry.value, meta: entry.meta } : bucket.policy.renew(entry, writer),
+      isRecordKey(entry.key)
+        ? { value: entry.value, meta: entry.meta }
+        : bucket.policy.renew(entry, writer, turn.get(bucket, entry.key)),
     );
     // Where the first write stands, a later stamp would let it lose to what it had beaten.
     const stamp =
@@ -355,11 +363,6 @@ const planRecord = (opCount: number): Planned => plan('', { value: ' '.repeat(51
 
 const hasKeyTwice = (ops: readonly LocalOp[]): boolean =>
   ops.length > 1 && new Set(ops.map(({ key }) => key)).size < ops.length;
-
-/** Whether it says something about a value that is there, and puts none. */
-const isForPresent = (op: LocalOp): boolean => 'touch' in op || isDelete(op);
-
-const isDelete = (op: LocalOp): boolean => 'value' in op && op.value === null;
 
 /** Our own new writes follow each other. */
 function publish(turn: Turn, bucket: Bucket, entries: readonly Entry[]): void {

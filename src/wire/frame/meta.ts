@@ -1,4 +1,6 @@
+import { isId } from '../../data/base/ids.js';
 import { type EntryMeta, formatMeta, MAX_META_LENGTH } from '../../data/meta.js';
+import { stampFromText } from '../../data/stamp.js';
 import { malformed } from './layout.js';
 
 /*
@@ -13,8 +15,9 @@ const MAX_EXPANDED_LENGTH = 32 * 2 ** 20;
 
 /** Validates each known field. Unknown fields are accepted, for later versions. */
 const VALIDATORS: { readonly [Field in keyof EntryMeta]-?: (value: unknown) => boolean } = {
-  expiresAt: (value) => Number.isSafeInteger(value) && (value as number) > 0,
+  expiresAt: isPositiveInteger,
   tags: (value) => Array.isArray(value) && value.length > 0 && value.every((tag) => typeof tag === 'string'),
+  amends: isVersionRef,
 };
 const FIELDS = Object.entries(VALIDATORS);
 
@@ -66,4 +69,16 @@ function isValidMeta(meta: unknown): boolean {
     // JSON.stringify overflows the stack on deeply nested input.
     return false;
   }
+}
+
+function isPositiveInteger(value: unknown): boolean {
+  return Number.isSafeInteger(value) && (value as number) > 0;
+}
+
+function isVersionRef(value: unknown): boolean {
+  if (!Array.isArray(value) || value.length !== 3) return false;
+  const [stamp, origin, seq] = value as unknown[];
+  return (
+    typeof stamp === 'string' && stampFromText(stamp) !== undefined && isId(origin) && isPositiveInteger(seq)
+  );
 }

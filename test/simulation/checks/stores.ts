@@ -1,3 +1,4 @@
+import { withoutShadowed } from '../../../src/data/amendment.js';
 import { equalBytes } from '../../../src/data/base/bytes.js';
 import type { BucketName, OriginId } from '../../../src/data/base/ids.js';
 import { hasLive, isLive } from '../../../src/data/cell.js';
@@ -23,7 +24,7 @@ export function checkStore(peer: SimPeer): void {
     };
     const cells = [...peer.view.cells(name, {})];
     const entries = cells.flat();
-    const keys = cells.filter(hasLive).length;
+    const keys = cells.map(withoutShadowed).filter(hasLive).length;
     const tombstones = entries.filter((entry) => !isLive(entry) && !isRecordKey(entry.key)).length;
     if (keys !== bucket.keys) fail(`counts ${bucket.keys} keys of ${keys}`);
     if (tombstones !== bucket.tombstones) fail(`counts ${bucket.tombstones} tombstones of ${tombstones}`);

@@ -1,20 +1,23 @@
 import type { BucketName, OriginId, PeerId } from '../../../src/data/base/ids.js';
 import { isLive } from '../../../src/data/cell.js';
 import { isRecordKey } from '../../../src/data/idempotency.js';
-import { endOf } from '../../../src/data/mortal.js';
+import { endOf, MAX_RETENTION_MS } from '../../../src/data/mortal.js';
 import { dotToText } from '../../../src/data/dot.js';
 import type { Entry } from '../../../src/data/entry.js';
-import { type Intervals, subtract } from '../../../src/data/intervals.js';
+import { has, type Intervals, subtract } from '../../../src/data/intervals.js';
 import type { MemberRecord } from '../../../src/wire/members.js';
 import type { Put, VectorRow } from '../../../src/replica/batch.js';
 import type { Input, Step } from '../../../src/replica/step.js';
 import type { Damage } from '../../../simulator/disk/disk.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { Acknowledged } from '../../../simulator/sim-peer-options.js';
-import { EPOCH, type Observer, type World } from '../../../simulator/world.js';
+import { YEAR_2100 } from '../../../simulator/state-text.js';
+import type { Observer, World } from '../../../simulator/world.js';
 import { Violation } from '../violation.js';
+import { AmendmentWatch } from './amendments.js';
 import { BatchWatch } from './batches.js';
 import { checkCell } from './cells.js';
+import { checkCollected, checkIncrement } from './expiry.js';
 import { IdempotencyWatch } from './idempotency.js';
 import { isAbove, isSameDot, OpLog } from './op-log.js';
 import { setOf } from './per-peer.js';
@@ -62,6 +65,9 @@ export class Witness implements Observer {
   readonly #sessions = new SessionWatch();
   readonly #putBack: PutBackWatch;
   readonly #idempotency: IdempotencyWatch;
+  readonly amendments = new AmendmentWatch();
+  /** The greatest error of each clock that was ever wrong, in milliseconds. */
+  readonly #skews = new Map<SimPeer, number>();
   readonly rounds = new RoundWatch();
   /** All disks must cover what is dropped: nobody outside ever writes. */
   readonly #membersOnly: boolean;
@@ -143,12 +149,15 @@ export class Witness implements Observer {
       throw new Violation('storm', `more than ${MOST_STEPS} steps: somebody is busy for nothing`);
     this.rounds.handled(peer, input, step, this.#world.now);
     this.count('reconciliations', step.notes.filter(({ event }) => event === 'reconciled').length);
+    const skew = Math.abs(peer.options.skewMs);
+    if (skew > (this.#skews.get(peer) ?? 0)) this.#skews.set(peer, skew);
     const batch = step.persist;
     for (const record of batch?.members ?? []) this.#members.get(peer)?.set(record.peer, record);
     this.#idempotency.handled(peer, input, step);
     this.#recordWrites(peer, input, step);
     for (const put of batch?.puts ?? []) this.#record(peer, put);
     if (!this.#world.tainted) this.#checkRevived(peer, input, step);
+    if (!this.#world.tainted) for (const put of batch?.puts ?? []) this.#checkAmendments(peer, put);
     const changed = this.#changed(peer, batch?.vectors ?? []);
     if (this.#world.tainted) return;
     for (const put of batch?.puts ?? []) {
@@ -180,17 +189,41 @@ export class Witness implements Observer {
     }
   }
 
+  #checkAmendments(peer: SimPeer, put: Put): void {
+    const { bucket: name } = put;
+    const log = this.log.of(peer, name);
+    if (log.policy.name !== 'lww') return;
+    for (const entry of put.after)
+      if (entry.origin === peer.replica.core.origin) this.amendments.checkCleanup(peer, name, entry, log);
+    // A peer with a wrong clock refuses all writes, and so cannot invalidate a stale renewal.
+    if (this.#skews.size > 0) return;
+    const covered = this.#covered.get(peer);
+    this.amendments.checkChange(peer, name, put, ({ origin, seq }) =>
+      has(covered?.get(`${name} ${origin}`) ?? [], seq),
+    );
+  }
+
+  /** Whether the clocks were right enough that no value may be collected before it expires. */
+  get #isTimeKnown(): boolean {
+    const [skew = 0, ...others] = this.#skews.values();
+    return skew === 0 || (this.#membersOnly && others.length === 0 && skew < MAX_RETENTION_MS);
+  }
+
   /** Of several writes of one key the batch shows what the last one left. */
   #recordWrites(peer: SimPeer, input: Input, { persist, written = [] }: Step): void {
     if (input.kind !== 'writes') return;
     const cells = new Map(persist?.puts.map((put) => [placeOf(put.bucket, put.key), put.before]));
-    for (const [i, { bucket }] of input.writes.entries()) {
+    for (const [i, { bucket, ops }] of input.writes.entries()) {
       const results = written[i];
       if (results === undefined || results instanceof Error) continue;
-      for (const { entry, cell } of results) {
+      for (const [j, { entry, cell }] of results.entries()) {
+        const op = ops[j];
         // A replayed result has no cell.
-        if (!entry || cell.length === 0) continue;
+        if (!entry || !op || cell.length === 0) continue;
         const place = placeOf(bucket, entry.key);
+        this.amendments.recordOp(bucket, op, entry, this.log.of(peer, bucket));
+        if ('increment' in op && this.#skews.size === 0 && !this.#world.tainted)
+          checkIncrement(op, cells.get(place) ?? [], entry, this.#world.time);
         this.#record(peer, { bucket, key: entry.key, before: cells.get(place) ?? [], after: cell });
         cells.set(place, cell);
       }
@@ -258,12 +291,13 @@ export class Witness implements Observer {
     const log = this.log.of(peer, name);
     for (const entry of vanished(put, log)) {
       const isMortal = endOf(entry) < Infinity;
-      const isEnded = endOf(entry) < EPOCH;
+      const isEnded = endOf(entry) < YEAR_2100;
       if (isLive(entry) || (isMortal && !isSweep)) {
         if (!isEnded) checkShed(peer, entry, log);
         setOf(this.#shed, peer).add(`${name} ${dotToText(entry)}`);
         this.count('sheds');
       } else {
+        if (this.#isTimeKnown) checkCollected(entry, put.before, this.#world.time);
         checkDrop(peer, name, entry, this.membersOf(peer), this.#membersOnly ? this.#unharmed : []);
         this.dropped.add(`${name} ${dotToText(entry)}`);
         this.count('drops');

@@ -53,7 +53,7 @@ export const pad = (op: LocalOp, write: BatchedWrite, padding = 0): LocalOp =>
 type Batchable = Action & { readonly peer: number; readonly bucket: string } & BatchedWrite;
 
 const isBatchable = (action: Action): action is Batchable =>
-  ['set', 'delete', 'incr', 'sadd', 'srem'].includes(action.do);
+  ['set', 'delete', 'touch', 'invalidate', 'incr', 'sadd', 'srem'].includes(action.do);
 
 const renumber = (write: Batchable): Batchable =>
   write.do === 'set' ? { ...write, n: write.n + FIRST_VALUE } : write;

@@ -28,18 +28,25 @@ export interface Setup {
   readonly membersOnly: boolean;
 }
 
+/** When a value expires: long ago, in a few seconds, in an hour, or after the end of every run. */
+export type Ttl = 'expired' | 'short' | 'hour' | 'long';
+
 /** What people do with data. `n` makes values differ. */
 export type Write =
   | { readonly do: 'set'; readonly key: string; readonly n: number }
-  | { readonly do: 'delete'; readonly key: string }
-  | { readonly do: 'incr'; readonly key: string; readonly by: number }
+  | { readonly do: 'delete' | 'invalidate'; readonly key: string }
+  | { readonly do: 'touch'; readonly key: string; readonly ttl?: Ttl | undefined }
+  | { readonly do: 'incr'; readonly key: string; readonly by: number; readonly ttl?: Ttl | undefined }
   | { readonly do: 'sadd' | 'srem'; readonly key: string; readonly member: string }
   /** Remembers what stands under the key, with its context. */
   | { readonly do: 'read'; readonly key: string; readonly slot: number }
   /** Sets or deletes with a remembered context, perhaps at another peer. */
   | { readonly do: 'resolve'; readonly key: string; readonly slot: number; readonly n: number | null };
 
-export type BatchedWrite = Extract<Write, { do: 'set' | 'delete' | 'incr' | 'sadd' | 'srem' }>;
+export type BatchedWrite = Extract<
+  Write,
+  { do: 'set' | 'delete' | 'touch' | 'invalidate' | 'incr' | 'sadd' | 'srem' }
+>;
 
 /** Several writes in one commit. */
 export interface BatchWrite {

@@ -1,9 +1,12 @@
 import type { Random } from '../../../src/data/base/random.js';
 import type { PolicyName } from '../../../src/data/policy.js';
-import type { Action, Setup, Write } from './plan.js';
+import type { Action, Setup, Ttl, Write } from './plan.js';
 
 /** How many remembered contexts there are. */
 const SLOTS = 4;
+
+/** The TTLs of renewals and increments, taken in turn. */
+const TTLS: readonly (Ttl | undefined)[] = ['long', undefined, 'expired', 'long', 'short', undefined, 'long'];
 
 /** What people write in one world: which keys, which peers, how often they delete. */
 export class Workload {
@@ -64,7 +67,10 @@ export class Workload {
       return { do: isDelete ? 'srem' : 'sadd', key, member };
     }
     if (isDelete && policy !== 'fww') return { do: 'delete', key };
-    if (policy === 'counter') return { do: 'incr', key, by: random.integer(-3, 9) };
+    const ttl = TTLS[n % TTLS.length];
+    if (policy === 'counter') return { do: 'incr', key, by: random.integer(-3, 9), ttl };
+    if (policy === 'lww' && n % 5 === 1) return { do: 'touch', key, ttl };
+    if (policy === 'lww' && n % 10 === 3) return { do: 'invalidate', key };
     if (policy === 'siblings' && random.float() < 0.4) return this.#withContext(key, n);
     return { do: 'set', key, n };
   }

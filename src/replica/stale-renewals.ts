@@ -1,0 +1,47 @@
+import { findShadowed, isRenewal, versionOf } from '../data/amendment.js';
+import { isSameDot } from '../data/dot.js';
+import { compareWrites, type Entry } from '../data/entry.js';
+import type { Bucket } from './bucket.js';
+import type { Turn } from './turn.js';
+
+/*
+ * A renewal repeats the value that it renews, so only the delete that won against it keeps that value hidden.
+ * Tombstones are garbage-collected. These two functions keep a renewal from resurrecting its value after that:
+ * the peer that notices the stale renewal invalidates its version, and the invalidation replicates like any write.
+ */
+
+/**
+ * Invalidates the version of an incoming renewal if this peer has already collected that version or its tombstone.
+ * Call it after the clock has observed the entry and before the entry is applied, so that readers never see the value.
+ */
+export function invalidateIfCollected(turn: Turn, bucket: Bucket, incoming: Entry): void {
+  if (!isRenewal(incoming)) return;
+  const version = versionOf(incoming);
+  const mayBeCollected = bucket.floor.covers(version) || version.stamp <= bucket.droppedUpTo;
+  if (!mayBeCollected || !bucket.vector.covers(version)) return;
+  const [current] = turn.get(bucket, incoming.key);
+  if (!current || compareWrites(versionOf(current), version) < 0) invalidate(turn, bucket, incoming);
+}
+
+/**
+ * Invalidates the renewals that `entry` shadows. Call it before removing an entry that nothing supersedes.
+ * @returns whether the entry can be removed now; `false` while this peer refuses writes
+ */
+export function invalidateShadowedBy(turn: Turn, bucket: Bucket, entry: Entry): boolean {
+  const findRenewal = (): Entry | undefined => {
+    const cell = turn.get(bucket, entry.key);
+    // A shadowed entry shadows those after it in turn.
+    const place = cell.findIndex((other) => isSameDot(other, entry));
+    return place < 0 ? undefined : findShadowed(cell).slice(place).find(isRenewal);
+  };
+  const renewal = findRenewal();
+  if (!renewal) return true;
+  // The invalidation also supersedes the renewals of all lower versions.
+  invalidate(turn, bucket, renewal);
+  return findRenewal() === undefined;
+}
+
+function invalidate(turn: Turn, { name }: Bucket, renewal: Entry): void {
+  const op = { key: renewal.key, invalidates: versionOf(renewal) };
+  turn.tell({ kind: 'unwritten', write: { bucket: name, ops: [op] } });
+}

@@ -1,0 +1,97 @@
+import { versionOf } from '../../../src/data/amendment.js';
+import type { BucketName } from '../../../src/data/base/ids.js';
+import type { Cell } from '../../../src/data/cell.js';
+import { type Dot, dotToText } from '../../../src/data/dot.js';
+import { compareWrites, type Entry } from '../../../src/data/entry.js';
+import { endOf, shownIn } from '../../../src/data/mortal.js';
+import type { LocalOp } from '../../../src/data/op.js';
+import type { SimPeer } from '../../../simulator/sim-peer.js';
+import { YEAR_2100 } from '../../../simulator/state-text.js';
+import { Violation } from '../violation.js';
+import { type BucketLog, isSameDot } from './op-log.js';
+
+/** What a renewal or an invalidation was meant to do. `cleanup` is an invalidation that a peer wrote by itself. */
+interface Intent {
+  readonly kind: 'renewal' | 'invalidation' | 'cleanup';
+  /** The set that it was meant for. */
+  readonly target: Dot;
+}
+
+/** The value that readers see if TTLs are ignored. */
+const findValue = (cell: Cell): Entry | undefined => shownIn(cell, () => 0).at(-1);
+
+/**
+ * Checks the invariant "No resurrection" for renewals and invalidations in `lww` buckets.
+ *
+ * The checks go by what the client asked for and by the values, which are unique. They do not trust the metadata or
+ * the policy, so they also catch a policy that treats an amendment as a plain write.
+ */
+export class AmendmentWatch {
+  /** By bucket and dot. */
+  readonly #intents = new Map<string, Intent>();
+
+  /** Records the entry that a client's op produced. */
+  recordOp(name: BucketName, op: LocalOp, entry: Entry, log: BucketLog): void {
+    const id = `${name} ${dotToText(entry)}`;
+    if ('invalidates' in op) this.#intents.set(id, { kind: 'invalidation', target: op.invalidates });
+    const target = 'touch' in op ? findSet(log, entry) : undefined;
+    if (target) this.#intents.set(id, { kind: 'renewal', target });
+  }
+
+  /** Checks an entry that the peer wrote without a client: it may only invalidate a version that was already gone. */
+  checkCleanup(peer: SimPeer, name: BucketName, entry: Entry, log: BucketLog): void {
+    if (entry.meta?.amends === undefined || this.#intentOf(name, entry)) return;
+    const target = versionOf(entry);
+    const endsTarget = (op: Entry): boolean => {
+      const intent = this.#intentOf(name, op);
+      if (!intent) return isSameDot(op, target) ? endOf(op) < YEAR_2100 : compareWrites(op, target) > 0;
+      return isSameDot(intent.target, target) && (intent.kind !== 'renewal' || endOf(op) < YEAR_2100);
+    };
+    if (!log.of(entry.key).some((op) => !isSameDot(op, entry) && endsTarget(op)))
+      throw new Violation('cleanup', `${peer.url} invalidates ${dotToText(target)}, which is still current`);
+    this.#intents.set(`${name} ${dotToText(entry)}`, { kind: 'cleanup', target });
+  }
+
+  /**
+   * Checks that a renewal does not make a value reappear at a peer that had replaced, deleted or collected it.
+   * @param covered whether the peer covered a dot before this step
+   */
+  checkChange(
+    peer: SimPeer,
+    name: BucketName,
+    { before, after }: { before: Cell; after: Cell },
+    covered: (dot: Dot) => boolean,
+  ): void {
+    const [was, is] = [findValue(before), findValue(after)];
+    const intent = is && this.#intentOf(name, is);
+    if (!is || !intent || was?.value === is.value || !covered(intent.target)) return;
+    throw new Violation(
+      'resurrected',
+      `${peer.url} shows ${is.value} under '${is.key}' again, because of the renewal ${dotToText(is)}`,
+    );
+  }
+
+  /** Checks a converged key: the greatest set or delete decides, and only its own amendments apply. */
+  checkAtRest(peer: SimPeer, name: BucketName, key: string, covered: readonly Entry[]): void {
+    const ordered = covered.toSorted(compareWrites);
+    const winner = ordered.findLast((op) => !this.#intentOf(name, op));
+    const amendments = ordered.filter((op) => {
+      const intent = this.#intentOf(name, op);
+      return intent && winner && isSameDot(intent.target, winner);
+    });
+    const last = amendments.at(-1) ?? winner;
+    const isGone = !last || endOf(last) < YEAR_2100 || amendments.some(({ value }) => value === null);
+    const expected = isGone ? null : last.value;
+    const shown = shownIn(peer.view.get(name, key), () => YEAR_2100).at(-1)?.value ?? null;
+    if (shown !== expected)
+      throw new Violation('amended', `'${key}' of '${name}' holds ${shown}, and should hold ${expected}`);
+  }
+
+  #intentOf(name: BucketName, entry: Entry): Intent | undefined {
+    return this.#intents.get(`${name} ${dotToText(entry)}`);
+  }
+}
+
+/** Returns the set that wrote the value of a renewal. */
+const findSet = (log: BucketLog, { key, value }: Entry): Entry | undefined =>
+  log.of(key).find((op) => op.value === value);

@@ -1,0 +1,42 @@
+import { isAmendment } from '../../../src/data/amendment.js';
+import type { Cell } from '../../../src/data/cell.js';
+import { dotToText } from '../../../src/data/dot.js';
+import type { Entry } from '../../../src/data/entry.js';
+import { endOf } from '../../../src/data/mortal.js';
+import type { IncrementOp } from '../../../src/data/op.js';
+import { totalOf } from '../../../src/data/policies/counter.js';
+import { Violation } from '../violation.js';
+
+/** The writer's idea of the time may differ from the true time by this much without a skewed clock, in milliseconds. */
+const CLOCK_ERROR_MS = 60_000;
+
+/**
+ * Checks an increment against the fixed window of its counter: the first increment starts the window, later ones
+ * join it, and a total that has expired does not count any more.
+ * @param now the true time, in milliseconds since 1970
+ */
+export function checkIncrement(op: IncrementOp, before: Cell, entry: Entry, now: number): void {
+  const totals = before.filter(({ value }) => value !== null);
+  if (totals.some((total) => Math.abs(endOf(total) - now) < CLOCK_ERROR_MS)) return;
+  const open = totals.filter((total) => endOf(total) > now);
+  const own = open.findLast(({ origin }) => origin === entry.origin);
+  const ends = open.length === 0 ? [op.endsAt ?? Infinity] : open.map(endOf);
+  if (!ends.includes(endOf(entry)))
+    throw new Violation(
+      'window',
+      `${dotToText(entry)} expires at ${endOf(entry)}, not at ${ends.join(' or ')}`,
+    );
+  const expected = totalOf(own?.value ?? '') + op.increment;
+  if (totalOf(entry.value ?? '') !== expected)
+    throw new Violation('window', `${dotToText(entry)} has the total ${entry.value}, not ${expected}`);
+}
+
+/** Checks that garbage collection removes a value only after it has expired by the true time. */
+export function checkCollected(entry: Entry, before: Cell, now: number): void {
+  const isShadowed = isAmendment(entry) && before[0] !== entry;
+  if (endOf(entry) < Infinity && endOf(entry) > now && !isShadowed)
+    throw new Violation(
+      'early',
+      `${dotToText(entry)} is collected ${endOf(entry) - now} ms before it expires`,
+    );
+}

@@ -1,0 +1,154 @@
+import { comparePrecedence, withoutShadowed } from '../../../src/data/amendment.js';
+import { buildMeta } from '../../../src/data/meta.js';
+import { admitBy } from '../../../src/data/policies/causal.js';
+import type { Policy } from '../../../src/data/policy.js';
+import type { View } from '../../../src/replica/view.js';
+import type { World } from '../../../simulator/world.js';
+import type { Action } from '../plan/plan.js';
+import { around, buckets, cutOff, LINKS, LOST, type Mutant, peers, planned, story } from './mutant.js';
+
+/** Replaces methods of the policy of every bucket. */
+const withPolicy = (change: (policy: Policy) => Partial<Policy>): ((world: World) => void) =>
+  buckets((bucket) => {
+    Object.assign(bucket, { policy: { ...bucket.policy, ...change(bucket.policy) } });
+  });
+
+/** Writes the amendments of one kind as plain sets or deletes. */
+const asPlainWrite = (kind: 'touch' | 'invalidates'): ((world: World) => void) =>
+  withPolicy((policy) => ({
+    prepare(cell, op, ...rest) {
+      const content = policy.prepare(cell, op, ...rest);
+      return content && kind in op ? { ...content, meta: buildMeta(content.meta?.expiresAt) } : content;
+    },
+  }));
+
+/** The peers no longer invalidate stale renewals. The stories have no client invalidations. */
+const withoutCleanup = withPolicy((policy) => ({
+  prepare: (cell, op, ...rest) => ('invalidates' in op ? undefined : policy.prepare(cell, op, ...rest)),
+}));
+
+/** The garbage collector does not see shadowed entries. */
+const hideShadowed = peers(() => ({
+  replica(replica) {
+    const { view } = replica.core;
+    let isCollecting = false;
+    const blind: View = {
+      get: (name, key) => (isCollecting ? withoutShadowed(view.get(name, key)) : view.get(name, key)),
+      dots: (...range) => view.dots(...range),
+      tombstones: (...range) => view.tombstones(...range),
+      cells: (...range) => view.cells(...range),
+    };
+    Object.assign(replica.core, { view: blind });
+    around(replica, {
+      input(input) {
+        isCollecting = input.kind === 'wake';
+        return input;
+      },
+    });
+  },
+}));
+
+/** A peer without links believes that no other clock could contradict its own. */
+const trustOwnClock = peers(() => ({
+  replica: ({ members }) => void Object.defineProperty(members, 'hasOthers', { value: false }),
+}));
+
+const write = { bucket: 'a', key: 'k' } as const;
+
+/** Peer 0 deletes a key while peer 2, which is cut off, renews it. */
+const renewDuringDelete = (healAt: number): Action[] => [
+  { at: 2000, peer: 0, ...write, do: 'set', n: 1 },
+  cutOff(4000, 2),
+  { at: 4100, peer: 0, ...write, do: 'delete' },
+  { at: 4200, peer: 2, ...write, do: 'touch', ttl: 'long' },
+  { at: healAt, do: 'heal' },
+];
+
+/** Peer 0 replaces a value while peer 2, which is cut off, invalidates it. */
+const INVALIDATE_DURING_SET: Action[] = [
+  { at: 2000, peer: 0, ...write, do: 'set', n: 1 },
+  cutOff(4000, 2),
+  { at: 4100, peer: 0, ...write, do: 'set', n: 2 },
+  { at: 4200, peer: 2, ...write, do: 'invalidate' },
+  { at: 5000, do: 'heal' },
+];
+
+/** Peer 2 has no disk, so the others collect the tombstone without waiting for it. */
+const withMemoryPeer = { peers: planned(3).map((peer, i) => ({ ...peer, durable: i < 2 })) };
+
+export const AMENDMENT_STORIES = {
+  'a renewal arrives while the tombstone is stored': story(renewDuringDelete(5000), { membersOnly: true }),
+  'a renewal arrives after the tombstone was collected': story(renewDuringDelete(30_000), withMemoryPeer),
+  'the clock of an isolated peer jumps ahead': story(
+    [
+      { at: 2000, peer: 0, ...write, do: 'set', n: 1 },
+      { at: 2100, peer: 0, ...write, do: 'touch', ttl: 'hour' },
+      cutOff(6000, 0),
+      { at: 20_000, peer: 0, do: 'skew', ms: 5_400_000 },
+      { at: 20_100, peer: 0, do: 'crash', kept: 1, silent: false },
+      { at: 20_200, peer: 0, do: 'start' },
+      { at: 150_000, do: 'setRight' },
+    ],
+    { membersOnly: true },
+  ),
+};
+
+export const AMENDMENT_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'amendments: a renewal is a plain set',
+    faults: LINKS,
+    draw: { keys: 2 },
+    sabotage: asPlainWrite('touch'),
+    found: /^(resurrected|amended): /,
+  },
+  {
+    name: 'amendments: an invalidation is a plain delete',
+    plan: story(INVALIDATE_DURING_SET, { membersOnly: true }),
+    sabotage: asPlainWrite('invalidates'),
+    found: /^amended: /,
+  },
+  {
+    name: 'amendments: a write supersedes an amendment with a higher stamp',
+    faults: LINKS,
+    draw: { keys: 2 },
+    sabotage: withPolicy(() => ({ admit: admitBy((a, b) => comparePrecedence(a, b) > 0) })),
+    found: LOST,
+  },
+  {
+    name: 'amendments: a tombstone is collected before the renewal that it shadows',
+    plan: AMENDMENT_STORIES['a renewal arrives while the tombstone is stored'],
+    sabotage: hideShadowed,
+    found: /^(resurrected|amended|state): /,
+  },
+  {
+    name: 'amendments: a renewal of a collected version is accepted',
+    plan: AMENDMENT_STORIES['a renewal arrives after the tombstone was collected'],
+    sabotage: withoutCleanup,
+    found: /^resurrected: /,
+  },
+  {
+    name: 'expiry: a peer collects expired values by its own clock alone',
+    plan: AMENDMENT_STORIES['the clock of an isolated peer jumps ahead'],
+    sabotage: trustOwnClock,
+    found: /^early: /,
+  },
+  {
+    name: 'expiring counters: every increment moves the expiry',
+    policy: 'counter',
+    sabotage: withPolicy((policy) => ({
+      prepare(cell, op, ...rest) {
+        const content = policy.prepare(cell, op, ...rest);
+        return content && 'increment' in op ? { ...content, meta: buildMeta(op.endsAt) } : content;
+      },
+    })),
+    found: /^window: /,
+  },
+  {
+    name: 'expiring counters: an increment continues an expired total',
+    policy: 'counter',
+    sabotage: withPolicy((policy) => ({
+      prepare: (cell, op, writer) => policy.prepare(cell, op, writer, cell),
+    })),
+    found: /^window: /,
+  },
+];
