@@ -23,7 +23,13 @@ export type Fact =
   /** The other side has broken the protocol: its link ends. */
   | { readonly kind: 'malformed'; readonly link: Link; readonly why: string }
   /** We have written; the entries ascend by seq. */
-  | { readonly kind: 'wrote'; readonly bucket: Bucket; readonly entries: readonly Entry[] }
+  | {
+      readonly kind: 'wrote';
+      readonly bucket: Bucket;
+      readonly entries: readonly Entry[];
+      /** The entries have waited for a flush. A neighbour may have fetched them by a delta meanwhile. */
+      readonly wasDelayed?: true;
+    }
   /** An idempotency record was stored, or deleted if `cell` is empty. */
   | { readonly kind: 'recorded'; readonly bucket: Bucket; readonly key: string; readonly cell: Cell }
   /** A majority has these writes, which are all new here. `from`: the link to their leader, unless we are it. */

@@ -67,7 +67,7 @@ describe('in buckets without a leader', () => {
     ['fww', (p, once) => p.set('k', 1, { once, bucket: 'fww' }), (p) => p.set('l', 1, { bucket: 'fww' })],
     ['EXISTS', (p, once) => p.set('k', 2, { once, bucket: 'fww' }), (p) => p.set('m', 1, { bucket: 'fww' })],
     ['siblings', (p, once) => p.set('k', 1, { once, bucket: 'siblings' }), (p) => p.set('k', 2, { bucket: 'siblings' })],
-    ['incr', (p, once) => p.increment('n', 5, { once, bucket: 'counter' }), (p) => p.increment('n', 1, { bucket: 'counter' })],
+    ['incr', (p, once) => p.increment('n', 5, { once, ttlMs: 60_000, bucket: 'counter' }), (p) => p.increment('n', 1, { bucket: 'counter' })],
     ['sadd', (p, once) => p.add('s', ['x', 'y'], { once, bucket: 'set' }), (p) => p.remove('s', 'x', { bucket: 'set' })],
     ['srem', (p, once) => p.remove('s', 'y', { once, bucket: 'set' }), (p) => p.add('s', 'y', { bucket: 'set' })],
   ];
@@ -180,14 +180,21 @@ describe('in a leader bucket', () => {
 
   test('a rejection, a no-op and a write with a TTL keep their outcomes at every peer', async () => {
     const leader = await leaderOf(peers);
+    const expiresAt = Date.now() + 60_000;
     const attempt = async (peer: Peer): Promise<unknown[]> => [
       await settle(peer.set('seat', 'Bob', { once: 'rejected', ifDot: null })),
       await settle(peer.delete('absent', { once: 'no-op' })),
       await settle(peer.set('session', 1, { once: 'ttl', ttlMs: 60_000 })),
+      await settle(peer.write([{ key: 'session', value: 2, expiresAt, tags: ['t'] }], { once: 'expiry' })),
     ];
     await leader.set('seat', 'Ada');
     const first = await attempt(leader);
-    expect(first).toMatchObject(['CHANGED', { found: false }, { dot: expect.any(String) }]);
+    expect(first).toMatchObject([
+      'CHANGED',
+      { found: false },
+      { dot: expect.any(String) },
+      [{ found: true }],
+    ]);
     await leader.delete('seat');
     await leader.set('absent', 1);
     for (const peer of peers) expect(await attempt(peer)).toEqual(first);

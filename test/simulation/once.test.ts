@@ -44,3 +44,39 @@ test.each(['lww', 'fww'] as const)(
 test('a caller that floods both sides of a partition does not lock out another caller', () => {
   expect(runPlan(IDEMPOTENCY_STORIES.FLOOD(1)).tally.get('refusedKeys')).toBeGreaterThan(0);
 });
+
+test('a write that a neighbour fetched before its flush does not look like a restored store', () => {
+  const world = new World(1, { policies: { [VISITS]: 'counter' } });
+  const one = world.addPeer({ flushMs: [20_000, 20_000] });
+  const other = world.addPeer({ peers: [urlOf(0)] });
+  one.write(VISITS, { key: 'k', increment: 1 });
+  one.leave();
+  one.start();
+  world.run(world.now + 30_000);
+  one.write(VISITS, { key: 'k', increment: 1, once: 'an id' });
+  one.ask({ kind: 'compare' });
+  expect(world.run(world.now + 10_000, () => counterValue(other.view.get(VISITS, 'k')) === 2)).toBe(true);
+  other.leave();
+  world.run(world.now + 60_000);
+  // Peers with equal vectors would not compare their writes.
+  one.write(VISITS, { key: 'k', increment: 1 });
+  other.start();
+  world.run(world.now + 30_000);
+  expect(one.hasNoted('origin-changed')).toBe(false);
+});
+
+test('a full heap refuses new idempotency keys, and still replays recorded ones', () => {
+  const world = new World(1, { policies: { [VISITS]: 'counter' } });
+  const peer = world.addPeer({});
+  const outcomes: unknown[] = [];
+  world.observer = {
+    handled: (_peer, _input, { written = [] }) =>
+      void outcomes.push(...written.map((one) => (one instanceof Error ? one.code : 'done'))),
+  };
+  const increment = (once: string): void => peer.write(VISITS, { key: 'k', increment: 1, once });
+  increment('first');
+  peer.take({ kind: 'memory', state: 'full' });
+  increment('first');
+  increment('second');
+  expect(outcomes).toEqual(['done', 'done', 'MEMORY_FULL']);
+});

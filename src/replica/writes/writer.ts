@@ -18,7 +18,7 @@ import { TRUST_BUCKET } from '../../data/trust/names.js';
 import type { Bucket } from '../bucket.js';
 import { isExhausted } from '../clock.js';
 import { clockOffset } from '../clock-offset.js';
-import type { Core } from '../core.js';
+import { activeLinks, type Core } from '../core.js';
 import { checkMemory } from '../memory-pressure.js';
 import { reportFailure } from '../parts.js';
 import type { LocalWrite, OpResult, Written } from '../step.js';
@@ -79,7 +79,8 @@ export class Writer {
       this.#changeOrigin(turn, 'the wall clock ran ahead and was set right');
     }
     for (const write of writes) {
-      const written = this.#tryOne(turn, write, write.ops[0]?.once === undefined ? news : promised, refusal);
+      const isDelayed = write.ops[0]?.once !== undefined && activeLinks(this.#core).length > 0;
+      const written = this.#tryOne(turn, write, isDelayed ? promised : news, refusal);
       if (isAwaited) turn.answerWrite(written);
     }
     for (const [bucket, entries] of news) publish(turn, bucket, entries);
@@ -92,7 +93,7 @@ export class Writer {
   flushed(turn: Turn, upTo: number): void {
     while ((this.#promised[0]?.mark ?? Infinity) <= upTo)
       for (const [bucket, entries] of this.#promised.shift()?.news ?? [])
-        turn.tell({ kind: 'wrote', bucket, entries });
+        turn.tell({ kind: 'wrote', bucket, entries, wasDelayed: true });
   }
 
   /** Also where a mistake of ours cuts it short, what has been written until then is covered and goes out. */

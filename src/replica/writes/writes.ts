@@ -52,7 +52,9 @@ export class Writes implements Part {
     };
     this.on = {
       unwritten: (turn, { write }) => writer.write(turn, [write], false),
-      wrote: (_turn, { bucket, entries }) => ownOrigin.wrote(bucket, entries),
+      wrote: (_turn, { bucket, entries, wasDelayed }) => {
+        if (!wasDelayed) ownOrigin.wrote(bucket, entries);
+      },
       recorded: (turn, { bucket, key, cell }) => this.#records.update(turn, bucket.name, key, cell),
       told: (turn, { link, bucket, covered }) => ownOrigin.told(turn, link, bucket, covered),
       same: (_turn, { bucket }) => ownOrigin.forgetAlone(bucket),

@@ -51,6 +51,7 @@ export class IdempotencyWatch {
     this.#count = count;
   }
 
+  /** A store was damaged, or a peer salvages its store after a failed flush. */
   damaged(): void {
     this.#mayLoseRecords = true;
   }

@@ -111,6 +111,7 @@ export class Witness implements Observer {
     this.#covered.set(peer, covered);
     if (!peer.isWhole) {
       this.harmed.add(peer);
+      this.#idempotency.damaged();
       this.#putBack.renewed(peer);
       this.#batches.salvaging();
     }
