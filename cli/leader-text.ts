@@ -13,20 +13,25 @@ export function leaderText({
   voters,
   nextVoters,
   undecided,
+  failureTolerance,
   warning,
 }: Leadership): string {
   const who = leader ? `${shownName(leader.name)} leads` : pc.red('no leader');
   const linked = `${voters.filter((voter) => voter.linked).length} of ${voters.length} voters are linked`;
+  const tolerance = failureTolerance < 0 ? pc.red('no quorum') : `${failureTolerance || 'no'} more may fail`;
   return [
-    `${who} in term ${term}; this peer is ${role}, ${linked}${undecided > 0 ? `; undecided writes: ${undecided}` : ''}`,
+    `${who} in term ${term}; this peer is ${role}, ${linked}, ${tolerance}${undecided > 0 ? `; undecided writes: ${undecided}` : ''}`,
     ...(nextVoters ? [`the voters are about to be ${namesOf(nextVoters.map(({ name }) => name))}`] : []),
     ...(warning === undefined ? [] : [pc.yellow(shownName(warning))]),
   ].join('\n  ');
 }
 
 export function votersText(leadership: Leadership): string {
-  const stateOf = ({ id, linked }: VoterInfo): string =>
-    id === leadership.leader?.id ? 'leader' : linked ? 'linked' : 'not linked';
+  const stateOf = ({ id, linked, state }: VoterInfo): string => {
+    if (state === 'replaced') return 'replaced, cannot vote';
+    if (id === leadership.leader?.id) return 'leader';
+    return !linked ? 'not linked' : state === 'up' ? 'linked' : 'not responding';
+  };
   const rows = leadership.voters.map((voter) => [voter.name, voter.url ?? '', voter.id, stateOf(voter)]);
   return `${leaderText(leadership)}\n${rows.length === 0 ? '' : `\n${table(['voter', 'url', 'id', 'state'], rows)}`}`;
 }

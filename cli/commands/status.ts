@@ -1,6 +1,7 @@
 import { pc } from '../colors.js';
 import type { PeerInfo, Status } from '../../src/api/service.js';
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/data/memory-state.js';
+import { describeReplacedMember, formatWriteError } from '../../src/api/health-report.js';
 import type { CommandModule } from '../command.js';
 import { duration } from '../duration.js';
 import { gossipLines } from '../gossip-text.js';
@@ -43,6 +44,7 @@ export function statusText(status: Status, now = Date.now(), members: readonly P
     ...trustLines(status, members, now),
     ...diskLines(status, now),
     ...formatMemory(status),
+    ...formatProblems(status),
     syncLine(status),
   ];
   const buckets = Object.entries(status.buckets).map(([bucket, info]) => [
@@ -65,6 +67,17 @@ export function statusText(status: Status, now = Date.now(), members: readonly P
   const gossip = gossipLines(status.counters);
   if (gossip.length > 0) parts.push(gossip.join('\n'));
   return `${parts.join('\n\n')}\n`;
+}
+
+/** Returns a line for each reason why writes fail, apart from disk and heap, and for each replaced member. */
+function formatProblems({ buckets, readOnly, replacedMembers = [] }: Status): string[] {
+  const errors = Object.values(buckets).flatMap(({ writeError }) =>
+    writeError && !readOnly && writeError.code !== 'MEMORY_FULL' ? formatWriteError(writeError) : [],
+  );
+  return [
+    ...[...new Set(errors)].map((error) => pc.red(shownName(`writes fail, ${error}`))),
+    ...replacedMembers.map((member) => pc.yellow(shownName(describeReplacedMember(member)))),
+  ];
 }
 
 /** Why nothing can be written, and what the store takes on its disk. */

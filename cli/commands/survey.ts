@@ -45,6 +45,8 @@ function textOf(survey: Survey): string {
       .sort()
       .join(' ') ?? '-',
   ]);
-  const sentences = findingsOf(survey).map(({ sentence }) => `${shownName(sentence)}\n`);
+  const sentences = findingsOf(survey).map(
+    ({ sentence, hint }) => `${shownName(sentence)}\n${hint === undefined ? '' : `  ${shownName(hint)}\n`}`,
+  );
   return `${sentences.join('')}\n${table(['name', 'url', 'state', 'links'], rows)}`;
 }

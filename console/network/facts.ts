@@ -123,10 +123,12 @@ export function realmsOf(survey: Survey, groups: readonly (readonly Answering[])
       })
       .sort(({ view: a }, { view: b }) => b.term - a.term || b.decided - a.decided);
     if (!said[0]) return [];
-    const latest = said[0].view;
+    // A peer whose store has failed sees no voters at all.
+    const latest = (said.find(({ peer }) => !peer.status.failure) ?? said[0]).view;
     const needed = (latest.voters.length >> 1) + 1;
     const spareAt = ({ voters }: Leadership): number =>
-      voters.filter(({ linked, id }) => linked && peers.some((peer) => peer.id === id)).length - needed;
+      voters.filter(({ state, id }) => state === 'up' && peers.some((peer) => peer.id === id)).length -
+      needed;
     const isOver = ({ term }: Leadership): boolean =>
       said.filter(({ view }) => view.term > term).length >= needed;
     const reign = said.find(({ view }) => view.role === 'leader' && spareAt(view) >= 0 && !isOver(view));

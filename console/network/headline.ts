@@ -1,3 +1,4 @@
+import { describeReplacedMember } from '../../src/api/health-report.js';
 import type { Survey, SurveyedPeer } from '../../src/api/survey/types.js';
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/data/memory-state.js';
 import type { State } from '../base/state.js';
@@ -27,6 +28,8 @@ export interface Finding {
   readonly state: State;
   readonly sentence: string;
   readonly detail: string;
+  /** What the operator should do, with the command. */
+  readonly hint?: string | undefined;
   readonly remedy?: Remedy | undefined;
 }
 
@@ -140,7 +143,54 @@ const leaderless: Check = ({ survey, groups }) => {
     state: 'both',
     sentence: `The bucket ${bucket} has no leader${survey.scene || survey.peers.every(({ status }) => status) ? '' : ' within reach'}`,
     detail: `${latest.voters.length === 0 ? `As it says, ${latest.warning}` : why}. Until then it is read, and takes no writes.`,
+    hint: most < needed && latest.voters.length > 0 ? latest.warning : undefined,
   };
+};
+
+/** Reports a bucket that has a leader, but survives fewer failures than its number of voters suggests. */
+const checkVoters: Check = ({ survey, groups }) => {
+  for (const { bucket, leader, views, spare } of realmsOf(survey, groups)) {
+    const view = leader && views.get(leader.id);
+    const missing = view?.voters.filter(({ state }) => state !== 'up') ?? [];
+    if (!view || missing.length === 0) continue;
+    const voters = `${verb(missing, 'the voter', 'the voters')} ${listed(namesOf(missing))}`;
+    return {
+      state: 'fault',
+      sentence: `The bucket ${bucket} lacks ${voters}: ${spare === 0 ? 'no' : spare} more may fail`,
+      detail: `It accepts writes as long as a majority of its ${view.voters.length} voters is up.`,
+      hint: view.warning,
+    };
+  }
+  return undefined;
+};
+
+/** Reports a peer that rejects writes, unless its disk, its heap or a missing leader already explains it. */
+const checkWrites: Check = ({ survey, groups, up }) => {
+  const explained = realmsOf(survey, groups).flatMap(({ bucket, leader }) => (leader ? [] : bucket));
+  for (const peer of up.filter((one) => !one.status.failure && !isStarting(one)))
+    for (const [bucket, { writeError }] of Object.entries(peer.status.buckets)) {
+      if (!writeError || writeError.code === 'MEMORY_FULL' || explained.includes(bucket)) continue;
+      return {
+        state: 'fault',
+        sentence: `${peer.name} rejects writes to the bucket ${bucket}`,
+        detail: `${peer.name} reports ${writeError.code}: ${writeError.message}.`,
+        hint: writeError.hint,
+        remedy: lookAt(peer),
+      };
+    }
+  return undefined;
+};
+
+const checkReplacedMembers: Check = ({ up }) => {
+  const [member] = up.flatMap(({ status }) => status.replacedMembers ?? []);
+  return (
+    member && {
+      state: 'behind',
+      sentence: `${member.name} came back with a new identity`,
+      detail: 'Writes that wait for all peers fail until the old identity is evicted.',
+      hint: describeReplacedMember(member),
+    }
+  );
 };
 
 const refused: Check = ({ up }) => {
@@ -282,10 +332,13 @@ const CHECKS: readonly Check[] = [
   silent,
   starting,
   leaderless,
+  checkVoters,
   refused,
   diverged,
   wrongClock,
+  checkWrites,
   behind,
+  checkReplacedMembers,
   undecided,
 ];
 

@@ -35,12 +35,14 @@ export function Leaders({ realm }: { readonly realm: Realm }): VNode {
           </tr>
         </thead>
         <tbody>
-          {voters.map(({ id, name }) => {
+          {voters.map(({ id, name, state }) => {
             const view = views.get(id);
             return (
               <tr key={id}>
                 <td>{name}</td>
-                <td class={view ? view.role : 'lacks'}>{view?.role ?? 'silent'}</td>
+                <td class={view ? view.role : 'lacks'}>
+                  {view?.role ?? (state === 'replaced' ? state : 'silent')}
+                </td>
                 <td>{view?.term}</td>
                 <td>{view && votesOf(view, needed)}</td>
                 <td>{view && figure(view.decided)}</td>

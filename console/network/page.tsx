@@ -119,6 +119,7 @@ function Headline({
         <div>
           <h1>{worst.sentence}</h1>
           <p>{worst.detail}</p>
+          {worst.hint !== undefined && <p>What to do: {worst.hint}</p>}
           <ul class="also">
             {others.map(({ state, sentence }, i) => (
               <li key={i}>

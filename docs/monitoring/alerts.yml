@@ -97,8 +97,44 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} knows of no leader of the bucket {{ $labels.bucket }}'
-          action: It gets no writes and no locks there. The command voters tells who is missing; bring them back.
+          action: Writes and locks fail there. Run `rumeur <config> voters <bucket>`, which names the missing voters and the command that helps.
           runbook: docs/OPERATIONS.md#voters
+
+      - alert: RumeurVoterMissing
+        expr: rumeur_voters_missing > 0 and rumeur_voter_failure_tolerance > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} sees {{ $value }} voters of the bucket {{ $labels.bucket }} that cannot vote'
+          action: Run `rumeur <config> voters <bucket>`, which names the missing voters and the command that helps.
+          runbook: docs/OPERATIONS.md#replacing-a-voter
+
+      - alert: RumeurNoVoterToSpare
+        expr: rumeur_voters_missing > 0 and rumeur_voter_failure_tolerance == 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: One more voter failure stops writes to the bucket {{ $labels.bucket }}
+          action: Do not restart another voter. Run `rumeur <config> voters <bucket>`, which names the command that helps.
+          runbook: docs/OPERATIONS.md#replacing-a-voter
+
+      - alert: RumeurNotWritable
+        expr: rumeur_writable == 0 unless rumeur_has_leader == 0 unless on (job, instance) (rumeur_read_only == 1 or rumeur_memory_state >= 2)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} rejects writes to the bucket {{ $labels.bucket }}'
+          action: Run `rumeur <config> status`, which prints the error and what to do.
+          runbook: docs/OPERATIONS.md#health-and-metrics
+
+      - alert: RumeurReplacedMember
+        expr: max by (job) (rumeur_replaced_members) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: A peer came back with a new identity, and write quorums still count the old one
+          action: Run `rumeur <config> status`, which prints the removePeer command.
+          runbook: docs/OPERATIONS.md#backup-and-restore
 
       - alert: RumeurMemoryLow
         expr: rumeur_memory_state == 1

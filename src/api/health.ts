@@ -34,7 +34,7 @@ export class Doctor {
     this.#startedAt = startedAt;
   }
 
-  examine({ core, links, failure, over, hasLeaders, now }: Signs): Health {
+  examine({ core, links, failure, over, hasLeaders, now }: Signs): Omit<Health, 'writes'> {
     const isBroken = failure?.code === 'INTERNAL' && now - failure.since > BROKEN_FOR_MS;
     this.#hasSynced ||= now - this.#startedAt >= SYNC_WITHIN_MS || (hasLeaders && hasAll(core, links));
     const awaited = hasLeaders ? 'it is still fetching what the others have' : 'it knows of no leader yet';

@@ -13,7 +13,7 @@ import type { Link } from '../wire/link.js';
 import type { BucketComparison, VerifyOptions } from './comparison.js';
 import { diskOf } from './disk-status.js';
 import { Doctor } from './health.js';
-import type { Health } from './health-report.js';
+import { formatWriteError, type Health } from './health-report.js';
 import { LedData } from './leader/led-data.js';
 import type { Lives } from './local-data.js';
 import { syncOf } from './peer-sync.js';
@@ -21,15 +21,16 @@ import { placeOf, targetOf } from './peer-target.js';
 import type { Confirmation, QuorumTarget } from './quorum.js';
 import { collectDots } from './quorum-dots.js';
 import { Readiness } from './readiness.js';
-import type { Held, PeerInfo, PeerService, Status, SyncCheck } from './service.js';
+import type { BucketStatus, Held, PeerInfo, PeerService, Status, SyncCheck } from './service.js';
 import type { Invalid } from './pattern.js';
 import { Snapshots } from './snapshot/snapshots.js';
 import { Invalidations } from './tags/invalidations.js';
 import type { TopicMessage } from './told.js';
-import { bucketsOf, heldOf, peersOf, surroundingsOf } from './status.js';
+import { bucketsOf, heldOf, listReplacedMembers, peersOf, surroundingsOf } from './status.js';
 import { quote } from './suggest.js';
 import { Subscribers } from './subscribers.js';
 import { comparisonOf } from './verify.js';
+import { findWriteError } from './write-health.js';
 import { Lookout } from './survey/lookout.js';
 import { Recorder } from './survey/recorder.js';
 import type { Present } from './survey/report.js';
@@ -38,7 +39,7 @@ import { TRUST_BUCKET } from '../data/trust/names.js';
 import type { Invitation, InviteOptions, Joined } from './admission-types.js';
 import type { Enclosure } from './enclosure.js';
 import { isInSync } from './distance.js';
-import { refusedOn } from './shown.js';
+import { refusedOn, shownBuckets } from './shown.js';
 import type { TokenService } from './token-types.js';
 
 /** So long a snapshot waits for buckets with a leader to be whole, milliseconds. */
@@ -134,7 +135,9 @@ export class LocalService extends LedData implements PeerService {
     const row = this.getPeers().find((one) => placeOf(one) === target);
     // A key cannot be mistaken for another, and its thief is not to keep it by staying linked.
     if (isEvicted && row?.fingerprint !== peer) this.checkIsNoLinkedVoter(target);
-    if (isEvicted && this.#enclosure) {
+    // The key of a replaced member is unknown, or now belongs to its successor. Only its id is evicted.
+    const { replacedMembers = [] } = listReplacedMembers(this.replica.core, this.#links());
+    if (isEvicted && this.#enclosure && !replacedMembers.some(({ id }) => id === target)) {
       await this.#enclosure.admissions.evict(peer, row);
       // No tombstone waits for a member that never ran, or has announced nothing.
       if (!isId(target) || (row?.fingerprint && !this.replica.core.members.get(target as PeerId))) return;
@@ -256,8 +259,29 @@ export class LocalService extends LedData implements PeerService {
       history: this.history,
       failure,
       diskBytes: disk?.fileBytes ?? null,
-      buckets: () => this.buckets(),
+      buckets: () =>
+        Object.fromEntries(
+          Object.entries(this.buckets()).map(([name, info]) => [
+            name,
+            { ...info, ...this.#checkBucket(name) },
+          ]),
+        ),
     };
+  }
+
+  /** Returns the leadership of a bucket, and why a write to it would fail now. */
+  #checkBucket(name: string): Pick<BucketStatus, 'leadership' | 'writeError'> {
+    const { life, disk } = this.lives;
+    const leadership = this.ledBuckets.get(name)?.leadership;
+    const storeError = this.closed ?? disk.error ?? life.failure;
+    const conditions = {
+      core: life.replica.core,
+      storeError,
+      now: performance.now(),
+      wall: this.wallClock(),
+    };
+    const writeError = findWriteError(conditions, name, leadership);
+    return { ...(leadership && { leadership }), ...(writeError && { writeError }) };
   }
 
   getPeers(): PeerInfo[] {
@@ -273,7 +297,10 @@ export class LocalService extends LedData implements PeerService {
 
   health(): Health {
     const { replica, handle } = this.lives.life;
-    return this.#doctor.examine({
+    const [writeError] = shownBuckets(replica.core).flatMap(
+      ({ name }) => this.#checkBucket(name).writeError ?? [],
+    );
+    const health = this.#doctor.examine({
       core: replica.core,
       links: this.#links(),
       failure: diskOf(this.lives.disk).failure,
@@ -281,6 +308,7 @@ export class LocalService extends LedData implements PeerService {
       hasLeaders: [...this.ledBuckets.values()].every(({ leaderName }) => leaderName !== undefined),
       now: this.wallClock(),
     });
+    return { ...health, writes: writeError && formatWriteError(writeError) };
   }
 
   status(): Status {
@@ -288,10 +316,13 @@ export class LocalService extends LedData implements PeerService {
     const { core, members } = replica;
     const { disk } = this.lives;
     const links = this.#links();
+    // Links that have gone silent stay open until the ping timeout, but prove nothing.
+    const isIsolated =
+      links.length > 0 && links.every(({ hello }) => hello && replica.liveness.isSuspect(hello.peer));
     const buckets = bucketsOf(
       core,
       links,
-      failure !== undefined || !replica.core.isWhole,
+      failure !== undefined || !replica.core.isWhole || isIsolated,
       members,
       handle.over ? undefined : core.view,
     );
@@ -300,8 +331,7 @@ export class LocalService extends LedData implements PeerService {
       const expiring = this.expiring(name);
       bucket.keys += expiring;
       bucket.tombstones -= expiring;
-      const led = this.ledBuckets.get(name);
-      if (led) bucket.leadership = led.leadership;
+      Object.assign(bucket, this.#checkBucket(name));
     }
     const held = heldOf(core);
     const [keyring, records] = [this.#enclosure?.keyring, core.buckets.get(TRUST_BUCKET)];
@@ -329,6 +359,7 @@ export class LocalService extends LedData implements PeerService {
         links.every(
           (link) => !refusedOn(link).refused && (!records || !link.proven || isInSync(core, records, link)),
         ),
+      ...listReplacedMembers(core, links),
       ...surroundingsOf(core, links, replica),
       ...(Object.keys(held).length > 0 ? { heldUntil: held } : {}),
       serviceLevels: this.levels.read(),

@@ -8,7 +8,7 @@ import type { Direction } from '../peer/transport/transport.js';
 import type { BucketPolicy } from './bucket-policy.js';
 import type { BucketComparison, VerifyOptions } from './comparison.js';
 import type { Explanation } from './explanation.js';
-import type { Health } from './health-report.js';
+import type { Health, ReplacedMember, WriteError } from './health-report.js';
 import type { Led } from './leader/led.js';
 import type { IncrementOptions, SafetyOptions } from './peer-types.js';
 import type { Confirmation, QuorumTarget } from './quorum.js';
@@ -106,6 +106,8 @@ export interface BucketStatus extends BucketInfo {
   vector: Record<string, string>;
   /** Only with the policy `leader`. */
   leadership?: Leadership;
+  /** Why a write to this bucket would fail at this peer now; absent while writes are accepted. */
+  writeError?: WriteError;
   inSync: boolean;
 }
 
@@ -209,6 +211,8 @@ export interface Status {
   memory?: MemoryStatus;
   buckets: Record<string, BucketStatus>;
   peers: PeerSync[];
+  /** Former identities of peers that should be evicted; absent when there are none. */
+  replacedMembers?: readonly ReplacedMember[];
   /** Addresses at which no peer was met yet; absent when there are none. */
   unmet?: { url: string; state: PeerState }[];
   /** In a cluster too large for links to all: below `least` more are dialled, beyond `most` some end. Absent in others. */

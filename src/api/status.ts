@@ -6,6 +6,7 @@ import type { Bucket } from '../replica/bucket.js';
 import type { Core } from '../replica/core.js';
 import type { Liveness } from '../replica/links/suspicions.js';
 import type { Members } from '../replica/members/members.js';
+import { isReplaced } from '../replica/replacement.js';
 import type { View } from '../replica/view.js';
 import { isInSync } from './distance.js';
 import { heldBy } from './held-by.js';
@@ -14,6 +15,8 @@ import { shownBuckets } from './shown.js';
 
 /** Attempts that may fail before a peer counts as down. */
 const DOWN_AFTER = 3;
+/** A status lists at most this many replaced members. */
+const MAX_REPLACED_MEMBERS = 16;
 
 /** What a replica knows of the peers that there are. */
 export interface Health {
@@ -119,6 +122,22 @@ export function surroundingsOf(
   );
   const { linksWanted } = health;
   return { ...(unmet.length > 0 ? { unmet } : {}), ...(linksWanted ? { linksWanted } : {}) };
+}
+
+/** Returns the members whose address now belongs to a running peer with another id. */
+export function listReplacedMembers(core: Core, links: readonly Link[]): Pick<Status, 'replacedMembers'> {
+  const { self, options, members } = core;
+  const running = new Map([[self.peer, { name: options.name, url: options.url }]]);
+  for (const { hello } of links) if (hello) running.set(hello.peer, hello);
+  // A member that still has an address of its own is listed among the peers.
+  const known = new Set([...core.addresses.active()].map(({ record }) => record.id));
+  const locations = [...running.values()];
+  const replacedMembers = members
+    .counted()
+    .filter((member) => !running.has(member.peer) && !known.has(member.peer) && isReplaced(member, locations))
+    .slice(0, MAX_REPLACED_MEMBERS)
+    .map(({ peer: id, name }) => ({ id, name }));
+  return replacedMembers.length > 0 ? { replacedMembers } : {};
 }
 
 function roundTrip(link: Link | undefined): number | null {

@@ -10,10 +10,20 @@ export interface LeaderInfo {
   readonly url: string | null;
 }
 
+/**
+ * How one peer sees a voter:
+ * - `up`: it can vote.
+ * - `down`: it has no link to this peer, or does not respond.
+ * - `replaced`: it came back without its data directory, or with a copy. The new peer does not vote.
+ */
+export type VoterState = (typeof VOTER_STATES)[number];
+export const VOTER_STATES = ['up', 'down', 'replaced'] as const;
+
 /** One of those who elect the leader, and decide its writes. */
 export interface VoterInfo extends LeaderInfo {
   /** Whether it is this peer or linked to it, and remembers its votes. */
   readonly linked: boolean;
+  readonly state: VoterState;
 }
 
 /** A bucket with a leader, as one peer sees it. */
@@ -21,10 +31,15 @@ export interface Leadership {
   readonly role: Role;
   /** Counts the elections; each has one leader at most. */
   readonly term: number;
-  /** `null` while none is known. */
+  /** `null` unless this peer is the leader or is in contact with it now. */
   readonly leader: LeaderInfo | null;
   /** Empty until the bucket is founded. */
   readonly voters: readonly VoterInfo[];
+  /**
+   * How many more voters may fail before the bucket stops accepting writes, as this peer sees it.
+   * A negative number is how many voters are missing for a quorum.
+   */
+  readonly failureTolerance: number;
   /** Only while a change is not decided. */
   readonly nextVoters?: readonly VoterInfo[];
   /** The name of who has got its vote in this term; absent while nobody has. */

@@ -1,3 +1,6 @@
+import { RumeurError } from '../data/base/errors.js';
+import { stampAt } from '../data/stamp.js';
+import { isExhausted } from './clock.js';
 import { activeLinks, type Core } from './core.js';
 import type { Turn } from './turn.js';
 
@@ -29,4 +32,21 @@ export function ownClockOffset(neighbours: readonly number[]): number {
   const high = sorted[sorted.length >> 1] ?? 0;
   const low = sorted[(sorted.length - 1) >> 1] ?? 0;
   return Math.abs(low) <= Math.abs(high) ? low : high;
+}
+
+/** Returns the error with which local writes are rejected while the clock is wrong, or `undefined`. */
+export function findClockError(core: Core, times: Times): RumeurError | undefined {
+  if (isExhausted(stampAt(times.wall))) {
+    return new RumeurError('CLOCK_DRIFT', "this machine's clock is beyond the range of timestamps", {
+      hint: 'set the clock right (NTP) and write again; reads go on',
+    });
+  }
+  const offset = clockOffset(core, times);
+  if (Math.abs(offset) <= core.options.maxClockDriftMs) return undefined;
+  const seconds = Math.round(Math.abs(offset) / 1000);
+  return new RumeurError(
+    'CLOCK_DRIFT',
+    `this machine's clock is ${seconds} s ${offset > 0 ? 'behind' : 'ahead of'} the other peers'`,
+    { hint: 'set the clock right (NTP) and write again; reads go on' },
+  );
 }

@@ -42,8 +42,14 @@ export const isReplicationPaused = ({ memory }: Core, { name }: Bucket): boolean
  * @throws RumeurError `MEMORY_FULL`
  */
 export function checkMemory(state: MemoryState, cell: Cell): void {
-  if (state === 'critical' || (state === 'full' && cell.length === 0))
-    throw new RumeurError('MEMORY_FULL', `nothing was written: ${MEMORY_EFFECTS[state]}`, {
-      hint: MEMORY_HINT,
-    });
+  const error = state === 'full' && cell.length > 0 ? undefined : findMemoryError(state);
+  if (error) throw error;
+}
+
+/** Returns the error with which a new key is rejected in this state, or `undefined`. */
+export function findMemoryError(state: MemoryState): RumeurError | undefined {
+  if (state !== 'full' && state !== 'critical') return undefined;
+  return new RumeurError('MEMORY_FULL', `nothing was written: ${MEMORY_EFFECTS[state]}`, {
+    hint: MEMORY_HINT,
+  });
 }

@@ -92,7 +92,12 @@ export class Replica {
     const core = openCore(settings, stored, view, new Random(seed));
     const broadcast = (settings.broadcast ?? plumtree)(() => !core.isCrowded && isMesh(core));
     const waves = new Waves(core);
-    const leaders = new Leaders(core, stored, (bucket) => leaderOptions(settings, bucket));
+    const leaders = new Leaders(
+      core,
+      stored,
+      (bucket) => leaderOptions(settings, bucket),
+      (peer) => this.liveness.isSuspect(peer),
+    );
     this.core = core;
     this.assemblies = leaders.assemblies;
     this.#links = new Links(core);

@@ -209,7 +209,16 @@ export const TABLE = {
   holds: [31, record({ to: session, peer, buckets: vectors })],
   heard: [32, record({ senders: setOf(pair(session, seq), MAX_SENDERS, 'a sender', ([name]) => name) })],
   follow: [33, record({ senders: setOf(session, MAX_SENDERS, 'a sender', (name) => name), wanted: flag })],
-  seat: [34, record({ bucket, seat: text, wish: listOf(peer, MAX_VOTERS), founding: orNull(founding) })],
+  seat: [
+    34,
+    record({
+      bucket,
+      seat: text,
+      wish: listOf(peer, MAX_VOTERS),
+      founding: orNull(founding),
+      isLeader: flag,
+    }),
+  ],
   ballot: [35, record({ bucket, term: uint, trial: flag, tailTerm: uint, last: uint })],
   vote: [36, record({ bucket, term: uint, trial: flag, yes: flag })],
   propose: [37, record({ bucket, term: uint, round: uint, decided: uint, base: uint, frames })],

@@ -55,6 +55,8 @@ describe('wrong clocks', () => {
       await Promise.all([connected(one, 2), connected(two, 2), connected(wrong, 2)]);
 
       await expect(wrong.set('mine', 1)).rejects.toMatchObject({ code: 'CLOCK_DRIFT' });
+      expect(wrong.status().buckets['default']?.writeError).toMatchObject({ code: 'CLOCK_DRIFT' });
+      expect((await fetch(`${wrong.url}/readyz?writes`)).status).toBe(503);
       await one.set('theirs', 'from one');
       await has(two, 'theirs', 'from one');
 
@@ -65,6 +67,7 @@ describe('wrong clocks', () => {
           () => false,
         ),
       );
+      expect(wrong.status().buckets['default']?.writeError).toBeUndefined();
       await has(one, 'mine', 2);
       await has(wrong, 'theirs', 'from one');
       await converged();

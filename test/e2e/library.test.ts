@@ -13,6 +13,7 @@ import {
 import { LocalService } from '../../src/api/local-service.js';
 import { Replica } from '../../src/replica/replica.js';
 import { eventually } from '../tools/eventually.js';
+import { freePorts } from '../tools/ports.js';
 
 /** The library as an embedding program uses it. */
 describe('Peer', () => {
@@ -259,6 +260,23 @@ describe('Peer', () => {
     await eventually('it can be written', () => !two.status().readOnly);
     await two.set('k', 3);
     await eventually('it has reached the others', async () => (await one.get('k')) === 3);
+  });
+
+  test('a leader whose replica has failed reports no leader, also in a survey', async () => {
+    const [port = 0] = await freePorts(1);
+    const buckets = { default: { policy: 'leader', voters: [port] } } as const;
+    const peer = await start('one', { port, buckets, log: { level: 'silent' } });
+    await eventually('it is the leader', () => peer.set('k', 1));
+    const mend = breakReplica(peer.id);
+    await expect(peer.set('k', 2)).rejects.toMatchObject({ code: 'INTERNAL' });
+    const failed = {
+      leadership: { role: 'follower', leader: null, failureTolerance: -1 },
+      writeError: { code: 'INTERNAL' },
+    };
+    const [{ buckets: status }, survey] = [peer.status(), peer.survey()];
+    expect(status['default']).toMatchObject(failed);
+    expect((await survey).peers[0]?.status?.buckets['default']).toMatchObject(failed);
+    mend();
   });
 
   test('so does one that keeps its data in memory, and knows nobody', async () => {

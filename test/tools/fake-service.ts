@@ -77,7 +77,7 @@ export class FakeService implements PeerService {
   }
 
   health(): Health {
-    return { life: undefined, store: undefined, sync: undefined };
+    return { life: undefined, store: undefined, sync: undefined, writes: undefined };
   }
 
   snapshot(): never {

@@ -9,7 +9,12 @@ const PROBES: Readonly<Record<string, readonly (keyof Health)[]>> = {
   readyz: ['store', 'sync'],
 };
 
-/** `/livez` and `/readyz`, as Kubernetes itself has them: 200 or 503, and with `?verbose` a line for each check. */
+/**
+ * `/livez` and `/readyz`, as Kubernetes itself has them: 200 or 503, and with `?verbose` a line for each check.
+ *
+ * A bucket without a leader affects all peers at once. If that failed `/readyz`, an orchestrator would stop
+ * all reads too. So `/readyz` only prints a warning about writes, and `/readyz?writes` fails.
+ */
 export function addProbes(app: FastifyInstance, service: PeerService): void {
   for (const [name, checks] of Object.entries(PROBES))
     app.get(`/${name}`, (request, reply) => answer(name, checks, service.health(), request, reply));
@@ -17,13 +22,17 @@ export function addProbes(app: FastifyInstance, service: PeerService): void {
 
 function answer(
   name: string,
-  checks: readonly (keyof Health)[],
+  always: readonly (keyof Health)[],
   health: Health,
   request: FastifyRequest,
   reply: FastifyReply,
 ): FastifyReply {
+  const isReadiness = name === 'readyz';
+  const needsWrites = isReadiness && 'writes' in (request.query as object);
+  const checks = needsWrites ? [...always, 'writes' as const] : always;
+  const warning = isReadiness && !needsWrites ? health.writes : undefined;
   const isWell = checks.every((check) => health[check] === undefined);
-  const isVerbose = !isWell || 'verbose' in (request.query as object);
+  const isVerbose = !isWell || warning !== undefined || 'verbose' in (request.query as object);
   const isTold = seesCluster(request.server.passOf(request));
   const lines = checks.map((check) => {
     const problem = health[check];
@@ -31,6 +40,7 @@ function answer(
       ? `[+]${check} ok`
       : `[-]${check} failed: ${isTold ? problem : 'reason withheld'}`;
   });
+  if (warning !== undefined) lines.push(`[!]writes would fail: ${isTold ? warning : 'reason withheld'}`);
   const text = isVerbose ? [...lines, `${name} check ${isWell ? 'passed' : 'failed'}`].join('\n') : 'ok';
   return reply
     .code(isWell ? 200 : 503)

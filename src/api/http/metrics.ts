@@ -37,6 +37,12 @@ const GAUGES: readonly (readonly [
   ['in_sync', 'Whether all linked peers have the same writes.', ({ inSync }) => [[Number(inSync)]]],
   ['read_only', 'Whether nothing can be written at present.', ({ readOnly }) => [[Number(readOnly)]]],
   [
+    'writable',
+    '1 if a write to the bucket would succeed now, at this peer or at the leader that it names.',
+    (seen) => byBucket(seen, ({ writeError }) => Number(!writeError)),
+    'bucket',
+  ],
+  [
     'write_success_ratio',
     'Of the writes made here in the last 5 minutes, the share that did not fail for a reason of the peer.',
     ({ serviceLevels: { writes } }) => (writes ? [[writes.successRate]] : []),
@@ -68,9 +74,26 @@ const GAUGES: readonly (readonly [
   ],
   [
     'has_leader',
-    'Whether it knows who does.',
+    '1 if this peer is the leader of the bucket, or is in contact with it now.',
     (seen) => byLed(seen, ({ leader }) => leader !== null),
     'bucket',
+  ],
+  [
+    'voter_failure_tolerance',
+    'How many more voters may fail before the bucket stops accepting writes. Negative without a quorum.',
+    (seen) => byLed(seen, ({ failureTolerance }) => failureTolerance),
+    'bucket',
+  ],
+  [
+    'voters_missing',
+    'Voters that are unreachable, or that came back without their data and cannot vote.',
+    (seen) => byLed(seen, ({ voters }) => voters.filter(({ state }) => state !== 'up').length),
+    'bucket',
+  ],
+  [
+    'replaced_members',
+    'Former identities of peers that count towards write quorums until they are evicted.',
+    ({ replacedMembers = [] }) => [[replacedMembers.length]],
   ],
   ['leader_term', 'Rises with each election.', (seen) => byLed(seen, ({ term }) => term), 'bucket'],
   [

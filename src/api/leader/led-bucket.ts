@@ -4,6 +4,7 @@ import type { Deed, Verdict } from '../../data/deed.js';
 import type { Leadership, Remains, Role } from '../../data/leadership.js';
 import type { Loop } from '../../peer/loop.js';
 import type { Assembly } from '../../replica/leader/assembly.js';
+import { countFailureTolerance } from '../../replica/leader/voter-health.js';
 import type { Soon } from '../reads.js';
 import { BucketLocks } from './bucket-locks.js';
 import type { Led } from './led.js';
@@ -48,12 +49,18 @@ export class LedBucket implements Led {
   }
 
   get leaderName(): string | undefined {
-    return this.#assembly.reign?.name;
+    return this.#host.hasFailed() ? undefined : this.#assembly.activeReign?.name;
   }
 
   get leadership(): Leadership {
     const { leadership } = this.#assembly;
-    return this.#host.hasFailed() ? { ...leadership, role: 'follower', leader: null } : leadership;
+    if (!this.#host.hasFailed()) return leadership;
+    // The replica has stopped, so its view of the links is stale. A failed peer has no links and no vote.
+    const { term, decided, undecided } = leadership;
+    const voters = leadership.voters.map((voter) => ({ ...voter, linked: false, state: 'down' as const }));
+    const failureTolerance = countFailureTolerance([voters]);
+    const warning = 'the store of this peer has failed: run `rumeur <config> voters` at another peer';
+    return { role: 'follower', term, leader: null, voters, failureTolerance, decided, undecided, warning };
   }
 
   async ask(deed: Deed, withinMs = this.patienceMs): Promise<Verdict> {

@@ -15,7 +15,7 @@ import type { RowChange } from '../told.js';
 import type { OperationName } from './table.js';
 import type { ServiceLevels } from '../service-levels.js';
 import { history, report, scene, survey, trace } from '../survey/schemas.js';
-import { code, count, id, leadership, policy } from './shapes.js';
+import { code, count, id, leadership, policy, replacedMembers, writeError } from './shapes.js';
 import { MEMORY_STATES } from '../../data/memory-state.js';
 
 /* What is answered, as schemas: for the descriptions of the API, and for tests of what a peer answers. `satisfies` keeps them in step with the types. */
@@ -69,6 +69,7 @@ const bucketStatus = z.strictObject({
   heldBy: z.array(z.strictObject({ peer: id, name: z.string(), since: z.number() })),
   floor: z.record(z.string(), z.string()).exactOptional(),
   leadership: leadership.exactOptional(),
+  writeError: writeError.exactOptional(),
   hash: z.string(),
   vector: z.record(z.string(), z.string()),
   inSync: z.boolean(),
@@ -147,6 +148,7 @@ export const status = z.strictObject({
     .exactOptional(),
   buckets: z.record(z.string(), bucketStatus),
   peers: z.array(peerSync),
+  replacedMembers: replacedMembers.exactOptional(),
   unmet: z.array(z.strictObject({ url: z.string(), state })).exactOptional(),
   linksWanted: z.strictObject({ least: count, most: count }).exactOptional(),
   inSync: z.boolean(),

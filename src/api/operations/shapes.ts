@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { ERROR_CODES } from '../../data/base/errors.js';
 import type { PeerId } from '../../data/base/ids.js';
-import type { Leadership } from '../../data/leadership.js';
+import { type Leadership, VOTER_STATES } from '../../data/leadership.js';
 import { POLICIES } from '../../data/policy.js';
 
 /* Parts of several answers. */
@@ -11,14 +11,18 @@ export const id = z.string() as unknown as z.ZodType<PeerId>;
 export const policy = z.enum(POLICIES);
 export const code = z.enum(ERROR_CODES);
 
+export const writeError = z.object({ code, message: z.string(), hint: z.string().exactOptional() });
+export const replacedMembers = z.array(z.object({ id, name: z.string() }));
+
 export const role = z.enum(['leader', 'follower', 'candidate']);
 const leader = z.strictObject({ id, name: z.string(), url: z.string().nullable() });
-const voters = z.array(leader.extend({ linked: z.boolean() }));
+const voters = z.array(leader.extend({ linked: z.boolean(), state: z.enum(VOTER_STATES) }));
 export const leadership = z.strictObject({
   role,
   term: count,
   leader: leader.nullable(),
   voters,
+  failureTolerance: z.int().describe('how many more voters may fail; negative without a quorum'),
   nextVoters: voters.exactOptional(),
   votedFor: z.string().exactOptional(),
   ballot: z.strictObject({ trial: z.boolean(), yes: z.array(z.string()) }).exactOptional(),

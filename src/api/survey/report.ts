@@ -9,7 +9,7 @@ import type { View } from '../../replica/view.js';
 import type { Link } from '../../wire/link.js';
 import type { Sought } from '../../wire/messages.js';
 import type { History } from '../history.js';
-import { peersOf } from '../status.js';
+import { listReplacedMembers, peersOf } from '../status.js';
 import { MOST_NAMED } from './recorder.js';
 import type { Brief, BucketBrief, LinkBrief, OwnWrite } from './types.js';
 import { refusedOn, shownBuckets } from '../shown.js';
@@ -54,7 +54,7 @@ export interface Present extends Pick<Report, 'name' | 'url' | 'clock'>, Pick<Br
   readonly history: History;
   readonly failure: Brief['failure'];
   readonly diskBytes: number | null;
-  buckets(): Record<string, Omit<BucketBrief, 'hash' | 'leadership'>>;
+  buckets(): Record<string, Omit<BucketBrief, 'hash'>>;
 }
 
 /** Nothing is recorded for this: all is what the peer keeps anyway. */
@@ -63,8 +63,7 @@ export function reportOf(present: Present, sought: readonly Sought[]): Report {
   const [infos, all] = [present.buckets(), shownBuckets(replica.core)];
   const buckets = all.map((one) => {
     const [bucket, hash] = [one.name, isAhead(one) ? null : one.fingerprint.toText()];
-    const leadership = replica.assemblies.get(bucket)?.leadership;
-    return [bucket, { ...infos[bucket], hash, ...(leadership && { leadership }) } as BucketBrief] as const;
+    return [bucket, { ...infos[bucket], hash } as BucketBrief] as const;
   });
   return {
     id: replica.peerId,
@@ -78,6 +77,7 @@ export function reportOf(present: Present, sought: readonly Sought[]): Report {
       ...(failure && { failure: { code: failure.code, message: failure.message } }),
       ...(replica.core.memory !== 'ok' && { memory: replica.core.memory }),
       buckets: Object.fromEntries(buckets),
+      ...listReplacedMembers(replica.core, present.links),
       links: linksOf(present),
       writes: ownWrites(present),
     },

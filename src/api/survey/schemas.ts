@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { isBucketName, isId, type OriginId } from '../../data/base/ids.js';
 import { isDotText } from '../../data/dot.js';
-import { code, count, leadership, policy } from '../operations/shapes.js';
+import { code, count, leadership, policy, replacedMembers, writeError } from '../operations/shapes.js';
 import { MOST_NAMED } from './recorder.js';
 import type { Report } from './report.js';
 import { MAX_DELAY_MS, type Move, type Scene } from './scene.js';
@@ -30,8 +30,10 @@ const brief = z.object({
       conflicts: count.exactOptional(),
       hash: text.nullable(),
       leadership: z.object(leadership.shape).exactOptional(),
+      writeError: writeError.exactOptional(),
     }),
   ),
+  replacedMembers: replacedMembers.exactOptional(),
   links: z.array(
     z.object({ peer: text, rttMs: number.nullable(), refused: z.record(text, text).exactOptional() }),
   ),

@@ -2,6 +2,7 @@ import type { ErrorCode } from '../../data/base/errors.js';
 import type { Leadership } from '../../data/leadership.js';
 import type { MemoryState } from '../../data/memory-state.js';
 import type { BucketPolicy } from '../bucket-policy.js';
+import type { ReplacedMember, WriteError } from '../health-report.js';
 import type { Scene } from './scene.js';
 
 /** A bucket, as one peer holds it. */
@@ -13,6 +14,8 @@ export interface BucketBrief {
   /** As in `status`: equal where the same data are held. `null` while it is not to be compared. */
   readonly hash: string | null;
   readonly leadership?: Leadership;
+  /** As in `status`. */
+  readonly writeError?: WriteError;
 }
 
 /** A link, as one of its ends sees it. */
@@ -46,6 +49,8 @@ export interface Brief {
   /** How full its heap is; absent in the state `ok`. */
   readonly memory?: MemoryState;
   readonly buckets: Readonly<Record<string, BucketBrief>>;
+  /** As in `status`. */
+  readonly replacedMembers?: readonly ReplacedMember[];
   /** Those whose other end answers. */
   readonly links: readonly LinkBrief[];
   /** The last few that were made there and still stand, the last first. */

@@ -17,6 +17,7 @@ import { Readers } from './readers.js';
 import type { Reign } from './records.js';
 import { Refounding } from './refounding.js';
 import { leadershipOf, notLeader } from './standing.js';
+import { isStillLeader } from './voter-health.js';
 import { Bonds } from './bonds.js';
 
 /** No peer has missed so many elections: who says so would use up the terms. */
@@ -46,7 +47,7 @@ export class Assembly {
     this.hall = hall;
     this.#bonds = new Bonds(hall);
     this.readers = new Readers(hall);
-    this.desk = new Desk(hall, this.readers, () => notLeader(this.leadership));
+    this.desk = new Desk(hall, this.readers, () => notLeader(hall.ledger.bucket.name, this.leadership));
     this.#election = new Election(hall, (turn, lists) => this.#lead(turn, lists));
     this.founder = new Founder(hall, (turn, isOurs) => {
       this.resign(turn);
@@ -59,13 +60,19 @@ export class Assembly {
     return this.#leader ? 'leader' : this.#election.isStanding ? 'candidate' : 'follower';
   }
 
-  /** A voter hears who leads; the others read it in the bucket. */
+  /** Where requests are sent. A voter hears who leads; the others read it in the bucket, so it may be stale. */
   get reign(): Reign | undefined {
     const { core, ledger, company } = this.hall;
     const heard = (this.#leader ?? this.#hearing)?.reign;
     if (heard ?? ledger.voters.some(company.isSelf)) return heard;
     const { reign } = ledger;
     return reign && reign.peer !== core.self.peer && !core.members.isDown(reign.peer) ? reign : undefined;
+  }
+
+  /** The leader that this peer reports: `reign`, unless there is no evidence that it still leads. */
+  get activeReign(): Reign | undefined {
+    const { reign } = this;
+    return reign && ((this.#leader ?? this.#hearing) || isStillLeader(this.hall, reign)) ? reign : undefined;
   }
 
   /** The follower, unless its leader was given up for gone. */
@@ -75,7 +82,7 @@ export class Assembly {
 
   get leadership(): Leadership {
     return {
-      ...leadershipOf(this.hall, this.role, this.reign, this.founder.obstacle),
+      ...leadershipOf(this.hall, this.role, this.activeReign, this.founder.obstacle),
       ...this.#election.tally,
     };
   }
@@ -197,6 +204,7 @@ export class Assembly {
     if (!this.#leader) this.#passOn(turn);
     this.#readRecords(turn);
     this.#bonds.tell(turn);
+    this.founder.announceRole(turn, this.#leader !== undefined);
     this.readers.look(turn);
     const workAt = this.#office?.dueAt ?? (this.#leader?.isEstablished === true ? turn.now : Infinity);
     this.dueAt = Math.min(

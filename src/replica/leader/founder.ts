@@ -25,6 +25,7 @@ export class Founder {
   #wish: readonly PeerId[] = [];
   /** One of our own making is not on the disk yet: nobody may hear of it, or after a crash there could be two. */
   #isSecret = false;
+  #isLeader = false;
 
   /** @param onFounded called when there is another founding, and with `isOurs` once more when one that we made may be told */
   constructor(hall: Hall, onFounded: (turn: Turn, isOurs: boolean) => void) {
@@ -43,7 +44,15 @@ export class Founder {
         seat,
         wish: this.#wish,
         founding: pledge.founding,
+        isLeader: this.#isLeader,
       });
+  }
+
+  /** Notifies the neighbours when this peer becomes the leader or steps down. Non-voters get no heartbeats. */
+  announceRole(turn: Turn, isLeader: boolean): void {
+    if (isLeader === this.#isLeader) return;
+    this.#isLeader = isLeader;
+    if (!this.#isSecret) this.#tellAll(turn);
   }
 
   #tellAll(turn: Turn): void {

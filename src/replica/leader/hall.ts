@@ -1,3 +1,4 @@
+import type { PeerId } from '../../data/base/ids.js';
 import type { Core } from '../core.js';
 import type { Company } from './company.js';
 import type { Ledger } from './ledger.js';
@@ -19,4 +20,6 @@ export interface Hall {
   readonly options: LeaderOptions;
   readonly ledger: Ledger;
   readonly company: Company;
+  /** Returns whether a peer has stopped responding. Only health reports use it. */
+  readonly isSuspect: (peer: PeerId) => boolean;
 }

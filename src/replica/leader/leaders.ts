@@ -7,7 +7,7 @@ import type { Handlers, Inputs, Listeners, Part } from '../part.js';
 import type { Turn } from '../turn.js';
 import { Assembly } from './assembly.js';
 import { Company } from './company.js';
-import type { LeaderOptions } from './hall.js';
+import type { Hall, LeaderOptions } from './hall.js';
 import { Ledger } from './ledger.js';
 
 /** The buckets that have a leader: hands to each what is meant for it. A peer without any does not have this part. */
@@ -46,13 +46,24 @@ export class Leaders implements Part {
     unlinked: (turn, { link }) => this.#each((assembly) => assembly.unlinked(turn, link)),
   };
 
-  constructor(core: Core, stored: StoredState, optionsOf: (bucket: BucketName) => LeaderOptions) {
+  constructor(
+    core: Core,
+    stored: StoredState,
+    optionsOf: (bucket: BucketName) => LeaderOptions,
+    isSuspect: Hall['isSuspect'],
+  ) {
     for (const [name, bucket] of core.buckets) {
       if (bucket.policy.name !== 'leader') continue;
       const ledger = new Ledger(core, bucket, stored.buckets.get(name)?.ledger);
       this.assemblies.set(
         name,
-        new Assembly({ core, ledger, options: optionsOf(name), company: new Company(core, ledger) }),
+        new Assembly({
+          core,
+          ledger,
+          options: optionsOf(name),
+          company: new Company(core, ledger),
+          isSuspect,
+        }),
       );
     }
   }

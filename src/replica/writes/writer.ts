@@ -11,13 +11,13 @@ import { shownIn } from '../../data/mortal.js';
 import type { LocalOp } from '../../data/op.js';
 import { counterValue } from '../../data/policies/counter.js';
 import type { Content, WriterState } from '../../data/policy.js';
-import { type Stamp, stampAt } from '../../data/stamp.js';
+import type { Stamp } from '../../data/stamp.js';
 import { checkBatchSize } from '../../wire/batch-size.js';
 import type { Sized } from '../../wire/rough-size.js';
 import { TRUST_BUCKET } from '../../data/trust/names.js';
 import type { Bucket } from '../bucket.js';
 import { isExhausted } from '../clock.js';
-import { clockOffset } from '../clock-offset.js';
+import { clockOffset, findClockError } from '../clock-offset.js';
 import { activeLinks, type Core } from '../core.js';
 import { checkMemory } from '../memory-pressure.js';
 import { reportFailure } from '../parts.js';
@@ -72,7 +72,7 @@ export class Writer {
   write(turn: Turn, writes: readonly LocalWrite[], isAwaited = true): void {
     const news: News = new Map();
     const promised: News = new Map();
-    const refusal = this.#clockRefusal(turn);
+    const refusal = findClockError(this.#core, turn);
     // While it is our clock that is off, a last stamp in the future proves nothing.
     const { clock } = this.#core;
     if (!refusal && (!this.#isAlone || isExhausted(clock.last)) && clock.ranAhead(turn.wall)) {
@@ -255,22 +255,6 @@ export class Writer {
     turn.apply(bucket, entry, cell);
     if (!isRecordKey(key)) counters.writes++;
     return entry;
-  }
-
-  #clockRefusal(turn: Turn): RumeurError | undefined {
-    if (isExhausted(stampAt(turn.wall))) {
-      return new RumeurError('CLOCK_DRIFT', "this machine's clock is beyond the range of timestamps", {
-        hint: 'set the clock right (NTP) and write again; reads go on',
-      });
-    }
-    const offset = clockOffset(this.#core, turn);
-    if (Math.abs(offset) <= this.#core.options.maxClockDriftMs) return undefined;
-    const seconds = Math.round(Math.abs(offset) / 1000);
-    return new RumeurError(
-      'CLOCK_DRIFT',
-      `this machine's clock is ${seconds} s ${offset > 0 ? 'behind' : 'ahead of'} the other peers'`,
-      { hint: 'set the clock right (NTP) and write again; reads go on' },
-    );
   }
 
   /**

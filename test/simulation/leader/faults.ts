@@ -156,6 +156,7 @@ export class Faults {
       seat,
       wish: [],
       founding: pledge.founding,
+      isLeader: false,
     });
     const lies = voters.flatMap(({ seat }): Message[] => [
       seatOf(seat),

@@ -69,17 +69,22 @@ const policy = (who: number): Event =>
   );
 /** The first three vote, and the first takes itself for the leader whatever has happened. */
 const led: Event = each(({ buckets, links }, n) => {
-  const voters = [1, 2, 3].map((id) => ({
-    id: String(id) as PeerId,
-    name: `peer${id}`,
-    url: null,
-    linked: id === n || links.some(({ peer }) => +peer === id),
-  }));
+  const voters = [1, 2, 3].map((id) => {
+    const linked = id === n || links.some(({ peer }) => +peer === id);
+    return {
+      id: String(id) as PeerId,
+      name: `peer${id}`,
+      url: null,
+      linked,
+      state: linked ? 'up' : 'down',
+    } as const;
+  });
   const leadership = {
     role: n === 1 ? 'leader' : 'follower',
     term: 1,
     leader: null,
     voters,
+    failureTolerance: voters.filter(({ linked }) => linked).length - 2,
     decided: 1,
     undecided: 0,
   } as const;
@@ -134,6 +139,17 @@ test.each<[string, Event, ...string[]]>([
   ['a bucket has another policy', policy(7), 'peer7 has another policy for the bucket carts'],
   ['the same writes, other data', carts(2, { hash: 'b' }), 'peer2 holds other data in carts'],
   ['two values', carts(1, { conflicts: 1 }), 'One key has more than one value'],
+  [
+    'a voter is down',
+    all(down(3), led),
+    'peer3 is down, for 2 min',
+    'The bucket seats lacks the voter peer3: no more may fail',
+  ],
+  [
+    'a peer rejects writes',
+    carts(2, { writeError: { code: 'CLOCK_DRIFT', message: 'wrong clock' } }),
+    'peer2 rejects writes to the bucket carts',
+  ],
   [
     'a leader without a majority',
     all(down(2, 3), led),

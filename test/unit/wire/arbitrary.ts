@@ -246,6 +246,7 @@ export const MESSAGES: Readonly<Record<Message['type'], fc.Arbitrary<Message>>> 
     seat: id,
     wish: fc.array(peer, { maxLength: 3 }),
     founding: fc.option(founding),
+    isLeader: fc.boolean(),
   }),
   ballot: of('ballot', { bucket, term: count, trial: fc.boolean(), tailTerm: count, last: count }),
   vote: of('vote', { bucket, term: count, trial: fc.boolean(), yes: fc.boolean() }),

@@ -1,0 +1,159 @@
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { randomBytes } from 'node:crypto';
+import { cpSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { findingsOf } from '../../console/network/headline.js';
+import { type ConfigInput, Peer } from '../../src/index.js';
+import { eventually } from '../tools/eventually.js';
+import { cli } from '../tools/peer-process.js';
+import { freePorts } from '../tools/ports.js';
+import { Proxy } from '../tools/proxy.js';
+
+const NAMES = ['node1', 'node2', 'node3'] as const;
+const log = { level: 'silent' } as const;
+let folder: string;
+let ports: number[];
+const opened: Peer[] = [];
+
+beforeEach(async () => {
+  folder = mkdtempSync(join(tmpdir(), 'rumeur-health-'));
+  ports = await freePorts(3);
+});
+afterEach(async () => {
+  await Promise.all(opened.splice(0).map((peer) => peer.close()));
+  rmSync(folder, { recursive: true, force: true });
+});
+
+async function open(index: number, more: Partial<ConfigInput> = {}): Promise<Peer> {
+  const name = NAMES[index] as string;
+  const peer = await Peer.open({
+    name,
+    log,
+    port: ports[index] as number,
+    peers: ports,
+    dataDir: join(folder, name),
+    gossip: { dialBackoffMs: [10, 100], announceMs: 100 },
+    buckets: { default: { policy: 'leader', forward: true }, plain: {} },
+    ...more,
+  });
+  opened.push(peer);
+  return peer;
+}
+
+async function openAll(more: Partial<ConfigInput> = {}): Promise<[Peer, Peer, Peer]> {
+  const peers = await Promise.all([open(0, more), open(1, more), open(2, more)]);
+  for (const peer of peers)
+    await eventually('all have the write', () => peer.set('seat', 'Ada', { waitFor: 3 }));
+  return peers;
+}
+
+const fetchText = (peer: Peer, path: string): Promise<string> =>
+  fetch(peer.url + path).then(async (response) => `${response.status} ${await response.text()}`);
+
+/** Runs the first command that a message recommends. */
+async function runAdvice(peer: Peer, message: string, ...more: string[]): Promise<void> {
+  const words = /`rumeur <config> (.*?)`/.exec(message)?.[1]?.split(' ') ?? [];
+  expect(await cli(['--url', peer.url, ...words, ...more])).toMatchObject({ code: 0, stderr: '' });
+}
+
+const waitUntilHealthy = (peer: Peer): Promise<boolean> =>
+  eventually('the survey finds nothing', async () => findingsOf(await peer.survey())[0].state === 'sync');
+
+test('a voter that lost its disk is reported, and the recommended commands repair it', async () => {
+  const [one, , three] = await openAll();
+  await three.close();
+  rmSync(join(folder, 'node3'), { recursive: true });
+  await (await open(2)).whenSynced();
+  await eventually('the voter is reported', () =>
+    one.voters().voters.some(({ state }) => state === 'replaced'),
+  );
+  await eventually('the bucket has a leader', () => one.set('seat', 'Bob'));
+  const metrics = await fetchText(one, '/metrics');
+  expect(metrics).toContain('rumeur_voter_failure_tolerance{bucket="default"} 0');
+  expect(metrics).toContain('rumeur_voters_missing{bucket="default"} 1');
+  expect(metrics).toContain('rumeur_replaced_members 1');
+  const { stdout } = await cli(['--url', one.url, 'survey']);
+  expect(stdout).toContain('The bucket default lacks the voter node3: no more may fail');
+  for (const line of stdout.split('\n').filter((text) => text.includes('`rumeur')))
+    await runAdvice(one, line);
+  await waitUntilHealthy(one);
+  expect(one.voters().failureTolerance).toBe(1);
+  expect((await one.set('seat', 'Eve', { waitFor: 'all' })).heldBy).toHaveLength(3);
+});
+
+/** Steps 1 and 2 of "Restoring the whole cluster" in docs/OPERATIONS.md. */
+async function restoreFiles(peers: readonly Peer[]): Promise<void> {
+  await Promise.all(peers.map((peer) => peer.close()));
+  cpSync(join(folder, 'node1'), join(folder, 'backup'), { recursive: true });
+  for (const name of NAMES)
+    for (const file of readdirSync(join(folder, name)))
+      if (file !== 'keys') rmSync(join(folder, name, file), { recursive: true });
+  cpSync(join(folder, 'backup'), join(folder, 'node1'), { recursive: true, force: false });
+}
+
+test('after a restore every report shows that writes fail, and names the command', async () => {
+  await restoreFiles(await openAll());
+  const peers = await Promise.all([open(0), open(1), open(2)]);
+  for (const peer of peers) {
+    await eventually('all voters are known to be lost', () => {
+      const { voters } = peer.voters();
+      return voters.length === 3 && voters.every(({ state }) => state === 'replaced');
+    });
+    expect(peer.voters()).toMatchObject({ leader: null, failureTolerance: -2 });
+    expect(await fetchText(peer, '/readyz?writes')).toMatch(
+      /^503 [^]*writes failed.*voters default --refound/,
+    );
+    const metrics = await fetchText(peer, '/metrics');
+    expect(metrics).toContain('rumeur_has_leader{bucket="default"} 0');
+    expect(metrics).toMatch(/rumeur_writable\{bucket="default"\} 0\nrumeur_writable\{bucket="plain"\} 1/);
+  }
+  const refound = expect.stringContaining('--refound');
+  await expect(peers[0].set('seat', 'Bob', { timeoutMs: 50 })).rejects.toMatchObject({ hint: refound });
+  expect(findingsOf(await peers[0].survey())[0]).toMatchObject({ hint: refound });
+  expect((await cli(['--url', peers[0].url, 'status'])).stdout).toMatch(/writes fail, NOT_LEADER.*--refound/);
+});
+
+test('a bucket without a leader does not fail the readiness probe', async () => {
+  const [one, ...others] = await openAll();
+  await eventually('it is ready', async () => (await fetchText(one, '/readyz?writes')) === '200 ok\n');
+  await Promise.all(others.map((peer) => peer.close()));
+  await eventually('writes would fail', async () =>
+    (await fetchText(one, '/readyz?writes')).startsWith('503'),
+  );
+  expect(await fetchText(one, '/readyz')).toMatch(/^200 [^]*\[!\]writes would fail: NOT_LEADER.*bring back/);
+});
+
+test.each(['an open', 'a closed'])('the restore runbook brings back %s cluster', async (kind) => {
+  const secretFile = join(folder, 'secret');
+  writeFileSync(secretFile, randomBytes(32).toString('base64'), { mode: 0o600 });
+  const config = kind === 'a closed' ? { closed: true, cluster: { secretFile } } : {};
+  await restoreFiles(await openAll(config));
+  const one = await open(0, config);
+  await one.refound({ bucket: 'default', acceptDataLoss: true });
+  const others = await Promise.all([open(1, config), open(2, config)]);
+  await Promise.all(others.map((peer) => peer.whenSynced()));
+  await eventually('all vote again', () => one.setVoters([...NAMES]));
+  const { replacedMembers = [] } = one.status();
+  expect(replacedMembers.map(({ name }) => name).sort()).toEqual(NAMES);
+  for (const { id } of replacedMembers) await one.removePeer(id, { evict: true });
+  await waitUntilHealthy(one);
+  expect(await others[0].get('seat')).toBe('Ada');
+  expect((await others[1].set('seat', 'Bob', { waitFor: 'all' })).heldBy).toHaveLength(3);
+});
+
+test('a peer whose links are all silent is not in sync', async () => {
+  const config = { log, port: 0, storage: 'memory', gossip: { pingMs: 50, pingTimeoutMs: 60_000 } } as const;
+  const one = await Peer.open(config);
+  const proxy = await Proxy.to(Number(new URL(one.url).port));
+  const two = await Peer.open({ ...config, peers: [proxy.port] });
+  opened.push(one, two);
+  try {
+    await eventually('the round trip is measured', () => two.status().inSync && two.getPeers()[0]?.rttMs);
+    proxy.hold('both');
+    await eventually('the neighbour is suspect', () => two.getPeers()[0]?.state === 'suspect');
+    expect(two.status().inSync).toBe(false);
+  } finally {
+    await proxy.close();
+  }
+});
