@@ -96,7 +96,8 @@ export class PeerData extends PeerReads {
 
   /**
    * Writes several values, 1,000 at most, in one commit: all of them or, with an error, none; after an error from the disk,
-   * as with `set`, others may have them.
+   * as with `set`, others may have them. The batch is atomic at every peer (docs/BATCHES.md).
+   * @throws those of `set`, and `BATCH_TOO_LARGE` above about 8 MiB
    */
   setMany<R extends readonly [key: string, value: unknown]>(
     rows: Iterable<R & readonly [key: string, value: AsValue<R[1]>]>,
@@ -116,7 +117,8 @@ export class PeerData extends PeerReads {
 
   /**
    * Writes and deletes several keys, 1,000 at most, in one commit: all of them or, with an error, none, also where one of their
-   * conditions does not hold. One result for each, in their order. Errors as `set`.
+   * conditions does not hold. One result for each, in their order. The batch is atomic at every peer
+   * (docs/BATCHES.md), except for deletes of whole sets. Errors as `setMany`.
    */
   write<C extends KeyChange>(
     changes: Iterable<C & { readonly value?: AsValue<C['value']> }>,

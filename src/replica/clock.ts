@@ -18,7 +18,7 @@ export const isExhausted = (stamp: Stamp): boolean => stamp > MAX_STAMP;
 
 /**
  * The hybrid logical clock of one origin, and the bound on how far a stamp may lie in the future.
- * It never goes back: within an origin, stamps strictly rise.
+ * It never goes back: each stamp that it gives is greater than the last.
  */
 export class Clock {
   #last: Stamp;

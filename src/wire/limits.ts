@@ -38,8 +38,11 @@ export const MAX_DEPTH = 6;
 /** Operations are packed into messages of about this size; a single large value makes a larger one. */
 export const TARGET_FRAME_BYTES = 64 * 2 ** 10;
 
-/** An atomic batch travels in one message: its encoded bytes, and its number of writes. */
-export const MAX_BATCH_BYTES = 8 * 2 ** 20;
+/**
+ * An atomic batch travels in one message: its encoded bytes, and its number of writes. The largest value fits
+ * together with its metadata and its idempotency record.
+ */
+export const MAX_BATCH_BYTES = MAX_VALUE_BYTES + 128 * 2 ** 10;
 export const MAX_BATCH_WRITES = 2 ** 15;
 /** Frames in one push. Any two adjacent frames of a batch exceed `TARGET_FRAME_BYTES` together. */
 export const MAX_PUSH_FRAMES = 512;

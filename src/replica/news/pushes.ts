@@ -100,14 +100,14 @@ export class Pushes {
     const told = frames.some((one) => clock.isBeyond(one.stamp(one.count - 1), turn.wall))
       ? entries.filter(({ stamp }) => !clock.isBeyond(stamp, turn.wall))
       : entries;
-    const toldSeqs = told === entries ? received.seqs : seqsOf(told);
+    const acceptedSeqs = told === entries ? received.seqs : seqsOf(told);
     const uncovered = isAllNew ? told : told.filter((entry) => !bucket.vector.covers(entry));
     this.#count(link, entries.length, told.length - uncovered.length);
     // A leader decides a transaction frame by frame, and its readers wait for the end of the transaction.
     const fresh =
       bucket.policy.name === 'leader'
         ? uncovered
-        : omitIncompleteBatches(uncovered, () => union(bucket.vector.get(origin), toldSeqs));
+        : omitIncompleteBatches(uncovered, () => union(bucket.vector.get(origin), acceptedSeqs));
     if (bucket.policy.areTooMany?.(fresh) === true) throw new MalformedMessage('too many values of one key');
     const seqs = fresh === entries ? received.seqs : seqsOf(fresh);
     const news = new VersionVector([[origin, seqs]]);
@@ -119,7 +119,7 @@ export class Pushes {
     }
     if (fresh.length > 0 && this.#wouldFragment(bucket, frame)) return true;
     // What is held back might be made up.
-    know(link, bucket, origin, toldSeqs);
+    know(link, bucket, origin, acceptedSeqs);
     // The sender has overwritten a part of the batch. A delta brings the rest with the overwriting writes.
     if (fresh !== uncovered) turn.tell({ kind: 'mayFetch' });
     if (fresh.length === 0) return false;

@@ -60,7 +60,7 @@ export class BatchWatch {
     }
   }
 
-  /** Salvage covers only the writes that it puts back. An overwritten write of a batch stays uncovered. */
+  /** Salvage covers only the writes that it restores. An overwritten write of a batch stays uncovered. */
   #isReplaced(peer: SimPeer, name: BucketName, entry: Entry): boolean {
     if (!this.#hasSalvaged) return false;
     const { vector } = peer.bucketNamed(name);

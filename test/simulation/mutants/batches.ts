@@ -158,7 +158,7 @@ export const BATCH_MUTANTS: readonly Mutant[] = [
     found: TORN,
   },
   {
-    name: 'batches: salvage puts back a part of a batch',
+    name: 'batches: salvage restores a part of a batch',
     faults: ['diskFull', 'cut', 'start'],
     draw: { ...draw, keys: 60 },
     sabotage: peers(() => ({ replica: (replica) => around(replica, { input: cutSalvage }) })),

@@ -84,7 +84,7 @@ describe('what only a damaged store held', () => {
     expect(last.held()).toEqual({ a: '"old a"', c: '"old c"' });
   });
 
-  test('is put back in whole batches, after the writes that overwrote a part of them', async () => {
+  test('is restored in whole batches, after the writes that overwrote a part of them', async () => {
     const disk = new HeldDisk();
     const { loop } = await live(disk);
     await loop.write(DEFAULT_BUCKET, [{ key: 'lost', value: '"damage this"' }]);
