@@ -31,7 +31,8 @@ async function request(method: string, path: string): Promise<number | string> {
 
 /** Each function returns the count, or the error code. */
 const INTERFACES: Record<string, (operation: Operation, options: Options) => Promise<unknown>> = {
-  library: (operation, options) => peer[operation](options).catch(({ code }: { code: string }) => code),
+  library: (operation, options) =>
+    peer[operation](options).catch((error: unknown) => (error as { code: string }).code),
   events: async (operation, options) => {
     const { value, error } = await call(socket, operation, options);
     return error?.code ?? (value as { count: number }).count;
