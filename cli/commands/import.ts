@@ -178,18 +178,23 @@ class Import {
     if (chunks && this.#bad === 0) this.#to.targets.check(inventory);
   }
 
-  /** Finds the target of a line. Reports a bad line. Returns nothing for a line that is not to be written. */
+  /** Reports a bad line. Returns nothing for a line that is not to be written. */
   #route(line: Parsed, progress: Progress): Routed | undefined {
+    if (!isBad(line) && !this.#to.targets.isSelected(line)) return undefined;
+    const routed = isBad(line) ? line : this.#findTarget(line);
+    if (!('problem' in routed)) return routed;
+    this.#report(progress, line.number, routed.problem);
+    return undefined;
+  }
+
+  #findTarget(entry: Entry): Routed | { readonly problem: string } {
     const { targets, limits } = this.#to;
-    const reject = (problem: string): undefined => void this.#report(progress, line.number, problem);
-    if (isBad(line)) return reject(line.problem);
-    if (!targets.isSelected(line)) return undefined;
-    const target = targets.resolve(line);
-    if ('problem' in target) return reject(target.problem);
+    const target = targets.resolve(entry);
+    if ('problem' in target) return target;
     // A set is written member by member, so its line may be larger than any value.
-    const mayBeTooLarge = target.policy !== 'set' && line.value.length > limits.valueBytes / 3;
-    const checked = mayBeTooLarge ? checkedEntry(line, limits) : line;
-    return isBad(checked) ? reject(checked.problem) : { entry: line, ...target };
+    const mayBeTooLarge = target.policy !== 'set' && entry.value.length > limits.valueBytes / 3;
+    const checked = mayBeTooLarge ? checkedEntry(entry, limits) : entry;
+    return isBad(checked) ? checked : { entry, ...target };
   }
 
   #senderTo({ bucket, policy }: Routed, progress: Progress): BatchSender {

@@ -96,7 +96,7 @@ function membersOf(text: string): Members {
 }
 
 function extractValue(text: string, fields: object, parsedValue: unknown): string | Uint8Array {
-  // Nearly every line is as `export` writes it; then the text of the value is what stands after its name.
+  // Nearly every line is as `export` writes it; then the text of the value is what follows its name.
   const prefix = `${JSON.stringify(fields).slice(0, -1)},"value":`;
   const value = text.startsWith(prefix) && text.endsWith('}') ? text.slice(prefix.length, -1) : undefined;
   // A value that is JSON by itself has no other member behind it.

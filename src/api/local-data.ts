@@ -211,10 +211,11 @@ export class LocalData {
     this.bucketWith('lww', bucket, 'or write without tags and a time to live');
     const now = this.now();
     return ops.map((op) => {
-      const endsAt = resolveExpiry(op, now);
+      const { expiresAt, ...rest } = op;
+      const endsAt = resolveExpiry({ ttlMs: op.ttlMs, expiresAt }, now);
       const canEnd = 'touch' in op || ('value' in op && op.value !== null);
       // The op keeps `ttlMs`: the fingerprint of an idempotent request covers it instead of `endsAt`.
-      return endsAt !== undefined && canEnd ? { ...op, endsAt } : op;
+      return endsAt !== undefined && canEnd ? { ...rest, endsAt } : rest;
     });
   }
 

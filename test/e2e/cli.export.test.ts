@@ -37,7 +37,7 @@ async function open(buckets?: ConfigInput['buckets']): Promise<Peer> {
 }
 
 const run = (peer: Peer, args: readonly string[], input = ''): Promise<CliResult> =>
-  cli(['--url', peer.url ?? '', ...args], { input });
+  cli(['--url', peer.url, ...args], { input });
 
 const countKeys = async (peer: Peer): Promise<number> => (await peer.entries().toArray()).length;
 

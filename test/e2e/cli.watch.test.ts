@@ -98,13 +98,13 @@ test('goes on where it was, and from a position of another run', async () => {
 
 test('a stalled reader pauses the watch, which then prints every change once', async () => {
   const { child, seen } = await watch('slow:');
-  child.stdout?.pause();
+  child.stdout.pause();
   const keys = Array.from({ length: 60 }, (_, i) => `slow:${i}`);
   for (const key of keys) await peer.set(key, 'x'.repeat(100_000));
   // The connection is lost in the middle of the backlog.
   await peer.kill();
   await peer.start();
-  child.stdout?.resume();
+  child.stdout.resume();
   await eventually('all changes are printed', () => seen.out.split('\n').length > keys.length);
   expect(seen.out.match(/slow:\d+/g)?.sort()).toEqual(keys.sort());
 });

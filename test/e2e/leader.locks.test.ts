@@ -100,7 +100,7 @@ test('a waiter that disconnects leaves the queue, over HTTP and Socket.IO', asyn
       const hangUp = new AbortController();
       const url = `${peer.url}/locks/queue?timeoutMs=60000`;
       const asked = fetch(url, { method: 'POST', signal: hangUp.signal }).catch(() => undefined);
-      const socket = await connect(peer.url ?? '');
+      const socket = await connect(peer.url);
       socket.emit('lock', 'queue', { id: 'own', timeoutMs: 60_000 });
       await waiting(2);
       hangUp.abort();
@@ -113,7 +113,7 @@ test('a waiter that disconnects leaves the queue, over HTTP and Socket.IO', asyn
 });
 
 test('a disconnect does not release a lock that was granted', async () => {
-  const socket = await connect(two.url ?? '');
+  const socket = await connect(two.url);
   await call(socket, 'lock', 'granted', { id: 'own' });
   socket.emit('lock', 'granted', { id: 'own' });
   socket.disconnect();
