@@ -7,7 +7,7 @@ const SYSTEM = ['**/*.system.test.ts', '**/test/browser/**/*.test.ts'];
 /** `npm test` must finish within 180 s on two cores. Add a suite here if it takes more than about 5 s alone. */
 const SLOW = [
   'e2e/bad-input.{cluster,load,operations,peers,values}',
-  'e2e/cli.{lock,policies,start,transfer,watch}',
+  'e2e/cli.{export,lock,policies,start,transfer,watch}',
   'e2e/closed/{attacks.clients,attacks.eviction,attacks.port,callers,grants,members}',
   'e2e/{course,crash,damage,feed.moves,feed.watch,flood,generated-client,guard,hostile-peer}',
   'e2e/{leader-demo,leader.library,leader.story,library.synced}',

@@ -252,9 +252,11 @@ export class LocalData {
   protected buildIncrement(
     key: string,
     increment: number,
-    { ttlMs }: IncrementOptions = {},
+    { ttlMs, expiresAt }: IncrementOptions = {},
   ): IncrementOp & WriteOp {
-    return ttlMs === undefined ? { key, increment } : { key, increment, ttlMs, endsAt: this.now() + ttlMs };
+    if ((ttlMs ?? expiresAt) === undefined) return { key, increment };
+    const endsAt = resolveExpiry({ ttlMs, expiresAt }, this.now()) as number;
+    return { key, increment, ...(ttlMs !== undefined && { ttlMs }), endsAt };
   }
 
   addMembers(name: string, key: string, members: readonly string[], once?: string): Promise<number> {

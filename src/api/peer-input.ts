@@ -11,7 +11,7 @@ export const NO_OPTIONS = Object.freeze({});
 
 export const READ_OPTIONS: readonly OptionName[] = ['bucket', 'at'];
 const SAFETY_OPTIONS = ['once', 'waitFor', 'timeoutMs'] as const;
-export const COUNT_OPTIONS: readonly OptionName[] = ['bucket', 'ttlMs', ...SAFETY_OPTIONS];
+export const COUNT_OPTIONS: readonly OptionName[] = ['bucket', 'ttlMs', 'expiresAt', ...SAFETY_OPTIONS];
 export const DELETE_OPTIONS: readonly OptionName[] = ['bucket', ...SAFETY_OPTIONS, 'context', 'ifDot'];
 export const WRITE_OPTIONS: readonly OptionName[] = [...DELETE_OPTIONS, 'ttlMs', 'tags'];
 /** Of a change of a set's members. */

@@ -83,6 +83,8 @@ export interface IncrementOptions extends SafetyOptions {
    * counter is a fixed window. The first increment after the expiry starts from zero. Default: no expiry.
    */
   readonly ttlMs?: number | undefined;
+  /** An alternative to `ttlMs`: when the counter expires, in milliseconds since 1970. */
+  readonly expiresAt?: number | undefined;
 }
 
 /** How a write is asked for again, and who is to have it. */

@@ -55,6 +55,7 @@ beforeAll(async () => {
   const { context } = await source.siblings('cart', { bucket: 'carts' });
   for (const value of ['a', BYTES]) await source.set('cart', value, { bucket: 'carts', context });
   await source.increment('home', 3, { bucket: 'visits' });
+  for (const bucket of ['visits', 'seats']) await source.increment('window', 5, { bucket, ttlMs: 3_600_000 });
   for (const by of [1, -1]) await source.increment('zero', by, { bucket: 'visits' });
   for (const page of ['a', 'b']) {
     const members = Array.from({ length: 600 }, (_, i) => `${page}${i}`);
@@ -72,6 +73,9 @@ test('export and import reproduce every bucket with its metadata, also when run 
   const target = await open();
   const read = async (peer: Peer, bucket: string): Promise<object[]> =>
     (await peer.entries({ bucket }).toArray()).map((row) => ({ ...row, dot: '', stamp: '' }));
+  // These two counters must lose and gain an expiry.
+  await target.increment('home', 1, { bucket: 'visits', ttlMs: 60_000 });
+  await target.increment('window', 1, { bucket: 'visits' });
   for (let i = 0; i < 2; i++) {
     expect(await run(target, ['import', '-'], backup)).toMatchObject({ code: 0 });
     for (const bucket of ['default', 'orders', 'carts', 'visits', 'groups', 'seats'])
