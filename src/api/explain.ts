@@ -1,4 +1,5 @@
 import { Buffer } from 'node:buffer';
+import { withoutShadowed } from '../data/amendment.js';
 import type { OriginId, PeerId } from '../data/base/ids.js';
 import type { Cell } from '../data/cell.js';
 import type { Entry } from '../data/entry.js';
@@ -72,7 +73,8 @@ export class Explainer {
   #standing(bucket: Bucket, cell: Cell, maxValueBytes?: number): StandingWrite[] {
     const policy = bucket.policy.name;
     const visible = shownIn(cell, this.#now);
-    return cell.map((entry) => {
+    // A renewal that lost against another write has no effect, and must not look like a delete.
+    return withoutShadowed(cell).map((entry) => {
       // The store keeps an expired value for a while, but no reader may get it.
       const isVisible = visible.includes(entry);
       const omitted = isVisible ? omittedOf(policy, entry, maxValueBytes) : undefined;

@@ -60,7 +60,9 @@ export class LedData extends LocalData implements DataService {
       const voter = leadership.voters.find(({ id, linked }) => id === peer && linked);
       if (voter)
         throw new RumeurError('POLICY', `${voter.name} is linked, and a voter of '${bucket}'`, {
-          hint: 'change the voters first; if an earlier peer of that name is meant, give its id',
+          hint:
+            `run \`rumeur <config> voters ${bucket} <peer>...\` first. ` +
+            'To evict an earlier peer of that name, give its id, which `rumeur <config> status` prints',
         });
     }
   }

@@ -180,4 +180,6 @@ const busy = (): RumeurError =>
   });
 
 const late = (): RumeurError =>
-  new RumeurError('TIMEOUT', 'no majority of the voters has answered in time', { hint: 'try again' });
+  new RumeurError('TIMEOUT', 'no majority of the voters has answered in time', {
+    hint: 'try again; `rumeur <config> voters` shows which voters are missing',
+  });

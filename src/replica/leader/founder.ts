@@ -131,7 +131,10 @@ export class Founder {
     const { core, options, ledger, company } = this.#hall;
     if (!core.isWhole) return 'what its damaged store held is being put back';
     if (ledger.bucket.vector.size > 0)
-      return 'its founding was lost with a damaged store: unless another peer has it, found it anew';
+      return (
+        'its founding was lost with a damaged store: unless another peer has it, ' +
+        `run \`rumeur <config> voters ${ledger.bucket.name} --refound\``
+      );
     const voters = new Map<PeerId, Voter>();
     if (!options.areNamed) voters.set(core.self.peer, company.asVoter(core.self.peer) as Voter);
     for (const url of options.founders) {

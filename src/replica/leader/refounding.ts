@@ -97,10 +97,13 @@ export class Refounding {
     if (hearsLeader || (pledge.founding && canElect))
       return refused(
         `a majority of the voters of '${bucket.name}' is there: nothing is lost`,
-        'change the voters instead, which loses no write',
+        `run \`rumeur <config> voters ${bucket.name} <peer>...\` instead, which loses no write`,
       );
     if (this.#better !== undefined)
-      return refused(`${this.#better} has later writes of '${bucket.name}'`, 'found it anew there');
+      return refused(
+        `${this.#better} has later writes of '${bucket.name}'`,
+        `run \`rumeur <config> voters ${bucket.name} --refound\` at that peer`,
+      );
     if (pledge.founding?.renewals.length === MAX_RENEWALS)
       return refused(
         `'${bucket.name}' was founded anew ${MAX_RENEWALS} times, which is the limit`,
@@ -108,7 +111,7 @@ export class Refounding {
       );
     if (core.isWhole && activeLinks(core).every((link) => lacking(link, bucket).size === 0)) return undefined;
     return new RumeurError('CATCHING_UP', `more of '${bucket.name}' is on its way to this peer`, {
-      hint: 'try again when it is in sync with the peers that are left',
+      hint: 'run `rumeur <config> wait --synced`, then try again',
     });
   }
 }
