@@ -11,11 +11,12 @@ export const QUIET_CALLER = 'quiet';
 export const SMALL_LIMIT_BYTES = 16_000;
 const MAX_RETRIES = 3;
 /** These actions make the same request at every peer. */
-const REPEATABLE: readonly string[] = ['set', 'delete', 'incr', 'sadd', 'srem', 'batch'];
+const REPEATABLE: readonly string[] = ['set', 'delete', 'touch', 'incr', 'sadd', 'srem'];
 
 type WriteAction = Extract<Action, { readonly bucket: string }>;
 
-const isRepeatable = (action: Action): action is WriteAction => REPEATABLE.includes(action.do);
+const isRepeatable = (action: Action): action is WriteAction =>
+  (action.do === 'batch' ? action.writes : [action]).every((write) => REPEATABLE.includes(write.do));
 
 /** These plans write past the leader. The leader's own simulator plays its idempotency keys. */
 const hasLeader = ({ setup }: Plan, bucket: string): boolean =>
