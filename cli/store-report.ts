@@ -1,5 +1,5 @@
 import { RumeurError } from '../src/data/base/errors.js';
-import { TRUST_BUCKET } from '../src/data/trust/names.js';
+import { isSystemBucket } from '../src/data/system-buckets.js';
 import { type StoreReport, verifyStore } from '../src/store/offline.js';
 import { pc } from './colors.js';
 import type { Session } from './session.js';
@@ -21,7 +21,7 @@ export async function checkStore(session: Session): Promise<StoreReport> {
   const { bucket } = session.options;
   const dataDir = await dataDirOf(session, 'verify without --store compares a running peer with the others');
   const { buckets, problems } = await readThrough(dataDir);
-  const shown = Object.entries(buckets).filter(([name]) => name !== TRUST_BUCKET);
+  const shown = Object.entries(buckets).filter(([name]) => !isSystemBucket(name));
   const report = { buckets: Object.fromEntries(shown), problems };
   if (bucket === undefined) return report;
   const found = report.buckets[bucket];

@@ -1,4 +1,5 @@
 import type { BucketLag, PeerSync, Status } from '../src/api/service.js';
+import { WRITERS_BUCKET } from '../src/data/system-buckets.js';
 import { TRUST_BUCKET } from '../src/data/trust/names.js';
 import { pc } from './colors.js';
 import { duration } from './duration.js';
@@ -51,13 +52,18 @@ function lacksOf(peer: PeerSync): [string, string] {
   ];
 }
 
+const SYSTEM_LABELS = new Map<string, string>([
+  [TRUST_BUCKET, 'members and tokens'],
+  [WRITERS_BUCKET, 'writer tables'],
+]);
+
 /** Who differs from us in which bucket, who does not answer, and with whom a bucket is not replicated at all. */
 export function lagLines({ peers }: Status, now: number): string[] {
   return peers.filter(isTold).flatMap((peer) => {
     const name = peer.url ?? peer.id;
     const lags = Object.entries(peer.buckets).map(
       ([bucket, lag]) =>
-        `${name}, ${bucket === TRUST_BUCKET ? 'members and tokens' : `bucket ${bucket}`}: ${lagText(lag)}${whenText(peer, lag, now)}`,
+        `${name}, ${SYSTEM_LABELS.get(bucket) ?? `bucket ${bucket}`}: ${lagText(lag)}${whenText(peer, lag, now)}`,
     );
     const mismatches = Object.entries(peer.refused ?? {}).map(([bucket, why]) =>
       pc.yellow(`${name}, bucket ${bucket}: not replicated, ${why}`),

@@ -23,6 +23,7 @@ import { canExpire, Expiries } from './expiries.js';
 import type { Explanation } from './explanation.js';
 import { feed } from './feed/feed.js';
 import { type Present, Reading } from './feed/reading.js';
+import { WriterTables } from './feed/writer-tables.js';
 import { History } from './history.js';
 import { LevelBook } from './level-book.js';
 import type { IncrementOptions } from './peer-types.js';
@@ -47,7 +48,7 @@ import { Surface } from './surface.js';
 import { checkKeyPart } from './values.js';
 import { Watchers } from './watchers.js';
 import { shownBuckets } from './shown.js';
-import { TRUST_BUCKET } from '../data/trust/names.js';
+import { isSystemBucket, WRITERS_BUCKET } from '../data/system-buckets.js';
 
 /** Where the service finds the present life of the peer. */
 export interface Lives {
@@ -74,6 +75,11 @@ export class LocalData {
     () => this.now(),
     (bucket, key, at) => this.#ended(bucket, key, at),
   );
+  readonly #writerTables = new WriterTables({
+    view: () => (this.lives.life.handle.over ? undefined : this.lives.life.view),
+    write: async (ops) => this.loop.write(WRITERS_BUCKET, ops),
+    now: () => performance.now(),
+  });
   #present: Surface | undefined;
   protected closed: RumeurError | undefined;
 
@@ -127,7 +133,7 @@ export class LocalData {
 
   protected bucket(name: string): Bucket {
     const bucket = this.replica.core.buckets.get(name as BucketName);
-    if (bucket && name !== TRUST_BUCKET) return bucket;
+    if (bucket && !isSystemBucket(name)) return bucket;
     const known = Object.keys(this.config.buckets).join(', ');
     throw new RumeurError('BUCKET_UNKNOWN', `there is no bucket '${name}'`, {
       hint: `the config has: ${known}`,
@@ -312,11 +318,11 @@ export class LocalData {
   }
 
   position(bucket: string, prefix: string): string {
-    return new Reading(this.bucket(bucket), prefix, 'now').position;
+    return new Reading(this.bucket(bucket), prefix, 'now', this.#writerTables).position;
   }
 
   changes(name: string, prefix: string, since: string, signal: AbortSignal): AsyncIterable<Told> {
-    const reading = new Reading(this.bucket(name), prefix, since);
+    const reading = new Reading(this.bucket(name), prefix, since, this.#writerTables);
     const present = (): Present => ({
       view: this.#reader.whole(),
       bucket: this.readable(name),

@@ -35,6 +35,7 @@ import { Lookout } from './survey/lookout.js';
 import { Recorder } from './survey/recorder.js';
 import type { Present } from './survey/report.js';
 import type { Steward } from './survey/steward.js';
+import { isSystemBucket } from '../data/system-buckets.js';
 import { TRUST_BUCKET } from '../data/trust/names.js';
 import type { Invitation, InviteOptions, Joined } from './admission-types.js';
 import type { Enclosure } from './enclosure.js';
@@ -196,7 +197,7 @@ export class LocalService extends LedData implements PeerService {
   }
 
   override changed(change: Change, at: number): void {
-    if (change.bucket === TRUST_BUCKET) return;
+    if (isSystemBucket(change.bucket)) return;
     if (isGarbageCollection(change)) return this.#invalidations.changed(change);
     // What a repair takes out is an old write.
     const hasTravelled = change.from !== undefined && change.from.how !== 'repair';

@@ -104,6 +104,11 @@ export interface BucketStatus extends BucketInfo {
   hash: string;
   /** For each origin the covered intervals, `1-5,7-9`. */
   vector: Record<string, string>;
+  /**
+   * Only if more than 256 writers have ever written to the bucket: their number, and 32 hex digits over the
+   * whole version vector. `vector` and `floor` then show only the 10 most recent writers.
+   */
+  writers?: { count: number; hash: string };
   /** Only with the policy `leader`. */
   leadership?: Leadership;
   /** Why a write to this bucket would fail at this peer now; absent while writes are accepted. */

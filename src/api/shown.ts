@@ -1,14 +1,14 @@
-import { TRUST_BUCKET } from '../data/trust/names.js';
+import { isSystemBucket } from '../data/system-buckets.js';
 import type { Bucket } from '../replica/bucket.js';
 import type { Core } from '../replica/core.js';
 import type { Link } from '../wire/link.js';
 
-/** Those of the config: the reserved one is nobody's business. */
+/** Those of the config: without the system buckets. */
 export const shownBuckets = ({ buckets }: Core): Bucket[] =>
-  [...buckets.values()].filter(({ name }) => name !== TRUST_BUCKET);
+  [...buckets.values()].filter(({ name }) => !isSystemBucket(name));
 
 /** Those of them that are not replicated over a link, and why; nothing where all are. */
 export function refusedOn(link: Link): { refused?: Record<string, string> } {
-  const refused = [...link.refused].filter(([name]) => name !== TRUST_BUCKET);
+  const refused = [...link.refused].filter(([name]) => !isSystemBucket(name));
   return refused.length > 0 ? { refused: Object.fromEntries(refused) } : {};
 }

@@ -1,5 +1,6 @@
+import { toHex } from '../data/base/bytes.js';
 import type { BucketName, PeerId } from '../data/base/ids.js';
-import type { VersionVector } from '../data/version-vector.js';
+import { VersionVector } from '../data/version-vector.js';
 import type { KnownAddress } from '../wire/address-book.js';
 import type { Link } from '../wire/link.js';
 import type { Bucket } from '../replica/bucket.js';
@@ -17,6 +18,8 @@ import { shownBuckets } from './shown.js';
 const DOWN_AFTER = 3;
 /** A status lists at most this many replaced members. */
 const MAX_REPLACED_MEMBERS = 16;
+/** Rows that `status` shows of a large version vector. */
+const MAX_SHOWN_WRITERS = 10;
 
 /** What a replica knows of the peers that there are. */
 export interface Health {
@@ -167,8 +170,7 @@ export function bucketsOf(
           ...infoOf(bucket),
           tombstones: bucket.tombstones,
           hash: bucket.fingerprint.toText(),
-          vector: intervalsOf(bucket.vector),
-          ...(bucket.floor.size > 0 ? { floor: intervalsOf(bucket.floor) } : {}),
+          ...describeVectors(bucket),
           heldBy: view ? heldBy(view, members, bucket) : [],
           inSync,
         },
@@ -183,6 +185,22 @@ export const infoOf = ({ policy, keys, conflicts }: Bucket, expiring = 0): Bucke
   keys: keys + expiring,
   ...(conflicts && conflicts.count > 0 && { conflicts: conflicts.count }),
 });
+
+/** Of a large vector, only the rows of the most recent writers: the answer must not grow with history. */
+function describeVectors({
+  vector,
+  floor,
+  recentWriters,
+}: Bucket): Pick<BucketStatus, 'vector' | 'floor' | 'writers'> {
+  const recent = vector.isLarge ? recentWriters.newest(MAX_SHOWN_WRITERS) : undefined;
+  const show = (all: VersionVector): Record<string, string> =>
+    intervalsOf(recent ? new VersionVector(recent.map((origin) => [origin, all.get(origin)])) : all);
+  return {
+    vector: show(vector),
+    ...(floor.size > 0 && { floor: show(floor) }),
+    ...(recent && { writers: { count: vector.size, hash: toHex(vector.hash()) } }),
+  };
+}
 
 function intervalsOf(vector: VersionVector): Record<string, string> {
   const rows = [...vector.entries()].map(([origin, set]) => {

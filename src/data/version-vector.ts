@@ -3,24 +3,32 @@ import type { OriginId } from './base/ids.js';
 import type { Dot } from './dot.js';
 import * as intervals from './intervals.js';
 import { type Intervals, NO_INTERVALS } from './intervals.js';
+import { rowsToText, ShardedRows } from './sharded-rows.js';
+
+/** A vector with more origins than this is large: it is sharded, and stored and sent as a patch. */
+export const MAX_SMALL_ORIGINS = 256;
+
+/** Turns one vector into another. */
+export interface VectorPatch {
+  /** Rows that are new, or that replace the row of the same origin. */
+  readonly rows: VersionVector;
+  /** Origins whose rows are removed. */
+  readonly removed: readonly OriginId[];
+}
 
 /**
  * What a replica covers: for each origin the exact intervals of seqs (Parker et al. 1983; with exceptions as
  * in Malkhi and Terry, "Concise version vectors in WinFS", 2005). It is also the seen-set of messages.
  */
 export class VersionVector {
-  #origins: Map<OriginId, Intervals>;
+  #origins: Map<OriginId, Intervals> | ShardedRows;
   #hash: Uint8Array | undefined;
   /** The lengths of all interval lists together: two for each interval. Every push asks for it. */
   #bounds = 0;
 
   constructor(rows: Iterable<readonly [OriginId, Intervals]> = []) {
     this.#origins = new Map();
-    for (const [origin, set] of rows) {
-      if (set.length === 0) continue;
-      this.#bounds += set.length - this.get(origin).length;
-      this.#origins.set(origin, set);
-    }
+    for (const [origin, set] of rows) this.#set(origin, set);
   }
 
   /** Exactly these dots; within an origin their seqs strictly fall or strictly rise. Linear time. */
@@ -39,30 +47,61 @@ export class VersionVector {
   /** A copy; interval lists are shared, as they never change. */
   clone(): VersionVector {
     const copy = new VersionVector();
-    copy.#origins = new Map(this.#origins);
+    copy.#origins = this.#origins instanceof Map ? new Map(this.#origins) : this.#origins.clone();
     copy.#bounds = this.#bounds;
     copy.#hash = this.#hash;
     return copy;
   }
 
-  /**
-   * The rows that are others than in `former`, an earlier copy of this vector; `undefined` when a row of it is gone.
-   * Linear in the number of origins, whatever their intervals.
-   */
-  changedSince(former: VersionVector): VersionVector | undefined {
-    const changed = new VersionVector();
-    let common = 0;
-    for (const [origin, set] of this.#origins) {
-      const before = former.#origins.get(origin);
-      if (before !== undefined) common++;
-      if (set !== before) changed.#set(origin, set);
+  get isLarge(): boolean {
+    return this.size > MAX_SMALL_ORIGINS;
+  }
+
+  /** At least the rows that differ from those of `other`. Between large vectors, only those. */
+  #rowsToCompare(other: VersionVector): Iterable<[OriginId, Intervals]> {
+    const [ours, theirs] = [this.#origins, other.#origins];
+    return ours instanceof Map || theirs instanceof Map ? ours.entries() : ours.differingFrom(theirs);
+  }
+
+  /** The patch that turns `base` into this vector. */
+  diff(base: VersionVector): VectorPatch {
+    const rows = new VersionVector();
+    let added = 0;
+    for (const [origin, set] of this.#rowsToCompare(base)) {
+      const before = base.get(origin);
+      if (before.length === 0) added++;
+      if (!intervals.equal(set, before)) rows.#set(origin, set);
     }
-    return common === former.size ? changed : undefined;
+    const removed: OriginId[] = [];
+    if (base.size + added > this.size)
+      for (const [origin] of base.#rowsToCompare(this))
+        if (this.get(origin).length === 0) removed.push(origin);
+    return { rows, removed };
+  }
+
+  /** `diff`, if this vector is large and the patch has fewer than half as many rows. */
+  compactDiff(base: VersionVector): VectorPatch | undefined {
+    const patch = this.isLarge ? this.diff(base) : undefined;
+    return patch && 2 * (patch.rows.size + patch.removed.length) < this.size ? patch : undefined;
+  }
+
+  /** A copy of this vector with the patch applied. */
+  patched({ rows, removed }: VectorPatch): VersionVector {
+    const copy = this.clone();
+    for (const origin of removed) copy.removeAll(origin, copy.get(origin));
+    copy.replaceRows(rows);
+    return copy;
+  }
+
+  /** The rows that differ from `former`, an earlier copy of this vector; `undefined` if one was removed. */
+  changedSince(former: VersionVector): VersionVector | undefined {
+    const { rows, removed } = this.diff(former);
+    return removed.length === 0 ? rows : undefined;
   }
 
   /** Puts these rows in the place of those of the same origins, be they more or less. */
   replaceRows(rows: VersionVector): void {
-    for (const [origin, set] of rows.#origins) this.#set(origin, set);
+    for (const [origin, set] of rows.entries()) this.#set(origin, set);
   }
 
   get size(): number {
@@ -91,7 +130,7 @@ export class VersionVector {
   }
 
   merge(other: VersionVector): void {
-    for (const [origin, set] of other.#origins) this.addAll(origin, set);
+    for (const [origin, set] of other.#rowsToCompare(this)) this.addAll(origin, set);
   }
 
   #set(origin: OriginId, set: Intervals): void {
@@ -100,6 +139,8 @@ export class VersionVector {
     this.#bounds += set.length - former.length;
     this.#origins.set(origin, set);
     this.#hash = undefined;
+    if (former.length === 0 && this.isLarge && this.#origins instanceof Map)
+      this.#origins = new ShardedRows(this.#origins);
   }
 
   /** Takes dots out again, which only a store that no longer holds them may do. */
@@ -114,8 +155,14 @@ export class VersionVector {
 
   /** What this vector covers and `other` does not. */
   minus(other: VersionVector): VersionVector {
+    if (this.isLarge && !other.isLarge) {
+      const rest = this.clone();
+      for (const [origin, set] of other.entries()) rest.removeAll(origin, set);
+      return rest;
+    }
     const rest = new VersionVector();
-    for (const [origin, set] of this.#origins) rest.#set(origin, intervals.subtract(set, other.get(origin)));
+    for (const [origin, set] of this.#rowsToCompare(other))
+      rest.#set(origin, intervals.subtract(set, other.get(origin)));
     return rest;
   }
 
@@ -126,7 +173,8 @@ export class VersionVector {
 
   /** Whether everything covered here is covered by `other`. */
   within(other: VersionVector): boolean {
-    for (const [origin, set] of this.#origins) {
+    if (this.size > other.size) return false;
+    for (const [origin, set] of this.#rowsToCompare(other)) {
       if (intervals.subtract(set, other.get(origin)).length > 0) return false;
     }
     return true;
@@ -135,14 +183,15 @@ export class VersionVector {
   /** Whether both cover the same. It ends at the first row that differs, and lists that clones share cost nothing. */
   equals(other: VersionVector): boolean {
     if (this.size !== other.size || this.#bounds !== other.#bounds) return false;
-    for (const [origin, set] of this.#origins) if (!intervals.equal(set, other.get(origin))) return false;
+    for (const [origin, set] of this.#rowsToCompare(other))
+      if (!intervals.equal(set, other.get(origin))) return false;
     return true;
   }
 
   /** How many dots are covered. */
   count(): number {
     let total = 0;
-    for (const set of this.#origins.values()) total += intervals.count(set);
+    for (const [, set] of this.entries()) total += intervals.count(set);
     return total;
   }
 
@@ -151,21 +200,16 @@ export class VersionVector {
     return this.#bounds / 2;
   }
 
-  /** 16 bytes over the canonical form: `origin:lo-hi,lo-hi;` of each origin, in the order of the origins. */
+  /** 16 bytes over the canonical text; for a large vector, over the hashes of its shards. */
   hash(): Uint8Array {
-    this.#hash ??= digest128(utf8(this.toText()));
-    return this.#hash;
+    const rows = this.#origins;
+    return (this.#hash ??=
+      this.isLarge && rows instanceof ShardedRows ? rows.hash() : digest128(utf8(this.toText())));
   }
 
+  /** The canonical text: `origin:lo-hi,lo-hi;` for each origin, sorted by origin. */
   toText(): string {
-    let text = '';
-    for (const origin of [...this.#origins.keys()].sort()) {
-      const set = this.get(origin);
-      text += `${origin}:`;
-      for (let i = 0; i < set.length; i += 2) text += `${i > 0 ? ',' : ''}${set[i] ?? 0}-${set[i + 1] ?? 0}`;
-      text += ';';
-    }
-    return text;
+    return rowsToText(this.#origins instanceof Map ? this.#origins : new Map(this.entries()));
   }
 }
 

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { RumeurError } from '../data/base/errors.js';
+import { WRITERS_BUCKET } from '../data/system-buckets.js';
 import type { Config } from './config/config.js';
 import type { StoredState } from '../replica/batch.js';
 import { Replica } from '../replica/replica.js';
@@ -67,6 +68,7 @@ export function replicaOf(
     ...config,
     ...config.gossip,
     ...config.limits,
+    buckets: { ...config.buckets, [WRITERS_BUCKET]: { policy: 'lww' as const } },
     cluster: config.cluster.name,
     register,
     version: VERSION,

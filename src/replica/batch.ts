@@ -2,6 +2,7 @@ import type { BucketName, OriginId, PeerId } from '../data/base/ids.js';
 import type { Cell } from '../data/cell.js';
 import type { Intervals } from '../data/intervals.js';
 import type { Stamp } from '../data/stamp.js';
+import type { VersionVector } from '../data/version-vector.js';
 import type { AddressRecord } from '../wire/address-book.js';
 import type { Frame } from '../wire/frame/frame.js';
 import type { MemberRecord } from '../wire/members.js';
@@ -84,8 +85,10 @@ export interface StoredBucket {
   readonly droppedUpTo: Stamp;
   /** Of the live entries. The replica goes on with them. */
   readonly sums: Sums;
-  readonly vector: readonly (readonly [OriginId, Intervals])[];
-  readonly floor: readonly (readonly [OriginId, Intervals])[];
+  readonly vector: VersionVector;
+  readonly floor: VersionVector;
+  /** The writers whose rows of `vector` changed last, newest first. */
+  readonly recentWriters?: readonly OriginId[];
   /** Of a bucket with a leader. */
   readonly ledger?: StoredLedger | undefined;
 }

@@ -2,6 +2,7 @@ import type { BucketName, LinkId } from '../data/base/ids.js';
 import type { Fingerprint } from '../data/fingerprint.js';
 import { policyOf } from '../data/policies/all.js';
 import type { Policy, PolicyName } from '../data/policy.js';
+import { RecentWriters } from '../data/recent-writers.js';
 import { type Stamp, STAMP_ZERO } from '../data/stamp.js';
 import { VersionVector } from '../data/version-vector.js';
 import type { StoredBucket } from './batch.js';
@@ -24,6 +25,7 @@ export interface Bucket {
   readonly name: BucketName;
   readonly policy: Policy;
   readonly vector: VersionVector;
+  readonly recentWriters: RecentWriters;
   /** The version vector of what was dropped here: tombstones within it may be gone (rule 11). */
   readonly floor: VersionVector;
   /** Under a leader: values were shed for deletes that lie up to this write. */
@@ -57,11 +59,12 @@ export interface Bucket {
 
 export function openBucket(name: BucketName, policy: PolicyName, stored: StoredBucket | undefined): Bucket {
   const sums = stored?.sums ?? new Sums();
-  const floor = new VersionVector(stored?.floor);
+  const floor = stored?.floor.clone() ?? new VersionVector();
   return {
     name,
     policy: policyOf(policy),
-    vector: new VersionVector(stored?.vector),
+    vector: stored?.vector.clone() ?? new VersionVector(),
+    recentWriters: new RecentWriters(stored?.recentWriters),
     floor,
     wholeFrom: stored?.ledger?.pledge.wholeFrom ?? 0,
     forgotten: new Forgotten(floor),

@@ -3,6 +3,7 @@ import { ACK_EVERY_BYTES } from '../wire/limits.js';
 import type { Link } from '../wire/link.js';
 import { MalformedMessage } from '../wire/malformed.js';
 import type { Message } from '../wire/messages.js';
+import { expand, hasLargeVector, LinkPatches } from '../wire/vector-patches.js';
 import type { Core } from './core.js';
 import { type Parts, reportFailure } from './parts.js';
 import { affords } from './quotas.js';
@@ -39,7 +40,7 @@ export class Receiver {
     try {
       const message = decodeMessage(bytes, this.#core.options.open);
       what = message.type;
-      this.#take(turn, link, message, bytes.length);
+      this.#take(turn, link, this.#expand(link, message), bytes.length);
     } catch (error) {
       if (error instanceof MalformedMessage)
         return turn.tell({ kind: 'malformed', link, why: error.message });
@@ -48,6 +49,12 @@ export class Receiver {
     } finally {
       turn.source = undefined;
     }
+  }
+
+  #expand(link: Link, message: Message): Message {
+    if (!hasLargeVector(message)) return message;
+    const { received } = (link.patches ??= new LinkPatches());
+    return expand(message, received, (bucket) => this.#core.buckets.has(bucket));
   }
 
   #take(turn: Turn, link: Link, message: Message, size: number): void {

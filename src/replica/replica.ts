@@ -25,6 +25,7 @@ import { OwnDelay } from './own-delay.js';
 import { Parts } from './parts.js';
 import { Receiver } from './receiver.js';
 import { Reconciliation } from './reconciliation/reconciliation.js';
+import { RetiredWriters } from './retired/retired-writers.js';
 import type { Input, Now, Step } from './step.js';
 import { Trace } from './trace/trace.js';
 import { Turn } from './turn.js';
@@ -104,6 +105,7 @@ export class Replica {
     this.#retention = new Retention(core, stored.members);
     this.#parts = new Parts([
       this.#links,
+      new RetiredWriters(core),
       // Before all that sends writes: a new link hears first under which founding they are.
       ...(leaders.assemblies.size > 0 ? [leaders] : []),
       new Deltas(core),

@@ -9,9 +9,11 @@ import type { Intervals } from '../data/intervals.js';
 import type { VersionVector } from '../data/version-vector.js';
 import { encodeMessage } from '../wire/codec.js';
 import type { Frame } from '../wire/frame/frame.js';
+import { PUSH_WINDOW_BYTES } from '../wire/limits.js';
 import type { Link } from '../wire/link.js';
 import type { MemberRecord } from '../wire/members.js';
 import type { Message } from '../wire/messages.js';
+import { compress, hasLargeVector, LinkPatches, mapVectors } from '../wire/vector-patches.js';
 import type { Stamp } from '../data/stamp.js';
 import type { Batch, Put, VectorRow } from './batch.js';
 import type { Bucket } from './bucket.js';
@@ -23,6 +25,8 @@ import type { LedgerRow } from './pledge.js';
 
 /** Entries of a cell from which on not every change of it is told to watchers. */
 const MANY = 64;
+/** Messages that may wait on a link for the bases of patches. */
+const MAX_QUEUED = 256;
 
 /** Tells the other parts. */
 export type Tell = (turn: Turn, fact: Fact) => void;
@@ -183,6 +187,7 @@ export class Turn {
   }
 
   #vectorChanged(bucket: Bucket, origin: OriginId): void {
+    bucket.recentWriters.add(origin);
     this.#vectors ??= new Map();
     noteOrigin(this.#vectors, bucket, origin);
   }
@@ -230,10 +235,40 @@ export class Turn {
   }
 
   send(link: Link, message: Message): void {
-    this.sendBytes(link, encodeMessage(message));
+    if (message.type === 'retired' || message.type === 'goodbye')
+      this.#transmit(link, encodeMessage(message));
+    else if (!hasLargeVector(message)) this.sendBytes(link, encodeMessage(message));
+    else {
+      const patches = (link.patches ??= new LinkPatches());
+      (patches.queue ??= []).push(mapVectors(message, (_, vector) => vector.clone()));
+      this.releaseQueue(link);
+    }
   }
 
   sendBytes(link: Link, bytes: Uint8Array): void {
+    if (!link.patches?.queue) return this.#transmit(link, bytes);
+    link.patches.queue.push(bytes);
+    link.patches.queuedBytes += bytes.length;
+    this.releaseQueue(link);
+  }
+
+  /** Sends the messages that wait for the bases of patches, if the bases are agreed or the queue is full. */
+  releaseQueue(link: Link): void {
+    const { patches, hello } = link;
+    if (!patches?.queue) return;
+    const { queue, pending, queuedBytes, sent } = patches;
+    if (pending.size > 0 && queue.length < MAX_QUEUED && queuedBytes < PUSH_WINDOW_BYTES) return;
+    [patches.queue, patches.queuedBytes] = [undefined, 0];
+    const receiverHas = (name: BucketName): boolean =>
+      hello?.buckets.some(({ bucket }) => bucket === name) === true;
+    for (const item of queue)
+      this.#transmit(
+        link,
+        item instanceof Uint8Array ? item : encodeMessage(compress(item, sent, receiverHas)),
+      );
+  }
+
+  #transmit(link: Link, bytes: Uint8Array): void {
     if (link.closing) return;
     link.flow.sent += bytes.length;
     this.#counters.bytesSent += bytes.length;

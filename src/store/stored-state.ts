@@ -6,7 +6,6 @@ import type { StoredBucket, StoredState } from '../replica/batch.js';
 import { Sums } from '../replica/sums.js';
 import type { Index } from './index/index.js';
 import type { Replayed } from './log/replayed.js';
-import { rowsOf } from './state/notes.js';
 import { FIRST_KEY } from '../data/policies/leader.js';
 
 /** Keys that are counted in one go. */
@@ -18,11 +17,12 @@ export function* storedState(
   { peer, origin }: { readonly peer: PeerId; readonly origin: OriginId },
 ): Generator<undefined, StoredState, undefined> {
   const buckets = new Map<BucketName, StoredBucket>();
-  for (const [name, { vector, floor, droppedUpTo, ledger }] of state.buckets) {
+  for (const [name, { vector, floor, recentWriters, droppedUpTo, ledger }] of state.buckets) {
     const counts = yield* countsOf(index, name, ledger ? FIRST_KEY : '');
     buckets.set(name, {
-      vector: rowsOf(vector),
-      floor: rowsOf(floor),
+      vector: vector.clone(),
+      floor: floor.clone(),
+      recentWriters: recentWriters.newest(Infinity),
       droppedUpTo,
       ...counts,
       crowded: () => index.crowded(name),

@@ -5,6 +5,7 @@ import { MAX_ADDRESSES, MAX_ORIGINS, PUSH_WINDOW_BYTES } from './limits.js';
 import type { Hello } from './messages.js';
 import { RoundTrips } from './round-trips.js';
 import type { Proven } from './proven.js';
+import type { LinkPatches } from './vector-patches.js';
 
 /** One connection to another peer, from its opening to its end. */
 export interface Link {
@@ -39,6 +40,8 @@ export interface Link {
   readonly traffic: Traffic;
   /** What the other side is known to cover. */
   readonly vectors: Map<BucketName, VersionVector>;
+  /** Absent until a large version vector is involved. */
+  patches: LinkPatches | undefined;
   /** Buckets of which it has told all that it covers, and nothing of that was forgotten. */
   readonly told: Set<BucketName>;
   /** The code with which either side ended the link. */
@@ -167,6 +170,7 @@ export function openLink(
     flow: { sent: 0, acknowledged: 0, received: 0, receivedAcknowledged: 0, lagging: false },
     traffic: { pushesSent: 0, pushesReceived: 0, deltasSent: 0, deltasReceived: 0, rounds: 0 },
     vectors: new Map(),
+    patches: undefined,
     told: new Set(),
     goodbye: undefined,
     apartSince: new Map(),

@@ -74,6 +74,37 @@ export interface Start {
   readonly wholeFrom?: number | undefined;
 }
 
+/** Says that one vector of a message holds only the rows that differ from the link's previous vector. */
+export interface Patch {
+  /** Which vector of the message, counted from 0. */
+  readonly index: number;
+  /** The hash of the previous vector. */
+  readonly base: Uint8Array;
+  readonly removed: readonly OriginId[];
+}
+
+/** Adds an optional last field, which the reader sets only if it was sent. */
+const withLast = <T extends object, K extends string, V>(
+  fields: Field<T>,
+  name: K,
+  last: Field<V>,
+): Field<T & { readonly [P in K]?: V }> => ({
+  write(value, to) {
+    fields.write(value, to);
+    if (value[name] !== undefined) last.write(value[name] as V, to);
+  },
+  read(from) {
+    const value = fields.read(from);
+    return from.more ? { ...value, [name]: last.read(from) } : value;
+  },
+});
+
+const patches = listOf(
+  record<Patch>({ index: uint, base: hash, removed: eachOrigin(origin, MAX_ORIGINS) }),
+  MAX_ORIGINS,
+);
+const withPatches = <T extends object>(fields: Field<T>) => withLast(fields, 'patches', patches);
+
 const digest = record({ bucket, vectorHash: hash, stateHash: orNull(hash) });
 const address = record({ url: text, id: peer, name: text });
 const listedBy = (name: Field<OriginId>) => record({ origin: name, seq, stamp, key, check: word });
@@ -122,33 +153,42 @@ const reported = checked(content, (json) => {
 export const TABLE = {
   hello: [
     1,
-    record({
-      protocol: inList(pair(uint, uint)),
-      cluster: text,
-      peer,
-      session,
-      name: text,
-      url: orNull(text),
-      clock: uint,
-      version: text,
-      buckets: eachBucket(record({ bucket, policy: text, vectorHash: hash, stateHash: orNull(hash) })),
-      // Version 2 had neither: it is told that it does not fit, as every version must.
-      links: orElse(uint, 0),
-      crowd: orElse(uint, 0),
-    }),
+    withLast(
+      record({
+        protocol: inList(pair(uint, uint)),
+        cluster: text,
+        peer,
+        session,
+        name: text,
+        url: orNull(text),
+        clock: uint,
+        version: text,
+        buckets: eachBucket(record({ bucket, policy: text, vectorHash: hash, stateHash: orNull(hash) })),
+        // Version 2 had neither: it is told that it does not fit, as every version must.
+        links: orElse(uint, 0),
+        crowd: orElse(uint, 0),
+      }),
+      'large',
+      setOf(bucket, MAX_BUCKETS, 'a bucket', (name) => name),
+    ),
   ],
   goodbye: [2, record({ code: text, reason })],
   digest: [4, record({ round: uint, buckets: eachBucket(digest), membersHash: hash })],
   same: [5, record({ round: uint })],
   vectors: [
     6,
-    record<{ reply: boolean; buckets: In<typeof vectors>; changes?: boolean }>({
-      reply: flag,
-      buckets: vectors,
-      changes: orElse(flag, undefined),
-    }),
+    withPatches(
+      record<{ reply: boolean; buckets: In<typeof vectors>; changes?: boolean }>({
+        reply: flag,
+        buckets: vectors,
+        changes: orElse(flag, undefined),
+      }),
+    ),
   ],
-  deltaRequest: [7, record({ request: uint, bucket, vector, floor: vector, horizon: uint, credit: uint })],
+  deltaRequest: [
+    7,
+    withPatches(record({ request: uint, bucket, vector, floor: vector, horizon: uint, credit: uint })),
+  ],
   chunk: [
     8,
     record({
@@ -196,7 +236,7 @@ export const TABLE = {
       members: eachMember(record({ peer, number: stamp, ...words })),
     }),
   ],
-  members: [21, record({ records: withOrigins((name) => eachMember(memberBy(name))) })],
+  members: [21, withPatches(record({ records: withOrigins((name) => eachMember(memberBy(name))) }))],
   have: [22, record({ buckets: vectors, onRequest: flag, patienceMs: uint })],
   graft: [23, record({ buckets: wanted, eager: flag })],
   prune: [24, record({ origins: eachOrigin(origin, MAX_ORIGINS) })],
@@ -227,6 +267,7 @@ export const TABLE = {
   ruled: [40, record({ bucket, request: uint, upTo: uint, ruling })],
   survey: [41, record({ sender: session, round: uint, hops: uint, sought: listOf(sought, MAX_SOUGHT) })],
   report: [42, record({ to: session, round: uint, text: reported })],
+  retired: [43, record({ bucket, hash: orNull(hash), except: eachOrigin(origin, MAX_ORIGINS) })],
 } satisfies Record<string, [number, unknown]>;
 
 type Table = typeof TABLE;
@@ -286,4 +327,5 @@ export type Ruled = Of<'ruled'>;
 export type Sought = In<typeof sought>;
 export type SurveyRequest = Of<'survey'>;
 export type SurveyReport = Of<'report'>;
+export type Retired = Of<'retired'>;
 export type Wave = Pick<Ask, keyof typeof wave>;

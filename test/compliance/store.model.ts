@@ -160,7 +160,17 @@ export class StoreModel {
         const tombstones = this.#entries(name).filter((entry) => !isLive(entry)).length;
         const vector = this.#vectorRows(name).map(({ origin, intervals }) => [origin, intervals] as const);
         const floor = this.#floorRows(name).map(({ origin, intervals }) => [origin, intervals] as const);
-        return [name, { keys, tombstones, droppedUpTo, sums: this.#sums(name), vector, floor }] as const;
+        return [
+          name,
+          {
+            keys,
+            tombstones,
+            droppedUpTo,
+            sums: this.#sums(name),
+            vector: new VersionVector(vector),
+            floor: new VersionVector(floor),
+          },
+        ] as const;
       }),
     );
     return comparable({ clock: this.clock, buckets });
@@ -228,9 +238,11 @@ export function comparable({
     ...counts,
     // A way to search the cells, which are compared by themselves.
     crowded: undefined,
+    // Only a hint.
+    recentWriters: undefined,
     sums: sums instanceof Sums ? sumsText(sums) : sums,
-    vector: vector.map(([origin, intervals]) => `${origin}:${intervals.join('-')}`).sort(),
-    floor: floor.map(([origin, intervals]) => `${origin}:${intervals.join('-')}`).sort(),
+    vector: vector.toText(),
+    floor: floor.toText(),
   }));
   return { clock, buckets: rows.sort((a, b) => byBytes(a.name, b.name)) };
 }

@@ -253,7 +253,15 @@ export function storeCompliance(
       // The writer of the record goes on with the vectors that it gave away.
       record.vectors[0]?.[1].add(OTHER, 1, 100_000);
       store = await under.reopen(store);
-      expect(store.initial.buckets.get(BUCKET)).toMatchObject({
+      const storedRows = (): object => {
+        const { vector: covered, floor, droppedUpTo } = store.initial.buckets.get(BUCKET) ?? {};
+        return {
+          vector: covered && [...covered.entries()],
+          floor: floor && [...floor.entries()],
+          droppedUpTo,
+        };
+      };
+      expect(storedRows()).toMatchObject({
         vector: [[ORIGIN, [1, 5]]],
         floor: [[ORIGIN, [2, 3]]],
         droppedUpTo: upTo,
@@ -274,7 +282,7 @@ export function storeCompliance(
       store = await under.reopen(store);
       // Floors only rise.
       const left = { vector: [], floor: [[ORIGIN, [2, 3]]] };
-      expect(store.initial.buckets.get(BUCKET)).toMatchObject(left);
+      expect(storedRows()).toMatchObject(left);
       expect(store.initial.members.map(({ peer }) => peer)).toEqual(['Q'.repeat(21)]);
     });
 

@@ -69,6 +69,7 @@ const TYPES: Readonly<Record<Message['type'], number | undefined>> = {
   ruled: 40,
   survey: 41,
   report: 42,
+  retired: 43,
 };
 
 const page = readPage('docs/PROTOCOL.md');

@@ -7,6 +7,7 @@ import { IDEMPOTENCY_MUTANTS } from './mutants/idempotency.js';
 import type { Mutant } from './mutants/mutant.js';
 import { RECONCILIATION_MUTANTS } from './mutants/reconciliation.js';
 import { REST_MUTANTS } from './mutants/rest.js';
+import { RETIRED_MUTANTS } from './mutants/retired.js';
 import { STORE_MUTANTS } from './mutants/stores.js';
 import { TOMBSTONE_MUTANTS } from './mutants/tombstones.js';
 
@@ -22,4 +23,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...STORE_MUTANTS,
   ...BATCH_MUTANTS,
   ...AMENDMENT_MUTANTS,
+  ...RETIRED_MUTANTS,
 ];

@@ -12,6 +12,8 @@ export class Proxy {
   readonly #flows = new Map<Socket, { readonly to: Writable; readonly way: Way }>();
   readonly #held = new Set<Way>();
   #isCut = false;
+  /** Bytes that were carried, in both directions. */
+  bytes = 0;
   /** How much longer everything takes on slow connections, either way, milliseconds. */
   delayMs = 0;
   /** Which connections are slow, asked when they are made: by the port from which they come. */
@@ -63,6 +65,7 @@ export class Proxy {
       // So much may be under way: the delay is not to be a bottleneck too.
       highWaterMark: 2 ** 24,
       transform: (bytes: Buffer, _encoding, done): void => {
+        this.bytes += bytes.length;
         waiting.push(bytes);
         // Each timer lets the oldest go, so that nothing overtakes when the delay becomes shorter.
         const letGo = (): unknown => flow.push(waiting.shift());

@@ -65,6 +65,8 @@ async function* tell(
     const isDone = read?.isLast === true && read.rows.length === 0;
     const isQuiet = isDone && (isBehind || now - toldAt >= QUIET_MS);
     if (isQuiet || (read && read.rows.length > 0)) {
+      // Other peers can resolve the position only if its writer tables are stored.
+      if (reading.storing) await reading.storing;
       yield { rows: read.rows, position: reading.position, isUpToDate: isQuiet };
       if (isQuiet) isBehind = false;
       toldAt = performance.now();

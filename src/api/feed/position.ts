@@ -1,8 +1,9 @@
 import { crc32 } from 'node:zlib';
 import { RumeurError } from '../../data/base/errors.js';
-import { isId, type OriginId } from '../../data/base/ids.js';
-import { type Intervals, isIntervals } from '../../data/intervals.js';
-import { VersionVector } from '../../data/version-vector.js';
+import { type Dot, dotFromText, dotToText, isDotText } from '../../data/dot.js';
+import { type Stamp, stampFromText, stampToText } from '../../data/stamp.js';
+import type { VersionVector } from '../../data/version-vector.js';
+import { decodeVector, encodeVector, tableNameIn, type WriterTable } from './vector-text.js';
 
 /** How far the reader of a bucket is: it is known as a peer is to another, by a version vector and a floor. */
 export interface Position {
@@ -12,7 +13,24 @@ export interface Position {
   readonly floor: VersionVector;
   /** What stood when it began with `start`: deletes among that are of values that it has never seen. */
   readonly former: VersionVector;
+  /** Up to `MAX_SCANS`, the furthest first. */
+  readonly scans?: readonly ScanProgress[];
 }
+
+/**
+ * How far an unfinished scan has come. The reader has received every current entry that `vector` covers, up to
+ * and including `last` in the order of the scan. This replaces one row for each writer that the scan has met.
+ */
+export interface ScanProgress {
+  readonly vector: VersionVector;
+  readonly last: Dot & { readonly stamp: Stamp };
+}
+
+/** The scan that has come furthest, and the latest one, which began again at newer writes. */
+export const MAX_SCANS = 2;
+
+/** The writer table by which a position names one of its vectors. */
+export type TablesOfVectors = WeakMap<VersionVector, WriterTable>;
 
 /** What a feed is about. */
 export interface Subject {
@@ -23,46 +41,73 @@ export interface Subject {
 /** What comes from outside is bounded: more than any vector takes. */
 const MOST_CHARACTERS = 2 ** 22;
 
+/** A longer floor is omitted from a compact position. That can only expire the position earlier. */
+const MAX_FLOOR_CHARACTERS = 120;
+
 /**
- * A position as readers keep it: opaque, and good at every peer. It travels in headers of HTTP, so it is short, about 30
- * characters for each origin, and made of what needs no escapes there: `bucket~check~covered~floor~former`, each a list of
- * `id.lo.hi.lo.hi!`, to the base of 36. The check guards against accidents, not against forgery.
+ * A position as readers keep it: opaque, and valid at every peer. The text is
+ * `bucket~check~covered~floor~former`, followed by `~vector~stamp~dot` for each scan. The check detects accidents
+ * only. A forged position affects nothing but its own reader.
+ * @param tables makes the position compact: vectors are named by their tables, and the floor is bounded
  */
-export function positionToText(subject: Subject, { covered, floor, former }: Position): string {
+export function positionToText(subject: Subject, position: Position, tables?: TablesOfVectors): string {
+  const { covered, former, scans = [] } = position;
+  const encode = (vector: VersionVector): string => encodeVector(vector, tables?.get(vector));
   // Beyond what is covered there is next to nothing, once all is told.
-  const body = [covered, floor.minus(covered), former.minus(covered)].map(textOf).join('~');
+  const floor = encode(position.floor.minus(covered).minus(former));
+  const parts = [
+    encode(covered),
+    tables && floor.length > MAX_FLOOR_CHARACTERS ? '' : floor,
+    encode(tables?.has(former) === true ? former : former.minus(covered)),
+    ...scans.flatMap(({ vector, last }) => [encode(vector), stampToText(last.stamp), dotToText(last)]),
+  ];
+  const body = parts.join('~');
   return `${subject.bucket}~${checkOf(subject, body)}~${body}`;
 }
 
-/** @throws `ARGUMENT_INVALID` for anything that `positionToText` does not make for this subject */
-export function positionFromText(subject: Subject, text: string): Position {
+/**
+ * @param findTable resolves the name of a writer table
+ * @param tables receives the table of each vector that has one
+ * @returns `undefined` if the position names a writer table that `findTable` does not find
+ * @throws `ARGUMENT_INVALID` for anything that `positionToText` does not make for this subject
+ */
+export function positionFromText(
+  subject: Subject,
+  text: string,
+  findTable?: (name: string) => WriterTable | undefined,
+  tables?: TablesOfVectors,
+): Position | undefined {
   if (text.length > MOST_CHARACTERS) throw invalid('it is too long');
-  const [bucket = '', check, ...vectors] = text.split('~');
+  const [bucket = '', check, ...parts] = text.split('~');
   if (check === undefined) throw invalid('no peer has made it');
   if (bucket !== subject.bucket)
     throw invalid(`it is one of the bucket ${JSON.stringify(bucket.slice(0, 64))}`);
-  if (check !== checkOf(subject, vectors.join('~')))
+  if (check !== checkOf(subject, parts.join('~')))
     throw invalid('it is cut or changed, or of another prefix');
-  const [covered, floor, former] = [0, 1, 2].map((i) => vectorOf(vectors[i] ?? ''));
-  if (!covered || !floor || !former) throw invalid('no peer has made it');
-  return { covered, floor, former };
+  const decode = (i: number): VersionVector | undefined => {
+    const name = tableNameIn(parts[i] ?? '');
+    const table = name === undefined ? undefined : findTable?.(name);
+    if (name !== undefined && !table) return undefined;
+    const vector = decodeVector(parts[i] ?? '', table);
+    if (!vector) throw invalid('no peer has made it');
+    if (table) tables?.set(vector, table);
+    return vector;
+  };
+  const [covered, floor, former] = [0, 1, 2].map(decode);
+  if (!covered || !floor || !former) return undefined;
+  const scans: ScanProgress[] = [];
+  for (let i = 3; i < parts.length; i += 3) {
+    const [stamp, dot = ''] = [stampFromText(parts[i + 1] ?? ''), parts[i + 2]];
+    if (stamp === undefined || !isDotText(dot) || scans.length === MAX_SCANS)
+      throw invalid('no peer has made it');
+    const vector = decode(i);
+    if (!vector) return undefined;
+    scans.push({ vector, last: { ...dotFromText(dot), stamp } });
+  }
+  return { covered, floor, former, scans };
 }
 
 const checkOf = ({ prefix }: Subject, body: string): string => crc32(`${prefix}~${body}`).toString(36);
-
-const textOf = (vector: VersionVector): string =>
-  [...vector.entries()]
-    .map(([origin, set]) => `${origin}${set.map((bound) => `.${bound.toString(36)}`).join('')}!`)
-    .join('');
-
-const vectorOf = (text: string): VersionVector => new VersionVector(text.split('!').slice(0, -1).map(rowOf));
-
-function rowOf(row: string): [OriginId, Intervals] {
-  const [origin, ...bounds] = row.split('.');
-  const set = bounds.map((bound) => parseInt(bound, 36));
-  if (!isId(origin) || !isIntervals(set)) throw invalid('no peer has made it');
-  return [origin as OriginId, set];
-}
 
 const invalid = (what: string): RumeurError =>
   new RumeurError('ARGUMENT_INVALID', `this is no position of this feed: ${what}`, {

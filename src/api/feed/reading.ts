@@ -16,7 +16,9 @@ import { rowChange } from '../row-change.js';
 import { measureTags } from '../rows.js';
 import type { RowChange } from '../told.js';
 import type { Meanwhile } from './hearing.js';
-import { type Position, positionFromText, positionToText, type Subject } from './position.js';
+import type { Position, Subject } from './position.js';
+import { Progress } from './progress.js';
+import type { WriterTables } from './writer-tables.js';
 
 /** What is read in one turn of the event loop: writes that are looked at, and characters of what is told. */
 const [MOST_WRITES, MOST_CHARACTERS] = [1000, 2 ** 16];
@@ -47,7 +49,8 @@ export interface Read {
  */
 export class Reading {
   readonly #subject: Subject;
-  readonly #at: Position;
+  readonly #progress: Progress;
+  readonly #tables: WriterTables | undefined;
   /** Where the last read left nothing. A store that is opened anew has other buckets. */
   #toldAllOf: Bucket | undefined;
   #uncoverings: number | undefined;
@@ -58,27 +61,37 @@ export class Reading {
   #forgotten: readonly Entry[] = [];
 
   /** @param since `now`, `start` or a position. @throws `ARGUMENT_INVALID` */
-  constructor({ name, vector, forgotten }: Bucket, prefix: string, since: string) {
-    this.#subject = { bucket: name, prefix };
-    const [nothing, all, floor] = [new VersionVector(), vector.clone(), forgotten.unknown.clone()];
-    if (since === 'now') this.#at = { covered: all, floor, former: nothing };
-    else if (since === 'start') this.#at = { covered: nothing, floor, former: all };
-    else this.#at = positionFromText(this.#subject, since);
+  constructor(bucket: Bucket, prefix: string, since: string, tables?: WriterTables) {
+    this.#subject = { bucket: bucket.name, prefix };
+    this.#tables = tables;
+    this.#progress = new Progress(this.#subject, bucket, since, tables);
+  }
+
+  get #at(): Position {
+    return this.#progress.at;
   }
 
   /** Where another reading goes on. */
   get position(): string {
-    return positionToText(this.#subject, this.#at);
+    return this.#progress.toText();
+  }
+
+  /** Resolves when the writer tables that `position` names are stored; `undefined` if they already are. */
+  get storing(): Promise<void> | undefined {
+    return this.#tables?.writing;
   }
 
   /** Whether it knows of what this peer has not heard of yet: to go on here would lead it back. */
   isAheadOf({ vector }: Bucket): boolean {
-    return !this.#at.covered.within(vector) || !this.#at.former.within(vector);
+    if (!this.#progress.resolve()) return true;
+    const { covered, former, scans = [] } = this.#at;
+    return [covered, former, ...scans.map((one) => one.vector)].some((known) => !known.within(vector));
   }
 
   /** @throws `POSITION_GONE` */
   read(present: Present, { ended, keys }: Meanwhile = UNKNOWN): Read {
     const { view, bucket, uncoverings } = present;
+    this.#progress.resume(view, bucket);
     const { covered } = this.#at;
     // Who follows a few keys must not pay for the writes of all others.
     const isFew = keys && this.#subject.prefix !== '' && this.#toldAllOf === bucket;
@@ -108,6 +121,7 @@ export class Reading {
     const claims = claimsOf(bucket, covered, dots, isLast);
     covered.merge(told);
     covered.merge(claims);
+    this.#progress.advance(bucket, isLast ? undefined : dots.at(-1));
     if (isLast) this.#toldAllOf = bucket;
     const gone = [...expired, ...this.#takeForgotten(present, forgotten, isLast ? undefined : dots.at(-1))];
     return { rows: [...gone, ...(bucket.policy.superseder === 'newer' ? rows.reverse() : rows)], isLast };

@@ -72,6 +72,7 @@ const bucketStatus = z.strictObject({
   writeError: writeError.exactOptional(),
   hash: z.string(),
   vector: z.record(z.string(), z.string()),
+  writers: z.strictObject({ count, hash: z.string() }).exactOptional(),
   inSync: z.boolean(),
 }) satisfies z.ZodType<BucketStatus>;
 

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { isSamePlace, parsePeerUrl } from '../../data/base/url.js';
-import { TRUST_BUCKET } from '../../data/trust/names.js';
+import { SYSTEM_BUCKETS } from '../../data/system-buckets.js';
 import { Environment } from './environment.js';
 import { configError, problemsOf, show, type Problem } from './problems.js';
 import { configSchema } from './schema.js';
@@ -121,7 +121,7 @@ function crossProblems(input: unknown): Problem[] {
     problems.push(...atLeast(gossip, 'evictAfterMs', 604_800_000, 'announceMs', 5000));
   }
   // zod passes over the first in records.
-  for (const name of ['__proto__', TRUST_BUCKET])
+  for (const name of ['__proto__', ...SYSTEM_BUCKETS])
     if (isRecord(buckets) && Object.hasOwn(buckets, name))
       problems.push({
         path: ['buckets', name],

@@ -83,7 +83,8 @@ export class DeltaPull {
       request,
       bucket: bucket.name,
       vector: bucket.vector,
-      floor: bucket.floor,
+      // The source checks the floor only for dots outside the vector.
+      floor: bucket.floor.minus(bucket.vector),
       horizon: this.#core.clock.horizon(turn.wall),
       credit: DELTA_WINDOW_CHUNKS,
     });

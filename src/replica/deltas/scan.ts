@@ -29,8 +29,8 @@ export function* scan(
     if (!step.done) heap.push({ row: step.value, rest });
   };
   try {
-    for (const [origin, set] of bucket.vector.entries()) {
-      const gaps = below(subtract(set, covered.get(origin)), beyond.get(origin));
+    for (const [origin, set] of bucket.vector.minus(covered).entries()) {
+      const gaps = below(set, beyond.get(origin));
       if (gaps.length > 0) advance(rowsIn(view, bucket, origin, gaps, isFalling ? 'falling' : 'rising'));
     }
     for (let top = heap.pop(); top; top = heap.pop()) {

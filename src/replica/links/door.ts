@@ -1,11 +1,13 @@
 import { RumeurError } from '../../data/base/errors.js';
 import { type BucketGap, bucketGaps, judgeHello, type Link } from '../../wire/link.js';
 import type { Hello } from '../../wire/messages.js';
+import { LinkPatches } from '../../wire/vector-patches.js';
 import { Complaints } from '../complaints.js';
 import { activeLinks, type Core, digestOf } from '../core.js';
 import type { Turn } from '../turn.js';
 import type { Offenders } from './offenders.js';
 import type { Views } from './views.js';
+import { WRITERS_BUCKET } from '../../data/system-buckets.js';
 import { TRUST_BUCKET } from '../../data/trust/names.js';
 
 /** Why a link ends before it carries anything. */
@@ -50,6 +52,9 @@ export class Door {
     const { self, options } = this.#core;
     if (options.register && !link.proven) link.refused.set(TRUST_BUCKET, 'it has proven no key');
     const buckets = [...this.#core.buckets.values()].filter(({ name }) => !link.refused.has(name));
+    const large = buckets.filter(({ vector }) => vector.isLarge);
+    for (const { name, vector } of large)
+      (link.patches ??= new LinkPatches()).pending.set(name, vector.clone());
     return {
       type: 'hello',
       protocol: self.protocol,
@@ -63,6 +68,7 @@ export class Door {
       buckets: buckets.map((bucket) => ({ ...digestOf(bucket), policy: bucket.policy.name })),
       links: activeLinks(this.#core).length,
       crowd: this.#views.crowd,
+      ...(large.length > 0 && { large: large.map(({ name }) => name) }),
     };
   }
 
@@ -113,6 +119,7 @@ export class Door {
     for (const { bucket, ours, theirs } of bucketGaps(hello, this.#core.buckets)) {
       if (bucket === TRUST_BUCKET) continue;
       link.refused.set(bucket, gapOf({ ours, theirs }));
+      if (bucket === WRITERS_BUCKET) continue;
       const level = this.#complaints.level(hello.peer, `policy of ${bucket}`, turn.now);
       const message = `bucket '${bucket}' is not replicated with ${hello.name}: ${gapOf({ ours, theirs })}`;
       turn.note(level, 'policy-mismatch', message, { peer: hello.peer, ours, theirs });

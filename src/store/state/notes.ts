@@ -11,6 +11,16 @@ import type { LedgerRow, StoredLedger } from '../../replica/pledge.js';
  */
 
 export type VectorRows = readonly (readonly [OriginId, Intervals])[];
+
+/** A large vector as a patch of the version vector that its bucket has at this place of the log. */
+export interface PatchNote {
+  /** How many dots the vector of the bucket covers. It differs if records before this one were damaged. */
+  readonly base: number;
+  readonly rows: VectorRows;
+  readonly removed: readonly OriginId[];
+}
+
+export type VectorNote = VectorRows | PatchNote;
 type BucketRow = readonly [bucket: BucketName, origin: OriginId, seqs: Intervals];
 
 /** Of a change. Absent fields: nothing of that kind. */
@@ -45,7 +55,7 @@ export interface MemberNote {
   readonly url: string | null;
   readonly number: string;
   readonly origins: readonly OriginId[];
-  readonly vectors: readonly (readonly [BucketName, VectorRows])[];
+  readonly vectors: readonly (readonly [BucketName, VectorNote])[];
   /** The stamps of what others have decided about it; those that are absent are 0. */
   readonly words?: Partial<Record<keyof Words, string>>;
 }
@@ -53,7 +63,9 @@ export interface MemberNote {
 export interface BucketNote {
   readonly name: BucketName;
   readonly vector: VectorRows;
-  readonly floor: VectorRows;
+  readonly floor: VectorNote;
+  /** Only with a large vector: the writers whose rows changed last, newest first. */
+  readonly recentWriters?: readonly OriginId[];
   readonly droppedUpTo: string;
   readonly policy?: string;
   readonly ledger?: StoredLedger;
@@ -81,24 +93,45 @@ export const FORMAT = 2;
 
 export const rowsOf = (vector: VersionVector): VectorRows => [...vector.entries()];
 
-export const memberToNote = (record: MemberRecord): MemberNote => ({
+/** Returns the version vector of a bucket, if the store has that bucket. */
+export type BaseVectors = (bucket: BucketName) => VersionVector | undefined;
+
+export function vectorToNote(vector: VersionVector, base: VersionVector | undefined): VectorNote {
+  const patch = base && vector.compactDiff(base);
+  return patch ? { base: base.count(), rows: rowsOf(patch.rows), removed: patch.removed } : rowsOf(vector);
+}
+
+export const vectorFromNote = (note: VectorNote, base = new VersionVector()): VersionVector =>
+  'base' in note ? base.patched({ ...note, rows: new VersionVector(note.rows) }) : new VersionVector(note);
+
+export const memberToNote = (record: MemberRecord, baseOf: BaseVectors): MemberNote => ({
   peer: record.peer,
   name: record.name,
   url: record.url,
   number: stampToText(record.number),
   origins: record.origins,
-  vectors: record.vectors.map(([bucket, vector]) => [bucket, rowsOf(vector)]),
+  vectors: record.vectors.map(([bucket, vector]) => [bucket, vectorToNote(vector, baseOf(bucket))]),
   words: Object.fromEntries(
     WORDS.filter((word) => record[word] !== STAMP_ZERO).map((word) => [word, stampToText(record[word])]),
   ),
 });
 
-export const memberFromNote = ({ vectors, number, words = {}, ...rest }: MemberNote): MemberRecord => ({
-  ...rest,
-  vectors: vectors.map(([bucket, rows]) => [bucket, new VersionVector(rows)]),
-  number: stampOf(number),
-  ...(Object.fromEntries(WORDS.map((word) => [word, stampOf(words[word])])) as unknown as Words),
-});
+/**
+ * If damage has changed the base of a patch, the vectors of the announcement are lost. The record then has no
+ * vectors, so tombstones wait for the member, and a lower number, so the next roster exchange replaces it.
+ */
+export function memberFromNote(
+  { vectors, number, words = {}, ...rest }: MemberNote,
+  baseOf: BaseVectors,
+): MemberRecord {
+  const isLost = vectors.some(([bucket, note]) => 'base' in note && note.base !== baseOf(bucket)?.count());
+  return {
+    ...rest,
+    vectors: isLost ? [] : vectors.map(([bucket, note]) => [bucket, vectorFromNote(note, baseOf(bucket))]),
+    number: (stampOf(number) - (isLost ? 1n : 0n)) as Stamp,
+    ...(Object.fromEntries(WORDS.map((word) => [word, stampOf(words[word])])) as unknown as Words),
+  };
+}
 
 export const stampOf = (text: string | undefined): Stamp =>
   text === undefined ? STAMP_ZERO : (stampFromText(text) ?? STAMP_ZERO);

@@ -1,5 +1,6 @@
 import type { BucketName, OriginId, PeerId } from '../../data/base/ids.js';
-import { equal, subtract } from '../../data/intervals.js';
+import { equal, type Intervals, subtract } from '../../data/intervals.js';
+import { RecentWriters } from '../../data/recent-writers.js';
 import { type Stamp, STAMP_ZERO, stampToText } from '../../data/stamp.js';
 import { VersionVector } from '../../data/version-vector.js';
 import type { AddressRecord } from '../../wire/address-book.js';
@@ -7,18 +8,24 @@ import type { Frame } from '../../wire/frame/frame.js';
 import type { Batch } from '../../replica/batch.js';
 import type { MemberRecord } from '../../wire/members.js';
 import {
+  type BaseVectors,
   type ChangeNote,
   type HeadNote,
   memberFromNote,
-  type MemberNote,
   memberToNote,
   rowsOf,
   stampOf,
+  vectorFromNote,
+  vectorToNote,
 } from './notes.js';
 import { ledgerAfter, type StoredLedger } from '../../replica/pledge.js';
 
+/** Recent writers of a bucket that a head keeps. */
+const MAX_NOTED_WRITERS = 128;
+
 export interface BucketState {
   readonly vector: VersionVector;
+  readonly recentWriters: RecentWriters;
   readonly floor: VersionVector;
   droppedUpTo: Stamp;
   /** Under which its writes were taken; `undefined` where no config has named it yet. */
@@ -30,7 +37,8 @@ export interface BucketState {
 /** All that a store remembers beside the writes. Every head of the log tells it anew, so it never goes with an old segment. */
 export class SmallState {
   readonly buckets = new Map<BucketName, BucketState>();
-  readonly members = new Map<PeerId, MemberNote>();
+  readonly members = new Map<PeerId, MemberRecord>();
+  readonly #baseOf: BaseVectors = (name) => this.buckets.get(name)?.vector;
   clock: Stamp = STAMP_ZERO;
   /** To which the data belongs; `undefined` where no config has named it yet. */
   cluster: string | undefined;
@@ -42,6 +50,7 @@ export class SmallState {
     if (bucket === undefined) {
       bucket = {
         vector: new VersionVector(),
+        recentWriters: new RecentWriters(),
         floor: new VersionVector(),
         droppedUpTo: STAMP_ZERO,
         policy: undefined,
@@ -53,9 +62,15 @@ export class SmallState {
 
   /** The writes of the frame have come: live and at a replay. */
   cover(frame: Frame): void {
-    this.bucket(frame.bucket).vector.addAll(frame.origin, frame.seqs);
+    this.#addDots(frame.bucket, frame.origin, frame.seqs);
     const last = frame.stamp(frame.count - 1);
     if (last > this.clock) this.clock = last;
+  }
+
+  #addDots(name: BucketName, origin: OriginId, seqs: Intervals): void {
+    const { vector, recentWriters } = this.bucket(name);
+    vector.addAll(origin, seqs);
+    recentWriters.add(origin);
   }
 
   /** Takes a batch whose frames are covered already. @returns what a replay could not know from the frames alone */
@@ -82,7 +97,7 @@ export class SmallState {
     if (clock !== undefined && clock !== this.clock) note.clock = stampToText(clock);
     if (origin !== undefined) note.origin = origin;
     if (addresses !== undefined) note.addresses = addresses;
-    if (members.length > 0) note.members = members.map(memberToNote);
+    if (members.length > 0) note.members = members.map((record) => memberToNote(record, this.#baseOf));
     if (forgotten !== undefined) note.forgotten = forgotten;
     if (batch.ledgers !== undefined) note.ledgers = batch.ledgers;
     return note;
@@ -90,7 +105,10 @@ export class SmallState {
 
   /** What a change says is so from now on: when it is written, and when it is read again. */
   replay(note: ChangeNote): void {
-    for (const [bucket, origin, seqs] of note.covers ?? []) this.bucket(bucket).vector.addAll(origin, seqs);
+    // First: the patches of members refer to the vectors as they were before this note.
+    for (const member of note.members ?? [])
+      this.members.set(member.peer, memberFromNote(member, this.#baseOf));
+    for (const [bucket, origin, seqs] of note.covers ?? []) this.#addDots(bucket, origin, seqs);
     for (const [bucket, origin, seqs] of note.vectors ?? []) {
       const { vector } = this.bucket(bucket);
       vector.removeAll(origin, vector.get(origin));
@@ -101,7 +119,6 @@ export class SmallState {
     if (note.clock !== undefined) this.clock = stampOf(note.clock);
     if (note.origin !== undefined) this.origin = note.origin;
     if (note.addresses !== undefined) this.addresses = note.addresses;
-    for (const member of note.members ?? []) this.members.set(member.peer, member);
     for (const peer of note.forgotten ?? []) this.members.delete(peer);
     for (const row of note.ledgers ?? [])
       this.bucket(row.bucket).ledger = ledgerAfter(this.bucket(row.bucket).ledger, row);
@@ -112,16 +129,19 @@ export class SmallState {
     return {
       clock: stampToText(this.clock),
       ...(this.cluster === undefined ? {} : { cluster: this.cluster }),
-      buckets: [...this.buckets].map(([name, { vector, floor, droppedUpTo, policy, ledger }]) => ({
-        name,
-        vector: rowsOf(vector),
-        floor: rowsOf(floor),
-        droppedUpTo: stampToText(droppedUpTo),
-        ...(policy === undefined ? {} : { policy }),
-        ...(ledger === undefined ? {} : { ledger }),
-      })),
+      buckets: [...this.buckets].map(
+        ([name, { vector, floor, recentWriters, droppedUpTo, policy, ledger }]) => ({
+          name,
+          vector: rowsOf(vector),
+          floor: vectorToNote(floor, vector),
+          ...(vector.isLarge && { recentWriters: recentWriters.newest(MAX_NOTED_WRITERS) }),
+          droppedUpTo: stampToText(droppedUpTo),
+          ...(policy === undefined ? {} : { policy }),
+          ...(ledger === undefined ? {} : { ledger }),
+        }),
+      ),
       addresses: this.addresses,
-      members: [...this.members.values()],
+      members: this.memberRecords.map((record) => memberToNote(record, this.#baseOf)),
     };
   }
 
@@ -129,15 +149,18 @@ export class SmallState {
   reset(head: HeadNote): void {
     this.buckets.clear();
     this.members.clear();
-    for (const { name, vector, floor, droppedUpTo, policy, ledger } of head.buckets)
+    for (const { name, vector: rows, floor, recentWriters, droppedUpTo, policy, ledger } of head.buckets) {
+      const vector = new VersionVector(rows);
       this.buckets.set(name, {
         ledger,
         policy,
-        vector: new VersionVector(vector),
-        floor: new VersionVector(floor),
+        vector,
+        recentWriters: new RecentWriters(recentWriters),
+        floor: vectorFromNote(floor, vector),
         droppedUpTo: stampOf(droppedUpTo),
       });
-    for (const member of head.members) this.members.set(member.peer, member);
+    }
+    for (const member of head.members) this.members.set(member.peer, memberFromNote(member, this.#baseOf));
     this.clock = stampOf(head.clock);
     this.cluster = head.cluster;
     this.origin = head.origin;
@@ -145,6 +168,6 @@ export class SmallState {
   }
 
   get memberRecords(): MemberRecord[] {
-    return [...this.members.values()].map(memberFromNote);
+    return [...this.members.values()];
   }
 }

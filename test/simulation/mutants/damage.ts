@@ -16,7 +16,7 @@ function keepsVector(): Sabotage {
   const former = new Map<PeerId, ReadonlyMap<BucketName, Bucket>>();
   const emptied = ({ vector, floor, droppedUpTo }: Bucket): StoredBucket => ({
     ...{ keys: 0, tombstones: 0, sums: new Sums(), droppedUpTo },
-    ...{ vector: [...vector.entries()], floor: [...floor.entries()] },
+    ...{ vector, floor },
   });
   return {
     opened: (stored) => {

@@ -54,7 +54,7 @@ export function contentOf({ view, stored }: ReadableStore): Omit<StoreReading, '
   const vectors = new Map(
     [...(stored?.buckets ?? [])].map(([name, { vector }]): [string, Map<string, Intervals>] => [
       name,
-      new Map(vector),
+      new Map(vector.entries()),
     ]),
   );
   const covers = (bucket: string, dot: string): boolean => {

@@ -15,8 +15,7 @@ const B = 'zzzzzzzzzzzzzzzzzzzzz' as OriginId;
 const EMPTY: View = { get: () => [], dots: () => [], tombstones: () => [], cells: () => [] };
 
 function presentOf(vector: VersionVector, floor = new VersionVector()): Present {
-  const rows = (of: VersionVector): StoredBucket['vector'] => [...of.entries()];
-  const stored = { vector: rows(vector), floor: rows(floor) } as StoredBucket;
+  const stored = { vector, floor } as StoredBucket;
   return {
     view: EMPTY,
     bucket: openBucket('b' as BucketName, 'lww', stored),
@@ -48,9 +47,9 @@ describe('a position', () => {
       former: upTo(7),
     });
     const read = positionFromText(SUBJECT, text);
-    expect(read.covered.toText()).toBe(covered.toText());
-    expect(read.floor.toText()).toBe(`${B}:1-2;`);
-    expect(read.former.toText()).toBe(`${A}:6-7;`);
+    expect(read?.covered.toText()).toBe(covered.toText());
+    expect(read?.floor.toText()).toBe(`${B}:1-2;`);
+    expect(read?.former.toText()).toBe(`${A}:6-7;`);
     expect(text.length).toBeLessThan(150);
     expect(encodeURIComponent(text)).toBe(text);
     for (const wrong of [text.slice(1), `${text}a`, text.replace('~', ''), text.replaceAll('!', '')])

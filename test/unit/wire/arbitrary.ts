@@ -241,6 +241,7 @@ export const MESSAGES: Readonly<Record<Message['type'], fc.Arbitrary<Message>>> 
     sought: asked.map((all) => all.map(({ from, ...about }) => ({ ...about, seq: from }))),
   }),
   report: of('report', { to: session, round: count, text: fc.string({ unit: anyCharacter }) }),
+  retired: of('retired', { bucket, hash: fc.option(hash), except: fc.uniqueArray(origin, { maxLength: 4 }) }),
   seat: of('seat', {
     bucket,
     seat: id,

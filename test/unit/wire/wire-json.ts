@@ -70,7 +70,7 @@ function reviveFrame(described: unknown): Frame {
 }
 
 const VECTORS = new Set(['vector', 'floor', 'claims', 'context']);
-const HASHES = new Set(['vectorHash', 'stateHash', 'membersHash', 'sum']);
+const HASHES = new Set(['vectorHash', 'stateHash', 'membersHash', 'sum', 'hash']);
 const STAMPS = new Set(['stamp', 'number', 'seenUpTo', ...WORDS]);
 
 function revive(name: string, value: unknown): unknown {

@@ -1,0 +1,44 @@
+import { nanoid } from 'nanoid';
+import { DEFAULT_BUCKET, type OriginId } from '../../src/data/base/ids.js';
+import { sealEntry } from '../../src/data/entry.js';
+import { stampAt } from '../../src/data/stamp.js';
+import { openStore } from '../../src/store/open.js';
+import { Frame } from '../../src/wire/frame/frame.js';
+
+/**
+ * Creates the data directory of a peer that has received `writes` writes of `writers` writers in turn, one
+ * commit each. The writes go to 100 keys.
+ * @param isCompacted whether the log is compacted afterwards, so that it holds only the current writes
+ */
+export async function createHistory(
+  directory: string,
+  writers: number,
+  writes: number,
+  isCompacted: boolean,
+): Promise<void> {
+  const store = await (await openStore({ directory, newId: nanoid })).begin();
+  const origins = Array.from({ length: writers }, () => nanoid<OriginId>());
+  const begunAt = Date.now() - writes;
+  for (let n = 0; n < writes; n++) {
+    const [origin, seq] = [origins[n % writers] as OriginId, Math.floor(n / writers) + 1];
+    const entry = sealEntry({
+      origin,
+      seq,
+      stamp: stampAt(begunAt + n),
+      key: `job${n % 100}`,
+      value: String(n),
+    });
+    const vectors = [{ bucket: DEFAULT_BUCKET, origin, intervals: [1, seq] }];
+    store.commit({
+      frames: [Frame.of(DEFAULT_BUCKET, [entry])],
+      puts: [],
+      vectors,
+      floors: [],
+      dropped: [],
+      members: [],
+    });
+    if (n % 1000 === 0) await store.committed();
+  }
+  if (isCompacted) await store.compact();
+  await store.close();
+}

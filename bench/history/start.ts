@@ -1,0 +1,10 @@
+// Opens the peer in a data directory, and prints the CPU milliseconds of the process and of `Peer.open` alone.
+import process from 'node:process';
+import { Peer } from '../../src/index.js';
+
+const cpuMs = ({ user, system } = process.cpuUsage()): number => (user + system) / 1000;
+
+const loaded = cpuMs();
+const peer = await Peer.open({ port: 0, dataDir: process.argv[2] ?? '', log: { level: 'fatal' } });
+process.stdout.write(JSON.stringify([cpuMs(), cpuMs() - loaded]));
+await peer.close();

@@ -1,0 +1,25 @@
+import { MAX_SMALL_ORIGINS } from '../../../src/data/version-vector.js';
+import type { Action, Plan, Write } from './plan.js';
+
+/** Time for one run of the job, and for the cluster to settle afterwards, milliseconds. */
+const [RUN_MS, SETTLE_MS] = [400, 5000];
+
+/**
+ * Gives a plan a history: before its first action, peer 1 writes once and crashes, again and again. Each run
+ * is a new writer, so the version vector of the first bucket becomes large.
+ */
+export function withPastWriters(plan: Plan, count = MAX_SMALL_ORIGINS + 20): Plan {
+  const [[bucket, policy] = ['a', 'lww']] = Object.entries(plan.setup.policies);
+  const writeOf = (n: number): Write => {
+    const key = `past${n}`;
+    if (policy === 'counter') return { do: 'incr', key, by: 1 };
+    return policy === 'set' ? { do: 'sadd', key, member: 'm' } : { do: 'set', key, n };
+  };
+  const history = Array.from({ length: count }, (_, n): Action[] => [
+    { at: n * RUN_MS, peer: 1, bucket, ...writeOf(n) },
+    { at: (n + 1) * RUN_MS - 2, peer: 1, do: 'crash', kept: 1, silent: false },
+    { at: (n + 1) * RUN_MS - 1, peer: 1, do: 'start' },
+  ]).flat();
+  const later = plan.actions.map((action) => ({ ...action, at: action.at + count * RUN_MS + SETTLE_MS }));
+  return { ...plan, actions: [...history, ...later] };
+}
