@@ -151,7 +151,7 @@ export class LocalData {
     // A leader does all that the others do, but never has two values.
     if (bucket.policy.name === policy || (bucket.policy.name === 'leader' && policy !== 'siblings'))
       return bucket;
-    const fit = [...this.replica.core.buckets.values()].filter((other) => other.policy.name === policy);
+    const fit = shownBuckets(this.replica.core).filter((other) => other.policy.name === policy);
     const names = fit.length === 0 ? 'the config has none' : fit.map((other) => other.name).join(', ');
     throw new RumeurError('POLICY', `the bucket '${name}' has the policy "${bucket.policy.name}"`, {
       hint: `name a bucket with the policy "${policy}": ${names}; ${otherwise}`,

@@ -7,6 +7,12 @@ import { rowsToText, ShardedRows } from './sharded-rows.js';
 
 /** A vector with more origins than this is large: it is sharded, and stored and sent as a patch. */
 export const MAX_SMALL_ORIGINS = 256;
+let maxSmallOrigins = MAX_SMALL_ORIGINS;
+
+/** Only for the simulator, which needs large vectors with few writers. Call it before any vector exists. */
+export function setMaxSmallOrigins(origins: number): void {
+  maxSmallOrigins = origins;
+}
 
 /** Turns one vector into another. */
 export interface VectorPatch {
@@ -54,7 +60,7 @@ export class VersionVector {
   }
 
   get isLarge(): boolean {
-    return this.size > MAX_SMALL_ORIGINS;
+    return this.size > maxSmallOrigins;
   }
 
   /** At least the rows that differ from those of `other`. Between large vectors, only those. */

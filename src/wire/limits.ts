@@ -20,7 +20,7 @@ export const MAX_SHUFFLED = 16;
 export const MAX_ELEMENTS = 2 ** 20;
 /** Operations in one message. */
 export const MAX_OPERATIONS = 2 ** 16;
-/** Intervals, over all origins, of one context. */
+/** Intervals, over all origins, of one context; see `isContextTooLarge` for contexts with many origins. */
 export const MAX_CONTEXT_INTERVALS = MOST_INTERVALS;
 /** Blocks of dots in one `compare`. */
 export const MAX_BLOCKS = 4096;

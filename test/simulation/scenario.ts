@@ -1,3 +1,4 @@
+import { MAX_SMALL_ORIGINS, setMaxSmallOrigins } from '../../src/data/version-vector.js';
 import { World } from '../../simulator/world.js';
 import { checkAtRest, checkNoSessions } from './checks/rest.js';
 import { Witness } from './checks/witness.js';
@@ -34,6 +35,7 @@ export interface RunOptions {
 
 /** Runs a plan, heals, and demands what must always hold. @throws Violation, or what the product threw */
 export function runPlan(plan: Plan, { sabotage }: RunOptions = {}): Outcome {
+  setMaxSmallOrigins(plan.setup.maxSmallOrigins ?? MAX_SMALL_ORIGINS);
   const world = worldOf(plan);
   const witness = new Witness(world, plan.setup.membersOnly);
   sabotage?.(world);

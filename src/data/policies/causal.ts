@@ -12,6 +12,17 @@ import { greatestStamp, resolveContext } from './read-context.js';
 /** Intervals, over all origins, in the context of one write: what peers take. */
 export const MOST_INTERVALS = 4096;
 
+/** As many as a bucket can have. */
+const MAX_CONTEXT_ORIGINS = 2 ** 16;
+/** A context with more origins than this may have one more interval for each origin. */
+const MAX_FEW_ORIGINS = 256;
+
+/** Whether peers reject this context. Past writers alone never make a context too large: only gaps do. */
+export function isContextTooLarge(context: VersionVector): boolean {
+  const perOrigin = context.size > MAX_FEW_ORIGINS ? Math.min(context.size, MAX_CONTEXT_ORIGINS) : 0;
+  return context.intervalCount() > MOST_INTERVALS + perOrigin;
+}
+
 const NOTHING = new VersionVector();
 
 /**
@@ -95,12 +106,12 @@ const tooMuchHistory = (key: string): RumeurError =>
 
 /** @throws `POLICY` when no peer would take so large a context */
 export function contentOf({ key, value }: PutOp, { dots, stamp }: WriteContext): Content {
-  if (dots.intervalCount() > MOST_INTERVALS) throw tooMuchHistory(key);
+  if (isContextTooLarge(dots)) throw tooMuchHistory(key);
   return dots.size === 0 ? { value } : { value, context: dots, above: stamp };
 }
 
 /**
- * The context of a write that replaces the entries `seen`, `MOST_INTERVALS` at most. It also includes the
+ * The context of a write that replaces the entries `seen`, as far as they fit. It also includes the
  * dots of other keys between those seen, which keeps the intervals few. That is safe because `vector` covers
  * them: any of them that belongs to this key is in the cell or in the context of one of its entries.
  */
@@ -108,7 +119,7 @@ function seenOf(seen: Cell, unseen: Cell, vector: VersionVector): WriteContext {
   const dots = dotsSeenIn(seen);
   // Neither what the client has not seen nor what only that had seen: its context may be unknown to us.
   widen(dots, vector, dotsSeenIn(unseen));
-  return dots.intervalCount() > MOST_INTERVALS ? seenInPart(seen) : { dots, stamp: greatestStamp(seen) };
+  return isContextTooLarge(dots) ? seenInPart(seen) : { dots, stamp: greatestStamp(seen) };
 }
 
 /**
@@ -125,7 +136,7 @@ function seenInPart(seen: Cell): WriteContext {
     const fits = dots.intervalCount() + historyOf(entry) < MOST_INTERVALS;
     const wider = fits ? dots : dots.clone();
     addSeen(wider, entry);
-    if (!fits && wider.intervalCount() > MOST_INTERVALS) break;
+    if (!fits && isContextTooLarge(wider)) break;
     dots = wider;
     stamp = greaterOf(stamp, entry.stamp);
   }

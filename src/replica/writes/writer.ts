@@ -14,7 +14,7 @@ import type { Content, WriterState } from '../../data/policy.js';
 import type { Stamp } from '../../data/stamp.js';
 import { checkBatchSize } from '../../wire/batch-size.js';
 import type { Sized } from '../../wire/rough-size.js';
-import { TRUST_BUCKET } from '../../data/trust/names.js';
+import { isSystemBucket } from '../../data/system-buckets.js';
 import type { Bucket } from '../bucket.js';
 import { isExhausted } from '../clock.js';
 import { clockOffset, findClockError } from '../clock-offset.js';
@@ -217,7 +217,7 @@ export class Writer {
     const found = shown.length > 0;
     // An expired value cannot be renewed. It can be deleted, which wins against a renewal at another peer.
     if ('touch' in op && !found) return { cell, found, content: undefined };
-    if (content && content.value !== null && bucket.name !== TRUST_BUCKET)
+    if (content && content.value !== null && !isSystemBucket(bucket.name))
       checkMemory(this.#core.memory, cell);
     return { cell, found, content };
   }

@@ -244,8 +244,8 @@ const intervals: Field<Intervals> = checked(rising(MAX_ELEMENTS), (set) => {
   if (!isIntervals(set)) throw new MalformedMessage('not a list of intervals');
 });
 
-/** `[origin, intervals, origin, intervals, ...]`. @param most intervals in all */
-export const vectorOf = (name: Field<OriginId>, most = Infinity): Field<VersionVector> => {
+/** `[origin, intervals, origin, intervals, ...]`. */
+export const vectorOf = (name: Field<OriginId>): Field<VersionVector> => {
   const list = listOf(pair(name, intervals), MAX_ELEMENTS);
   return {
     write: (value, to) => list.write([...value.entries()], to),
@@ -253,8 +253,6 @@ export const vectorOf = (name: Field<OriginId>, most = Infinity): Field<VersionV
       const rows = list.read(from);
       if (new Map(rows).size < rows.length || rows.some(([, set]) => set.length === 0))
         throw new MalformedMessage('not a version vector');
-      if (rows.reduce((bounds, [, set]) => bounds + set.length, 0) > 2 * most)
-        throw new MalformedMessage('a context of too many intervals');
       return new VersionVector(rows);
     },
   };

@@ -1,15 +1,21 @@
 import type { OriginId } from '../../data/base/ids.js';
+import { isContextTooLarge } from '../../data/policies/causal.js';
 import type { VersionVector } from '../../data/version-vector.js';
-import { type Field, listOf, orNull, vectorOf, withOrigins } from '../codec/fields.js';
+import { checked, type Field, listOf, orNull, vectorOf, withOrigins } from '../codec/fields.js';
 import { pack } from '../codec/pack.js';
 import { unpackList } from '../codec/unpack.js';
-import { MAX_CONTEXT_INTERVALS, MAX_OPERATIONS } from '../limits.js';
+import { MAX_OPERATIONS } from '../limits.js';
+import { MalformedMessage } from '../malformed.js';
 
 const NONE = new Uint8Array(0);
 
+function checkSize(context: VersionVector): void {
+  if (isContextTooLarge(context)) throw new MalformedMessage('a context of too many intervals');
+}
+
 /** The other origins that the contexts of an origin's writes name, then for each write its context or nil. */
 const contextsOf = (origin: OriginId): Field<readonly (VersionVector | null)[]> =>
-  withOrigins((name) => listOf(orNull(vectorOf(name, MAX_CONTEXT_INTERVALS)), MAX_OPERATIONS), [origin]);
+  withOrigins((name) => listOf(orNull(checked(vectorOf(name), checkSize)), MAX_OPERATIONS), [origin]);
 
 /** No bytes where no write has one. */
 export function packContexts(

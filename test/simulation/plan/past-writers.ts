@@ -1,14 +1,13 @@
-import { MAX_SMALL_ORIGINS } from '../../../src/data/version-vector.js';
 import type { Action, Plan, Write } from './plan.js';
 
 /** Time for one run of the job, and for the cluster to settle afterwards, milliseconds. */
-const [RUN_MS, SETTLE_MS] = [400, 5000];
+const [RUN_MS, SETTLE_MS] = [100, 1000];
 
 /**
  * Gives a plan a history: before its first action, peer 1 writes once and crashes, again and again. Each run
- * is a new writer, so the version vector of the first bucket becomes large.
+ * is a new writer, and vectors count as large from four writers on.
  */
-export function withPastWriters(plan: Plan, count = MAX_SMALL_ORIGINS + 20): Plan {
+export function withPastWriters(plan: Plan, count = 20): Plan {
   const [[bucket, policy] = ['a', 'lww']] = Object.entries(plan.setup.policies);
   const writeOf = (n: number): Write => {
     const key = `past${n}`;
@@ -21,5 +20,5 @@ export function withPastWriters(plan: Plan, count = MAX_SMALL_ORIGINS + 20): Pla
     { at: (n + 1) * RUN_MS - 1, peer: 1, do: 'start' },
   ]).flat();
   const later = plan.actions.map((action) => ({ ...action, at: action.at + count * RUN_MS + SETTLE_MS }));
-  return { ...plan, actions: [...history, ...later] };
+  return { ...plan, setup: { ...plan.setup, maxSmallOrigins: 3 }, actions: [...history, ...later] };
 }
