@@ -50,7 +50,7 @@ export class Explainer {
     const context = contextTextOf(bucket, cell);
     return {
       ...about,
-      writes: this.#standing(bucket, cell, maxValueBytes),
+      writes: this.#standing(bucket, withoutShadowed(cell), maxValueBytes),
       replaced: this.#history.losersOf(bucket.name, key).map((loser) => this.#replaced(bucket, loser)),
       ...(context !== undefined && { context }),
       more: false,
