@@ -17,8 +17,8 @@ import type { Turn } from './turn.js';
 export function invalidateIfCollected(turn: Turn, bucket: Bucket, incoming: Entry): void {
   if (!isRenewal(incoming)) return;
   const version = versionOf(incoming);
-  const mayBeCollected = bucket.floor.covers(version) || version.stamp <= bucket.droppedUpTo;
-  if (!mayBeCollected || !bucket.vector.covers(version)) return;
+  if (!bucket.vector.covers(version)) return;
+  // A covered version is stored, or superseded by a stored entry, unless garbage collection has removed that entry.
   const [current] = turn.get(bucket, incoming.key);
   if (!current || compareWrites(versionOf(current), version) < 0) invalidate(turn, bucket, incoming);
 }

@@ -85,7 +85,7 @@ export class Asker {
 
   #askNext(turn: Turn, session: Session): void {
     const { walk, mode, start } = session;
-    const next = walk.next() ?? (mode === 'shed' && start ? walk.nextMortals(start.floor) : undefined);
+    const next = walk.next() ?? (mode === 'shed' && start ? walk.nextMortals(start.vector) : undefined);
     if (next) this.#ask(turn, session, next);
     // Without anything to compare, the other side is still asked what it covers and dropped.
     else if (session.n === 0) this.#ask(turn, session, { kind: 'compare', blocks: [] });

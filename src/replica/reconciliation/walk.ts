@@ -82,13 +82,15 @@ export class Walk {
   }
 
   /**
-   * Values that end count in no sum, so no comparison finds those that were deleted elsewhere, and the delete forgotten: in the end they are listed, as far
-   * as the other side has dropped tombstones. @returns `undefined` when that has been done
+   * Values with a TTL are in no sum, so no comparison finds those whose tombstones the other side has collected. They are
+   * listed at the end instead. Its floor would not do as their range: a floor with gaps may cover a tombstone but not the value.
+   * @param covered the version vector of the other side
+   * @returns `undefined` when that has been done
    */
-  nextMortals(floor: VersionVector): Question | undefined {
+  nextMortals(covered: VersionVector): Question | undefined {
     if (this.#hasListedMortals) return undefined;
     this.#hasListedMortals = true;
-    for (const [origin, set] of floor.entries())
+    for (const [origin, set] of covered.entries())
       for (const [from, to] of pairs(set)) this.#stack.push({ origin, level: 0, from, to, isMortal: true });
     return this.next();
   }

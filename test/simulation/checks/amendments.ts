@@ -72,9 +72,11 @@ export class AmendmentWatch {
   }
 
   /** Checks a converged key: the greatest set or delete decides, and only its own amendments apply. */
-  checkAtRest(peer: SimPeer, name: BucketName, key: string, covered: readonly Entry[]): void {
+  checkAtRest(peer: SimPeer, name: BucketName, key: string, covered: readonly Entry[], log: BucketLog): void {
     const ordered = covered.toSorted(compareWrites);
-    const winner = ordered.findLast((op) => !this.#intentOf(name, op));
+    // An amendment also counts for its set, which a crash may have lost.
+    const sets = ordered.flatMap((op) => log.find(this.#intentOf(name, op)?.target ?? op) ?? []);
+    const winner = sets.sort(compareWrites).at(-1);
     const amendments = ordered.filter((op) => {
       const intent = this.#intentOf(name, op);
       return intent && winner && isSameDot(intent.target, winner);

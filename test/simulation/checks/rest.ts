@@ -67,7 +67,7 @@ function checkIdeal(peer: SimPeer, name: BucketName, witness: Witness): void {
   const { vector, policy } = peer.bucketNamed(name);
   for (const key of log.keys()) {
     const covered = log.of(key).filter((op) => vector.covers(op));
-    if (policy.name === 'lww') witness.amendments.checkAtRest(peer, name, key, covered);
+    if (policy.name === 'lww') witness.amendments.checkAtRest(peer, name, key, covered, log);
     const cell = covered.reduceRight<readonly Entry[]>(
       (stands, op) => policy.admit(stands, op) ?? stands,
       [],
