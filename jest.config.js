@@ -6,16 +6,18 @@ const LONG = ['**/*.long.test.ts'];
 const SYSTEM = ['**/*.system.test.ts', '**/test/browser/**/*.test.ts'];
 /** `npm test` must finish within 180 s on two cores. Add a suite here if it takes more than about 5 s alone. */
 const SLOW = [
+  'compliance/transport',
   'e2e/bad-input.{cluster,load,operations,peers,values}',
   'e2e/cli.{export,lock,policies,start,transfer,watch}',
   'e2e/closed/{attacks.clients,attacks.eviction,attacks.port,callers,grants,members}',
   'e2e/{course,crash,damage,feed.moves,feed.watch,flood,generated-client,guard,hostile-peer}',
-  'e2e/{leader-demo,leader.library,leader.story,library.synced}',
+  'e2e/{bytes,compact,health,leader-demo,leader.library,leader.story,library.synced}',
   'e2e/{playground,signals,survey,topologies,verify}',
   'house/figures',
   'simulation/{clock-set-right,closed/halves,crowd,eviction,gossip,leader/stories,suspicion,waves}',
+  'simulation/{damage,memory}',
   'suites/abstract-level',
-  'unit/cli/simulate',
+  'unit/{cli/simulate,peer/backlog,replica/slow-peer}',
 ].map((names) => `**/test/${names}.test.ts`);
 
 const exclude = (...patterns) => patterns.flat().map((pattern) => `!${pattern}`);

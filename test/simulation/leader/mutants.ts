@@ -62,8 +62,8 @@ export const MUTANTS: readonly Mutant[] = [
     /never was|conditions|all hold the same/,
     [
       'leader',
-      'this.draft = new Draft(ledger);',
-      'this.draft = new Draft(ledger); this.draft.wall = BigInt(turn.wall) << 16n;',
+      'this.draft = new Draft(ledger, core);',
+      'this.draft = new Draft(ledger, core); this.draft.wall = BigInt(turn.wall) << 16n;',
     ],
     ['draft', 'stampOfWrite(seq, false)', 'this.wall + stampOfWrite(seq, false)'],
     ['draft', 'stampOfWrite(one.seq, true)', 'this.wall + stampOfWrite(one.seq, true)'],

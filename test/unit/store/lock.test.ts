@@ -90,12 +90,19 @@ describe('a race of processes that are killed at any time', () => {
     const diary = `${folder()}/diary`;
     const directory = `${folder()}/data`;
     await mkdir(directory);
+    await writeFile(diary, '');
+    const readTurns = async (): Promise<string[]> =>
+      (await readFile(diary, 'utf8'))
+        .trimEnd()
+        .split('\n')
+        .filter((entry, at, entries) => entry !== entries[at - 1]);
+    // On a busy machine many processes die before they get the lock, so continue until enough have had it.
     const line = async (): Promise<void> => {
-      for (let n = 0; n < 4; n++) await start([mode, directory, diary, `${50 + Math.random() * 250}`]).ended;
+      for (let n = 0; n < 4 || (await readTurns()).length <= 5; n++)
+        await start([mode, directory, diary, `${50 * (n + 1) + Math.random() * 250}`]).ended;
     };
     await Promise.all(Array.from({ length: 4 }, line));
-    const entries = (await readFile(diary, 'utf8')).trimEnd().split('\n');
-    const turns = entries.filter((entry, at) => entry !== entries[at - 1]);
+    const turns = await readTurns();
     expect(turns.filter((turn) => !/^[\da-f-]{36}$/.test(turn))).toEqual([]);
     // Had two held the lock at once, one would have come back after the other.
     expect(new Set(turns).size).toBe(turns.length);
