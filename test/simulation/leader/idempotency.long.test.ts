@@ -1,0 +1,25 @@
+import { expect, test } from '@jest/globals';
+import type { SimPeer } from '../../../simulator/sim-peer.js';
+import { assemblyOf, Stage } from './stage.js';
+
+test('a record in a leader bucket lasts ten minutes across an election, and then expires everywhere', () => {
+  const stage = new Stage(1);
+  const { world } = stage;
+  const peers = [0, 1, 2].map(() => stage.add([0, 1, 2]));
+  const [first, second] = peers as [SimPeer, SimPeer];
+  const increment = (peer: SimPeer): unknown =>
+    stage.answerTo(peer, { do: 'write', ops: [{ key: 'n', increment: 1, once: 'key' }], isHasty: false });
+  world.run(1_000);
+  expect(increment(first)).toMatchObject({ rows: [{ sum: 1 }] });
+  first.crash();
+  world.run(599_000);
+  expect(increment(second)).toMatchObject({ rows: [{ sum: 1 }] });
+  // The voter that is down does not delay the deletion.
+  world.run(605_000);
+  expect(second.replica.core.idempotency.bytes).toBe(0);
+  first.start();
+  world.run(670_000);
+  for (const peer of peers)
+    expect([peer.replica.core.idempotency.bytes, assemblyOf(peer).hall.ledger.isWhole]).toEqual([0, true]);
+  expect(increment(first)).toMatchObject({ rows: [{ sum: 2 }] });
+});
