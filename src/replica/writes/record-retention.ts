@@ -2,6 +2,7 @@ import type { BucketName } from '../../data/base/ids.js';
 import { type Cell, isLive } from '../../data/cell.js';
 import { RECORD_PREFIX, RECORD_TTL_MS } from '../../data/idempotency.js';
 import { endOf } from '../../data/mortal.js';
+import { FrameEntry } from '../../wire/frame/frame.js';
 import { clockOffset } from '../clock-offset.js';
 import type { Core } from '../core.js';
 import type { Turn } from '../turn.js';
@@ -44,7 +45,9 @@ export class RecordRetention {
     // The writer's clock may be behind. Later jumps of the wall clock do not move the deadline.
     const leftMs = Math.min(endOf(entry) + options.maxClockDriftMs - now, RECORD_TTL_MS);
     const deleteAt = Math.ceil((turn.now + leftMs) / DEADLINE_STEP_MS) * DEADLINE_STEP_MS;
-    idempotency.add(bucket, key, entry.value?.length ?? 0, deleteAt);
+    // At a start, this saves one read from the disk for each record.
+    const bytes = entry instanceof FrameEntry ? entry.valueBytes : (entry.value?.length ?? 0);
+    idempotency.add(bucket, key, bytes, deleteAt);
   }
 
   deleteExpired(turn: Turn): void {

@@ -94,6 +94,11 @@ export class AmendmentWatch {
   }
 }
 
-/** Returns the set that wrote the value of a renewal. */
-const findSet = (log: BucketLog, { key, value }: Entry): Entry | undefined =>
-  log.of(key).find((op) => op.value === value);
+/**
+ * Returns the set that wrote the value of a renewal. Two sets have the same value only if two peers executed
+ * the same idempotent request. Then the metadata chooses between them.
+ */
+function findSet(log: BucketLog, renewal: Entry): Entry | undefined {
+  const writes = log.of(renewal.key).filter((op) => op.value === renewal.value);
+  return writes.find((op) => isSameDot(op, versionOf(renewal)) && !isSameDot(op, renewal)) ?? writes[0];
+}
