@@ -108,7 +108,14 @@ export class SimPeer {
 
   /** As in src/runtime/put-back.ts. */
   #restoreMore(): void {
-    const next = this.#salvaged?.next();
+    let next;
+    try {
+      next = this.#salvaged?.next();
+    } catch (error) {
+      // New damage in the old store ends this process. The next one continues the salvage.
+      if (this.#isOver()) return;
+      throw error;
+    }
     if (next?.done === false) this.take({ kind: 'restore', request: ++this.#lastRequest, ...next.value });
     if (next?.done !== true) return;
     this.#salvaged = undefined;
