@@ -12,14 +12,17 @@ export class ByPrefix<T extends { readonly prefix: string }> {
     this.#lengths.set(prefix.length, (this.#lengths.get(prefix.length) ?? 0) + 1);
   }
 
-  delete(one: T): void {
+  /** Returns whether it was present. */
+  delete(one: T): boolean {
     const { prefix } = one;
     const same = this.#all.get(prefix);
-    if (same?.delete(one) !== true || same.size > 0) return;
+    if (same?.delete(one) !== true) return false;
+    if (same.size > 0) return true;
     this.#all.delete(prefix);
     const left = (this.#lengths.get(prefix.length) ?? 0) - 1;
     if (left > 0) this.#lengths.set(prefix.length, left);
     else this.#lengths.delete(prefix.length);
+    return true;
   }
 
   get isEmpty(): boolean {

@@ -11,6 +11,7 @@ import { EventsUsher } from './access/events-usher.js';
 import { HttpReception } from './access/http-reception.js';
 import { Tokens } from './access/tokens.js';
 import { Warden } from './access/warden.js';
+import type { TableRegistry } from '../data/base/table-registry.js';
 
 /** What only a closed peer has. Others do not load it. */
 export interface Enclosure {
@@ -21,6 +22,7 @@ export interface Enclosure {
   readonly tokens: Tokens;
   readonly reception: HttpReception;
   readonly usher: EventsUsher;
+  registerTables(tables: TableRegistry): void;
   close(): Promise<void>;
 }
 
@@ -47,6 +49,10 @@ export async function openEnclosure(config: Config, place: Place, around: Surrou
     tokens: new Tokens(keyring),
     reception: new HttpReception(warden),
     usher: new EventsUsher(warden, config.limits.clients),
+    registerTables: (tables) => {
+      warden.logins.registerTables(tables);
+      perimeter.manners.registerTables(tables);
+    },
     close: async () => {
       warden.close();
       await Promise.all([keyring.close(), audit.close()]);

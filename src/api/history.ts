@@ -11,6 +11,7 @@ import type { Stamp } from '../data/stamp.js';
 import { FrameEntry } from '../wire/frame/frame.js';
 import type { Change, Source } from '../replica/step.js';
 import { FileIsGone } from '../store/log/port.js';
+import { findLargest, type TableRegistry } from '../data/base/table-registry.js';
 
 /** Runs of writes that came together: at least so many are remembered, those that came last, at most twice as many. */
 const RUNS = 5_000;
@@ -70,6 +71,11 @@ const TOMBSTONE: Shown = { preview: null, bytes: 0 };
 export class History {
   readonly #runs: Run[] = [];
   readonly #losers = new Map<string, RecentMap<string, readonly Replaced[]>>();
+
+  registerTables(tables: TableRegistry): void {
+    tables.register('history_arrivals', 2 * RUNS, () => this.#runs.length);
+    tables.register('history_keys', 2 * KEYS, () => findLargest(this.#losers.values(), ({ size }) => size));
+  }
 
   /** @param at milliseconds since 1970 */
   add({ bucket, entry, before, cell, from }: Change, at: number): void {

@@ -67,7 +67,7 @@ export class LocalData {
   protected readonly lives: Lives;
   protected readonly wallClock: () => number;
   protected readonly levels: LevelBook;
-  readonly #watchers = new Watchers();
+  readonly #watchers = new Watchers(this.tables);
   protected readonly history = new History();
   readonly #bound: SiblingBound;
   readonly #deletions = new Deletions();
@@ -87,6 +87,7 @@ export class LocalData {
     this.config = config;
     this.lives = lives;
     this.wallClock = wallClock;
+    this.history.registerTables(this.tables);
     this.levels = new LevelBook(wallClock);
     this.#bound = new SiblingBound(config.limits.siblings, (bucket, key) => this.#reader.cell(bucket, key));
   }

@@ -54,7 +54,7 @@ export class LocalService extends LedData implements PeerService {
   readonly #enclosure: Enclosure | undefined;
   readonly #startedAt = performance.now();
   readonly #doctor: Doctor;
-  readonly #subscribers = new Subscribers();
+  readonly #subscribers = new Subscribers(this.tables);
   readonly #snapshots = new Snapshots({
     now: () => this.now(),
     view: () => this.surface.reader.whole(),
@@ -82,6 +82,7 @@ export class LocalService extends LedData implements PeerService {
     enclosure?: Enclosure,
   ) {
     super(config, lives, wallClock);
+    this.#snapshots.registerTables(this.tables);
     this.#place = place;
     this.#enclosure = enclosure;
     this.#doctor = new Doctor(wallClock());

@@ -94,10 +94,14 @@ export class PeerNode {
     const report = (error: RumeurError, event: string): void =>
       logger.error({ event, err: error }, `'${event}' failed: ${error.message}`);
     const meter = new Meter();
+    const { tables } = this.service;
+    http.registerTables?.(tables);
+    enclosure?.registerTables(tables);
     this.#prepareHttp = attachHttp(http.mount('/'), this.service, {
       ...config,
       meter,
       report,
+      tables,
       reception: enclosure?.reception,
       fellows: steward?.urls,
       room: () => roomIn(config),
@@ -109,6 +113,7 @@ export class PeerNode {
       allowedOrigins: config.allowedOrigins,
       meter,
       report,
+      tables,
     });
   }
 

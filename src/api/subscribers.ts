@@ -1,5 +1,7 @@
 import type { Published } from '../replica/step.js';
 import { matcherOf } from './pattern.js';
+import type { TableRegistry } from '../data/base/table-registry.js';
+import { checkWatchCount, MAX_WATCHES } from './watchers.js';
 
 interface Subscriber {
   readonly isWanted: (topic: string) => boolean;
@@ -10,8 +12,13 @@ interface Subscriber {
 export class Subscribers {
   readonly #all = new Set<Subscriber>();
 
-  /** @returns the way to stop it */
+  constructor(tables: TableRegistry) {
+    tables.register('subscriptions', MAX_WATCHES, () => this.#all.size);
+  }
+
+  /** @returns the way to stop it. @throws RumeurError `OVERLOADED` */
   add(pattern: string, listener: (delivery: Published) => void): () => void {
+    checkWatchCount(this.#all.size);
     const subscriber = { isWanted: matcherOf(pattern), listener };
     this.#all.add(subscriber);
     return () => this.#all.delete(subscriber);

@@ -8,6 +8,7 @@ import { ByPrefix } from './by-prefix.js';
 import { visibleOf } from './cells.js';
 import { rowChange } from './row-change.js';
 import type { RowChange } from './told.js';
+import type { TableRegistry } from '../data/base/table-registry.js';
 
 export interface Watcher {
   readonly prefix: string;
@@ -22,21 +23,44 @@ export const watchEnded = ({ code, message }: RumeurError): RumeurError =>
     hint: 'watch again, then read the present values',
   });
 
+/** The limit for all watches of a peer, and separately for all its subscriptions. */
+export const MAX_WATCHES = 1_000_000;
+
+/** @throws RumeurError `OVERLOADED` if no further watch or subscription fits */
+export function checkWatchCount(count: number): void {
+  if (count < MAX_WATCHES) return;
+  throw new RumeurError('OVERLOADED', `this peer has ${count} watches or subscriptions, which is the limit`, {
+    hint: 'stop those that are no longer needed',
+  });
+}
+
 /** Who wants to hear of changes, by bucket. */
 export class Watchers {
   readonly #byBucket = new Map<BucketName, ByPrefix<Watcher>>();
 
-  /** @returns the way to stop it */
+  #count = 0;
+
+  constructor(tables: TableRegistry) {
+    tables.register('watches', MAX_WATCHES, () => this.#count);
+  }
+
+  /** @returns the way to stop it. @throws RumeurError `OVERLOADED` */
   add(bucket: BucketName, watcher: Watcher): () => void {
+    checkWatchCount(this.#count);
     const watchers = getOrMake(this.#byBucket, bucket, () => new ByPrefix());
     watchers.add(watcher);
-    return () => watchers.delete(watcher);
+    this.#count++;
+    return () => {
+      // `end` has already removed the watchers of an older table from the count.
+      if (watchers.delete(watcher) && this.#byBucket.get(bucket) === watchers) this.#count--;
+    };
   }
 
   /** Ends all of them. */
   end(error: RumeurError): void {
     const all = [...this.#byBucket.values()].flatMap((watchers) => watchers.all());
     this.#byBucket.clear();
+    this.#count = 0;
     for (const { ended } of all) ended(error);
   }
 

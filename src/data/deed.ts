@@ -32,6 +32,8 @@ export interface LockWish {
   readonly by: string;
   /** Names this request for `cancelWait`. A retry under the same `id` has another one. */
   readonly requestId?: string;
+  /** The `callerId` of a client of a closed peer. The lock counts towards that caller's share. */
+  readonly caller?: string;
 }
 
 /** What may be asked of the leader of a bucket. */

@@ -1,6 +1,7 @@
 import type { LinkId } from '../data/base/ids.js';
 import type { AskedDeed, Input, LocalWrite, Received } from '../replica/step.js';
 import type { Transport } from './transport/transport.js';
+import { findLargest, type TableRegistry } from '../data/base/table-registry.js';
 
 /** What is handled in one turn and one transaction at most: beyond, the event loop would stand still for too long. */
 const MAX_TURN_BYTES = 512 * 2 ** 10;
@@ -50,6 +51,10 @@ export class Inbox {
 
   constructor(flow: Flow) {
     this.#flow = flow;
+  }
+
+  registerTables(tables: TableRegistry): void {
+    tables.register('link_inbox_bytes', MAX_LINK_BYTES, () => findLargest(this.#waiting.values(), ({ bytes }) => bytes));
   }
 
   get length(): number {

@@ -5,6 +5,7 @@ import type { Config } from './config/config.js';
 import type { StoredState } from '../replica/batch.js';
 import { Replica } from '../replica/replica.js';
 import type { View } from '../replica/view.js';
+import { processHeap } from './heap.js';
 import type { Loop } from './loop.js';
 import type { Place } from './place.js';
 import { VERSION } from './version.js';
@@ -69,6 +70,8 @@ export function replicaOf(
     ...config.gossip,
     ...config.limits,
     buckets: { ...config.buckets, [WRITERS_BUCKET]: { policy: 'lww' as const } },
+    // Deletes write idempotency records too, so the records must fit even in a heap that is `critical`.
+    idempotencyBytes: Math.min(config.limits.idempotencyBytes, Math.floor(processHeap.maxBytes / 16)),
     cluster: config.cluster.name,
     register,
     version: VERSION,

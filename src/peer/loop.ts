@@ -88,6 +88,8 @@ export class Loop {
     this.#storage = storage;
     this.#options = options;
     this.#requests = new Requests(options.pendingWrites);
+    this.#requests.registerTables(replica.core.tables);
+    this.#inbox.registerTables(replica.core.tables);
     this.#backlog = new Backlog(storage, {
       room: () => this.#resume(),
       slow: (ms) => this.#stall(ms),

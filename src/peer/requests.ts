@@ -1,8 +1,10 @@
 import { RumeurError } from '../data/base/errors.js';
 import type { Input, OpResult, Outcome, Reply, Written } from '../replica/step.js';
+import type { TableRegistry } from '../data/base/table-registry.js';
+import { processHeap } from './heap.js';
 
-/** Keys and values of unanswered writes beyond which further ones are refused, in bytes. */
-export const MAX_WRITE_BYTES = 64 * 2 ** 20;
+/** Keys and values of unanswered writes beyond which further ones are refused, in bytes. Less in a heap below 1 GiB. */
+export const MAX_WRITE_BYTES = Math.min(64 * 2 ** 20, Math.floor(processHeap.maxBytes / 16));
 
 type Unnumbered<I> = I extends { readonly request: number } ? Omit<I, 'request'> : never;
 
@@ -63,6 +65,11 @@ export class Requests {
   /** @param most writes that may wait; further ones are refused with `OVERLOADED` */
   constructor(most: number) {
     this.#most = most;
+  }
+
+  registerTables(tables: TableRegistry): void {
+    tables.register('pending_writes', this.#most, () => this.#writes);
+    tables.register('pending_write_bytes', MAX_WRITE_BYTES, () => this.#bytes);
   }
 
   /** Opens a request that is no write. @param begin is called with its number */

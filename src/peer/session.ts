@@ -13,6 +13,8 @@ import { Loop } from './loop.js';
 import { MemoryMonitor } from './memory-monitor.js';
 import { putBack } from './put-back.js';
 import type { Seals } from './transport/seals.js';
+import type { TableRegistry } from '../data/base/table-registry.js';
+import { MAX_BACKLOG_BYTES } from './transport/peer-link.js';
 
 /** What all lives of a peer have in common. */
 export interface SessionOptions extends ReplicaOptions {
@@ -65,7 +67,7 @@ export class Session implements Life {
         options.onFailure(error);
       },
     });
-    this.#transport = openTransport(this.loop, options);
+    this.#transport = openTransport(this.loop, this.replica.core.tables, options);
     this.loop.start(this.#transport);
     this.memory.measure();
     void this.#putBack(options.onPutBack);
@@ -110,7 +112,7 @@ export class Session implements Life {
   }
 }
 
-function openTransport(loop: Loop, { config, server, seals, around }: SessionOptions): Transport {
+function openTransport(loop: Loop, tables: TableRegistry, { config, server, seals, around }: SessionOptions): Transport {
   const options = {
     server,
     seals,
@@ -119,7 +121,11 @@ function openTransport(loop: Loop, { config, server, seals, around }: SessionOpt
     maxLinks: 2 * config.limits.links,
     dialTimeoutMs: config.gossip.dialTimeoutMs,
   };
-  const open: OpenTransport = (heard) => new SocketIoTransport(options, heard);
+  const open: OpenTransport = (heard) => {
+    const transport = new SocketIoTransport(options, heard);
+    tables.register('link_backlog_bytes', MAX_BACKLOG_BYTES, () => transport.largestBacklog);
+    return transport;
+  };
   const events: TransportEvents = {
     opened: (link, direction, remote, url, proven) =>
       loop.enqueue({ kind: 'linkOpened', link, direction, remote, url, proven }),

@@ -5,6 +5,7 @@ import type { VersionVector } from '../data/version-vector.js';
 
 /** Deletes that are remembered at least, and no more than twice as many. */
 const LEAST = 5_000;
+export const MAX_FORGOTTEN = 2 * LEAST;
 
 /**
  * The tombstones of a bucket that were dropped lately, for those who ask what has changed: a floor says that there were some,
@@ -20,6 +21,11 @@ export class Forgotten {
   /** @param floor of the bucket, as it was stored */
   constructor(floor: VersionVector) {
     this.unknown = floor.clone();
+  }
+
+  /** The number of tombstones in the list. */
+  get size(): number {
+    return this.#list.length;
   }
 
   /** How many there ever were. */
@@ -40,7 +46,7 @@ export class Forgotten {
   /** @param floor of the bucket: it names what was dropped before */
   add({ key, origin, seq, stamp, check }: Entry, floor: VersionVector): void {
     this.#list.push({ key: copyOf(key), origin, seq, stamp, check, value: null });
-    if (this.#list.length < 2 * LEAST) return;
+    if (this.#list.length < MAX_FORGOTTEN) return;
     // One by one they would leave gaps without end.
     for (const old of this.#list.splice(0, LEAST))
       this.unknown.addAll(old.origin, atMost(floor.get(old.origin), old.seq));

@@ -1,16 +1,17 @@
 import type { BucketName, PeerId, SessionId } from '../data/base/ids.js';
 import { Random } from '../data/base/random.js';
 import type { RecentMap } from '../data/base/recent-map.js';
-import { TableRegistry } from '../data/base/table-registry.js';
+import { findLargest, TableRegistry } from '../data/base/table-registry.js';
 import type { PolicyName } from '../data/policy.js';
 import { AddressBook } from '../wire/address-book.js';
-import { PROTOCOL_MAX, PROTOCOL_MIN } from '../wire/limits.js';
+import { MAX_ORIGINS, PROTOCOL_MAX, PROTOCOL_MIN } from '../wire/limits.js';
 import type { StoredState } from './batch.js';
 import { type Bucket, openBucket } from './bucket.js';
 import { Clock } from './clock.js';
 import { type Core, newCounters, NOBODY, type ReplicaOptions } from './core.js';
 import { Deltas } from './deltas/deltas.js';
 import { IdempotencyTable } from './idempotency-table.js';
+import { MAX_FORGOTTEN } from './forgotten.js';
 import { Links } from './links/links.js';
 import type { Parting } from './links/partings.js';
 import type { Liveness } from './links/suspicions.js';
@@ -39,6 +40,7 @@ import type { Assembly } from './leader/assembly.js';
 import type { LeaderOptions } from './leader/hall.js';
 import { Leaders } from './leader/leaders.js';
 import { TRUST_BUCKET } from '../data/trust/names.js';
+import { MAX_RECORDS } from '../data/trust/register.js';
 import { Admission } from './admission/admission.js';
 
 export interface BucketSettings {
@@ -100,6 +102,7 @@ export class Replica {
       (peer) => this.liveness.isSuspect(peer),
     );
     this.core = core;
+    registerCoreTables(core, settings);
     this.assemblies = leaders.assemblies;
     this.#links = new Links(core);
     this.#retention = new Retention(core, stored.members);
@@ -174,6 +177,15 @@ export class Replica {
       addresses: core.addresses.takeChanges(),
     });
   }
+}
+
+function registerCoreTables({ tables, buckets, addresses }: Core, settings: ReplicaSettings): void {
+  const findLargestBucket = (readSize: (bucket: Bucket) => number): number => findLargest(buckets.values(), readSize);
+  tables.register('writers', MAX_ORIGINS, () => findLargestBucket(({ vector }) => vector.size));
+  tables.register('collected_tombstones', MAX_FORGOTTEN, () => findLargestBucket(({ forgotten }) => forgotten.size));
+  tables.register('addresses', settings.addresses, () => addresses.size);
+  const { register } = settings;
+  if (register) tables.register('trust_records', MAX_RECORDS, () => register.records.length);
 }
 
 function admissionOf(core: Core): Admission[] {

@@ -96,6 +96,11 @@ export class AddressBook {
     return known;
   }
 
+  /** The number of known addresses. */
+  get size(): number {
+    return this.#known.size;
+  }
+
   get isFull(): boolean {
     return this.#known.size >= this.#options.capacity;
   }

@@ -80,6 +80,7 @@ function deedSchema(): z.ZodType<Deed> {
       waitedMs: ms,
       by: word,
       requestId: word.exactOptional(),
+      caller: word.exactOptional(),
     }),
     z.object({ do: z.enum(['renew', 'unlock']), ...lock }),
     z.object({ do: z.literal('cancelWait'), name: word, requestId: word }),

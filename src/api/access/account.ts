@@ -4,7 +4,7 @@ import { RumeurError } from '../../data/base/errors.js';
 import type { Config } from '../../peer/config/config.js';
 
 type Bounds = Config['limits']['token'];
-export type Held = 'watches' | 'connections';
+export type Held = 'watches' | 'connections' | 'pendingRequests';
 
 /** To refuse costs as much as to answer: beyond this a caller is not listened to for a while. */
 const REFUSALS = { most: 120, perMs: 20 / 1000 };
@@ -26,7 +26,7 @@ export class Account {
   readonly #operations: Allowance;
   readonly #bytes: Allowance;
   readonly #refusals = new Allowance(performance.now(), REFUSALS);
-  readonly #held = { watches: 0, connections: 0 };
+  readonly #held = { watches: 0, connections: 0, pendingRequests: 0 };
 
   /** @param section where in `limits` the bounds stand */
   constructor(bounds: Bounds, section: 'token' | 'anonymous') {

@@ -48,6 +48,10 @@ export class CheckedPass implements Pass {
     return this.holder.identity;
   }
 
+  get callerId(): string | undefined {
+    return this.holder.account && (this.holder.id ?? 'anybody');
+  }
+
   get isAnonymous(): boolean {
     return this.identity.name === null;
   }
@@ -92,7 +96,7 @@ export class CheckedPass implements Pass {
     const wish = { act, subject: args[0], options };
     const needs = this.check(wish, caller.service);
     this.hasPerformed = true;
-    const run = (): Soon<Reply> => act.run(caller, args, this.#apart(options));
+    const run = (): Soon<Reply> => this.#countPending(act, () => act.run(caller, args, this.#apart(options)));
     if (!this.#audit.keeps(KINDS[act.access])) return run();
     return timed(run, (outcome) => {
       const deed = deedOf(wish, needs);
@@ -107,10 +111,30 @@ export class CheckedPass implements Pass {
     });
   }
 
+  /**
+   * Counts an operation against `pendingRequests` until it ends, even if its client has disconnected.
+   * @throws `RATE_LIMITED`
+   */
+  #countPending({ name }: Operation<never>, run: () => Soon<Reply>): Soon<Reply> {
+    const { account } = this.holder;
+    // A lock must not expire because other requests of its holder are waiting.
+    if (!account || name === 'renewLock' || name === 'unlock') return run();
+    const refusal = account.take('pendingRequests', 1);
+    if (refusal) throw this.refuse({ act: name }, refusal);
+    const release = (): void => account.give('pendingRequests', 1);
+    let reply: Soon<Reply> | undefined;
+    try {
+      return (reply = run());
+    } finally {
+      if (reply instanceof Promise) reply.then(release, release);
+      else release();
+    }
+  }
+
   /** With the `once` of somebody else one would get his answer, or keep his write from being made. */
   #apart(options: Options): Options {
-    const { id = 'anybody', account } = this.holder;
-    return options.once === undefined || !account
+    const id = this.callerId;
+    return options.once === undefined || id === undefined
       ? options
       : { ...options, once: scopeToCaller(id, options.once) };
   }

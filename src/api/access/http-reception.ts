@@ -54,7 +54,7 @@ export class HttpReception implements Reception {
     after(account?.pauseMs ?? 0, request.socket, () => next(!received.refusal));
   }
 
-  passOf({ raw }: FastifyRequest): CheckedPass {
+  passOf({ raw }: Pick<FastifyRequest, 'raw'>): CheckedPass {
     const received = this.#received.get(raw);
     if (received) return received.pass;
     throw new RumeurError('INTERNAL', 'a request has come past the reception');

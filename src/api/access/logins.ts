@@ -3,6 +3,7 @@ import { digestOf } from '../../data/trust/names.js';
 import { CLIENTS_PATH } from '../../peer/transport/paths.js';
 import type { Holder } from './holders.js';
 import { newSecret } from './tokens.js';
+import { findLargest, type TableRegistry } from '../../data/base/table-registry.js';
 
 const LOGIN_MS = 12 * 3_600_000;
 /** Of one token; for one more its oldest ends. */
@@ -23,6 +24,14 @@ export class Logins {
   constructor(fingerprint: string, clock: () => number) {
     this.#cookieName = `rumeur-${fingerprint.slice(0, 8)}`;
     this.#clock = clock;
+  }
+
+  registerTables(tables: TableRegistry): void {
+    tables.register('logins', MOST_LOGINS, () => {
+      const counts = new Map<string | undefined, number>();
+      for (const { holder } of this.#open.values()) counts.set(holder.id, (counts.get(holder.id) ?? 0) + 1);
+      return findLargest(counts.values(), (count) => count);
+    });
   }
 
   begin(holder: Holder): { proof: string; cookie: string } {

@@ -12,6 +12,7 @@ import { Door } from './door.js';
 import { DEFAULT_EVENT_LIMITS, type EventLimits, maxMessageBytes, overloaded } from './limits.js';
 import { Outboxes } from './outbox.js';
 import type { Usher } from './usher.js';
+import type { TableRegistry } from '../../data/base/table-registry.js';
 
 const PATH = '/socket.io';
 
@@ -23,6 +24,7 @@ export interface EventsOptions {
   readonly usher?: Usher | undefined;
   /** Default: one that nobody reads. */
   readonly meter?: Meter;
+  readonly tables?: TableRegistry;
   /** Told of errors that are no client's fault (`INTERNAL`), with the event that met them. */
   readonly report: (error: RumeurError, event: string) => void;
 }
@@ -80,6 +82,8 @@ export function attachEvents(
     ...(allowedOrigins.length === 0 ? {} : { cors: { origin: [...allowedOrigins] } }),
   });
   welcome(io, shared, usher);
+  options.tables?.register('clients', limits.clients, () => io.of('/').sockets.size);
+  options.tables?.register('client_backlog_bytes', limits.unreadBytes, () => outboxes.size);
   const connections = new Connections(httpServer, io, PATH);
   return {
     get clients() {

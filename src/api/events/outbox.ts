@@ -54,6 +54,11 @@ export class Outboxes {
     this.#onCut = onCut;
   }
 
+  /** What waits for all clients together, in bytes. */
+  get size(): number {
+    return [...this.#open].reduce((sum, { size }) => sum + size, 0);
+  }
+
   add(outbox: Outbox): void {
     this.#open.add(outbox);
   }

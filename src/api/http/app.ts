@@ -33,11 +33,13 @@ import type { Reception } from './reception.js';
 import { checkQueryEncoding, UnsupportedRequest } from './request-checks.js';
 import { Room } from './room.js';
 import { find, methodOf, pathOf, PATHS } from './routes.js';
+import type { TableRegistry } from '../../data/base/table-registry.js';
 
 export interface HttpOptions extends MetricsOptions {
   /** What people call this peer. */
   readonly name: string;
   readonly limits: ValueLimits;
+  readonly tables: TableRegistry;
   /** Other origins whose pages may ask. The guard of the server comes before. */
   readonly allowedOrigins: readonly string[];
   /** In a demo: the urls of all its peers, to which the console talks too. */
@@ -67,7 +69,7 @@ export async function openApp(service: PeerService, options: HttpOptions): Promi
     write: (bucket, ops, safety) => service.write(bucket, ops, safety),
     underWay: (_bytes, write) => write(),
   };
-  app.decorate('room', new Room());
+  app.decorate('room', new Room(options.tables, ({ req }) => reception?.passOf({ raw: req }).callerId));
   app.decorate('passOf', (request: FastifyRequest) => (reception ? reception.passOf(request) : FREE_PASS));
   app.removeAllContentTypeParsers();
   app.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body));

@@ -9,7 +9,7 @@ export interface Reception {
   receive(request: IncomingMessage, response: ServerResponse, next: (isAdmitted: boolean) => void): void;
   /** Puts itself before all routes that are added from now on. */
   guard(app: FastifyInstance, service: PeerService): void;
-  passOf(request: FastifyRequest): Pass;
+  passOf(request: Pick<FastifyRequest, 'raw'>): Pass;
 }
 
 declare module 'fastify' {

@@ -20,6 +20,7 @@ const lock: Handler = async (caller, [name], options) => {
     timeoutMs = 0,
     waitedMs = 0,
   } = options;
+  const { callerId } = caller.pass;
   const wish = {
     name: lockWord(name, 'name'),
     id: lockWord(id, 'id'),
@@ -27,6 +28,7 @@ const lock: Handler = async (caller, [name], options) => {
     ttlMs,
     waitMs: timeoutMs,
     waitedMs,
+    ...(callerId !== undefined && { caller: callerId }),
   };
   const { locks } = caller.service.led(bucket);
   const disconnected = caller.disconnectSignal?.();

@@ -35,6 +35,8 @@ export interface Identity {
 /** Who a caller is, and what he may. */
 export interface Pass {
   readonly identity: Identity;
+  /** Identifies the caller for fair shares: its token, or one id for all without a token. Absent if it has no limits. */
+  readonly callerId?: string | undefined;
   /** The one place that decides, for every door. */
   may(access: Access, bucket: string, keys: Keys): boolean;
   /** One more request, whatever it is. @throws `RATE_LIMITED` */

@@ -6,6 +6,10 @@ import type { View } from '../../replica/view.js';
 import { Reader } from '../reader.js';
 import type { Held } from '../reads.js';
 import { FormerView } from './former-view.js';
+import type { TableRegistry } from '../../data/base/table-registry.js';
+
+/** Each open snapshot costs time in every commit, and keeps up to 64 MiB of replaced values. */
+const MAX_SNAPSHOTS = 1024;
 
 /** Where the data is. */
 export interface Present {
@@ -23,8 +27,16 @@ export class Snapshots {
     this.#present = present;
   }
 
-  /** @param refusals why buckets cannot be read as they are now */
+  registerTables(tables: TableRegistry): void {
+    tables.register('snapshots', MAX_SNAPSHOTS, () => this.#open.size);
+  }
+
+  /** @param refusals why buckets cannot be read as they are now. @throws RumeurError `OVERLOADED` */
   take(refusals: ReadonlyMap<string, RumeurError | undefined>): Held {
+    if (this.#open.size >= MAX_SNAPSHOTS)
+      throw new RumeurError('OVERLOADED', `${MAX_SNAPSHOTS} snapshots are open, which is the limit`, {
+        hint: 'close each snapshot after reading it',
+      });
     const bucket = (name: string): Bucket => {
       const refusal = refusals.get(name);
       if (refusal) throw refusal;

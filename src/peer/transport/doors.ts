@@ -12,6 +12,7 @@ import { lingerAfterResponse } from './lingering-close.js';
 import { CLIENTS_PATH, PEERS_PATH, SHARED_PREFIX, TO_TLS } from './paths.js';
 import type { Seals } from './seals.js';
 import type { Fence } from './fence.js';
+import type { TableRegistry } from '../../data/base/table-registry.js';
 
 export interface DoorsOptions {
   /** Judges a request before anybody else sees it. */
@@ -50,6 +51,9 @@ export abstract class Doors {
 
   /** `undefined` while it does not listen. */
   abstract readonly address: Address | undefined;
+
+  /** Only a server of its own has a table of connections. */
+  registerTables?(tables: TableRegistry): void;
 
   /** Lets requests in. @throws RumeurError `IN_USE`, `CONFIG_INVALID` */
   abstract listen(host: string, port: number): Promise<unknown>;

@@ -8,6 +8,7 @@ import { normalizeTarget } from './request-target.js';
 import { Silent } from './silent.js';
 import { inTurn } from './turns.js';
 import type { Fence } from './fence.js';
+import type { TableRegistry } from '../../data/base/table-registry.js';
 
 export interface GuardedHttpServerOptions extends GuardOptions, Omit<DoorsOptions, 'judge'> {
   /**
@@ -107,6 +108,10 @@ export class GuardedHttpServer extends Doors {
         resolve(this.port);
       });
     });
+  }
+
+  override registerTables(tables: TableRegistry): void {
+    tables.register('connections', this.#maxConnections, () => this.#sockets.size);
   }
 
   get address(): Address | undefined {

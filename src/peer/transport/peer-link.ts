@@ -48,7 +48,7 @@ export const addressOf = (socket: Socket | null): string =>
  * What may wait for the other side, in bytes. Above what the credits of a peer that reads allow: the window for pushes
  * and eight chunks, each of one value of the greatest size.
  */
-const MAX_BACKLOG_BYTES = 96 * 2 ** 20;
+export const MAX_BACKLOG_BYTES = 96 * 2 ** 20;
 /** What may wait for all other sides together, in bytes: several who do not read share it. */
 const MAX_ALL_BYTES = 512 * 2 ** 20;
 /** What may wait for one of them in any case: more than is under way to anybody who reads. */

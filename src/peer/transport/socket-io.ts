@@ -10,6 +10,7 @@ import type { Direction, Transport, TransportEvents } from './transport.js';
 import { PEERS_PATH } from './paths.js';
 import type { Seals } from './seals.js';
 import type { Duplex } from 'node:stream';
+import { findLargest } from '../../data/base/table-registry.js';
 
 /** Gives a path of an HTTP server to one transport after the other. */
 export interface LinkServer {
@@ -94,6 +95,11 @@ export class SocketIoTransport implements Transport {
 
   send(link: LinkId, bytes: Uint8Array): void {
     this.#links.get(link)?.send(bytes, this.#allBacklog);
+  }
+
+  /** The largest number of bytes that wait to be sent over one link. */
+  get largestBacklog(): number {
+    return findLargest(this.#links.values(), ({ backlog }) => backlog);
   }
 
   readonly #allBacklog = (): [number, number] => {

@@ -2,6 +2,7 @@ import ip from 'ipaddr.js';
 import { Allowance } from '../../data/base/allowance.js';
 import { RecentMap } from '../../data/base/recent-map.js';
 import type { Config } from '../config/config.js';
+import type { TableRegistry } from '../../data/base/table-registry.js';
 
 /** A connection that would have to wait longer is closed instead, milliseconds. */
 const LONGEST_WAIT_MS = 2_000;
@@ -25,16 +26,22 @@ interface Account {
   readonly failures: Allowance;
 }
 
+const MAX_ACCOUNTS = 32_768;
+
 type Limits = Pick<Config['limits'], 'connectionsPerAddress' | 'connectsPerSecond' | 'failuresPerSecond'>;
 
 /** What each address may cost before anybody knows who is there. Nothing is counted for all together: nobody waits for another's failures. */
 export class Manners {
   readonly #limits: Limits;
-  readonly #accounts = new RecentMap<string, Account>(16_384);
+  readonly #accounts = new RecentMap<string, Account>(MAX_ACCOUNTS / 2);
   readonly #open = new Map<string, number>();
 
   constructor(limits: Limits) {
     this.#limits = limits;
+  }
+
+  registerTables(tables: TableRegistry): void {
+    tables.register('client_addresses', MAX_ACCOUNTS, () => this.#accounts.size);
   }
 
   /** A connection has come. @returns how long it is left unread, in milliseconds, and `left` follows; `undefined`: it is closed */

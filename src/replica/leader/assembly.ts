@@ -56,6 +56,11 @@ export class Assembly {
     });
   }
 
+  /** The number of held locks; 0 unless this peer leads. */
+  get lockCount(): number {
+    return this.#office?.lockCount ?? 0;
+  }
+
   get role(): Role {
     return this.#leader ? 'leader' : this.#election.isStanding ? 'candidate' : 'follower';
   }

@@ -36,6 +36,11 @@ export class Desk {
     this.#notLeader = notLeader;
   }
 
+  /** The number of open requests, and their bytes. */
+  get usage(): { readonly count: number; readonly bytes: number } {
+    return { count: this.#queued.size + this.#begun.size, bytes: this.#bytes };
+  }
+
   get isEmpty(): boolean {
     return this.#queued.size + this.#begun.size === 0;
   }

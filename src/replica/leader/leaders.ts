@@ -9,6 +9,8 @@ import { Assembly } from './assembly.js';
 import { Company } from './company.js';
 import type { Hall, LeaderOptions } from './hall.js';
 import { Ledger } from './ledger.js';
+import { findLargest } from '../../data/base/table-registry.js';
+import { MOST_LOCKS, MOST_OPEN, MOST_OPEN_BYTES } from './bounds.js';
 
 /** The buckets that have a leader: hands to each what is meant for it. A peer without any does not have this part. */
 export class Leaders implements Part {
@@ -66,6 +68,15 @@ export class Leaders implements Part {
         }),
       );
     }
+    if (this.assemblies.size > 0) this.#registerTables(core);
+  }
+
+  #registerTables({ tables }: Core): void {
+    const largest = (readSize: (assembly: Assembly) => number) => (): number => findLargest(this.assemblies.values(), readSize);
+    tables.register('leader_requests', MOST_OPEN, largest(({ desk }) => desk.usage.count));
+    tables.register('leader_request_bytes', MOST_OPEN_BYTES, largest(({ desk }) => desk.usage.bytes));
+    tables.register('leader_reads', MOST_OPEN, largest(({ readers }) => readers.waitingCount));
+    tables.register('locks', MOST_LOCKS, largest(({ lockCount }) => lockCount));
   }
 
   #stirred(bucket: BucketName): Assembly | undefined {

@@ -45,11 +45,15 @@ export class Locks {
     }
   }
 
+  get size(): number {
+    return this.#locks.size;
+  }
+
   /** Answers when he has it, or has waited as long as he would. @throws RumeurError `BUSY`, `ARGUMENT_INVALID` */
   request(turn: Turn, wish: LockWish, petition: Petition): void {
-    const { name, id, by, waitMs, waitedMs, requestId = '' } = wish;
+    const { name, id, by, waitMs, waitedMs, requestId = '', caller = '' } = wish;
     if (
-      [name, id, by, requestId].some(
+      [name, id, by, requestId, caller].some(
         (text) => Buffer.byteLength(text) > MAX_LOCK_NAME_BYTES || !text.isWellFormed(),
       )
     )
@@ -58,10 +62,7 @@ export class Locks {
         `the name and the id of a lock are Unicode of at most ${MAX_LOCK_NAME_BYTES} bytes`,
       );
 
-    if (!this.#locks.has(name) && this.#locks.size >= MOST_LOCKS)
-      throw new RumeurError('BUSY', `${MOST_LOCKS} locks are held, which is the limit`, {
-        hint: 'wait until some are released',
-      });
+    if (!this.#locks.has(name)) this.#checkCapacity(wish);
     const lock = getOrMake(this.#locks, name, (): Lock => ({ holders: new Map(), waiters: [] }));
     const holder = holderOf(lock, id);
     if (holder?.mode === wish.mode) return this.#answer(petition, this.renew(turn, name, id));
@@ -77,6 +78,16 @@ export class Locks {
     lock.waiters.push({ wish, petition, since: turn.now - waitedMs, until: turn.now + waitMs });
     lock.waiters.sort((a, b) => a.since - b.since);
     this.#settle(turn, name, lock);
+  }
+
+  /** A caller may hold as many locks as are still free, so it never takes the last one. @throws RumeurError `BUSY` */
+  #checkCapacity({ caller }: LockWish): void {
+    const [free, hint] = [MOST_LOCKS - this.#locks.size, 'wait until some are released'];
+    if (free <= 0) throw new RumeurError('BUSY', `${MOST_LOCKS} locks are held, which is the limit`, { hint });
+    if (caller === undefined || this.#locks.size < free) return;
+    let held = 0;
+    for (const { holders } of this.#locks.values()) if (holders.keys().next().value?.caller === caller) held++;
+    if (held >= free) throw new RumeurError('BUSY', `this token holds ${held} locks, which is its share`, { hint });
   }
 
   renew({ now }: Turn, name: string, id: string): Verdict {
@@ -145,9 +156,9 @@ export class Locks {
     const answers = new Map<Petition, Holder | undefined>();
     const waiting: Waiter[] = [];
     for (const waiter of lock.waiters.filter(({ petition }) => petition.isOpen())) {
-      const { id, mode, ttlMs, by } = waiter.wish;
+      const { id, mode, ttlMs, by, caller } = waiter.wish;
       if (waiting.length === 0 && admits(lock, waiter.wish)) {
-        const holder = { id, mode, ttlMs, by, token: draft.last + 1 };
+        const holder = { id, mode, ttlMs, by, token: draft.last + 1, ...(caller !== undefined && { caller }) };
         holders.set(holder, now + ttlMs);
         answers.set(waiter.petition, holder);
       } else if (waiter.until <= now) answers.set(waiter.petition, undefined);

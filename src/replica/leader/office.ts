@@ -28,6 +28,10 @@ export class Office {
     this.#locks = new Locks(hall, leader, turn);
   }
 
+  get lockCount(): number {
+    return this.#locks.size;
+  }
+
   get dueAt(): number {
     return this.#leader.hasRoom ? this.#locks.dueAt : Infinity;
   }

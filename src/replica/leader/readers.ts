@@ -21,6 +21,10 @@ export class Readers {
     this.#hall = hall;
   }
 
+  get waitingCount(): number {
+    return this.#waiting.length;
+  }
+
   expect(upTo: number): void {
     this.#expected = Math.max(this.#expected, upTo);
   }

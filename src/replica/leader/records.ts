@@ -23,7 +23,7 @@ export interface Reign {
   readonly name: string;
 }
 
-export interface Holder extends Pick<LockWish, 'id' | 'mode' | 'ttlMs' | 'by'> {
+export interface Holder extends Pick<LockWish, 'id' | 'mode' | 'ttlMs' | 'by' | 'caller'> {
   /** The number of the write that gave it. */
   readonly token: number;
 }
@@ -53,7 +53,7 @@ export const reignIn = reader<Reign>(() =>
 
 export const holdersIn = reader<readonly Holder[]>(() =>
   boundedList(
-    z.object({ id: z.string(), mode: lockMode(), ttlMs: z.number(), by: z.string(), token: z.int() }),
+    z.object({ id: z.string(), mode: lockMode(), ttlMs: z.number(), by: z.string(), caller: z.string().exactOptional(), token: z.int() }),
     MOST_SHARING,
   ),
 );

@@ -9,7 +9,7 @@ import { Complaints } from '../complaints.js';
 import type { Handlers, Inputs, Listeners, Part } from '../part.js';
 import { answering } from '../requests.js';
 import type { Input } from '../step.js';
-import { type Core, linkTo } from '../core.js';
+import { activeLinks, type Core, linkTo } from '../core.js';
 import { spend } from '../quotas.js';
 import { Dialer } from './dialer.js';
 import { Discovery, toAddresses } from './discovery.js';
@@ -128,6 +128,7 @@ export class Links implements Part {
             );
       },
     } satisfies Listeners);
+    core.tables.register('links', core.options.links, () => activeLinks(core).length);
   }
 
   #noticing<T extends Table>(table: T): T {

@@ -67,6 +67,7 @@ export class Suspicions implements Liveness {
   constructor(core: Core, heartbeat: Heartbeat) {
     this.#core = core;
     this.#heartbeat = heartbeat;
+    core.tables.register('suspicions', MOST, () => this.#suspected.size);
   }
 
   /** Its pings go unanswered, or its last link has ended. */

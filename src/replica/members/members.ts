@@ -68,6 +68,8 @@ export class Members {
     this.#observer = observer;
     this.#news = new MemberNews(core.self.peer);
     for (const record of stored) this.#keep(record);
+    core.tables.register('members', MAX_KEPT_MEMBERS, () => this.size);
+    core.tables.register('member_intervals', MAX_ALL_INTERVALS, () => this.#weight);
   }
 
   #keep(record: MemberRecord): void {

@@ -48,6 +48,7 @@ export class Verification {
   constructor(core: Core, asker: Asker) {
     this.#core = core;
     this.#asker = asker;
+    core.tables.register('verifications', MOST_REQUESTS, () => this.#waiting.length);
   }
 
   /**

@@ -17,6 +17,8 @@ type Request = Extract<Input, { kind: 'confirm' }>;
 const AGAIN_MS = 1_000;
 /** What was asked holds until it is asked again, and a while beyond. */
 const PATIENCE_MS = 2 * AGAIN_MS;
+/** Writes that may wait for their quorum. A further write is reported at once as not having reached it. */
+const MAX_WAITS = 50_000;
 
 /** Somebody waits to hear who has a write on its disk. */
 interface Open {
@@ -57,6 +59,7 @@ export class Quorums implements Part {
   readonly #rows = new Map<string, Row>();
   /** Requests without dots. Any later response for their bucket counts. */
   readonly #probes = new Set<Open>();
+  #waitCount = 0;
   /** When everybody is asked again, and when the first one stops waiting. */
   #askAt = Infinity;
   #endsAt = Infinity;
@@ -79,6 +82,7 @@ export class Quorums implements Part {
       confirm: (turn, request) => this.#open(turn, request),
       flushed: (turn, { mark }) => this.#witness.flushed(turn, mark),
     };
+    core.tables.register('quorum_waits', MAX_WAITS, () => this.#waitCount);
   }
 
   #open(turn: Turn, request: Request): void {
@@ -93,7 +97,9 @@ export class Quorums implements Part {
       for (const peer of open.rows[0]?.held.keys() ?? []) if (hasAll(peer, open)) open.holders.add(peer);
     }
     this.#endsAt = Math.min(this.#endsAt, open.until);
+    this.#waitCount++;
     this.#closeReached(turn, [open]);
+    if (this.#waitCount > MAX_WAITS) this.#close(turn, open, electorate(this.#core), false);
   }
 
   #join(turn: Turn, open: Open, bucket: BucketName, origin: OriginId): void {
@@ -155,6 +161,7 @@ export class Quorums implements Part {
     if (open.rows.length === 0) return;
     for (const row of open.rows.splice(0)) row.open.delete(open);
     this.#probes.delete(open);
+    this.#waitCount--;
     const holders = this.#listHolders(open);
     turn.reply(open.request.request, { kind: 'confirmed', isReached, holders, members });
   }

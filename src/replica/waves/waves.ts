@@ -83,6 +83,7 @@ export class Waves implements Part {
       },
     };
     this.on = { unlinked: (turn, { link }) => this.#lost(turn, link) };
+    core.tables.register('message_senders', MOST_SENDERS, () => this.#senders.size);
   }
 
   /** `undefined`: there is no room for another one. */

@@ -47,6 +47,7 @@ export class Witness {
   constructor(core: Core, tell: (turn: Turn, holds: Holds) => void) {
     this.#core = core;
     this.#tell = tell;
+    core.tables.register('quorum_questions', MOST_ASKED, () => this.#asked);
   }
 
   /** Takes the place of what the same peer has asked before. Who keeps nothing on a disk never answers. */

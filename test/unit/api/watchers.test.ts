@@ -1,11 +1,12 @@
 import { expect, test } from '@jest/globals';
 import type { BucketName } from '../../../src/data/base/ids.js';
 import { Watchers } from '../../../src/api/watchers.js';
+import { TableRegistry } from '../../../src/data/base/table-registry.js';
 
 const bucket = 'default' as BucketName;
 
 test('a change is told to those whose prefix fits, and costs nothing for all others', () => {
-  const watchers = new Watchers();
+  const watchers = new Watchers(new TableRegistry());
   const heard: string[] = [];
   const add = (prefix: string): (() => void) =>
     watchers.add(bucket, {
