@@ -2,6 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { withoutShadowed } from '../data/amendment.js';
 import { Heap } from '../data/base/heap.js';
 import type { BucketName, OriginId } from '../data/base/ids.js';
+import { ShardedMap } from '../data/base/sharded-map.js';
 import { copyOf } from '../data/base/bytes.js';
 import type { Cell } from '../data/cell.js';
 import { isRecordKey } from '../data/idempotency.js';
@@ -47,7 +48,7 @@ export class Expiries {
   readonly #now: Clock;
   readonly #onEnd: (bucket: BucketName, key: string, at: number) => void;
   /** By bucket and key, milliseconds since 1970. */
-  readonly #ends = new Map<BucketName, Map<string, number>>();
+  readonly #ends = new Map<BucketName, ShardedMap<number>>();
   #due = newHeap();
   #timer: NodeJS.Timeout | undefined;
   #timerAt = Infinity;
@@ -73,7 +74,7 @@ export class Expiries {
 
   #add(end: End): void {
     let ends = this.#ends.get(end.bucket);
-    if (!ends) this.#ends.set(end.bucket, (ends = new Map<string, number>()));
+    if (!ends) this.#ends.set(end.bucket, (ends = new ShardedMap<number>()));
     ends.set(end.key, end.at);
     this.#due.push({ bucket: end.bucket, key: end.key, at: end.at, order: this.#order++ });
     if (this.#due.size > MOST_STALE && this.#due.size > 2 * this.#size) this.#tidy();

@@ -54,7 +54,9 @@ export class Inbox {
   }
 
   registerTables(tables: TableRegistry): void {
-    tables.register('link_inbox_bytes', MAX_LINK_BYTES, () => findLargest(this.#waiting.values(), ({ bytes }) => bytes));
+    tables.register('link_inbox_bytes', MAX_LINK_BYTES, () =>
+      findLargest(this.#waiting.values(), ({ bytes }) => bytes),
+    );
   }
 
   get length(): number {

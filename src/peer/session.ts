@@ -112,7 +112,11 @@ export class Session implements Life {
   }
 }
 
-function openTransport(loop: Loop, tables: TableRegistry, { config, server, seals, around }: SessionOptions): Transport {
+function openTransport(
+  loop: Loop,
+  tables: TableRegistry,
+  { config, server, seals, around }: SessionOptions,
+): Transport {
   const options = {
     server,
     seals,

@@ -180,9 +180,12 @@ export class Replica {
 }
 
 function registerCoreTables({ tables, buckets, addresses }: Core, settings: ReplicaSettings): void {
-  const findLargestBucket = (readSize: (bucket: Bucket) => number): number => findLargest(buckets.values(), readSize);
+  const findLargestBucket = (readSize: (bucket: Bucket) => number): number =>
+    findLargest(buckets.values(), readSize);
   tables.register('writers', MAX_ORIGINS, () => findLargestBucket(({ vector }) => vector.size));
-  tables.register('collected_tombstones', MAX_FORGOTTEN, () => findLargestBucket(({ forgotten }) => forgotten.size));
+  tables.register('collected_tombstones', MAX_FORGOTTEN, () =>
+    findLargestBucket(({ forgotten }) => forgotten.size),
+  );
   tables.register('addresses', settings.addresses, () => addresses.size);
   const { register } = settings;
   if (register) tables.register('trust_records', MAX_RECORDS, () => register.records.length);

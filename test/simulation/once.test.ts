@@ -65,7 +65,7 @@ test('a write that a neighbour fetched before its flush does not look like a res
   expect(one.hasNoted('origin-changed')).toBe(false);
 });
 
-test('a full heap refuses new idempotency keys, and still replays recorded ones', () => {
+test('a full heap accepts idempotent overwrites, and a critical heap still replays recorded ones', () => {
   const world = new World(1, { policies: { [VISITS]: 'counter' } });
   const peer = world.addPeer({});
   const outcomes: unknown[] = [];
@@ -76,7 +76,9 @@ test('a full heap refuses new idempotency keys, and still replays recorded ones'
   const increment = (once: string): void => peer.write(VISITS, { key: 'k', increment: 1, once });
   increment('first');
   peer.take({ kind: 'memory', state: 'full' });
-  increment('first');
   increment('second');
-  expect(outcomes).toEqual(['done', 'done', 'MEMORY_FULL']);
+  peer.take({ kind: 'memory', state: 'critical' });
+  increment('first');
+  increment('third');
+  expect(outcomes).toEqual(['done', 'done', 'done', 'MEMORY_FULL']);
 });

@@ -2,13 +2,17 @@ import { RumeurError } from '../../data/base/errors.js';
 import { getOrMake } from '../../data/base/get-or-make.js';
 import type { BucketName } from '../../data/base/ids.js';
 import type { Stamp } from '../../data/stamp.js';
+import { processHeap } from '../../peer/heap.js';
 import { ByPrefix } from '../by-prefix.js';
 import { type Invalid, matcherOf, prefixIn } from '../pattern.js';
 
 /** How long a rule applies to arriving writes, in milliseconds. */
 export const RULE_LIFETIME_MS = 60_000;
-/** The limit for all rules of a peer. A single caller gets half: about 70,000 tags or 1,500 patterns a minute. */
-export const MAX_RULE_BYTES = 32 * 2 ** 20;
+/**
+ * The limit for all rules of a peer. A single caller gets half: about 70,000 tags or 1,500 patterns a minute.
+ * It is less in a heap below 1 GiB, because invalidations continue when the heap is full.
+ */
+export const MAX_RULE_BYTES = Math.min(32 * 2 ** 20, Math.floor(processHeap.maxBytes / 32));
 /** Estimated heap bytes of a rule, apart from its text. */
 const RULE_OVERHEAD_BYTES = 200;
 /** A rule that a lookup cannot decide is tested against many writes, and counts this much more. */

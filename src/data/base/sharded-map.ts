@@ -10,9 +10,10 @@ const SHARD_BITS = 8;
  */
 export class ShardedMap<V> {
   #shards = [new Map<string, V>()];
+  #size = 0;
 
   get size(): number {
-    return this.#shards.reduce((sum, { size }) => sum + size, 0);
+    return this.#size;
   }
 
   get(key: string): V | undefined {
@@ -20,14 +21,18 @@ export class ShardedMap<V> {
   }
 
   set(key: string, value: V): void {
-    const shard = this.#findShard(key).set(key, value);
+    const shard = this.#findShard(key);
+    const before = shard.size;
+    this.#size += shard.set(key, value).size - before;
     if (this.#shards.length > 1 || shard.size < MAX_UNSHARDED) return;
     this.#shards = Array.from({ length: 2 ** SHARD_BITS }, () => new Map<string, V>());
     for (const [oldKey, oldValue] of shard) this.#findShard(oldKey).set(oldKey, oldValue);
   }
 
   delete(key: string): boolean {
-    return this.#findShard(key).delete(key);
+    const isDeleted = this.#findShard(key).delete(key);
+    if (isDeleted) this.#size--;
+    return isDeleted;
   }
 
   *[Symbol.iterator](): Iterator<[string, V]> {

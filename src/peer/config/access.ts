@@ -24,7 +24,10 @@ export const accessFields = {
   ).prefault({}),
 };
 
-type Bounds = Record<'operationsPerSecond' | 'bytesPerSecond' | 'watches' | 'connections' | 'pendingRequests', number>;
+type Bounds = Record<
+  'operationsPerSecond' | 'bytesPerSecond' | 'watches' | 'connections' | 'pendingRequests',
+  number
+>;
 
 const bounds = (usual: Bounds, description: string) =>
   section(
@@ -41,7 +44,11 @@ const bounds = (usual: Bounds, description: string) =>
       connections: whole(1, 1e9, 'Most Socket.IO clients and HTTP requests at a time.').default(
         usual.connections,
       ),
-      pendingRequests: whole(1, 1e9, 'Most operations that wait for the disk, a quorum, a leader or a lock.').default(usual.pendingRequests),
+      pendingRequests: whole(
+        1,
+        1e9,
+        'Most operations that wait for the disk, a quorum, a leader or a lock.',
+      ).default(usual.pendingRequests),
     },
     description,
   ).prefault({});
@@ -49,7 +56,13 @@ const bounds = (usual: Bounds, description: string) =>
 /** Those among `limits`. */
 export const callerLimits = {
   token: bounds(
-    { operationsPerSecond: 100_000, bytesPerSecond: 2 ** 28, watches: 10_000, connections: 512, pendingRequests: 2500 },
+    {
+      operationsPerSecond: 100_000,
+      bytesPerSecond: 2 ** 28,
+      watches: 10_000,
+      connections: 512,
+      pendingRequests: 2500,
+    },
     'Of a closed peer: what all who have the same token may use.',
   ),
   anonymous: bounds(

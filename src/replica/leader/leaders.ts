@@ -72,11 +72,28 @@ export class Leaders implements Part {
   }
 
   #registerTables({ tables }: Core): void {
-    const largest = (readSize: (assembly: Assembly) => number) => (): number => findLargest(this.assemblies.values(), readSize);
-    tables.register('leader_requests', MOST_OPEN, largest(({ desk }) => desk.usage.count));
-    tables.register('leader_request_bytes', MOST_OPEN_BYTES, largest(({ desk }) => desk.usage.bytes));
-    tables.register('leader_reads', MOST_OPEN, largest(({ readers }) => readers.waitingCount));
-    tables.register('locks', MOST_LOCKS, largest(({ lockCount }) => lockCount));
+    const largest = (readSize: (assembly: Assembly) => number) => (): number =>
+      findLargest(this.assemblies.values(), readSize);
+    tables.register(
+      'leader_requests',
+      MOST_OPEN,
+      largest(({ desk }) => desk.usage.count),
+    );
+    tables.register(
+      'leader_request_bytes',
+      MOST_OPEN_BYTES,
+      largest(({ desk }) => desk.usage.bytes),
+    );
+    tables.register(
+      'leader_reads',
+      MOST_OPEN,
+      largest(({ readers }) => readers.waitingCount),
+    );
+    tables.register(
+      'locks',
+      MOST_LOCKS,
+      largest(({ lockCount }) => lockCount),
+    );
   }
 
   #stirred(bucket: BucketName): Assembly | undefined {

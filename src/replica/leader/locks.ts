@@ -83,11 +83,14 @@ export class Locks {
   /** A caller may hold as many locks as are still free, so it never takes the last one. @throws RumeurError `BUSY` */
   #checkCapacity({ caller }: LockWish): void {
     const [free, hint] = [MOST_LOCKS - this.#locks.size, 'wait until some are released'];
-    if (free <= 0) throw new RumeurError('BUSY', `${MOST_LOCKS} locks are held, which is the limit`, { hint });
+    if (free <= 0)
+      throw new RumeurError('BUSY', `${MOST_LOCKS} locks are held, which is the limit`, { hint });
     if (caller === undefined || this.#locks.size < free) return;
     let held = 0;
-    for (const { holders } of this.#locks.values()) if (holders.keys().next().value?.caller === caller) held++;
-    if (held >= free) throw new RumeurError('BUSY', `this token holds ${held} locks, which is its share`, { hint });
+    for (const { holders } of this.#locks.values())
+      if (holders.keys().next().value?.caller === caller) held++;
+    if (held >= free)
+      throw new RumeurError('BUSY', `this token holds ${held} locks, which is its share`, { hint });
   }
 
   renew({ now }: Turn, name: string, id: string): Verdict {
@@ -158,7 +161,14 @@ export class Locks {
     for (const waiter of lock.waiters.filter(({ petition }) => petition.isOpen())) {
       const { id, mode, ttlMs, by, caller } = waiter.wish;
       if (waiting.length === 0 && admits(lock, waiter.wish)) {
-        const holder = { id, mode, ttlMs, by, token: draft.last + 1, ...(caller !== undefined && { caller }) };
+        const holder = {
+          id,
+          mode,
+          ttlMs,
+          by,
+          token: draft.last + 1,
+          ...(caller !== undefined && { caller }),
+        };
         holders.set(holder, now + ttlMs);
         answers.set(waiter.petition, holder);
       } else if (waiter.until <= now) answers.set(waiter.petition, undefined);

@@ -53,7 +53,14 @@ export const reignIn = reader<Reign>(() =>
 
 export const holdersIn = reader<readonly Holder[]>(() =>
   boundedList(
-    z.object({ id: z.string(), mode: lockMode(), ttlMs: z.number(), by: z.string(), caller: z.string().exactOptional(), token: z.int() }),
+    z.object({
+      id: z.string(),
+      mode: lockMode(),
+      ttlMs: z.number(),
+      by: z.string(),
+      caller: z.string().exactOptional(),
+      token: z.int(),
+    }),
     MOST_SHARING,
   ),
 );

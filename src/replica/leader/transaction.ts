@@ -55,7 +55,6 @@ export function transact(
   if (known) return known.outcome;
   const refusal = table.checkRoom(key);
   if (refusal) throw refusal;
-  draft.checkMemory(turn, key);
   const commit = (entries: readonly Entry[], outcome: RecordedOutcome): void =>
     draft.commit([
       ...entries,

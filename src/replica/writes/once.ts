@@ -1,5 +1,4 @@
-import { RumeurError, toRumeurError } from '../../data/base/errors.js';
-import { EMPTY_CELL } from '../../data/cell.js';
+import { RumeurError } from '../../data/base/errors.js';
 import type { AnswerRow } from '../../data/deed.js';
 import { dotFromText, dotToText } from '../../data/dot.js';
 import { compareWrites } from '../../data/entry.js';
@@ -19,7 +18,6 @@ import {
   isFinalRejection,
   type RecordedOutcome,
 } from '../idempotency-record.js';
-import { checkMemory } from '../memory-pressure.js';
 import type { OpResult, Written } from '../step.js';
 import type { Turn } from '../turn.js';
 
@@ -44,23 +42,13 @@ export function writeOnce(core: Core, turn: Turn, write: IdempotentWrite): Writt
   const known = findOutcome(readRecords(core, turn, bucket, recordId), fingerprint);
   if (known instanceof RumeurError) return known;
   if (known) return known.map((row, i) => resultOf(row, ops[i]?.key ?? ''));
-  const written = core.idempotency.checkRoom(recordId) ?? checkHeap(core) ?? write.execute();
+  const written = core.idempotency.checkRoom(recordId) ?? write.execute();
   const outcome = written instanceof RumeurError ? written : written.map(rowOf);
   if (written instanceof RumeurError && !isFinalRejection(written)) return written;
   // The dot makes the store key unique, so no record supersedes another one, whatever the policy is.
   const key = recordId + dotToText({ origin: core.origin, seq: bucket.ownSeq + 1 });
   write.append(key, encodeRecord({ fingerprint, outcome }, turn.wall + clockOffset(core, turn)));
   return written;
-}
-
-/** A record is a new key in the store, even if the write itself adds none. */
-function checkHeap({ memory }: Core): RumeurError | undefined {
-  try {
-    checkMemory(memory, EMPTY_CELL);
-    return undefined;
-  } catch (error) {
-    return toRumeurError(error);
-  }
 }
 
 /** Returns the records of an idempotency key, oldest first. */

@@ -136,6 +136,12 @@ test.each<[string, Event, ...string[]]>([
   ['two are behind', all(behind(3), behind(5, 9_000)), 'peer5 and peer3 are behind, for up to 9 s'],
   ['a clock is off', clock(5, -299_990), 'The clock of peer5 is 5 min behind'],
   ['a disk is full', full(6), 'The disk of peer6 is full'],
+  ['a heap fills up', each((_, n) => (n === 2 ? { memory: 'warning' } : {})), 'peer2 is low on memory'],
+  [
+    'heaps are full',
+    each((_, n) => ({ memory: n <= 2 ? 'full' : 'warning' })),
+    'peer1 and peer2 are out of memory',
+  ],
   ['a bucket has another policy', policy(7), 'peer7 has another policy for the bucket carts'],
   ['the same writes, other data', carts(2, { hash: 'b' }), 'peer2 holds other data in carts'],
   ['two values', carts(1, { conflicts: 1 }), 'One key has more than one value'],
