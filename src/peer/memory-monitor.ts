@@ -94,7 +94,7 @@ export class MemoryMonitor {
     return (this.#options.heapPercent + threshold) * this.#pointBytes;
   }
 
-  /** Takes the current heap as the live heap. Call it at the start, after `checkHeapAtOpen`. */
+  /** Takes the current heap as the live heap. Call it at the start, after `settleHeap`. */
   measure(): void {
     if (this.#isClosed) return;
     this.#measuredBytes = this.#options.heap.readUsedBytes();
@@ -159,24 +159,34 @@ export class MemoryMonitor {
   }
 }
 
+/** Collects garbage if it could change the first memory state. Call it when the store is loaded. */
+export async function settleHeap(heap: Heap, heapPercent: number): Promise<void> {
+  if (heap.readUsedBytes() >= ((heapPercent + THRESHOLDS.warning) * heap.maxBytes) / 100)
+    await heap.collect();
+}
+
 /**
- * Checks the heap while a store is being loaded, and once more when it is loaded.
- * @param isLoaded whether garbage must be collected if it could change the first memory state
- * @throws RumeurError `MEMORY_FULL` if the store does not fit, before V8 would abort the process
+ * Returns a function to call while a store is being loaded, with the size of its index so far.
+ * That function rejects with `MEMORY_FULL` if the store does not fit, before V8 would abort the process.
  */
-export async function checkHeapAtOpen(heap: Heap, heapPercent: number, isLoaded: boolean): Promise<void> {
-  const isAbove = (threshold: number): boolean =>
-    heap.readUsedBytes() >= ((heapPercent + threshold) * heap.maxBytes) / 100;
-  if (!isAbove(isLoaded ? THRESHOLDS.warning : OPEN_THRESHOLD + HYSTERESIS)) return;
-  await heap.collect();
-  if (isLoaded || !isAbove(OPEN_THRESHOLD)) return;
-  throw new RumeurError(
-    'MEMORY_FULL',
-    `the keys of the store do not fit in a heap of ${toMib(heap.maxBytes)} MB`,
-    {
-      hint: 'start the peer with a larger heap (NODE_OPTIONS=--max-old-space-size=<MB>); the data is unchanged',
-    },
-  );
+export function createLoadCheck(heap: Heap, heapPercent: number): (indexBytes: number) => Promise<void> {
+  const toBytes = (threshold: number): number => ((heapPercent + threshold) * heap.maxBytes) / 100;
+  let otherBytes = heap.readUsedBytes();
+  return async (indexBytes) => {
+    // The newest keys are still in the young generation, so only the estimate includes them.
+    if (Math.max(heap.readUsedBytes(), otherBytes + indexBytes) < toBytes(OPEN_THRESHOLD + HYSTERESIS))
+      return;
+    await heap.collect();
+    otherBytes = heap.readUsedBytes() - indexBytes;
+    if (otherBytes + indexBytes < toBytes(OPEN_THRESHOLD)) return;
+    throw new RumeurError(
+      'MEMORY_FULL',
+      `the keys of the store do not fit in a heap of ${toMib(heap.maxBytes)} MB`,
+      {
+        hint: 'start the peer with a larger heap (NODE_OPTIONS=--max-old-space-size=<MB>); the data is unchanged',
+      },
+    );
+  };
 }
 
 function buildNote({ state, ...fields }: MemoryStatus): Note {

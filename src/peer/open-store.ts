@@ -7,7 +7,7 @@ import { MemoryPort } from '../store/log/memory-port.js';
 import type { ReadableStore } from '../store/store.js';
 import { damageNote, missingNote } from './disk-notes.js';
 import { processHeap } from './heap.js';
-import { checkHeapAtOpen } from './memory-monitor.js';
+import { createLoadCheck, settleHeap } from './memory-monitor.js';
 import { newId } from './new-id.js';
 
 /** Opens the store of a peer, at its start and whenever its disk has failed. */
@@ -42,7 +42,7 @@ export class ConfiguredStore implements StoreOpener {
   async open(formerBytes = 0, isTwin = false): Promise<ReadableStore> {
     const { storage, dataDir, cluster, buckets, limits } = this.#config;
     if (storage === 'memory') {
-      await checkHeapAtOpen(processHeap, limits.heapPercent, true);
+      await settleHeap(processHeap, limits.heapPercent);
       return openMemory(newId, this.#memory);
     }
     const store = await openStore({
@@ -54,9 +54,9 @@ export class ConfiguredStore implements StoreOpener {
       onDamage: (error) => this.#onNote(damageNote(dataDir, error)),
       onDoubt: () => (this.#isDoubtful = true),
       onBegun: () => (this.#isDoubtful = false),
-      checkMemory: () => checkHeapAtOpen(processHeap, limits.heapPercent, false),
+      checkMemory: createLoadCheck(processHeap, limits.heapPercent),
     });
-    await checkHeapAtOpen(processHeap, limits.heapPercent, true);
+    await settleHeap(processHeap, limits.heapPercent);
     if (!store.stored && formerBytes > 0) this.#onNote(missingNote(dataDir));
     await keepPrivate(dataDir);
     return store;

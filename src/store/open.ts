@@ -36,8 +36,8 @@ export interface StoreOptions {
   readonly onDoubt?: () => void;
   /** Told when a store has begun that can be built upon. */
   readonly onBegun?: () => void;
-  /** Called after each megabyte of the log that is loaded. If it rejects, the store does not open. */
-  readonly checkMemory?: () => Promise<void>;
+  /** Called repeatedly while the log is loaded. If it rejects, the store does not open. */
+  readonly checkMemory?: (indexBytes: number) => Promise<void>;
 }
 
 /** Files of stores of version 0.1 and before. */
@@ -98,7 +98,8 @@ async function replay(
   { onDamage, checkMemory }: Pick<StoreOptions, 'onDamage' | 'checkMemory'>,
 ): Promise<Found> {
   try {
-    return await inSlices(new Replay(port).run(false), checkMemory);
+    const replaying = new Replay(port);
+    return await inSlices(replaying.run(false), () => checkMemory?.(replaying.indexBytes));
   } catch (error) {
     if (!(error instanceof DamagedLog)) throw error;
     onDamage?.(error);

@@ -30,7 +30,7 @@ const readOutcome = async (response: Response): Promise<[number, unknown]> => [
 ];
 
 describe('health checks', () => {
-  const CHECKS = ['GET /readyz', 'HEAD /livez', 'OPTIONS /', 'OPTIONS *'];
+  const CHECKS = ['GET /readyz', 'GET /readyz?writes', 'HEAD /livez', 'OPTIONS /', 'OPTIONS *'];
 
   test.each(CHECKS)('%s passes as HTTP/1.0 without Host', async (check) => {
     expect(await sendRaw(peer, `${check} HTTP/1.0`)).toMatch(/^HTTP\/1.1 200/);

@@ -1,6 +1,6 @@
 /** A map is split into shards when it reaches this number of entries. */
 const MAX_UNSHARDED = 2 ** 16;
-const SHARD_BITS = 8;
+const SHARD_COUNT = 256;
 
 /**
  * A map of strings that can hold any number of entries, and that grows in small steps.
@@ -25,7 +25,7 @@ export class ShardedMap<V> {
     const before = shard.size;
     this.#size += shard.set(key, value).size - before;
     if (this.#shards.length > 1 || shard.size < MAX_UNSHARDED) return;
-    this.#shards = Array.from({ length: 2 ** SHARD_BITS }, () => new Map<string, V>());
+    this.#shards = Array.from({ length: SHARD_COUNT }, () => new Map<string, V>());
     for (const [oldKey, oldValue] of shard) this.#findShard(oldKey).set(oldKey, oldValue);
   }
 
@@ -41,16 +41,18 @@ export class ShardedMap<V> {
 
   #findShard(key: string): Map<string, V> {
     const shards = this.#shards;
-    return shards[shards.length === 1 ? 0 : hashKey(key) >>> (32 - SHARD_BITS)] as Map<string, V>;
+    return shards[shards.length === 1 ? 0 : chooseShard(key)] as Map<string, V>;
   }
 }
 
 /**
- * FNV-1a over the UTF-16 code units. The last unit is left out, so that consecutive keys use the same shard,
- * which is then in the processor's cache.
+ * Hashes with FNV-1a. The last code unit is left out, so that consecutive keys use the same shard, which is
+ * then in the processor's cache.
  */
-function hashKey(key: string): number {
+function chooseShard(key: string): number {
   let hash = 0x811c9dc5;
   for (let i = 0; i < key.length - 1; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193);
-  return Math.imul(hash, 0x9e3779b1);
+  const uniform = (Math.imul(hash, 0x9e3779b1) >>> 0) / 2 ** 32;
+  // The first shard gets twice as many keys as the last one. Equal shards would all double at the same time.
+  return Math.floor((SHARD_COUNT * uniform * (uniform + 2)) / 3);
 }

@@ -36,5 +36,5 @@ function setHost({ headers, rawHeaders }: IncomingMessage, host: string): void {
 export function isAnonymousProbe({ method = '', url = '', headers }: IncomingMessage): boolean {
   if (headers.authorization !== undefined || headers.cookie !== undefined || headers.upgrade !== undefined)
     return false;
-  return /^(?:(?:GET|HEAD|OPTIONS) \/(?:livez|readyz)(?:\?verbose)?|OPTIONS [/*])$/.test(`${method} ${url}`);
+  return /^(?:(?:GET|HEAD|OPTIONS) \/(?:livez|readyz)(?:\?[a-z&]*)?|OPTIONS [/*])$/.test(`${method} ${url}`);
 }

@@ -34,6 +34,11 @@ export class Replay {
     this.#port = port;
   }
 
+  /** Estimated heap bytes of what has been loaded so far. */
+  get indexBytes(): number {
+    return this.#index.heapBytes;
+  }
+
   /**
    * @param renews the last life of the store ended by damage: a new one begins, and what is there is set aside
    * @throws DamagedLog; RumeurError `CONFIG_INVALID` if another version of Rumeur wrote the log
@@ -202,7 +207,8 @@ export class Replay {
 
 const withoutHead = (name: string): DamagedLog => new DamagedLog(`${name} has no sound head`, name);
 
-const PIECE = 2 ** 20;
+/** Bytes of the log between two yields. Their keys may take four times as much heap. */
+const PIECE = 2 ** 17;
 
 /** Refuses a log in another format before any of its frames is read: their checks would look like damage. */
 function checkFormat({ format }: HeadNote): void {

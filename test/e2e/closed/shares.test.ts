@@ -3,6 +3,7 @@ import type { Socket } from 'socket.io-client';
 import type { Peer } from '../../../src/index.js';
 import { ClosedPeers } from '../../tools/closed-peers.js';
 import { eventually } from '../../tools/eventually.js';
+import { freePorts } from '../../tools/ports.js';
 import { call, connect } from '../../tools/socket-client.js';
 import { open } from '../../unit/peer/transport/raw-http.js';
 
@@ -39,7 +40,11 @@ test('pending requests count against their token after the client has disconnect
 });
 
 test('one token gets half of the locks', async () => {
-  const peer = await peers.open('a', { buckets: { locks: { policy: 'leader' } } });
+  const [port = 0] = await freePorts(1);
+  const peer = await peers.open('a', {
+    port,
+    buckets: { locks: { policy: 'leader', voters: [`127.0.0.1:${port}`] } },
+  });
   const greedy = await connectWith(peer, await createToken(peer, 'greedy'));
   const lock = (socket: Socket, name: string): Promise<string> =>
     attempt(socket, 'lock', name, { ttlMs: 600_000 });

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { ShardedMap } from '../../../src/data/base/sharded-map.js';
 import { findOldGenerationLimit, type Heap } from '../../../src/peer/heap.js';
-import { checkHeapAtOpen, MemoryMonitor } from '../../../src/peer/memory-monitor.js';
+import { createLoadCheck, MemoryMonitor } from '../../../src/peer/memory-monitor.js';
 
 const MIB = 2 ** 20;
 
@@ -91,9 +91,10 @@ test('small commits cause a compaction only near the limit', () => {
 
 test('a store opens despite garbage, and fails by name if its keys do not fit', async () => {
   const heap = Object.assign(new SmallHeap(), { indexBytes: 72, garbageBytes: 10 });
-  await checkHeapAtOpen(heap, 65, false);
+  const check = createLoadCheck(heap, 65);
+  await check(72);
   heap.indexBytes = 78;
-  await expect(checkHeapAtOpen(heap, 65, false)).rejects.toMatchObject({ code: 'MEMORY_FULL' });
+  await expect(check(78)).rejects.toMatchObject({ code: 'MEMORY_FULL' });
 });
 
 test.each([
