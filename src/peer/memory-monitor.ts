@@ -24,7 +24,7 @@ const HYSTERESIS = 2;
 /** TTLs and tags take memory outside the index. A key takes at most this multiple of its index entry. */
 const MAX_GROWTH_FACTOR = 4;
 /** A compaction or a new measurement needs at least this many points of possible change. */
-const MIN_RECLAIMABLE = 2;
+const MIN_RECLAIMABLE = 4;
 const MIN_GROWTH = 0.25;
 /** How long a measurement is trusted in an idle process, in which V8 collects nothing; milliseconds. */
 const REMEASURE_MS = { warning: 60_000, full: 3_000, critical: 3_000 } as const;
@@ -116,8 +116,9 @@ export class MemoryMonitor {
       this.#options.onChange(buildNote(this.status));
     }
     const growth = used - this.#measuredBytes;
-    const mayBeFull = this.#measuredBytes + MAX_GROWTH_FACTOR * growth >= this.#toBytes(THRESHOLDS.full);
-    if (mayBeFull && growth >= MIN_GROWTH * this.#pointBytes) void this.#collect();
+    const next = THRESHOLDS[state === 'ok' || state === 'warning' ? 'full' : 'critical'];
+    const mayReachNext = this.#measuredBytes + MAX_GROWTH_FACTOR * growth >= this.#toBytes(next);
+    if (mayReachNext && growth >= MIN_GROWTH * this.#pointBytes) void this.#collect();
     // A compaction rewrites the whole log, so it waits until it frees more than what is left below `warning`.
     const worthBytes = Math.max(MIN_RECLAIMABLE * this.#pointBytes, this.#toBytes(THRESHOLDS.warning) - used);
     if (this.#store.reclaimableBytes >= worthBytes) void this.#compact();
