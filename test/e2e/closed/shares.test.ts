@@ -3,6 +3,7 @@ import type { Socket } from 'socket.io-client';
 import type { Peer } from '../../../src/index.js';
 import { ClosedPeers } from '../../tools/closed-peers.js';
 import { eventually } from '../../tools/eventually.js';
+import { longTest } from '../../tools/long.js';
 import { freePorts } from '../../tools/ports.js';
 import { call, connect } from '../../tools/socket-client.js';
 import { open } from '../../unit/peer/transport/raw-http.js';
@@ -39,24 +40,28 @@ test('pending requests count against their token after the client has disconnect
   expect(await attempt(await connectWith(peer, other), 'set', 'k', 1)).toBe('ok');
 });
 
-test('one token gets half of the locks', async () => {
-  const [port = 0] = await freePorts(1);
-  const peer = await peers.open('a', {
-    port,
-    buckets: { locks: { policy: 'leader', voters: [`127.0.0.1:${port}`] } },
-  });
-  const greedy = await connectWith(peer, await createToken(peer, 'greedy'));
-  const lock = (socket: Socket, name: string): Promise<string> =>
-    attempt(socket, 'lock', name, { ttlMs: 600_000 });
-  await eventually('the peer leads', async () => (await lock(greedy, 'first')) === 'ok');
-  for (let round = 0; round < 5; round++)
-    await Promise.all(
-      Array.from({ length: round === 0 ? 999 : 1000 }, (_, i) => lock(greedy, `${round}:${i}`)),
-    );
-  expect(await readTableSize(peer, 'locks')).toBe(5000);
-  expect(await lock(greedy, 'more')).toBe('BUSY');
-  expect(await lock(await connectWith(peer, await createToken(peer, 'other')), 'more')).toBe('ok');
-}, 60_000);
+longTest(
+  'one token gets half of the locks',
+  async () => {
+    const [port = 0] = await freePorts(1);
+    const peer = await peers.open('a', {
+      port,
+      buckets: { locks: { policy: 'leader', voters: [`127.0.0.1:${port}`] } },
+    });
+    const greedy = await connectWith(peer, await createToken(peer, 'greedy'));
+    const lock = (socket: Socket, name: string): Promise<string> =>
+      attempt(socket, 'lock', name, { ttlMs: 600_000 });
+    await eventually('the peer leads', async () => (await lock(greedy, 'first')) === 'ok');
+    for (let round = 0; round < 5; round++)
+      await Promise.all(
+        Array.from({ length: round === 0 ? 999 : 1000 }, (_, i) => lock(greedy, `${round}:${i}`)),
+      );
+    expect(await readTableSize(peer, 'locks')).toBe(5000);
+    expect(await lock(greedy, 'more')).toBe('BUSY');
+    expect(await lock(await connectWith(peer, await createToken(peer, 'other')), 'more')).toBe('ok');
+  },
+  60_000,
+);
 
 test('slow uploads of one token leave memory for the bodies of another', async () => {
   const peer = await peers.open('a');
