@@ -106,7 +106,11 @@ export const IDEMPOTENCY_MUTANTS: readonly Mutant[] = [
     plan: LATE_RETRIES,
     sabotage: patchTables((real, _core, world) => {
       const startedAt = world.now;
-      return { add: (...record) => void (world.now > startedAt && real.add(...record)) };
+      return {
+        add: (...record) => {
+          if (world.now > startedAt) real.add(...record);
+        },
+      };
     }),
     found: /^retry:/,
   },
@@ -142,7 +146,10 @@ export const IDEMPOTENCY_MUTANTS: readonly Mutant[] = [
     name: 'idempotency: a full table evicts its oldest record',
     plan: FLOOD,
     sabotage: patchTables((real) => ({
-      checkRoom: (id) => void (real.checkRoom(id) && real.takeExpired(Number.MAX_SAFE_INTEGER)),
+      checkRoom: (id) => {
+        if (real.checkRoom(id)) real.takeExpired(Number.MAX_SAFE_INTEGER);
+        return undefined;
+      },
     })),
     found: /^(retry|share):/,
   },
