@@ -17,7 +17,7 @@ const SLOW = [
   'simulation/{clock-set-right,closed/halves,crowd,eviction,gossip,leader/stories,suspicion,waves}',
   'simulation/{damage,memory}',
   'suites/abstract-level',
-  'unit/{cli/simulate,peer/backlog,replica/slow-peer}',
+  'unit/{api/feed-many-writers,cli/simulate,peer/backlog,replica/slow-peer}',
 ].map((names) => `**/test/${names}.test.ts`);
 
 const exclude = (...patterns) => patterns.flat().map((pattern) => `!${pattern}`);

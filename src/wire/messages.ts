@@ -88,14 +88,14 @@ const withLast = <T extends object, K extends string, V>(
   fields: Field<T>,
   name: K,
   last: Field<V>,
-): Field<T & { readonly [P in K]?: V }> => ({
+): Field<T & Readonly<Partial<Record<K, V>>>> => ({
   write(value, to) {
     fields.write(value, to);
-    if (value[name] !== undefined) last.write(value[name] as V, to);
+    if (value[name] !== undefined) last.write(value[name], to);
   },
   read(from) {
     const value = fields.read(from);
-    return from.more ? { ...value, [name]: last.read(from) } : value;
+    return (from.more ? { ...value, [name]: last.read(from) } : value) as T & Partial<Record<K, V>>;
   },
 });
 

@@ -19,16 +19,12 @@ export type PatchBases = Map<BucketName, VersionVector>;
 
 /** Whether the message has whole version vectors, at least one of them large or a patch. */
 export function hasLargeVector(message: Message): message is VectorMessage {
-  switch (message.type) {
-    case 'deltaRequest':
-      return message.patches !== undefined || message.vector.isLarge;
-    case 'vectors':
-      return message.patches !== undefined || (message.changes !== true && message.buckets.some(isLarge));
-    case 'members':
-      return message.patches !== undefined || message.records.some(({ vectors }) => vectors.some(isLarge));
-    default:
-      return false;
-  }
+  if (message.type !== 'deltaRequest' && message.type !== 'vectors' && message.type !== 'members')
+    return false;
+  if (message.patches) return true;
+  if (message.type === 'deltaRequest') return message.vector.isLarge;
+  if (message.type === 'vectors') return message.changes !== true && message.buckets.some(isLarge);
+  return message.records.some(({ vectors }) => vectors.some(isLarge));
 }
 
 const isLarge = ([, vector]: readonly [BucketName, VersionVector]): boolean => vector.isLarge;

@@ -217,7 +217,7 @@ export class Writer {
     const found = shown.length > 0;
     // An expired value cannot be renewed. It can be deleted, which wins against a renewal at another peer.
     if ('touch' in op && !found) return { cell, found, content: undefined };
-    if (content && content.value !== null && !isSystemBucket(bucket.name))
+    if (typeof content?.value === 'string' && !isSystemBucket(bucket.name))
       checkMemory(this.#core.memory, cell);
     return { cell, found, content };
   }

@@ -1,14 +1,42 @@
 import type { BucketName } from '../../../src/data/base/ids.js';
+import { VersionVector } from '../../../src/data/version-vector.js';
 import type { Message } from '../../../src/wire/messages.js';
 import type { Link } from '../../../src/wire/link.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { drawPlan } from '../plan/draw.js';
 import { withPastWriters } from '../plan/past-writers.js';
 import type { Plan } from '../plan/plan.js';
-import { LINKS, LOST, messages, type Mutant } from './mutant.js';
+import { LINKS, LOST, messages, type Mutant, planned, story } from './mutant.js';
 
 const plan = (seed: number): Plan => withPastWriters(drawPlan(seed, { faults: LINKS, policies: ['lww'] }));
 const BUCKET = 'a' as BucketName;
+
+/** A new writer deletes a key while peer 2 is down. Peer 3 then receives the last announcement of peer 2. */
+const memberIsDown = story(
+  [
+    { at: 0, peer: 3, do: 'crash', kept: 1, silent: false },
+    { at: 100, peer: 0, bucket: 'a', do: 'set', key: 'k', n: 1 },
+    { at: 1000, peer: 2, do: 'crash', kept: 1, silent: false },
+    { at: 1100, peer: 1, bucket: 'a', do: 'delete', key: 'k' },
+    { at: 2000, peer: 3, do: 'start' },
+    { at: 15_000, peer: 2, do: 'start' },
+  ],
+  { peers: planned(4), membersOnly: true },
+);
+
+/** Announcements arrive with the rows that their patches remove. */
+function keepRemovedRows(message: Message, from: SimPeer): Message {
+  if (message.type !== 'members' || !message.patches) return message;
+  const { vector: own } = from.bucketNamed(BUCKET);
+  const records = message.records.map((record, index) => {
+    const whole = from.replica.members.get(record.peer)?.vectors[0]?.[1].clone() ?? new VersionVector();
+    const patch = message.patches?.find((one) => one.index === index);
+    for (const origin of patch?.removed ?? []) whole.addAll(origin, own.get(origin));
+    return { ...record, vectors: [[BUCKET, whole] as const] };
+  });
+  const isRemoving = message.patches.some(({ removed }) => removed.length > 0);
+  return isRemoving ? { type: 'members', records } : message;
+}
 
 const linkFrom = (from: SimPeer, to: SimPeer): Link | undefined =>
   [...to.replica.core.links.values()].findLast(({ hello }) => hello?.peer === from.replica.peerId);
@@ -31,12 +59,8 @@ export const RETIRED_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'past writers: a patch does not name the rows that it removes',
-    plan,
-    sabotage: messages((message) =>
-      'patches' in message && message.patches?.some(({ removed }) => removed.length > 0) === true
-        ? { ...message, patches: message.patches.map((patch) => ({ ...patch, removed: [] })) }
-        : message,
-    ),
-    found: LOST,
+    plan: (seed) => withPastWriters(memberIsDown(seed)),
+    sabotage: messages(keepRemovedRows),
+    found: /^drop: /,
   },
 ];

@@ -1,4 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
+import { positionToText } from '../../../src/api/feed/position.js';
 import { type Present, Reading } from '../../../src/api/feed/reading.js';
 import { type TableStore, WriterTables } from '../../../src/api/feed/writer-tables.js';
 import type { OriginId } from '../../../src/data/base/ids.js';
@@ -17,7 +18,7 @@ import { TestStore } from '../replica/store.js';
 
 const writer = (n: number): OriginId => String(n * 7919).padStart(21, 'w') as OriginId;
 
-/** One copy of the data. Each `tables()` stands for another peer: it knows only what is stored. */
+/** One copy of the data. Each new `WriterTables` acts as another peer: it knows only what is stored. */
 class Data implements TableStore {
   readonly store = new TestStore();
   readonly bucket: Bucket;
@@ -162,6 +163,16 @@ describe('writer tables', () => {
     const many = new Data(2000);
     for (let i = 0; i < 3; i++) many.follow('start');
     expect(many.system.keys).toBe(1);
+  });
+
+  test('are never created from the position of a client', () => {
+    const data = new Data(0);
+    const forged = new VersionVector(Array.from({ length: 500 }, (_, n) => [writer(n), [1, 2 ** 50]]));
+    const position = { covered: forged, floor: forged, former: forged };
+    const reading = data.open(positionToText({ bucket: BUCKET, prefix: '' }, position));
+    expect(reading.isAheadOf(data.bucket)).toBe(true);
+    expect(reading.position).not.toContain('*');
+    expect([data.system.keys, data.bucket.vector.size]).toEqual([0, 0]);
   });
 
   test('are rate-limited while the same writers keep writing', () => {

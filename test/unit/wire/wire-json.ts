@@ -77,7 +77,7 @@ function revive(name: string, value: unknown): unknown {
   if (VECTORS.has(name)) return reviveVector(value);
   if (name === 'frame') return reviveFrame(value);
   if (name === 'frames') return (value as unknown[]).map(reviveFrame);
-  if (HASHES.has(name) && value !== null) return Buffer.from(String(value), 'hex');
+  if (HASHES.has(name) && typeof value === 'string') return Buffer.from(value, 'hex');
   if (STAMPS.has(name)) return stampFromText(String(value));
   if (Array.isArray(value))
     return value.map((item) => (isVectorRow(item) ? [item[0], reviveVector(item[1])] : revive('', item)));

@@ -17,7 +17,7 @@ const entry = (writer: number, seq: number, context?: VersionVector): Entry =>
   sealEntry({ key: 'k', origin: id(writer), seq, stamp: stampAt(writer + seq), value: '1', context });
 const concurrent = (count: number, seq = 1): Entry[] =>
   Array.from({ length: count }, (_, i) => entry(i + 1, seq));
-const rejected = (code: string): object => expect.objectContaining({ code }) as object;
+const rejected = (code: string): object => expect.objectContaining({ code });
 
 /** Prepares a write at a peer that holds `cell` and has received all earlier writes of the same writers. */
 function prepare(cell: Cell, context: WriteContext, value: string | null = '2') {

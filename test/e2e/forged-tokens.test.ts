@@ -1,0 +1,44 @@
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import type { OriginId } from '../../src/data/base/ids.js';
+import { contextToText } from '../../src/data/policies/context-text.js';
+import { type Stamp, stampFromText, stampMillis } from '../../src/data/stamp.js';
+import { VersionVector } from '../../src/data/version-vector.js';
+import { Peer } from '../../src/index.js';
+
+const STRANGER = 'x'.repeat(21) as OriginId;
+const NOTHING = new VersionVector();
+const LAST_STAMP = (2n ** 64n - 2n) as Stamp;
+const CONTEXT = contextToText({ dots: NOTHING, stamp: LAST_STAMP });
+
+describe('a peer without links that receives a forged token', () => {
+  let peer: Peer;
+  beforeAll(async () => {
+    const buckets = { carts: { policy: 'siblings' } } as const;
+    peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'fatal' }, buckets });
+    await peer.set('k', 0);
+  });
+  afterAll(() => peer.close());
+
+  test.each([
+    ['a context', 'PUT', `/key/k?bucket=carts&context=${CONTEXT}`, {}, 400],
+    ['an ETag that is a context', 'PUT', '/key/k?bucket=carts', { 'if-match': `"${CONTEXT}"` }, 400],
+    ['an ETag that is a dot', 'PUT', '/key/k', { 'if-match': `"${STRANGER}.9999999999999999"` }, 412],
+    ['a TTL beyond the limit', 'PUT', `/key/k?ttlMs=${Number.MAX_SAFE_INTEGER}`, {}, 400],
+    ['a page cursor', 'GET', '/keys?after=%F4%8F%BF%BF', {}, 200],
+    ['a dot to trace', 'GET', `/trace/${STRANGER}.999999999999999`, {}, 200],
+  ])('keeps its clock and its version vectors: %s', async (_, method, path, headers, status) => {
+    const vectors = (): unknown => Object.values(peer.status().buckets).map(({ vector }) => vector);
+    const before = vectors();
+    const body = method === 'PUT' ? '1' : null;
+    const response = await fetch(peer.url + path, {
+      method,
+      headers: { 'content-type': 'application/json', ...headers },
+      body,
+    });
+    await response.body?.cancel();
+    expect(response.status).toBe(status);
+    expect(vectors()).toEqual(before);
+    const { stamp } = await peer.set('other', 1);
+    expect(stampMillis(stampFromText(stamp) as Stamp)).toBeLessThanOrEqual(Date.now());
+  });
+});
