@@ -158,8 +158,8 @@ describe('a body', () => {
           })
         : requestHttp({ ...options, port: peer.port, headers });
     // Some clients read the response only after they have sent everything, so both must succeed.
-    const [[response]] = await Promise.all([once(request, 'response'), once(request.end(body), 'finish')]);
-    expect(response).toMatchObject({ statusCode: 413 });
+    const [responses] = await Promise.all([once(request, 'response'), once(request.end(body), 'finish')]);
+    expect(responses).toMatchObject([{ statusCode: 413 }]);
     request.destroy();
   });
 

@@ -28,7 +28,7 @@ test('a peer reports each table with the documented limit', async () => {
     const stop = peer.subscribe('news');
     const headers = { authorization: `Bearer ${peers.read(peer, 'adminToken')}` };
     const metrics = await (await fetch(`${peer.url}/metrics`, { headers })).text();
-    await stop.return?.();
+    await stop.return();
     const limits = [...metrics.matchAll(/^rumeur_table_limit\{table="(\w+)"\} (\d+)$/gm)];
     expect(limits.map(([, name]) => name).sort()).toEqual([...rows.keys()].sort());
     const wrong = limits.filter(([, name = '', limit]) => {
