@@ -171,7 +171,7 @@ describe('a body', () => {
     ]) {
       const socket = await open(peer.port);
       socket.write([...head, `content-length: ${length}`, '', ''].join('\r\n'));
-      expect(String(await once(socket, 'data'))).toContain(`HTTP/1.1 ${status} `);
+      expect(String(await once(socket, 'data'))).toMatch(new RegExp(`^HTTP/1.1 ${status} `));
       socket.destroy();
     }
   });
