@@ -1,5 +1,6 @@
 import { RumeurError } from '../../data/base/errors.js';
 import type { BucketName, PeerId } from '../../data/base/ids.js';
+import { WRITERS_BUCKET } from '../../data/system-buckets.js';
 import type { Bucket } from '../bucket.js';
 import type { Comparison, ReconcileReport } from '../report.js';
 import { activeLinks, type Core, linkTo, peerIdOf } from '../core.js';
@@ -93,8 +94,9 @@ export class Verification {
   }
 
   #bucketsOf(name: BucketName | undefined): Bucket[] {
-    if (name === undefined) return [...this.#core.buckets.values()];
-    const bucket = this.#core.buckets.get(name);
+    if (name === undefined)
+      return [...this.#core.buckets.values()].filter((one) => one.name !== WRITERS_BUCKET);
+    const bucket = name === WRITERS_BUCKET ? undefined : this.#core.buckets.get(name);
     if (!bucket) throw new RumeurError('BUCKET_UNKNOWN', `there is no bucket '${name}'`);
     return [bucket];
   }
