@@ -62,7 +62,7 @@ function parseInvalidateFilter(options: Given<Invalid> & BulkDeleteOptions): Inv
 /**
  * Validates the options of `invalidate` and runs it.
  *
- * @param caller the name of the client's token
+ * @param caller the client's `callerId`, for its share of the invalidation rules
  * @returns the number of matching values at this peer
  */
 export function runInvalidate(

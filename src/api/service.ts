@@ -309,7 +309,7 @@ export interface PeerService extends DataService {
   verify(options?: VerifyOptions): Promise<BucketComparison[]>;
   /**
    * Deletes values of a bucket with the policy lww: what is here at once, and what others wrote before when it comes.
-   * @param caller the name of the client's token, for its share of the invalidation rules
+   * @param caller the client's `callerId`, for its share of the invalidation rules
    * @returns how many were here. @throws `RATE_LIMITED` when the caller has used up that share
    */
   invalidate(bucket: string, invalid: Invalid, caller?: string): Promise<number>;

@@ -23,7 +23,7 @@ export const toVersionRef = ({ stamp, origin, seq }: Version): VersionRef => [
   seq,
 ];
 
-export const fromVersionRef = ([stamp, origin, seq]: VersionRef): Version => ({
+const fromVersionRef = ([stamp, origin, seq]: VersionRef): Version => ({
   stamp: stampFromText(stamp) as Stamp,
   origin,
   seq,

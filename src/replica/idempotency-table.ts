@@ -1,5 +1,6 @@
 import { copyOf } from '../data/base/bytes.js';
 import { RumeurError } from '../data/base/errors.js';
+import { FairShare } from '../data/base/fair-share.js';
 import { getOrMake } from '../data/base/get-or-make.js';
 import { Heap } from '../data/base/heap.js';
 import type { BucketName } from '../data/base/ids.js';
@@ -21,31 +22,23 @@ export interface HeldRecord {
 /**
  * Indexes the idempotency records in the store, and shares their space between the callers.
  *
- * The table never evicts a record. It limits new keys by a dynamic threshold (Choudhury and Hahne, 1998): a
- * caller may add a record while it uses fewer bytes than are still free. So one caller gets half of the limit
- * at most, n busy callers get equal shares, and one more share stays free.
+ * The table never evicts a record. Instead it rejects new keys from a caller that has used up its `FairShare`.
  */
 export class IdempotencyTable {
-  readonly #maxBytes: number;
   /** By bucket and record id. A key has several records if peers executed it without knowing of each other. */
   readonly #records = new Map<BucketName, Map<string, readonly HeldRecord[]>>();
   readonly #deadlines = new Heap<HeldRecord>((a, b) => a.deleteAt < b.deleteAt);
-  readonly #bytesByCaller = new Map<string, number>();
-  #bytes = 0;
-  /**
-   * The same sum, but each caller counts with half of the limit at most. Replicated records are never
-   * refused, so a caller that writes on both sides of a partition exceeds its share. That must not lock out
-   * the other callers.
-   */
-  #chargedBytes = 0;
+  readonly #shares: FairShare;
 
   constructor(maxBytes: number) {
-    this.#maxBytes = maxBytes;
+    // Replicated records are never rejected, so a caller that writes on both sides of a partition exceeds its
+    // share. That must not lock out the other callers.
+    this.#shares = new FairShare(maxBytes, maxBytes / 2);
   }
 
   /** The size of all records, in bytes. */
   get bytes(): number {
-    return this.#bytes;
+    return this.#shares.total;
   }
 
   /** When the next record is due for deletion, on the monotonic clock. */
@@ -59,8 +52,10 @@ export class IdempotencyTable {
 
   /** @returns the error for a new key, if its caller has used up its share */
   checkRoom(recordId: string): RumeurError | undefined {
-    const used = this.#bytesByCaller.get(readCaller(recordId)) ?? 0;
-    if (used < this.#maxBytes - this.#chargedBytes) return undefined;
+    const caller = readCaller(recordId);
+    // The size of the record is unknown until the write has been executed.
+    if (this.#shares.hasRoom(caller, 1)) return undefined;
+    const used = this.#shares.getUsage(caller);
     return new RumeurError(
       'IDEMPOTENCY_LIMIT',
       `this caller has used up its share of the idempotency records (${used} bytes); nothing was written`,
@@ -75,7 +70,7 @@ export class IdempotencyTable {
     const id = readRecordId(record.key);
     getOrMake(this.#records, bucket, () => new Map()).set(id, this.find(bucket, id).concat(record));
     this.#deadlines.push(record);
-    this.#charge(record.key, record.bytes);
+    this.#shares.charge(readCaller(key), record.bytes);
   }
 
   remove(bucket: BucketName, key: string): void {
@@ -86,7 +81,7 @@ export class IdempotencyTable {
     const rest = records.filter((one) => one !== record);
     if (rest.length > 0) this.#records.get(bucket)?.set(id, rest);
     else this.#records.get(bucket)?.delete(id);
-    this.#charge(key, -record.bytes);
+    this.#shares.charge(readCaller(key), -record.bytes);
   }
 
   /** Removes and returns one record that is due for deletion, if there is one. */
@@ -99,16 +94,5 @@ export class IdempotencyTable {
       return record;
     }
     return undefined;
-  }
-
-  #charge(key: string, bytes: number): void {
-    const caller = readCaller(key);
-    const before = this.#bytesByCaller.get(caller) ?? 0;
-    const after = before + bytes;
-    if (after > 0) this.#bytesByCaller.set(caller, after);
-    else this.#bytesByCaller.delete(caller);
-    const maxShare = this.#maxBytes / 2;
-    this.#bytes += bytes;
-    this.#chargedBytes += Math.min(after, maxShare) - Math.min(before, maxShare);
   }
 }

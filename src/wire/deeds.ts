@@ -42,12 +42,11 @@ export function answerRows(): z.ZodType<AnswerRow[]> {
 function deedSchema(): z.ZodType<Deed> {
   const word = z.string().max(MAX_KEY_BYTES);
   const ms = z.number().min(0).max(Number.MAX_SAFE_INTEGER);
-  // The leader needs `ttlMs` and `expiresAt` only for the fingerprint of an idempotent request.
+  // The leader needs `ttlMs` only for the fingerprint of an idempotent request.
   const about = {
     key: word.min(1),
     once: word.exactOptional(),
     ttlMs: ms.exactOptional(),
-    expiresAt: ms.exactOptional(),
   };
   const endsAt = ms.min(1).exactOptional();
   const op = z.union([

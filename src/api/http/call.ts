@@ -105,7 +105,7 @@ export function subjectOf(argument: string, { key }: Asked['query']): string {
 }
 
 /** An empty parameter turns other flags on. These need `=true`, because `?all=$UNSET` must not delete data. */
-const DESTRUCTIVE_FLAGS: ReadonlySet<string> = new Set(['all', 'evict', 'acceptDataLoss', 'force']);
+const DESTRUCTIVE_FLAGS: ReadonlySet<string> = new Set(['all', 'evict', 'acceptDataLoss']);
 
 export function optionsOf(
   operation: Pick<Operation, 'options'> & Partial<Pick<Operation, 'name' | 'http'>>,

@@ -1,6 +1,7 @@
 import type { ServerResponse } from 'node:http';
 import { Transform } from 'node:stream';
 import { RumeurError } from '../../data/base/errors.js';
+import { FairShare } from '../../data/base/fair-share.js';
 import type { TableRegistry } from '../../data/base/table-registry.js';
 
 /** Bytes of bodies and answers that all requests together may have under way. */
@@ -14,24 +15,20 @@ const UNREAD_MS = 30_000;
 export class Room {
   /** What each request has taken. */
   readonly #taken = new Map<ServerResponse, number>();
-  #sum = 0;
-  readonly #sumByCaller = new Map<string, number>();
+  readonly #shares = new FairShare(MOST_BYTES);
   readonly #findCaller: (response: ServerResponse) => string | undefined;
 
   /** @param findCaller returns the caller whose share a response uses; `undefined` if it has no share */
   constructor(tables: TableRegistry, findCaller: (response: ServerResponse) => string | undefined) {
     this.#findCaller = findCaller;
-    tables.register('http_body_bytes', MOST_BYTES, () => this.#sum);
+    tables.register('http_body_bytes', MOST_BYTES, () => this.#shares.total);
   }
 
   /** Takes room until the answer has left, or its connection has closed. @throws `OVERLOADED` when there is not enough */
   take(response: ServerResponse, bytes: number): void {
     if (bytes <= SMALL) return;
-    const caller = this.#findCaller(response);
-    // A caller may hold as many bytes as stay free, so it cannot block the others.
-    const own = caller === undefined ? 0 : (this.#sumByCaller.get(caller) ?? 0);
-    if (this.#sum + bytes + own <= MOST_BYTES) return this.#keep(response, bytes);
-    throw new RumeurError('OVERLOADED', `requests and answers of ${this.#sum} bytes are under way`, {
+    if (this.#shares.hasRoom(this.#findCaller(response), bytes)) return this.#keep(response, bytes);
+    throw new RumeurError('OVERLOADED', `requests and answers of ${this.#shares.total} bytes are under way`, {
       hint: 'send fewer large ones at a time',
     });
   }
@@ -54,25 +51,17 @@ export class Room {
     const before = this.#taken.get(response);
     this.#taken.set(response, (before ?? 0) + bytes);
     const caller = this.#findCaller(response);
-    this.#count(caller, bytes);
+    this.#shares.charge(caller, bytes);
     if (before !== undefined) return;
     // Either may come first, and both may come.
     const free = (): void => {
       response.off('close', free);
       socket.off('close', free);
-      this.#count(caller, -(this.#taken.get(response) ?? 0));
+      this.#shares.charge(caller, -(this.#taken.get(response) ?? 0));
       this.#taken.delete(response);
     };
     response.once('close', free);
     socket.once('close', free);
-  }
-
-  #count(caller: string | undefined, bytes: number): void {
-    this.#sum += bytes;
-    if (caller === undefined) return;
-    const own = (this.#sumByCaller.get(caller) ?? 0) + bytes;
-    if (own > 0) this.#sumByCaller.set(caller, own);
-    else this.#sumByCaller.delete(caller);
   }
 
   /** Takes room for a body of unknown length, as it comes. */

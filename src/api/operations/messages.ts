@@ -13,5 +13,5 @@ export const publish: Handler = ({ service, limits }, [topic, message], { raw = 
 };
 
 export const invalidate: Handler = async ({ service, pass }, _args, options) => ({
-  value: { count: await runInvalidate(service, bucketOf(options), options, pass.identity.name ?? '') },
+  value: { count: await runInvalidate(service, bucketOf(options), options, pass.callerId) },
 });

@@ -1,4 +1,5 @@
 import { RumeurError } from '../../data/base/errors.js';
+import { FairShare } from '../../data/base/fair-share.js';
 import { getOrMake } from '../../data/base/get-or-make.js';
 import type { BucketName } from '../../data/base/ids.js';
 import type { Stamp } from '../../data/stamp.js';
@@ -43,16 +44,14 @@ interface Rule {
 /**
  * Remembers the recent invalidations of this peer, so that they also apply to older writes that are still in transit.
  *
- * A caller may hold only as many bytes as remain free (dynamic thresholds: Choudhury and Hahne, 1998). One caller
- * therefore never takes the room of another, and no rule is dropped early.
+ * Each caller has a `FairShare` of the limit, and no rule is dropped early.
  */
 export class InvalidationRules {
   readonly #clock: () => number;
   /** In the order of expiry. */
   readonly #rules = new Map<string, Rule>();
   readonly #tables = new Map<BucketName, Record<'byTag' | 'byKey', ByPrefix<Rule>>>();
-  readonly #bytesByCaller = new Map<string, number>();
-  #bytes = 0;
+  readonly #shares = new FairShare(MAX_RULE_BYTES);
 
   /** @param clock a monotonic clock, in milliseconds */
   constructor(clock = (): number => performance.now()) {
@@ -66,7 +65,7 @@ export class InvalidationRules {
   /** The usage that counts against `MAX_RULE_BYTES`. */
   get bytes(): number {
     this.#dropExpired();
-    return this.#bytes;
+    return this.#shares.total;
   }
 
   /**
@@ -79,8 +78,7 @@ export class InvalidationRules {
     const bytes = (RULE_OVERHEAD_BYTES + id.length) * (needsMatching(invalid) ? MATCHING_FACTOR : 1);
     const same = this.#rules.get(id);
     if (same) this.#remove(same);
-    else if ((this.#bytesByCaller.get(caller) ?? 0) + bytes > MAX_RULE_BYTES - this.#bytes - bytes)
-      throw tooManyRules();
+    else if (!this.#shares.hasRoom(caller, bytes)) throw tooManyRules();
     const tables = getOrMake(this.#tables, bucket, () => ({
       byTag: new ByPrefix<Rule>(),
       byKey: new ByPrefix<Rule>(),
@@ -97,7 +95,7 @@ export class InvalidationRules {
     };
     this.#rules.set(id, rule);
     rule.table.add(rule);
-    this.#charge(caller, bytes);
+    this.#shares.charge(caller, bytes);
   }
 
   /** Whether a rule applies to the version with this key, these tags and this stamp. */
@@ -121,14 +119,7 @@ export class InvalidationRules {
   #remove(rule: Rule): void {
     this.#rules.delete(rule.id);
     rule.table.delete(rule);
-    this.#charge(rule.caller, -rule.bytes);
-  }
-
-  #charge(caller: string, bytes: number): void {
-    this.#bytes += bytes;
-    const total = (this.#bytesByCaller.get(caller) ?? 0) + bytes;
-    if (total > 0) this.#bytesByCaller.set(caller, total);
-    else this.#bytesByCaller.delete(caller);
+    this.#shares.charge(rule.caller, -rule.bytes);
   }
 }
 

@@ -31,7 +31,7 @@ export interface Place {
 export interface InvalidationRequest {
   readonly bucket: BucketName;
   readonly invalid: Invalid;
-  /** Identifies the token of the caller, for its share of the rules. */
+  /** The client's `callerId`, for its share of the rules. Empty for a caller without limits. */
   readonly caller: string;
   /** A leader orders all writes, so no earlier write can arrive later. */
   readonly hasLeader: boolean;

@@ -1,9 +1,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { getHeapStatistics } from 'node:v8';
 import { withoutShadowed } from '../../data/amendment.js';
 import { copyOf } from '../../data/base/bytes.js';
 import type { BucketName } from '../../data/base/ids.js';
 import { type Cell, keyOf } from '../../data/cell.js';
+import { processHeap } from '../../peer/heap.js';
 import type { View } from '../../replica/view.js';
 
 /** Keys that are indexed in one turn of the event loop. */
@@ -12,7 +12,7 @@ const KEYS_PER_TURN = 1_000;
 const PAIR_OVERHEAD_BYTES = 200;
 
 /** The limit for the index of one bucket: a sixteenth of the heap. */
-export const MAX_TAG_INDEX_BYTES = Math.floor(getHeapStatistics().heap_size_limit / 16);
+export const MAX_TAG_INDEX_BYTES = Math.floor(processHeap.maxBytes / 16);
 
 export const tagsOf = (cell: Cell): readonly string[] => withoutShadowed(cell)[0]?.meta?.tags ?? [];
 
