@@ -20,7 +20,7 @@ export interface Following {
 }
 
 /**
- * Prints what a peer tells, over every loss of the connection, until interrupted.
+ * Prints the events of a peer until interrupted, and reconnects when the connection is lost.
  * While the reader of stdout is behind, the connection is paused and no new subscription starts.
  */
 export async function follow(session: Session, following: Following): Promise<void> {

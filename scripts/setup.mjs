@@ -1,5 +1,5 @@
-// Prepares a checkout for `npm start` and `npm test`: installs missing dependencies and rebuilds a stale dist/.
-// This module runs before the dependencies exist, so it imports only Node.js modules.
+// Prepares a checkout for `npm start` and `npm test`: installs missing dependencies and rebuilds a stale
+// dist/. This module runs before the dependencies exist, so it imports only Node.js modules.
 import { spawnSync } from 'node:child_process';
 import { existsSync, lstatSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';

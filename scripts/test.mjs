@@ -1,5 +1,5 @@
-// Installs and builds if needed, then runs one group of tests: `node scripts/test.mjs <group> [Jest arguments]`.
-// jest.config.js defines the groups.
+// Installs and builds if needed, then runs one of the test groups that jest.config.js defines.
+// Usage: `node scripts/test.mjs <group> [Jest arguments]`
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { installAndBuild } from './setup.mjs';

@@ -69,7 +69,7 @@ export function statusText(status: Status, now = Date.now(), members: readonly P
   return `${parts.join('\n\n')}\n`;
 }
 
-/** Returns a line for each reason why writes fail, apart from disk and heap, and for each replaced member. */
+/** Returns a line for each replaced member, and for each write error other than a disk or heap error. */
 function formatProblems({ buckets, readOnly, replacedMembers = [] }: Status): string[] {
   const errors = Object.values(buckets).flatMap(({ writeError }) =>
     writeError && !readOnly && writeError.code !== 'MEMORY_FULL' ? formatWriteError(writeError) : [],

@@ -15,7 +15,8 @@ const SCAN_PAUSE_FACTOR = 100;
  *
  * Node.js offers neither cgroups nor subreapers, so the tree is read from the process table. A process is a
  * member if its parent is a member, if it is in the program's own process group, if it has inherited the
- * marker in its environment (Linux), or if an earlier scan found it. Call `track` once the program has started.
+ * marker in its environment (Linux), or if an earlier scan found it. Call `track` once the program has
+ * started.
  */
 export class ProcessTree {
   readonly #marker: string;

@@ -23,7 +23,7 @@ interface Source {
   readonly client: PeerClient;
   /** The options of every read. */
   readonly options: { readonly bucket: string; readonly at?: string };
-  /** The member `bucket` of each record. */
+  /** The field `bucket` of each record; `undefined` for the default bucket. */
   readonly bucket: string | undefined;
 }
 

@@ -49,7 +49,9 @@ export async function* bytesOf(file: string): AsyncGenerator<Uint8Array> {
   }
 }
 
-/** Returns the first `length` bytes of a stream, or all of a shorter one, and a stream that still has them. */
+/**
+ * Returns the first `length` bytes of a stream, or all of a shorter one, and a stream that still has them.
+ */
 export async function peek(
   source: AsyncGenerator<Uint8Array>,
   length: number,

@@ -1,5 +1,5 @@
 import { DEFAULT_BUCKET } from '../../src/data/base/ids.js';
-import { incompleteExport, isManifest, type Manifest, type Policies } from './manifest.js';
+import { createIncompleteError, isManifest, type Manifest, type Policies } from './manifest.js';
 import { isBad, type Parsed } from './record.js';
 
 /**
@@ -27,14 +27,16 @@ export class Inventory {
       this.checkComplete();
       for (const [name, policy] of line.policies) this.#policies.set(name, policy);
       this.#records = 0;
-    } else if (this.#records === undefined) throw incompleteExport('its header is missing or not readable');
+    } else if (this.#records === undefined)
+      throw createIncompleteError('its header is missing or not readable');
     else if (this.#records !== line.records)
-      throw incompleteExport(`it has ${this.#records} records, and its trailer counts ${line.records}`);
+      throw createIncompleteError(`it has ${this.#records} records, and its trailer counts ${line.records}`);
     else this.#records = undefined;
   }
 
   /** @throws RumeurError `VALUE_INVALID` if a header has no trailer */
   checkComplete(): void {
-    if (this.#records !== undefined) throw incompleteExport(`it is truncated after ${this.#records} records`);
+    if (this.#records !== undefined)
+      throw createIncompleteError(`it is truncated after ${this.#records} records`);
   }
 }

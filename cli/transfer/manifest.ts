@@ -34,7 +34,7 @@ export const HEADER_PEEK_BYTES = HEADER_START.length + 3;
 export const startsWithHeader = (head: Uint8Array): boolean =>
   new TextDecoder().decode(head).startsWith(HEADER_START);
 
-export const incompleteExport = (cause: string): RumeurError =>
+export const createIncompleteError = (cause: string): RumeurError =>
   new RumeurError('VALUE_INVALID', `the export is incomplete: ${cause}`, {
     hint: 'export again; to import the records that are left, remove the lines with "rumeurExport"',
   });
@@ -52,7 +52,9 @@ export function parseManifestLine(number: number, text: string): Manifest | unde
   >;
   if (!isHeader && typeof records === 'number') return { kind: 'trailer', records };
   if (rumeurExport !== FORMAT_VERSION || !isRecord(buckets))
-    throw incompleteExport(`line ${number} is not a valid header or trailer of format ${FORMAT_VERSION}`);
+    throw createIncompleteError(
+      `line ${number} is not a valid header or trailer of format ${FORMAT_VERSION}`,
+    );
   const policies = Object.entries(buckets).map(
     ([name, info]) => [name, isRecord(info) ? String(info['policy']) : ''] as const,
   );

@@ -77,7 +77,9 @@ export function formatRecord({ value, ...fields }: Given<Members> & Pick<Members
   return `${JSON.stringify(fields).slice(0, -1)},${content}}\n`;
 }
 
-/** Within the strings of JSON line breaks are escaped: those that are there stand between its tokens, where any white space will do. */
+/**
+ * Replaces line breaks with spaces. That is safe because JSON has literal line breaks only between tokens.
+ */
 export const onOneLine = (json: string): string =>
   /[\r\n]/.test(json) ? json.replace(/[\r\n]/g, ' ') : json;
 
@@ -96,10 +98,10 @@ function membersOf(text: string): Members {
 }
 
 function extractValue(text: string, fields: object, parsedValue: unknown): string | Uint8Array {
-  // Nearly every line is as `export` writes it; then the text of the value is what follows its name.
+  // Nearly every line is as `export` writes it; the value's text then follows `"value":`.
   const prefix = `${JSON.stringify(fields).slice(0, -1)},"value":`;
   const value = text.startsWith(prefix) && text.endsWith('}') ? text.slice(prefix.length, -1) : undefined;
-  // A value that is JSON by itself has no other member behind it.
+  // If that text is valid JSON by itself, no other member follows the value.
   if (value !== undefined && (roundTrip(parsedValue) === value || isJson(value))) return value;
   const { members, duplicate } = scanJson(text);
   if (duplicate !== undefined) throw new Error(`the member ${JSON.stringify(duplicate)} occurs twice`);

@@ -24,7 +24,7 @@ export class Targets {
     this.#mapping = mapping;
   }
 
-  /** Whether `--from-bucket` lets the record through. */
+  /** Whether `--from-bucket` selects the record. */
   isSelected({ bucket = DEFAULT_BUCKET }: Pick<Entry, 'bucket'>): boolean {
     return bucket === (this.#mapping.from ?? bucket);
   }

@@ -17,7 +17,9 @@ export interface BulkDeleteOptions {
    * still apply. Default false.
    */
   readonly all?: boolean | undefined;
-  /** Returns the number of keys that the call would delete at this peer, and deletes nothing. Default false. */
+  /**
+   * Returns the number of keys that the call would delete at this peer, and deletes nothing. Default false.
+   */
   readonly dryRun?: boolean | undefined;
 }
 

@@ -5,7 +5,7 @@ import type { BucketName, OriginId } from '../data/base/ids.js';
 import { ShardedMap } from '../data/base/sharded-map.js';
 import { copyOf } from '../data/base/bytes.js';
 import type { Cell } from '../data/cell.js';
-import { isRecordKey } from '../data/idempotency.js';
+import { isIdempotencyRecordKey } from '../data/idempotency.js';
 import { type Clock, findLastExpiry, hasValue } from '../data/mortal.js';
 import type { PolicyName } from '../data/policy.js';
 import type { Bucket } from '../replica/bucket.js';
@@ -30,7 +30,10 @@ interface End {
 export const canExpire = (policy: PolicyName): boolean =>
   policy === 'lww' || policy === 'leader' || policy === 'counter';
 
-/** Returns when a key disappears, in milliseconds since 1970: 0 if it has no value, infinite if it is permanent. */
+/**
+ * Returns when a key disappears, in milliseconds since 1970: 0 if it has no value, infinite if it is
+ * permanent.
+ */
 const findKeyExpiry = (cell: Cell): number => findLastExpiry(withoutShadowed(cell).filter(hasValue));
 
 /** Of those that end at once, what was written together is told together: it lies together in the log. */
@@ -121,7 +124,8 @@ export class Expiries {
     let left = AT_ONCE;
     for (const entry of view.tombstones(bucket, origin, from, Number.MAX_SAFE_INTEGER)) {
       if (left-- === 0) return entry.seq;
-      if (!hasValue(entry) || policy.isReserved?.(entry.key) === true || isRecordKey(entry.key)) continue;
+      if (!hasValue(entry) || policy.isReserved?.(entry.key) === true || isIdempotencyRecordKey(entry.key))
+        continue;
       const at = findKeyExpiry(view.get(bucket, entry.key));
       if (this.#ends.get(bucket)?.get(entry.key) === at) continue;
       if (at < Infinity && at > this.#now()) this.#add({ bucket, key: copyOf(entry.key), at });

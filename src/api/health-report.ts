@@ -32,7 +32,7 @@ export interface Health {
   readonly life: string | undefined;
   /** Nothing can be read. */
   readonly store: string | undefined;
-  /** What the others have has not come yet, since this peer was started; or a full heap has paused replication. */
+  /** The peer has not caught up since it started, or a full heap has paused replication. */
   readonly sync: string | undefined;
   /** Writes to at least one bucket would fail. */
   readonly writes: string | undefined;

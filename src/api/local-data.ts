@@ -385,7 +385,7 @@ export class LocalData {
   }
 }
 
-/** What only values of the policies lww and leader can have. */
+/** Whether the op has a TTL, an expiry time or tags. Only the policies `lww` and `leader` store those. */
 const hasTerms = (op: WriteOp): boolean => (op.ttlMs ?? op.expiresAt) !== undefined || 'tags' in op;
 
 const PLAIN_GET = 'a plain get reads this one';

@@ -139,7 +139,8 @@ export class PeerData extends PeerReads {
    * Deletes all keys of a range, 1,000 per commit, and resolves with their number. If it fails, some keys may
    * already be deleted. `{ all: true }` deletes the whole bucket; `{ dryRun: true }` only counts.
    *
-   * @throws RumeurError `ARGUMENT_INVALID` for a missing or empty selector without `all`; otherwise as `delete`
+   * @throws RumeurError `ARGUMENT_INVALID` for a missing or empty selector without `all`; otherwise as
+   * `delete`
    */
   clear(span: SpanOptions & BulkDeleteOptions): Promise<number> {
     return this.#gate.attempt(span, () => {
@@ -149,9 +150,9 @@ export class PeerData extends PeerReads {
   }
 
   /**
-   * Deletes all values with a tag, a prefix or a pattern (`*` stands for any characters), in a bucket with the policy `lww` or
-   * `leader`. It deletes only the versions that this peer has now, and earlier ones that reach it within a minute. A later or
-   * concurrent set at another peer wins.
+   * Deletes all values with a tag, a prefix or a pattern (`*` stands for any characters), in a bucket with
+   * the policy `lww` or `leader`. It deletes only the versions that this peer has now, and earlier ones that
+   * reach it within a minute. A later or concurrent set at another peer wins.
    *
    * A missing or empty selector, or the pattern `*`, needs `all: true`. `{ dryRun: true }` only counts.
    * @returns how many values this peer had
@@ -165,8 +166,9 @@ export class PeerData extends PeerReads {
   }
 
   /**
-   * Renews the TTL of a value, or without `ttlMs` makes it permanent. `found` says whether there was a value. The renewal
-   * applies only to the version that this peer has: a concurrent set, delete or invalidation at another peer wins.
+   * Renews the TTL of a value, or without `ttlMs` makes it permanent. `found` says whether there was a value.
+   * The renewal applies only to the version that this peer has: a concurrent set, delete or invalidation at
+   * another peer wins.
    * @throws those of `set`
    */
   touch(key: string, options: BucketOption & Pick<WriteOptions, 'ttlMs'> = NO_OPTIONS): Promise<Deleted> {

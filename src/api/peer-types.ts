@@ -79,8 +79,9 @@ export interface WriteOptions extends BucketOption, SafetyOptions {
 /** How a counter is incremented. */
 export interface IncrementOptions extends SafetyOptions {
   /**
-   * The TTL of the counter in milliseconds, if this increment creates it. Later increments do not move the expiry, so the
-   * counter is a fixed window. The first increment after the expiry starts from zero. Default: no expiry.
+   * The TTL of the counter in milliseconds, if this increment creates it. Later increments do not move the
+   * expiry, so the counter is a fixed window. The first increment after the expiry starts from zero. Default:
+   * no expiry.
    */
   readonly ttlMs?: number | undefined;
   /** An alternative to `ttlMs`: when the counter expires, in milliseconds since 1970. */
@@ -93,8 +94,8 @@ export interface SafetyOptions {
    * An idempotency key of up to 255 characters. For ten minutes, every peer that has the write answers a
    * retry with the first outcome, even a rejection or a no-op, and writes nothing. A peer that does not have
    * the write yet cannot know the key and executes the retry, except in a leader bucket.
-   * Fails with `ARGUMENT_INVALID` if the key was used for a different request, and with `IDEMPOTENCY_LIMIT` if
-   * the caller has too many keys. See docs/IDEMPOTENCY.md.
+   * Fails with `ARGUMENT_INVALID` if the key was used for a different request, and with `IDEMPOTENCY_LIMIT`
+   * if the caller has too many keys. See docs/IDEMPOTENCY.md.
    */
   readonly once?: string | undefined;
   /**

@@ -235,7 +235,8 @@ export class Peer extends PeerData {
 
   /**
    * Everything as it is now, for as long as it is read: what is written meanwhile is not in it. It costs what is replaced until it is closed.
-   * @throws `DISK_FAILED`; `OVERLOADED` if 1,024 snapshots are open; in its reads `OVERLOADED` when more than 64 MiB have been replaced
+   * @throws `DISK_FAILED`; `OVERLOADED` if 1,024 snapshots are open; in its reads `OVERLOADED` when more than
+   * 64 MiB have been replaced
    */
   snapshot(options: AbortOption = NO_OPTIONS): Promise<Snapshot> {
     return this.#gate.attempt(options, async () => {

@@ -82,7 +82,7 @@ export async function allWithQuorum<W extends Dotted>(
 ): Promise<Confirmed<W>[]> {
   if (waitFor === undefined) return written;
   const policy = witness.policyOf(bucket);
-  // For these a leader's answer is proof enough.
+  // The leader's reply already proves these two quorums.
   if ((waitFor === 1 || waitFor === 'majority') && policy === 'leader') {
     if (ops.length === 0) await witness.freshen(bucket);
     return written;

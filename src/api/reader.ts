@@ -3,7 +3,7 @@ import { compareUtf8 } from '../data/base/bytes.js';
 import type { RumeurError } from '../data/base/errors.js';
 import { type Cell, keyOf } from '../data/cell.js';
 import type { Entry } from '../data/entry.js';
-import { excludeRecords, toRecordId } from '../data/idempotency.js';
+import { excludeIdempotencyRecords, toRecordId } from '../data/idempotency.js';
 import { type Clock, findLastExpiry, shownIn } from '../data/mortal.js';
 import { contextToText } from '../data/policies/context-text.js';
 import { FIRST_KEY, membersIn } from '../data/policies/leader.js';
@@ -27,10 +27,10 @@ type Refusal = () => RumeurError | undefined;
 export class Reader {
   readonly #view: View;
   readonly #sets = new SetReader((bucket, range) =>
-    this.#checked().cells(bucket.name, excludeRecords(range)),
+    this.#checked().cells(bucket.name, excludeIdempotencyRecords(range)),
   );
   readonly #slow = new SlowReads();
-  /** The views of the reads of large sets that are under way, each with its bucket. */
+  /** The bucket of each copy-on-write view that a read of a large set is using. */
   readonly #frozen = new Map<FormerView, string>();
   readonly #now: Clock;
   readonly #over: Refusal;
@@ -82,7 +82,10 @@ export class Reader {
     return this.#whole().#slow.run(this.#readAtOneMoment(bucket, (sets) => sets.entry(bucket, key)));
   }
 
-  /** A read that takes several turns goes on in a copy-on-write view, so that it shows no part of a batch. */
+  /**
+   * A read that takes several turns continues in a copy-on-write view, so that it never shows a partial
+   * batch.
+   */
   *#readAtOneMoment<T>(bucket: Bucket, read: (sets: SetReader) => InTurns<T>): InTurns<T> {
     let frozen: FormerView | undefined = undefined;
     const work = read(new SetReader(({ name }, range) => (frozen ?? this.#checked()).cells(name, range)));
@@ -167,7 +170,7 @@ export class Reader {
 
   #cells({ name, conflicts }: Bucket, range: ScanRange): Iterable<Cell> {
     const view = this.#checked();
-    if (range.conflicts !== true) return view.cells(name, excludeRecords(range));
+    if (range.conflicts !== true) return view.cells(name, excludeIdempotencyRecords(range));
     return conflicts?.cells(range, (key) => view.get(name, key)) ?? [];
   }
 

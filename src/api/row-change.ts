@@ -1,5 +1,5 @@
 import { hasLive } from '../data/cell.js';
-import { isRecordKey } from '../data/idempotency.js';
+import { isIdempotencyRecordKey } from '../data/idempotency.js';
 import type { Clock } from '../data/mortal.js';
 import { FIRST_KEY } from '../data/policies/leader.js';
 import { splitMemberKey } from '../data/policies/set.js';
@@ -19,7 +19,7 @@ export function rowChange(
   now: Clock,
   prefix = '',
 ): RowChange | undefined {
-  if (isRecordKey(entry.key)) return undefined;
+  if (isIdempotencyRecordKey(entry.key)) return undefined;
   if (policy === 'set') {
     const { key, member } = splitMemberKey(entry.key);
     if (!key.startsWith(prefix)) return undefined;

@@ -3,7 +3,7 @@ import type { Bucket } from '../replica/bucket.js';
 import type { Core } from '../replica/core.js';
 import type { Link } from '../wire/link.js';
 
-/** Those of the config: without the system buckets. */
+/** Returns the buckets of the config, without the system buckets. */
 export const shownBuckets = ({ buckets }: Core): Bucket[] =>
   [...buckets.values()].filter(({ name }) => !isSystemBucket(name));
 

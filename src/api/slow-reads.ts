@@ -13,15 +13,15 @@ export class SlowReads {
   #running = 0;
 
   /**
-   * Runs `work`, which yields where it may be held; at once to its end where it never does. The store may change
-   * after each yield.
+   * Runs `work`, and pauses it at each yield. The store may change during a pause. Work that never yields
+   * completes synchronously.
    * @throws `OVERLOADED`
    */
   run<T>(work: Generator<undefined, T, undefined>): Soon<T> {
     const first = work.next();
     if (first.done === true) return first.value;
     if (this.#running < MOST) return this.#goOn(work);
-    // Lets it release what it holds.
+    // Runs the `finally` blocks of the generator.
     work.return(undefined as T);
     throw new RumeurError(
       'OVERLOADED',

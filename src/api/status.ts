@@ -186,7 +186,7 @@ export const infoOf = ({ policy, keys, conflicts }: Bucket, expiring = 0): Bucke
   ...(conflicts && conflicts.count > 0 && { conflicts: conflicts.count }),
 });
 
-/** Of a large vector, only the rows of the most recent writers: the answer must not grow with history. */
+/** Shows only the most recent writers of a large vector, so that the status does not grow with history. */
 function describeVectors({
   vector,
   floor,

@@ -16,7 +16,7 @@ export class Subscribers {
     tables.register('subscriptions', MAX_WATCHES, () => this.#all.size);
   }
 
-  /** @returns the way to stop it. @throws RumeurError `OVERLOADED` */
+  /** @returns a function that unsubscribes. @throws RumeurError `OVERLOADED` */
   add(pattern: string, listener: (delivery: Published) => void): () => void {
     checkWatchCount(this.#all.size);
     const subscriber = { isWanted: matcherOf(pattern), listener };

@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { RumeurError } from '../data/base/errors.js';
-import { isRecordKey } from '../data/idempotency.js';
+import { isIdempotencyRecordKey } from '../data/idempotency.js';
 import { MAX_KEY_BYTES } from '../wire/limits.js';
 import { areBytes, bytesFromJson, bytesToJson, isByteArray } from './bytes-value.js';
 import { checkJson, describe, invalid, tooDeep, tooLarge, type ValueLimits } from './json.js';
@@ -19,7 +19,7 @@ const ANY_KEY = { keyBytes: MAX_KEY_BYTES };
 export function checkKey(key: unknown, limits: KeyLimits = ANY_KEY): asserts key is string {
   checkString(key, 'a key');
   if (key === '') throw new RumeurError('KEY_EMPTY', 'a key has at least one character');
-  if (isRecordKey(key)) {
+  if (isIdempotencyRecordKey(key)) {
     throw new RumeurError('KEY_INVALID', 'a key must not start with U+10FFFF twice', {
       hint: 'that prefix is reserved for idempotency records; choose another key',
     });

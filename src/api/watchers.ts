@@ -44,7 +44,7 @@ export class Watchers {
     tables.register('watches', MAX_WATCHES, () => this.#count);
   }
 
-  /** @returns the way to stop it. @throws RumeurError `OVERLOADED` */
+  /** @returns a function that removes the watcher. @throws RumeurError `OVERLOADED` */
   add(bucket: BucketName, watcher: Watcher): () => void {
     checkWatchCount(this.#count);
     const watchers = getOrMake(this.#byBucket, bucket, () => new ByPrefix());

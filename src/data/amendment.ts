@@ -7,7 +7,8 @@ import { type Stamp, stampFromText, stampToText } from './stamp.js';
 
 /*
  * Renewals and invalidations in `lww` buckets. Both are amendments: entries whose metadata names the version
- * that they apply to. A renewal repeats the value of that version with a new TTL. An invalidation is a tombstone.
+ * that they apply to. A renewal repeats the value of that version with a new TTL. An invalidation is a
+ * tombstone.
  *
  * An amendment competes with the stamp of the version that it amends, not with its own. It therefore loses
  * against every set or delete that wins against that version. See "Renewals and invalidations" in
@@ -30,7 +31,7 @@ const fromVersionRef = ([stamp, origin, seq]: VersionRef): Version => ({
 });
 
 /** Returns the version that an amendment applies to. For a set or a delete, returns the entry itself. */
-export function versionOf(entry: Entry): Version {
+export function getVersion(entry: Entry): Version {
   const amends = entry.meta?.amends;
   if (amends === undefined) return entry;
   const version = fromVersionRef(amends);
@@ -38,7 +39,7 @@ export function versionOf(entry: Entry): Version {
   return compareWrites(version, entry) < 0 ? version : entry;
 }
 
-export const isAmendment = (entry: Entry): boolean => versionOf(entry) !== entry;
+export const isAmendment = (entry: Entry): boolean => getVersion(entry) !== entry;
 
 /** Whether the entry is an amendment that has a value. */
 export const isRenewal = (entry: Entry): boolean => !isTombstone(entry) && isAmendment(entry);
@@ -46,20 +47,21 @@ export const isRenewal = (entry: Entry): boolean => !isTombstone(entry) && isAme
 const isTombstone = ({ check }: Entry): boolean => isCheckOfTombstone(check);
 
 /**
- * Orders entries by precedence: first by version, then an invalidation above a renewal, then by the order of writes.
+ * Orders entries by precedence: first by version, then an invalidation above a renewal, then by the order of
+ * writes.
  * @returns above 0 if readers see `a` rather than `b`
  */
 export const comparePrecedence = (a: Entry, b: Entry): number =>
-  compareWrites(versionOf(a), versionOf(b)) ||
+  compareWrites(getVersion(a), getVersion(b)) ||
   Number(isTombstone(a) && isAmendment(a)) - Number(isTombstone(b) && isAmendment(b)) ||
   compareEntries(a, b);
 
 /**
- * Whether `later` replaces `earlier` in the store. It needs the higher precedence and also the higher stamp, because
- * deltas send entries by descending stamp and rely on a superseding entry arriving first.
+ * Whether `later` replaces `earlier` in the store. It needs the higher precedence and also the higher stamp,
+ * because deltas send entries by descending stamp and rely on a superseding entry arriving first.
  *
- * An amendment that loses against a write with a lower stamp thus stays in the cell. It is shadowed: readers ignore
- * it, and the next write of the key removes it.
+ * An amendment that loses against a write with a lower stamp thus stays in the cell. It is shadowed: readers
+ * ignore it, and the next write of the key removes it.
  */
 export const supersedesByPrecedence = (later: Entry, earlier: Entry): boolean =>
   compareEntries(later, earlier) > 0 && comparePrecedence(later, earlier) > 0;

@@ -7,8 +7,8 @@ const KIND_BITS = 3;
 const EXPIRING = 2;
 
 /**
- * Returns 32 bits that identify the content of a write: the CRC-32 of its value in UTF-8, followed by the hash
- * of its context and by the JSON text of its metadata.
+ * Returns 32 bits that identify the content of a write: the CRC-32 of its value in UTF-8, followed by the
+ * hash of its context and by the JSON text of its metadata.
  *
  * The lowest bits are replaced by the kind of the entry, so that the index knows it without reading the disk:
  * `x1` is a permanent value, `10` a value with a TTL, and `00` a tombstone.

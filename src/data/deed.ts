@@ -30,7 +30,7 @@ export interface LockWish {
   readonly waitedMs: number;
   /** For people: the peer that asks. */
   readonly by: string;
-  /** Names this request for `cancelWait`. A retry under the same `id` has another one. */
+  /** Names this request for `cancelWait`. A retry has the same `id`, but a new `requestId`. */
   readonly requestId?: string;
   /** The `callerId` of a client of a closed peer. The lock counts towards that caller's share. */
   readonly caller?: string;
@@ -73,6 +73,6 @@ export interface Verdict {
   readonly rows?: readonly AnswerRow[];
   /** Of `lock`, `renew` and `unlock`; absent where the caller does not hold it, or did not. */
   readonly held?: { readonly token: number; readonly ttlMs: number };
-  /** Of `locks`; of `forceUnlock`, the former holders. */
+  /** For `locks`, the holders and waiters. For `forceUnlock`, the former holders. */
   readonly locks?: readonly LockRow[];
 }

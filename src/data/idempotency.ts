@@ -21,11 +21,11 @@ const CALLER_END = RECORD_PREFIX.length + CALLER_LENGTH;
 const CALLER_SEPARATOR = '\n';
 
 /** Whether a store key belongs to an idempotency record. */
-export const isRecordKey = (key: string): boolean =>
+export const isIdempotencyRecordKey = (key: string): boolean =>
   key.charCodeAt(0) === 0xdbff && key.startsWith(RECORD_PREFIX);
 
 /** Returns the key range without the idempotency records. */
-export const excludeRecords = <R extends { readonly to?: string }>(range: R): R =>
+export const excludeIdempotencyRecords = <R extends { readonly to?: string }>(range: R): R =>
   range.to !== undefined && compareUtf8(range.to, RECORD_PREFIX) <= 0
     ? range
     : { ...range, to: RECORD_PREFIX };

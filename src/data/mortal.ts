@@ -27,7 +27,9 @@ export function shownIn(stored: Cell, now: Clock): Cell {
   return cell.filter((entry) => isLive(entry) || isStill(endOf(entry), now));
 }
 
-/** Returns when the last of these values expires, in milliseconds since 1970; infinite if one is permanent. */
+/**
+ * Returns when the last of these values expires, in milliseconds since 1970; infinite if one is permanent.
+ */
 export const findLastExpiry = (values: Cell): number =>
   values.reduce((latest, value) => Math.max(latest, endOf(value)), 0);
 

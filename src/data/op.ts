@@ -8,7 +8,9 @@ export interface WriteContext {
   readonly dots: VersionVector;
   /** The greatest stamp among them. A stamp that comes from a client never moves the clock. */
   readonly stamp: Stamp;
-  /** Replaces `dots` for a read of many siblings: 32 hex digits over the dots of all entries up to `stamp`. */
+  /**
+   * Replaces `dots` for a read of many siblings: 32 hex digits over the dots of all entries up to `stamp`.
+   */
   readonly hash?: string;
 }
 
@@ -60,7 +62,7 @@ export interface TouchOp {
 export interface InvalidateOp {
   readonly key: string;
   readonly invalidates: Version;
-  /** As of a `PutOp`. */
+  /** See `PutOp.once`. */
   readonly once?: string;
 }
 

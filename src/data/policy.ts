@@ -31,7 +31,8 @@ export interface Policy {
    */
   prepare(cell: Cell, op: LocalOp, writer: WriterState, shown?: Cell): Content | undefined;
   /**
-   * The content under which a write of a burnt origin is written again under a new one, its old self taken out.
+   * Returns the content for rewriting an entry under a new origin, after its origin was found to be reused.
+   * The caller removes the old entry.
    * @param cell the cell that held the entry; default: the entry alone
    */
   renew(entry: Entry, writer: WriterState, cell?: Cell): Content;

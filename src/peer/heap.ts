@@ -4,7 +4,7 @@ import { measureMemory } from 'node:vm';
 import { resourceLimits } from 'node:worker_threads';
 
 /** The old generation of the JavaScript heap. V8 aborts the process when it overflows. */
-export interface Heap {
+export interface JsHeap {
   readonly maxBytes: number;
   /** Returns the bytes in use, including garbage. */
   readUsedBytes(): number;
@@ -19,7 +19,7 @@ const MIB = 2 ** 20;
 const DEFAULT_OLD_SHARE = 0.95;
 
 /** The heap of this thread. */
-export const processHeap: Heap = {
+export const processHeap: JsHeap = {
   maxBytes: findOldGenerationLimit(
     [process.env['NODE_OPTIONS'] ?? '', ...process.execArgv].join(' '),
     getHeapStatistics().heap_size_limit,

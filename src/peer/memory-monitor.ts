@@ -8,7 +8,7 @@ import {
 } from '../data/memory-state.js';
 import type { Note } from '../replica/step.js';
 import type { Store } from '../store/store.js';
-import type { Heap } from './heap.js';
+import type { JsHeap } from './heap.js';
 
 /** The threshold of each state, in percentage points of the heap relative to `limits.heapPercent`. */
 const THRESHOLDS: Readonly<Record<MemoryState, number>> = {
@@ -24,15 +24,15 @@ const HYSTERESIS = 2;
 /** TTLs and tags take memory outside the index. A key takes at most this multiple of its index entry. */
 const MAX_GROWTH_FACTOR = 4;
 /** A compaction or a new measurement needs at least this many points of possible change. */
-const MIN_RECLAIMABLE = 4;
-const MIN_GROWTH = 0.25;
+const MIN_RECLAIMABLE_POINTS = 4;
+const MIN_GROWTH_POINTS = 0.25;
 /** How long a measurement is trusted in an idle process, in which V8 collects nothing; milliseconds. */
 const REMEASURE_MS = { warning: 60_000, full: 3_000, critical: 3_000 } as const;
 /** Periodic collections take at most 1/20 of the time. */
 const COLLECTION_PAUSE_FACTOR = 20;
 
 export interface MemoryMonitorOptions {
-  readonly heap: Heap;
+  readonly heap: JsHeap;
   /** `limits.heapPercent`. */
   readonly heapPercent: number;
   /** Called when `state` has changed. */
@@ -45,8 +45,8 @@ export interface MemoryMonitorOptions {
  * Estimates the live heap of the process and derives the memory state from it.
  *
  * The estimate is the heap after the last full garbage collection, plus the change of the store's index
- * since then. So it includes the memory of a host application, excludes garbage, and reacts to writes at once.
- * The monitor also compacts the store when many small commits take too much of the heap.
+ * since then. So it includes the memory of a host application, excludes garbage, and reacts to writes at
+ * once. The monitor also compacts the store when many small commits take too much of the heap.
  *
  * The caller calls `update` after each commit, and `close` before it closes the store.
  */
@@ -118,9 +118,12 @@ export class MemoryMonitor {
     const growth = used - this.#measuredBytes;
     const next = THRESHOLDS[state === 'ok' || state === 'warning' ? 'full' : 'critical'];
     const mayReachNext = this.#measuredBytes + MAX_GROWTH_FACTOR * growth >= this.#toBytes(next);
-    if (mayReachNext && growth >= MIN_GROWTH * this.#pointBytes) void this.#collect();
+    if (mayReachNext && growth >= MIN_GROWTH_POINTS * this.#pointBytes) void this.#collect();
     // A compaction rewrites the whole log, so it waits until it frees more than what is left below `warning`.
-    const worthBytes = Math.max(MIN_RECLAIMABLE * this.#pointBytes, this.#toBytes(THRESHOLDS.warning) - used);
+    const worthBytes = Math.max(
+      MIN_RECLAIMABLE_POINTS * this.#pointBytes,
+      this.#toBytes(THRESHOLDS.warning) - used,
+    );
     if (this.#store.reclaimableBytes >= worthBytes) void this.#compact();
   }
 
@@ -161,7 +164,7 @@ export class MemoryMonitor {
 }
 
 /** Collects garbage if it could change the first memory state. Call it when the store is loaded. */
-export async function settleHeap(heap: Heap, heapPercent: number): Promise<void> {
+export async function settleHeap(heap: JsHeap, heapPercent: number): Promise<void> {
   if (heap.readUsedBytes() >= ((heapPercent + THRESHOLDS.warning) * heap.maxBytes) / 100)
     await heap.collect();
 }
@@ -170,7 +173,7 @@ export async function settleHeap(heap: Heap, heapPercent: number): Promise<void>
  * Returns a function to call while a store is being loaded, with the size of its index so far.
  * That function rejects with `MEMORY_FULL` if the store does not fit, before V8 would abort the process.
  */
-export function createLoadCheck(heap: Heap, heapPercent: number): (indexBytes: number) => Promise<void> {
+export function createLoadCheck(heap: JsHeap, heapPercent: number): (indexBytes: number) => Promise<void> {
   const toBytes = (threshold: number): number => ((heapPercent + threshold) * heap.maxBytes) / 100;
   let otherBytes = heap.readUsedBytes();
   return async (indexBytes) => {

@@ -3,7 +3,7 @@ import type { Input, OpResult, Outcome, Reply, Written } from '../replica/step.j
 import type { TableRegistry } from '../data/base/table-registry.js';
 import { processHeap } from './heap.js';
 
-/** Keys and values of unanswered writes beyond which further ones are refused, in bytes. Less in a heap below 1 GiB. */
+/** The limit for the keys and values of pending writes, in bytes. It is lower in a heap below 1 GiB. */
 export const MAX_WRITE_BYTES = Math.min(64 * 2 ** 20, Math.floor(processHeap.maxBytes / 16));
 
 type Unnumbered<I> = I extends { readonly request: number } ? Omit<I, 'request'> : never;

@@ -22,10 +22,13 @@ export interface HeldRecord {
 /**
  * Indexes the idempotency records in the store, and shares their space between the callers.
  *
- * The table never evicts a record. Instead it rejects new keys from a caller that has used up its `FairShare`.
+ * The table never evicts a record. Instead it rejects new keys from a caller that has used up its
+ * `FairShare`.
  */
 export class IdempotencyTable {
-  /** By bucket and record id. A key has several records if peers executed it without knowing of each other. */
+  /**
+   * By bucket and record id. A key has several records if peers executed it without knowing of each other.
+   */
   readonly #records = new Map<BucketName, Map<string, readonly HeldRecord[]>>();
   readonly #deadlines = new Heap<HeldRecord>((a, b) => a.deleteAt < b.deleteAt);
   readonly #shares: FairShare;

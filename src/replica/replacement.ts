@@ -1,4 +1,6 @@
-/** The address and name of a peer. `url` is `null` if the peer listens on all interfaces and advertises none. */
+/**
+ * The address and name of a peer. `url` is `null` if the peer listens on all interfaces and advertises none.
+ */
 interface Location {
   readonly url: string | null;
   readonly name: string;

@@ -1,4 +1,4 @@
-import { findShadowed, isRenewal, versionOf } from '../data/amendment.js';
+import { findShadowed, isRenewal, getVersion } from '../data/amendment.js';
 import { isSameDot } from '../data/dot.js';
 import { compareWrites, type Entry } from '../data/entry.js';
 import type { Bucket } from './bucket.js';
@@ -6,21 +6,24 @@ import type { Turn } from './turn.js';
 
 /*
  * A renewal repeats the value that it renews, so only the delete that won against it keeps that value hidden.
- * Tombstones are garbage-collected. These two functions keep a renewal from resurrecting its value after that:
- * the peer that notices the stale renewal invalidates its version, and the invalidation replicates like any write.
+ * Tombstones are garbage-collected. These two functions keep a renewal from resurrecting its value after
+ * that: the peer that notices the stale renewal invalidates its version, and the invalidation replicates like
+ * any write.
  */
 
 /**
- * Invalidates the version of an incoming renewal if this peer has already collected that version or its tombstone.
- * Call it after the clock has observed the entry and before the entry is applied, so that readers never see the value.
+ * Invalidates the version of an incoming renewal if this peer has already collected that version or its
+ * tombstone. Call it after the clock has observed the entry and before the entry is applied, so that readers
+ * never see the value.
  */
 export function invalidateIfCollected(turn: Turn, bucket: Bucket, incoming: Entry): void {
   if (!isRenewal(incoming)) return;
-  const version = versionOf(incoming);
+  const version = getVersion(incoming);
   if (!bucket.vector.covers(version)) return;
-  // A covered version is stored, or superseded by a stored entry, unless garbage collection has removed that entry.
+  // A covered version is stored, or superseded by a stored entry, unless garbage collection has removed that
+  // entry.
   const [current] = turn.get(bucket, incoming.key);
-  if (!current || compareWrites(versionOf(current), version) < 0) invalidate(turn, bucket, incoming);
+  if (!current || compareWrites(getVersion(current), version) < 0) invalidate(turn, bucket, incoming);
 }
 
 /**
@@ -42,6 +45,6 @@ export function invalidateShadowedBy(turn: Turn, bucket: Bucket, entry: Entry): 
 }
 
 function invalidate(turn: Turn, { name }: Bucket, renewal: Entry): void {
-  const op = { key: renewal.key, invalidates: versionOf(renewal) };
+  const op = { key: renewal.key, invalidates: getVersion(renewal) };
   turn.tell({ kind: 'unwritten', write: { bucket: name, ops: [op] } });
 }

@@ -3,7 +3,7 @@ import { getOrMake } from '../data/base/get-or-make.js';
 import type { BucketName, LinkId, OriginId, PeerId } from '../data/base/ids.js';
 import { type Cell, hasLive, isLive, standing, without } from '../data/cell.js';
 import { type Entry, isSameWrite } from '../data/entry.js';
-import { isRecordKey } from '../data/idempotency.js';
+import { isIdempotencyRecordKey } from '../data/idempotency.js';
 import { hasValue } from '../data/mortal.js';
 import type { Intervals } from '../data/intervals.js';
 import type { VersionVector } from '../data/version-vector.js';
@@ -136,7 +136,8 @@ export class Turn {
     else if (before.length === 0) this.#inserted++;
     else this.#replaced++;
     this.#put(bucket, entry.key, before, after);
-    if (isRecordKey(entry.key)) return this.tell({ kind: 'recorded', bucket, key: entry.key, cell: after });
+    if (isIdempotencyRecordKey(entry.key))
+      return this.tell({ kind: 'recorded', bucket, key: entry.key, cell: after });
     if (bucket.policy.isReserved?.(entry.key) === true) return;
     const [was, is] = [withoutShadowed(before), withoutShadowed(after)];
     bucket.keys += Number(hasLive(is)) - Number(hasLive(was));
@@ -347,7 +348,7 @@ export class Turn {
 }
 
 function count(bucket: Bucket, entry: Entry, by: 1 | -1): void {
-  if (!isLive(entry)) bucket.tombstones += isRecordKey(entry.key) ? 0 : by;
+  if (!isLive(entry)) bucket.tombstones += isIdempotencyRecordKey(entry.key) ? 0 : by;
   else if (by > 0) bucket.sums.add(entry);
   else bucket.sums.remove(entry);
 }

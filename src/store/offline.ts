@@ -2,7 +2,7 @@ import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { RumeurError } from '../data/base/errors.js';
 import { hasLive, isLive, keyOf } from '../data/cell.js';
-import { isRecordKey } from '../data/idempotency.js';
+import { isIdempotencyRecordKey } from '../data/idempotency.js';
 import { toDiskError } from './errors.js';
 import { lockDirectory } from './lock.js';
 import { DamagedLog } from './log/damaged.js';
@@ -119,7 +119,7 @@ function reportOf(index: Index): Record<string, BucketReport> {
   const buckets = [...index.buckets].map((name): [string, BucketReport] => {
     let [keys, entries, tombstones] = [0, 0, 0];
     for (const cell of index.all(name)) {
-      if (isRecordKey(keyOf(cell))) continue;
+      if (isIdempotencyRecordKey(keyOf(cell))) continue;
       if (hasLive(cell)) keys++;
       entries += cell.length;
       tombstones += cell.filter((entry) => !isLive(entry)).length;

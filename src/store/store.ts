@@ -75,7 +75,7 @@ export interface Store {
   salvage(): Promise<Salvage | undefined>;
   /** All that nobody else had of it has been committed. */
   forgetSalvage(): void;
-  /** Writes all that stands anew, and gives the rest back. Commits may continue; `close` ends it early. */
+  /** Rewrites the current entries and frees the other space. Commits may continue; `close` ends it early. */
   compact(): Promise<void>;
   /** Flushes, marks the store as closed in order and releases it. Once more does nothing. */
   close(): Promise<void>;

@@ -1,7 +1,7 @@
 import { withoutShadowed } from '../data/amendment.js';
 import type { BucketName, OriginId, PeerId } from '../data/base/ids.js';
 import { hasLive, isLive, keyOf } from '../data/cell.js';
-import { isRecordKey } from '../data/idempotency.js';
+import { isIdempotencyRecordKey } from '../data/idempotency.js';
 import type { StoredBucket, StoredState } from '../replica/batch.js';
 import { Sums } from '../replica/sums.js';
 import type { Index } from './index/index.js';
@@ -48,10 +48,11 @@ function* countsOf(
   const sums = new Sums();
   let [cells, keys, tombstones] = [0, 0, 0];
   for (const cell of index.all(name)) {
-    if (hasLive(withoutShadowed(cell)) && keyOf(cell) >= firstKey && !isRecordKey(keyOf(cell))) keys++;
+    if (hasLive(withoutShadowed(cell)) && keyOf(cell) >= firstKey && !isIdempotencyRecordKey(keyOf(cell)))
+      keys++;
     for (const entry of cell)
       if (isLive(entry)) sums.add(entry);
-      else if (!isRecordKey(entry.key)) tombstones++;
+      else if (!isIdempotencyRecordKey(entry.key)) tombstones++;
     if (++cells % PIECE === 0) yield;
   }
   return { keys, tombstones, sums };

@@ -72,7 +72,8 @@ export function compress(
 /**
  * Undoes `compress`.
  * @param has whether this peer has a bucket
- * @throws MalformedMessage if the base of a patch is unknown, or the vectors together exceed a message's limit
+ * @throws MalformedMessage if the base of a patch is unknown, or the vectors together exceed a message's
+ * limit
  */
 export function expand(
   message: VectorMessage,

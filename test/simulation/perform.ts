@@ -1,5 +1,5 @@
 import { withOnce } from '../../src/api/arguments.js';
-import { versionOf } from '../../src/data/amendment.js';
+import { getVersion } from '../../src/data/amendment.js';
 import type { BucketName } from '../../src/data/base/ids.js';
 import type { LocalOp, WriteContext } from '../../src/data/op.js';
 import { buildReadContext } from '../../src/data/policies/read-context.js';
@@ -87,7 +87,7 @@ export class Performer {
         peer.inspect(() => {
           const [current] = peer.view.get(name, key);
           if (!current?.value || peer.bucketNamed(name).policy.name !== 'lww') return;
-          const { origin, seq, stamp } = versionOf(current);
+          const { origin, seq, stamp } = getVersion(current);
           op = { key, invalidates: { origin, seq, stamp } };
         });
         return op;

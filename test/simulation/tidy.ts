@@ -1,5 +1,5 @@
 import { findShadowed, isRenewal } from '../../src/data/amendment.js';
-import { isRecordKey } from '../../src/data/idempotency.js';
+import { isIdempotencyRecordKey } from '../../src/data/idempotency.js';
 import { endOf, MIN_RETENTION_MS } from '../../src/data/mortal.js';
 import type { PeerId } from '../../src/data/base/ids.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
@@ -51,7 +51,7 @@ export const tombstonesIn = (world: World): number =>
 const endsIn = (world: World): number[] =>
   world.peers
     .flatMap(({ view }) => world.buckets.flatMap((name) => [...view.cells(name, {})].flat()))
-    .filter(({ key }) => !isRecordKey(key))
+    .filter(({ key }) => !isIdempotencyRecordKey(key))
     .map(endOf)
     .filter((end) => end < Infinity);
 

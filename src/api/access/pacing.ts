@@ -24,7 +24,10 @@ export function after(ms: number, socket: Socket, next: () => void): void {
   }, ms).unref();
 }
 
-/** Has a request and its answer paid for. Where the answer does not wait for a large body, the connection is closed. */
+/**
+ * Charges the caller for a request and its response. Closes the connection if the response is sent before a
+ * large body has arrived.
+ */
 export function charge(
   account: Account | undefined,
   request: IncomingMessage,

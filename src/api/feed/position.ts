@@ -3,7 +3,7 @@ import { RumeurError } from '../../data/base/errors.js';
 import { type Dot, dotFromText, dotToText, isDotText } from '../../data/dot.js';
 import { type Stamp, stampFromText, stampToText } from '../../data/stamp.js';
 import type { VersionVector } from '../../data/version-vector.js';
-import { decodeVector, encodeVector, tableNameIn, type WriterTable } from './vector-text.js';
+import { decodeVector, encodeVector, readTableName, type WriterTable } from './vector-text.js';
 
 /** How far the reader of a bucket is: it is known as a peer is to another, by a version vector and a floor. */
 export interface Position {
@@ -18,18 +18,19 @@ export interface Position {
 }
 
 /**
- * How far an unfinished scan has come. The reader has received every current entry that `vector` covers, up to
- * and including `last` in the order of the scan. This replaces one row for each writer that the scan has met.
+ * How far an unfinished scan has come. The reader has received every current entry that `vector` covers, up
+ * to and including `last` in the order of the scan. This replaces one row for each writer that the scan has
+ * met.
  */
 export interface ScanProgress {
   readonly vector: VersionVector;
   readonly last: Dot & { readonly stamp: Stamp };
 }
 
-/** The scan that has come furthest, and the latest one, which began again at newer writes. */
+/** A position keeps two scans: the furthest one, and the latest one, which restarted at newer writes. */
 export const MAX_SCANS = 2;
 
-/** The writer table by which a position names one of its vectors. */
+/** Maps each vector of a position to the writer table that it is encoded against. */
 export type TablesOfVectors = WeakMap<VersionVector, WriterTable>;
 
 /** What a feed is about. */
@@ -46,8 +47,8 @@ const MAX_FLOOR_CHARACTERS = 120;
 
 /**
  * A position as readers keep it: opaque, and valid at every peer. The text is
- * `bucket~check~covered~floor~former`, followed by `~vector~stamp~dot` for each scan. The check detects accidents
- * only. A forged position affects nothing but its own reader.
+ * `bucket~check~covered~floor~former`, followed by `~vector~stamp~dot` for each scan. The check detects
+ * accidents only. A forged position affects nothing but its own reader.
  * @param tables makes the position compact: vectors are named by their tables, and the floor is bounded
  */
 export function positionToText(subject: Subject, position: Position, tables?: TablesOfVectors): string {
@@ -85,7 +86,7 @@ export function positionFromText(
   if (check !== checkOf(subject, parts.join('~')))
     throw invalid('it is cut or changed, or of another prefix');
   const decode = (i: number): VersionVector | undefined => {
-    const name = tableNameIn(parts[i] ?? '');
+    const name = readTableName(parts[i] ?? '');
     const table = name === undefined ? undefined : findTable?.(name);
     if (name !== undefined && !table) return undefined;
     const vector = decodeVector(parts[i] ?? '', table);

@@ -27,14 +27,17 @@ const NOTHING = new VersionVector();
  * position never covers more than the reader has received. It covers less only if writes keep interrupting a
  * scan that takes several reads; a reader that resumes there receives some of those writes again.
  */
-export class Progress {
+export class FeedProgress {
   readonly #subject: Subject;
   readonly #tables: WriterTables | undefined;
   readonly #tableOf: TablesOfVectors = new WeakMap();
   /** The position of the client, until this peer has the writer tables that it names. */
   #unresolved: string | undefined;
   #compact: Position = { covered: NOTHING, floor: NOTHING, former: NOTHING };
-  /** Exact. The reading adds to `covered`. `scans` are those of a position, until `resume` has added them. */
+  /**
+   * The exact position. `Reading` adds delivered writes to `covered`. `scans` is set only until `resume` has
+   * merged the scans into `covered`.
+   */
   at: Position = this.#compact;
 
   /** @param since `now`, `start` or a position. @throws `ARGUMENT_INVALID` */
@@ -111,7 +114,7 @@ function isFurther({ policy }: Bucket, a: ScanProgress['last'], b: ScanProgress[
   return policy.superseder === 'newer' ? order < 0 : order > 0;
 }
 
-/** Stamps never fall within a writer, so a binary search finds the last entry of each that was delivered. */
+/** A writer's stamps never decrease, so a binary search finds the last delivered entry of each writer. */
 function addDelivered(covered: VersionVector, view: View, bucket: Bucket, scan: ScanProgress): void {
   const isNewestFirst = bucket.policy.superseder === 'newer';
   for (const [origin, set] of scan.vector.minus(covered).entries()) {

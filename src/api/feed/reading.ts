@@ -17,7 +17,7 @@ import { measureTags } from '../rows.js';
 import type { RowChange } from '../told.js';
 import type { Meanwhile } from './hearing.js';
 import type { Position, Subject } from './position.js';
-import { Progress } from './progress.js';
+import { FeedProgress } from './progress.js';
 import type { WriterTables } from './writer-tables.js';
 
 /** What is read in one turn of the event loop: writes that are looked at, and characters of what is told. */
@@ -49,7 +49,7 @@ export interface Read {
  */
 export class Reading {
   readonly #subject: Subject;
-  readonly #progress: Progress;
+  readonly #progress: FeedProgress;
   readonly #tables: WriterTables | undefined;
   /** Where the last read left nothing. A store that is opened anew has other buckets. */
   #toldAllOf: Bucket | undefined;
@@ -64,7 +64,7 @@ export class Reading {
   constructor(bucket: Bucket, prefix: string, since: string, tables?: WriterTables) {
     this.#subject = { bucket: bucket.name, prefix };
     this.#tables = tables;
-    this.#progress = new Progress(this.#subject, bucket, since, tables);
+    this.#progress = new FeedProgress(this.#subject, bucket, since, tables);
   }
 
   get #at(): Position {
@@ -155,8 +155,8 @@ export class Reading {
   }
 
   /**
-   * Returns the forgotten deletes that belong to this page, and keeps the others. A delete must be in the same
-   * page as the rest of its atomic batch.
+   * Returns the forgotten deletes that belong to this page, and keeps the others. A delete must be in the
+   * same page as the rest of its atomic batch.
    * @param end the last write of the page in the order of the scan; `undefined` for the last page
    */
   #takeForgotten({ bucket, now }: Present, deletes: readonly Entry[], end: Entry | undefined): RowChange[] {

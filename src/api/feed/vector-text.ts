@@ -16,7 +16,7 @@ export class WriterTable {
   readonly vector: VersionVector;
   /** Rows in all patches between the root of its generation and this table. */
   readonly patchRows: number;
-  /** It could not be stored, so new positions must not name it. */
+  /** Set if the table could not be stored. New positions must not name it. */
   isLost = false;
   #writers: OriginId[] | undefined;
 
@@ -26,7 +26,7 @@ export class WriterTable {
     this.patchRows = patchRows;
   }
 
-  /** Sorted. */
+  /** The writers of the table, sorted. */
   get writers(): readonly OriginId[] {
     return (this.#writers ??= Array.from(this.vector.entries(), ([origin]) => origin).sort());
   }
@@ -48,10 +48,10 @@ export function encodeVector(vector: VersionVector, table?: WriterTable): string
 }
 
 /** The name of the table that the text refers to, if any. */
-export const tableNameIn = (text: string): string | undefined => /^\*([\w-]{30})!/.exec(text)?.[1];
+export const readTableName = (text: string): string | undefined => /^\*([\w-]{30})!/.exec(text)?.[1];
 
 /**
- * @param table the one that `tableNameIn` names
+ * @param table the one that `readTableName` names
  * @returns `undefined` if the text is malformed
  */
 export function decodeVector(text: string, table?: WriterTable): VersionVector | undefined {

@@ -24,10 +24,10 @@ import { encodeVector, WriterTable } from './vector-text.js';
 
 /** Characters of one vector in a position. A position holds three vectors at most. */
 const MAX_VECTOR_CHARACTERS = 550;
-/** So many new writers always justify a table. The limit on writers bounds the number of these tables. */
+/** This many new writers always justify a table. The limit on writers bounds the number of these tables. */
 const MIN_NEW_WRITERS = 8;
 /** Tables that only update known writers: a burst of 32, then one per hour and bucket. */
-const UPDATES: Rate = { most: 32, perMs: 1 / 3_600_000 };
+const UPDATE_RATE: Rate = { most: 32, perMs: 1 / 3_600_000 };
 /** Rows in the patches of one generation. The next table is stored whole and begins a new generation. */
 const MAX_GENERATION_ROWS = 2 ** 16;
 /** Pause after a table could not be written, milliseconds. */
@@ -94,7 +94,7 @@ export class WriterTables {
     for (let next: string | undefined = name; next !== undefined; next = chain.at(-1)?.parent) {
       if ((ancestor = this.#cache.get(`${bucket}/${next}`))) break;
       const stored = parseTable(this.#store.view()?.get(WRITERS_BUCKET, `${bucket}/${next}`)[0]?.value);
-      // Names fall towards the root, so a forged chain cannot be a cycle.
+      // A parent's name sorts before its child's, so a forged chain cannot be a cycle.
       if (!stored || (stored.parent !== undefined && stored.parent >= next)) return undefined;
       chain.push(stored);
     }
@@ -106,7 +106,7 @@ export class WriterTables {
       vector.replaceRows(new VersionVector(rows));
       if (parent !== undefined) patchRows += rows.length + removed.length;
     }
-    if (name !== buildName(generationOf(name), depthOf(name), vector)) return undefined;
+    if (name !== buildName(readGeneration(name), readDepth(name), vector)) return undefined;
     const table = new WriterTable(name, vector, patchRows);
     this.#cache.set(`${bucket}/${name}`, table);
     return table;
@@ -128,20 +128,20 @@ export class WriterTables {
     if (now < this.#retryAt) return undefined;
     const patch = vector.diff(base?.vector ?? new VersionVector());
     if (base && vector.size - base.vector.size < MIN_NEW_WRITERS) {
-      const updates = getOrMake(this.#updates, bucket, () => new Allowance(now, UPDATES));
+      const updates = getOrMake(this.#updates, bucket, () => new Allowance(now, UPDATE_RATE));
       if (updates.readyAt(now) > now) return undefined;
       updates.spend(now, 1);
     }
     const patchRows = (base?.patchRows ?? 0) + patch.rows.size + patch.removed.length;
     if (base && patchRows <= MAX_GENERATION_ROWS) {
-      const name = buildName(generationOf(base.name), depthOf(base.name) + 1, vector);
+      const name = buildName(readGeneration(base.name), readDepth(base.name) + 1, vector);
       return this.#save(
         bucket,
         new WriterTable(name, vector.clone(), patchRows),
         formatTable(patch, base.name),
       );
     }
-    const generation = base ? generationOf(base.name) + 1 : 0;
+    const generation = base ? readGeneration(base.name) + 1 : 0;
     const root = new WriterTable(buildName(generation, 0, vector), vector.clone(), 0);
     return this.#save(
       bucket,
@@ -189,8 +189,8 @@ function fits(vector: VersionVector, table: WriterTable | undefined): boolean {
 const buildName = (generation: number, depth: number, vector: VersionVector): string =>
   toDigits(generation) + toDigits(depth) + Buffer.from(vector.hash()).toString('base64url');
 const toDigits = (number: number): string => number.toString(36).padStart(4, '0');
-const generationOf = (name: string): number => parseInt(name.slice(0, 4), 36);
-const depthOf = (name: string): number => parseInt(name.slice(4, 8), 36);
+const readGeneration = (name: string): number => parseInt(name.slice(0, 4), 36);
+const readDepth = (name: string): number => parseInt(name.slice(4, 8), 36);
 
 const formatTable = ({ rows, removed }: VectorPatch, parent?: string): string =>
   JSON.stringify({ parent, rows: [...rows.entries()], removed });

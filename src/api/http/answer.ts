@@ -30,7 +30,8 @@ export function sendJson(reply: FastifyReply, body: unknown, isDone = false): Fa
 
 function sendText(reply: FastifyReply, type: string, text: string | Buffer, isDone = false): FastifyReply {
   reply.server.room.answer(reply.raw, text.length, isDone);
-  // Without this field a caching proxy may serve a 200 or a 404 for a time of its own choice (RFC 9111, 4.2.2).
+  // Without this field a caching proxy may serve a 200 or a 404 for a time of its own choice (RFC 9111,
+  // 4.2.2).
   if (!reply.hasHeader('cache-control')) reply.header('cache-control', 'no-cache');
   return reply.header('content-type', type).header('x-content-type-options', 'nosniff').send(text);
 }
@@ -107,7 +108,7 @@ function sendEntry(
   const isBare = isBareWanted(request, held instanceof Uint8Array ? BYTES_FORMS : JSON_FORMS);
   const vary = reply.getHeader('vary');
   reply.header('vary', vary === undefined ? 'accept' : `${String(vary)}, accept`);
-  // Each form has a tag of its own, or a cache would take one for the other.
+  // The bare value and the JSON form have different ETags, so that a cache cannot confuse them.
   const etag = isOneWrite ? `"${context ?? row.dot}${isBare ? ';bare' : ''}"` : undefined;
   const { 'if-match': ifMatch, 'if-none-match': ifNoneMatch } = request.headers;
   if (ifMatch !== undefined && !matchesEtag(ifMatch, etag)) return sendError(reply, NO_MATCH, { key });

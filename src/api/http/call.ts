@@ -23,7 +23,9 @@ export interface HttpCall {
   readonly subject: string | undefined;
   readonly args: readonly unknown[];
   readonly options: Options;
-  /** The further versions of an `If-Match` list. Each is tried as `ifDot` if the write fails with `CHANGED`. */
+  /**
+   * The further versions of an `If-Match` list. Each is tried as `ifDot` if the write fails with `CHANGED`.
+   */
   readonly otherDots?: readonly string[];
 }
 
@@ -80,7 +82,7 @@ function onceIn({ options }: Operation, key: string | readonly string[] | undefi
 const refusal = (what: string, hint?: string): RumeurError =>
   new RumeurError('ARGUMENT_INVALID', what, hint === undefined ? {} : { hint });
 
-const rejectRepeated = (name: string): RumeurError =>
+const createRepeatedError = (name: string): RumeurError =>
   refusal(`the request gives ${name} more than once`, 'give it once');
 
 /** What the argument in the path is called in answers; a peer is not named there. */
@@ -100,11 +102,13 @@ export const memberNameOf = (argument: ArgumentName): string | undefined =>
 /** What no path can carry, such as `..`, goes as a parameter. */
 export function subjectOf(argument: string, { key }: Asked['query']): string {
   if (argument === '' && typeof key === 'string') return key;
-  if (key !== undefined) throw rejectRepeated('key');
+  if (key !== undefined) throw createRepeatedError('key');
   return argument.includes('%') ? decodeURIComponent(argument) : argument;
 }
 
-/** An empty parameter turns other flags on. These need `=true`, because `?all=$UNSET` must not delete data. */
+/**
+ * An empty parameter turns other flags on. These need `=true`, because `?all=$UNSET` must not delete data.
+ */
 const DESTRUCTIVE_FLAGS: ReadonlySet<string> = new Set(['all', 'evict', 'acceptDataLoss']);
 
 export function optionsOf(
@@ -130,7 +134,7 @@ export function optionsOf(
         ? [text].flat()
         : valueOf((OPTIONS as Partial<typeof OPTIONS>)[option as OptionName]?.type, text);
     checkOption(isRaw ? ['raw'] : queryOptionsOf(operation), option, value, refusal);
-    if (option in options) throw rejectRepeated(option);
+    if (option in options) throw createRepeatedError(option);
     if (!isRaw) options[option] = value;
   }
   return options;

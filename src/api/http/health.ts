@@ -10,7 +10,8 @@ const PROBES: Readonly<Record<string, readonly (keyof Health)[]>> = {
 };
 
 /**
- * `/livez` and `/readyz`, as Kubernetes itself has them: 200 or 503, and with `?verbose` a line for each check.
+ * Adds `/livez` and `/readyz` in the format of Kubernetes: 200 or 503, and with `?verbose` one line per
+ * check.
  *
  * A bucket without a leader affects all peers at once. If that failed `/readyz`, an orchestrator would stop
  * all reads too. So `/readyz` only prints a warning about writes, and `/readyz?writes` fails.

@@ -18,8 +18,7 @@ import { code, role } from '../operations/shapes.js';
 /** What is no operation on data or peers. */
 const PROBES = {
   '/livez': 'tells whether the peer lives; 503 where a restart would help',
-  '/readyz':
-    'tells whether it may be sent requests; 503 where not, and with ?writes also if writes would fail',
+  '/readyz': 'returns 503 if the peer is not ready for requests; with ?writes, also if writes would fail',
   '/metrics': 'tells Prometheus its measures',
 };
 

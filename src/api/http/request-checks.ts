@@ -3,7 +3,8 @@ import { RumeurError } from '../../data/base/errors.js';
 import { quote } from '../suggest.js';
 
 /*
- * Rejects requests that would otherwise be stored under another key, or as another value, than the client meant.
+ * Rejects requests that would otherwise be stored under another key, or as another value, than the client
+ * meant.
  */
 
 type Headers = Readonly<Record<string, string | readonly string[] | undefined>>;

@@ -27,7 +27,7 @@ export class Lease {
   #isOver = false;
 
   /**
-   * @param age started before it was asked for: the leader has begun to count later than that
+   * @param age a stopwatch started before the request, so it runs ahead of the leader's timer
    * @param graceMs without a renewal, `signal` is aborted this long before the lease runs out
    */
   constructor(door: LockDoor, wish: Pick<Wish, 'name' | 'id' | 'ttlMs'>, age: Stopwatch, graceMs = 0) {

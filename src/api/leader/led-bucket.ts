@@ -49,7 +49,7 @@ export class LedBucket implements Led {
   }
 
   get leaderName(): string | undefined {
-    return this.#host.hasFailed() ? undefined : this.#assembly.activeReign?.name;
+    return this.#host.hasFailed() ? undefined : this.#assembly.confirmedLeader?.name;
   }
 
   get leadership(): Leadership {

@@ -28,9 +28,9 @@ export class PeerLocks {
    * await peer.locks.request('backup', ({ token, signal }) => upload({ token, signal }));
    * ```
    * @param name 1 to 256 bytes
-   * @throws `LOCKED` after `timeoutMs`;
-   * `ARGUMENT_INVALID`, `POLICY` without a bucket with a leader, `LOCK_LOST` where `ttlMs` is too short for an answer; with `ifAvailable`
-   * `NOT_LEADER` or `UNKNOWN` when no leader answers in time
+   * @throws `LOCKED` after `timeoutMs`; `ARGUMENT_INVALID`; `POLICY` without a leader bucket; `LOCK_LOST` if
+   * `ttlMs` ends before the grant arrives; `NOT_LEADER` or `UNKNOWN` if the wait is limited and no leader
+   * answers in time
    */
   request<T>(name: string, callback: (lock: Lock) => T | PromiseLike<T>): Promise<T>;
   request<T>(

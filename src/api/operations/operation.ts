@@ -35,7 +35,10 @@ export interface Identity {
 /** Who a caller is, and what he may. */
 export interface Pass {
   readonly identity: Identity;
-  /** Identifies the caller for fair shares: its token, or one id for all without a token. Absent if it has no limits. */
+  /**
+   * Identifies the caller for fair shares: the id of its token, or one common id for anonymous clients.
+   * Absent if the caller has no limits.
+   */
   readonly callerId?: string | undefined;
   /** The one place that decides, for every door. */
   may(access: Access, bucket: string, keys: Keys): boolean;

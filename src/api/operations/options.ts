@@ -118,7 +118,7 @@ export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
     minimum: 1,
     maximum: LONGEST_TTL_MS,
     description:
-      'how long the value is there, milliseconds; without it, until it is replaced. Of a counter, the window that its first increment starts. Of a lock, an invitation or a token, how long it holds',
+      'the TTL of a value in milliseconds; default: no expiry. For a counter, the window that its first increment starts. For a lock, an invitation or a token, how long it is valid',
   },
   expiresAt: {
     type: 'integer',

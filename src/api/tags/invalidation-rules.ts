@@ -16,7 +16,7 @@ export const RULE_LIFETIME_MS = 60_000;
 export const MAX_RULE_BYTES = Math.min(32 * 2 ** 20, Math.floor(processHeap.maxBytes / 32));
 /** Estimated heap bytes of a rule, apart from its text. */
 const RULE_OVERHEAD_BYTES = 200;
-/** A rule that a lookup cannot decide is tested against many writes, and counts this much more. */
+/** A rule that needs pattern matching is tested against many writes, so its size is multiplied by this. */
 const MATCHING_FACTOR = 50;
 
 /** Whether an invalidation selects the value with this key and these tags. */
@@ -31,8 +31,9 @@ interface Rule {
   readonly id: string;
   readonly caller: string;
   readonly bytes: number;
-  /** The lookup table that holds the rule under `prefix`: its tag, or else the prefix of the keys that it selects. */
+  /** The lookup table that holds the rule. */
   readonly table: ByPrefix<Rule>;
+  /** The rule's key in `table`: its tag, or else the prefix of the keys that it selects. */
   readonly prefix: string;
   readonly selects: Selector;
   /** The rule applies to versions with a lower stamp. */
@@ -42,7 +43,8 @@ interface Rule {
 }
 
 /**
- * Remembers the recent invalidations of this peer, so that they also apply to older writes that are still in transit.
+ * Remembers the recent invalidations of this peer, so that they also apply to older writes that are still in
+ * transit.
  *
  * Each caller has a `FairShare` of the limit, and no rule is dropped early.
  */
@@ -78,7 +80,7 @@ export class InvalidationRules {
     const bytes = (RULE_OVERHEAD_BYTES + id.length) * (needsMatching(invalid) ? MATCHING_FACTOR : 1);
     const same = this.#rules.get(id);
     if (same) this.#remove(same);
-    else if (!this.#shares.hasRoom(caller, bytes)) throw tooManyRules();
+    else if (!this.#shares.hasRoom(caller, bytes)) throw createRuleLimitError();
     const tables = getOrMake(this.#tables, bucket, () => ({
       byTag: new ByPrefix<Rule>(),
       byKey: new ByPrefix<Rule>(),
@@ -129,7 +131,7 @@ function needsMatching({ tag, prefix, pattern }: Invalid): boolean {
   return conditions.length > 1 || (pattern?.slice(0, -1).includes('*') ?? false);
 }
 
-const tooManyRules = (): RumeurError =>
+const createRuleLimitError = (): RumeurError =>
   new RumeurError('RATE_LIMITED', 'too many different invalidations from this caller in the last minute', {
     hint: 'nothing was invalidated: retry later, or invalidate by one tag or one prefix, which costs less than a pattern',
   });

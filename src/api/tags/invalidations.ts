@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { versionOf } from '../../data/amendment.js';
+import { getVersion } from '../../data/amendment.js';
 import type { BucketName } from '../../data/base/ids.js';
 import { findLargest, type TableRegistry } from '../../data/base/table-registry.js';
 import type { Entry } from '../../data/entry.js';
@@ -10,11 +10,14 @@ import type { View } from '../../replica/view.js';
 import { type Invalid, prefixIn } from '../pattern.js';
 import type { DataService, WriteOp, WriteResult } from '../service.js';
 import { buildSelector, InvalidationRules, MAX_RULE_BYTES } from './invalidation-rules.js';
-import { MAX_TAG_INDEX_BYTES, TagIndex, tagsOf } from './tag-index.js';
+import { MAX_TAG_INDEX_BYTES, TagIndex, getTags } from './tag-index.js';
 
 /** Keys that are invalidated in one commit. */
 const KEYS_PER_COMMIT = 1_000;
-/** How long a bucket whose tag index has overflowed is scanned before the index is tried again, in milliseconds. */
+/**
+ * How long a bucket whose tag index has overflowed is scanned before the index is tried again, in
+ * milliseconds.
+ */
 const REINDEX_AFTER_MS = 600_000;
 
 /** Where values are looked up, and deleted. */
@@ -47,9 +50,9 @@ interface IndexSlot {
 }
 
 /**
- * Invalidates values by tag, prefix or pattern: those that this peer has, and for a minute those that other peers
- * wrote earlier and that arrive later. Each tombstone names the version that it invalidates, so it never deletes a
- * concurrent or later write. The owner calls `changed` after every commit.
+ * Invalidates values by tag, prefix or pattern: those that this peer has, and for a minute those that other
+ * peers wrote earlier and that arrive later. Each tombstone names the version that it invalidates, so it
+ * never deletes a concurrent or later write. The owner calls `changed` after every commit.
  */
 export class Invalidations {
   readonly #place: Place;
@@ -75,7 +78,7 @@ export class Invalidations {
     const toOp = (entry: Entry): WriteOp =>
       hasLeader
         ? { key: entry.key, value: null, ...(tag !== undefined && { ifTag: tag }) }
-        : { key: entry.key, invalidates: versionOf(entry) };
+        : { key: entry.key, invalidates: getVersion(entry) };
     let count = 0;
     for await (const keys of this.#findCandidates(bucket, invalid)) {
       await this.#caughtUp();
@@ -99,7 +102,7 @@ export class Invalidations {
     const [view, selects] = [this.#place.view(), buildSelector(invalid)];
     return keys.flatMap((key) => {
       const cell = view.get(bucket, key);
-      return cell[0] && hasValue(cell[0]) && selects(key, tagsOf(cell)) ? [cell[0]] : [];
+      return cell[0] && hasValue(cell[0]) && selects(key, getTags(cell)) ? [cell[0]] : [];
     });
   }
 
@@ -108,7 +111,7 @@ export class Invalidations {
     for (let handled = this.#place.handled(); handled; handled = this.#place.handled()) await handled;
   }
 
-  /** Yields pages of keys that include all that the invalidation selects. */
+  /** Yields pages of candidate keys: a superset of the keys that the invalidation selects. */
   async *#findCandidates(bucket: BucketName, invalid: Invalid): AsyncGenerator<string[]> {
     const tagged = invalid.tag === undefined ? undefined : await this.#findTagged(bucket, invalid.tag);
     if (tagged) {
@@ -147,8 +150,8 @@ export class Invalidations {
     this.#indexes.get(bucket)?.index.update(key, before, cell);
     const [current] = cell;
     if (!from || !current || !hasValue(current) || this.#rules.isEmpty) return;
-    const version = versionOf(current);
-    if (!this.#rules.appliesTo(bucket, key, tagsOf(cell), version.stamp)) return;
+    const version = getVersion(current);
+    if (!this.#rules.appliesTo(bucket, key, getTags(cell), version.stamp)) return;
     // A peer that cannot write reports that in its status and its probes.
     this.#place.write(bucket, [{ key, invalidates: version }]).catch(() => undefined);
   }

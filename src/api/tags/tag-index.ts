@@ -14,13 +14,13 @@ const PAIR_OVERHEAD_BYTES = 200;
 /** The limit for the index of one bucket: a sixteenth of the heap. */
 export const MAX_TAG_INDEX_BYTES = Math.floor(processHeap.maxBytes / 16);
 
-export const tagsOf = (cell: Cell): readonly string[] => withoutShadowed(cell)[0]?.meta?.tags ?? [];
+export const getTags = (cell: Cell): readonly string[] => withoutShadowed(cell)[0]?.meta?.tags ?? [];
 
 /**
  * Maps the tags of one bucket to the keys that have them.
  *
- * The owner calls `load` once and `update` for every change from then on. An index that outgrows its limit frees
- * its memory and stops answering; the owner then scans the bucket instead.
+ * The owner calls `load` once and `update` for every change from then on. An index that outgrows its limit
+ * frees its memory and stops answering; the owner then scans the bucket instead.
  */
 export class TagIndex {
   /** Estimated heap usage. */
@@ -54,8 +54,8 @@ export class TagIndex {
 
   update(key: string, before: Cell, after: Cell): void {
     if (this.hasOverflowed) return;
-    for (const tag of tagsOf(before)) this.#remove(tag, key);
-    for (const tag of tagsOf(after)) this.#add(tag, key);
+    for (const tag of getTags(before)) this.#remove(tag, key);
+    for (const tag of getTags(after)) this.#add(tag, key);
     if (this.bytes <= this.#maxBytes) return;
     this.#keysByTag = undefined;
     this.bytes = 0;
@@ -69,21 +69,21 @@ export class TagIndex {
   #add(tag: string, key: string): void {
     let keys = this.#keysByTag?.get(tag);
     if (keys?.has(key)) return;
-    // The copies keep no larger text alive that the strings were cut from.
+    // Copy the strings: a substring would keep its whole source text in memory.
     if (!keys) {
       keys = new Set();
       this.#keysByTag?.set(copyOf(tag), keys);
     }
     keys.add(copyOf(key));
-    this.bytes += sizeOfPair(tag, key);
+    this.bytes += measurePair(tag, key);
   }
 
   #remove(tag: string, key: string): void {
     const keys = this.#keysByTag?.get(tag);
     if (!keys?.delete(key)) return;
     if (keys.size === 0) this.#keysByTag?.delete(tag);
-    this.bytes -= sizeOfPair(tag, key);
+    this.bytes -= measurePair(tag, key);
   }
 }
 
-const sizeOfPair = (tag: string, key: string): number => PAIR_OVERHEAD_BYTES + tag.length + key.length;
+const measurePair = (tag: string, key: string): number => PAIR_OVERHEAD_BYTES + tag.length + key.length;

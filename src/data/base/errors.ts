@@ -92,7 +92,11 @@ export class RumeurError extends Error {
     this.about = options.about;
   }
 
-  /** Whether the same may go well when it is tried again later: `OVERLOADED`, `RATE_LIMITED`, `IDEMPOTENCY_LIMIT`, `DISK_FULL`, `DISK_FAILED`, `MEMORY_FULL`, `IN_USE`, `NOT_LEADER`, `BUSY`, `CATCHING_UP`. */
+  /**
+   * Whether the same may go well when it is tried again later: `OVERLOADED`, `RATE_LIMITED`,
+   * `IDEMPOTENCY_LIMIT`, `DISK_FULL`, `DISK_FAILED`, `MEMORY_FULL`, `IN_USE`, `NOT_LEADER`, `BUSY`,
+   * `CATCHING_UP`.
+   */
   get retryable(): boolean {
     return RETRYABLE.has(this.code);
   }

@@ -12,7 +12,7 @@ import { greatestStamp, resolveContext } from './read-context.js';
 /** Intervals, over all origins, in the context of one write: what peers take. */
 export const MOST_INTERVALS = 4096;
 
-/** As many as a bucket can have. */
+/** Equals the maximum number of origins in a bucket. */
 const MAX_CONTEXT_ORIGINS = 2 ** 16;
 /** A context with more origins than this may have one more interval for each origin. */
 const MAX_FEW_ORIGINS = 256;
@@ -83,7 +83,7 @@ export function areTooManyBeside(writes: readonly Write[]): boolean {
 
 /**
  * `prepare` of `siblings` and `set`.
- * @throws RumeurError `POLICY` for a delete that would leave a value standing; the errors of `resolveContext`
+ * @throws RumeurError `POLICY` for a delete that cannot remove every value; the errors of `resolveContext`
  */
 export function prepareSeen(cell: Cell, op: PutOp, vector: VersionVector): Content | undefined {
   const replaced = op.context ? resolveContext(op.key, op.context, cell, vector) : cell;
@@ -111,9 +111,11 @@ export function contentOf({ key, value }: PutOp, { dots, stamp }: WriteContext):
 }
 
 /**
- * The context of a write that replaces the entries `seen`, as far as they fit. It also includes the
- * dots of other keys between those seen, which keeps the intervals few. That is safe because `vector` covers
- * them: any of them that belongs to this key is in the cell or in the context of one of its entries.
+ * Builds the context of a write that replaces the entries `seen`, or as many of them as fit.
+ *
+ * To keep the intervals few, the context also includes the dots that lie between those of `seen`. That is
+ * safe because `vector` covers them: if such a dot belongs to this key, it is in the cell or in an entry's
+ * context.
  */
 function seenOf(seen: Cell, unseen: Cell, vector: VersionVector): WriteContext {
   const dots = dotsSeenIn(seen);

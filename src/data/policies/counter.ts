@@ -78,8 +78,8 @@ function increment(
 }
 
 /**
- * Returns when an increment expires, or `undefined` for never. Only the first increment starts a window. Later ones
- * join it; if peers started windows concurrently, they join the one that ends last.
+ * Returns when an increment expires, or `undefined` for never. Only the first increment starts a window.
+ * Later ones join it; if peers started windows concurrently, they join the one that ends last.
  */
 function findWindowEnd(totals: Cell, requested: number | undefined): number | undefined {
   if (totals.length === 0) return requested;

@@ -1,4 +1,4 @@
-import { isRenewal, supersedesByPrecedence, toVersionRef, versionOf } from '../amendment.js';
+import { isRenewal, supersedesByPrecedence, toVersionRef, getVersion } from '../amendment.js';
 import type { Cell } from '../cell.js';
 import { isSameDot } from '../dot.js';
 import { compareEntries, compareWrites, type Entry } from '../entry.js';
@@ -41,19 +41,19 @@ export const lww: Policy = {
 
 function prepareRenewal([current]: Cell, { endsAt }: TouchOp): Content | undefined {
   if (!current || !hasValue(current)) return undefined;
-  const meta = { ...buildMeta(endsAt, current.meta?.tags), amends: toVersionRef(versionOf(current)) };
+  const meta = { ...buildMeta(endsAt, current.meta?.tags), amends: toVersionRef(getVersion(current)) };
   return { value: current.value, meta };
 }
 
 function prepareInvalidation(cell: Cell, { invalidates }: InvalidateOp): Content | undefined {
   const isObsolete = (entry: Entry): boolean => {
-    const order = compareWrites(versionOf(entry), invalidates);
+    const order = compareWrites(getVersion(entry), invalidates);
     return order > 0 || (order === 0 && !hasValue(entry));
   };
   // A shadowed renewal of the version is still removed.
   const isNeeded =
     !cell.some(isObsolete) ||
-    cell.some((entry) => isRenewal(entry) && compareWrites(versionOf(entry), invalidates) === 0);
+    cell.some((entry) => isRenewal(entry) && compareWrites(getVersion(entry), invalidates) === 0);
   return isNeeded ? { value: null, meta: { amends: toVersionRef(invalidates) } } : undefined;
 }
 
@@ -63,7 +63,7 @@ function prepareInvalidation(cell: Cell, { invalidates }: InvalidateOp): Content
  */
 function rewriteUnderNewOrigin(entry: Entry, { firstSeq }: WriterState, cell: Cell = [entry]): Content {
   const { value, stamp: above, meta } = entry;
-  const version = versionOf(entry);
+  const version = getVersion(entry);
   const isOwnVersion = version.origin === entry.origin && version.seq >= firstSeq;
   if (isRenewal(entry) && isOwnVersion && cell[0] && isSameDot(cell[0], entry))
     return { value, above, meta: buildMeta(meta?.expiresAt, meta?.tags) };

@@ -7,7 +7,7 @@ export function asPut(op: LocalOp): PutOp {
   if (!('increment' in op))
     throw new RumeurError(
       'POLICY',
-      `'${op.key}' cannot be renewed or invalidated: its bucket has another policy than "lww"`,
+      `'${op.key}' cannot be renewed or invalidated: its bucket does not have the policy "lww"`,
       {
         hint: 'use a bucket with the policy "lww" or "leader"',
       },

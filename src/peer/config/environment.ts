@@ -89,7 +89,7 @@ const isOurs = (name: string, text: string): boolean =>
   !OF_SERVICE.test(name) &&
   !SERVICE_URL.test(text);
 
-/** Returns the known variable that `name` probably misspells. A short name may differ less than a long one. */
+/** Returns the known variable that `name` probably misspells. Longer names may have more edits. */
 function findIntendedVariable(name: string, known: readonly string[]): string | undefined {
   const upper = name.toUpperCase();
   const sortLetters = (text: string): string => text.split('').sort().join('');

@@ -52,7 +52,7 @@ export abstract class Doors {
   /** `undefined` while it does not listen. */
   abstract readonly address: Address | undefined;
 
-  /** Only a server of its own has a table of connections. */
+  /** Absent on a shared server, where the application manages the connections. */
   registerTables?(tables: TableRegistry): void;
 
   /** Lets requests in. @throws RumeurError `IN_USE`, `CONFIG_INVALID` */

@@ -12,8 +12,9 @@ import type { TableRegistry } from '../../data/base/table-registry.js';
 
 export interface GuardedHttpServerOptions extends GuardOptions, Omit<DoorsOptions, 'judge'> {
   /**
-   * Connections at most, of peers, clients and others together. For one more, one goes that has asked for nothing or, behind a
-   * fence, has shown no token; else the longest idle one. Without such a one it is closed at once. Default 1,200.
+   * The limit for the connections of peers and clients together; default 1,200. At the limit, the server
+   * closes a connection that has sent no request (at a closed peer: no token), or else the longest idle one.
+   * If there is neither, it closes the new connection.
    */
   maxConnections?: number;
   /** How long open connections may take to end by themselves in `close`. Default 300. */
@@ -35,7 +36,9 @@ export class GuardedHttpServer extends Doors {
   #host = '';
   readonly #sockets = new Set<Socket>();
   readonly #silent = new Silent<Socket>();
-  /** Keep-alive connections between two requests. They are closed early if a new connection needs the slot. */
+  /**
+   * Keep-alive connections between two requests. They are closed early if a new connection needs the slot.
+   */
   readonly #idle = new Silent<Socket>();
   readonly #maxConnections: number;
   readonly #closeGraceMs: number;
@@ -57,7 +60,8 @@ export class GuardedHttpServer extends Doors {
     if (options.fence) this.#putBehind(options.fence);
     else this.#server.on('connection', (socket) => this.#track(socket));
     this.#server.on('request', (request, response) => this.#receive(request, response));
-    // Asks for the body only when a handler reads it, so a rejected client uploads nothing (RFC 9110, 10.1.1).
+    // Asks for the body only when a handler reads it, so a rejected client uploads nothing (RFC 9110,
+    // 10.1.1).
     this.#server.on('checkContinue', (request, response) => {
       request.once('resume', () => {
         if (!response.headersSent) response.writeContinue();

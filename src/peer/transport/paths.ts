@@ -1,4 +1,4 @@
-/** Where peers meet. */
+/** The path on which peers connect to each other. */
 export const PEERS_PATH = '/rumeur/';
 /**
  * The Socket.IO path for clients that works at every peer. A peer with its own port also serves Socket.IO's

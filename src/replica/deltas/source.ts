@@ -140,7 +140,10 @@ export class DeltaSource {
     };
   }
 
-  /** The first standing entries that the requester lacks, superseders first, up to the chunk's size and the end of a batch. */
+  /**
+   * Returns the next current entries that the requester lacks, superseders first. It stops at the chunk size,
+   * but never inside an atomic batch.
+   */
   #scan(serving: Serving): { entries: Entry[]; exhausted: boolean } {
     const { bucket, covered, beyond, request } = serving;
     const room = new ChunkRoom(this.#core.options.deltaChunkBytes);

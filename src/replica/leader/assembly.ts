@@ -65,7 +65,10 @@ export class Assembly {
     return this.#leader ? 'leader' : this.#election.isStanding ? 'candidate' : 'follower';
   }
 
-  /** Where requests are sent. A voter hears who leads; the others read it in the bucket, so it may be stale. */
+  /**
+   * The leader to which this peer sends requests. A voter learns it from heartbeats. A non-voter reads it
+   * from the bucket, so it may be stale.
+   */
   get reign(): Reign | undefined {
     const { core, ledger, company } = this.hall;
     const heard = (this.#leader ?? this.#hearing)?.reign;
@@ -75,7 +78,7 @@ export class Assembly {
   }
 
   /** The leader that this peer reports: `reign`, unless there is no evidence that it still leads. */
-  get activeReign(): Reign | undefined {
+  get confirmedLeader(): Reign | undefined {
     const { reign } = this;
     return reign && ((this.#leader ?? this.#hearing) || isStillLeader(this.hall, reign)) ? reign : undefined;
   }
@@ -87,7 +90,7 @@ export class Assembly {
 
   get leadership(): Leadership {
     return {
-      ...leadershipOf(this.hall, this.role, this.activeReign, this.founder.obstacle),
+      ...leadershipOf(this.hall, this.role, this.confirmedLeader, this.founder.obstacle),
       ...this.#election.tally,
     };
   }

@@ -48,7 +48,9 @@ export class Founder {
       });
   }
 
-  /** Notifies the neighbours when this peer becomes the leader or steps down. Non-voters get no heartbeats. */
+  /**
+   * Notifies the neighbours when this peer becomes the leader or steps down. Non-voters get no heartbeats.
+   */
   announceRole(turn: Turn, isLeader: boolean): void {
     if (isLeader === this.#isLeader) return;
     this.#isLeader = isLeader;

@@ -80,7 +80,10 @@ export class Locks {
     this.#settle(turn, name, lock);
   }
 
-  /** A caller may hold as many locks as are still free, so it never takes the last one. @throws RumeurError `BUSY` */
+  /**
+   * Applies the rule of `FairShare` to locks. It counts on demand, because a new leader inherits the holders.
+   * @throws RumeurError `BUSY`
+   */
   #checkCapacity({ caller }: LockWish): void {
     const [free, hint] = [MOST_LOCKS - this.#locks.size, 'wait until some are released'];
     if (free <= 0)

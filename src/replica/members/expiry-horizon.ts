@@ -6,13 +6,15 @@ import type { Turn } from '../turn.js';
 /**
  * Decides which expired values may be garbage-collected.
  *
- * A clock that is ahead only hides values, but collecting them would lose them. A value is therefore kept until it has
- * been expired for `MIN_RETENTION_MS` by the slowest clock that this peer can see, or for `MAX_RETENTION_MS` by the
- * clock that the cluster agrees on.
+ * A clock that is ahead only hides values, but collecting them would lose them. A value is therefore kept
+ * until it has been expired for `MIN_RETENTION_MS` by the slowest clock that this peer can see, or for
+ * `MAX_RETENTION_MS` by the clock that the cluster agrees on.
  */
 export class ExpiryHorizon {
   readonly #core: Core;
-  /** The smallest recent difference between the wall clock and the monotonic clock, and when it was last seen. */
+  /**
+   * The smallest recent difference between the wall clock and the monotonic clock, and when it was last seen.
+   */
   #baseline = { gap: Infinity, seenAt: 0 };
 
   constructor(core: Core) {

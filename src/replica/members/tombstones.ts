@@ -1,5 +1,5 @@
 import type { Entry } from '../../data/entry.js';
-import { isRecordKey } from '../../data/idempotency.js';
+import { isIdempotencyRecordKey } from '../../data/idempotency.js';
 import { pairs } from '../../data/intervals.js';
 import { endOf } from '../../data/mortal.js';
 import { type Stamp, stampAt } from '../../data/stamp.js';
@@ -125,7 +125,7 @@ export class Tombstones {
     const expiredUpTo = this.#horizon.read(turn, this.#core.members.hasOthers || this.#core.links.size > 0);
     for (const row of this.#candidates(bucket, progress, consent)) {
       if (looked++ === SLICE) break;
-      if (isRecordKey(row.key)) continue;
+      if (isIdempotencyRecordKey(row.key)) continue;
       const end = endOf(row);
       if (end < Infinity && end > expiredUpTo) continue;
       if (

@@ -116,7 +116,10 @@ export class Answers {
     }
   }
 
-  /** What stands of these dots, rising by seq, as much as goes into one frame or completes a batch, and up to which seq. */
+  /**
+   * Returns the current entries with these dots, ascending by seq, and the last seq that it examined. It
+   * stops at the size of one frame, but never inside an atomic batch.
+   */
   #read(bucket: Bucket, origin: OriginId, set: Intervals): { entries: Entry[]; upTo: number } {
     const { view } = this.#core;
     const entries: Entry[] = [];

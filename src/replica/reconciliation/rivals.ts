@@ -21,15 +21,18 @@ export const SUM_OF_NOTHING = new Uint8Array(SUM_BYTES);
  */
 const asEntry = (item: ListedEntry): Entry => ({ ...item, value: '' });
 
-/** A listed entry may be a renewal of any earlier version. As a renewal of the first one it loses the most often. */
-const asWeakest = (item: ListedEntry): Entry => ({
+/**
+ * A listing has no metadata, so the entry may be a renewal of any earlier version. Assume the earliest
+ * version, which has the lowest precedence.
+ */
+const toLowestPrecedence = (item: ListedEntry): Entry => ({
   ...asEntry(item),
   meta: { amends: toVersionRef({ origin: item.origin, seq: 0, stamp: STAMP_ZERO }) },
 });
 
 /** Whether `rival`, another write of the same key, may supersede the listed one. */
 export const supersedes = (policy: Policy, rival: Entry, item: ListedEntry): boolean =>
-  rival.key === item.key && !isSameDot(rival, item) && !policy.admit([rival], asWeakest(item));
+  rival.key === item.key && !isSameDot(rival, item) && !policy.admit([rival], toLowestPrecedence(item));
 
 /** Whether the listed entry would take the place of a live one, as far as dots and stamps tell. */
 export function replacesLive(policy: Policy, cell: Cell, item: ListedEntry): boolean {

@@ -32,8 +32,8 @@ export function takeAnswer(
   const rivalled = new Set<ListedEntry>();
   const waiting = new Set<ListedEntry>();
   for (const { entry, items: against } of rivals) {
-    const hasCome = isOfMissingBatch(session.bucket, entry)
-      ? deferToDelta(session, entry)
+    const hasCome = belongsToMissingBatch(session.bucket, entry)
+      ? mustRemoveSupersededNow(session, entry)
       : takeRival(core, turn, session, entry, against);
     for (const item of against) {
       rivalled.add(item);
@@ -55,16 +55,16 @@ export function takeAnswer(
   return answered;
 }
 
-/** An answer brings single entries, so it cannot bring an atomic batch. */
-const isOfMissingBatch = ({ vector, policy }: Bucket, entry: Entry): boolean =>
+/** A reconciliation answer contains single entries, so it cannot deliver a whole atomic batch. */
+const belongsToMissingBatch = ({ vector, policy }: Bucket, entry: Entry): boolean =>
   entry.batch !== undefined && policy.name !== 'leader' && !vector.covers(entry);
 
 /**
- * Leaves a write of an atomic batch to the delta that follows the session.
- * @returns whether the entries that it supersedes must go now. That is so if the other peer may drop the write
- * without raising its floor, because the delta would then only claim it.
+ * A write of a missing batch is left to the delta that follows the session. Returns whether the entries that
+ * it supersedes must still be removed now. They must if the other peer can collect the write without raising
+ * its floor: the delta would then claim the write without sending it.
  */
-function deferToDelta({ start }: Begun, entry: Entry): boolean {
+function mustRemoveSupersededNow({ start }: Begun, entry: Entry): boolean {
   return !isLive(entry) && start.floor.covers(entry);
 }
 

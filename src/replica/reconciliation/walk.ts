@@ -1,7 +1,7 @@
 import type { OriginId } from '../../data/base/ids.js';
 import { isLive, standing } from '../../data/cell.js';
 import type { Entry } from '../../data/entry.js';
-import { isRecordKey } from '../../data/idempotency.js';
+import { isIdempotencyRecordKey } from '../../data/idempotency.js';
 import { pairs } from '../../data/intervals.js';
 import { endOf } from '../../data/mortal.js';
 import type { VersionVector } from '../../data/version-vector.js';
@@ -82,10 +82,11 @@ export class Walk {
   }
 
   /**
-   * Values with a TTL are in no sum, so no comparison finds those whose tombstones the other side has collected. They are
-   * listed at the end instead. Its floor would not do as their range: a floor with gaps may cover a tombstone but not the value.
+   * Lists the values with a TTL, at the end of the walk. They are not part of the sums, so a comparison
+   * misses those whose tombstones the other peer has collected. The range is the other peer's vector and not
+   * its floor, because a floor with gaps may cover a tombstone but not the value.
    * @param covered the version vector of the other side
-   * @returns `undefined` when that has been done
+   * @returns `undefined` if they were already listed
    */
   nextMortals(covered: VersionVector): Question | undefined {
     if (this.#hasListedMortals) return undefined;
@@ -206,7 +207,7 @@ export class Walk {
     const entries: Entry[] = [];
     // One more than is listed, so that the rest is come back to.
     for (const entry of this.#view.tombstones(name, origin, from, to))
-      if (isRecordKey(entry.key) || endOf(entry) === Infinity) continue;
+      if (isIdempotencyRecordKey(entry.key) || endOf(entry) === Infinity) continue;
       else if (entries.push(entry) > this.#mostListed) break;
     return entries;
   }

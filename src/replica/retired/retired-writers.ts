@@ -1,11 +1,11 @@
 /*
  * Lets the two sides of a new link agree on a table of retired writers, without sending the table.
  *
- * The table is the version vector of a bucket at the time of the `hello`, without the rows of the writers that
- * either side has seen write recently. Both sides exchange those writers, then the hashes of the remaining
- * rows. If the hashes differ, they repeat that with four times as many writers. The agreed table is the first
- * base of the link's vector patches (`wire/vector-patches.ts`). Without an agreement, the first vector is
- * sent in full.
+ * The table is the version vector of a bucket at the time of the `hello`, without the rows of the writers
+ * that either side has seen write recently. Both sides exchange those writers, then the hashes of the
+ * remaining rows. If the hashes differ, they repeat that with four times as many writers. The agreed table is
+ * the first base of the link's vector patches (`wire/vector-patches.ts`). Without an agreement, the first
+ * vector is sent in full.
  */
 import { equalBytes } from '../../data/base/bytes.js';
 import { getOrMake } from '../../data/base/get-or-make.js';
@@ -19,7 +19,7 @@ import type { Handlers, Listeners, Part } from '../part.js';
 import type { Turn } from '../turn.js';
 
 /** How many of its most recent writers each side has excluded after each round. */
-const EXCLUDED = [8, 32, 128, 512, 2048];
+const EXCLUDED_PER_ROUND = [8, 32, 128, 512, 2048];
 
 interface Negotiation {
   /** Rounds that were begun. */
@@ -65,7 +65,7 @@ export class RetiredWriters implements Part {
       rounds: 0,
       expects: 'hash',
     }));
-    const count = EXCLUDED[negotiation.rounds++];
+    const count = EXCLUDED_PER_ROUND[negotiation.rounds++];
     if (count === undefined) return finish(turn, link, bucket, undefined);
     const recent = this.#core.buckets.get(bucket)?.recentWriters.newest(count) ?? [];
     const except = recent.filter((origin) => table.get(origin).length > 0);

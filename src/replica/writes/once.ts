@@ -60,8 +60,8 @@ const readRecords = (core: Core, turn: Turn, bucket: Bucket, recordId: string): 
     .flatMap((entry) => decodeRecord(entry) ?? []);
 
 /**
- * Two peers execute the same key if neither has the other's record yet. Afterwards, all peers return the first
- * outcome that wrote something: a rejection or a no-op would hide that the write was applied.
+ * Two peers execute the same key if neither has the other's record yet. Afterwards, all peers return the
+ * first outcome that wrote something: a rejection or a no-op would hide that the write was applied.
  */
 function findOutcome(
   records: readonly IdempotencyRecord[],

@@ -77,7 +77,8 @@ export class Restoration {
   #waitsUntil(link: Link, now: number): number {
     const left = this.#leftAt(link);
     if (left === 0) return now;
-    // The neighbour is not at fault while replication is paused, and it may hold deletes of the salvaged values.
+    // The neighbour is not at fault while replication is paused, and it may hold deletes of the salvaged
+    // values.
     if (this.#core.memory === 'critical') {
       this.#awaited.delete(link);
       return Infinity;

@@ -5,7 +5,7 @@ import type { OriginId } from '../../data/base/ids.js';
 import { type Cell, EMPTY_CELL } from '../../data/cell.js';
 import { checkUnchanged } from '../../data/condition.js';
 import { type Entry, sealEntry } from '../../data/entry.js';
-import { isRecordKey } from '../../data/idempotency.js';
+import { isIdempotencyRecordKey } from '../../data/idempotency.js';
 import { fromAscending, highest, type Intervals, NO_INTERVALS, subtract } from '../../data/intervals.js';
 import { shownIn } from '../../data/mortal.js';
 import type { LocalOp } from '../../data/op.js';
@@ -253,7 +253,7 @@ export class Writer {
     if (batch && seq > batch.range.last) batch.range.last = seq;
     const entry = sealEntry({ origin, seq, stamp, key, value, context, meta, batch: batch?.range });
     turn.apply(bucket, entry, cell);
-    if (!isRecordKey(key)) counters.writes++;
+    if (!isIdempotencyRecordKey(key)) counters.writes++;
     return entry;
   }
 
@@ -282,17 +282,18 @@ export class Writer {
   }
 
   /**
-   * Writes a single entry, or the remaining entries of a batch, under the new origin. The batch keeps a seq for
-   * each overwritten write. Other peers then fetch it by a delta, which brings the overwriting writes first.
+   * Writes a single entry, or the remaining entries of a batch, under the new origin. The batch keeps a seq
+   * for each overwritten write. Other peers then fetch it by a delta, which brings the overwriting writes
+   * first.
    */
   #reissue(turn: Turn, bucket: Bucket, entries: readonly Entry[], writer: WriterState): Entry[] {
     const { stamp: formerStamp, batch: former } = entries[0] as Entry;
     const contents = entries.map((entry): Content =>
-      isRecordKey(entry.key)
+      isIdempotencyRecordKey(entry.key)
         ? { value: entry.value, meta: entry.meta }
         : bucket.policy.renew(entry, writer, turn.get(bucket, entry.key)),
     );
-    // Where the first write stands, a later stamp would let it lose to what it had beaten.
+    // Under first-writer-wins, a later stamp would make the write lose against writes that it had beaten.
     const stamp =
       bucket.policy.superseder === 'older'
         ? formerStamp
@@ -343,7 +344,7 @@ const plan = (key: string, { value, context, meta, above }: Content): Planned =>
   above,
 });
 
-/** A placeholder that is at least as large as the idempotency record of so many ops. */
+/** A placeholder that is at least as large as the idempotency record of `opCount` ops. */
 const planRecord = (opCount: number): Planned => plan('', { value: ' '.repeat(512 + 128 * opCount) });
 
 const hasKeyTwice = (ops: readonly LocalOp[]): boolean =>

@@ -7,7 +7,9 @@ import type { Placed } from './placed.js';
 /** Where the writes lie that stand under a key: nearly always one. */
 export type Places = number | readonly number[];
 
-/** Heap bytes of a key without its characters: the string's header, the map entry and the slot in the order. */
+/**
+ * Heap bytes of a key without its characters: the string's header, the map entry and the slot in the order.
+ */
 const KEY_BYTES = 72;
 
 /** What is known in memory of a bucket: of each key where its writes lie, of each origin its frames. */

@@ -93,8 +93,8 @@ export class Salvage {
   }
 
   /**
-   * In parts of a size that one turn can take. As in a delta, superseding writes come first and no part ends
-   * inside an atomic batch, so the store holds whole batches after each part.
+   * Yields the salvaged entries in parts that fit into one turn. As in a delta, superseding writes come first
+   * and no part ends inside an atomic batch, so the store holds whole batches after each part.
    * @param buckets provides the policies; a bucket that is missing there counts as last-writer-wins
    */
   *found(buckets?: ReadonlyMap<BucketName, { readonly policy: Policy }>): Generator<Salvaged, void> {

@@ -20,7 +20,7 @@ import {
 } from './notes.js';
 import { ledgerAfter, type StoredLedger } from '../../replica/pledge.js';
 
-/** Recent writers of a bucket that a head keeps. */
+/** How many recent writers of a bucket the head of a log segment stores. */
 const MAX_NOTED_WRITERS = 128;
 
 export interface BucketState {
@@ -105,7 +105,7 @@ export class SmallState {
 
   /** What a change says is so from now on: when it is written, and when it is read again. */
   replay(note: ChangeNote): void {
-    // First: the patches of members refer to the vectors as they were before this note.
+    // Members come first, because their patches refer to the vectors as they were before this note.
     for (const member of note.members ?? [])
       this.members.set(member.peer, memberFromNote(member, this.#baseOf));
     for (const [bucket, origin, seqs] of note.covers ?? []) this.#addDots(bucket, origin, seqs);

@@ -367,7 +367,9 @@ function findRowsEnd(head: Buffer): number {
   return FIXED + (head[62] as number) + row * head.readUInt32LE(20);
 }
 
-/** Returns the offset of the keys in a head: after the rows and the batch table. Infinite if it is cut off. */
+/**
+ * Returns the offset of the keys in a head: after the rows and the batch table. Infinite if it is cut off.
+ */
 function findKeys(head: Buffer): number {
   const rowsEnd = findRowsEnd(head);
   if (((head[61] as number) & HAS_BATCHES) === 0) return rowsEnd;
@@ -375,7 +377,9 @@ function findKeys(head: Buffer): number {
   return rowsEnd + measureBatchTable(head.readUInt32LE(rowsEnd));
 }
 
-/** Returns the offset of the contexts in a head: after the keys and the metadata. Infinite if it is cut off. */
+/**
+ * Returns the offset of the contexts in a head: after the keys and the metadata. Infinite if it is cut off.
+ */
 function findContexts(head: Buffer): number {
   const keysEnd = head.readUInt32LE(16);
   if (((head[61] as number) & HAS_META) === 0) return keysEnd;

@@ -52,7 +52,8 @@ export function framesOf(bucket: BucketName, entries: readonly Entry[]): Frame[]
 const MIN_SEPARATE_BATCH_WRITES = 64;
 
 /**
- * Parts of about the size of a message. An atomic batch lies within one part, or has parts of its own.
+ * Splits writes into parts of about one message each. An atomic batch lies within one part, or has parts of
+ * its own.
  * @param writes ascending by seq
  */
 export function* parts(writes: readonly Entry[]): Iterable<Entry[]> {

@@ -1,4 +1,4 @@
-import { versionOf } from '../../../src/data/amendment.js';
+import { getVersion } from '../../../src/data/amendment.js';
 import type { BucketName } from '../../../src/data/base/ids.js';
 import type { Cell } from '../../../src/data/cell.js';
 import { type Dot, dotToText } from '../../../src/data/dot.js';
@@ -41,7 +41,7 @@ export class AmendmentWatch {
   /** Checks an entry that the peer wrote without a client: it may only invalidate a version that was already gone. */
   checkCleanup(peer: SimPeer, name: BucketName, entry: Entry, log: BucketLog): void {
     if (entry.meta?.amends === undefined || this.#intentOf(name, entry)) return;
-    const target = versionOf(entry);
+    const target = getVersion(entry);
     const endsTarget = (op: Entry): boolean => {
       const intent = this.#intentOf(name, op);
       if (!intent) return isSameDot(op, target) ? endOf(op) < YEAR_2100 : compareWrites(op, target) > 0;
@@ -100,5 +100,5 @@ export class AmendmentWatch {
  */
 function findSet(log: BucketLog, renewal: Entry): Entry | undefined {
   const writes = log.of(renewal.key).filter((op) => op.value === renewal.value);
-  return writes.find((op) => isSameDot(op, versionOf(renewal)) && !isSameDot(op, renewal)) ?? writes[0];
+  return writes.find((op) => isSameDot(op, getVersion(renewal)) && !isSameDot(op, renewal)) ?? writes[0];
 }

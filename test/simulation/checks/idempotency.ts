@@ -1,7 +1,12 @@
 import type { BucketName } from '../../../src/data/base/ids.js';
 import { type Dot, dotToText } from '../../../src/data/dot.js';
 import type { Entry } from '../../../src/data/entry.js';
-import { isRecordKey, readCaller, RECORD_PREFIX, toRecordId } from '../../../src/data/idempotency.js';
+import {
+  isIdempotencyRecordKey,
+  readCaller,
+  RECORD_PREFIX,
+  toRecordId,
+} from '../../../src/data/idempotency.js';
 import type { Input, Step, Written } from '../../../src/replica/step.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { EPOCH, type World } from '../../../simulator/world.js';
@@ -120,7 +125,9 @@ function coversAny(peer: SimPeer, { bucket, writes, record }: Execution): boolea
 /** Pairs the idempotent writes of an input with their results, and with the records that they added. */
 function listAttempts(input: Input, { persist, written = [] }: Step): Attempt[] {
   if (input.kind !== 'writes') return [];
-  const added = new Set(persist?.puts.flatMap(({ key, after }) => (isRecordKey(key) ? after : [])));
+  const added = new Set(
+    persist?.puts.flatMap(({ key, after }) => (isIdempotencyRecordKey(key) ? after : [])),
+  );
   return input.writes.flatMap(({ bucket, ops }, i) => {
     const [once, result] = [ops[0]?.once, written[i]];
     if (once === undefined || result === undefined) return [];

@@ -2,7 +2,7 @@ import { isSameBatch } from '../../../src/data/atomic-batch.js';
 import type { BucketName, OriginId } from '../../../src/data/base/ids.js';
 import { type Dot, dotToText } from '../../../src/data/dot.js';
 import type { Entry } from '../../../src/data/entry.js';
-import { isRecordKey } from '../../../src/data/idempotency.js';
+import { isIdempotencyRecordKey } from '../../../src/data/idempotency.js';
 import { policyOf } from '../../../src/data/policies/all.js';
 import type { Policy } from '../../../src/data/policy.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
@@ -40,7 +40,7 @@ export class BucketLog {
     const dot = dotToText(entry);
     if (this.#byDot.has(dot)) this.reused.add(dot);
     // The witness logs the idempotency records of a step after all its other writes.
-    const isRecord = isRecordKey(entry.key);
+    const isRecord = isIdempotencyRecordKey(entry.key);
     const former = isRecord ? undefined : this.#last.get(entry.origin);
     if (former && !tainted && (entry.seq <= former.seq || !isAbove(entry, former))) {
       throw new Violation('origin', `${dot} comes after ${dotToText(former)} and is not above it`);

@@ -6,7 +6,7 @@ import { dotToText } from '../../../src/data/dot.js';
 import type { Entry } from '../../../src/data/entry.js';
 import { termOf } from '../../../src/data/entry-term.js';
 import { Fingerprint } from '../../../src/data/fingerprint.js';
-import { isRecordKey } from '../../../src/data/idempotency.js';
+import { isIdempotencyRecordKey } from '../../../src/data/idempotency.js';
 import { RANGE_SHIFTS } from '../../../src/wire/ranges.js';
 import type { RangeLevel } from '../../../src/wire/ranges.js';
 import type { Bucket } from '../../../src/replica/bucket.js';
@@ -25,7 +25,7 @@ export function checkStore(peer: SimPeer): void {
     const cells = [...peer.view.cells(name, {})];
     const entries = cells.flat();
     const keys = cells.map(withoutShadowed).filter(hasLive).length;
-    const tombstones = entries.filter((entry) => !isLive(entry) && !isRecordKey(entry.key)).length;
+    const tombstones = entries.filter((entry) => !isLive(entry) && !isIdempotencyRecordKey(entry.key)).length;
     if (keys !== bucket.keys) fail(`counts ${bucket.keys} keys of ${keys}`);
     if (tombstones !== bucket.tombstones) fail(`counts ${bucket.tombstones} tombstones of ${tombstones}`);
     const sum = new Fingerprint();

@@ -1,6 +1,6 @@
 import type { BucketName, OriginId, PeerId } from '../../../src/data/base/ids.js';
 import { isLive } from '../../../src/data/cell.js';
-import { isRecordKey } from '../../../src/data/idempotency.js';
+import { isIdempotencyRecordKey } from '../../../src/data/idempotency.js';
 import { endOf, MAX_RETENTION_MS } from '../../../src/data/mortal.js';
 import { dotToText } from '../../../src/data/dot.js';
 import type { Entry } from '../../../src/data/entry.js';
@@ -138,7 +138,7 @@ export class Witness implements Observer {
   }
 
   #checkCell(peer: SimPeer, name: BucketName, key: string): void {
-    if (isRecordKey(key)) return;
+    if (isIdempotencyRecordKey(key)) return;
     const shed = this.#shed.get(peer);
     const isShed = (op: Entry): boolean =>
       shed?.has(`${name} ${dotToText(op)}`) === true && peer.bucketNamed(name).floor.covers(op);
@@ -287,7 +287,7 @@ export class Witness implements Observer {
 
   /** @param isSweep whether the peer may have looked for tombstones to drop: else it was told what is to go */
   #checkPut(peer: SimPeer, put: Put, isSweep: boolean): void {
-    if (isRecordKey(put.key)) return;
+    if (isIdempotencyRecordKey(put.key)) return;
     const { bucket: name } = put;
     const log = this.log.of(peer, name);
     for (const entry of vanished(put, log)) {

@@ -1,5 +1,5 @@
 import { RumeurError } from '../../../src/data/base/errors.js';
-import { isRecordKey, scopeToCaller, toRecordId } from '../../../src/data/idempotency.js';
+import { isIdempotencyRecordKey, scopeToCaller, toRecordId } from '../../../src/data/idempotency.js';
 import { VersionVector } from '../../../src/data/version-vector.js';
 import type { Core } from '../../../src/replica/core.js';
 import { decodeRecord, type RecordedOutcome } from '../../../src/replica/idempotency-record.js';
@@ -41,9 +41,9 @@ const forget = (isForgotten: (outcome: RecordedOutcome) => boolean): Mutant['sab
 
 const claimRecordsWithoutSending = chunks((chunk, from) => {
   const entries = entriesIn(chunk.frames);
-  const claims = VersionVector.ofDots(entries.filter(({ key }) => isRecordKey(key)));
+  const claims = VersionVector.ofDots(entries.filter(({ key }) => isIdempotencyRecordKey(key)));
   claims.merge(chunk.claims);
-  const values = entries.filter(({ key }) => !isRecordKey(key));
+  const values = entries.filter(({ key }) => !isIdempotencyRecordKey(key));
   return { ...chunk, claims, frames: framesOf(bucketOf(from).name, values) };
 });
 

@@ -1,12 +1,12 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { ShardedMap } from '../../../src/data/base/sharded-map.js';
-import { findOldGenerationLimit, type Heap } from '../../../src/peer/heap.js';
+import { findOldGenerationLimit, type JsHeap } from '../../../src/peer/heap.js';
 import { createLoadCheck, MemoryMonitor } from '../../../src/peer/memory-monitor.js';
 
 const MIB = 2 ** 20;
 
 /** A heap of 100 bytes, so that bytes are percentage points. It holds a store, an application and garbage. */
-class SmallHeap implements Heap {
+class SmallHeap implements JsHeap {
   readonly maxBytes = 100;
   indexBytes = 0;
   reclaimableBytes = 0;
