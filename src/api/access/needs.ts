@@ -82,7 +82,11 @@ export const RULES: Readonly<Record<Touched, Rule>> = {
   },
   range: {
     on: 'all keys with the prefix that is named, without one on the whole bucket',
-    needs: ({ act, options }) => [[act.access, bucketOf(options), { prefix: prefixIn(options) }]],
+    needs: ({ act, options }) => {
+      // Dry runs with longer and longer prefixes would list the keys, without changing anything.
+      const accesses: Access[] = options.dryRun === true ? [act.access, 'read'] : [act.access];
+      return accesses.map((access) => [access, bucketOf(options), { prefix: prefixIn(options) }]);
+    },
   },
   topic: {
     on: `this topic of ${TOPICS}`,

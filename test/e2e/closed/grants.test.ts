@@ -51,7 +51,7 @@ const MATRIX: readonly Row[] = [
   ['rbkR', ['get', 'me/1', carts]],
   ['R', ['get', ['me/1'], carts]],
   ['rbkR', ['entry', 'me/1', carts], 'GET /key/me%2F1?bucket=carts'],
-  ['R', ['entry', 'you/1', carts], 'HEAD /key/you/1?bucket=carts&key=me/1'],
+  ['R', ['entry', 'you/1', carts], 'HEAD /key/you/1?bucket=carts'],
   ['R', ['entry', 'me/1', { bucket: 'none' }], 'GET /key/me/1?bucket=none'],
   ['rbkR', ['explain', 'me/1', carts], 'GET /explain/me/1?bucket=carts'],
   ['bk', ['touch', 'me/1', carts], 'POST /key/me/1/touch?bucket=carts'],
@@ -72,6 +72,8 @@ const MATRIX: readonly Row[] = [
   ['W', ['clear', { ...carts, from: 'me/', to: 'n' }], 'DELETE /keys?bucket=carts&prefix=m'],
   ['wbW', ['invalidate', { ...mine, tag: 'all' }], 'POST /invalidate?bucket=carts&pattern=me/*&prefix=you'],
   ['W', ['invalidate', { ...carts, tag: 'other' }], 'POST /invalidate?bucket=carts&pattern=*me/'],
+  ['b', ['clear', { ...mine, dryRun: true }], 'DELETE /keys?bucket=carts&prefix=me/&dryRun=true'],
+  ['b', ['invalidate', { ...mine, dryRun: true }], 'POST /invalidate?bucket=carts&prefix=me/&dryRun=true'],
   ['bk', ['incr', 'me/1', hits], 'POST /key/me/1/incr?bucket=hits'],
   ['bk', ['decr', 'me/1', carts], 'POST /key/me/1/decr?bucket=carts'],
   ['bk', ['sadd', 'me/1', 'x', sets], 'POST /key/me/1/members?bucket=sets', ['x']],
@@ -203,6 +205,11 @@ describe.each(Object.entries(CALLERS))('the token %s', (letter, grants) => {
     expect(all.includes('hidden')).toBe('cRWAn'.includes(letter));
     for (const key of CANARIES) expect(await peer.get(key, carts)).toBe('canary');
   });
+});
+
+test('a permitted key in the query does not give access to the key in the path', async () => {
+  const { token } = await peer.createToken('two-keys', { grants: CALLERS.r });
+  expect((await ask(token, 'GET /key/you/canary?bucket=carts&key=me/1'))[0]).toBe(400);
 });
 
 test('without a token there are only pages that tell nothing', async () => {
