@@ -2,7 +2,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { KeyRange } from '../replica/key-range.js';
 import type { AbortOption } from './abort.js';
 import { type BulkDeleteOptions, checkSelectors } from './bulk-delete.js';
-import type { DataService } from './service.js';
+import type { DataService, WriteOp, WriteResult } from './service.js';
+import { writeInParts } from './write-in-parts.js';
 
 /** Keys that are deleted in one commit. */
 const KEYS_A_COMMIT = 1000;
@@ -25,6 +26,7 @@ export async function clearRange(
   const { dryRun = false, signal } = options;
   checkSelectors('clear', { prefix, from, to }, options);
   if (service.policyOf(bucket) === 'leader') await service.freshen(bucket);
+  const write = (ops: readonly WriteOp[]): Promise<WriteResult[]> => service.write(bucket, ops);
   let count = 0;
   let after = range.after;
   do {
@@ -39,7 +41,7 @@ export async function clearRange(
     const ops = page.rows.map(({ key }) => ({ key, value: null }));
     if (dryRun) count += ops.length;
     // An empty write waits for the disk too: the keys may be absent because of deletes that are not flushed.
-    else count += (await service.write(bucket, ops)).filter(({ found }) => found).length;
+    else count += (await writeInParts(ops, write)).filter(({ found }) => found).length;
     ({ after } = page);
     await nextTurn();
   } while (after !== undefined && signal?.aborted !== true);

@@ -3,6 +3,7 @@ import { RumeurError, toRumeurError } from '../data/base/errors.js';
 import type { OpResult } from '../replica/step.js';
 import { namesOf } from './rows.js';
 import type { MemberRange, Page, Soon, WriteOp, WriteResult } from './service.js';
+import { writeInParts } from './write-in-parts.js';
 
 /** Members that are removed in one commit; what holds up the event loop for no longer than a `setMany`. */
 const MEMBERS_A_COMMIT = 1000;
@@ -30,7 +31,9 @@ export async function deleteSet(
       continue;
     }
     if (batch.length === 0) break;
-    const results = await remove(batch).catch((thrown: unknown) => Promise.reject(partial(thrown, removed)));
+    const results = await writeInParts(batch, remove).catch((thrown: unknown) =>
+      Promise.reject(partial(thrown, removed)),
+    );
     last = lastWrite(results) ?? last;
     removed += batch.length;
     batch = [];

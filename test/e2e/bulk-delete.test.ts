@@ -2,6 +2,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/g
 import type { Socket } from 'socket.io-client';
 import { Peer } from '../../src/index.js';
 import { cli } from '../tools/peer-process.js';
+import { freePorts } from '../tools/ports.js';
 import { call, connect } from '../tools/socket-client.js';
 
 const KEYS = ['a:1', 'a:2', 'b:1'];
@@ -84,6 +85,31 @@ test.each(['/keys?prefix=&all=', '/peers/127.0.0.1:1?evict='])(
   async (path) => {
     expect(await request('DELETE', path)).toBe('ARGUMENT_INVALID');
     expect(await listKeys()).toEqual(KEYS);
+  },
+);
+
+test.each(['clear', 'invalidate'] as const)(
+  '%s deletes keys that together exceed the size limit of a batch',
+  async (operation) => {
+    const [port = 0] = await freePorts(1);
+    const leader = await Peer.open({
+      port,
+      storage: 'memory',
+      leader: { heartbeatMs: 10, electionTimeoutMs: 50 },
+      buckets: { default: { policy: 'leader', voters: [port] } },
+      log: { level: 'silent' },
+    });
+    try {
+      await leader.whenSynced();
+      // A control character takes six bytes in a frame.
+      const rows = Array.from({ length: 800 }, (_, i) => [`${i}${'\u0001'.repeat(1_000)}`, 1] as const);
+      await leader.setMany(rows.slice(0, 400));
+      await leader.setMany(rows.slice(400));
+      expect(await leader[operation]({ all: true })).toBe(800);
+      expect(await leader.keys().toArray()).toEqual([]);
+    } finally {
+      await leader.close();
+    }
   },
 );
 

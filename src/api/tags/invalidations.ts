@@ -9,6 +9,7 @@ import type { Change } from '../../replica/step.js';
 import type { View } from '../../replica/view.js';
 import { type Invalid, prefixIn } from '../pattern.js';
 import type { DataService, WriteOp, WriteResult } from '../service.js';
+import { writeInParts } from '../write-in-parts.js';
 import { buildSelector, InvalidationRules, MAX_RULE_BYTES } from './invalidation-rules.js';
 import { MAX_TAG_INDEX_BYTES, TagIndex, getTags } from './tag-index.js';
 
@@ -83,7 +84,8 @@ export class Invalidations {
     for await (const keys of this.#findCandidates(bucket, invalid)) {
       await this.#caughtUp();
       const ops = this.#select(bucket, keys, invalid).map(toOp);
-      const results = ops.length === 0 ? [] : await this.#place.write(bucket, ops);
+      const results =
+        ops.length === 0 ? [] : await writeInParts(ops, (part) => this.#place.write(bucket, part));
       count += results.filter(({ found, dot }) => found && dot !== undefined).length;
     }
     return count;
