@@ -17,9 +17,14 @@ export function aheadOf(bucket: Bucket, link: Link): number {
   return isLevel(link, bucket) || bucket.vector.within(known) ? 0 : bucket.vector.minus(known).count();
 }
 
+/** Whether the hashes of the two vectors differ, and the other side has not sent its vector yet. */
+const isVectorPending = ({ name }: Bucket, { apartSince, told }: Link): boolean =>
+  apartSince.has(name) && !told.has(name);
+
 /** Whether both sides cover the same of a bucket, as far as is known, and the other side answers when there is news. */
 export const isInSync = (core: Core, bucket: Bucket, link: Link): boolean =>
   !link.refused.has(bucket.name) &&
+  !isVectorPending(bucket, link) &&
   behindOf(bucket, link) === 0 &&
   aheadOf(bucket, link) === 0 &&
   unconfirmedOn(core, link) === 0;

@@ -45,6 +45,8 @@ import type { TokenService } from './token-types.js';
 
 /** So long a snapshot waits for buckets with a leader to be whole, milliseconds. */
 const SNAPSHOT_WITHIN_MS = 250;
+/** Rounds of one `compare`. It needs more than one only while writes are in transit. */
+const MAX_COMPARE_ROUNDS = 3;
 
 /** The service of the peer in this process: its data, and what it knows of the others. */
 export class LocalService extends LedData implements PeerService {
@@ -156,9 +158,14 @@ export class LocalService extends LedData implements PeerService {
   }
 
   async compare(): Promise<SyncCheck> {
-    const { silent = 0 } = await this.loop.ask({ kind: 'compare' });
-    // What was sent to a peer that does not answer counts as received in the status.
-    return silent > 0 ? { inSync: false, silent } : { inSync: this.status().inSync };
+    for (let round = 0; round < MAX_COMPARE_ROUNDS; round++) {
+      const { silent = 0, isUnconfirmed = false } = await this.loop.ask({ kind: 'compare' });
+      if (silent > 0) return { inSync: false, silent };
+      // The status counts writes that were sent as received. Only an answer confirms that they arrived.
+      const { inSync } = this.status();
+      if (!inSync || !isUnconfirmed) return { inSync };
+    }
+    return { inSync: false };
   }
 
   async verify({ peer, bucket: name }: VerifyOptions = {}): Promise<BucketComparison[]> {

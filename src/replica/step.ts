@@ -129,8 +129,11 @@ export type Outcome =
       readonly holders: readonly PeerId[];
       readonly members: number;
     }
-  /** `silent`, of a comparison: how many neighbours did not answer in time; absent when all did. */
-  | { readonly kind: 'done'; readonly silent?: number };
+  /**
+   * `silent`, of a comparison: how many neighbours did not answer in time; absent when all did.
+   * `isUnconfirmed`: all answered, but one had other writes, or a link came up after the round began.
+   */
+  | { readonly kind: 'done'; readonly silent?: number; readonly isUnconfirmed?: true };
 
 /** What a write has come to: one result for each op, or the reason why none of them was done. */
 export type Written = readonly OpResult[] | RumeurError;

@@ -96,11 +96,12 @@ export class AntiEntropy {
   vectors(turn: Turn, link: Link, message: Vectors): void {
     const isOurs = (name: BucketName): boolean => bucketOn(this.#core, link, name) !== undefined;
     const common = this.#shared(link, this.#exchange.hear(link, message, isOurs));
-    // Those of a new link answer nothing.
-    if (message.reply) this.#rounds.answeredByVectors(turn, link);
     // The next ones that we afford say this as well.
-    if (!this.#affords(turn, link, common)) return;
-    for (const bucket of common) this.#take(turn, link, bucket);
+    const taken = this.#affords(turn, link, common) ? common : undefined;
+    for (const bucket of taken ?? []) this.#take(turn, link, bucket);
+    // Those of a new link answer nothing.
+    if (message.reply) this.#rounds.answeredByVectors(turn, link, areEqual(link, taken ?? []));
+    if (!taken) return;
     if (message.reply && common.length > 0) this.#sendVectors(turn, link, common, false);
     // While writes stream in vectors always differ: rounds become more frequent only when there is something to fetch.
     this.#relax();
@@ -166,6 +167,10 @@ export class AntiEntropy {
     return Math.min(this.#nextRoundAt, this.#choice.nextWakeAt());
   }
 }
+
+/** Whether the vectors that were just taken equal ours. An answer without vectors was rate-limited. */
+const areEqual = ({ apartSince }: Link, taken: readonly Bucket[]): boolean =>
+  taken.length > 0 && taken.every(({ name }) => !apartSince.has(name));
 
 /** A link that missed pushes has drained: it is time to tell it what there is to fetch. */
 const hasCaughtUp = ({ flow, closing }: Link): boolean =>

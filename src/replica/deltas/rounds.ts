@@ -15,6 +15,8 @@ interface Asked {
   round: number;
   /** That of the last one that was answered. */
   answered: number;
+  /** The last round whose answer showed that both sides cover the same writes. */
+  confirmed: number;
   buckets: readonly BucketDigest[];
 }
 
@@ -42,7 +44,7 @@ export class Rounds {
   /** @returns the round */
   ask(turn: Turn, link: Link): number {
     this.#core.counters.rounds++;
-    const asked = getOrMake(this.#asked, link, () => ({ round: 0, answered: 0, buckets: [] }));
+    const asked = getOrMake(this.#asked, link, () => ({ round: 0, answered: 0, confirmed: 0, buckets: [] }));
     const { refused } = link;
     asked.buckets = [...this.#core.buckets.values()].filter(({ name }) => !refused.has(name)).map(digestOf);
     const { buckets } = asked;
@@ -59,10 +61,11 @@ export class Rounds {
   }
 
   /** Each digest has one answer, in their order: vectors are that to the first that has none. */
-  answeredByVectors(turn: Turn, link: Link): void {
+  answeredByVectors(turn: Turn, link: Link, areEqual: boolean): void {
     const asked = this.#asked.get(link);
     if (!asked || asked.answered >= asked.round) return;
     asked.answered++;
+    if (areEqual) asked.confirmed = asked.answered;
     this.settle(turn);
   }
 
@@ -71,7 +74,7 @@ export class Rounds {
     const asked = this.#asked.get(link);
     // Said once more it is no news, and would have us compare once more.
     if (!asked || round > asked.round || round <= asked.answered) return [];
-    asked.answered = round;
+    asked.answered = asked.confirmed = round;
     this.settle(turn);
     return round === asked.round ? asked.buckets : [];
   }
@@ -83,8 +86,11 @@ export class Rounds {
         ([link, round]) => !link.closing && (this.#asked.get(link)?.answered ?? 0) < round,
       ).length;
       if (silent > 0 && turn.now < dueAt) return true;
-      for (const request of requests)
-        turn.reply(request, { kind: 'done', ...(silent > 0 ? { silent } : {}) });
+      const isUnconfirmed = activeLinks(this.#core).some(
+        (link) => (this.#asked.get(link)?.confirmed ?? 0) < (awaited.get(link) ?? Infinity),
+      );
+      const details = silent > 0 ? { silent } : isUnconfirmed && { isUnconfirmed };
+      for (const request of requests) turn.reply(request, { kind: 'done', ...details });
       return false;
     });
   }

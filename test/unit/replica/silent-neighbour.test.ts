@@ -1,6 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import type { LinkId } from '../../../src/data/base/ids.js';
-import { Subject } from './builders.js';
+import { VersionVector } from '../../../src/data/version-vector.js';
+import { BUCKET, Subject } from './builders.js';
 
 describe('a comparison that was asked for tells', () => {
   function asked(): { subject: Subject; a: LinkId; b: LinkId } {
@@ -27,6 +28,25 @@ describe('a comparison that was asked for tells', () => {
     const { subject, a, b } = asked();
     answer(subject, a);
     expect(answer(subject, b).replies).toEqual([{ request: 5, outcome: { kind: 'done' } }]);
+  });
+
+  test('that a peer is unconfirmed if its answer lacks a write', () => {
+    const subject = new Subject();
+    const link = subject.meet('A');
+    subject.write(['k', '1']);
+    subject.take({ kind: 'compare', request: 5 });
+    const reply = { type: 'vectors', reply: true, buckets: [[BUCKET, new VersionVector()]] } as const;
+    const { replies } = subject.say(link, ...subject.sent('digest', link).map(() => reply));
+    expect(replies).toEqual([{ request: 5, outcome: { kind: 'done', isUnconfirmed: true } }]);
+  });
+
+  test('that a peer is unconfirmed if its link came up during the round', () => {
+    const { subject, a, b } = asked();
+    subject.meet('C');
+    answer(subject, a);
+    expect(answer(subject, b).replies).toEqual([
+      { request: 5, outcome: { kind: 'done', isUnconfirmed: true } },
+    ]);
   });
 
   test('of none when the link of the silent one has ended', () => {

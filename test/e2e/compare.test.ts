@@ -1,0 +1,28 @@
+import { expect, test } from '@jest/globals';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { Peer } from '../../src/index.js';
+import { isLinked } from '../tools/closed-peers.js';
+
+const ROWS = Array.from({ length: 1_000 }, (_, i) => [`k${i}`, 'x'.repeat(1_000)] as const);
+const open = (): Promise<Peer> => Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
+
+test.each([1, 2, 3, 4, 5, 6])('a new link is in sync only when the data has arrived (%i)', async (run) => {
+  const [source, target] = [await open(), await open()];
+  /** Returns how many keys the target has when `isInSync` first holds with the link up. */
+  const countWhen = async (peer: Peer, isInSync: () => boolean | Promise<boolean>): Promise<unknown> => {
+    while (!(await isInSync()) || !isLinked(peer, peer === source ? target : source)) await nextTurn();
+    return target.buckets()['default']?.keys;
+  };
+  try {
+    await source.setMany(ROWS);
+    const counts = Promise.all([
+      countWhen(source, async () => (await source.compare()).inSync),
+      countWhen(target, async () => (await target.compare()).inSync),
+      countWhen(target, () => target.status().inSync),
+    ]);
+    await (run % 2 === 0 ? source.addPeer(target.url) : target.addPeer(source.url));
+    expect(await counts).toEqual([ROWS.length, ROWS.length, ROWS.length]);
+  } finally {
+    await Promise.all([source.close(), target.close()]);
+  }
+});
