@@ -58,7 +58,13 @@ const countKeys = async (peer: PeerProcess): Promise<number> =>
 test(
   'a peer with 128 MB warns, rejects new keys, restarts, and recovers after deletes',
   async () => {
-    const peer = await startPeer('a', 128, { durability: 'memory' });
+    const names = Array.from({ length: 50 }, (_, i) => `b${i}`);
+    const buckets = Object.fromEntries(names.map((name) => [name, { policy: 'lww' } as const]));
+    const peer = await startPeer('a', 128, { durability: 'memory', buckets });
+    // Concurrent writes share a frame unless their buckets differ.
+    const overwrite = (value: number): Promise<unknown> =>
+      Promise.all(names.map((bucket) => peer.value('set', 'k', value, { bucket })));
+    await overwrite(0);
     const batches = await fill((batch) => writeBatch(peer, batch));
     console.log(`accepted ${batches * BATCH} keys`);
     expect(batches).toBeGreaterThan(400);
@@ -67,8 +73,8 @@ test(
     expect(await countKeys(peer)).toBe(batches * BATCH);
     expect(await (await fetch(`${peer.url}/metrics`)).text()).toMatch(/^rumeur_memory_state [12]$/m);
 
-    // Each commit takes heap until a compaction merges it with others: 24 MB in this loop.
-    for (let i = 0; i < 60_000; i++) await peer.set(`user:0:${i % BATCH}`, i);
+    // Each frame takes heap until a compaction merges it with others: 24 MB in this loop.
+    for (let i = 0; i < 1200; i++) await overwrite(i);
 
     await peer.kill('SIGTERM');
     peer.flags = ['--max-old-space-size=64'];
