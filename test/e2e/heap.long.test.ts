@@ -85,7 +85,7 @@ test(
     const more = await fill((batch) => writeBatch(peer, 10_000 + batch));
     expect(more).toBeLessThan(batches / 3);
 
-    expect(await call(peer, 'clear', { prefix: 'user:1' })).toBe('ok');
+    for (const prefix of ['user:1', 'user:2']) expect(await call(peer, 'clear', { prefix })).toBe('ok');
     await eventually('a new key is accepted', async () => (await writeBatch(peer, 5000)) === 'ok', SLOW);
   },
   TEST_MS,
@@ -124,7 +124,7 @@ test(
     await a.connected(1);
     await fill((batch) => writeBatch(a, batch));
     await cluster.converged(SLOW.withinMs);
-    expect(await call(b, 'clear', { prefix: 'user:1' })).toBe('ok');
+    for (const prefix of ['user:1', 'user:2']) expect(await call(b, 'clear', { prefix })).toBe('ok');
     for (const peer of [a, b])
       await eventually('a new key is accepted', async () => (await writeBatch(peer, 5000)) === 'ok', SLOW);
     await cluster.converged(SLOW.withinMs);

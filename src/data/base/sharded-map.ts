@@ -1,6 +1,8 @@
 /** A map is split into shards when it reaches this number of entries. */
 const MAX_UNSHARDED = 2 ** 16;
 const SHARD_COUNT = 256;
+/** Entries that are copied for each delete. All shards are rebuilt once an eighth of the entries is deleted. */
+const COPIES_PER_DELETE = 8;
 
 /**
  * A map of strings that can hold any number of entries, and that grows in small steps.
@@ -11,6 +13,9 @@ const SHARD_COUNT = 256;
 export class ShardedMap<V> {
   #shards = [new Map<string, V>()];
   #size = 0;
+  /** Deletes since a shard was last rebuilt, and the shard that is rebuilt next. */
+  #deletes = 0;
+  #nextRebuilt = 0;
 
   get size(): number {
     return this.#size;
@@ -31,8 +36,19 @@ export class ShardedMap<V> {
 
   delete(key: string): boolean {
     const isDeleted = this.#findShard(key).delete(key);
-    if (isDeleted) this.#size--;
-    return isDeleted;
+    if (!isDeleted) return false;
+    this.#size--;
+    if (this.#shards.length > 1) this.#shrink();
+    return true;
+  }
+
+  /** A `Map` frees its table only at a quarter of its capacity, so the shards are rebuilt in turn. */
+  #shrink(): void {
+    const shard = this.#shards[this.#nextRebuilt] as Map<string, V>;
+    if (++this.#deletes * COPIES_PER_DELETE < shard.size) return;
+    this.#shards[this.#nextRebuilt] = new Map(shard);
+    this.#nextRebuilt = (this.#nextRebuilt + 1) % SHARD_COUNT;
+    this.#deletes = 0;
   }
 
   *[Symbol.iterator](): Iterator<[string, V]> {

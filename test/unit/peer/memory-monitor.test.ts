@@ -110,11 +110,13 @@ test.each([
   },
 );
 
-test('a sharded map keeps its entries when it splits', () => {
+test('a sharded map keeps its entries when it splits and shrinks', () => {
   const map = new ShardedMap<number>();
   for (let i = 0; i < 70_000; i++) map.set(`key${i}`, i);
   map.set('key1', -1);
   expect([map.delete('key2'), map.delete('key2'), map.size]).toEqual([true, false, 69_999]);
   expect([map.get('key1'), map.get('key2'), map.get('key69999')]).toEqual([-1, undefined, 69_999]);
   expect([...map].filter(([key, value]) => map.get(key) === value)).toHaveLength(69_999);
+  for (let i = 3; i < 60_000; i++) map.delete(`key${i}`);
+  expect([map.size, [...map].length, map.get('key60000')]).toEqual([10_002, 10_002, 60_000]);
 });
