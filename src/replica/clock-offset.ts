@@ -5,7 +5,7 @@ import { activeLinks, type Core } from './core.js';
 import type { Turn } from './turn.js';
 
 /** The two clocks of this machine, read at one moment. */
-type Times = Pick<Turn, 'now' | 'wall'>;
+export type Times = Pick<Turn, 'now' | 'wall'>;
 
 /** A clock that was set, or a machine that slept, shows in the distance of its two clocks: by more than this, milliseconds. */
 export const JUMP_MS = 1_000;

@@ -97,11 +97,12 @@ describe('a renewal', () => {
       () => a.set('role', 'guest'),
       () => b.touch('role', { ttlMs: HOUR_MS }),
     );
-    const feed = b.watch({ since: 'start' });
-    const change = (await feed.next()).value;
-    await feed.return?.();
-    expect(change).toMatchObject({ value: 'guest', dot: (await b.entry('role'))?.dot });
-    await b.set('role', 'owner', { ifDot: change?.dot });
+    const { dot } = (await b.entry('role')) ?? {};
+    for await (const change of b.watch({ since: 'start' })) {
+      expect(change).toMatchObject({ value: 'guest', dot });
+      break;
+    }
+    await b.set('role', 'owner', { ifDot: dot });
     expect((await b.explain('role')).writes).toHaveLength(1);
   });
 });

@@ -26,7 +26,10 @@ test('a peer that catches up, and then follows, never holds a part of a batch', 
   const counts = new Set<number | undefined>();
   const count = (): number | undefined => reader.buckets()['default']?.keys;
   const observe = async (): Promise<void> => {
-    for (; count() !== 4000; await nextTurn()) counts.add(count());
+    while (count() !== 4000) {
+      counts.add(count());
+      await nextTurn();
+    }
   };
   const observed = observe();
   await reader.addPeer(writer.url);

@@ -193,7 +193,8 @@ export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
     type: 'integer',
     minimum: 0,
     maximum: LONGEST_TTL_MS,
-    description: 'how long earlier requests for the lock have waited: whoever has waited longest is next',
+    description:
+      'how long earlier requests for the lock have waited, in milliseconds. The longest waiter is next. The leader cannot verify this claim, so the order is fair only among honest clients',
   },
   acceptDataLoss: flag('the voters that are away will never come back, and what only they had may be lost'),
 };

@@ -1,7 +1,6 @@
 import { MAX_RETENTION_MS, MIN_RETENTION_MS } from '../../data/mortal.js';
-import { clockOffset, clocksOfOthers } from '../clock-offset.js';
+import { clockOffset, clocksOfOthers, type Times } from '../clock-offset.js';
 import type { Core } from '../core.js';
-import type { Turn } from '../turn.js';
 
 /**
  * Decides which expired values may be garbage-collected.
@@ -22,7 +21,7 @@ export class ExpiryHorizon {
   }
 
   /** Records the clocks. Call it regularly, so that a forward jump of the wall clock is noticed. */
-  observe({ now, wall }: Turn): void {
+  observe({ now, wall }: Times): void {
     const gap = wall - now;
     if (gap <= this.#baseline.gap || now - this.#baseline.seenAt > MAX_RETENTION_MS)
       this.#baseline = { gap, seenAt: now };
@@ -32,13 +31,13 @@ export class ExpiryHorizon {
    * Returns the time up to which expired values may be collected, in milliseconds since 1970.
    * @param hasOtherMembers whether other peers exist whose clocks could contradict ours
    */
-  read(turn: Turn, hasOtherMembers: boolean): number {
-    const offset = clockOffset(this.#core, turn);
+  read(times: Times, hasOtherMembers: boolean): number {
+    const offset = clockOffset(this.#core, times);
     if (Math.abs(offset) > this.#core.options.maxClockDriftMs) return -Infinity;
-    const latest = turn.wall + offset - MAX_RETENTION_MS;
-    const leads = clocksOfOthers(this.#core, turn);
+    const latest = times.wall + offset - MAX_RETENTION_MS;
+    const leads = clocksOfOthers(this.#core, times);
     if (leads.length === 0 && hasOtherMembers) return latest;
-    const slowest = Math.min(turn.wall + Math.min(0, ...leads), turn.now + this.#baseline.gap);
+    const slowest = Math.min(times.wall + Math.min(0, ...leads), times.now + this.#baseline.gap);
     return Math.max(latest, slowest - MIN_RETENTION_MS);
   }
 }

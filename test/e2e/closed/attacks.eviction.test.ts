@@ -120,5 +120,8 @@ test('an eviction outlasts a file that is torn within it', async () => {
 test('while a cluster is being closed, a link without proofs is not offered the records', async () => {
   const a = await peers.open('a', { insecure: true });
   const raw = await RawPeer.dial(a.url, undefined, intruder.connect(a));
-  expect((await raw.hears('hello')).buckets.map(({ bucket }) => bucket)).toEqual(['default']);
+  expect((await raw.hears('hello')).buckets.map(({ bucket }) => bucket)).toEqual([
+    'default',
+    'rumeur-writers',
+  ]);
 });

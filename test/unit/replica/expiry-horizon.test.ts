@@ -2,15 +2,14 @@ import { expect, test } from '@jest/globals';
 import { MAX_RETENTION_MS, MIN_RETENTION_MS } from '../../../src/data/mortal.js';
 import type { Core } from '../../../src/replica/core.js';
 import { ExpiryHorizon } from '../../../src/replica/members/expiry-horizon.js';
-import type { Turn } from '../../../src/replica/turn.js';
 
 const WALL = 1_700_000_000_000;
 const HOUR_MS = 3_600_000;
 
 function readAfter(...moments: { now: number; wall: number }[]): (hasOtherMembers: boolean) => number {
   const horizon = new ExpiryHorizon({ links: new Map(), options: { maxClockDriftMs: 60_000 } } as Core);
-  for (const moment of moments) horizon.observe(moment as Turn);
-  return (hasOtherMembers) => horizon.read(moments.at(-1) as Turn, hasOtherMembers);
+  for (const moment of moments) horizon.observe(moment);
+  return (hasOtherMembers) => horizon.read(moments.at(-1) ?? { now: 0, wall: 0 }, hasOtherMembers);
 }
 
 test('a single peer collects values a minute after they expire', () => {
