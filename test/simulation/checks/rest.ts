@@ -67,18 +67,18 @@ function checkIdeal(peer: SimPeer, name: BucketName, witness: Witness): void {
   const { vector, policy } = peer.bucketNamed(name);
   for (const key of log.keys()) {
     const covered = log.of(key).filter((op) => vector.covers(op));
-    if (policy.name === 'lww') witness.amendments.checkAtRest(peer, name, key, covered, log);
     const cell = covered.reduceRight<readonly Entry[]>(
       (stands, op) => policy.admit(stands, op) ?? stands,
       [],
     );
     const ideal = cell.filter(isLive).map(dotToText).join(' ');
     const held = peer.view.get(name, key).filter(isLive).map(dotToText).join(' ');
-    if (ideal === held) continue;
-    throw new Violation(
-      'ideal',
-      `under '${key}' of '${name}' ${held || 'nothing'} lives where ${ideal || 'nothing'} should`,
-    );
+    if (ideal !== held)
+      throw new Violation(
+        'ideal',
+        `under '${key}' of '${name}' ${held || 'nothing'} lives where ${ideal || 'nothing'} should`,
+      );
+    if (policy.name === 'lww') witness.amendments.checkAtRest(peer, name, key, covered, log);
   }
 }
 
