@@ -15,7 +15,10 @@ const SLOW = [
   'e2e/{playground,signals,survey,topologies,verify}',
   'house/figures',
   'simulation/{clock-set-right,closed/halves,crowd,eviction,gossip,leader/stories,suspicion,waves}',
-  'simulation/{damage,memory}',
+  'simulation/{closed/fuzz,damage,machinery,memory}',
+  'e2e/{bad-input.config,bulk-delete,entries,leader.amendments,leader.locks,no-op-writes,policies}',
+  'unit/peer/transport/http-server',
+  'unit/replica/{links/log-floods,links/strangers,origin-room}',
   'suites/abstract-level',
   'unit/{api/feed-many-writers,cli/simulate,peer/backlog,replica/slow-peer}',
 ].map((names) => `**/test/${names}.test.ts`);

@@ -1,22 +1,25 @@
 import { findShadowed, isRenewal } from '../../src/data/amendment.js';
 import { isIdempotencyRecordKey } from '../../src/data/idempotency.js';
 import { endOf, MIN_RETENTION_MS } from '../../src/data/mortal.js';
-import type { PeerId } from '../../src/data/base/ids.js';
+import type { BucketName, PeerId } from '../../src/data/base/ids.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import { YEAR_2100 } from '../../simulator/state-text.js';
 import type { World } from '../../simulator/world.js';
+import { flushedVector } from './checks/tombstones.js';
 import { isFullMesh } from './mesh.js';
 import type { Setup } from './plan/plan.js';
 import { Violation } from './violation.js';
 
 /** How often a person looks after the cluster: by then peers are linked again, and know each other's clocks. */
 const LOOK_MS = 10_000;
+const MAX_DISK_BACKLOG_MS = 120_000;
 
 /** From now on a person looks now and then whether somebody is waited for who will not come back, or kept out who has. */
 export function lookAfter(world: World): void {
   world.after(LOOK_MS, () => {
     evictLost(world);
     readmitPresent(world);
+    replaceStranded(world);
     lookAfter(world);
   });
 }
@@ -38,6 +41,34 @@ function readmitPresent(world: World): void {
   for (const peer of world.running)
     for (const other of world.running)
       if (peer.replica.members.isBarred(other.replica.peerId)) peer.ask({ kind: 'addPeer', url: other.url });
+}
+
+/**
+ * In a leader bucket, no peer sends a delta to a peer whose floor names writes that the sender lacks. If every disk with
+ * those writes is lost, the bucket is beyond its guarantees, and the operator gives that peer an empty data directory.
+ */
+function replaceStranded(world: World): void {
+  const isStranded = (peer: SimPeer, name: BucketName): boolean => {
+    const { policy, floor, vector } = peer.bucketNamed(name);
+    if (policy.name !== 'leader') return false;
+    const vectors = world.running.map((other) => other.bucketNamed(name).vector);
+    const missing = floor.minus(vector);
+    return vectors.some((other) => !other.within(vector)) && !vectors.some((other) => missing.within(other));
+  };
+  for (const peer of world.running) {
+    if (!world.buckets.some((name) => isStranded(peer, name))) continue;
+    peer.wipe();
+    peer.start();
+  }
+}
+
+/** A slow disk can be a minute behind after many large batches, and a member announces only what it has flushed. */
+function waitForDisks(world: World): void {
+  const isFlushed = (peer: SimPeer): boolean =>
+    !peer.options.durable ||
+    world.buckets.every((name) => peer.bucketNamed(name).vector.within(flushedVector(peer, name)));
+  const until = world.now + MAX_DISK_BACKLOG_MS;
+  while (world.now < until && !world.peers.every(isFlushed)) world.run(world.now + 1000);
 }
 
 /** How many tombstones stand, at all peers together. */
@@ -89,6 +120,7 @@ const LOOK_AGAIN_MS = 60_000;
  * @returns when the last one went, milliseconds
  */
 export function dropAll(world: World, { announceMs }: Setup): number {
+  waitForDisks(world);
   const from = world.now;
   const ends = endsIn(world);
   const countLasting = (): number => endsIn(world).filter((end) => end > YEAR_2100).length;
