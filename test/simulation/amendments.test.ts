@@ -1,6 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import type { BucketName } from '../../src/data/base/ids.js';
 import { AMENDMENT_STORIES } from './mutants/amendments.js';
+import { cutOff, story } from './mutants/mutant.js';
 import { runPlan } from './scenario.js';
 
 describe('a deleted or expired key leaves nothing behind at any peer', () => {
@@ -8,4 +9,28 @@ describe('a deleted or expired key leaves nothing behind at any peer', () => {
     const { world } = runPlan(plan(1));
     expect(world.peers.map(({ view }) => view.get('a' as BucketName, 'k').length)).toEqual([0, 0, 0]);
   });
+});
+
+test('a returning peer keeps a value whose renewal is part of a batch that it lacks', () => {
+  const write = { bucket: 'a', peer: 0 } as const;
+  const plan = story([
+    { at: 2000, ...write, do: 'set', key: 'k', n: 1 },
+    { at: 2000, ...write, do: 'set', key: 'deleted', n: 2 },
+    cutOff(4000, 2),
+    { at: 5000, peer: 0, do: 'evict', other: 2 },
+    {
+      at: 6000,
+      ...write,
+      do: 'batch',
+      writes: [
+        { do: 'touch', key: 'k', ttl: 'long' },
+        { do: 'delete', key: 'deleted' },
+      ],
+    },
+    { at: 30_000, do: 'heal' },
+  ]);
+  const { world } = runPlan(plan(1));
+  expect(world.peers.map(({ view }) => view.get('a' as BucketName, 'k')[0]?.value)).toEqual(
+    Array(3).fill('"v1"'),
+  );
 });

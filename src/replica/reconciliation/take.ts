@@ -1,3 +1,4 @@
+import { isRenewal } from '../../data/amendment.js';
 import { compareUtf8 } from '../../data/base/bytes.js';
 import { isLive } from '../../data/cell.js';
 import { type Dot, dotToText, isSameDot } from '../../data/dot.js';
@@ -63,9 +64,11 @@ const belongsToMissingBatch = ({ vector, policy }: Bucket, entry: Entry): boolea
  * A write of a missing batch is left to the delta that follows the session. Returns whether the entries that
  * it supersedes must still be removed now. They must if the other peer can collect the write without raising
  * its floor: the delta would then claim the write without sending it.
+ *
+ * The version of a renewal is kept. Without it, the renewal would look like that of a collected version.
  */
 function mustRemoveSupersededNow({ start }: Begun, entry: Entry): boolean {
-  return !isLive(entry) && start.floor.covers(entry);
+  return !isLive(entry) && !isRenewal(entry) && start.floor.covers(entry);
 }
 
 /** @returns whether it was taken, be it that it came to stand or not */
