@@ -69,6 +69,7 @@ test('a voter that lost its disk is reported, and the recommended commands repai
     one.voters().voters.some(({ state }) => state === 'replaced'),
   );
   await eventually('the bucket has a leader', () => one.set('seat', 'Bob'));
+  await eventually('the former member is reported', () => one.status().replacedMembers?.length === 1);
   const metrics = await fetchText(one, '/metrics');
   expect(metrics).toContain('rumeur_voter_failure_tolerance{bucket="default"} 0');
   expect(metrics).toContain('rumeur_voters_missing{bucket="default"} 1');
@@ -134,6 +135,8 @@ test.each(['an open', 'a closed'])('the restore runbook brings back %s cluster',
   const others = await Promise.all([open(1, config), open(2, config)]);
   await Promise.all(others.map((peer) => peer.whenSynced()));
   await eventually('all vote again', () => one.setVoters([...NAMES]));
+  // A member counts as replaced only after the peer has dialled its address.
+  await eventually('all former members are reported', () => one.status().replacedMembers?.length === 3);
   const { replacedMembers = [] } = one.status();
   expect(replacedMembers.map(({ name }) => name).sort()).toEqual(NAMES);
   for (const { id } of replacedMembers) await one.removePeer(id, { evict: true });
