@@ -17,10 +17,10 @@ const SLOW = [
   'simulation/{clock-set-right,closed/halves,crowd,eviction,gossip,leader/stories,suspicion,waves}',
   'simulation/{closed/fuzz,damage,machinery,memory}',
   'e2e/{bad-input.config,bulk-delete,entries,leader.amendments,leader.locks,no-op-writes,policies}',
-  'unit/peer/transport/http-server',
-  'unit/replica/{links/log-floods,links/strangers,origin-room}',
+  'unit/net/http-server',
+  'unit/replica/{overlay/log-floods,overlay/strangers,origin-room}',
   'suites/abstract-level',
-  'unit/{api/feed-many-writers,cli/simulate,peer/backlog,replica/slow-peer}',
+  'unit/{services/watch/feed-many-writers,cli/simulate,runtime/backlog,replica/slow-peer}',
 ].map((names) => `**/test/${names}.test.ts`);
 
 const exclude = (...patterns) => patterns.flat().map((pattern) => `!${pattern}`);

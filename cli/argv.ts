@@ -1,4 +1,4 @@
-import { RumeurError } from '../src/data/base/errors.js';
+import { RumeurError } from '../src/model/base/errors.js';
 import { resolveCommand, STANDALONE, type CommandName } from './registry.js';
 import { SELF } from './self.js';
 import { USUAL_CONFIG } from './usual-config.js';

@@ -1,6 +1,6 @@
-import { ERROR_CODES, RumeurError, type ErrorCode } from '../src/data/base/errors.js';
-import { CLIENTS_PATH } from '../src/peer/transport/paths.js';
-import { io, type Socket } from '../src/peer/transport/socket-io-client.cjs';
+import { ERROR_CODES, RumeurError, type ErrorCode } from '../src/model/base/errors.js';
+import { CLIENTS_PATH } from '../src/net/paths.js';
+import { io, type Socket } from '../src/net/socket-io-client.cjs';
 import { SELF } from './self.js';
 import type { SafeWay } from './trust/safe-way.js';
 

@@ -1,4 +1,4 @@
-import { RumeurError } from '../src/data/base/errors.js';
+import { RumeurError } from '../src/model/base/errors.js';
 import { SELF } from './self.js';
 import type { Session } from './session.js';
 

@@ -1,6 +1,6 @@
-import type { BucketComparison, DifferentWrite } from '../src/api/comparison.js';
-import type { PeerInfo } from '../src/api/service.js';
-import { RumeurError } from '../src/data/base/errors.js';
+import type { BucketComparison, DifferentWrite } from '../src/contract/types/comparison.js';
+import type { PeerInfo } from '../src/services/service.js';
+import { RumeurError } from '../src/model/base/errors.js';
 import type { PeerClient } from './client.js';
 import { pc } from './colors.js';
 import { shownName } from './output.js';

@@ -1,4 +1,4 @@
-import type { ErrorCode } from '../src/data/base/errors.js';
+import type { ErrorCode } from '../src/model/base/errors.js';
 
 /** What the process says to scripts; part of the public contract. */
 export const EXIT = { done: 0, notFound: 1, usage: 2, unreachable: 3, refused: 4, timedOut: 5 } as const;

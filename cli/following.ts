@@ -1,4 +1,4 @@
-import { toRumeurError } from '../src/data/base/errors.js';
+import { toRumeurError } from '../src/model/base/errors.js';
 import { bodyError, isRecord, type PeerClient } from './client.js';
 import { note } from './output.js';
 import type { Session } from './session.js';

@@ -1,4 +1,4 @@
-import type { Leadership, Remains, VoterInfo } from '../src/data/leadership.js';
+import type { Leadership, Remains, VoterInfo } from '../src/model/consensus/leadership.js';
 import { pc } from './colors.js';
 import { shownName } from './output.js';
 import { table } from './table.js';

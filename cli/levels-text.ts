@@ -1,4 +1,4 @@
-import type { ServiceLevels, ServiceTimes } from '../src/api/service-levels.js';
+import type { ServiceLevels, ServiceTimes } from '../src/contract/types/latency.js';
 import { pc } from './colors.js';
 import { duration } from './duration.js';
 import { type Cell, table } from './table.js';

@@ -1,4 +1,4 @@
-import { toRumeurError } from '../src/data/base/errors.js';
+import { toRumeurError } from '../src/model/base/errors.js';
 import { EXIT } from './exit-codes.js';
 import { FORCED, handleInterrupts } from './interrupts.js';
 import { errorText, note } from './output.js';

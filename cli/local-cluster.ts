@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { pc } from './colors.js';
-import { toRumeurError } from '../src/data/base/errors.js';
-import type { PeerInfo } from '../src/api/service.js';
+import { toRumeurError } from '../src/model/base/errors.js';
+import type { PeerInfo } from '../src/services/service.js';
 import { PeerClient } from './client.js';
 import { EXIT } from './exit-codes.js';
 import { FORCED, handleInterrupts } from './interrupts.js';

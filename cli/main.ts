@@ -1,9 +1,9 @@
-import { RumeurError, toRumeurError } from '../src/data/base/errors.js';
+import { RumeurError, toRumeurError } from '../src/model/base/errors.js';
 import { holdsInvitation, parseArgv, type Invocation } from './argv.js';
 import { EXIT, exitCodeOf } from './exit-codes.js';
 import { endQuietlyWithReader, errorText, flushOutput, note, print } from './output.js';
 import { COMMANDS } from './registry.js';
-import { VERSION } from '../src/peer/version.js';
+import { VERSION } from '../src/runtime/version.js';
 import { SELF } from './self.js';
 import { hasUsualPeer } from './usual-config.js';
 

@@ -1,4 +1,4 @@
-import { RumeurError } from '../src/data/base/errors.js';
+import { RumeurError } from '../src/model/base/errors.js';
 
 /** Results, and nothing else. Resolves when the reader has taken enough of them for more. */
 export async function print(text: string | Uint8Array): Promise<void> {

@@ -1,4 +1,4 @@
-import { RumeurError } from '../src/data/base/errors.js';
+import { RumeurError } from '../src/model/base/errors.js';
 import { isRecord, type Answer, type PeerClient } from './client.js';
 
 /** Rows asked for at a time; a peer sends fewer when they are large. */

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
-import { toRumeurError } from '../src/data/base/errors.js';
-import { listenError } from '../src/peer/transport/listen-error.js';
+import { toRumeurError } from '../src/model/base/errors.js';
+import { listenError } from '../src/net/http/listen-error.js';
 
 /**
  * Ports that were free a moment ago, for peers that must know each other's before they start.

@@ -1,5 +1,5 @@
 import { Command, CommanderError } from 'commander';
-import { RumeurError } from '../src/data/base/errors.js';
+import { RumeurError } from '../src/model/base/errors.js';
 import type { CommandModule, CommandUsage } from './command.js';
 import { commandEntries, COMMANDS, STANDALONE, type CommandName } from './registry.js';
 import type { GlobalOptions } from './session.js';
@@ -66,8 +66,8 @@ interface Texts {
 
 /** What is the same for every client stands in the table of operations, which only the help needs. */
 async function loadTexts(): Promise<Texts> {
-  const { OPERATIONS } = await import('../src/api/operations/table.js');
-  const { OPTIONS } = await import('../src/api/operations/options.js');
+  const { OPERATIONS } = await import('../src/services/operation-table.js');
+  const { OPTIONS } = await import('../src/contract/options.js');
   const quoted = (text = ''): string => text.replaceAll('`', '"');
   const own: ReadonlyMap<string, { readonly summary?: string }> = new Map(commandEntries());
   return {

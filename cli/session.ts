@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
-import { RumeurError } from '../src/data/base/errors.js';
-import type { Config } from '../src/peer/config/config.js';
+import { RumeurError } from '../src/model/base/errors.js';
+import type { Config } from '../src/config/config.js';
 import type { Answer, PeerClient } from './client.js';
 import { findConfig, targetOfChecked, targetOfConfig, targetOfUrl, type Target } from './target.js';
 import { SELF } from './self.js';
@@ -53,8 +53,8 @@ export class Session {
 
   /** The config of the peer, from its file and the environment. @throws RumeurError `CONFIG_INVALID`, `ARGUMENT_INVALID` without either */
   async config(): Promise<Config> {
-    const { configFromEnv, loadConfig } = await import('../src/peer/load-config.js');
-    const { Environment } = await import('../src/peer/config/environment.js');
+    const { configFromEnv, loadConfig } = await import('../src/config/load-config.js');
+    const { Environment } = await import('../src/config/environment.js');
     const { env } = process;
     const file = this.#config ?? (this.options.url === undefined ? usualConfig() : undefined);
     if (file !== undefined) return loadConfig(findConfig(file), undefined, env);

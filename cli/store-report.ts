@@ -1,6 +1,6 @@
-import { RumeurError } from '../src/data/base/errors.js';
-import { isSystemBucket } from '../src/data/system-buckets.js';
-import { type StoreReport, verifyStore } from '../src/store/offline.js';
+import { RumeurError } from '../src/model/base/errors.js';
+import { isSystemBucket } from '../src/model/system-buckets.js';
+import { type StoreReport, verifyStore } from '../src/storage/offline.js';
 import { pc } from './colors.js';
 import type { Session } from './session.js';
 import { table } from './table.js';

@@ -1,6 +1,6 @@
-import type { BucketLag, PeerSync, Status } from '../src/api/service.js';
-import { WRITERS_BUCKET } from '../src/data/system-buckets.js';
-import { TRUST_BUCKET } from '../src/data/trust/names.js';
+import type { BucketLag, PeerSync, Status } from '../src/services/service.js';
+import { WRITERS_BUCKET } from '../src/model/system-buckets.js';
+import { TRUST_BUCKET } from '../src/model/security/names.js';
 import { pc } from './colors.js';
 import { duration } from './duration.js';
 import { type Cell, shownState, table } from './table.js';

@@ -1,10 +1,10 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { isLoopbackHost } from '../src/data/base/addresses.js';
-import type { Config } from '../src/peer/config/config.js';
-import { RumeurError } from '../src/data/base/errors.js';
-import type { ValueLimits } from '../src/api/values.js';
+import { isLoopbackHost } from '../src/model/base/addresses.js';
+import type { Config } from '../src/config/config.js';
+import { RumeurError } from '../src/model/base/errors.js';
+import type { ValueLimits } from '../src/contract/values.js';
 
 /** The peer that a command talks to. */
 export interface Target {
@@ -55,7 +55,7 @@ const USUAL: ValueLimits = { keyBytes: 1024, valueBytes: 1_048_576, valueDepth: 
 
 /** A peer named by its URL, `host:port` or port. @throws RumeurError `ARGUMENT_INVALID` */
 export async function targetOfUrl(url: string): Promise<Target> {
-  const { parsePeerUrl } = await import('../src/data/base/url.js');
+  const { parsePeerUrl } = await import('../src/model/base/url.js');
   // The console and the HTTP API of a peer on a shared server have this suffix, so users paste it.
   return { url: parsePeerUrl(url.replace(/(?<=[^/])\/rumeur\/?$/, '')), limits: LARGEST, isOwn: false };
 }
@@ -123,7 +123,7 @@ function quickLook(path: string): Place | undefined {
 }
 
 async function fullLook(path: string): Promise<Config> {
-  const { loadConfig } = await import('../src/peer/load-config.js');
+  const { loadConfig } = await import('../src/config/load-config.js');
   return loadConfig(path, undefined, process.env);
 }
 

@@ -1,4 +1,4 @@
-import { RumeurError } from '../src/data/base/errors.js';
+import { RumeurError } from '../src/model/base/errors.js';
 import { type CommandContext, textOption } from './command.js';
 import { millisOf } from './duration.js';
 

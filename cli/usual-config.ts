@@ -1,5 +1,5 @@
 import { existsSync, lstatSync } from 'node:fs';
-import { RumeurError } from '../src/data/base/errors.js';
+import { RumeurError } from '../src/model/base/errors.js';
 import { SELF } from './self.js';
 
 /** In the working directory: the config that need not be named. `join` writes it. */

@@ -1,4 +1,4 @@
-import { RumeurError } from '../src/data/base/errors.js';
+import { RumeurError } from '../src/model/base/errors.js';
 import { exactJson, scanJson } from './json-text.js';
 
 /** How the text of a value is to be understood: JSON where nothing is lost, else a string; or always the one. */

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
-import type { Survey } from '../src/api/survey/types.js';
+import type { Survey } from '../src/contract/types/diagnostics.js';
 import { LoginPage, LogOut } from './access/login.js';
 import { InsecureWarning } from './access/trust.js';
 import { Refusal } from './base/client.js';

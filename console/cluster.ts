@@ -1,5 +1,5 @@
 import { useRef, useState } from 'preact/hooks';
-import type { Survey } from '../src/api/survey/types.js';
+import type { Survey } from '../src/contract/types/diagnostics.js';
 import { Client } from './base/client.js';
 import { type Polled, usePoll } from './base/hooks.js';
 

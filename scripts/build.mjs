@@ -12,7 +12,7 @@ const PACKAGES = Object.keys(JSON.parse(readFileSync(`${ROOT}package.json`, 'utf
 /** Those of them that `require` cannot load everywhere. */
 const ONLY_MODULES = ['nanoid', '@peculiar/asn1-schema', '@peculiar/asn1-x509'];
 /** The compiler leaves it where it is. */
-const CLIENT = 'src/peer/transport/socket-io-client.cjs';
+const CLIENT = 'src/net/socket-io-client.cjs';
 
 /**
  * What cli.js runs: our 200 modules as a few files, one for what each command alone needs, because Node opens, resolves

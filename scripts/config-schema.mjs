@@ -1,7 +1,7 @@
-// Writes docs/config.schema.json from the schema in src/peer/config/schema.ts. Run `npm run build` first.
+// Writes docs/config.schema.json from the schema in src/config/schema.ts. Run `npm run build` first.
 import { writeFileSync } from 'node:fs';
 import { format, resolveConfig } from 'prettier';
-import { configJsonSchema } from '../dist/src/peer/config/config.js';
+import { configJsonSchema } from '../dist/src/config/config.js';
 
 const target = new URL('../docs/config.schema.json', import.meta.url);
 const style = await resolveConfig(target);

@@ -1,4 +1,4 @@
-import { Heap } from '../src/data/base/heap.js';
+import { Heap } from '../src/model/base/binary-heap.js';
 
 /** Something that is to happen. */
 interface Event {

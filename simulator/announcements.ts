@@ -1,5 +1,5 @@
-import type { PeerId } from '../src/data/base/ids.js';
-import type { MemberRecord } from '../src/wire/members.js';
+import type { PeerId } from '../src/model/base/ids.js';
+import type { MemberRecord } from '../src/protocol/member-records.js';
 
 /**
  * What the members of a world have announced, once for all: each of a thousand peers remembers of each member a vector

@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
-import { equalBytes } from '../src/data/base/bytes.js';
-import { Frame } from '../src/wire/frame/frame.js';
-import { HOPS_AT } from '../src/wire/frame/layout.js';
+import { equalBytes } from '../src/model/base/bytes.js';
+import { Frame } from '../src/protocol/frame/frame.js';
+import { HOPS_AT } from '../src/protocol/frame/layout.js';
 
 /** So many frames are remembered: by far more than are under way at any moment. */
 const MOST = 4096;

@@ -1,4 +1,4 @@
-import type { Input } from '../src/replica/step.js';
+import type { Input } from '../src/replica/core/step.js';
 import type { Time } from './alarm-clock.js';
 
 /** What a process that is stopped or slow has waiting. Messages that came in a row are taken in one turn, as in the product's loop. */

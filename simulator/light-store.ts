@@ -1,11 +1,11 @@
-import { compareUtf8 } from '../src/data/base/bytes.js';
-import type { BucketName, OriginId, PeerId } from '../src/data/base/ids.js';
-import { type Cell, EMPTY_CELL, isLive, without } from '../src/data/cell.js';
-import type { Entry } from '../src/data/entry.js';
-import { STAMP_ZERO } from '../src/data/stamp.js';
-import type { Batch, StoredState } from '../src/replica/batch.js';
-import { boundsOf, type KeyRange } from '../src/replica/key-range.js';
-import type { DotOrder, View } from '../src/replica/view.js';
+import { compareUtf8 } from '../src/model/base/bytes.js';
+import type { BucketName, OriginId, PeerId } from '../src/model/base/ids.js';
+import { type Cell, EMPTY_CELL, isLive, without } from '../src/model/cell.js';
+import type { Entry } from '../src/model/entry.js';
+import { STAMP_ZERO } from '../src/model/timestamp.js';
+import type { Batch, StoredState } from '../src/replica/state/batch.js';
+import { boundsOf, type KeyRange } from '../src/replica/state/key-range.js';
+import type { DotOrder, View } from '../src/replica/core/store-view.js';
 import type { SimStore } from './sim-store.js';
 
 /** What stands, by key and by dot. */

@@ -1,5 +1,5 @@
-import type { LinkId } from '../src/data/base/ids.js';
-import type { Random } from '../src/data/base/random.js';
+import type { LinkId } from '../src/model/base/ids.js';
+import type { Random } from '../src/model/base/random.js';
 import type { SimPeer } from './sim-peer.js';
 
 /** One connection between two processes. */

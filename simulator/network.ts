@@ -1,15 +1,15 @@
-import type { LinkId } from '../src/data/base/ids.js';
-import type { Random } from '../src/data/base/random.js';
-import { pairs } from '../src/data/intervals.js';
-import { decodeMessage } from '../src/wire/codec.js';
-import { entriesIn } from '../src/wire/frame/group.js';
-import { listFrames } from '../src/wire/push.js';
-import { FRAME_KIND } from '../src/wire/frame/layout.js';
-import type { Message } from '../src/wire/messages.js';
+import type { LinkId } from '../src/model/base/ids.js';
+import type { Random } from '../src/model/base/random.js';
+import { pairs } from '../src/model/vector/intervals.js';
+import { decodeMessage } from '../src/protocol/codec.js';
+import { entriesIn } from '../src/protocol/frame/group.js';
+import { listFrames } from '../src/protocol/push.js';
+import { FRAME_KIND } from '../src/protocol/frame/layout.js';
+import type { Message } from '../src/protocol/messages.js';
 import { type End, Links, type SimLink } from './links.js';
 import type { SimPeer } from './sim-peer.js';
 import type { World } from './world.js';
-import type { Proven } from '../src/wire/proven.js';
+import type { Proven } from '../src/protocol/peer-identity.js';
 
 export interface NetworkOptions {
   /** The least and the longest one-way delay of a message, milliseconds: each link's direction gets a range of its own. */

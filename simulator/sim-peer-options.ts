@@ -1,9 +1,9 @@
-import type { BucketName } from '../src/data/base/ids.js';
-import type { Entry } from '../src/data/entry.js';
-import type { PolicyName } from '../src/data/policy.js';
-import type { Batch, StoredState } from '../src/replica/batch.js';
+import type { BucketName } from '../src/model/base/ids.js';
+import type { Entry } from '../src/model/entry.js';
+import type { PolicyName } from '../src/model/policies/policy.js';
+import type { Batch, StoredState } from '../src/replica/state/batch.js';
 import type { Replica, ReplicaSettings } from '../src/replica/replica.js';
-import type { LocalWrite, Written } from '../src/replica/step.js';
+import type { LocalWrite, Written } from '../src/replica/core/step.js';
 
 export interface SimPeerOptions {
   /** Urls that its config names. */

@@ -1,13 +1,13 @@
-import type { Batch, StoredState } from '../src/replica/batch.js';
-import type { View } from '../src/replica/view.js';
-import { isPassing } from '../src/store/errors.js';
-import { LAZY_MS } from '../src/store/log-store.js';
-import { DamagedLog } from '../src/store/log/damaged.js';
-import { Log, type LogLimits } from '../src/store/log/log.js';
-import { type Found, Replay } from '../src/store/log/replay.js';
-import { Salvage } from '../src/store/log/salvage.js';
-import { idsFor } from '../src/store/provenance.js';
-import { storedState } from '../src/store/stored-state.js';
+import type { Batch, StoredState } from '../src/replica/state/batch.js';
+import type { View } from '../src/replica/core/store-view.js';
+import { isPassing } from '../src/storage/errors.js';
+import { LAZY_MS } from '../src/storage/log-store.js';
+import { DamagedLog } from '../src/storage/log/corruption-error.js';
+import { Log, type LogLimits } from '../src/storage/log/log.js';
+import { type Found, Replay } from '../src/storage/log/replay.js';
+import { Salvage } from '../src/storage/log/salvage.js';
+import { idsFor } from '../src/storage/provenance.js';
+import { storedState } from '../src/storage/stored-state.js';
 import type { Disk } from './disk/disk.js';
 import { type Schedule, SimPort } from './disk/sim-port.js';
 

@@ -1,5 +1,5 @@
-import type { BucketName } from '../src/data/base/ids.js';
-import { shownIn } from '../src/data/mortal.js';
+import type { BucketName } from '../src/model/base/ids.js';
+import { shownIn } from '../src/model/ttl.js';
 import type { SimPeer } from './sim-peer.js';
 
 /** In a simulation no value ends about then, milliseconds since 1970. */

@@ -1,7 +1,7 @@
-import { type BucketName, DEFAULT_BUCKET } from '../src/data/base/ids.js';
-import { Random } from '../src/data/base/random.js';
-import type { PolicyName } from '../src/data/policy.js';
-import type { Input, Step } from '../src/replica/step.js';
+import { type BucketName, DEFAULT_BUCKET } from '../src/model/base/ids.js';
+import { Random } from '../src/model/base/random.js';
+import type { PolicyName } from '../src/model/policies/policy.js';
+import type { Input, Step } from '../src/replica/core/step.js';
 import { Agenda } from './agenda.js';
 import { Announcements } from './announcements.js';
 import type { Damage } from './disk/disk.js';

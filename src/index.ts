@@ -3,14 +3,14 @@
  *
  * @packageDocumentation
  */
-export type { Snapshot } from './api/snapshot/snapshot.js';
-export { Peer } from './api/peer.js';
-export { configFromEnv } from './peer/load-config.js';
-export type { AbortOption } from './api/abort.js';
-export type { Items } from './api/items.js';
-export type { PeerBucket, WithoutBucket } from './api/peer-bucket.js';
-export type { InputOf, OutputOf, SchemaIssue, SchemaResult, StandardSchema } from './api/schema.js';
-export type { HttpServer, SharedConfig } from './api/shared-config.js';
+export type { Snapshot } from './client/snapshot.js';
+export { Peer } from './node/peer.js';
+export { configFromEnv } from './config/load-config.js';
+export type { AbortOption } from './client/abort.js';
+export type { Items } from './client/async-stream.js';
+export type { PeerBucket, WithoutBucket } from './client/peer-bucket.js';
+export type { InputOf, OutputOf, SchemaIssue, SchemaResult, StandardSchema } from './client/bucket-schema.js';
+export type { HttpServer, SharedConfig } from './node/shared-config.js';
 export type {
   AsJson,
   AsValue,
@@ -33,7 +33,7 @@ export type {
   SpanOptions,
   WriteOptions,
   Written,
-} from './api/peer-types.js';
+} from './contract/types/options.js';
 export type {
   BucketInfo,
   BucketLag,
@@ -46,27 +46,39 @@ export type {
   PeerSync,
   Status,
   SyncCheck,
-} from './api/service.js';
-export type { ServiceLevels, ServiceTimes } from './api/service-levels.js';
-export type { ExplainedArrival, ExplainedWrite, PeerName, ReplacedWrite } from './api/explanation.js';
-export type { BucketComparison, DifferentWrite, VerifyOptions } from './api/comparison.js';
-export type * from './api/survey/types.js';
-export type { Actor, Scene, SceneLink } from './api/survey/scene.js';
-export type { BulkDeleteOptions } from './api/bulk-delete.js';
-export type { Invalid } from './api/pattern.js';
-export type { BucketPolicy } from './api/bucket-policy.js';
-export type { ReplacedMember, WriteError } from './api/health-report.js';
-export type { LeaderInfo, Leadership, Remains, Role, VoterInfo, VoterState } from './data/leadership.js';
-export type { LockMode, LockRow } from './data/deed.js';
-export type { LeaderOption, Lock, LockOptions, LockState } from './api/leader/lock-types.js';
-export type { PeerLocks } from './api/leader/peer-locks.js';
-export { VERSION } from './peer/version.js';
-export { type ErrorBody, type ErrorCode, RumeurError } from './data/base/errors.js';
-export type { PeerId } from './data/base/ids.js';
-export type { Direction } from './peer/transport/transport.js';
-export type { AddressSource } from './wire/address-book.js';
-export type { ConfigInput } from './peer/config/config.js';
+} from './services/service.js';
+export type { ServiceLevels, ServiceTimes } from './contract/types/latency.js';
+export type {
+  ExplainedArrival,
+  ExplainedWrite,
+  PeerName,
+  ReplacedWrite,
+} from './contract/types/explanation.js';
+export type { BucketComparison, DifferentWrite, VerifyOptions } from './contract/types/comparison.js';
+export type * from './contract/types/diagnostics.js';
+export type { Actor, Scene, SceneLink } from './contract/types/demo-topology.js';
+export type { BulkDeleteOptions } from './services/kv/writes/bulk-delete.js';
+export type { Invalid } from './contract/pattern.js';
+export type { BucketPolicy } from './contract/types/bucket-policy.js';
+export type { ReplacedMember, WriteError } from './contract/types/health.js';
+export type {
+  LeaderInfo,
+  Leadership,
+  Remains,
+  Role,
+  VoterInfo,
+  VoterState,
+} from './model/consensus/leadership.js';
+export type { LockMode, LockRow } from './model/consensus/proposal.js';
+export type { LeaderOption, Lock, LockOptions, LockState } from './contract/types/locks.js';
+export type { PeerLocks } from './client/locks/locks.js';
+export { VERSION } from './runtime/version.js';
+export { type ErrorBody, type ErrorCode, RumeurError } from './model/base/errors.js';
+export type { PeerId } from './model/base/ids.js';
+export type { Direction } from './net/transport.js';
+export type { AddressSource } from './protocol/address-book.js';
+export type { ConfigInput } from './config/config.js';
 
-export type { Invitation, InviteOptions, Joined } from './api/admission-types.js';
-export type { NewToken, TokenInfo, TokenOptions } from './api/token-types.js';
-export type { MemoryState, MemoryStatus } from './data/memory-state.js';
+export type { Invitation, InviteOptions, Joined } from './contract/types/admission.js';
+export type { NewToken, TokenInfo, TokenOptions } from './contract/types/tokens.js';
+export type { MemoryState, MemoryStatus } from './model/memory-state.js';

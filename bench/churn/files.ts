@@ -1,5 +1,5 @@
-import { newId } from '../../src/peer/new-id.js';
-import { openStore } from '../../src/store/open.js';
+import { newId } from '../../src/runtime/new-id.js';
+import { openStore } from '../../src/storage/open.js';
 
 /** What a store takes on the disk, bytes. */
 export interface FileUse {

@@ -1,9 +1,9 @@
 import { nanoid } from 'nanoid';
-import { DEFAULT_BUCKET, type OriginId } from '../../src/data/base/ids.js';
-import { sealEntry } from '../../src/data/entry.js';
-import { stampAt } from '../../src/data/stamp.js';
-import { openStore } from '../../src/store/open.js';
-import { Frame } from '../../src/wire/frame/frame.js';
+import { DEFAULT_BUCKET, type OriginId } from '../../src/model/base/ids.js';
+import { sealEntry } from '../../src/model/entry.js';
+import { stampAt } from '../../src/model/timestamp.js';
+import { openStore } from '../../src/storage/open.js';
+import { Frame } from '../../src/protocol/frame/frame.js';
 
 /**
  * Creates the data directory of a peer that has received `writes` writes of `writers` writers in turn, one

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { RumeurError } from '../../src/data/base/errors.js';
+import { RumeurError } from '../../src/model/base/errors.js';
 import { pc } from '../colors.js';
 import { type CommandModule, textOption, wholeNumber } from '../command.js';
 import { handleInterrupts } from '../interrupts.js';

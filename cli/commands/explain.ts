@@ -1,5 +1,5 @@
-import { RumeurError } from '../../src/data/base/errors.js';
-import type { ExplainedWrite, PeerName, ReplacedWrite } from '../../src/api/explanation.js';
+import { RumeurError } from '../../src/model/base/errors.js';
+import type { ExplainedWrite, PeerName, ReplacedWrite } from '../../src/contract/types/explanation.js';
 import { AT, required, type CommandModule } from '../command.js';
 import { print, shownName } from '../output.js';
 

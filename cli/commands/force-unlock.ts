@@ -1,4 +1,4 @@
-import type { LockRow } from '../../src/data/deed.js';
+import type { LockRow } from '../../src/model/consensus/proposal.js';
 import { type CommandModule, required } from '../command.js';
 import { EXIT } from '../exit-codes.js';
 import { note, print, shownName } from '../output.js';

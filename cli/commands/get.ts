@@ -1,4 +1,4 @@
-import { RumeurError } from '../../src/data/base/errors.js';
+import { RumeurError } from '../../src/model/base/errors.js';
 import type { PeerClient } from '../client.js';
 import { AT, required, type CommandModule } from '../command.js';
 import { note, print } from '../output.js';

@@ -1,6 +1,6 @@
-import type { ValueLimits } from '../../src/api/values.js';
-import { RumeurError } from '../../src/data/base/errors.js';
-import { getOrMake } from '../../src/data/base/get-or-make.js';
+import type { ValueLimits } from '../../src/contract/values.js';
+import { RumeurError } from '../../src/model/base/errors.js';
+import { getOrMake } from '../../src/model/base/get-or-make.js';
 import type { PeerClient } from '../client.js';
 import { required, textOption, type CommandContext, type CommandModule } from '../command.js';
 import { EXIT } from '../exit-codes.js';

@@ -1,4 +1,4 @@
-import type { Invitation } from '../../src/api/admission-types.js';
+import type { Invitation } from '../../src/contract/types/admission.js';
 import { type CommandModule, textOption } from '../command.js';
 import { duration } from '../duration.js';
 import { note, print } from '../output.js';

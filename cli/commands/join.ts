@@ -1,5 +1,5 @@
 import { createInterface } from 'node:readline';
-import { isCut, isInvitation } from '../../src/wire/invitation.js';
+import { isCut, isInvitation } from '../../src/protocol/invitation.js';
 import { type CommandModule, rest } from '../command.js';
 import { note, print, shownName } from '../output.js';
 import { command as addPeer } from './add-peer.js';

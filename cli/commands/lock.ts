@@ -1,5 +1,5 @@
-import { Holder } from '../../src/api/leader/holder.js';
-import { type Grant, LOCK_TTL_MS, type LockDoor, locked } from '../../src/api/leader/lock-door.js';
+import { Holder } from '../../src/client/locks/lock-session.js';
+import { type Grant, LOCK_TTL_MS, type LockDoor, locked } from '../../src/client/locks/lock-client.js';
 import type { PeerClient } from '../client.js';
 import { type CommandModule, required, rest } from '../command.js';
 import { exitCodeBy, PASSED_ON, runGuarded } from '../guarded.js';

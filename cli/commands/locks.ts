@@ -1,4 +1,4 @@
-import type { LockState } from '../../src/api/leader/lock-types.js';
+import type { LockState } from '../../src/contract/types/locks.js';
 import type { CommandModule } from '../command.js';
 import { print } from '../output.js';
 import { table } from '../table.js';

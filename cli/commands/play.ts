@@ -1,6 +1,6 @@
-import { MAX_DELAY_MS, type Scene, type SceneLink } from '../../src/api/survey/scene.js';
-import type { Survey } from '../../src/api/survey/types.js';
-import { RumeurError } from '../../src/data/base/errors.js';
+import { MAX_DELAY_MS, type Scene, type SceneLink } from '../../src/contract/types/demo-topology.js';
+import type { Survey } from '../../src/contract/types/diagnostics.js';
+import { RumeurError } from '../../src/model/base/errors.js';
 import type { PeerClient } from '../client.js';
 import { type CommandModule, misuse, required, rest, textOption } from '../command.js';
 import { millisOf } from '../duration.js';

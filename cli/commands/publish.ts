@@ -1,4 +1,4 @@
-import { encodeRaw } from '../../src/api/values.js';
+import { encodeRaw } from '../../src/contract/values.js';
 import { required, type CommandModule } from '../command.js';
 import { print } from '../output.js';
 import { valueText } from '../values.js';

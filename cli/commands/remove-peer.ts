@@ -1,6 +1,6 @@
 import { required, type CommandModule } from '../command.js';
 import { note, print } from '../output.js';
-import type { Config } from '../../src/peer/config/config.js';
+import type { Config } from '../../src/config/config.js';
 
 export const command: CommandModule = {
   usage: {

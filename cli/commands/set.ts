@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { readFile } from 'node:fs/promises';
-import { checkKey, encodeRaw } from '../../src/api/values.js';
-import { RumeurError } from '../../src/data/base/errors.js';
+import { checkKey, encodeRaw } from '../../src/contract/values.js';
+import { RumeurError } from '../../src/model/base/errors.js';
 import {
   conditionOption,
   contextOption,

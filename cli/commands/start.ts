@@ -16,7 +16,7 @@ rumeur.json in the working directory need not be named.`,
     // From the beginning: a Ctrl-C may come while the peer still opens.
     const stopped = untilStopped();
     // Loaded step by step: the help needs none of it, and a mistake in the config is told before the rest is there.
-    const { Environment } = await import('../../src/peer/config/environment.js');
+    const { Environment } = await import('../../src/config/environment.js');
     for (const warning of new Environment(process.env, false).warnings) note(`warning: ${warning}`);
     const config = await session.config();
     const { Peer } = await import('../../src/index.js');

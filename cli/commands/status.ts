@@ -1,7 +1,7 @@
 import { pc } from '../colors.js';
-import type { PeerInfo, Status } from '../../src/api/service.js';
-import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/data/memory-state.js';
-import { describeReplacedMember, formatWriteError } from '../../src/api/health-report.js';
+import type { PeerInfo, Status } from '../../src/services/service.js';
+import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/memory-state.js';
+import { describeReplacedMember, formatWriteError } from '../../src/contract/types/health.js';
 import type { CommandModule } from '../command.js';
 import { duration } from '../duration.js';
 import { gossipLines } from '../gossip-text.js';

@@ -8,8 +8,8 @@ import {
   namesById,
 } from '../../console/network/facts.js';
 import { findingsOf } from '../../console/network/headline.js';
-import { BEHIND_MS } from '../../src/api/survey/recorder.js';
-import type { Survey } from '../../src/api/survey/types.js';
+import { BEHIND_MS } from '../../src/services/diagnostics/metrics-recorder.js';
+import type { Survey } from '../../src/contract/types/diagnostics.js';
 import type { CommandModule } from '../command.js';
 import { print, shownName } from '../output.js';
 import { table } from '../table.js';

@@ -1,8 +1,8 @@
 import { open, rm } from 'node:fs/promises';
-import type { NewToken, TokenInfo } from '../../src/api/token-types.js';
-import { RumeurError } from '../../src/data/base/errors.js';
-import { CLUSTER, EVERYWHERE, parseGrant, TOPICS } from '../../src/data/trust/grant.js';
-import { codeOf } from '../../src/store/errors.js';
+import type { NewToken, TokenInfo } from '../../src/contract/types/tokens.js';
+import { RumeurError } from '../../src/model/base/errors.js';
+import { CLUSTER, EVERYWHERE, parseGrant, TOPICS } from '../../src/model/security/grant.js';
+import { codeOf } from '../../src/storage/errors.js';
 import { type CommandContext, type CommandModule, misuse, textOption } from '../command.js';
 import { note, print } from '../output.js';
 import { table } from '../table.js';

@@ -1,4 +1,4 @@
-import { RumeurError } from '../../src/data/base/errors.js';
+import { RumeurError } from '../../src/model/base/errors.js';
 import { isRecord } from '../client.js';
 import { required, type CommandModule } from '../command.js';
 import { print } from '../output.js';

@@ -1,7 +1,7 @@
 import { namesById } from '../../console/network/facts.js';
-import type { Explanation } from '../../src/api/explanation.js';
-import type { Survey, Trace } from '../../src/api/survey/types.js';
-import { RumeurError } from '../../src/data/base/errors.js';
+import type { Explanation } from '../../src/contract/types/explanation.js';
+import type { Survey, Trace } from '../../src/contract/types/diagnostics.js';
+import { RumeurError } from '../../src/model/base/errors.js';
 import { type CommandModule, required } from '../command.js';
 import { print } from '../output.js';
 import { table } from '../table.js';

@@ -1,4 +1,4 @@
-import { RumeurError } from '../../src/data/base/errors.js';
+import { RumeurError } from '../../src/model/base/errors.js';
 import type { CommandModule } from '../command.js';
 import { EXIT } from '../exit-codes.js';
 import { print } from '../output.js';

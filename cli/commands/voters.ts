@@ -1,5 +1,5 @@
-import { RumeurError } from '../../src/data/base/errors.js';
-import type { Leadership, Remains } from '../../src/data/leadership.js';
+import { RumeurError } from '../../src/model/base/errors.js';
+import type { Leadership, Remains } from '../../src/model/consensus/leadership.js';
 import { type CommandModule, rest } from '../command.js';
 import { EXIT } from '../exit-codes.js';
 import { planText, remainsText, votersText } from '../leader-text.js';

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Status, SyncCheck } from '../../src/api/service.js';
-import { RumeurError } from '../../src/data/base/errors.js';
+import type { Status, SyncCheck } from '../../src/services/service.js';
+import { RumeurError } from '../../src/model/base/errors.js';
 import type { PeerClient } from '../client.js';
 import type { CommandModule } from '../command.js';
 import { note, print } from '../output.js';

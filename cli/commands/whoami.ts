@@ -1,4 +1,4 @@
-import type { Pass } from '../../src/api/operations/operation.js';
+import type { Pass } from '../../src/contract/operation.js';
 import type { CommandModule } from '../command.js';
 import { print, shownName } from '../output.js';
 import { expiryText } from '../trust/text.js';

@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util';
 import { errorText } from '../output.js';
-import { RumeurError } from '../../src/data/base/errors.js';
+import { RumeurError } from '../../src/model/base/errors.js';
 import { loadCities } from './cities.js';
 import { Observer } from './observer.js';
 import { count, Screen } from './screen.js';

@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Status } from '../../src/api/service.js';
-import { RumeurError } from '../../src/data/base/errors.js';
+import type { Status } from '../../src/services/service.js';
+import { RumeurError } from '../../src/model/base/errors.js';
 import type { PeerProcess } from './peer-process.js';
 import type { Progress } from './screen.js';
 import type { Stage } from './stage.js';

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { RumeurError } from '../../src/data/base/errors.js';
+import { RumeurError } from '../../src/model/base/errors.js';
 import { ProcessTree } from './process-tree.js';
 
 /** The `lock` command writes these to the watchdog's stdin, one JSON object per line. */

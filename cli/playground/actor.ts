@@ -1,7 +1,7 @@
 // The program of each peer of a demo: a peer like any other, but that it has a steward, and wires that he can cut.
 import { once } from 'node:events';
-import { PeerNode } from '../../src/api/node.js';
-import { parseConfig } from '../../src/peer/config/config.js';
+import { PeerNode } from '../../src/node/node.js';
+import { parseConfig } from '../../src/config/config.js';
 import { untilStopped } from '../lifetime.js';
 import { type ActorCalls, START_WITHIN_MS, type StewardCalls } from './calls.js';
 import { Channel } from './channel.js';

@@ -1,6 +1,6 @@
-import type { Steward } from '../../src/api/survey/steward.js';
-import type { ConfigInput } from '../../src/peer/config/config.js';
-import type { Sought } from '../../src/wire/messages.js';
+import type { Steward } from '../../src/services/diagnostics/fault-injector.js';
+import type { ConfigInput } from '../../src/config/config.js';
+import type { Sought } from '../../src/protocol/messages.js';
 import type { Wires } from './wiring.js';
 
 /** Twelve peers at once on a small machine take their time, milliseconds. */

@@ -1,5 +1,5 @@
 import type { EventEmitter } from 'node:events';
-import { type ErrorBody, RumeurError, toRumeurError } from '../../src/data/base/errors.js';
+import { type ErrorBody, RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 
 /** What one side does for the other. Arguments and results are JSON. */
 type Calls<T> = Record<keyof T, (argument: never) => unknown>;

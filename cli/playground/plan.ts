@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import type { Actor, SceneLink } from '../../src/api/survey/scene.js';
-import type { ConfigInput } from '../../src/peer/config/config.js';
+import type { Actor, SceneLink } from '../../src/contract/types/demo-topology.js';
+import type { ConfigInput } from '../../src/config/config.js';
 
 export const MOST_PEERS = 12;
 /** The bucket with a leader. */

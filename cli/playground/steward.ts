@@ -1,8 +1,8 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Report } from '../../src/api/survey/report.js';
-import type { Move, Scene, SceneLink } from '../../src/api/survey/scene.js';
-import { RumeurError } from '../../src/data/base/errors.js';
-import type { Sought } from '../../src/wire/messages.js';
+import type { Report } from '../../src/services/diagnostics/report.js';
+import type { Move, Scene, SceneLink } from '../../src/contract/types/demo-topology.js';
+import { RumeurError } from '../../src/model/base/errors.js';
+import type { Sought } from '../../src/protocol/messages.js';
 import { START_WITHIN_MS, type StewardCalls } from './calls.js';
 import { joins, type Pair, type Plan, SEATS } from './plan.js';
 import { Ward } from './ward.js';

@@ -1,6 +1,6 @@
-import type { Actor } from '../../src/api/survey/scene.js';
-import { toRumeurError } from '../../src/data/base/errors.js';
-import type { Sought } from '../../src/wire/messages.js';
+import type { Actor } from '../../src/contract/types/demo-topology.js';
+import { toRumeurError } from '../../src/model/base/errors.js';
+import type { Sought } from '../../src/protocol/messages.js';
 import { note } from '../output.js';
 import { logLine, PeerChild } from '../peer-child.js';
 import { type ActorCalls, START_WITHIN_MS, type StewardCalls } from './calls.js';

@@ -1,5 +1,5 @@
-import type { LinkId } from '../../src/data/base/ids.js';
-import type { OpenTransport, Transport, TransportEvents } from '../../src/peer/transport/transport.js';
+import type { LinkId } from '../../src/model/base/ids.js';
+import type { OpenTransport, Transport, TransportEvents } from '../../src/net/transport.js';
 import { DelayLine } from './delay-line.js';
 
 /** The urls that a peer reaches, each with its delay in milliseconds. */

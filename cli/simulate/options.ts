@@ -1,5 +1,5 @@
 import type { ExperimentOptions } from '../../simulator/experiment/options.js';
-import type { RumeurError } from '../../src/data/base/errors.js';
+import type { RumeurError } from '../../src/model/base/errors.js';
 import { misuse, wholeNumber } from '../command.js';
 import { millisOf } from '../duration.js';
 

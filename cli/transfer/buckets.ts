@@ -1,5 +1,12 @@
-import { RumeurError } from '../../src/data/base/errors.js';
-import { ALL_KEYS, CLUSTER, covers, EVERYWHERE, parseGrant, SOME_KEY } from '../../src/data/trust/grant.js';
+import { RumeurError } from '../../src/model/base/errors.js';
+import {
+  ALL_KEYS,
+  CLUSTER,
+  covers,
+  EVERYWHERE,
+  parseGrant,
+  SOME_KEY,
+} from '../../src/model/security/grant.js';
 import type { PeerClient } from '../client.js';
 
 export interface BucketSummary {

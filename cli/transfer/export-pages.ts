@@ -1,5 +1,5 @@
-import { RumeurError } from '../../src/data/base/errors.js';
-import { DEFAULT_BUCKET } from '../../src/data/base/ids.js';
+import { RumeurError } from '../../src/model/base/errors.js';
+import { DEFAULT_BUCKET } from '../../src/model/base/ids.js';
 import type { PeerClient } from '../client.js';
 import { entryPages, type EntryRow, keyPages, memberPages } from '../pages.js';
 import { formatHeader, formatTrailer, type Policies } from './manifest.js';

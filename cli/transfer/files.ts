@@ -3,7 +3,7 @@ import { lstat, mkdtemp, open, realpath, rename, rm, stat } from 'node:fs/promis
 import { tmpdir } from 'node:os';
 import { basename, dirname, extname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { RumeurError } from '../../src/data/base/errors.js';
+import { RumeurError } from '../../src/model/base/errors.js';
 
 export const FORMATS = ['ndjson', 'json'] as const;
 export type Format = (typeof FORMATS)[number];

@@ -1,4 +1,4 @@
-import { DEFAULT_BUCKET } from '../../src/data/base/ids.js';
+import { DEFAULT_BUCKET } from '../../src/model/base/ids.js';
 import { createIncompleteError, isManifest, type Manifest, type Policies } from './manifest.js';
 import { isBad, type Parsed } from './record.js';
 

@@ -3,8 +3,8 @@
  * records. `import` uses the two lines to check the target and to detect a truncated file. Files without a
  * header are plain records, and have no such protection.
  */
-import { RumeurError } from '../../src/data/base/errors.js';
-import { isJson } from '../../src/data/base/is-json.js';
+import { RumeurError } from '../../src/model/base/errors.js';
+import { isJson } from '../../src/model/base/is-json.js';
 import { isRecord } from '../client.js';
 
 const FORMAT_VERSION = 1;

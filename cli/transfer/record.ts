@@ -1,8 +1,8 @@
-import { isJson } from '../../src/data/base/is-json.js';
+import { isJson } from '../../src/model/base/is-json.js';
 import { isRecord } from '../client.js';
-import type { Given } from '../../src/api/arguments.js';
-import { checkKey, encodeRaw, type ValueLimits } from '../../src/api/values.js';
-import { toRumeurError } from '../../src/data/base/errors.js';
+import type { Given } from '../../src/contract/arguments.js';
+import { checkKey, encodeRaw, type ValueLimits } from '../../src/contract/values.js';
+import { toRumeurError } from '../../src/model/base/errors.js';
 import { roundTrip, scanJson } from '../json-text.js';
 
 /** One key to write; `number` is its line in the input, `value` JSON text or bytes. */

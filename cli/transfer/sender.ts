@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { toRumeurError, type ErrorCode, type RumeurError } from '../../src/data/base/errors.js';
+import { toRumeurError, type ErrorCode, type RumeurError } from '../../src/model/base/errors.js';
 import type { Entry } from './record.js';
 
 /** Where entries go: `setMany` takes all or none. Both throw RumeurError. */

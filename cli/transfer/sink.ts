@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
-import { RumeurError, toRumeurError } from '../../src/data/base/errors.js';
-import { contextToText } from '../../src/data/policies/context-text.js';
-import { STAMP_ZERO } from '../../src/data/stamp.js';
-import { VersionVector } from '../../src/data/version-vector.js';
+import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
+import { contextToText } from '../../src/model/policies/context-text.js';
+import { STAMP_ZERO } from '../../src/model/timestamp.js';
+import { VersionVector } from '../../src/model/vector/version-vector.js';
 import type { Answer, PeerClient } from '../client.js';
 import type { Entry } from './record.js';
 import type { Sink } from './sender.js';

@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
-import type { ValueLimits } from '../../src/api/values.js';
-import { RumeurError } from '../../src/data/base/errors.js';
+import type { ValueLimits } from '../../src/contract/values.js';
+import { RumeurError } from '../../src/model/base/errors.js';
 import { bytesOf, type Format } from './files.js';
 import { type Manifest, parseManifestLine } from './manifest.js';
 import { LineSplitter, type Line } from './lines.js';

@@ -1,5 +1,5 @@
-import { RumeurError } from '../../src/data/base/errors.js';
-import { DEFAULT_BUCKET } from '../../src/data/base/ids.js';
+import { RumeurError } from '../../src/model/base/errors.js';
+import { DEFAULT_BUCKET } from '../../src/model/base/ids.js';
 import { note } from '../output.js';
 import type { Buckets } from './buckets.js';
 import type { Inventory } from './inventory.js';

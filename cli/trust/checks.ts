@@ -1,9 +1,9 @@
 import type { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
-import { isLoopbackHost } from '../../src/data/base/addresses.js';
-import { RumeurError } from '../../src/data/base/errors.js';
-import { DIGEST, digestOf } from '../../src/data/trust/names.js';
-import type { Config } from '../../src/peer/config/config.js';
+import { isLoopbackHost } from '../../src/model/base/addresses.js';
+import { RumeurError } from '../../src/model/base/errors.js';
+import { DIGEST, digestOf } from '../../src/model/security/names.js';
+import type { Config } from '../../src/config/config.js';
 import { SELF } from '../self.js';
 import { certificateOf } from './files.js';
 import type { Check } from './wary-agent.js';

@@ -1,9 +1,9 @@
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { RumeurError } from '../../src/data/base/errors.js';
-import type { Config } from '../../src/peer/config/config.js';
-import { keyFilesIn } from '../../src/peer/trust/key-files.js';
-import { codeOf } from '../../src/store/errors.js';
+import { RumeurError } from '../../src/model/base/errors.js';
+import type { Config } from '../../src/config/config.js';
+import { keyFilesIn } from '../../src/security/key-files.js';
+import { codeOf } from '../../src/storage/errors.js';
 
 /** @throws RumeurError `PEER_UNREACHABLE` before a first start, `FORBIDDEN` for another user */
 export const adminTokenOf = (config: Config): string =>

@@ -1,10 +1,10 @@
-import type { Config } from '../../src/peer/config/config.js';
-import type { Keyring } from '../../src/peer/trust/keyring.js';
+import type { Config } from '../../src/config/config.js';
+import type { Keyring } from '../../src/security/keyring.js';
 import { note } from '../output.js';
 
 /** Works with the keys of a peer that need not run; they are made if it has none yet. */
 export async function withKeyring<T>(config: Config, work: (keyring: Keyring) => T | Promise<T>): Promise<T> {
-  const { Keyring } = await import('../../src/peer/trust/keyring.js');
+  const { Keyring } = await import('../../src/security/keyring.js');
   const keyring = await Keyring.open(config, {
     clock: Date.now,
     onNote: ({ level, message }) => {

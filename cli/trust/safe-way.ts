@@ -1,4 +1,4 @@
-import { RumeurError } from '../../src/data/base/errors.js';
+import { RumeurError } from '../../src/model/base/errors.js';
 import type { Target } from '../target.js';
 import { byAuthority, byFingerprint, byOwnCertificate } from './checks.js';
 import { adminTokenOf, authoritiesIn, tokenIn } from './files.js';

@@ -1,4 +1,4 @@
-import type { PeerInfo, Status } from '../../src/api/service.js';
+import type { PeerInfo, Status } from '../../src/services/service.js';
 import { pc } from '../colors.js';
 import { duration } from '../duration.js';
 import { shownName } from '../output.js';

@@ -1,7 +1,7 @@
-import { isAnywhere } from '../../src/data/base/addresses.js';
-import type { Config } from '../../src/peer/config/config.js';
-import { createLogger, logNote } from '../../src/peer/logger.js';
-import { ownAddresses } from '../../src/peer/trust/own-certificate.js';
+import { isAnywhere } from '../../src/model/base/addresses.js';
+import type { Config } from '../../src/config/config.js';
+import { createLogger, logNote } from '../../src/runtime/logger.js';
+import { ownAddresses } from '../../src/security/own-certificate.js';
 import { urlOf } from '../target.js';
 
 /** Tells the log of a closed peer how anybody gets in. @param self how commands for that peer begin */

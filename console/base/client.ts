@@ -1,7 +1,7 @@
 import { io, type Socket, WebSocket as Transport } from 'socket.io-client';
-import { getOrMake } from '../../src/data/base/get-or-make.js';
-import type { ErrorBody, ErrorCode } from '../../src/data/base/errors.js';
-import { CLIENTS_PATH } from '../../src/peer/transport/paths.js';
+import { getOrMake } from '../../src/model/base/get-or-make.js';
+import type { ErrorBody, ErrorCode } from '../../src/model/base/errors.js';
+import { CLIENTS_PATH } from '../../src/net/paths.js';
 import { forgetProof, proofOf } from './session.js';
 
 const ANSWER_MS = 15_000;

@@ -1,4 +1,4 @@
-import type { Survey } from '../../src/api/survey/types.js';
+import type { Survey } from '../../src/contract/types/diagnostics.js';
 import type { Client } from './client.js';
 import type { Route } from './route.js';
 

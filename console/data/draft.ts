@@ -1,4 +1,4 @@
-import { isJson } from '../../src/data/base/is-json.js';
+import { isJson } from '../../src/model/base/is-json.js';
 import { Refusal } from '../base/client.js';
 import { compact, indented, joined, plainText } from './json.js';
 import type { Place } from './place.js';

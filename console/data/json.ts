@@ -1,4 +1,4 @@
-import { partsOf } from '../../src/api/operations/json-parts.js';
+import { partsOf } from '../../src/contract/json-parts.js';
 
 /* JSON stays text here: JavaScript would round its numbers. All of it is known to be valid. */
 

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
-import type { BucketPolicy } from '../../src/api/bucket-policy.js';
-import type { BucketBrief } from '../../src/api/survey/types.js';
+import type { BucketPolicy } from '../../src/contract/types/bucket-policy.js';
+import type { BucketBrief } from '../../src/contract/types/diagnostics.js';
 import type { PageProps } from '../base/page.js';
 import { href } from '../base/route.js';
 import { Sign } from '../base/sign.js';

@@ -1,4 +1,4 @@
-import type { BucketBrief } from '../../src/api/survey/types.js';
+import type { BucketBrief } from '../../src/contract/types/diagnostics.js';
 import type { PageProps } from '../base/page.js';
 import { href, type Route } from '../base/route.js';
 

@@ -1,4 +1,4 @@
-import type { ExplainedWrite, Explanation } from '../../src/api/explanation.js';
+import type { ExplainedWrite, Explanation } from '../../src/contract/types/explanation.js';
 import { Refusal } from '../base/client.js';
 import { size } from '../base/words.js';
 import type { Place } from './place.js';

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { ReplacedWrite } from '../../src/api/explanation.js';
+import type { ReplacedWrite } from '../../src/contract/types/explanation.js';
 import { href } from '../base/route.js';
 import { duration } from '../base/words.js';
 import { glimpse, moment, type Seen, type Write, writerOf } from './seen.js';

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { HistoryPoint } from '../../src/api/survey/types.js';
+import type { HistoryPoint } from '../../src/contract/types/diagnostics.js';
 
 const HEIGHT = 84;
 const LANE = 16;

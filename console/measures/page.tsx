@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { HistoryPoint, RecentHistory } from '../../src/api/survey/types.js';
+import type { HistoryPoint, RecentHistory } from '../../src/contract/types/diagnostics.js';
 import { useState } from 'preact/hooks';
 import { Problem } from '../base/action.js';
 import { usePoll, useWidth } from '../base/hooks.js';

@@ -1,8 +1,8 @@
-import { BEHIND_MS } from '../../src/api/survey/recorder.js';
-import { DIAL_FAILED } from '../../src/peer/transport/reasons.js';
-import type { Brief, Survey, SurveyedPeer } from '../../src/api/survey/types.js';
-import { getOrMake } from '../../src/data/base/get-or-make.js';
-import type { Leadership } from '../../src/data/leadership.js';
+import { BEHIND_MS } from '../../src/services/diagnostics/metrics-recorder.js';
+import { DIAL_FAILED } from '../../src/net/disconnect-reasons.js';
+import type { Brief, Survey, SurveyedPeer } from '../../src/contract/types/diagnostics.js';
+import { getOrMake } from '../../src/model/base/get-or-make.js';
+import type { Leadership } from '../../src/model/consensus/leadership.js';
 import type { State } from '../base/state.js';
 import { duration, figure, lasting, sum } from '../base/words.js';
 

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
-import type { Scene } from '../../src/api/survey/scene.js';
-import type { Survey } from '../../src/api/survey/types.js';
+import type { Scene } from '../../src/contract/types/demo-topology.js';
+import type { Survey } from '../../src/contract/types/diagnostics.js';
 
 interface Props {
   readonly survey: Survey;

@@ -1,6 +1,6 @@
-import { describeReplacedMember } from '../../src/api/health-report.js';
-import type { Survey, SurveyedPeer } from '../../src/api/survey/types.js';
-import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/data/memory-state.js';
+import { describeReplacedMember } from '../../src/contract/types/health.js';
+import type { Survey, SurveyedPeer } from '../../src/contract/types/diagnostics.js';
+import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/memory-state.js';
 import type { State } from '../base/state.js';
 import { duration, figure, lasting, listed, many, sum } from '../base/words.js';
 import {

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { Leadership } from '../../src/data/leadership.js';
+import type { Leadership } from '../../src/model/consensus/leadership.js';
 import { figure, listed, many } from '../base/words.js';
 import type { Realm } from './facts.js';
 

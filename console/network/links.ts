@@ -1,4 +1,4 @@
-import type { Survey } from '../../src/api/survey/types.js';
+import type { Survey } from '../../src/contract/types/diagnostics.js';
 import { duration, figure } from '../base/words.js';
 import type { MapLink } from '../picture/model.js';
 import { answering, namesById } from './facts.js';

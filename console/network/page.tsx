@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
-import type { Move } from '../../src/api/survey/scene.js';
-import type { Survey } from '../../src/api/survey/types.js';
+import type { Move } from '../../src/contract/types/demo-topology.js';
+import type { Survey } from '../../src/contract/types/diagnostics.js';
 import { Problem, useAction } from '../base/action.js';
 import { Client } from '../base/client.js';
 import { useKeys } from '../base/hooks.js';

@@ -1,8 +1,8 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { BucketComparison } from '../../src/api/comparison.js';
-import type { Move } from '../../src/api/survey/scene.js';
-import type { SurveyedPeer } from '../../src/api/survey/types.js';
+import type { BucketComparison } from '../../src/contract/types/comparison.js';
+import type { Move } from '../../src/contract/types/demo-topology.js';
+import type { SurveyedPeer } from '../../src/contract/types/diagnostics.js';
 import { Problem, useAction } from '../base/action.js';
 import { Client } from '../base/client.js';
 import { Dialog } from '../base/dialog.js';

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { Move } from '../../src/api/survey/scene.js';
-import type { SurveyedPeer } from '../../src/api/survey/types.js';
+import type { Move } from '../../src/contract/types/demo-topology.js';
+import type { SurveyedPeer } from '../../src/contract/types/diagnostics.js';
 import { useFingerprint } from '../access/trust.js';
 import type { PageProps } from '../base/page.js';
 import { amend, href } from '../base/route.js';

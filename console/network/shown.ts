@@ -1,5 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { Survey, Trace, TracedArrival, WriteName } from '../../src/api/survey/types.js';
+import type { Survey, Trace, TracedArrival, WriteName } from '../../src/contract/types/diagnostics.js';
 import { useLatest, usePoll } from '../base/hooks.js';
 import type { PageProps } from '../base/page.js';
 import { amend } from '../base/route.js';

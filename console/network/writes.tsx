@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Reach, WriteName } from '../../src/api/survey/types.js';
-import { isJson } from '../../src/data/base/is-json.js';
+import type { Reach, WriteName } from '../../src/contract/types/diagnostics.js';
+import { isJson } from '../../src/model/base/is-json.js';
 import { Problem, useAction } from '../base/action.js';
 import { Client } from '../base/client.js';
 import type { PageProps } from '../base/page.js';

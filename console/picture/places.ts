@@ -1,4 +1,4 @@
-import { getOrMake } from '../../src/data/base/get-or-make.js';
+import { getOrMake } from '../../src/model/base/get-or-make.js';
 import type { Arrival, Point } from './model.js';
 
 /** Where peers are drawn, within a circle of radius 1; `rings`: the radius of each hop, where they are arranged so. */

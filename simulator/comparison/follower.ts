@@ -1,5 +1,5 @@
-import { getOrMake } from '../../src/data/base/get-or-make.js';
-import { decodeMessage } from '../../src/wire/codec.js';
+import { getOrMake } from '../../src/model/base/get-or-make.js';
+import { decodeMessage } from '../../src/protocol/codec.js';
 import { kindOf } from '../network.js';
 
 /** The write on its way over one link. Peers are places; times are whole milliseconds since the write. */

@@ -1,4 +1,4 @@
-import { Random } from '../../src/data/base/random.js';
+import { Random } from '../../src/model/base/random.js';
 import type { Scenario } from './scenario.js';
 
 type Pair = readonly [earlier: number, later: number];

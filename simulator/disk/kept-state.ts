@@ -1,6 +1,6 @@
-import { RecordReader } from '../../src/store/log/record.js';
-import { logName, numberOf } from '../../src/store/log/segments.js';
-import { SmallState } from '../../src/store/state/small-state.js';
+import { RecordReader } from '../../src/storage/log/record.js';
+import { logName, numberOf } from '../../src/storage/log/segments.js';
+import { SmallState } from '../../src/storage/state/store-metadata.js';
 import type { Disk } from './disk.js';
 
 /** What of a peer's state a loss of power would leave: read from the log as it grows. */

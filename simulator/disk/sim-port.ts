@@ -1,5 +1,5 @@
 import type { Buffer } from 'node:buffer';
-import type { Done, Port, Trace } from '../../src/store/log/port.js';
+import type { Done, Port, Trace } from '../../src/storage/log/file-system.js';
 import type { Disk, DiskFile } from './disk.js';
 
 /** When things happen. */

@@ -1,6 +1,6 @@
-import type { Random } from '../../src/data/base/random.js';
-import type { Message } from '../../src/wire/messages.js';
-import { Plumtree } from '../../src/replica/news/plumtree.js';
+import type { Random } from '../../src/model/base/random.js';
+import type { Message } from '../../src/protocol/messages.js';
+import { Plumtree } from '../../src/replica/broadcast/plumtree.js';
 import type { ReplicaSettings } from '../../src/replica/replica.js';
 import type { SimPeerOptions } from '../sim-peer-options.js';
 import { urlOf, type World } from '../world.js';

@@ -1,5 +1,5 @@
-import type { LinkId, OriginId } from '../../src/data/base/ids.js';
-import type { Broadcast } from '../../src/replica/news/broadcast.js';
+import type { LinkId, OriginId } from '../../src/model/base/ids.js';
+import type { Broadcast } from '../../src/replica/broadcast/broadcast-strategy.js';
 
 /** What broadcast trees are measured against: each frame goes to all neighbours but the one that it came from. */
 export class Flood implements Broadcast {

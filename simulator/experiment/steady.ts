@@ -1,4 +1,4 @@
-import type { Message } from '../../src/wire/messages.js';
+import type { Message } from '../../src/protocol/messages.js';
 import type { SimPeer } from '../sim-peer.js';
 import type { SimPeerOptions } from '../sim-peer-options.js';
 import { World } from '../world.js';

@@ -1,8 +1,8 @@
-import type { Dot } from '../../src/data/dot.js';
-import { dotToText } from '../../src/data/dot.js';
-import { decodeMessage } from '../../src/wire/codec.js';
-import { listFrames } from '../../src/wire/push.js';
-import { entriesIn } from '../../src/wire/frame/group.js';
+import type { Dot } from '../../src/model/vector/dot.js';
+import { dotToText } from '../../src/model/vector/dot.js';
+import { decodeMessage } from '../../src/protocol/codec.js';
+import { listFrames } from '../../src/protocol/push.js';
+import { entriesIn } from '../../src/protocol/frame/group.js';
 import type { SimPeer } from '../sim-peer.js';
 import type { Observer, World } from '../world.js';
 import { Stretch, type Traced } from './stretch.js';

@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import type { Browser, BrowserContext, Page } from 'playwright-core';
 import { Server } from 'socket.io';
 
-import { GuardedHttpServer } from '../../src/peer/transport/http-server.js';
+import { GuardedHttpServer } from '../../src/net/http/http-server.js';
 import { launchChromium } from './chromium.js';
 
 /**

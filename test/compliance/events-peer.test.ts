@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Peer } from '../../src/api/peer.js';
+import { Peer } from '../../src/node/peer.js';
 import type { ConfigInput } from '../../src/index.js';
 import { isLong } from '../tools/long.js';
 import { eventsOfPolicies } from './events-policies.suite.js';

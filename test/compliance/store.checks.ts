@@ -1,7 +1,7 @@
 import { expect } from '@jest/globals';
-import { type BucketName, DEFAULT_BUCKET, type OriginId } from '../../src/data/base/ids.js';
-import type { KeyRange } from '../../src/replica/key-range.js';
-import type { View } from '../../src/replica/view.js';
+import { type BucketName, DEFAULT_BUCKET, type OriginId } from '../../src/model/base/ids.js';
+import type { KeyRange } from '../../src/replica/state/key-range.js';
+import type { View } from '../../src/replica/core/store-view.js';
 import { ORIGINS, plain, plainRow, type StoreModel } from './store.model.js';
 
 export const BUCKETS = [DEFAULT_BUCKET, 'other' as BucketName];

@@ -1,17 +1,17 @@
 import { Buffer } from 'node:buffer';
-import type { BucketName, OriginId } from '../../src/data/base/ids.js';
-import { type Cell, isLive } from '../../src/data/cell.js';
-import { compareEntries, type Entry, sealEntry } from '../../src/data/entry.js';
-import { termOf } from '../../src/data/entry-term.js';
-import { Fingerprint } from '../../src/data/fingerprint.js';
-import type { Stamp } from '../../src/data/stamp.js';
-import { VersionVector } from '../../src/data/version-vector.js';
-import { RANGE_SHIFTS } from '../../src/wire/ranges.js';
-import type { Batch, DroppedRow, Put, StoredBucket, VectorRow } from '../../src/replica/batch.js';
-import { type BlockSum, Sums } from '../../src/replica/sums.js';
-import type { RangeLevel } from '../../src/wire/ranges.js';
-import type { KeyRange } from '../../src/replica/key-range.js';
-import type { DotOrder } from '../../src/replica/view.js';
+import type { BucketName, OriginId } from '../../src/model/base/ids.js';
+import { type Cell, isLive } from '../../src/model/cell.js';
+import { compareEntries, type Entry, sealEntry } from '../../src/model/entry.js';
+import { termOf } from '../../src/model/entry-hash.js';
+import { Fingerprint } from '../../src/model/set-hash.js';
+import type { Stamp } from '../../src/model/timestamp.js';
+import { VersionVector } from '../../src/model/vector/version-vector.js';
+import { RANGE_SHIFTS } from '../../src/protocol/ranges.js';
+import type { Batch, DroppedRow, Put, StoredBucket, VectorRow } from '../../src/replica/state/batch.js';
+import { type BlockSum, Sums } from '../../src/replica/state/range-hash-tree.js';
+import type { RangeLevel } from '../../src/protocol/ranges.js';
+import type { KeyRange } from '../../src/replica/state/key-range.js';
+import type { DotOrder } from '../../src/replica/core/store-view.js';
 
 export const ORIGINS = ['A', 'B', 'C'].map((letter) => letter.repeat(21) as OriginId);
 

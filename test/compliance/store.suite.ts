@@ -1,11 +1,11 @@
 import { setImmediate as nextTurn, setTimeout } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { DEFAULT_BUCKET, type BucketName, type OriginId, type PeerId } from '../../src/data/base/ids.js';
-import type { Stamp } from '../../src/data/stamp.js';
-import { VersionVector } from '../../src/data/version-vector.js';
-import type { MemberRecord } from '../../src/wire/members.js';
-import type { Batch } from '../../src/replica/batch.js';
-import type { Store } from '../../src/store/store.js';
+import { DEFAULT_BUCKET, type BucketName, type OriginId, type PeerId } from '../../src/model/base/ids.js';
+import type { Stamp } from '../../src/model/timestamp.js';
+import { VersionVector } from '../../src/model/vector/version-vector.js';
+import type { MemberRecord } from '../../src/protocol/member-records.js';
+import type { Batch } from '../../src/replica/state/batch.js';
+import type { Store } from '../../src/storage/store.js';
 import { BUCKETS, expectSame, KEYS } from './store.checks.js';
 import { comparable, type Op, ORIGINS, StoreModel } from './store.model.js';
 import { randomBatches } from './store.random.js';

@@ -1,9 +1,9 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { newId } from '../../src/peer/new-id.js';
-import { openMemory, openStore } from '../../src/store/open.js';
-import type { Store } from '../../src/store/store.js';
+import { newId } from '../../src/runtime/new-id.js';
+import { openMemory, openStore } from '../../src/storage/open.js';
+import type { Store } from '../../src/storage/store.js';
 import { storeCompliance } from './store.suite.js';
 
 storeCompliance('on disk', async () => {

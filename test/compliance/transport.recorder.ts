@@ -1,5 +1,5 @@
-import type { LinkId } from '../../src/data/base/ids.js';
-import type { Direction, TransportEvents } from '../../src/peer/transport/transport.js';
+import type { LinkId } from '../../src/model/base/ids.js';
+import type { Direction, TransportEvents } from '../../src/net/transport.js';
 
 export interface SeenLink {
   readonly id: LinkId;

@@ -2,9 +2,9 @@ import { createHash, randomBytes } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 
-import type { LinkId } from '../../src/data/base/ids.js';
-import { CLOSED, DIAL_FAILED } from '../../src/peer/transport/reasons.js';
-import type { Transport, TransportEvents } from '../../src/peer/transport/transport.js';
+import type { LinkId } from '../../src/model/base/ids.js';
+import { CLOSED, DIAL_FAILED } from '../../src/net/disconnect-reasons.js';
+import type { Transport, TransportEvents } from '../../src/net/transport.js';
 import { Recorder } from './transport.recorder.js';
 
 /** What the suite needs of a transport: peers in a network of their own, and two addresses without a peer. */

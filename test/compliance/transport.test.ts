@@ -1,8 +1,8 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 
-import { GuardedHttpServer } from '../../src/peer/transport/http-server.js';
-import { SocketIoTransport } from '../../src/peer/transport/socket-io.js';
+import { GuardedHttpServer } from '../../src/net/http/http-server.js';
+import { SocketIoTransport } from '../../src/net/socket-io.js';
 import { transportCompliance } from './transport.suite.js';
 
 transportCompliance('Socket.IO', () => {

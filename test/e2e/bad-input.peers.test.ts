@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
-import type { LinkId } from '../../src/data/base/ids.js';
-import { encodeMessage } from '../../src/wire/codec.js';
-import { GuardedHttpServer } from '../../src/peer/transport/http-server.js';
-import { SocketIoTransport } from '../../src/peer/transport/socket-io.js';
+import type { LinkId } from '../../src/model/base/ids.js';
+import { encodeMessage } from '../../src/protocol/codec.js';
+import { GuardedHttpServer } from '../../src/net/http/http-server.js';
+import { SocketIoTransport } from '../../src/net/socket-io.js';
 import { eventually } from '../tools/eventually.js';
 import { cli, Cluster, type PeerProcess } from '../tools/peer-process.js';
 import { freePorts } from '../tools/ports.js';

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { Random } from '../../src/data/base/random.js';
+import { Random } from '../../src/model/base/random.js';
 import { eventually } from '../tools/eventually.js';
 import type { PeerProcess } from '../tools/peer-process.js';
 import { type Counts, linksOf, minus, sumOf } from './cluster/counts.js';

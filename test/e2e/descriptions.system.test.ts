@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { createRequire } from 'node:module';
 import { promisify } from 'node:util';
-import { EVENTS } from '../../src/api/events/table.js';
+import { EVENTS } from '../../src/server/socketio/table.js';
 import type { Peer } from '../../src/index.js';
 import { ClosedPeers } from '../tools/closed-peers.js';
 import { Description } from '../tools/described.js';

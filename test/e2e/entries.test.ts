@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { ANSWERS } from '../../src/api/operations/answers.js';
+import { ANSWERS } from '../../src/contract/schemas/responses.js';
 import { eventually } from '../tools/eventually.js';
 import { cli, Cluster, type PeerProcess } from '../tools/peer-process.js';
 

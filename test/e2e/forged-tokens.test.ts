@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import type { OriginId } from '../../src/data/base/ids.js';
-import { contextToText } from '../../src/data/policies/context-text.js';
-import { type Stamp, stampFromText, stampMillis } from '../../src/data/stamp.js';
-import { VersionVector } from '../../src/data/version-vector.js';
+import type { OriginId } from '../../src/model/base/ids.js';
+import { contextToText } from '../../src/model/policies/context-text.js';
+import { type Stamp, stampFromText, stampMillis } from '../../src/model/timestamp.js';
+import { VersionVector } from '../../src/model/vector/version-vector.js';
 import { Peer } from '../../src/index.js';
 
 const STRANGER = 'x'.repeat(21) as OriginId;

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
-import type { OriginId } from '../../src/data/base/ids.js';
+import type { OriginId } from '../../src/model/base/ids.js';
 import { Peer } from '../../src/index.js';
 import { op, push } from '../tools/hostile-scene.js';
 import { RawPeer } from '../tools/raw-peer.js';

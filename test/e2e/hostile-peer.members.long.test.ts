@@ -1,14 +1,14 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
-import type { OriginId, PeerId } from '../../src/data/base/ids.js';
-import { stampAt } from '../../src/data/stamp.js';
-import type { VersionVector } from '../../src/data/version-vector.js';
-import type { MemberRecord } from '../../src/wire/members.js';
-import type { Message } from '../../src/wire/messages.js';
+import type { OriginId, PeerId } from '../../src/model/base/ids.js';
+import { stampAt } from '../../src/model/timestamp.js';
+import type { VersionVector } from '../../src/model/vector/version-vector.js';
+import type { MemberRecord } from '../../src/protocol/member-records.js';
+import type { Message } from '../../src/protocol/messages.js';
 import { eventually } from '../tools/eventually.js';
 import { BUCKET, HIGHEST, HostileScene, vector } from '../tools/hostile-scene.js';
 import { longTest } from '../tools/long.js';
-import { NO_WORDS } from '../../src/wire/members.js';
+import { NO_WORDS } from '../../src/protocol/member-records.js';
 
 const HOUR = 3_600_000;
 /** What a flood may leave in the victim's memory, garbage not counted: a small part of what was sent, or asked for. */

@@ -1,11 +1,11 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
 import { nanoid } from 'nanoid';
-import type { OriginId } from '../../src/data/base/ids.js';
-import { STAMP_ZERO } from '../../src/data/stamp.js';
-import { VersionVector } from '../../src/data/version-vector.js';
-import { MAX_BLOCKS, MAX_LISTED } from '../../src/wire/limits.js';
-import type { Compare, Differ, Message } from '../../src/wire/messages.js';
+import type { OriginId } from '../../src/model/base/ids.js';
+import { STAMP_ZERO } from '../../src/model/timestamp.js';
+import { VersionVector } from '../../src/model/vector/version-vector.js';
+import { MAX_BLOCKS, MAX_LISTED } from '../../src/protocol/limits.js';
+import type { Compare, Differ, Message } from '../../src/protocol/messages.js';
 import { eventually } from '../tools/eventually.js';
 import { BUCKET, FAST_GOSSIP, HIGHEST, HostileScene, op, vector } from '../tools/hostile-scene.js';
 import { longTest } from '../tools/long.js';

@@ -1,8 +1,8 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
-import type { OriginId } from '../../src/data/base/ids.js';
-import { STAMP_ZERO } from '../../src/data/stamp.js';
-import { VersionVector } from '../../src/data/version-vector.js';
+import type { OriginId } from '../../src/model/base/ids.js';
+import { STAMP_ZERO } from '../../src/model/timestamp.js';
+import { VersionVector } from '../../src/model/vector/version-vector.js';
 import { eventually } from '../tools/eventually.js';
 import { BUCKET, FAST_GOSSIP, HIGHEST, HostileScene, vector } from '../tools/hostile-scene.js';
 

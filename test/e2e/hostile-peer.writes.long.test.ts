@@ -1,8 +1,8 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
-import type { BucketName, OriginId } from '../../src/data/base/ids.js';
-import { VersionVector } from '../../src/data/version-vector.js';
-import { MAX_CONTEXT_INTERVALS } from '../../src/wire/limits.js';
+import type { BucketName, OriginId } from '../../src/model/base/ids.js';
+import { VersionVector } from '../../src/model/vector/version-vector.js';
+import { MAX_CONTEXT_INTERVALS } from '../../src/protocol/limits.js';
 import { eventually } from '../tools/eventually.js';
 import { BUCKET, HIGHEST, HostileScene, op, push, vector } from '../tools/hostile-scene.js';
 import type { PeerProcess } from '../tools/peer-process.js';

@@ -5,7 +5,7 @@ import { request as requestHttps } from 'node:https';
 import { gzipSync } from 'node:zlib';
 import { Peer } from '../../src/index.js';
 import { ClosedPeers } from '../tools/closed-peers.js';
-import { exchange, open } from '../unit/peer/transport/raw-http.js';
+import { exchange, open } from '../unit/net/raw-http.js';
 
 let peer: Peer;
 let closed: Peer;

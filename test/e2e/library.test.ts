@@ -10,7 +10,7 @@ import {
   type OpenOptions,
   type PeerChange,
 } from '../../src/index.js';
-import { LocalService } from '../../src/api/local-service.js';
+import { LocalService } from '../../src/services/cluster/local-service.js';
 import { Replica } from '../../src/replica/replica.js';
 import { eventually } from '../tools/eventually.js';
 import { freePorts } from '../tools/ports.js';

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
-import type { OriginId } from '../../src/data/base/ids.js';
+import type { OriginId } from '../../src/model/base/ids.js';
 import { type BucketComparison, Peer } from '../../src/index.js';
 import { eventually } from '../tools/eventually.js';
 import { flip } from '../tools/flip.js';

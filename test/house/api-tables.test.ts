@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { usage } from '../../src/api/events/arguments.js';
-import { EVENTS } from '../../src/api/events/table.js';
-import { type Door, entriesOf } from '../../src/api/http/docs/entries.js';
+import { usage } from '../../src/server/socketio/arguments.js';
+import { EVENTS } from '../../src/server/socketio/table.js';
+import { type Door, entriesOf } from '../../src/server/spec/reference-page/entries.js';
 import { ROOT } from '../tools/markdown.js';
 
 const entries = entriesOf('http://localhost:3001', String);

@@ -5,10 +5,10 @@ import { dirname, join, posix } from 'node:path';
 import ts from 'typescript';
 import { exitCodeOf } from '../../cli/exit-codes.js';
 import { commandEntries } from '../../cli/registry.js';
-import { ERROR_CODES } from '../../src/data/base/errors.js';
-import { parseConfig } from '../../src/peer/config/config.js';
-import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../src/wire/limits.js';
-import { newCounters } from '../../src/replica/core.js';
+import { ERROR_CODES } from '../../src/model/base/errors.js';
+import { parseConfig } from '../../src/config/config.js';
+import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../src/protocol/limits.js';
+import { newCounters } from '../../src/replica/core/core.js';
 import { blocksOf, proseOf, readPage, readPages, ROOT, rowsOf, type Page } from '../tools/markdown.js';
 import { longTest } from '../tools/long.js';
 
@@ -96,7 +96,7 @@ describe('docs/OPERATIONS.md', () => {
   });
 
   test('lists every metric', () => {
-    const source = readFileSync(join(ROOT, 'src/api/http/metrics.ts'), 'utf8');
+    const source = readFileSync(join(ROOT, 'src/server/http/monitoring/metrics.ts'), 'utf8');
     const names = [...source.matchAll(/\[\s*'(\w+)',\s*'[A-Z]/g)].map(([, name = '']) => `rumeur_${name}`);
     expect(names.length).toBeGreaterThan(15);
     expect(names.filter((name) => !operations.text.includes(`\`${name}`))).toEqual([]);
@@ -111,9 +111,9 @@ describe('docs/OPERATIONS.md', () => {
   test('lists every field of status and getPeers, and every counter', () => {
     const fields = [
       ...['Status', 'BucketStatus', 'PeerSync', 'PeerInfo'].flatMap((name) =>
-        membersOf('api/service.ts', name),
+        membersOf('services/service.ts', name),
       ),
-      ...['ServiceLevels', 'ServiceTimes'].flatMap((name) => membersOf('api/service-levels.ts', name)),
+      ...['ServiceLevels', 'ServiceTimes'].flatMap((name) => membersOf('contract/types/latency.ts', name)),
     ];
     expect(fields).toEqual(expect.arrayContaining(['inSync', 'rttMs', 'behind', 'successRate']));
     expect([...fields, ...Object.keys(newCounters())].filter((name) => !isNamed(name))).toEqual([]);

@@ -2,17 +2,17 @@ import { describe, expect, test } from '@jest/globals';
 import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
-import { toHex } from '../../src/data/base/bytes.js';
-import { sealEntry, type Write } from '../../src/data/entry.js';
-import { termOf as termOfEntry, termOfHash } from '../../src/data/entry-term.js';
-import { Fingerprint } from '../../src/data/fingerprint.js';
-import { POLICIES } from '../../src/data/policy.js';
-import { decodeMessage } from '../../src/wire/codec.js';
-import { FRAME_KIND } from '../../src/wire/frame/layout.js';
-import * as limits from '../../src/wire/limits.js';
-import { markDigest } from '../../src/wire/members.js';
-import type { Message } from '../../src/wire/messages.js';
-import { RANGE_SHIFTS, type RangeBlock } from '../../src/wire/ranges.js';
+import { toHex } from '../../src/model/base/bytes.js';
+import { sealEntry, type Write } from '../../src/model/entry.js';
+import { termOf as termOfEntry, termOfHash } from '../../src/model/entry-hash.js';
+import { Fingerprint } from '../../src/model/set-hash.js';
+import { POLICIES } from '../../src/model/policies/policy.js';
+import { decodeMessage } from '../../src/protocol/codec.js';
+import { FRAME_KIND } from '../../src/protocol/frame/layout.js';
+import * as limits from '../../src/protocol/limits.js';
+import { markDigest } from '../../src/protocol/member-records.js';
+import type { Message } from '../../src/protocol/messages.js';
+import { RANGE_SHIFTS, type RangeBlock } from '../../src/protocol/ranges.js';
 import { blocksOf, proseOf, readPage, rowsOf } from '../tools/markdown.js';
 import {
   describeMessage,
@@ -20,7 +20,7 @@ import {
   reviveEntry,
   reviveRecord,
   reviveVector,
-} from '../unit/wire/wire-json.js';
+} from '../unit/protocol/wire-json.js';
 
 /**
  * Every message there is, with its number: the compiler asks for a new one here, and the test for its section in the page. A push

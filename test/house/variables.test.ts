@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Environment } from '../../src/peer/config/environment.js';
+import { Environment } from '../../src/config/environment.js';
 import { readPages, ROOT } from '../tools/markdown.js';
 
 /** Where names stand that are wrong, or parts of names. */

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import type { BucketName } from '../../src/data/base/ids.js';
+import type { BucketName } from '../../src/model/base/ids.js';
 import { AMENDMENT_STORIES } from './mutants/amendments.js';
 import { cutOff, story } from './mutants/mutant.js';
 import { runPlan } from './scenario.js';

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { Random } from '../../src/data/base/random.js';
+import { Random } from '../../src/model/base/random.js';
 import { LightStore } from '../../simulator/light-store.js';
 import { peerId } from '../unit/replica/builders.js';
 import { BUCKETS, expectSame, KEYS } from '../compliance/store.checks.js';

@@ -1,13 +1,13 @@
 import { describe, expect, test } from '@jest/globals';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import { BUCKET, urlOf, World } from '../../simulator/world.js';
-import { RumeurError } from '../../src/data/base/errors.js';
-import type { BucketName } from '../../src/data/base/ids.js';
-import type { Deed } from '../../src/data/deed.js';
-import type { MemoryState } from '../../src/data/memory-state.js';
-import type { LocalOp } from '../../src/data/op.js';
-import { memberKey, PRESENT } from '../../src/data/policies/set.js';
-import type { PolicyName } from '../../src/data/policy.js';
+import { RumeurError } from '../../src/model/base/errors.js';
+import type { BucketName } from '../../src/model/base/ids.js';
+import type { Deed } from '../../src/model/consensus/proposal.js';
+import type { MemoryState } from '../../src/model/memory-state.js';
+import type { LocalOp } from '../../src/model/write-op.js';
+import { memberKey, PRESENT } from '../../src/model/policies/set.js';
+import type { PolicyName } from '../../src/model/policies/policy.js';
 import { Stage } from './leader/stage.js';
 
 const setMemory = (peer: SimPeer, state: MemoryState): void => peer.take({ kind: 'memory', state });

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import type { BucketName } from '../../src/data/base/ids.js';
-import { counterValue } from '../../src/data/policies/counter.js';
+import type { BucketName } from '../../src/model/base/ids.js';
+import { counterValue } from '../../src/model/policies/counter.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import { urlOf, World } from '../../simulator/world.js';
 import { IDEMPOTENCY_STORIES } from './mutants/idempotency.js';

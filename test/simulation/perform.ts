@@ -1,9 +1,9 @@
-import { withOnce } from '../../src/api/arguments.js';
-import { getVersion } from '../../src/data/amendment.js';
-import type { BucketName } from '../../src/data/base/ids.js';
-import type { LocalOp, WriteContext } from '../../src/data/op.js';
-import { buildReadContext } from '../../src/data/policies/read-context.js';
-import { memberKey } from '../../src/data/policies/set.js';
+import { withOnce } from '../../src/contract/arguments.js';
+import { getVersion } from '../../src/model/amendment.js';
+import type { BucketName } from '../../src/model/base/ids.js';
+import type { LocalOp, WriteContext } from '../../src/model/write-op.js';
+import { buildReadContext } from '../../src/model/policies/read-context.js';
+import { memberKey } from '../../src/model/policies/set.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import type { SimPeerOptions } from '../../simulator/sim-peer-options.js';
 import { urlOf, type World } from '../../simulator/world.js';

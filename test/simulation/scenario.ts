@@ -1,4 +1,4 @@
-import { MAX_SMALL_ORIGINS, setMaxSmallOrigins } from '../../src/data/version-vector.js';
+import { MAX_SMALL_ORIGINS, setMaxSmallOrigins } from '../../src/model/vector/version-vector.js';
 import { World } from '../../simulator/world.js';
 import { checkAtRest, checkNoSessions } from './checks/rest.js';
 import { Witness } from './checks/witness.js';

@@ -1,7 +1,7 @@
-import { findShadowed, isRenewal } from '../../src/data/amendment.js';
-import { isIdempotencyRecordKey } from '../../src/data/idempotency.js';
-import { endOf, MIN_RETENTION_MS } from '../../src/data/mortal.js';
-import type { BucketName, PeerId } from '../../src/data/base/ids.js';
+import { findShadowed, isRenewal } from '../../src/model/amendment.js';
+import { isIdempotencyRecordKey } from '../../src/model/idempotency.js';
+import { endOf, MIN_RETENTION_MS } from '../../src/model/ttl.js';
+import type { BucketName, PeerId } from '../../src/model/base/ids.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import { YEAR_2100 } from '../../simulator/state-text.js';
 import type { World } from '../../simulator/world.js';

@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
-import type { LinkId, SessionId } from '../../src/data/base/ids.js';
-import { highest } from '../../src/data/intervals.js';
-import { VersionVector } from '../../src/data/version-vector.js';
-import type { Outcome, Quorum } from '../../src/replica/step.js';
-import { encodeMessage } from '../../src/wire/codec.js';
-import type { Message } from '../../src/wire/messages.js';
+import type { LinkId, SessionId } from '../../src/model/base/ids.js';
+import { highest } from '../../src/model/vector/intervals.js';
+import { VersionVector } from '../../src/model/vector/version-vector.js';
+import type { Outcome, Quorum } from '../../src/replica/core/step.js';
+import { encodeMessage } from '../../src/protocol/codec.js';
+import type { Message } from '../../src/protocol/messages.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import { BUCKET, urlOf, World } from '../../simulator/world.js';
 import { isLong } from '../tools/long.js';

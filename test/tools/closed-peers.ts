@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ConfigInput, type OpenOptions, Peer } from '../../src/index.js';
-import { keyFilesIn } from '../../src/peer/trust/key-files.js';
+import { keyFilesIn } from '../../src/security/key-files.js';
 import { eventually } from './eventually.js';
 
 /** Closed peers in this process, with real sockets and disks. One that is opened again under its name finds its key and data. */

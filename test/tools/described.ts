@@ -1,6 +1,6 @@
 import { Ajv } from 'ajv';
 import { Ajv2020 } from 'ajv/dist/2020.js';
-import { find } from '../../src/api/http/routes.js';
+import { find } from '../../src/server/http/routes.js';
 
 const OPTIONS = { strict: false, validateFormats: false };
 

@@ -1,7 +1,7 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { RumeurError } from '../../src/data/base/errors.js';
-import { attachEvents, type EventsOptions, type EventsServer } from '../../src/api/events/attach.js';
+import type { RumeurError } from '../../src/model/base/errors.js';
+import { attachEvents, type EventsOptions, type EventsServer } from '../../src/server/socketio/attach.js';
 import { FakeService } from './fake-service.js';
 
 export interface EventsFixture {

@@ -1,10 +1,10 @@
-import { compareUtf8 } from '../../src/data/base/bytes.js';
-import { RumeurError } from '../../src/data/base/errors.js';
-import type { PutOp } from '../../src/data/op.js';
-import type { BucketComparison, VerifyOptions } from '../../src/api/comparison.js';
-import type { Health } from '../../src/api/health-report.js';
-import type { Confirmation } from '../../src/api/quorum.js';
-import type { Explanation } from '../../src/api/explanation.js';
+import { compareUtf8 } from '../../src/model/base/bytes.js';
+import { RumeurError } from '../../src/model/base/errors.js';
+import type { PutOp } from '../../src/model/write-op.js';
+import type { BucketComparison, VerifyOptions } from '../../src/contract/types/comparison.js';
+import type { Health } from '../../src/contract/types/health.js';
+import type { Confirmation } from '../../src/services/kv/writes/quorum.js';
+import type { Explanation } from '../../src/contract/types/explanation.js';
 import type {
   BucketInfo,
   Page,
@@ -16,8 +16,8 @@ import type {
   SyncCheck,
   WriteOp,
   WriteResult,
-} from '../../src/api/service.js';
-import type { RowChange } from '../../src/api/told.js';
+} from '../../src/services/service.js';
+import type { RowChange } from '../../src/contract/types/events.js';
 
 interface Watch {
   readonly bucket: string;

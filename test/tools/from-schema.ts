@@ -1,4 +1,4 @@
-import type { Schema } from '../../src/api/operations/options.js';
+import type { Schema } from '../../src/contract/options.js';
 import fc, { anyCharacter } from './properties.js';
 
 /** What trips programs up, and is good text all the same. */

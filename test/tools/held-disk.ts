@@ -1,5 +1,5 @@
-import { MemoryPort } from '../../src/store/log/memory-port.js';
-import type { Done } from '../../src/store/log/port.js';
+import { MemoryPort } from '../../src/storage/log/memory-file-system.js';
+import type { Done } from '../../src/storage/log/file-system.js';
 
 /** The files of a store in memory, on a disk that takes as long as the test wants, and fails when it says so. */
 export class HeldDisk extends MemoryPort {

@@ -1,11 +1,11 @@
 import { expect } from '@jest/globals';
-import type { BucketName, OriginId } from '../../src/data/base/ids.js';
-import { type Entry, sealEntry } from '../../src/data/entry.js';
-import type { Stamp } from '../../src/data/stamp.js';
-import { VersionVector } from '../../src/data/version-vector.js';
+import type { BucketName, OriginId } from '../../src/model/base/ids.js';
+import { type Entry, sealEntry } from '../../src/model/entry.js';
+import type { Stamp } from '../../src/model/timestamp.js';
+import { VersionVector } from '../../src/model/vector/version-vector.js';
 import type { ConfigInput } from '../../src/index.js';
-import { Frame } from '../../src/wire/frame/frame.js';
-import type { Message, Push } from '../../src/wire/messages.js';
+import { Frame } from '../../src/protocol/frame/frame.js';
+import type { Message, Push } from '../../src/protocol/messages.js';
 import { eventually } from './eventually.js';
 import { keptMemory, WITH_INSPECTOR } from './kept-memory.js';
 import { Cluster, type PeerProcess } from './peer-process.js';

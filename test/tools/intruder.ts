@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import tls, { type ConnectionOptions, TLSSocket } from 'node:tls';
-import { Register } from '../../src/data/trust/register.js';
-import { KeyPair, newKey } from '../../src/peer/trust/key-pair.js';
-import { selfSigned } from '../../src/peer/trust/self-signed.js';
-import type { Role } from '../../src/wire/handshake.js';
+import { Register } from '../../src/model/security/trust-store.js';
+import { KeyPair, newKey } from '../../src/security/key-pair.js';
+import { selfSigned } from '../../src/security/self-signed.js';
+import type { Role } from '../../src/protocol/handshake.js';
 
 type Fields = Readonly<Record<string, string>>;
 type Line = Record<string, unknown>;

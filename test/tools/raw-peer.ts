@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { nanoid } from 'nanoid';
 import { WebSocket } from 'ws';
-import type { BucketName, PeerId, SessionId } from '../../src/data/base/ids.js';
-import { decodeMessage, encodeMessage } from '../../src/wire/codec.js';
-import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../src/wire/limits.js';
-import type { Hello, Message } from '../../src/wire/messages.js';
+import type { BucketName, PeerId, SessionId } from '../../src/model/base/ids.js';
+import { decodeMessage, encodeMessage } from '../../src/protocol/codec.js';
+import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../src/protocol/limits.js';
+import type { Hello, Message } from '../../src/protocol/messages.js';
 import { eventually } from './eventually.js';
 
 /**

@@ -1,10 +1,10 @@
-import type { Cell } from '../../data/cell.js';
-import { TRUST_BUCKET } from '../../data/trust/names.js';
-import type { Register } from '../../data/trust/register.js';
-import type { Bucket } from '../bucket.js';
-import type { Core } from '../core.js';
-import type { Part } from '../part.js';
-import type { Turn } from '../turn.js';
+import type { Cell } from '../../model/cell.js';
+import { TRUST_BUCKET } from '../../model/security/names.js';
+import type { Register } from '../../model/security/trust-store.js';
+import type { Bucket } from '../core/bucket.js';
+import type { Core } from '../core/core.js';
+import type { Part } from '../core/part.js';
+import type { Turn } from '../core/turn.js';
 
 /** What could not be written, as the clock is off, is tried again after so long, milliseconds. */
 const AGAIN_MS = 1_000;

@@ -4,19 +4,19 @@
  * The table is the version vector of a bucket at the time of the `hello`, without the rows of the writers
  * that either side has seen write recently. Both sides exchange those writers, then the hashes of the
  * remaining rows. If the hashes differ, they repeat that with four times as many writers. The agreed table is
- * the first base of the link's vector patches (`wire/vector-patches.ts`). Without an agreement, the first
+ * the first base of the link's vector patches (`protocol/vector-patches.ts`). Without an agreement, the first
  * vector is sent in full.
  */
-import { equalBytes } from '../../data/base/bytes.js';
-import { getOrMake } from '../../data/base/get-or-make.js';
-import type { BucketName, OriginId } from '../../data/base/ids.js';
-import type { VersionVector } from '../../data/version-vector.js';
-import type { Link } from '../../wire/link.js';
-import { MalformedMessage } from '../../wire/malformed.js';
-import type { Hello, Retired } from '../../wire/messages.js';
-import type { Core } from '../core.js';
-import type { Handlers, Listeners, Part } from '../part.js';
-import type { Turn } from '../turn.js';
+import { equalBytes } from '../../model/base/bytes.js';
+import { getOrMake } from '../../model/base/get-or-make.js';
+import type { BucketName, OriginId } from '../../model/base/ids.js';
+import type { VersionVector } from '../../model/vector/version-vector.js';
+import type { Link } from '../../protocol/link.js';
+import { MalformedMessage } from '../../protocol/malformed.js';
+import type { Hello, Retired } from '../../protocol/messages.js';
+import type { Core } from '../core/core.js';
+import type { Handlers, Listeners, Part } from '../core/part.js';
+import type { Turn } from '../core/turn.js';
 
 /** How many of its most recent writers each side has excluded after each round. */
 const EXCLUDED_PER_ROUND = [8, 32, 128, 512, 2048];

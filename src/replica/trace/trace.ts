@@ -1,8 +1,8 @@
-import type { PeerId } from '../../data/base/ids.js';
-import { RecentMap } from '../../data/base/recent-map.js';
-import type { Part } from '../part.js';
-import type { Source } from '../step.js';
-import type { Turn } from '../turn.js';
+import type { PeerId } from '../../model/base/ids.js';
+import { RecentMap } from '../../model/base/lru-map.js';
+import type { Part } from '../core/part.js';
+import type { Source } from '../core/step.js';
+import type { Turn } from '../core/turn.js';
 
 /** Peers that are remembered, at least: those that brought something last. */
 const REMEMBERED = 256;

@@ -1,4 +1,4 @@
-import type { Stamp } from '../../data/stamp.js';
+import type { Stamp } from '../../model/timestamp.js';
 
 /** The atomic batch that the writer is issuing. All of its entries share this stamp and this range. */
 export interface OpenBatch {

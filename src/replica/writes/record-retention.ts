@@ -1,11 +1,11 @@
-import type { BucketName } from '../../data/base/ids.js';
-import { type Cell, isLive } from '../../data/cell.js';
-import { RECORD_PREFIX, RECORD_TTL_MS } from '../../data/idempotency.js';
-import { endOf } from '../../data/mortal.js';
-import { FrameEntry } from '../../wire/frame/frame.js';
-import { clockOffset } from '../clock-offset.js';
-import type { Core } from '../core.js';
-import type { Turn } from '../turn.js';
+import type { BucketName } from '../../model/base/ids.js';
+import { type Cell, isLive } from '../../model/cell.js';
+import { RECORD_PREFIX, RECORD_TTL_MS } from '../../model/idempotency.js';
+import { endOf } from '../../model/ttl.js';
+import { FrameEntry } from '../../protocol/frame/frame.js';
+import { clockOffset } from '../core/clock-offset.js';
+import type { Core } from '../core/core.js';
+import type { Turn } from '../core/turn.js';
 
 const MAX_DELETES_PER_TURN = 1_000;
 /** Deadlines are rounded up to this many milliseconds, so that one commit deletes many records. */

@@ -1,29 +1,35 @@
-import { splitIntoBatches } from '../../data/atomic-batch.js';
-import { RumeurError, toRumeurError } from '../../data/base/errors.js';
-import { getOrMake } from '../../data/base/get-or-make.js';
-import type { OriginId } from '../../data/base/ids.js';
-import { type Cell, EMPTY_CELL } from '../../data/cell.js';
-import { checkUnchanged } from '../../data/condition.js';
-import { type Entry, sealEntry } from '../../data/entry.js';
-import { isIdempotencyRecordKey } from '../../data/idempotency.js';
-import { fromAscending, highest, type Intervals, NO_INTERVALS, subtract } from '../../data/intervals.js';
-import { shownIn } from '../../data/mortal.js';
-import type { LocalOp } from '../../data/op.js';
-import { counterValue } from '../../data/policies/counter.js';
-import type { Content, WriterState } from '../../data/policy.js';
-import type { Stamp } from '../../data/stamp.js';
-import { checkBatchSize } from '../../wire/batch-size.js';
-import type { Sized } from '../../wire/rough-size.js';
-import { isSystemBucket } from '../../data/system-buckets.js';
-import type { Bucket } from '../bucket.js';
-import { isExhausted } from '../clock.js';
-import { clockOffset, findClockError } from '../clock-offset.js';
-import { activeLinks, type Core } from '../core.js';
-import { checkMemory } from '../memory-pressure.js';
-import { reportFailure } from '../parts.js';
-import type { LocalWrite, OpResult, Written } from '../step.js';
-import type { Turn } from '../turn.js';
-import { writeOnce } from './once.js';
+import { splitIntoBatches } from '../../model/atomic-batch.js';
+import { RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { getOrMake } from '../../model/base/get-or-make.js';
+import type { OriginId } from '../../model/base/ids.js';
+import { type Cell, EMPTY_CELL } from '../../model/cell.js';
+import { checkUnchanged } from '../../model/condition.js';
+import { type Entry, sealEntry } from '../../model/entry.js';
+import { isIdempotencyRecordKey } from '../../model/idempotency.js';
+import {
+  fromAscending,
+  highest,
+  type Intervals,
+  NO_INTERVALS,
+  subtract,
+} from '../../model/vector/intervals.js';
+import { shownIn } from '../../model/ttl.js';
+import type { LocalOp } from '../../model/write-op.js';
+import { counterValue } from '../../model/policies/counter.js';
+import type { Content, WriterState } from '../../model/policies/policy.js';
+import type { Stamp } from '../../model/timestamp.js';
+import { checkBatchSize } from '../../protocol/batch-size.js';
+import type { Sized } from '../../protocol/rough-size.js';
+import { isSystemBucket } from '../../model/system-buckets.js';
+import type { Bucket } from '../core/bucket.js';
+import { isExhausted } from '../core/clock.js';
+import { clockOffset, findClockError } from '../core/clock-offset.js';
+import { activeLinks, type Core } from '../core/core.js';
+import { checkMemory } from '../core/memory-pressure.js';
+import { reportFailure } from '../core/parts.js';
+import type { LocalWrite, OpResult, Written } from '../core/step.js';
+import type { Turn } from '../core/turn.js';
+import { writeOnce } from './idempotency.js';
 import { findGreatestAbove, type OpenBatch } from './open-batch.js';
 
 /** What an op finds, and what it makes of it: `undefined` when there is nothing to write. */

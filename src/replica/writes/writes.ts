@@ -1,10 +1,10 @@
-import type { Link } from '../../wire/link.js';
-import { bucketOn, type Core } from '../core.js';
-import type { Handlers, Inputs, Listeners, Part } from '../part.js';
-import type { Turn } from '../turn.js';
-import { OwnOrigin } from './own-origin.js';
+import type { Link } from '../../protocol/link.js';
+import { bucketOn, type Core } from '../core/core.js';
+import type { Handlers, Inputs, Listeners, Part } from '../core/part.js';
+import type { Turn } from '../core/turn.js';
+import { OwnOrigin } from './rollback-detector.js';
 import { RecordRetention } from './record-retention.js';
-import { Restoration } from './restoration.js';
+import { Restoration } from './salvage-replay.js';
 import { Writer } from './writer.js';
 
 /** What is written here, and the origin under which it is: no dot may ever name two writes (invariant 3). */

@@ -1,5 +1,5 @@
 import type { Socket } from 'socket.io-client';
-import type { Random } from '../../../src/data/base/random.js';
+import type { Random } from '../../../src/model/base/random.js';
 import { type Ack, connect } from '../../tools/socket-client.js';
 import type { Field, Place } from './field.js';
 

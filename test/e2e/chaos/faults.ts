@@ -1,5 +1,5 @@
 import { rmSync } from 'node:fs';
-import type { Random } from '../../../src/data/base/random.js';
+import type { Random } from '../../../src/model/base/random.js';
 import { eventually } from '../../tools/eventually.js';
 import { pause, type Unanswered } from './clients.js';
 import { emptied } from './emptied.js';

@@ -1,5 +1,5 @@
 import Table from 'cli-table3';
-import { Random } from '../../../src/data/base/random.js';
+import { Random } from '../../../src/model/base/random.js';
 import type { Status } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import type { Book } from './books/book.js';

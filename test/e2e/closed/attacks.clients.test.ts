@@ -7,7 +7,7 @@ import { Peer } from '../../../src/index.js';
 import { ClosedPeers } from '../../tools/closed-peers.js';
 import { eventually } from '../../tools/eventually.js';
 import { connect, disconnected, errorOf, valueOf } from '../../tools/socket-client.js';
-import { closing, exchange, open, request } from '../../unit/peer/transport/raw-http.js';
+import { closing, exchange, open, request } from '../../unit/net/raw-http.js';
 
 let peers: ClosedPeers;
 beforeEach(() => void (peers = new ClosedPeers()));

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import type { Socket } from 'node:net';
-import { Register } from '../../../src/data/trust/register.js';
+import { Register } from '../../../src/model/security/trust-store.js';
 import type { Peer } from '../../../src/index.js';
-import { KeyPair } from '../../../src/peer/trust/key-pair.js';
+import { KeyPair } from '../../../src/security/key-pair.js';
 import { ClosedPeers, isLinked, linked } from '../../tools/closed-peers.js';
 import { eventually } from '../../tools/eventually.js';
 import { Intruder, newcomer, requestOf, statusOf } from '../../tools/intruder.js';

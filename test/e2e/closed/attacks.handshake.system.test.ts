@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { label, listOf } from '../../../src/data/trust/statement.js';
+import { label, listOf } from '../../../src/model/security/signed-record.js';
 import { Authority } from '../../tools/authority.js';
 import { ClosedPeers, linked } from '../../tools/closed-peers.js';
 import { eventually } from '../../tools/eventually.js';

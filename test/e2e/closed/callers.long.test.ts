@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Socket } from 'socket.io-client';
-import { keyFilesIn } from '../../../src/peer/trust/key-files.js';
+import { keyFilesIn } from '../../../src/security/key-files.js';
 import { Cluster } from '../../tools/peer-process.js';
 import { connect, valueOf } from '../../tools/socket-client.js';
 

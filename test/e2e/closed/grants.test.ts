@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { EVENTS } from '../../../src/api/events/table.js';
-import { openApi } from '../../../src/api/http/openapi.js';
+import { EVENTS } from '../../../src/server/socketio/table.js';
+import { openApi } from '../../../src/server/spec/openapi.js';
 import type { Peer } from '../../../src/index.js';
 import { ClosedPeers } from '../../tools/closed-peers.js';
 import { eventually } from '../../tools/eventually.js';

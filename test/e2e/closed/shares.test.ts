@@ -6,7 +6,7 @@ import { eventually } from '../../tools/eventually.js';
 import { longTest } from '../../tools/long.js';
 import { freePorts } from '../../tools/ports.js';
 import { call, connect } from '../../tools/socket-client.js';
-import { open } from '../../unit/peer/transport/raw-http.js';
+import { open } from '../../unit/net/raw-http.js';
 
 let peers: ClosedPeers;
 beforeEach(() => void (peers = new ClosedPeers()));

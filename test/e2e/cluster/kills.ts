@@ -1,4 +1,4 @@
-import type { Random } from '../../../src/data/base/random.js';
+import type { Random } from '../../../src/model/base/random.js';
 import type { PeerProcess } from '../../tools/peer-process.js';
 import type { Counts } from './counts.js';
 import type { Load } from './load.js';

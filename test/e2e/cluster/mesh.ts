@@ -1,4 +1,4 @@
-import type { Random } from '../../../src/data/base/random.js';
+import type { Random } from '../../../src/model/base/random.js';
 import type { ConfigInput, PeerInfo, Status } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { Cluster, type PeerProcess } from '../../tools/peer-process.js';

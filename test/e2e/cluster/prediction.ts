@@ -1,4 +1,4 @@
-import { Random } from '../../../src/data/base/random.js';
+import { Random } from '../../../src/model/base/random.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { urlOf, World } from '../../../simulator/world.js';
 import { type Cost, costOf, type Counts, minus, sumOf } from './counts.js';

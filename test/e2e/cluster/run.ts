@@ -1,4 +1,4 @@
-import { Random } from '../../../src/data/base/random.js';
+import { Random } from '../../../src/model/base/random.js';
 import type { PeerProcess } from '../../tools/peer-process.js';
 import { memoryOf } from './connections.js';
 import { type Counts, type Cost, costOf, linksOf, minus, sumOf } from './counts.js';

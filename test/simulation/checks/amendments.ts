@@ -1,10 +1,10 @@
-import { getVersion } from '../../../src/data/amendment.js';
-import type { BucketName } from '../../../src/data/base/ids.js';
-import type { Cell } from '../../../src/data/cell.js';
-import { type Dot, dotToText } from '../../../src/data/dot.js';
-import { compareWrites, type Entry } from '../../../src/data/entry.js';
-import { endOf, shownIn } from '../../../src/data/mortal.js';
-import type { LocalOp } from '../../../src/data/op.js';
+import { getVersion } from '../../../src/model/amendment.js';
+import type { BucketName } from '../../../src/model/base/ids.js';
+import type { Cell } from '../../../src/model/cell.js';
+import { type Dot, dotToText } from '../../../src/model/vector/dot.js';
+import { compareWrites, type Entry } from '../../../src/model/entry.js';
+import { endOf, shownIn } from '../../../src/model/ttl.js';
+import type { LocalOp } from '../../../src/model/write-op.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { YEAR_2100 } from '../../../simulator/state-text.js';
 import { Violation } from '../violation.js';

@@ -1,8 +1,8 @@
-import type { BucketName } from '../../../src/data/base/ids.js';
-import { type Cell, isLive } from '../../../src/data/cell.js';
-import { dotToText } from '../../../src/data/dot.js';
-import { type Entry, isSameWrite } from '../../../src/data/entry.js';
-import type { Bucket } from '../../../src/replica/bucket.js';
+import type { BucketName } from '../../../src/model/base/ids.js';
+import { type Cell, isLive } from '../../../src/model/cell.js';
+import { dotToText } from '../../../src/model/vector/dot.js';
+import { type Entry, isSameWrite } from '../../../src/model/entry.js';
+import type { Bucket } from '../../../src/replica/core/bucket.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
 import { type BucketLog, isSameDot } from './op-log.js';

@@ -1,10 +1,10 @@
-import { isAmendment } from '../../../src/data/amendment.js';
-import type { Cell } from '../../../src/data/cell.js';
-import { dotToText } from '../../../src/data/dot.js';
-import type { Entry } from '../../../src/data/entry.js';
-import { endOf } from '../../../src/data/mortal.js';
-import type { IncrementOp } from '../../../src/data/op.js';
-import { totalOf } from '../../../src/data/policies/counter.js';
+import { isAmendment } from '../../../src/model/amendment.js';
+import type { Cell } from '../../../src/model/cell.js';
+import { dotToText } from '../../../src/model/vector/dot.js';
+import type { Entry } from '../../../src/model/entry.js';
+import { endOf } from '../../../src/model/ttl.js';
+import type { IncrementOp } from '../../../src/model/write-op.js';
+import { totalOf } from '../../../src/model/policies/counter.js';
 import { Violation } from '../violation.js';
 
 /** The writer's idea of the time may differ from the true time by this much without a skewed clock, in milliseconds. */

@@ -1,13 +1,13 @@
-import type { BucketName } from '../../../src/data/base/ids.js';
-import { type Dot, dotToText } from '../../../src/data/dot.js';
-import type { Entry } from '../../../src/data/entry.js';
+import type { BucketName } from '../../../src/model/base/ids.js';
+import { type Dot, dotToText } from '../../../src/model/vector/dot.js';
+import type { Entry } from '../../../src/model/entry.js';
 import {
   isIdempotencyRecordKey,
   readCaller,
   RECORD_PREFIX,
   toRecordId,
-} from '../../../src/data/idempotency.js';
-import type { Input, Step, Written } from '../../../src/replica/step.js';
+} from '../../../src/model/idempotency.js';
+import type { Input, Step, Written } from '../../../src/replica/core/step.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { EPOCH, type World } from '../../../simulator/world.js';
 import { QUIET_CALLER } from '../plan/retries.js';

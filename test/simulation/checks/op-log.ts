@@ -1,10 +1,10 @@
-import { isSameBatch } from '../../../src/data/atomic-batch.js';
-import type { BucketName, OriginId } from '../../../src/data/base/ids.js';
-import { type Dot, dotToText } from '../../../src/data/dot.js';
-import type { Entry } from '../../../src/data/entry.js';
-import { isIdempotencyRecordKey } from '../../../src/data/idempotency.js';
-import { policyOf } from '../../../src/data/policies/all.js';
-import type { Policy } from '../../../src/data/policy.js';
+import { isSameBatch } from '../../../src/model/atomic-batch.js';
+import type { BucketName, OriginId } from '../../../src/model/base/ids.js';
+import { type Dot, dotToText } from '../../../src/model/vector/dot.js';
+import type { Entry } from '../../../src/model/entry.js';
+import { isIdempotencyRecordKey } from '../../../src/model/idempotency.js';
+import { policyOf } from '../../../src/model/policies/registry.js';
+import type { Policy } from '../../../src/model/policies/policy.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
 

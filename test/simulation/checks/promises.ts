@@ -1,7 +1,7 @@
-import type { BucketName } from '../../../src/data/base/ids.js';
-import type { Entry } from '../../../src/data/entry.js';
-import type { VersionVector } from '../../../src/data/version-vector.js';
-import { type LogRecord, RecordReader } from '../../../src/store/log/record.js';
+import type { BucketName } from '../../../src/model/base/ids.js';
+import type { Entry } from '../../../src/model/entry.js';
+import type { VersionVector } from '../../../src/model/vector/version-vector.js';
+import { type LogRecord, RecordReader } from '../../../src/storage/log/record.js';
 import type { Damage } from '../../../simulator/disk/disk.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { World } from '../../../simulator/world.js';

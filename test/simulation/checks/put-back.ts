@@ -1,10 +1,10 @@
-import type { BucketName } from '../../../src/data/base/ids.js';
-import { isLive } from '../../../src/data/cell.js';
-import { dotToText } from '../../../src/data/dot.js';
-import { VersionVector } from '../../../src/data/version-vector.js';
-import type { Put } from '../../../src/replica/batch.js';
-import { activeLinks } from '../../../src/replica/core.js';
-import type { Step } from '../../../src/replica/step.js';
+import type { BucketName } from '../../../src/model/base/ids.js';
+import { isLive } from '../../../src/model/cell.js';
+import { dotToText } from '../../../src/model/vector/dot.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import type { Put } from '../../../src/replica/state/batch.js';
+import { activeLinks } from '../../../src/replica/core/core.js';
+import type { Step } from '../../../src/replica/core/step.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { World } from '../../../simulator/world.js';
 import { Violation } from '../violation.js';

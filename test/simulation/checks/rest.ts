@@ -1,7 +1,7 @@
-import type { BucketName } from '../../../src/data/base/ids.js';
-import { isLive } from '../../../src/data/cell.js';
-import { dotToText } from '../../../src/data/dot.js';
-import type { Entry } from '../../../src/data/entry.js';
+import type { BucketName } from '../../../src/model/base/ids.js';
+import { isLive } from '../../../src/model/cell.js';
+import { dotToText } from '../../../src/model/vector/dot.js';
+import type { Entry } from '../../../src/model/entry.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { World } from '../../../simulator/world.js';
 import { Violation } from '../violation.js';

@@ -1,5 +1,5 @@
-import { decodeMessage } from '../../../src/wire/codec.js';
-import type { Input, Step } from '../../../src/replica/step.js';
+import { decodeMessage } from '../../../src/protocol/codec.js';
+import type { Input, Step } from '../../../src/replica/core/step.js';
 import { kindOf } from '../../../simulator/network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';

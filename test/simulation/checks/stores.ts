@@ -1,15 +1,15 @@
-import { withoutShadowed } from '../../../src/data/amendment.js';
-import { equalBytes } from '../../../src/data/base/bytes.js';
-import type { BucketName, OriginId } from '../../../src/data/base/ids.js';
-import { hasLive, isLive } from '../../../src/data/cell.js';
-import { dotToText } from '../../../src/data/dot.js';
-import type { Entry } from '../../../src/data/entry.js';
-import { termOf } from '../../../src/data/entry-term.js';
-import { Fingerprint } from '../../../src/data/fingerprint.js';
-import { isIdempotencyRecordKey } from '../../../src/data/idempotency.js';
-import { RANGE_SHIFTS } from '../../../src/wire/ranges.js';
-import type { RangeLevel } from '../../../src/wire/ranges.js';
-import type { Bucket } from '../../../src/replica/bucket.js';
+import { withoutShadowed } from '../../../src/model/amendment.js';
+import { equalBytes } from '../../../src/model/base/bytes.js';
+import type { BucketName, OriginId } from '../../../src/model/base/ids.js';
+import { hasLive, isLive } from '../../../src/model/cell.js';
+import { dotToText } from '../../../src/model/vector/dot.js';
+import type { Entry } from '../../../src/model/entry.js';
+import { termOf } from '../../../src/model/entry-hash.js';
+import { Fingerprint } from '../../../src/model/set-hash.js';
+import { isIdempotencyRecordKey } from '../../../src/model/idempotency.js';
+import { RANGE_SHIFTS } from '../../../src/protocol/ranges.js';
+import type { RangeLevel } from '../../../src/protocol/ranges.js';
+import type { Bucket } from '../../../src/replica/core/bucket.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
 

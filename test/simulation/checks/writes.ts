@@ -1,10 +1,10 @@
-import type { BucketName } from '../../../src/data/base/ids.js';
-import { type Cell, isLive } from '../../../src/data/cell.js';
-import { dotToText } from '../../../src/data/dot.js';
-import { type Entry, isSameWrite } from '../../../src/data/entry.js';
-import { has, type Intervals } from '../../../src/data/intervals.js';
-import type { Put } from '../../../src/replica/batch.js';
-import type { Input } from '../../../src/replica/step.js';
+import type { BucketName } from '../../../src/model/base/ids.js';
+import { type Cell, isLive } from '../../../src/model/cell.js';
+import { dotToText } from '../../../src/model/vector/dot.js';
+import { type Entry, isSameWrite } from '../../../src/model/entry.js';
+import { has, type Intervals } from '../../../src/model/vector/intervals.js';
+import type { Put } from '../../../src/replica/state/batch.js';
+import type { Input } from '../../../src/replica/core/step.js';
 import { kindOf } from '../../../simulator/network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';

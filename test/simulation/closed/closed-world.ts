@@ -1,10 +1,10 @@
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { urlOf, World } from '../../../simulator/world.js';
-import { assert } from '../../../src/data/base/assert.js';
-import { RumeurError } from '../../../src/data/base/errors.js';
-import type { Register } from '../../../src/data/trust/register.js';
-import type { Statement } from '../../../src/data/trust/statement.js';
-import { dial, listen } from '../../../src/wire/handshake.js';
+import { assert } from '../../../src/model/base/assert.js';
+import { RumeurError } from '../../../src/model/base/errors.js';
+import type { Register } from '../../../src/model/security/trust-store.js';
+import type { Statement } from '../../../src/model/security/signed-record.js';
+import { dial, listen } from '../../../src/protocol/handshake.js';
 import { meet, RECEPTION, registerOf, sideOf } from './meeting.js';
 
 export function registerAt({ options }: SimPeer): Register {

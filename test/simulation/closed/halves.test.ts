@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { BUCKET } from '../../../simulator/world.js';
-import { digestOf } from '../../../src/data/trust/names.js';
+import { digestOf } from '../../../src/model/security/names.js';
 import { isLong } from '../../tools/long.js';
 import { ClosedWorld, keyOf, registerAt } from './closed-world.js';
 

@@ -1,6 +1,6 @@
-import { digestOf } from '../../../src/data/trust/names.js';
-import { Register } from '../../../src/data/trust/register.js';
-import type { Reception, Side, Talk } from '../../../src/wire/handshake.js';
+import { digestOf } from '../../../src/model/security/names.js';
+import { Register } from '../../../src/model/security/trust-store.js';
+import type { Reception, Side, Talk } from '../../../src/protocol/handshake.js';
 
 /** With signatures that anybody could make and nobody here does: those of ECDSA draw chance, and a seed is to give one run. */
 export function registerOf(name: string, kept: readonly string[] = []): Register {

@@ -1,8 +1,8 @@
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { BUCKET } from '../../../simulator/world.js';
-import type { Random } from '../../../src/data/base/random.js';
-import type { AnswerRow, Deed, LeaderOp, LockMode } from '../../../src/data/deed.js';
-import { dotFromText } from '../../../src/data/dot.js';
+import type { Random } from '../../../src/model/base/random.js';
+import type { AnswerRow, Deed, LeaderOp, LockMode } from '../../../src/model/consensus/proposal.js';
+import { dotFromText } from '../../../src/model/vector/dot.js';
 import { Violation } from '../violation.js';
 import { COUNTER, type History, KEYS, MORE } from './history.js';
 import { IdempotentCallers } from './idempotent-callers.js';

@@ -1,9 +1,9 @@
 import { CUTS } from '../../../simulator/network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { BUCKET, type Observer } from '../../../simulator/world.js';
-import type { Random } from '../../../src/data/base/random.js';
-import { encodeMessage } from '../../../src/wire/codec.js';
-import type { Message } from '../../../src/wire/messages.js';
+import type { Random } from '../../../src/model/base/random.js';
+import { encodeMessage } from '../../../src/protocol/codec.js';
+import type { Message } from '../../../src/protocol/messages.js';
 import type { Callers } from './callers.js';
 import type { History } from './history.js';
 import { assemblyOf, type Stage } from './stage.js';

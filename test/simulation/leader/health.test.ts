@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from '@jest/globals';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { Leadership } from '../../../src/data/leadership.js';
+import type { Leadership } from '../../../src/model/consensus/leadership.js';
 import { assemblyOf, Stage } from './stage.js';
 
 let stage: Stage;

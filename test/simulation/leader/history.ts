@@ -1,9 +1,9 @@
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { BUCKET } from '../../../simulator/world.js';
-import { isLive } from '../../../src/data/cell.js';
-import type { Entry } from '../../../src/data/entry.js';
-import { highest } from '../../../src/data/intervals.js';
-import type { Step } from '../../../src/replica/step.js';
+import { isLive } from '../../../src/model/cell.js';
+import type { Entry } from '../../../src/model/entry.js';
+import { highest } from '../../../src/model/vector/intervals.js';
+import type { Step } from '../../../src/replica/core/step.js';
 import { Violation } from '../violation.js';
 import { assemblyOf, type Stage } from './stage.js';
 

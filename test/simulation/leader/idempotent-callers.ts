@@ -1,6 +1,6 @@
 import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { Random } from '../../../src/data/base/random.js';
-import type { LeaderOp } from '../../../src/data/deed.js';
+import type { Random } from '../../../src/model/base/random.js';
+import type { LeaderOp } from '../../../src/model/consensus/proposal.js';
 import { Violation } from '../violation.js';
 import type { History } from './history.js';
 import type { Stage } from './stage.js';

@@ -1,7 +1,7 @@
 /** A rule of docs/LEADER.md taken out of the product's own source: a seed must fail, for the reason that the rule is there for. */
 export interface Mutant {
   readonly name: string;
-  /** In `src/replica/leader`; each text stands there exactly once. */
+  /** In `src/replica/consensus`; each text stands there exactly once. */
   readonly patches: readonly (readonly [file: string, text: string, instead: string])[];
   readonly found: RegExp;
 }

@@ -8,7 +8,7 @@ import type { play } from './play.js';
 
 /** A file of the leader's part as a mutant has it. @throws where a patch does not fit any more */
 export function patched(root: string, { name, patches }: Mutant, file: string): string {
-  let source = readFileSync(join(root, 'src/replica/leader', `${file}.ts`), 'utf8');
+  let source = readFileSync(join(root, 'src/replica/consensus', `${file}.ts`), 'utf8');
   for (const [, text, instead] of patches.filter(([which]) => which === file)) {
     const parts = source.split(text);
     if (parts.length !== 2)

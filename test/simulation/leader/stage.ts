@@ -2,10 +2,10 @@ import type { NetworkOptions } from '../../../simulator/network.js';
 import type { SimPeerOptions } from '../../../simulator/sim-peer-options.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { BUCKET, urlOf, World } from '../../../simulator/world.js';
-import type { Deed, Verdict } from '../../../src/data/deed.js';
-import type { RumeurError } from '../../../src/data/base/errors.js';
-import type { Assembly } from '../../../src/replica/leader/assembly.js';
-import type { Input, Reply } from '../../../src/replica/step.js';
+import type { Deed, Verdict } from '../../../src/model/consensus/proposal.js';
+import type { RumeurError } from '../../../src/model/base/errors.js';
+import type { Assembly } from '../../../src/replica/consensus/raft-group.js';
+import type { Input, Reply } from '../../../src/replica/core/step.js';
 
 export const ELECTION_MS = 200;
 export const WITHIN_MS = 1_000;

@@ -1,12 +1,12 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { BUCKET, urlOf } from '../../../simulator/world.js';
-import type { PeerId } from '../../../src/data/base/ids.js';
-import type { Deed, LeaderOp, LockWish, Verdict } from '../../../src/data/deed.js';
-import { sealEntry } from '../../../src/data/entry.js';
-import { stampOfWrite } from '../../../src/data/policies/leader.js';
-import { VOTERS_KEY } from '../../../src/replica/leader/records.js';
-import { Frame } from '../../../src/wire/frame/frame.js';
+import type { PeerId } from '../../../src/model/base/ids.js';
+import type { Deed, LeaderOp, LockWish, Verdict } from '../../../src/model/consensus/proposal.js';
+import { sealEntry } from '../../../src/model/entry.js';
+import { stampOfWrite } from '../../../src/model/policies/leader.js';
+import { VOTERS_KEY } from '../../../src/replica/consensus/system-keys.js';
+import { Frame } from '../../../src/protocol/frame/frame.js';
 import { assemblyOf, Stage } from './stage.js';
 
 type Peers = [SimPeer, SimPeer, SimPeer, SimPeer, SimPeer];

@@ -1,8 +1,8 @@
-import { compareUtf8 } from '../../../src/data/base/bytes.js';
-import type { BucketName } from '../../../src/data/base/ids.js';
-import type { Random } from '../../../src/data/base/random.js';
-import type { Entry } from '../../../src/data/entry.js';
-import type { Index } from '../../../src/store/index/index.js';
+import { compareUtf8 } from '../../../src/model/base/bytes.js';
+import type { BucketName } from '../../../src/model/base/ids.js';
+import type { Random } from '../../../src/model/base/random.js';
+import type { Entry } from '../../../src/model/entry.js';
+import type { Index } from '../../../src/storage/index/index.js';
 import { Violation } from '../violation.js';
 import { cellText, type Ideal } from './ideal.js';
 

@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import type { Random } from '../../../src/data/base/random.js';
+import type { Random } from '../../../src/model/base/random.js';
 
 /** Small, so that records tear in the middle. */
 const PAGE = 64;

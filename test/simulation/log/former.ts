@@ -1,7 +1,7 @@
-import type { BucketName } from '../../../src/data/base/ids.js';
-import { type Cell, standing } from '../../../src/data/cell.js';
-import type { Port } from '../../../src/store/log/port.js';
-import { Salvage } from '../../../src/store/log/salvage.js';
+import type { BucketName } from '../../../src/model/base/ids.js';
+import { type Cell, standing } from '../../../src/model/cell.js';
+import type { Port } from '../../../src/storage/log/file-system.js';
+import { Salvage } from '../../../src/storage/log/salvage.js';
 import { policyIn } from './turn.js';
 import { Violation } from '../violation.js';
 import { type Harm, WHO_KNOWS } from './harm.js';

@@ -1,6 +1,6 @@
-import type { Random } from '../../../src/data/base/random.js';
-import { type LogRecord, RecordReader } from '../../../src/store/log/record.js';
-import { closedName, logName, numberOf } from '../../../src/store/log/segments.js';
+import type { Random } from '../../../src/model/base/random.js';
+import { type LogRecord, RecordReader } from '../../../src/storage/log/record.js';
+import { closedName, logName, numberOf } from '../../../src/storage/log/segments.js';
 import type { CopiedFile, Disk } from './disk.js';
 import type { History } from './history.js';
 import { SimPort } from './sim-port.js';

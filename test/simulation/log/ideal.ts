@@ -1,14 +1,14 @@
 import { Buffer } from 'node:buffer';
-import { compareUtf8 } from '../../../src/data/base/bytes.js';
-import type { BucketName, PeerId } from '../../../src/data/base/ids.js';
-import type { Cell } from '../../../src/data/cell.js';
-import type { Entry } from '../../../src/data/entry.js';
-import { type Stamp, STAMP_ZERO } from '../../../src/data/stamp.js';
-import { VersionVector } from '../../../src/data/version-vector.js';
-import type { AddressRecord } from '../../../src/wire/address-book.js';
-import type { MemberRecord } from '../../../src/wire/members.js';
-import type { Index } from '../../../src/store/index/index.js';
-import type { SmallState } from '../../../src/store/state/small-state.js';
+import { compareUtf8 } from '../../../src/model/base/bytes.js';
+import type { BucketName, PeerId } from '../../../src/model/base/ids.js';
+import type { Cell } from '../../../src/model/cell.js';
+import type { Entry } from '../../../src/model/entry.js';
+import { type Stamp, STAMP_ZERO } from '../../../src/model/timestamp.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import type { AddressRecord } from '../../../src/protocol/address-book.js';
+import type { MemberRecord } from '../../../src/protocol/member-records.js';
+import type { Index } from '../../../src/storage/index/index.js';
+import type { SmallState } from '../../../src/storage/state/store-metadata.js';
 
 export interface IdealBucket {
   readonly cells: Map<string, Cell>;

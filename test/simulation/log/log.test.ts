@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
-import type { BucketName, OriginId, PeerId } from '../../../src/data/base/ids.js';
-import { Random } from '../../../src/data/base/random.js';
-import { sealEntry } from '../../../src/data/entry.js';
-import type { Stamp } from '../../../src/data/stamp.js';
-import { Log } from '../../../src/store/log/log.js';
-import { Replay } from '../../../src/store/log/replay.js';
+import type { BucketName, OriginId, PeerId } from '../../../src/model/base/ids.js';
+import { Random } from '../../../src/model/base/random.js';
+import { sealEntry } from '../../../src/model/entry.js';
+import type { Stamp } from '../../../src/model/timestamp.js';
+import { Log } from '../../../src/storage/log/log.js';
+import { Replay } from '../../../src/storage/log/replay.js';
 import { kindOf, messageOf } from '../violation.js';
 import { Disk } from './disk.js';
 import { Ideal } from './ideal.js';

@@ -1,7 +1,7 @@
-import type { BucketName, OriginId } from '../../../src/data/base/ids.js';
-import type { Cell } from '../../../src/data/cell.js';
-import { highest } from '../../../src/data/intervals.js';
-import type { Log } from '../../../src/store/log/log.js';
+import type { BucketName, OriginId } from '../../../src/model/base/ids.js';
+import type { Cell } from '../../../src/model/cell.js';
+import { highest } from '../../../src/model/vector/intervals.js';
+import type { Log } from '../../../src/storage/log/log.js';
 import { Violation } from '../violation.js';
 import { checkCell, checkDots, checkOrder } from './checks.js';
 import type { Found } from './former.js';

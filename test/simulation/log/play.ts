@@ -1,9 +1,9 @@
-import type { OriginId, PeerId } from '../../../src/data/base/ids.js';
-import { Random } from '../../../src/data/base/random.js';
-import { isPassing } from '../../../src/store/errors.js';
-import { DamagedLog } from '../../../src/store/log/damaged.js';
-import { Log, type LogLimits } from '../../../src/store/log/log.js';
-import { type Found, Replay } from '../../../src/store/log/replay.js';
+import type { OriginId, PeerId } from '../../../src/model/base/ids.js';
+import { Random } from '../../../src/model/base/random.js';
+import { isPassing } from '../../../src/storage/errors.js';
+import { DamagedLog } from '../../../src/storage/log/corruption-error.js';
+import { Log, type LogLimits } from '../../../src/storage/log/log.js';
+import { type Found, Replay } from '../../../src/storage/log/replay.js';
 import { Violation } from '../violation.js';
 import { Former } from './former.js';
 import { damage, NOTHING_LOST, WHO_KNOWS } from './harm.js';

@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
-import type { Random } from '../../../src/data/base/random.js';
-import { type Done, FileIsGone, type Port, type Trace } from '../../../src/store/log/port.js';
+import type { Random } from '../../../src/model/base/random.js';
+import { type Done, FileIsGone, type Port, type Trace } from '../../../src/storage/log/file-system.js';
 import type { Disk, DiskFile } from './disk.js';
 
 /** An error that the system would have thrown. */

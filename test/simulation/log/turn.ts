@@ -1,14 +1,14 @@
-import type { BucketName, OriginId, PeerId } from '../../../src/data/base/ids.js';
-import { type Cell, without } from '../../../src/data/cell.js';
-import type { Entry } from '../../../src/data/entry.js';
-import { type Intervals, subtract } from '../../../src/data/intervals.js';
-import type { PolicyName } from '../../../src/data/policy.js';
-import { policyOf } from '../../../src/data/policies/all.js';
-import type { AddressRecord } from '../../../src/wire/address-book.js';
-import type { MemberRecord } from '../../../src/wire/members.js';
-import { Frame } from '../../../src/wire/frame/frame.js';
-import type { Batch } from '../../../src/replica/batch.js';
-import type { View } from '../../../src/replica/view.js';
+import type { BucketName, OriginId, PeerId } from '../../../src/model/base/ids.js';
+import { type Cell, without } from '../../../src/model/cell.js';
+import type { Entry } from '../../../src/model/entry.js';
+import { type Intervals, subtract } from '../../../src/model/vector/intervals.js';
+import type { PolicyName } from '../../../src/model/policies/policy.js';
+import { policyOf } from '../../../src/model/policies/registry.js';
+import type { AddressRecord } from '../../../src/protocol/address-book.js';
+import type { MemberRecord } from '../../../src/protocol/member-records.js';
+import { Frame } from '../../../src/protocol/frame/frame.js';
+import type { Batch } from '../../../src/replica/state/batch.js';
+import type { View } from '../../../src/replica/core/store-view.js';
 import type { Ideal } from './ideal.js';
 import { Violation } from '../violation.js';
 

@@ -1,4 +1,4 @@
-import type { Random } from '../../../src/data/base/random.js';
+import type { Random } from '../../../src/model/base/random.js';
 import { type CopiedFile, Disk } from './disk.js';
 import type { Former } from './former.js';
 import type { Harm } from './harm.js';

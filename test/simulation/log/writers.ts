@@ -1,16 +1,16 @@
-import { RumeurError } from '../../../src/data/base/errors.js';
-import type { BucketName, OriginId, PeerId } from '../../../src/data/base/ids.js';
-import type { Random } from '../../../src/data/base/random.js';
-import { type Cell, isLive } from '../../../src/data/cell.js';
-import { type Entry, sealEntry } from '../../../src/data/entry.js';
-import { fromAscending, highest } from '../../../src/data/intervals.js';
-import type { LocalOp } from '../../../src/data/op.js';
-import type { Content } from '../../../src/data/policy.js';
-import type { Stamp } from '../../../src/data/stamp.js';
+import { RumeurError } from '../../../src/model/base/errors.js';
+import type { BucketName, OriginId, PeerId } from '../../../src/model/base/ids.js';
+import type { Random } from '../../../src/model/base/random.js';
+import { type Cell, isLive } from '../../../src/model/cell.js';
+import { type Entry, sealEntry } from '../../../src/model/entry.js';
+import { fromAscending, highest } from '../../../src/model/vector/intervals.js';
+import type { LocalOp } from '../../../src/model/write-op.js';
+import type { Content } from '../../../src/model/policies/policy.js';
+import type { Stamp } from '../../../src/model/timestamp.js';
 import { Violation } from '../violation.js';
 import type { Ideal } from './ideal.js';
 import { policyIn, type Turn } from './turn.js';
-import { NO_WORDS } from '../../../src/wire/members.js';
+import { NO_WORDS } from '../../../src/protocol/member-records.js';
 
 const BUCKETS = ['lww', 'fww', 'siblings', 'counter', 'set'] as BucketName[];
 /** Their order as UTF-8 is another one than as UTF-16. */

@@ -1,8 +1,8 @@
-import { comparePrecedence, withoutShadowed } from '../../../src/data/amendment.js';
-import { buildMeta } from '../../../src/data/meta.js';
-import { admitBy } from '../../../src/data/policies/causal.js';
-import type { Policy } from '../../../src/data/policy.js';
-import type { View } from '../../../src/replica/view.js';
+import { comparePrecedence, withoutShadowed } from '../../../src/model/amendment.js';
+import { buildMeta } from '../../../src/model/entry-metadata.js';
+import { admitBy } from '../../../src/model/policies/causal.js';
+import type { Policy } from '../../../src/model/policies/policy.js';
+import type { View } from '../../../src/replica/core/store-view.js';
 import type { World } from '../../../simulator/world.js';
 import type { Action } from '../plan/plan.js';
 import { around, buckets, cutOff, LINKS, LOST, type Mutant, peers, planned, story } from './mutant.js';

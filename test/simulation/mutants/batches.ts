@@ -1,11 +1,11 @@
-import { splitIntoBatches } from '../../../src/data/atomic-batch.js';
-import { type Entry, sealEntry } from '../../../src/data/entry.js';
-import { atLeast } from '../../../src/data/intervals.js';
-import { VersionVector } from '../../../src/data/version-vector.js';
-import { Frame } from '../../../src/wire/frame/frame.js';
-import { entriesIn, framesOf } from '../../../src/wire/frame/group.js';
-import type { Chunk } from '../../../src/wire/messages.js';
-import type { Input } from '../../../src/replica/step.js';
+import { splitIntoBatches } from '../../../src/model/atomic-batch.js';
+import { type Entry, sealEntry } from '../../../src/model/entry.js';
+import { atLeast } from '../../../src/model/vector/intervals.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import { Frame } from '../../../src/protocol/frame/frame.js';
+import { entriesIn, framesOf } from '../../../src/protocol/frame/group.js';
+import type { Chunk } from '../../../src/protocol/messages.js';
+import type { Input } from '../../../src/replica/core/step.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { Action } from '../plan/plan.js';
 import {

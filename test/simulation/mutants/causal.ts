@@ -1,10 +1,10 @@
-import { type Cell } from '../../../src/data/cell.js';
-import { dotToText } from '../../../src/data/dot.js';
-import { compareWrites, type Entry } from '../../../src/data/entry.js';
-import { admitBy } from '../../../src/data/policies/causal.js';
-import type { Policy } from '../../../src/data/policy.js';
-import { VersionVector } from '../../../src/data/version-vector.js';
-import { entriesIn } from '../../../src/wire/frame/group.js';
+import { type Cell } from '../../../src/model/cell.js';
+import { dotToText } from '../../../src/model/vector/dot.js';
+import { compareWrites, type Entry } from '../../../src/model/entry.js';
+import { admitBy } from '../../../src/model/policies/causal.js';
+import type { Policy } from '../../../src/model/policies/policy.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import { entriesIn } from '../../../src/protocol/frame/group.js';
 import type { World } from '../../../simulator/world.js';
 import { bucketOf, buckets, chunks, LINKS, type Mutant } from './mutant.js';
 

@@ -1,8 +1,8 @@
-import type { BucketName, PeerId } from '../../../src/data/base/ids.js';
-import type { StoredBucket, StoredState } from '../../../src/replica/batch.js';
-import type { Bucket } from '../../../src/replica/bucket.js';
+import type { BucketName, PeerId } from '../../../src/model/base/ids.js';
+import type { StoredBucket, StoredState } from '../../../src/replica/state/batch.js';
+import type { Bucket } from '../../../src/replica/core/bucket.js';
 import type { Replica } from '../../../src/replica/replica.js';
-import { Sums } from '../../../src/replica/sums.js';
+import { Sums } from '../../../src/replica/state/range-hash-tree.js';
 import type { Sabotage } from '../../../simulator/sim-peer-options.js';
 import type { Action } from '../plan/plan.js';
 import { around, cutOff, LOST, type Mutant, peers, planned, story } from './mutant.js';

@@ -1,10 +1,10 @@
-import { RumeurError } from '../../../src/data/base/errors.js';
-import { isIdempotencyRecordKey, scopeToCaller, toRecordId } from '../../../src/data/idempotency.js';
-import { VersionVector } from '../../../src/data/version-vector.js';
-import type { Core } from '../../../src/replica/core.js';
-import { decodeRecord, type RecordedOutcome } from '../../../src/replica/idempotency-record.js';
-import type { IdempotencyTable } from '../../../src/replica/idempotency-table.js';
-import { entriesIn, framesOf } from '../../../src/wire/frame/group.js';
+import { RumeurError } from '../../../src/model/base/errors.js';
+import { isIdempotencyRecordKey, scopeToCaller, toRecordId } from '../../../src/model/idempotency.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import type { Core } from '../../../src/replica/core/core.js';
+import { decodeRecord, type RecordedOutcome } from '../../../src/replica/state/idempotency-record.js';
+import type { IdempotencyTable } from '../../../src/replica/state/idempotency-table.js';
+import { entriesIn, framesOf } from '../../../src/protocol/frame/group.js';
 import type { World } from '../../../simulator/world.js';
 import type { Action } from '../plan/plan.js';
 import { BUSY_CALLER, QUIET_CALLER, SMALL_LIMIT_BYTES } from '../plan/retries.js';

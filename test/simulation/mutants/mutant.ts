@@ -1,11 +1,11 @@
-import type { PolicyName } from '../../../src/data/policy.js';
-import type { OriginId } from '../../../src/data/base/ids.js';
-import type { VersionVector } from '../../../src/data/version-vector.js';
-import { decodeMessage, encodeMessage } from '../../../src/wire/codec.js';
-import type { Chunk, Message } from '../../../src/wire/messages.js';
-import type { Bucket } from '../../../src/replica/bucket.js';
+import type { PolicyName } from '../../../src/model/policies/policy.js';
+import type { OriginId } from '../../../src/model/base/ids.js';
+import type { VersionVector } from '../../../src/model/vector/version-vector.js';
+import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
+import type { Chunk, Message } from '../../../src/protocol/messages.js';
+import type { Bucket } from '../../../src/replica/core/bucket.js';
 import type { Replica } from '../../../src/replica/replica.js';
-import type { Input, Now, Step } from '../../../src/replica/step.js';
+import type { Input, Now, Step } from '../../../src/replica/core/step.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { Sabotage } from '../../../simulator/sim-peer-options.js';
 import type { World } from '../../../simulator/world.js';

@@ -1,7 +1,7 @@
-import type { ListedEntry, Listing } from '../../../src/wire/messages.js';
-import { standing } from '../../../src/data/cell.js';
+import type { ListedEntry, Listing } from '../../../src/protocol/messages.js';
+import { standing } from '../../../src/model/cell.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { encodeMessage } from '../../../src/wire/codec.js';
+import { encodeMessage } from '../../../src/protocol/codec.js';
 import type { Action } from '../plan/plan.js';
 import { bucketOf, messages, type Mutant, planned, story } from './mutant.js';
 import type { World } from '../../../simulator/world.js';

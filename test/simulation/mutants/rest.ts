@@ -1,8 +1,8 @@
-import { isLive } from '../../../src/data/cell.js';
-import type { Policy } from '../../../src/data/policy.js';
-import { VersionVector } from '../../../src/data/version-vector.js';
-import type { Bucket } from '../../../src/replica/bucket.js';
-import { digestOf } from '../../../src/replica/core.js';
+import { isLive } from '../../../src/model/cell.js';
+import type { Policy } from '../../../src/model/policies/policy.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import type { Bucket } from '../../../src/replica/core/bucket.js';
+import { digestOf } from '../../../src/replica/core/core.js';
 import { bucketOf, buckets, messages, type Mutant, story } from './mutant.js';
 
 /** Last writer wins alone: what is older than a dropped tombstone is taken for deleted where nothing stands. */

@@ -1,6 +1,6 @@
-import type { Policy } from '../../../src/data/policy.js';
-import { STAMP_ZERO } from '../../../src/data/stamp.js';
-import type { Batch } from '../../../src/replica/batch.js';
+import type { Policy } from '../../../src/model/policies/policy.js';
+import { STAMP_ZERO } from '../../../src/model/timestamp.js';
+import type { Batch } from '../../../src/replica/state/batch.js';
 import type { Replica } from '../../../src/replica/replica.js';
 import { kindOf } from '../../../simulator/network.js';
 import { around, LINKS, LOST, messages, type Mutant, peers } from './mutant.js';

@@ -1,8 +1,8 @@
-import type { BucketName } from '../../../src/data/base/ids.js';
-import { highest, type Intervals } from '../../../src/data/intervals.js';
-import { VersionVector } from '../../../src/data/version-vector.js';
-import { isDown, type MemberRecord } from '../../../src/wire/members.js';
-import type { Message } from '../../../src/wire/messages.js';
+import type { BucketName } from '../../../src/model/base/ids.js';
+import { highest, type Intervals } from '../../../src/model/vector/intervals.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import { isDown, type MemberRecord } from '../../../src/protocol/member-records.js';
+import type { Message } from '../../../src/protocol/messages.js';
 import type { Replica } from '../../../src/replica/replica.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { World } from '../../../simulator/world.js';

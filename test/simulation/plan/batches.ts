@@ -1,5 +1,5 @@
-import { Random } from '../../../src/data/base/random.js';
-import type { LocalOp } from '../../../src/data/op.js';
+import { Random } from '../../../src/model/base/random.js';
+import type { LocalOp } from '../../../src/model/write-op.js';
 import type { Action, BatchedWrite, Setup } from './plan.js';
 import { Workload } from './workload.js';
 

@@ -1,4 +1,4 @@
-import type { Random } from '../../../src/data/base/random.js';
+import type { Random } from '../../../src/model/base/random.js';
 import { CUTS } from '../../../simulator/network.js';
 import type { NetworkFault, PeerFault, PlannedPeer, Setup } from './plan.js';
 import type { Workload } from './workload.js';

@@ -1,5 +1,5 @@
-import { Random } from '../../../src/data/base/random.js';
-import { POLICIES, type PolicyName } from '../../../src/data/policy.js';
+import { Random } from '../../../src/model/base/random.js';
+import { POLICIES, type PolicyName } from '../../../src/model/policies/policy.js';
 import { addBatches } from './batches.js';
 import { drawFault, drawFaultNames } from './draw-faults.js';
 import { addRetries } from './retries.js';

@@ -1,4 +1,4 @@
-import type { PolicyName } from '../../../src/data/policy.js';
+import type { PolicyName } from '../../../src/model/policies/policy.js';
 import type { Cut } from '../../../simulator/network.js';
 
 /** One peer as a plan sets it up. Peers are named by their place, from 0. */

@@ -1,5 +1,5 @@
-import { Random } from '../../../src/data/base/random.js';
-import { scopeToCaller } from '../../../src/data/idempotency.js';
+import { Random } from '../../../src/model/base/random.js';
+import { scopeToCaller } from '../../../src/model/idempotency.js';
 import type { Action, Plan } from './plan.js';
 
 /** Makes all idempotent writes of a plan except one. It may use up its share of the records. */

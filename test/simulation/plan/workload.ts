@@ -1,5 +1,5 @@
-import type { Random } from '../../../src/data/base/random.js';
-import type { PolicyName } from '../../../src/data/policy.js';
+import type { Random } from '../../../src/model/base/random.js';
+import type { PolicyName } from '../../../src/model/policies/policy.js';
 import type { Action, Setup, Ttl, Write } from './plan.js';
 
 /** How many remembered contexts there are. */

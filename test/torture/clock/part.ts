@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { Random } from '../../../src/data/base/random.js';
+import { Random } from '../../../src/model/base/random.js';
 import { pause } from '../../e2e/chaos/clients.js';
 import { World } from '../kill/world.js';
 import {

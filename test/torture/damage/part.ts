@@ -1,6 +1,6 @@
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { Random } from '../../../src/data/base/random.js';
+import { Random } from '../../../src/model/base/random.js';
 import {
   type CaseResult,
   type Context,

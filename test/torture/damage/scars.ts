@@ -1,9 +1,9 @@
 import type { Buffer } from 'node:buffer';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { MemoryPort } from '../../../src/store/log/memory-port.js';
-import type { LogRecord } from '../../../src/store/log/record.js';
-import { closedName, logName } from '../../../src/store/log/segments.js';
+import { MemoryPort } from '../../../src/storage/log/memory-file-system.js';
+import type { LogRecord } from '../../../src/storage/log/record.js';
+import { closedName, logName } from '../../../src/storage/log/segments.js';
 import { recordsOf, segmentsIn } from '../tools/segments.js';
 
 export type Contents = ReadonlyMap<string, Buffer>;

@@ -9,8 +9,8 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import type { Random } from '../../../src/data/base/random.js';
-import { logName } from '../../../src/store/log/segments.js';
+import type { Random } from '../../../src/model/base/random.js';
+import { logName } from '../../../src/storage/log/segments.js';
 import { newestIn } from '../tools/segments.js';
 
 const BLOCK = 4096;

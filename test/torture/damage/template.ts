@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync, linkSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { closedName, logName } from '../../../src/store/log/segments.js';
+import { closedName, logName } from '../../../src/storage/log/segments.js';
 import { newestIn } from '../tools/segments.js';
 import type { Expected } from './judge.js';
 import type { Pack } from './pack.js';

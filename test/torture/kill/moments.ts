@@ -1,6 +1,6 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Random } from '../../../src/data/base/random.js';
+import type { Random } from '../../../src/model/base/random.js';
 import { pause } from '../../e2e/chaos/clients.js';
 import { emptied } from '../../e2e/chaos/emptied.js';
 import type { Place } from '../../e2e/chaos/field.js';

@@ -1,4 +1,4 @@
-import { Random } from '../../../src/data/base/random.js';
+import { Random } from '../../../src/model/base/random.js';
 import type { Place } from '../../e2e/chaos/field.js';
 import {
   type CaseResult,

@@ -1,4 +1,4 @@
-import { Random } from '../../../src/data/base/random.js';
+import { Random } from '../../../src/model/base/random.js';
 import type { Book } from '../../e2e/chaos/books/book.js';
 import { CounterBook } from '../../e2e/chaos/books/counter.js';
 import { FwwBook } from '../../e2e/chaos/books/fww.js';

@@ -1,6 +1,6 @@
 import { setTimeout } from 'node:timers/promises';
 import { io, type Socket } from 'socket.io-client';
-import type { Random } from '../../../src/data/base/random.js';
+import type { Random } from '../../../src/model/base/random.js';
 import { eventually } from '../../tools/eventually.js';
 import type { PeerProcess } from '../../tools/peer-process.js';
 import type { Ack } from '../../tools/socket-client.js';

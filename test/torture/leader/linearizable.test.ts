@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { Random } from '../../../src/data/base/random.js';
+import { Random } from '../../../src/model/base/random.js';
 import { type Answer, apply, type Call, type Op, type Value } from './history.js';
 import { isLinearizable } from './linearizable.js';
 import { PLANTS } from './plants.js';

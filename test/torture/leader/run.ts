@@ -1,6 +1,6 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Random } from '../../../src/data/base/random.js';
+import { Random } from '../../../src/model/base/random.js';
 import { Clients, type Key, OUTCOMES } from './clients.js';
 import { Faults } from './faults.js';
 import { isLinearizable } from './linearizable.js';

@@ -1,8 +1,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Random } from '../../../src/data/base/random.js';
-import { MemoryPort } from '../../../src/store/log/memory-port.js';
-import type { Trace } from '../../../src/store/log/port.js';
+import type { Random } from '../../../src/model/base/random.js';
+import { MemoryPort } from '../../../src/storage/log/memory-file-system.js';
+import type { Trace } from '../../../src/storage/log/file-system.js';
 import { Disk, type DiskFile } from '../../simulation/log/disk.js';
 import type { DiskEvent, MarkedFile } from './recorder.js';
 

@@ -1,6 +1,6 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { Random } from '../../../src/data/base/random.js';
+import { Random } from '../../../src/model/base/random.js';
 import { type CaseResult, type Context, numbered, type OpenPart, type Part } from '../run/part.js';
 import { useSmallSegments } from '../tools/small-segments.js';
 import { drawImage, type Recording, writeImage } from './image.js';

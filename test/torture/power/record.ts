@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { Random } from '../../../src/data/base/random.js';
+import { Random } from '../../../src/model/base/random.js';
 import { type ConfigInput, Peer } from '../../../src/index.js';
 import { keyOf, valueOf } from '../victim/protocol.js';
 import { filesAfter, type Files, type Recording, writeImage } from './image.js';

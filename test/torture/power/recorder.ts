@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
-import { DiskPort } from '../../../src/store/log/disk-port.js';
-import type { Done, Port } from '../../../src/store/log/port.js';
+import { DiskPort } from '../../../src/storage/log/disk-file-system.js';
+import type { Done, Port } from '../../../src/storage/log/file-system.js';
 
 /** What happened to the disk, or was said because of it. */
 export type DiskEvent =

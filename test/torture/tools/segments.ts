@@ -1,9 +1,9 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { DiskPort } from '../../../src/store/log/disk-port.js';
-import type { Port } from '../../../src/store/log/port.js';
-import { type LogRecord, RecordReader } from '../../../src/store/log/record.js';
-import { closedName, logName, numberOf } from '../../../src/store/log/segments.js';
+import { DiskPort } from '../../../src/storage/log/disk-file-system.js';
+import type { Port } from '../../../src/storage/log/file-system.js';
+import { type LogRecord, RecordReader } from '../../../src/storage/log/record.js';
+import { closedName, logName, numberOf } from '../../../src/storage/log/segments.js';
 
 /** Segments that a short test makes: where strace looks must be known before they are there. */
 const FORESEEN = Array.from({ length: 40 }, (_, n) => n + 1);

@@ -1,4 +1,4 @@
-import { LIMITS } from '../../../src/store/log/log.js';
+import { LIMITS } from '../../../src/storage/log/log.js';
 
 /** In this process logs roll and compact after a few writes: with their own sizes a test would write megabytes before. */
 export const useSmallSegments = (): void =>

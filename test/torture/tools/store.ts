@@ -1,9 +1,9 @@
 import { cpSync } from 'node:fs';
-import { has, type Intervals } from '../../../src/data/intervals.js';
-import { newId } from '../../../src/peer/new-id.js';
-import { verifyStore } from '../../../src/store/offline.js';
-import { openStore } from '../../../src/store/open.js';
-import type { ReadableStore } from '../../../src/store/store.js';
+import { has, type Intervals } from '../../../src/model/vector/intervals.js';
+import { newId } from '../../../src/runtime/new-id.js';
+import { verifyStore } from '../../../src/storage/offline.js';
+import { openStore } from '../../../src/storage/open.js';
+import type { ReadableStore } from '../../../src/storage/store.js';
 
 /** The data of a peer without what else lies in its directory: the sockets of its lock cannot be copied. */
 export const copyStore = (from: string, to: string): void =>

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { exitCodeOf } from '../../../cli/exit-codes.js';
-import { ERROR_CODES, RumeurError } from '../../../src/data/base/errors.js';
+import { ERROR_CODES, RumeurError } from '../../../src/model/base/errors.js';
 import { errorText, shownName } from '../../../cli/output.js';
 
 test('every error code has its exit code', () => {

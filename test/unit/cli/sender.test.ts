@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { BatchSender, type Sink } from '../../../cli/transfer/sender.js';
 import type { Entry } from '../../../cli/transfer/record.js';
-import { RumeurError, type ErrorCode } from '../../../src/data/base/errors.js';
+import { RumeurError, type ErrorCode } from '../../../src/model/base/errors.js';
 
 const entry = (number: number, key = `k${number}`, value = String(number)): Entry => ({ number, key, value });
 

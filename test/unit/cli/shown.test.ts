@@ -8,9 +8,9 @@ import { helpText, parseCommand } from '../../../cli/program.js';
 import { COMMANDS, commandEntries } from '../../../cli/registry.js';
 import { shownSeconds } from '../../../cli/transfer/progress.js';
 import { formatOf } from '../../../cli/transfer/files.js';
-import type { PeerId } from '../../../src/data/base/ids.js';
-import { OPERATIONS } from '../../../src/api/operations/table.js';
-import type { Status } from '../../../src/api/service.js';
+import type { PeerId } from '../../../src/model/base/ids.js';
+import { OPERATIONS } from '../../../src/services/operation-table.js';
+import type { Status } from '../../../src/services/service.js';
 
 describe('help', () => {
   test('lists every command with its aliases, and with what it or its operation does', async () => {

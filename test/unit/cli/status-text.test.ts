@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
 import { statusText } from '../../../cli/commands/status.js';
 import { gossipLines } from '../../../cli/gossip-text.js';
-import { ofBucket } from '../../../src/api/status-bucket.js';
-import type { BucketStatus, PeerSync, Status } from '../../../src/api/service.js';
-import type { PeerId } from '../../../src/data/base/ids.js';
+import { ofBucket } from '../../../src/services/status/status-bucket.js';
+import type { BucketStatus, PeerSync, Status } from '../../../src/services/service.js';
+import type { PeerId } from '../../../src/model/base/ids.js';
 
 const NOW = 1_000_000;
 const BUCKET: BucketStatus = {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { comparisonsText } from '../../../cli/comparisons.js';
-import type { BucketComparison } from '../../../src/api/comparison.js';
-import type { PeerId } from '../../../src/data/base/ids.js';
+import type { BucketComparison } from '../../../src/contract/types/comparison.js';
+import type { PeerId } from '../../../src/model/base/ids.js';
 
 const EQUAL: BucketComparison = {
   peer: 'peer-peer-peer-peer-1' as PeerId,

@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
 import { findingsOf } from '../../../console/network/headline.js';
-import type { Brief, BucketBrief, Survey, SurveyedPeer } from '../../../src/api/survey/types.js';
-import type { PeerId } from '../../../src/data/base/ids.js';
-import { DIAL_FAILED } from '../../../src/peer/transport/reasons.js';
+import type { Brief, BucketBrief, Survey, SurveyedPeer } from '../../../src/contract/types/diagnostics.js';
+import type { PeerId } from '../../../src/model/base/ids.js';
+import { DIAL_FAILED } from '../../../src/net/disconnect-reasons.js';
 
 /** Something that has happened to a cluster. Peers go by their numbers. */
 type Event = (survey: Survey) => Survey;

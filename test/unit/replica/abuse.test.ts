@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import type { OriginId } from '../../../src/data/base/ids.js';
-import { VersionVector } from '../../../src/data/version-vector.js';
-import type { Message } from '../../../src/wire/messages.js';
+import type { OriginId } from '../../../src/model/base/ids.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import type { Message } from '../../../src/protocol/messages.js';
 import { answer, BUCKET, chunk, op, origin, push, shown, Subject, vector } from './builders.js';
 
 const UNASKED: readonly Message[] = [

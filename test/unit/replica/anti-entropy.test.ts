@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId } from '../../../src/data/base/ids.js';
-import { encodeMessage } from '../../../src/wire/codec.js';
-import type { Message } from '../../../src/wire/messages.js';
+import type { LinkId } from '../../../src/model/base/ids.js';
+import { encodeMessage } from '../../../src/protocol/codec.js';
+import type { Message } from '../../../src/protocol/messages.js';
 import { BUCKET, chunk, digestOf, EPOCH, op, push, shown, Subject, vector } from './builders.js';
 
 const vectors = (text: string, reply = false) =>

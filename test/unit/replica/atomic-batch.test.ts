@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import type { Write } from '../../../src/data/entry.js';
-import { entriesIn } from '../../../src/wire/frame/group.js';
-import { EAGER_VALUE_BYTES, MAX_BATCH_BYTES } from '../../../src/wire/limits.js';
-import type { Message } from '../../../src/wire/messages.js';
-import { listFrames } from '../../../src/wire/push.js';
+import type { Write } from '../../../src/model/entry.js';
+import { entriesIn } from '../../../src/protocol/frame/group.js';
+import { EAGER_VALUE_BYTES, MAX_BATCH_BYTES } from '../../../src/protocol/limits.js';
+import type { Message } from '../../../src/protocol/messages.js';
+import { listFrames } from '../../../src/protocol/push.js';
 import { BUCKET, chunk, dotsIn, op, push, request, shown, Subject, vector } from './builders.js';
 
 /** The writes of one batch of origin `o`, from seq `first` on. */

@@ -5,22 +5,22 @@ import {
   type OriginId,
   type PeerId,
   type SessionId,
-} from '../../../src/data/base/ids.js';
-import { type Entry, type Write, sealEntry } from '../../../src/data/entry.js';
-import { termOf } from '../../../src/data/entry-term.js';
-import { STAMP_ZERO, stampAt } from '../../../src/data/stamp.js';
-import { VersionVector } from '../../../src/data/version-vector.js';
-import { decodeMessage, encodeMessage } from '../../../src/wire/codec.js';
-import { Frame } from '../../../src/wire/frame/frame.js';
-import { entriesIn, framesOf } from '../../../src/wire/frame/group.js';
-import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../../src/wire/limits.js';
-import type { Answer, Chunk, DeltaRequest, Hello, Message, Push } from '../../../src/wire/messages.js';
-import { listFrames } from '../../../src/wire/push.js';
-import type { Bucket } from '../../../src/replica/bucket.js';
-import { activeLinks } from '../../../src/replica/core.js';
+} from '../../../src/model/base/ids.js';
+import { type Entry, type Write, sealEntry } from '../../../src/model/entry.js';
+import { termOf } from '../../../src/model/entry-hash.js';
+import { STAMP_ZERO, stampAt } from '../../../src/model/timestamp.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
+import { Frame } from '../../../src/protocol/frame/frame.js';
+import { entriesIn, framesOf } from '../../../src/protocol/frame/group.js';
+import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../../src/protocol/limits.js';
+import type { Answer, Chunk, DeltaRequest, Hello, Message, Push } from '../../../src/protocol/messages.js';
+import { listFrames } from '../../../src/protocol/push.js';
+import type { Bucket } from '../../../src/replica/core/bucket.js';
+import { activeLinks } from '../../../src/replica/core/core.js';
 import { Replica, type ReplicaSettings } from '../../../src/replica/replica.js';
-import type { LocalOp } from '../../../src/data/op.js';
-import type { Input, Step, Written } from '../../../src/replica/step.js';
+import type { LocalOp } from '../../../src/model/write-op.js';
+import type { Input, Step, Written } from '../../../src/replica/core/step.js';
 import { TestStore } from './store.js';
 
 /** The wall clock at the beginning of every test. */

@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from '../../tools/properties.js';
-import { STAMP_ZERO, stampAt, stampMillis } from '../../../src/data/stamp.js';
-import { Clock } from '../../../src/replica/clock.js';
-import { ownClockOffset } from '../../../src/replica/clock-offset.js';
+import { STAMP_ZERO, stampAt, stampMillis } from '../../../src/model/timestamp.js';
+import { Clock } from '../../../src/replica/core/clock.js';
+import { ownClockOffset } from '../../../src/replica/core/clock-offset.js';
 
 const DRIFT = 60_000;
 

@@ -1,11 +1,11 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId } from '../../../src/data/base/ids.js';
-import { sealEntry } from '../../../src/data/entry.js';
-import { stampAt } from '../../../src/data/stamp.js';
-import { Frame } from '../../../src/wire/frame/frame.js';
-import type { Link } from '../../../src/wire/link.js';
-import type { Chunk, DeltaRequest } from '../../../src/wire/messages.js';
-import { lacking } from '../../../src/replica/known.js';
+import type { LinkId } from '../../../src/model/base/ids.js';
+import { sealEntry } from '../../../src/model/entry.js';
+import { stampAt } from '../../../src/model/timestamp.js';
+import { Frame } from '../../../src/protocol/frame/frame.js';
+import type { Link } from '../../../src/protocol/link.js';
+import type { Chunk, DeltaRequest } from '../../../src/protocol/messages.js';
+import { lacking } from '../../../src/replica/sync/remote-vectors.js';
 import { BUCKET, chunk, digestOf, EPOCH, op, peerId, push, shown, Subject, vector } from './builders.js';
 
 /** A replica that has asked a neighbour, which covers this, for a delta. */

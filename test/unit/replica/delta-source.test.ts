@@ -1,8 +1,8 @@
 import { describe, expect, jest, test } from '@jest/globals';
-import type { LinkId, OriginId } from '../../../src/data/base/ids.js';
-import { VersionVector } from '../../../src/data/version-vector.js';
-import type { Chunk } from '../../../src/wire/messages.js';
-import type { Entry } from '../../../src/data/entry.js';
+import type { LinkId, OriginId } from '../../../src/model/base/ids.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import type { Chunk } from '../../../src/protocol/messages.js';
+import type { Entry } from '../../../src/model/entry.js';
 import { BUCKET, dotsIn, EPOCH, op, origin, peerId, request, shown, Subject, vector } from './builders.js';
 import { TestStore } from './store.js';
 

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { MAX_RETENTION_MS, MIN_RETENTION_MS } from '../../../src/data/mortal.js';
-import type { Core } from '../../../src/replica/core.js';
-import { ExpiryHorizon } from '../../../src/replica/members/expiry-horizon.js';
+import { MAX_RETENTION_MS, MIN_RETENTION_MS } from '../../../src/model/ttl.js';
+import type { Core } from '../../../src/replica/core/core.js';
+import { ExpiryHorizon } from '../../../src/replica/membership/expiry-horizon.js';
 
 const WALL = 1_700_000_000_000;
 const HOUR_MS = 3_600_000;

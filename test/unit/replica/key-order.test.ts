@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import fc, { tries } from '../../tools/properties.js';
-import { compareUtf8 } from '../../../src/data/base/bytes.js';
-import { KeyOrder } from '../../../src/replica/key-order.js';
+import { compareUtf8 } from '../../../src/model/base/bytes.js';
+import { KeyOrder } from '../../../src/replica/state/key-order.js';
 
 type Step = readonly ['put' | 'take' | 'read', number];
 

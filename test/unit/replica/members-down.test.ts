@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId } from '../../../src/data/base/ids.js';
-import { type Stamp, stampAt } from '../../../src/data/stamp.js';
-import type { MemberRecord } from '../../../src/wire/members.js';
-import type { Message } from '../../../src/wire/messages.js';
-import { Turn } from '../../../src/replica/turn.js';
+import type { LinkId } from '../../../src/model/base/ids.js';
+import { type Stamp, stampAt } from '../../../src/model/timestamp.js';
+import type { MemberRecord } from '../../../src/protocol/member-records.js';
+import type { Message } from '../../../src/protocol/messages.js';
+import { Turn } from '../../../src/replica/core/turn.js';
 import { BUCKET, EPOCH, peerId, shown, Subject, vector } from './builders.js';
 import { down, known, member, rosterOf, tell } from './members.builders.js';
 import { TestStore } from './store.js';

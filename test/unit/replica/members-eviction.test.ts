@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
-import { stampAt } from '../../../src/data/stamp.js';
-import type { MemberRecord } from '../../../src/wire/members.js';
+import { stampAt } from '../../../src/model/timestamp.js';
+import type { MemberRecord } from '../../../src/protocol/member-records.js';
 import { EPOCH, peerId, Subject } from './builders.js';
 import { evicted, known, member, tell } from './members.builders.js';
 

@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId, PeerId } from '../../../src/data/base/ids.js';
-import { VersionVector } from '../../../src/data/version-vector.js';
-import { PUSH_WINDOW_BYTES } from '../../../src/wire/limits.js';
-import type { Link } from '../../../src/wire/link.js';
-import type { Message } from '../../../src/wire/messages.js';
+import type { LinkId, PeerId } from '../../../src/model/base/ids.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import { PUSH_WINDOW_BYTES } from '../../../src/protocol/limits.js';
+import type { Link } from '../../../src/protocol/link.js';
+import type { Message } from '../../../src/protocol/messages.js';
 import { BUCKET, origin, Subject } from './builders.js';
 import { down, evicted, known, member, rosterOf, tell } from './members.builders.js';
 

@@ -1,7 +1,13 @@
-import type { LinkId } from '../../../src/data/base/ids.js';
-import { stampAt } from '../../../src/data/stamp.js';
-import { isDown, isEvicted, type MemberRecord, markOf, NO_WORDS } from '../../../src/wire/members.js';
-import type { Roster } from '../../../src/wire/messages.js';
+import type { LinkId } from '../../../src/model/base/ids.js';
+import { stampAt } from '../../../src/model/timestamp.js';
+import {
+  isDown,
+  isEvicted,
+  type MemberRecord,
+  markOf,
+  NO_WORDS,
+} from '../../../src/protocol/member-records.js';
+import type { Roster } from '../../../src/protocol/messages.js';
 import { BUCKET, EPOCH, origin, peerId, type Subject, vector } from './builders.js';
 
 /** What member `letter` announced `at` milliseconds after the beginning: that it has flushed `covered`. */

@@ -1,11 +1,11 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId, OriginId } from '../../../src/data/base/ids.js';
-import { VersionVector } from '../../../src/data/version-vector.js';
-import { MAX_ORIGINS } from '../../../src/wire/limits.js';
-import type { Bucket } from '../../../src/replica/bucket.js';
-import { checkCompact } from '../../../src/replica/compactness.js';
+import type { LinkId, OriginId } from '../../../src/model/base/ids.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import { MAX_ORIGINS } from '../../../src/protocol/limits.js';
+import type { Bucket } from '../../../src/replica/core/bucket.js';
+import { checkCompact } from '../../../src/replica/state/vector-limits.js';
 import { BUCKET, chunk, EPOCH, op, origin, Subject, vector } from './builders.js';
-import { Side, talk } from './reconcile/sides.js';
+import { Side, talk } from './repair/sides.js';
 
 /** Origins that are taken from others. */
 const MOST = MAX_ORIGINS - 1024;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId } from '../../../src/data/base/ids.js';
+import type { LinkId } from '../../../src/model/base/ids.js';
 import { answer, BUCKET, chunk, digestOf, op, origin, shown, Subject, vector } from './builders.js';
 import { NOTHING, TestStore } from './store.js';
 

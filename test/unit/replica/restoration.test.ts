@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId } from '../../../src/data/base/ids.js';
-import { sealEntry, type Write } from '../../../src/data/entry.js';
-import { stampAt } from '../../../src/data/stamp.js';
-import type { Batch } from '../../../src/replica/batch.js';
-import type { Input, Reply, Step } from '../../../src/replica/step.js';
+import type { LinkId } from '../../../src/model/base/ids.js';
+import { sealEntry, type Write } from '../../../src/model/entry.js';
+import { stampAt } from '../../../src/model/timestamp.js';
+import type { Batch } from '../../../src/replica/state/batch.js';
+import type { Input, Reply, Step } from '../../../src/replica/core/step.js';
 import { BUCKET, chunk, digestOf, EPOCH, op, origin, push, shown, Subject, vector } from './builders.js';
 
 const HOUR = 3_600_000;

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId, OriginId } from '../../../src/data/base/ids.js';
-import { VersionVector } from '../../../src/data/version-vector.js';
-import type { Retired } from '../../../src/wire/messages.js';
+import type { LinkId, OriginId } from '../../../src/model/base/ids.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import type { Retired } from '../../../src/protocol/messages.js';
 import { BUCKET, origin, request, Subject } from './builders.js';
 import { NOTHING, TestStore } from './store.js';
 

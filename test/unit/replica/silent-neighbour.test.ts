@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId } from '../../../src/data/base/ids.js';
-import { VersionVector } from '../../../src/data/version-vector.js';
+import type { LinkId } from '../../../src/model/base/ids.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { BUCKET, Subject } from './builders.js';
 
 describe('a comparison that was asked for tells', () => {

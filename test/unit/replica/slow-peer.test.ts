@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId } from '../../../src/data/base/ids.js';
-import type { Chunk } from '../../../src/wire/messages.js';
-import { openLink } from '../../../src/wire/link.js';
-import { Setbacks } from '../../../src/replica/setbacks.js';
+import type { LinkId } from '../../../src/model/base/ids.js';
+import type { Chunk } from '../../../src/protocol/messages.js';
+import { openLink } from '../../../src/protocol/link.js';
+import { Setbacks } from '../../../src/replica/sync/peer-backoff.js';
 import { BUCKET, chunk, EPOCH, helloOf, op, Subject, vector, type With } from './builders.js';
 
 const vectors = (text: string) =>

@@ -1,14 +1,14 @@
 import { finish } from '../../../simulator/sim-store.js';
-import type { BucketName, OriginId, PeerId } from '../../../src/data/base/ids.js';
-import type { Cell } from '../../../src/data/cell.js';
-import type { Entry } from '../../../src/data/entry.js';
-import type { Batch, StoredState } from '../../../src/replica/batch.js';
-import type { KeyRange } from '../../../src/replica/key-range.js';
-import type { DotOrder, View } from '../../../src/replica/view.js';
-import { Index } from '../../../src/store/index/index.js';
-import { apply, toFrames } from '../../../src/store/log/changes.js';
-import { SmallState } from '../../../src/store/state/small-state.js';
-import { storedState } from '../../../src/store/stored-state.js';
+import type { BucketName, OriginId, PeerId } from '../../../src/model/base/ids.js';
+import type { Cell } from '../../../src/model/cell.js';
+import type { Entry } from '../../../src/model/entry.js';
+import type { Batch, StoredState } from '../../../src/replica/state/batch.js';
+import type { KeyRange } from '../../../src/replica/state/key-range.js';
+import type { DotOrder, View } from '../../../src/replica/core/store-view.js';
+import { Index } from '../../../src/storage/index/index.js';
+import { apply, toFrames } from '../../../src/storage/log/changes.js';
+import { SmallState } from '../../../src/storage/state/store-metadata.js';
+import { storedState } from '../../../src/storage/stored-state.js';
 
 const IDS = { peerId: 'M'.repeat(21) as PeerId, origin: 'm'.repeat(21) as OriginId };
 

@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from '../../tools/properties.js';
-import { type Entry, sealEntry } from '../../../src/data/entry.js';
-import { termOf } from '../../../src/data/entry-term.js';
-import { Fingerprint } from '../../../src/data/fingerprint.js';
-import { RANGE_SHIFTS, type RangeLevel } from '../../../src/wire/ranges.js';
-import { Sums } from '../../../src/replica/sums.js';
+import { type Entry, sealEntry } from '../../../src/model/entry.js';
+import { termOf } from '../../../src/model/entry-hash.js';
+import { Fingerprint } from '../../../src/model/set-hash.js';
+import { RANGE_SHIFTS, type RangeLevel } from '../../../src/protocol/ranges.js';
+import { Sums } from '../../../src/replica/state/range-hash-tree.js';
 import { op, origin } from './builders.js';
 
 const LEVELS = Object.keys(RANGE_SHIFTS).map(Number) as RangeLevel[];

@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from '../../tools/properties.js';
-import { type Entry, sealEntry } from '../../../src/data/entry.js';
-import { entriesIn } from '../../../src/wire/frame/group.js';
-import type { Batch } from '../../../src/replica/batch.js';
-import { Turn } from '../../../src/replica/turn.js';
+import { type Entry, sealEntry } from '../../../src/model/entry.js';
+import { entriesIn } from '../../../src/protocol/frame/group.js';
+import type { Batch } from '../../../src/replica/state/batch.js';
+import { Turn } from '../../../src/replica/core/turn.js';
 import { EPOCH, frameOf, op, origin, Subject } from './builders.js';
 
 interface Deed {

@@ -1,12 +1,12 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from '../../tools/properties.js';
-import type { BucketName, LinkId } from '../../../src/data/base/ids.js';
-import { VersionVector } from '../../../src/data/version-vector.js';
-import { decodeMessage, encodeMessage } from '../../../src/wire/codec.js';
-import { type Link, openLink } from '../../../src/wire/link.js';
-import type { Message, Vectors } from '../../../src/wire/messages.js';
-import { openBucket } from '../../../src/replica/bucket.js';
-import { VectorExchange } from '../../../src/replica/deltas/vector-exchange.js';
+import type { BucketName, LinkId } from '../../../src/model/base/ids.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
+import { type Link, openLink } from '../../../src/protocol/link.js';
+import type { Message, Vectors } from '../../../src/protocol/messages.js';
+import { openBucket } from '../../../src/replica/core/bucket.js';
+import { VectorExchange } from '../../../src/replica/anti-entropy/vector-exchange.js';
 import { BUCKET, op, origin, push, shown, Subject, vector } from './builders.js';
 
 const newLink = (): Link => openLink(1 as LinkId, 'in', 'remote', undefined, 0);

@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
-import type { RumeurError } from '../../../src/data/base/errors.js';
-import type { LinkId } from '../../../src/data/base/ids.js';
-import { isLive } from '../../../src/data/cell.js';
-import { STALL_MS } from '../../../src/replica/reconciliation/bounds.js';
-import type { Input, Reply, Step } from '../../../src/replica/step.js';
-import type { Comparison } from '../../../src/replica/report.js';
+import type { RumeurError } from '../../../src/model/base/errors.js';
+import type { LinkId } from '../../../src/model/base/ids.js';
+import { isLive } from '../../../src/model/cell.js';
+import { STALL_MS } from '../../../src/replica/repair/limits.js';
+import type { Input, Reply, Step } from '../../../src/replica/core/step.js';
+import type { Comparison } from '../../../src/replica/core/repair-result.js';
 import type { ReplicaSettings } from '../../../src/replica/replica.js';
 import { BUCKET, digestOf, helloOf, origin, peerId, Subject, vector } from './builders.js';
 import { NOTHING, TestStore } from './store.js';

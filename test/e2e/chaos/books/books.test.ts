@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
-import { Random } from '../../../../src/data/base/random.js';
+import { Random } from '../../../../src/model/base/random.js';
 import type { Ack } from '../../../tools/socket-client.js';
 import type { Attempt, Caller } from '../clients.js';
 import type { BucketName } from '../field.js';

@@ -1,4 +1,4 @@
-import type { Random } from '../../../../src/data/base/random.js';
+import type { Random } from '../../../../src/model/base/random.js';
 import type { Attempt, Caller } from '../clients.js';
 import type { Snapshot } from '../snapshot.js';
 import { type Book, isAcked, isRefused, upsert } from './book.js';

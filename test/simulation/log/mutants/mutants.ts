@@ -1,4 +1,4 @@
-import type { Found } from '../../../../src/store/log/replay.js';
+import type { Found } from '../../../../src/storage/log/replay.js';
 import { kindOf, messageOf } from '../../violation.js';
 import { Play, type Sabotage } from '../play.js';
 import * as patches from './patches.js';

@@ -1,10 +1,10 @@
-import { Compactor } from '../../../../src/store/log/compactor.js';
-import { type LogRecord, RecordReader } from '../../../../src/store/log/record.js';
-import { Replay } from '../../../../src/store/log/replay.js';
-import { Salvage } from '../../../../src/store/log/salvage.js';
-import { type DraftHead, LogWriter } from '../../../../src/store/log/writer.js';
-import type { ChangeNote } from '../../../../src/store/state/notes.js';
-import { SmallState } from '../../../../src/store/state/small-state.js';
+import { Compactor } from '../../../../src/storage/log/compactor.js';
+import { type LogRecord, RecordReader } from '../../../../src/storage/log/record.js';
+import { Replay } from '../../../../src/storage/log/replay.js';
+import { Salvage } from '../../../../src/storage/log/salvage.js';
+import { type DraftHead, LogWriter } from '../../../../src/storage/log/writer.js';
+import type { ChangeNote } from '../../../../src/storage/state/metadata-records.js';
+import { SmallState } from '../../../../src/storage/state/store-metadata.js';
 
 /** Changes the product. @returns undoes it */
 export type Patch = () => () => void;

@@ -1,4 +1,4 @@
-import type { Done, Trace } from '../../../../src/store/log/port.js';
+import type { Done, Trace } from '../../../../src/storage/log/file-system.js';
 import type { DiskFile } from '../disk.js';
 import { SimPort } from '../sim-port.js';
 

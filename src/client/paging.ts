@@ -1,0 +1,70 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { checkCount } from '../contract/arguments.js';
+import type { Gate } from './call-guard.js';
+import { readAt } from '../services/consensus/linearizable-read.js';
+import type { OptionName } from '../contract/options.js';
+import { rangeIn } from '../services/kv/scan-handlers.js';
+import { bucketOf, READ_OPTIONS } from './peer-input.js';
+import type { RangeOptions, ReadOptions } from '../contract/types/options.js';
+import type { Page, Reads, Row, Soon } from '../services/service.js';
+import { checkKey } from '../contract/values.js';
+
+/** What is read at once for an iteration: rows, and bytes of their keys and values. */
+const PAGE = 1000;
+const PAGE_BYTES = 2 ** 20;
+
+/** Options that say which keys of a bucket are meant. */
+export const SPAN_OPTIONS: readonly OptionName[] = ['bucket', 'prefix', 'from', 'to'];
+
+/** The rows of a range, read page by page. */
+export async function* rowsIn(
+  service: Reads,
+  gate: Gate,
+  given: RangeOptions | null,
+  keysOnly: boolean,
+): AsyncGenerator<Row> {
+  const { limit = Infinity, ...rest } = given ?? {};
+  const options = given && rest;
+  let left = limit;
+  const rows = paged(gate, rest.after, (after) => {
+    const bucket = bucketOf(options as RangeOptions, [...SPAN_OPTIONS, 'after', 'reverse', 'at']);
+    if (limit !== Infinity) checkCount(limit);
+    const range = rangeIn({ ...options, ...above(after) });
+    const page = { ...range, limit: Math.min(PAGE, left), maxBytes: PAGE_BYTES, keysOnly };
+    return readAt(service, rest, () => service.scan(bucket, page));
+  });
+  for await (const row of rows) {
+    yield row;
+    if (--left <= 0) return;
+  }
+}
+
+/** The members of a set, read page by page. */
+export const membersIn = (
+  service: Reads,
+  gate: Gate,
+  key: string,
+  options: ReadOptions,
+): AsyncGenerator<string> =>
+  paged(gate, undefined, (after) => {
+    checkKey(key);
+    const bucket = bucketOf(options, READ_OPTIONS);
+    return readAt(service, options, () => service.members(bucket, key, { limit: PAGE, ...above(after) }));
+  });
+
+async function* paged<T>(
+  gate: Gate,
+  start: string | undefined,
+  read: (after: string | undefined) => Soon<Page<T>>,
+): AsyncGenerator<T> {
+  let after = start;
+  do {
+    const page = await gate.attempt(null, () => read(after));
+    yield* page.rows;
+    ({ after } = page);
+    // A page may be work and yet have no rows: others get their turn in any case.
+    if (after !== undefined) await nextTurn();
+  } while (after !== undefined);
+}
+
+const above = (after: string | undefined): { after?: string } => (after === undefined ? {} : { after });

@@ -1,0 +1,60 @@
+import { RumeurError } from '../model/base/errors.js';
+import { DEFAULT_BUCKET } from '../model/base/ids.js';
+import { describe } from '../contract/json.js';
+import type { BucketOption, PeerChange } from '../contract/types/options.js';
+import type { RowChange } from '../contract/types/events.js';
+import { checkOption, type OptionName } from '../contract/options.js';
+import { decodeValue } from '../contract/values.js';
+
+/** What a call without options has. */
+export const NO_OPTIONS = Object.freeze({});
+
+export const READ_OPTIONS: readonly OptionName[] = ['bucket', 'at'];
+const SAFETY_OPTIONS = ['once', 'waitFor', 'timeoutMs'] as const;
+export const COUNT_OPTIONS: readonly OptionName[] = ['bucket', 'ttlMs', 'expiresAt', ...SAFETY_OPTIONS];
+export const DELETE_OPTIONS: readonly OptionName[] = ['bucket', ...SAFETY_OPTIONS, 'context', 'ifDot'];
+export const WRITE_OPTIONS: readonly OptionName[] = [...DELETE_OPTIONS, 'ttlMs', 'tags'];
+/** Of a change of a set's members. */
+export const ONCE_OPTIONS: readonly OptionName[] = ['bucket', 'once'];
+
+/** The bucket that the options name. @throws `ARGUMENT_INVALID` as `checkOptions` */
+export function bucketOf(options: BucketOption, known: readonly OptionName[] = ['bucket']): string {
+  checkOptions(options, known);
+  return options.bucket ?? DEFAULT_BUCKET;
+}
+
+/** @throws `ARGUMENT_INVALID` for options that do not exist, as a typo must not write elsewhere, and for wrong ones */
+export function checkOptions(options: object, known: readonly OptionName[]): void {
+  if (options === NO_OPTIONS) return;
+  const given: unknown = options;
+  if (typeof given !== 'object' || given === null) {
+    throw new RumeurError('ARGUMENT_INVALID', `the options are an object, not ${describe(given)}`);
+  }
+  for (const [name, value] of Object.entries(options))
+    // Every call takes a signal, and looks at it before anything else.
+    if (value !== undefined && name !== 'signal') checkOption(known, name, value, misused);
+}
+
+const misused = (what: string, hint?: string): RumeurError =>
+  new RumeurError('ARGUMENT_INVALID', what, hint === undefined ? {} : { hint });
+
+export function toChange<T>({
+  bucket,
+  key,
+  value,
+  dot,
+  stamp,
+  siblings,
+  member,
+  expiresAt,
+  tags,
+}: RowChange): PeerChange<T> {
+  if (member) return { bucket, key, dot, stamp, member: member.name, added: member.added };
+  if (value === null) return { bucket, key, dot, stamp, deleted: true };
+  const shown = decodeValue(value) as T;
+  if (tags)
+    return { bucket, key, dot, stamp, value: shown, ...(expiresAt !== undefined && { expiresAt }), tags };
+  if (expiresAt !== undefined) return { bucket, key, dot, stamp, value: shown, expiresAt };
+  if (siblings === undefined) return { bucket, key, dot, stamp, value: shown };
+  return { bucket, key, dot, stamp, value: shown, siblings };
+}

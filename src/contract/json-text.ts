@@ -1,0 +1,68 @@
+import { areBytes, bytesFromJson, sizeOfBytes } from './bytes-value.js';
+import { checkedText } from './values.js';
+
+/** JSON text that goes into an answer as it stands: a stored value reaches whoever asked with every digit. */
+export class JsonText {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+}
+
+/** A stored value as it is answered. @throws `INTERNAL` for what is no JSON */
+export function valueFor(
+  text: string,
+  { raw }: { readonly raw?: boolean } = {},
+): JsonText | string | Uint8Array {
+  if (areBytes(text)) return bytesFromJson(text);
+  return raw === true ? text : new JsonText(checkedText(text));
+}
+
+/** The same in a list, where of bytes only their number is told: all of them may be much. */
+export const listedValue = (text: string, options: { readonly raw?: boolean }): object =>
+  areBytes(text) ? { bytes: sizeOfBytes(text) } : { value: valueFor(text, options) };
+
+/** The same on one line: a stored value may have several. */
+export const renderLine = (value: unknown): string => renderJson(value).replace(/[\r\n]+/g, ' ');
+
+/**
+ * JSON text of what we answer: plain data of our own making, in which values are JsonText, or bytes.
+ * @param attached takes the bytes, which go beside the text
+ */
+export function renderJson(value: unknown, attached: Uint8Array[] = []): string {
+  if (typeof value === 'string') return quoted(value);
+  if (typeof value === 'boolean') return value ? 'true' : 'false';
+  if (typeof value !== 'object' || value === null) return JSON.stringify(value);
+  if (value instanceof JsonText) return value.text;
+  if (value instanceof Uint8Array) return `{"_placeholder":true,"num":${attached.push(value) - 1}}`;
+  let text = '';
+  if (Array.isArray(value)) {
+    for (const item of value) text += `${text === '' ? '' : ','}${renderJson(item ?? null, attached)}`;
+    return `[${text}]`;
+  }
+  for (const name of Object.keys(value)) {
+    const member = (value as Record<string, unknown>)[name];
+    if (member !== undefined)
+      text += `${text === '' ? '' : ','}${labelOf(name)}${renderJson(member, attached)}`;
+  }
+  return `{${text}}`;
+}
+
+/** The names of members are mostly the same few; but ids of peers are among them. */
+const labels = new Map<string, string>();
+const MOST_LABELS = 1000;
+
+function labelOf(name: string): string {
+  let label = labels.get(name);
+  if (label !== undefined) return label;
+  if (labels.size >= MOST_LABELS) labels.clear();
+  labels.set(name, (label = `${JSON.stringify(name)}:`));
+  return label;
+}
+
+/** Anything but printable ASCII without quotes and backslashes. */
+const MAY_NEED_ESCAPES = /[^ !#-[\]-~]/;
+
+/** Most texts are short: it takes longer to call `JSON.stringify` than to look at them. */
+const quoted = (text: string): string => (MAY_NEED_ESCAPES.test(text) ? JSON.stringify(text) : `"${text}"`);

@@ -1,0 +1,336 @@
+import * as z from 'zod';
+import type { Remains } from '../../model/consensus/leadership.js';
+import type { BucketComparison, DifferentWrite } from '../types/comparison.js';
+import type { ExplainedWrite } from '../types/explanation.js';
+import type {
+  BucketInfo,
+  BucketStatus,
+  DiskStatus,
+  PeerInfo,
+  PeerSync,
+  Status,
+  SyncCheck,
+} from '../../services/service.js';
+import type { RowChange } from '../types/events.js';
+import type { OperationName } from '../../services/operation-table.js';
+import type { ServiceLevels } from '../types/latency.js';
+import { history, report, scene, survey, trace } from './diagnostics.js';
+import { code, count, id, leadership, policy, replacedMembers, writeError } from './shared.js';
+import { MEMORY_STATES } from '../../model/memory-state.js';
+
+/* What is answered, as schemas: for the descriptions of the API, and for tests of what a peer answers. `satisfies` keeps them in step with the types. */
+
+const value = z.unknown().describe('any JSON');
+/** A value, or how many bytes it has where it is none that JSON can tell. */
+export const held = { value: value.optional(), bytes: count.exactOptional() };
+const state = z.enum(['connected', 'connecting', 'suspect', 'down', 'alive']);
+const written = {
+  dot: z.string().describe('the identity of the write'),
+  stamp: z.string().describe('its hybrid logical clock, 16 hex digits'),
+};
+const key = z.string();
+const tags = z.array(z.string()).exactOptional();
+export const row = z.strictObject({
+  key,
+  ...held,
+  ...written,
+  siblings: count.exactOptional(),
+  expiresAt: z.number().exactOptional(),
+  tags,
+});
+const omitted = count.exactOptional().describe('instead of a value beyond `maxValueBytes`: its bytes');
+const listedRow = row.extend({
+  by: z.string().exactOptional().describe('the name of the peer that wrote it, where that is known'),
+  omitted,
+});
+export const siblings = z.strictObject({ key, values: z.array(z.strictObject({ ...held, ...written })) });
+
+const bucketInfo = z.strictObject({
+  policy,
+  keys: count,
+  conflicts: count.exactOptional().describe('keys with several values'),
+}) satisfies z.ZodType<BucketInfo>;
+
+const peerInfo = z.strictObject({
+  url: z.string().nullable(),
+  id: id.nullable(),
+  name: z.string().nullable(),
+  state,
+  rttMs: z.number().nullable(),
+  direction: z.enum(['in', 'out']).nullable(),
+  known: z.enum(['config', 'added', 'gossip', 'dialed-us']),
+  refusal: z.string().exactOptional(),
+  fingerprint: z.string().exactOptional(),
+}) satisfies z.ZodType<PeerInfo>;
+
+const bucketStatus = z.strictObject({
+  ...bucketInfo.shape,
+  tombstones: count,
+  heldBy: z.array(z.strictObject({ peer: id, name: z.string(), since: z.number() })),
+  floor: z.record(z.string(), z.string()).exactOptional(),
+  leadership: leadership.exactOptional(),
+  writeError: writeError.exactOptional(),
+  hash: z.string(),
+  vector: z.record(z.string(), z.string()),
+  writers: z.strictObject({ count, hash: z.string() }).exactOptional(),
+  inSync: z.boolean(),
+}) satisfies z.ZodType<BucketStatus>;
+
+const lag = z.strictObject({ behind: count, ahead: count, since: z.number().nullable() });
+
+const peerSync = z.strictObject({
+  id,
+  url: z.string().nullable(),
+  name: z.string().nullable(),
+  state,
+  behind: count,
+  ahead: count,
+  buckets: z.record(z.string(), lag),
+  refused: z.record(z.string(), z.string()).exactOptional(),
+  unconfirmed: count.exactOptional(),
+  asOf: z.strictObject({ at: z.number(), by: z.enum(['link', 'announcement']) }).exactOptional(),
+  brought: z.strictObject({ push: count, delta: count, repair: count }).exactOptional(),
+  traffic: z
+    .strictObject({
+      pushesSent: count,
+      pushesReceived: count,
+      deltasSent: count,
+      deltasReceived: count,
+      rounds: count,
+    })
+    .exactOptional(),
+}) satisfies z.ZodType<PeerSync>;
+
+const disk = z.strictObject({
+  state: z.enum(['ok', 'full', 'failed']),
+  code: code.exactOptional(),
+  message: z.string().exactOptional(),
+  since: z.number().exactOptional(),
+  fileBytes: z.number(),
+  liveBytes: z.number(),
+  freeBytes: z.number(),
+  salvaged: z.strictObject({ restored: count, unreadable: count }).exactOptional(),
+}) satisfies z.ZodType<DiskStatus>;
+
+const times = {
+  count,
+  p50Ms: z.number().nullable(),
+  p95Ms: z.number().nullable(),
+  p99Ms: z.number().nullable(),
+};
+
+const serviceLevels = z.strictObject({
+  writes: z.strictObject({ ...times, successRate: z.number().min(0).max(1) }).exactOptional(),
+  replication: z.strictObject(times).exactOptional(),
+}) satisfies z.ZodType<ServiceLevels>;
+
+export const status = z.strictObject({
+  id,
+  name: z.string(),
+  url: z.string(),
+  version: z.string(),
+  cluster: z.string(),
+  fingerprint: z.string().exactOptional(),
+  certificateExpiresAt: z.number().exactOptional(),
+  insecure: z.literal(true).exactOptional(),
+  uptimeMs: z.number(),
+  storage: z.string(),
+  durability: z.string(),
+  readOnly: z.boolean(),
+  failure: z.strictObject({ code, message: z.string(), since: z.number() }).exactOptional(),
+  disk: disk.exactOptional(),
+  memory: z
+    .strictObject({
+      state: z.enum(MEMORY_STATES),
+      usedBytes: z.number(),
+      limitBytes: z.number(),
+      indexBytes: z.number(),
+    })
+    .exactOptional(),
+  buckets: z.record(z.string(), bucketStatus),
+  peers: z.array(peerSync),
+  replacedMembers: replacedMembers.exactOptional(),
+  unmet: z.array(z.strictObject({ url: z.string(), state })).exactOptional(),
+  linksWanted: z.strictObject({ least: count, most: count }).exactOptional(),
+  inSync: z.boolean(),
+  heldUntil: z.record(z.string(), z.number()).exactOptional(),
+  serviceLevels,
+  counters: z.record(z.string(), z.number()),
+}) satisfies z.ZodType<Status>;
+
+const different = z.strictObject({
+  key,
+  member: z.string().exactOptional(),
+  dot: z.string(),
+  where: z.enum(['only-here', 'replaced-there', 'only-there', 'content']),
+}) satisfies z.ZodType<DifferentWrite>;
+
+const comparison = z.strictObject({
+  peer: id,
+  name: z.string().nullable(),
+  url: z.string().nullable(),
+  bucket: z.string(),
+  result: z.enum(['equal', 'lagging', 'different', 'refused', 'failed']),
+  reason: z.string().nullable(),
+  behind: count.nullable(),
+  ahead: count.nullable(),
+  blocks: count,
+  differences: count,
+  examples: z.array(different),
+  unsettled: count,
+  roundTrips: count,
+  bytes: count,
+  ms: z.number(),
+}) satisfies z.ZodType<BucketComparison>;
+
+export const peerName = z.strictObject({ id, name: z.string().nullable() });
+const explained = {
+  ...written,
+  member: z.string().exactOptional(),
+  expiresAt: z.number().exactOptional(),
+  ttlMs: count.exactOptional(),
+  tags: count.exactOptional(),
+  time: z.number().nullable(),
+  origin: z.string(),
+  peer: peerName.nullable(),
+  came: z
+    .strictObject({
+      at: z.number(),
+      how: z.enum(['written', 'decided', 'push', 'delta', 'repair']),
+      peer: peerName.exactOptional(),
+    })
+    .nullable(),
+} satisfies Record<keyof ExplainedWrite, z.ZodType>;
+
+const explanation = z.strictObject({
+  bucket: z.string(),
+  key,
+  policy,
+  writes: z.array(
+    z.strictObject({ ...explained, ...held, omitted, deleted: z.literal(true).exactOptional() }),
+  ),
+  replaced: z.array(
+    z.strictObject({ ...explained, preview: z.string().nullable(), bytes: count, replacedAt: z.number() }),
+  ),
+  context: z.string().exactOptional(),
+  more: z.boolean(),
+});
+
+/** A change of what a key holds, as readers are told. */
+export const change = z.strictObject({
+  bucket: z.string(),
+  key,
+  ...held,
+  deleted: z.literal(true).exactOptional().describe('nothing is left under the key'),
+  siblings: count.exactOptional(),
+  expiresAt: z.number().exactOptional(),
+  tags,
+  member: z.string().exactOptional().describe('of sets: which one came or went'),
+  added: z.boolean().exactOptional(),
+  ...written,
+} satisfies Partial<Record<keyof RowChange | 'deleted' | 'added', z.ZodType>>);
+
+/** Those that have a name of their own in the descriptions. */
+export const NAMED = {
+  Row: row,
+  ListedRow: listedRow,
+  Siblings: siblings,
+  BucketInfo: bucketInfo,
+  BucketStatus: bucketStatus,
+  Leadership: leadership,
+  PeerInfo: peerInfo,
+  PeerSync: peerSync,
+  DiskStatus: disk,
+  Comparison: comparison,
+  Explanation: explanation,
+};
+
+const answer = <T extends z.ZodType>(shown: T): z.ZodObject<{ value: T }> => z.strictObject({ value: shown });
+const page = <T extends z.ZodType>(shown: T): z.ZodObject<{ value: z.ZodArray<T> }> =>
+  answer(z.array(shown)).extend({
+    more: z.literal(true).exactOptional().describe('there may be more'),
+    after: z.string().exactOptional().describe('with `more`: where the next page begins'),
+  });
+
+const found = z.boolean().describe('whether there is a value');
+const context = z
+  .string()
+  .nullable()
+  .exactOptional()
+  .describe('with `siblings`: what a write names that replaces them');
+const changed = { found, dot: written.dot.exactOptional(), stamp: written.stamp.exactOptional() };
+const heldBy = z.array(peerName).exactOptional().describe('with `waitFor`: who has it on the disk');
+
+const grant = {
+  token: count.describe(
+    'only rises: what the lock guards should refuse one that is lower than any it has seen',
+  ),
+  ttlMs: count.describe('how long it is held, counted from before it was asked for'),
+};
+const waiter = z.strictObject({ name: z.string(), mode: z.enum(['exclusive', 'shared']), by: z.string() });
+const remains = z.strictObject({
+  decided: count,
+  undecided: count,
+  isWhole: z.boolean(),
+  missing: z.array(z.string()),
+}) satisfies z.ZodType<Remains>;
+
+const granted = { grants: z.array(z.string()), expiresAt: z.number().nullable() };
+const tokenInfo = z.strictObject({ id: z.string(), name: z.string(), createdAt: z.number(), ...granted });
+
+/** What each operation answers, as `Reply`. */
+export const ANSWERS = {
+  get: answer(value).extend({ found, context }),
+  set: answer(z.strictObject({ ...written, heldBy })),
+  delete: answer(z.strictObject({ ...changed, heldBy })),
+  touch: answer(z.strictObject(changed)),
+  entry: answer(z.union([row, siblings]).nullable()).extend({ found, context }),
+  setMany: answer(z.strictObject({ count })),
+  write: answer(z.strictObject({ count })),
+  keys: page(key),
+  entries: page(listedRow),
+  clear: answer(z.strictObject({ count })),
+  invalidate: answer(z.strictObject({ count })),
+  publish: answer(z.null()),
+  incr: answer(z.strictObject({ value: z.int(), ...written, heldBy })),
+  decr: answer(z.strictObject({ value: z.int(), ...written, heldBy })),
+  sadd: answer(z.strictObject({ added: count })),
+  srem: answer(z.strictObject({ removed: count })),
+  smembers: page(z.string()),
+  buckets: answer(z.record(z.string(), z.union([bucketInfo, z.strictObject({ policy })]))),
+  explain: answer(explanation),
+  addPeer: answer(z.null()),
+  invite: answer(z.strictObject({ line: z.string(), expiresAt: z.number() })),
+  join: answer(
+    z.strictObject({
+      cluster: z.string(),
+      members: z.array(z.string()),
+      url: z.string(),
+      buckets: z.record(z.string(), z.unknown()),
+    }),
+  ),
+  createToken: answer(tokenInfo.extend({ token: z.string().describe('the secret, told this once') })),
+  tokens: answer(z.array(tokenInfo)),
+  revokeToken: answer(z.strictObject({ count })),
+  whoami: answer(z.strictObject({ name: z.string().nullable(), ...granted })),
+  removePeer: answer(z.null()),
+  getPeers: answer(z.array(peerInfo)),
+  compare: answer(
+    z.strictObject({ inSync: z.boolean(), silent: count.exactOptional() }) satisfies z.ZodType<SyncCheck>,
+  ),
+  verify: answer(z.array(comparison)),
+  status: answer(status),
+  survey: answer(survey),
+  report: answer(report),
+  play: answer(scene),
+  trace: answer(trace),
+  history: answer(history),
+  lock: answer(z.strictObject({ id: z.string(), ...grant })),
+  renewLock: answer(z.strictObject(grant)),
+  unlock: answer(z.strictObject({ released: z.boolean() })),
+  forceUnlock: answer(z.strictObject({ holders: z.array(waiter.extend({ token: count })) })),
+  locks: answer(z.strictObject({ held: z.array(waiter.extend({ token: count })), pending: z.array(waiter) })),
+  voters: answer(leadership),
+  setVoters: answer(leadership),
+  refound: answer(remains),
+} satisfies Readonly<Record<OperationName, z.ZodObject<{ value: z.ZodType }>>>;

@@ -1,0 +1,17 @@
+export type { Joined } from '../../security/joined.js';
+
+/** How an invitation is to be. */
+export interface InviteOptions {
+  /** How long it holds, in milliseconds: ten minutes by default, a day at most. A restart of who invites ends it sooner. */
+  readonly ttlMs?: number | undefined;
+  /** Where the new one reaches this peer. Default: `advertise`, else `host`, else the first address of this machine. */
+  readonly url?: string | undefined;
+}
+
+/** Whoever has it can become a member, once. */
+export interface Invitation {
+  /** `rumeur://host:port/#...`: address, fingerprint and secret. */
+  line: string;
+  /** Milliseconds since 1970. */
+  expiresAt: number;
+}

@@ -1,0 +1,57 @@
+/*
+ * An atomic batch is a local write with several operations. Its entries have consecutive seqs and share one
+ * stamp, so they are adjacent in the total order of writes, and each of them carries the batch's range of
+ * seqs. Senders do not cut a message inside a batch, and receivers do not apply an incomplete one.
+ * See "Atomic batches" in docs/REPLICATION.md.
+ */
+import type { OriginId } from './base/ids.js';
+import { type Intervals, subtract } from './vector/intervals.js';
+
+/** The seqs of an atomic batch within its origin, both inclusive. */
+export interface BatchRange {
+  readonly first: number;
+  readonly last: number;
+}
+
+interface Batched {
+  readonly origin: OriginId;
+  readonly batch?: BatchRange | undefined;
+}
+
+/** Whether both writes belong to one atomic batch. */
+export function isSameBatch(a: Batched, b: Batched): boolean {
+  const { batch } = a;
+  return batch !== undefined && batch.first === b.batch?.first && a.origin === b.origin;
+}
+
+/** Groups adjacent writes of the same batch. Each write outside a batch forms a group of its own. */
+export function splitIntoBatches<T extends Batched>(writes: readonly T[]): T[][] {
+  const groups: T[][] = [];
+  for (const write of writes) {
+    const group = groups.at(-1);
+    if (group && isSameBatch(group[0] as T, write)) group.push(write);
+    else groups.push([write]);
+  }
+  return groups;
+}
+
+/**
+ * Leaves out the writes of incomplete batches.
+ * @param seqsOf the seqs of an origin that are covered once all of `writes` are applied
+ * @returns `writes` itself if nothing is left out
+ */
+export function omitIncompleteBatches<T extends Batched>(
+  writes: readonly T[],
+  seqsOf: (origin: OriginId) => Intervals,
+): readonly T[] {
+  if (writes.every(({ batch }) => batch === undefined)) return writes;
+  let checked: BatchRange | undefined;
+  let isComplete = true;
+  const complete = writes.filter(({ origin, batch }) => {
+    if (batch === undefined) return true;
+    if (batch !== checked) isComplete = subtract([batch.first, batch.last], seqsOf(origin)).length === 0;
+    checked = batch;
+    return isComplete;
+  });
+  return complete.length === writes.length ? writes : complete;
+}

@@ -1,0 +1,36 @@
+import { crc32 } from 'node:zlib';
+import { type EntryMeta, formatMeta } from './entry-metadata.js';
+import type { VersionVector } from './vector/version-vector.js';
+
+/** The two lowest bits of a check give the kind of the entry. Every odd check is a permanent value. */
+const KIND_BITS = 3;
+const EXPIRING = 2;
+
+/**
+ * Returns 32 bits that identify the content of a write: the CRC-32 of its value in UTF-8, followed by the
+ * hash of its context and by the JSON text of its metadata.
+ *
+ * The lowest bits are replaced by the kind of the entry, so that the index knows it without reading the disk:
+ * `x1` is a permanent value, `10` a value with a TTL, and `00` a tombstone.
+ * @param value `null`, or no bytes, for a tombstone
+ */
+export function checkOf(
+  value: string | Uint8Array | null,
+  context?: VersionVector,
+  meta?: EntryMeta,
+): number {
+  const hasValue = value !== null && value.length > 0;
+  let sum = hasValue ? crc32(value) : 0;
+  if (context !== undefined) sum = crc32(context.hash(), sum);
+  if (meta !== undefined) sum = crc32(formatMeta(meta), sum);
+  if (!hasValue) return (sum & ~KIND_BITS) >>> 0;
+  return (meta?.expiresAt === undefined ? sum | 1 : (sum & ~KIND_BITS) | EXPIRING) >>> 0;
+}
+
+/** Whether the check is that of a permanent value. */
+export const isCheckOfValue = (check: number): boolean => (check & 1) === 1;
+
+/** Whether the check is that of a value with a TTL, expired or not. */
+export const isCheckOfExpiring = (check: number): boolean => (check & KIND_BITS) === EXPIRING;
+
+export const isCheckOfTombstone = (check: number): boolean => (check & KIND_BITS) === 0;

@@ -1,0 +1,43 @@
+import type { OriginId } from './base/ids.js';
+
+/** Names a set or a delete. The stamp is 16 hex digits. */
+export type VersionRef = readonly [stamp: string, origin: OriginId, seq: number];
+
+/**
+ * The metadata of an entry: everything that a write says apart from its key, value and causal context.
+ *
+ * It is a JSON object that is stored and replicated with the entry and covered by the entry's check. Most
+ * entries have none, and then it costs nothing. To add a field, declare it here and validate it in
+ * `protocol/frame/meta.ts`. A peer keeps and forwards fields that it does not know.
+ */
+export interface EntryMeta {
+  /** When the value expires, in whole milliseconds since 1970. See `mortal.ts`. */
+  readonly expiresAt?: number;
+  /** The tags by which the value can be invalidated. Never empty. */
+  readonly tags?: readonly string[];
+  /** The version that this renewal or invalidation applies to. See `amendment.ts`. */
+  readonly amends?: VersionRef;
+}
+
+/** The limit for the metadata of one entry, in UTF-16 code units of its JSON text. */
+export const MAX_META_LENGTH = 32 * 2 ** 10;
+
+/**
+ * Builds the metadata of a value.
+ * @param expiresAt milliseconds since 1970; rounded up
+ * @returns `undefined` for a value without a TTL and without tags
+ */
+export function buildMeta(expiresAt: number | undefined, tags?: readonly string[]): EntryMeta | undefined {
+  const hasTags = tags !== undefined && tags.length > 0;
+  if (expiresAt === undefined) return hasTags ? { tags } : undefined;
+  return { expiresAt: Math.ceil(expiresAt), ...(hasTags && { tags }) };
+}
+
+/** Consecutive writes often share one metadata object, so the last result is cached. */
+let last: { readonly meta: EntryMeta; readonly text: string } | undefined;
+
+/** Returns the JSON text that is stored and checksummed for the metadata. */
+export function formatMeta(meta: EntryMeta): string {
+  if (last?.meta !== meta) last = { meta, text: JSON.stringify(meta) };
+  return last.text;
+}

@@ -1,0 +1,71 @@
+import { isRenewal, supersedesByPrecedence, toVersionRef, getVersion } from '../amendment.js';
+import type { Cell } from '../cell.js';
+import { isSameDot } from '../vector/dot.js';
+import { compareEntries, compareWrites, type Entry } from '../entry.js';
+import { buildMeta } from '../entry-metadata.js';
+import { hasValue } from '../ttl.js';
+import type { InvalidateOp, TouchOp } from '../write-op.js';
+import type { Content, Policy, WriterState } from './policy.js';
+import { admitBy } from './causal.js';
+import { asPut, refuseContext } from './errors.js';
+
+const admitByPrecedence = admitBy(supersedesByPrecedence);
+
+/** Last writer wins: readers see the greatest set or delete, with its amendments applied (`amendment.ts`). */
+export const lww: Policy = {
+  name: 'lww',
+  superseder: 'newer',
+
+  admit(cell, next) {
+    const latest = cell.at(-1);
+    if (!latest || (compareEntries(next, latest) > 0 && next.meta?.amends === undefined)) return [next];
+    return admitByPrecedence(cell, next);
+  },
+
+  prepare(cell, op, { droppedUpTo }) {
+    // A tombstone that was dropped here may still stand elsewhere, and would win over a lesser write.
+    const above = cell.at(-1)?.stamp ?? droppedUpTo;
+    if ('touch' in op || 'invalidates' in op) {
+      const amendment = 'touch' in op ? prepareRenewal(cell, op) : prepareInvalidation(cell, op);
+      return amendment && { ...amendment, above };
+    }
+    const put = asPut(op);
+    refuseContext(put);
+    if (put.value === null && !(cell[0] && hasValue(cell[0]))) return undefined;
+    const meta = buildMeta(put.endsAt, put.tags);
+    return meta ? { value: put.value, above, meta } : { value: put.value, above };
+  },
+
+  renew: rewriteUnderNewOrigin,
+};
+
+function prepareRenewal([current]: Cell, { endsAt }: TouchOp): Content | undefined {
+  if (!current || !hasValue(current)) return undefined;
+  const meta = { ...buildMeta(endsAt, current.meta?.tags), amends: toVersionRef(getVersion(current)) };
+  return { value: current.value, meta };
+}
+
+function prepareInvalidation(cell: Cell, { invalidates }: InvalidateOp): Content | undefined {
+  const isObsolete = (entry: Entry): boolean => {
+    const order = compareWrites(getVersion(entry), invalidates);
+    return order > 0 || (order === 0 && !hasValue(entry));
+  };
+  // A shadowed renewal of the version is still removed.
+  const isNeeded =
+    !cell.some(isObsolete) ||
+    cell.some((entry) => isRenewal(entry) && compareWrites(getVersion(entry), invalidates) === 0);
+  return isNeeded ? { value: null, meta: { amends: toVersionRef(invalidates) } } : undefined;
+}
+
+/**
+ * A renewal of a version that was itself written under the reused origin becomes a set. Other peers use that
+ * version's dot for another write, and the renewal holds the only copy of the value.
+ */
+function rewriteUnderNewOrigin(entry: Entry, { firstSeq }: WriterState, cell: Cell = [entry]): Content {
+  const { value, stamp: above, meta } = entry;
+  const version = getVersion(entry);
+  const isOwnVersion = version.origin === entry.origin && version.seq >= firstSeq;
+  if (isRenewal(entry) && isOwnVersion && cell[0] && isSameDot(cell[0], entry))
+    return { value, above, meta: buildMeta(meta?.expiresAt, meta?.tags) };
+  return { value, above, ...(meta && { meta }) };
+}

@@ -1,0 +1,61 @@
+import type { OriginId } from '../base/ids.js';
+import type { Cell } from '../cell.js';
+import type { Entry, Write } from '../entry.js';
+import type { EntryMeta } from '../entry-metadata.js';
+import type { LocalOp } from '../write-op.js';
+import type { Stamp } from '../timestamp.js';
+import type { VersionVector } from '../vector/version-vector.js';
+
+/** The conflict policies that a config may name, one module each. */
+export const POLICIES = ['lww', 'fww', 'siblings', 'counter', 'set', 'leader'] as const;
+export type PolicyName = (typeof POLICIES)[number];
+
+/**
+ * A key holds a set of writes, and its bucket's policy says which of them stand. Pure; and whatever order writes come
+ * in, however often, the same ones stand in the end.
+ */
+export interface Policy {
+  readonly name: PolicyName;
+  /** Which of two writes supersedes the other, if one does: always the newer or always the older, by the order of writes. */
+  readonly superseder: 'newer' | 'older';
+  /** Where a bucket has keys of its own, which nobody is shown: whether this is one. */
+  isReserved?(key: string): boolean;
+  /** Where several writes may stand: whether these, of one origin, are more under one key than a sound peer writes. */
+  areTooMany?(writes: readonly Write[]): boolean;
+  /** The cell once `next` has come, ascending; `undefined` when `next` is superseded by what stands, or stands already. */
+  admit(cell: Cell, next: Entry): Cell | undefined;
+  /**
+   * The content of the write that `op` makes; `undefined` when there is nothing to write.
+   * @param shown the values of the cell that have not expired; default: the whole cell
+   * @throws RumeurError `POLICY`, `EXISTS`, `VALUE_INVALID`
+   */
+  prepare(cell: Cell, op: LocalOp, writer: WriterState, shown?: Cell): Content | undefined;
+  /**
+   * Returns the content for rewriting an entry under a new origin, after its origin was found to be reused.
+   * The caller removes the old entry.
+   * @param cell the cell that held the entry; default: the entry alone
+   */
+  renew(entry: Entry, writer: WriterState, cell?: Cell): Content;
+}
+
+/** Who writes. */
+export interface WriterState {
+  readonly origin: OriginId;
+  /** The first seq that this origin gave away since the store was opened. */
+  readonly firstSeq: number;
+  /** What the replica covers in this bucket. */
+  readonly vector: VersionVector;
+  /** The greatest stamp of a tombstone that was dropped in this bucket: others may still hold it. */
+  readonly droppedUpTo: Stamp;
+}
+
+/** What a write says, before it gets its dot and stamp. */
+export interface Content {
+  /** JSON text; `null` is a tombstone. */
+  readonly value: string | null;
+  /** The dots that it supersedes, and all that those superseded (rule 16); only under policies that need it. */
+  readonly context?: VersionVector;
+  readonly meta?: EntryMeta | undefined;
+  /** The greatest stamp of what it replaces: its own must be above it. */
+  readonly above?: Stamp;
+}

@@ -1,0 +1,16 @@
+import type { Policy } from './policy.js';
+import { admitBy, areTooManyBeside, prepareSeen, renewSeen, supersedesSeen } from './causal.js';
+import { asPut } from './errors.js';
+
+/**
+ * Concurrent writes are all kept, deletes among them, until a write that has seen them replaces them. Without a
+ * context of its client a write has seen what this replica holds.
+ */
+export const siblings: Policy = {
+  name: 'siblings',
+  superseder: 'newer',
+  areTooMany: areTooManyBeside,
+  admit: admitBy(supersedesSeen),
+  prepare: (cell, op, { vector }) => prepareSeen(cell, asPut(op), vector),
+  renew: renewSeen,
+};

@@ -1,0 +1,113 @@
+import { firstWhere } from '../base/lower-bound.js';
+
+/**
+ * A set of sequence numbers as disjoint, non-touching, ascending intervals in one flat list
+ * `[lo, hi, lo, hi, ...]`, both ends included. Lists are never changed in place; where nothing changes a function
+ * may return the list it was given.
+ */
+export type Intervals = readonly number[];
+
+export const NO_INTERVALS: Intervals = [];
+
+/** The greatest number in the set, 0 for the empty one. */
+export const highest = (set: Intervals): number => set[set.length - 1] ?? 0;
+
+/** The greatest n such that 1 to n are all in the set. */
+export const prefix = (set: Intervals): number => (set[0] === 1 ? (set[1] as number) : 0);
+
+export const equal = (a: Intervals, b: Intervals): boolean =>
+  a === b || (a.length === b.length && a.every((bound, i) => bound === b[i]));
+
+export function count(set: Intervals): number {
+  let total = 0;
+  for (let i = 0; i < set.length; i += 2) total += (set[i + 1] as number) - (set[i] as number) + 1;
+  return total;
+}
+
+export function has(set: Intervals, n: number): boolean {
+  const next = 2 * firstWhere(set.length / 2, (i) => (set[2 * i + 1] as number) >= n);
+  return next < set.length && (set[next] as number) <= n;
+}
+
+/** The set of strictly ascending numbers, in linear time. */
+export function fromAscending(numbers: Iterable<number>): Intervals {
+  const out: number[] = [];
+  for (const n of numbers) {
+    if (out.length > 0 && n === (out[out.length - 1] as number) + 1) out[out.length - 1] = n;
+    else out.push(n, n);
+  }
+  return out;
+}
+
+/** The set with lo to hi added. */
+export const add = (set: Intervals, lo: number, hi: number): Intervals => union(set, [lo, hi]);
+
+export function union(a: Intervals, b: Intervals): Intervals {
+  if (a.length === 0) return b;
+  if (b.length === 0) return a;
+  // The common case: writes follow their predecessors.
+  if (b.length === 2 && b[0] === highest(a) + 1) return [...a.slice(0, -1), highest(b)];
+  const out: number[] = [];
+  let i = 0;
+  let j = 0;
+  while (i < a.length || j < b.length) {
+    const takeA = j >= b.length || (i < a.length && (a[i] as number) <= (b[j] as number));
+    const lo = (takeA ? a[i] : b[j]) as number;
+    const hi = (takeA ? a[i + 1] : b[j + 1]) as number;
+    if (takeA) i += 2;
+    else j += 2;
+    const end = out.length - 1;
+    if (end > 0 && lo <= (out[end] as number) + 1) out[end] = Math.max(out[end] as number, hi);
+    else out.push(lo, hi);
+  }
+  return equal(out, a) ? a : out;
+}
+
+/** What is in `a` and not in `b`. */
+export function subtract(a: Intervals, b: Intervals): Intervals {
+  if (a.length === 0 || b.length === 0) return a;
+  const out: number[] = [];
+  let j = 0;
+  for (let i = 0; i < a.length; i += 2) {
+    let lo = a[i] as number;
+    const hi = a[i + 1] as number;
+    while (j < b.length && (b[j + 1] as number) < lo) j += 2;
+    let k = j;
+    while (k < b.length && (b[k] as number) <= hi) {
+      if ((b[k] as number) > lo) out.push(lo, (b[k] as number) - 1);
+      lo = (b[k + 1] as number) + 1;
+      k += 2;
+    }
+    if (lo <= hi) out.push(lo, hi);
+  }
+  return out;
+}
+
+/** What is in both. */
+export const intersect = (a: Intervals, b: Intervals): Intervals => subtract(a, subtract(a, b));
+
+/** The part of the set at or above `from`. */
+export const atLeast = (set: Intervals, from: number): Intervals => subtract(set, [1, from - 1]);
+
+/** The part of the set at or below `to`. */
+export const atMost = (set: Intervals, to: number): Intervals =>
+  subtract(set, [to + 1, Number.MAX_SAFE_INTEGER]);
+
+/** Whether a list from outside is a sound interval list: whole, ascending, disjoint, not touching. */
+export function isIntervals(list: unknown): list is Intervals {
+  if (!Array.isArray(list) || list.length % 2 !== 0) return false;
+  let least = 1;
+  for (let i = 0; i < list.length; i += 2) {
+    const lo: unknown = list[i];
+    const hi: unknown = list[i + 1];
+    if (!Number.isSafeInteger(lo) || !Number.isSafeInteger(hi)) return false;
+    if ((lo as number) < least || (hi as number) < (lo as number)) return false;
+    least = (hi as number) + 2;
+  }
+  return true;
+}
+
+/** The intervals one by one, ascending. */
+export function* pairs(set: Intervals): Iterable<readonly [lo: number, hi: number]> {
+  for (let i = 0; i < set.length; i += 2) yield [set[i] as number, set[i + 1] as number];
+}

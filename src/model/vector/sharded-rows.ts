@@ -1,0 +1,122 @@
+/*
+ * The rows of a version vector with many writers, split into copy-on-write shards.
+ *
+ * Most writers of a large vector have retired, so their rows never change. Copies of the vector share the
+ * shards of those rows. Copying, hashing and comparing therefore cost time only for the shards that changed.
+ */
+import { Buffer } from 'node:buffer';
+import { digest128, utf8 } from '../base/bytes.js';
+import type { OriginId } from '../base/ids.js';
+import { equal, type Intervals, NO_INTERVALS } from './intervals.js';
+
+const SHARDS = 128;
+
+interface Shard {
+  readonly rows: Map<OriginId, Intervals>;
+  /** Rises with each shard that is created. Of two equal shards, the older one is kept. */
+  readonly serial: number;
+  /** More than one vector may refer to it, so it must be copied before a change. */
+  isShared: boolean;
+  hash: Uint8Array | undefined;
+}
+
+let serials = 0;
+const createShard = (rows: Shard['rows']): Shard => ({
+  rows,
+  serial: serials++,
+  isShared: false,
+  hash: undefined,
+});
+const EMPTY: Shard = { ...createShard(new Map()), isShared: true };
+
+function shardIndex(origin: OriginId): number {
+  let sum = 0;
+  for (let i = 0; i < origin.length; i++) sum += origin.charCodeAt(i);
+  return sum % SHARDS;
+}
+
+/** Has the methods of a `Map` that `VersionVector` uses. The order of iteration is unspecified. */
+export class ShardedRows {
+  #shards = new Array<Shard>(SHARDS).fill(EMPTY);
+  size = 0;
+
+  constructor(rows: Iterable<readonly [OriginId, Intervals]> = []) {
+    for (const [origin, set] of rows) this.set(origin, set);
+  }
+
+  get(origin: OriginId): Intervals | undefined {
+    return (this.#shards[shardIndex(origin)] as Shard).rows.get(origin);
+  }
+
+  set(origin: OriginId, set: Intervals): void {
+    const rows = this.#writableRows(origin);
+    this.size -= rows.size;
+    this.size += rows.set(origin, set).size;
+  }
+
+  delete(origin: OriginId): boolean {
+    if (this.get(origin) === undefined) return false;
+    this.size--;
+    return this.#writableRows(origin).delete(origin);
+  }
+
+  #writableRows(origin: OriginId): Shard['rows'] {
+    const index = shardIndex(origin);
+    let shard = this.#shards[index] as Shard;
+    if (shard.isShared) shard = this.#shards[index] = createShard(new Map(shard.rows));
+    shard.hash = undefined;
+    return shard.rows;
+  }
+
+  *entries(): IterableIterator<[OriginId, Intervals]> {
+    for (const { rows } of this.#shards) yield* rows;
+  }
+
+  clone(): ShardedRows {
+    const copy = new ShardedRows();
+    for (const shard of this.#shards) shard.isShared = true;
+    copy.#shards = this.#shards.slice();
+    copy.size = this.size;
+    return copy;
+  }
+
+  /**
+   * The rows that `other` lacks or has with other intervals. Shards that turn out to be equal are shared from
+   * now on, so the next comparison skips them.
+   */
+  differingFrom(other: ShardedRows): [OriginId, Intervals][] {
+    const differing: [OriginId, Intervals][] = [];
+    for (let i = 0; i < SHARDS; i++) {
+      const [ours, theirs] = [this.#shards[i] as Shard, other.#shards[i] as Shard];
+      if (ours === theirs) continue;
+      const before = differing.length;
+      ours.rows.forEach((set, origin) => {
+        if (!equal(set, theirs.rows.get(origin) ?? NO_INTERVALS)) differing.push([origin, set]);
+      });
+      if (differing.length > before || ours.rows.size !== theirs.rows.size) continue;
+      const older = ours.serial < theirs.serial ? ours : theirs;
+      older.isShared = true;
+      older.hash ??= ours.hash ?? theirs.hash;
+      this.#shards[i] = other.#shards[i] = older;
+    }
+    return differing;
+  }
+
+  /** 16 bytes over the hashes of the canonical texts of all shards. */
+  hash(): Uint8Array {
+    const hashes = this.#shards.map((shard) => (shard.hash ??= digest128(utf8(rowsToText(shard.rows)))));
+    return digest128(Buffer.concat(hashes));
+  }
+}
+
+/** The canonical text of rows: `origin:lo-hi,lo-hi;` for each origin, sorted by origin. */
+export function rowsToText(rows: ReadonlyMap<OriginId, Intervals>): string {
+  let text = '';
+  for (const origin of [...rows.keys()].sort()) {
+    const set = rows.get(origin) as Intervals;
+    text += `${origin}:`;
+    for (let i = 0; i < set.length; i += 2) text += `${i > 0 ? ',' : ''}${set[i] ?? 0}-${set[i + 1] ?? 0}`;
+    text += ';';
+  }
+  return text;
+}

@@ -1,0 +1,191 @@
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import type { AddressInfo, Socket } from 'node:net';
+import { toRumeurError } from '../../model/base/errors.js';
+import { type Address, Doors, type DoorsOptions, isForPeers } from './http-mux.js';
+import { createGuard, MAX_HEADERS, type GuardOptions } from './origin-check.js';
+import { listenError } from './listen-error.js';
+import { normalizeTarget } from './request-target.js';
+import { Silent } from './idle-connections.js';
+import { inTurn } from './pipelining.js';
+import type { Fence } from './connection-filter.js';
+import type { TableRegistry } from '../../model/base/table-registry.js';
+
+export interface GuardedHttpServerOptions extends GuardOptions, Omit<DoorsOptions, 'judge'> {
+  /**
+   * The limit for the connections of peers and clients together; default 1,200. At the limit, the server
+   * closes a connection that has sent no request (at a closed peer: no token), or else the longest idle one.
+   * If there is neither, it closes the new connection.
+   */
+  maxConnections?: number;
+  /** How long open connections may take to end by themselves in `close`. Default 300. */
+  closeGraceMs?: number;
+}
+
+const HEADERS_TIMEOUT_MS = 10_000;
+const REQUEST_TIMEOUT_MS = 30_000;
+/**
+ * Longer than the idle timeout of load balancers, which is 60 s for most and 600 s for Google Cloud. If the
+ * peer closed first, a request that the load balancer sends at that moment would fail with 502.
+ */
+const KEEP_ALIVE_MS = 620_000;
+const MAX_HEADER_BYTES = 16_384;
+
+/** The HTTP server of a peer that has a port of its own. */
+export class GuardedHttpServer extends Doors {
+  readonly #server: Server;
+  #host = '';
+  readonly #sockets = new Set<Socket>();
+  readonly #silent = new Silent<Socket>();
+  /**
+   * Keep-alive connections between two requests. They are closed early if a new connection needs the slot.
+   */
+  readonly #idle = new Silent<Socket>();
+  readonly #maxConnections: number;
+  readonly #closeGraceMs: number;
+  #closed: Promise<void> | undefined;
+
+  constructor(options: GuardedHttpServerOptions) {
+    const guard = createGuard(options);
+    super({ ...options, judge: ({ rawHeaders }) => guard(rawHeaders) });
+    this.#closeGraceMs = options.closeGraceMs ?? 300;
+    this.#maxConnections = options.maxConnections ?? 1200;
+    this.#server = createServer({
+      headersTimeout: HEADERS_TIMEOUT_MS,
+      requestTimeout: REQUEST_TIMEOUT_MS,
+      keepAliveTimeout: KEEP_ALIVE_MS,
+      maxHeaderSize: MAX_HEADER_BYTES,
+    });
+    // Node leaves out the fields beyond without a word: one more than the guard takes, so that it notices.
+    this.#server.maxHeadersCount = MAX_HEADERS + 1;
+    if (options.fence) this.#putBehind(options.fence);
+    else this.#server.on('connection', (socket) => this.#track(socket));
+    this.#server.on('request', (request, response) => this.#receive(request, response));
+    // Asks for the body only when a handler reads it, so a rejected client uploads nothing (RFC 9110,
+    // 10.1.1).
+    this.#server.on('checkContinue', (request, response) => {
+      request.once('resume', () => {
+        if (!response.headersSent) response.writeContinue();
+      });
+      this.#receive(request, response);
+    });
+    // Node would answer any number of them, past all bounds.
+    this.#server.on('checkExpectation', (request, response) => {
+      options.fence?.wasted(request);
+      response.writeHead(417, { connection: 'close' }).end();
+    });
+    this.#server.on('upgrade', (request, socket, head) => {
+      this.#idle.forget(request.socket);
+      normalizeTarget(request);
+      const hasLeft = this.upgrade(this.#server, request, socket, head);
+      // Who says that he is a peer has a deadline of his own.
+      if (!options.fence || (hasLeft && isForPeers(request))) this.#silent.forget(request.socket);
+    });
+  }
+
+  #receive(request: IncomingMessage, response: ServerResponse): void {
+    const [{ socket }, { fence }] = [request, this.options];
+    if (!fence) this.#silent.forget(socket);
+    normalizeTarget(request);
+    inTurn(response, fence, () => {
+      this.#idle.forget(socket);
+      response.on('finish', () => {
+        if (!socket.destroyed) this.#idle.came(socket);
+      });
+      this.request(request, response);
+    });
+  }
+
+  /**
+   * @param port 0 lets the system choose.
+   * @returns the actual port.
+   * @throws RumeurError `IN_USE` if the port is taken, `CONFIG_INVALID` if host or port cannot be used.
+   */
+  listen(host: string, port: number): Promise<number> {
+    return new Promise((resolve, reject) => {
+      const onFailure = (error: Error): void => reject(listenError(error, host, port));
+      this.#server.once('error', onFailure);
+      // Else workers of one cluster (node:cluster, pm2) would share the port, and each answer for a database of its own.
+      this.#server.listen({ port, host, exclusive: true }, () => {
+        this.#server.off('error', onFailure);
+        this.#server.on('error', (error) => this.options.onError?.(toRumeurError(error)));
+        this.#host = host;
+        resolve(this.port);
+      });
+    });
+  }
+
+  override registerTables(tables: TableRegistry): void {
+    tables.register('connections', this.#maxConnections, () => this.#sockets.size);
+  }
+
+  get address(): Address | undefined {
+    const { port } = (this.#server.address() as AddressInfo | null) ?? {};
+    return port === undefined ? undefined : { scheme: 'http', host: this.#host, port };
+  }
+
+  /** The actual port while listening, else 0. */
+  get port(): number {
+    return this.address?.port ?? 0;
+  }
+
+  /** Stops listening and ends every connection, whatever state it is in, soon after `closeGraceMs`. */
+  close(): Promise<void> {
+    this.#closed ??= new Promise((resolve) => {
+      const grace = setTimeout(() => {
+        for (const socket of this.#sockets) socket.destroy();
+      }, this.#closeGraceMs);
+      // The argument says that the server was not listening, which is as well.
+      this.#server.close(() => {
+        clearTimeout(grace);
+        resolve();
+      });
+    });
+    return this.#closed;
+  }
+
+  /** Gets between the server and its parser. A listener of our own would not do: only a server that listens keeps its time-outs. */
+  #putBehind(fence: Fence): void {
+    const parsers = this.#server.listeners('connection');
+    const parse = (socket: Socket): void =>
+      parsers.forEach((parser) => void parser.call(this.#server, socket));
+    this.#server.removeAllListeners('connection').on('connection', (plain: Socket) => {
+      if (this.#sockets.has(plain)) return parse(plain);
+      const mayStay = fence.receive(plain, (socket) => {
+        if (socket !== plain) {
+          this.#forget(plain);
+          this.#track(socket);
+        }
+        parse(socket);
+      });
+      if (mayStay) this.#track(plain);
+      else plain.destroy();
+    });
+  }
+
+  #forget(socket: Socket): void {
+    this.#sockets.delete(socket);
+    this.#silent.forget(socket);
+    this.#idle.forget(socket);
+  }
+
+  #takeStranger(): Socket | undefined {
+    for (;;) {
+      const oldest = this.#silent.takeOldest();
+      if (!oldest || this.options.fence?.isKnown(oldest) !== true) return oldest;
+    }
+  }
+
+  #track(socket: Socket): void {
+    // One whose request is read anew.
+    if (this.#sockets.has(socket)) return;
+    // Every error is followed by close; without a listener one on an upgraded socket would end the process.
+    socket.on('error', () => undefined);
+    const isFull = this.#sockets.size >= this.#maxConnections;
+    const toGo = isFull ? (this.#takeStranger() ?? this.#idle.takeOldest() ?? socket) : undefined;
+    if (toGo) this.#forget(toGo.destroy());
+    if (toGo === socket) return;
+    this.#sockets.add(socket);
+    this.#silent.came(socket);
+    socket.once('close', () => this.#forget(socket));
+  }
+}

@@ -1,0 +1,177 @@
+import type { Server as HttpServer } from 'node:http';
+import type { Server } from 'socket.io';
+import type { LinkId } from '../model/base/ids.js';
+import { dialPeer } from './peer-dial.js';
+import { PeerLink, type Wire } from './peer-link.js';
+import { createPeerServer } from './peer-server.js';
+import { CLOSED, DIAL_FAILED } from './disconnect-reasons.js';
+import { Silent } from './http/idle-connections.js';
+import type { Direction, Transport, TransportEvents } from './transport.js';
+import { PEERS_PATH } from './paths.js';
+import type { Seals } from './secure-channel-provider.js';
+import type { Duplex } from 'node:stream';
+import { findLargest } from '../model/base/table-registry.js';
+
+/** Gives a path of an HTTP server to one transport after the other. */
+export interface LinkServer {
+  mount(path: string): HttpServer;
+  /** What comes for the path is told that we are not ready, until it is mounted again. */
+  unmount(path: string): void;
+}
+
+export interface SocketIoTransportOptions {
+  /** Where others reach us; without it we only dial. */
+  server?: LinkServer;
+  /** In a closed cluster. */
+  seals?: Seals | undefined;
+  /** A longer message closes its link on the receiving side. Default 17 MiB. */
+  maxMessageBytes?: number;
+  /** Incoming links at most; dialled ones do not count. Default 64. */
+  maxLinks?: number;
+  /** Default 5,000. */
+  dialTimeoutMs?: number;
+  /** How long a closing link may take to send what it still holds. Default 1,000. */
+  closeGraceMs?: number;
+}
+
+/** Links over Socket.IO, WebSocket only: one message is one binary frame. Events never come from within a call. */
+export class SocketIoTransport implements Transport {
+  readonly #events: TransportEvents;
+  readonly #maxMessageBytes: number;
+  readonly #dialTimeoutMs: number;
+  readonly #closeGraceMs: number;
+  #lastLink = 0;
+  readonly #links = new Map<LinkId, PeerLink>();
+  /** The attempts under way: url to what ends each. */
+  readonly #dials = new Map<string, (reason: string) => void>();
+  readonly #server: Server | undefined;
+  readonly #mounts: LinkServer | undefined;
+  readonly #seals: Seals | undefined;
+  #incoming = 0;
+  /** Links that were dialled by others and have brought nothing yet. */
+  readonly #silent = new Silent<PeerLink>();
+  #stopped: Promise<void> | undefined;
+  #whenIdle: (() => void) | undefined;
+
+  constructor(options: SocketIoTransportOptions, events: TransportEvents) {
+    this.#events = events;
+    this.#maxMessageBytes = options.maxMessageBytes ?? 17 * 1024 * 1024;
+    this.#dialTimeoutMs = options.dialTimeoutMs ?? 5000;
+    this.#closeGraceMs = options.closeGraceMs ?? 1000;
+    const maxLinks = options.maxLinks ?? 64;
+    this.#mounts = options.server;
+    this.#seals = options.seals;
+    this.#server =
+      options.server &&
+      createPeerServer(options.server.mount(PEERS_PATH), {
+        maxMessageBytes: this.#maxMessageBytes,
+        maxLinks,
+        hasRoom: () => this.#stopped === undefined && (this.#incoming < maxLinks || this.#makesRoom()),
+        open: (wire, connection) => this.#open('in', wire, connection),
+      });
+  }
+
+  dial(url: string): void {
+    if (this.#dials.has(url)) return;
+    const options = {
+      timeoutMs: this.#dialTimeoutMs,
+      maxMessageBytes: this.#maxMessageBytes,
+      seals: this.#seals,
+    };
+    const end = dialPeer(url, options, {
+      connected: (wire, connection) => {
+        this.#dials.delete(url);
+        return this.#open('out', wire, connection, url);
+      },
+      failed: (reason) => {
+        this.#dials.delete(url);
+        this.#events.dialFailed(url, reason);
+        this.#checkIdle();
+      },
+    });
+    this.#dials.set(url, end);
+    if (this.#stopped !== undefined) end(DIAL_FAILED.stopped);
+  }
+
+  send(link: LinkId, bytes: Uint8Array): void {
+    this.#links.get(link)?.send(bytes, this.#allBacklog);
+  }
+
+  /** The largest number of bytes that wait to be sent over one link. */
+  get largestBacklog(): number {
+    return findLargest(this.#links.values(), ({ backlog }) => backlog);
+  }
+
+  readonly #allBacklog = (): [number, number] => {
+    let all = 0;
+    for (const { backlog } of this.#links.values()) all += backlog;
+    return [all, this.#links.size];
+  };
+
+  close(link: LinkId, reason: string): void {
+    this.#links.get(link)?.close(reason);
+  }
+
+  pause(link: LinkId): void {
+    this.#links.get(link)?.pause();
+  }
+
+  resume(link: LinkId): void {
+    this.#links.get(link)?.resume();
+  }
+
+  stop(): Promise<void> {
+    this.#stopped ??= this.#stop();
+    return this.#stopped;
+  }
+
+  async #stop(): Promise<void> {
+    this.#mounts?.unmount(PEERS_PATH);
+    const idle = new Promise<void>((resolve) => (this.#whenIdle = resolve));
+    for (const end of this.#dials.values()) end(DIAL_FAILED.stopped);
+    for (const link of this.#links.values()) link.close(CLOSED.stopped);
+    this.#checkIdle();
+    await idle;
+    await this.#server?.close();
+  }
+
+  #checkIdle(): void {
+    if (this.#links.size === 0 && this.#dials.size === 0) this.#whenIdle?.();
+  }
+
+  #open(direction: Direction, wire: Wire, connection: Duplex | undefined, url?: string): PeerLink {
+    const link = new PeerLink(++this.#lastLink as LinkId, direction, wire, this.#owner, this.#closeGraceMs);
+    this.#links.set(link.id, link);
+    if (direction === 'in') {
+      this.#incoming++;
+      this.#silent.came(link);
+    }
+    this.#events.opened(
+      link.id,
+      direction,
+      wire.remote,
+      url,
+      connection && this.#seals?.provenOn(connection),
+    );
+    return link;
+  }
+
+  #makesRoom(): boolean {
+    const oldest = this.#silent.takeOldest();
+    oldest?.close(CLOSED.silent);
+    return oldest !== undefined;
+  }
+
+  readonly #owner = {
+    spoke: (link: PeerLink): void => this.#silent.forget(link),
+    received: (link: LinkId, bytes: Uint8Array): void => this.#events.received(link, bytes),
+    closed: (id: LinkId, reason: string): void => {
+      const link = this.#links.get(id);
+      if (link?.direction === 'in') this.#incoming--;
+      if (link) this.#silent.forget(link);
+      this.#links.delete(id);
+      this.#events.closed(id, reason);
+      this.#checkIdle();
+    },
+  };
+}

@@ -1,0 +1,197 @@
+import type { Server } from 'node:http';
+import type { Logger } from 'pino';
+import type { Config } from '../config/config.js';
+import { type FirstStore, openFirst } from '../runtime/initial-open.js';
+import { Keeper, roomIn } from '../runtime/supervisor.js';
+import { createLogger, logNote } from '../runtime/logger.js';
+import { ConfiguredStore, type StoreOpener } from '../runtime/open-store.js';
+import { Complaints } from '../replica/core/log-throttle.js';
+import { Place } from '../net/advertised-address.js';
+import type { Doors } from '../net/http/http-mux.js';
+import { GuardedHttpServer, type GuardedHttpServerOptions } from '../net/http/http-server.js';
+import { SharedHttpServer, type SharedHttpServerOptions } from '../net/http/shared-server.js';
+import type { AroundTransport } from '../net/transport.js';
+import type { RumeurError } from '../model/base/errors.js';
+import { attachHttp } from '../server/http/attach.js';
+import { attachEvents, type EventsServer } from '../server/socketio/attach.js';
+import { LocalService } from '../services/cluster/local-service.js';
+import { Meter } from '../services/meter.js';
+import { enter } from './instance-registry.js';
+import type { Steward } from '../services/diagnostics/fault-injector.js';
+import type { Enclosure } from './security-module.js';
+import type { Note } from '../replica/core/step.js';
+
+/** Connections beside those of peers and clients: page loads, polling, a doorstep for those who are refused. */
+const SPARE_CONNECTIONS = 200;
+
+/** What no config can give a peer, but only the program that opens it. */
+export interface Surroundings {
+  /** To share, instead of a port of its own. */
+  readonly server?: Server | undefined;
+  /** Of a demo: who keeps it, and what cuts and slows its links. */
+  readonly steward?: Steward;
+  readonly around?: AroundTransport;
+}
+
+/** What is opened before there is a peer. */
+interface Opened {
+  readonly logger: Logger;
+  readonly opener: StoreOpener;
+  readonly first: FirstStore;
+  readonly http: Doors;
+  readonly place: Place;
+  readonly enclosure: Enclosure | undefined;
+}
+
+/** The parts of a running peer, opened in order and closed in the reverse. */
+export class PeerNode {
+  readonly config: Config;
+  readonly service: LocalService;
+  readonly place: Place;
+  readonly logger: Logger;
+  readonly #http: Doors;
+  readonly #keeper: Keeper;
+  readonly #enclosure: Enclosure | undefined;
+  readonly #events: EventsServer;
+  readonly #prepareHttp: () => Promise<void>;
+  #closed: Promise<void> | undefined;
+  /** Lets this process open the peer again. */
+  #leave: () => void = () => undefined;
+
+  private constructor(
+    config: Config,
+    { logger, opener, first, http, place, enclosure }: Opened,
+    clock: () => number,
+    { steward, around }: Surroundings,
+  ) {
+    this.config = config;
+    this.logger = logger;
+    this.#http = http;
+    this.place = place;
+    this.#enclosure = enclosure;
+    this.#keeper = new Keeper(first, {
+      config,
+      place: this.place,
+      server: http,
+      seals: enclosure?.seals,
+      register: enclosure?.keyring.register,
+      around,
+      wallClock: clock,
+      opener,
+      onChange: (change, at) => this.service.changed(change, at),
+      onDelivery: (delivery) => this.service.delivered(delivery),
+      onNote: (note) => logNote(logger, note),
+      onLoss: (error) => this.service.lost(error),
+    });
+    this.service = new LocalService(config, this.place, this.#keeper, clock, steward, enclosure);
+    enclosure?.keyring.onChange(() => this.#keeper.life.loop?.enqueue({ kind: 'wake' }));
+    // All that a member can ask without a link.
+    enclosure?.seals.inside.on('request', ({ socket }, response) => {
+      response.setHeader('connection', 'close');
+      if (enclosure.seals.isOfMember(socket)) response.end(this.service.overview.report());
+      else response.writeHead(403).end();
+    });
+    const report = (error: RumeurError, event: string): void =>
+      logger.error({ event, err: error }, `'${event}' failed: ${error.message}`);
+    const meter = new Meter();
+    const { tables } = this.service;
+    http.registerTables?.(tables);
+    enclosure?.registerTables(tables);
+    this.#prepareHttp = attachHttp(http.mount('/'), this.service, {
+      ...config,
+      meter,
+      report,
+      tables,
+      reception: enclosure?.reception,
+      fellows: steward?.urls,
+      room: () => roomIn(config),
+      readTables: () => [...this.service.tables.read(), ...this.#keeper.life.replica.core.tables.read()],
+    });
+    this.#events = attachEvents(http.mount('/socket.io/'), this.service, {
+      usher: enclosure?.usher,
+      limits: config.limits,
+      allowedOrigins: config.allowedOrigins,
+      meter,
+      report,
+      tables,
+    });
+  }
+
+  /** @throws RumeurError `IN_USE` for a taken port or data directory, `CONFIG_INVALID`, `DISK_FAILED` */
+  static async open(config: Config, clock: () => number, surroundings: Surroundings): Promise<PeerNode> {
+    const leave = enter(config);
+    try {
+      const node = await PeerNode.#open(config, clock, surroundings);
+      node.#leave = leave;
+      return node;
+    } catch (error) {
+      leave();
+      throw error;
+    }
+  }
+
+  static async #open(config: Config, clock: () => number, surroundings: Surroundings): Promise<PeerNode> {
+    const { server } = surroundings;
+    // Set up by the first request HTTP would keep a leader silent, on a busy machine for long enough to be deposed.
+    const mayLead = Object.values(config.buckets).some(({ policy }) => policy === 'leader');
+    if (mayLead) await import('../server/http/app.js');
+    const logger = await createLogger(config.name, config.log);
+    const onNote = (note: Note): void => logNote(logger, note);
+    const opener = new ConfiguredStore(config, onNote);
+    const place: Place = new Place(config.advertise, () => http.address);
+    const enclosure = config.closed
+      ? await (await import('./security-module.js')).openEnclosure(config, place, { clock, onNote })
+      : undefined;
+    const complaints = new Complaints();
+    const options: GuardedHttpServerOptions & SharedHttpServerOptions = {
+      ...config,
+      seals: enclosure?.seals,
+      fence: enclosure?.perimeter,
+      maxConnections: config.limits.links * 2 + config.limits.clients + SPARE_CONNECTIONS,
+      onError: (error) => logger.error({ err: error }, error.message),
+      onRefused: (from, { message, hint }) => {
+        const level = complaints.level(from, message, performance.now());
+        logger[level]({ event: 'request-refused', from, hint }, message);
+      },
+    };
+    const http = server ? new SharedHttpServer(server, options) : new GuardedHttpServer(options);
+    try {
+      const first = await openFirst(opener, () => http.listen(config.host, config.port));
+      const provenance = 'storage' in first ? first.storage.provenance : 'untouched';
+      if (provenance !== 'untouched') logger.info({ provenance }, PROVENANCE[provenance]);
+      const node = new PeerNode(
+        config,
+        { logger, opener, first, http, place, enclosure },
+        clock,
+        surroundings,
+      );
+      if (mayLead) await node.#prepareHttp();
+      return node;
+    } catch (error) {
+      await Promise.all([http.close(), enclosure?.close()]);
+      throw error;
+    }
+  }
+
+  /** Lets requests under way end, says goodbye, flushes, releases port and store. */
+  close(): Promise<void> {
+    this.#closed ??= this.#close();
+    return this.#closed;
+  }
+
+  async #close(): Promise<void> {
+    this.place.remember();
+    await this.#events.close(500);
+    await this.#keeper.leave();
+    await Promise.all([this.#keeper.stop(), this.#http.close()]);
+    this.service.close();
+    await this.#enclosure?.close();
+    await this.#keeper.close().finally(this.#leave);
+  }
+}
+
+const PROVENANCE = {
+  new: 'a new store',
+  unclean: 'the store was not closed cleanly or has been changed since: writing under a new origin',
+  copied: 'the store is a copy: going on as a new peer',
+} as const;

@@ -1,0 +1,53 @@
+/*
+ * An atomic batch always travels in one message. The writer limits its size, and senders let a full message
+ * grow until the batch at its end is complete.
+ */
+import { Buffer } from 'node:buffer';
+import { isSameBatch } from '../model/atomic-batch.js';
+import { RumeurError } from '../model/base/errors.js';
+import type { Entry } from '../model/entry.js';
+import { MAX_BATCH_BYTES, MAX_BATCH_WRITES } from './limits.js';
+import { type Sized, roughSize } from './rough-size.js';
+
+/** `measureWrite` is at most this many times `roughSize`: JSON escapes a control character in six bytes. */
+const MAX_EXPANSION = 6;
+
+/** Returns an upper bound for the bytes of a write in a frame. It is exact for the key and the value. */
+function measureWrite(write: Sized): number {
+  const [key, value] = [write.key, write.value ?? ''];
+  const rest = roughSize(write) - key.length - value.length;
+  return Buffer.byteLength(JSON.stringify(key)) + Buffer.byteLength(value) + 3 * rest;
+}
+
+/** @throws RumeurError `BATCH_TOO_LARGE` */
+export function checkBatchSize(writes: readonly Sized[]): void {
+  if (writes.length > MAX_BATCH_WRITES) throw createError(`${writes.length} writes`, MAX_BATCH_WRITES);
+  if (MAX_EXPANSION * writes.reduce((sum, write) => sum + roughSize(write), 0) <= MAX_BATCH_BYTES) return;
+  const bytes = writes.reduce((sum, write) => sum + measureWrite(write), 0);
+  if (bytes > MAX_BATCH_BYTES) throw createError(`${bytes} bytes`, MAX_BATCH_BYTES);
+}
+
+const createError = (size: string, limit: number): RumeurError =>
+  new RumeurError('BATCH_TOO_LARGE', `the batch has ${size}, but an atomic batch may have at most ${limit}`, {
+    hint: 'nothing was written; split it into smaller batches',
+  });
+
+/** Decides where one message, or one page of the feed, ends. */
+export class BatchCutter {
+  #isFull = false;
+  #extraBytes = 0;
+
+  /**
+   * Returns whether the message ends before `next`. Once it is full, it ends at the next batch boundary. It
+   * also ends inside a batch that exceeds the size limit, which only a faulty peer can have written.
+   * @param previous the last write in the message
+   * @param isFull whether `next` exceeds the normal size of the message
+   */
+  endsBefore(previous: Entry | undefined, next: Entry, isFull: boolean): boolean {
+    this.#isFull ||= isFull;
+    if (!this.#isFull) return false;
+    if (previous === undefined || !isSameBatch(previous, next)) return true;
+    this.#extraBytes += measureWrite(next);
+    return this.#extraBytes > MAX_BATCH_BYTES;
+  }
+}

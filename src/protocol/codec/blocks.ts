@@ -1,0 +1,58 @@
+import { Buffer } from 'node:buffer';
+import type { OriginId } from '../../model/base/ids.js';
+import { MAX_BLOCKS } from '../limits.js';
+import { MalformedMessage } from '../malformed.js';
+import { isBlock, type RangeBlock, SUM_BYTES } from '../ranges.js';
+import { bytes, checked, checkOnce, type Field, inList, type Places, uint } from './fields.js';
+
+/** `sum`: the first bytes of the block's sum. */
+type Block = RangeBlock & { readonly sum: Uint8Array };
+type Run = [Block, ...Block[]];
+
+/** `[origin, level, first index, sums, ...]`: blocks next to each other need their place only once. */
+export const blocksOf = (origin: Field<OriginId>): Field<readonly Block[]> =>
+  checked(
+    inList({
+      write(blocks, to) {
+        for (const run of runsOf(blocks)) {
+          const { level, index } = run[0];
+          origin.write(run[0].origin, to);
+          to.push(level, index, Buffer.concat(run.map(({ sum }) => sum)));
+        }
+      },
+      read(from) {
+        const blocks: Block[] = [];
+        while (from.more) readRun(from, origin, blocks);
+        return blocks;
+      },
+    }),
+    (blocks) =>
+      checkOnce(
+        blocks.map(({ origin: name, level, index }) => `${name}/${level}/${index}`),
+        'a block',
+      ),
+  );
+
+/** Splits blocks, in the order given, into runs of consecutive ones of one origin and level. */
+function runsOf(blocks: readonly Block[]): Run[] {
+  const runs: Run[] = [];
+  let before: Block | undefined;
+  for (const block of blocks) {
+    const follows =
+      before?.origin === block.origin && before.level === block.level && before.index + 1 === block.index;
+    if (follows) runs[runs.length - 1]?.push(block);
+    else runs.push([block]);
+    before = block;
+  }
+  return runs;
+}
+
+function readRun(from: Places, name: Field<OriginId>, blocks: Block[]): void {
+  const [origin, level, first, sums] = [name.read(from), uint.read(from), uint.read(from), bytes.read(from)];
+  const count = sums.length / SUM_BYTES;
+  if (!Number.isInteger(count) || count === 0) throw new MalformedMessage('sums of a wrong size');
+  if (blocks.length + count > MAX_BLOCKS) throw new MalformedMessage('a list that is too long');
+  if (!isBlock(level, first + count - 1)) throw new MalformedMessage('a block that does not exist');
+  for (let i = 0; i < count; i++)
+    blocks.push({ origin, level, index: first + i, sum: sums.subarray(i * SUM_BYTES, (i + 1) * SUM_BYTES) });
+}

@@ -1,0 +1,84 @@
+import { isId } from '../../model/base/ids.js';
+import { type EntryMeta, formatMeta, MAX_META_LENGTH } from '../../model/entry-metadata.js';
+import { stampFromText } from '../../model/timestamp.js';
+import { malformed } from './layout.js';
+
+/*
+ * The metadata section of a frame is a JSON array with one element for each write: an object, `null` for a
+ * write without metadata, or `0` for a write with the same metadata as the previous one.
+ */
+
+const SAME_AS_PREVIOUS = 0;
+
+/** A frame may expand to this much metadata text. It bounds the cost of verifying the checks. */
+const MAX_EXPANDED_LENGTH = 32 * 2 ** 20;
+
+/** Validates each known field. Unknown fields are accepted, for later versions. */
+const VALIDATORS: { readonly [Field in keyof EntryMeta]-?: (value: unknown) => boolean } = {
+  expiresAt: isPositiveInteger,
+  tags: (value) => Array.isArray(value) && value.length > 0 && value.every((tag) => typeof tag === 'string'),
+  amends: isVersionRef,
+};
+const FIELDS = Object.entries(VALIDATORS);
+
+/** Returns the metadata section of a frame, or `''` if no write has metadata. */
+export function packMetas(writes: readonly { readonly meta?: EntryMeta | undefined }[]): string {
+  if (writes.every(({ meta }) => meta === undefined)) return '';
+  let previous = '';
+  const elements = writes.map(({ meta }) => {
+    const text = meta === undefined ? 'null' : formatMeta(meta);
+    if (text === previous) return SAME_AS_PREVIOUS;
+    return (previous = text);
+  });
+  return `[${elements.join(',')}]`;
+}
+
+/**
+ * Parses a metadata section. Call `validateMetas` on the result if the frame came from another peer.
+ * @throws MalformedMessage if the section is not a JSON array
+ */
+export function unpackMetas(text: string): (EntryMeta | undefined)[] {
+  let previous: EntryMeta | undefined;
+  try {
+    return (JSON.parse(text) as (EntryMeta | null | typeof SAME_AS_PREVIOUS)[]).map((element) =>
+      element === SAME_AS_PREVIOUS ? previous : (previous = element ?? undefined),
+    );
+  } catch {
+    throw malformed('metadata that is not a JSON array');
+  }
+}
+
+/** @throws MalformedMessage if a field has the wrong type or the metadata is too large */
+export function validateMetas(metas: readonly (EntryMeta | undefined)[]): void {
+  let expanded = 0;
+  for (const [i, meta] of metas.entries()) {
+    if (meta === undefined) continue;
+    if (meta !== metas[i - 1] && !isValidMeta(meta)) throw malformed('invalid metadata');
+    expanded += formatMeta(meta).length;
+    if (expanded > MAX_EXPANDED_LENGTH) throw malformed('too much metadata');
+  }
+}
+
+function isValidMeta(meta: unknown): boolean {
+  if (typeof meta !== 'object' || Array.isArray(meta)) return false;
+  const fields = meta as Readonly<Record<string, unknown>>;
+  if (!FIELDS.every(([name, isValid]) => fields[name] === undefined || isValid(fields[name]))) return false;
+  try {
+    return formatMeta(fields).length <= MAX_META_LENGTH;
+  } catch {
+    // JSON.stringify overflows the stack on deeply nested input.
+    return false;
+  }
+}
+
+function isPositiveInteger(value: unknown): boolean {
+  return Number.isSafeInteger(value) && (value as number) > 0;
+}
+
+function isVersionRef(value: unknown): boolean {
+  if (!Array.isArray(value) || value.length !== 3) return false;
+  const [stamp, origin, seq] = value as unknown[];
+  return (
+    typeof stamp === 'string' && stampFromText(stamp) !== undefined && isId(origin) && isPositiveInteger(seq)
+  );
+}

@@ -1,0 +1,79 @@
+import { isJson } from '../../model/base/is-json.js';
+import { Buffer, isUtf8 } from 'node:buffer';
+import { type BucketName, isBucketName, isId } from '../../model/base/ids.js';
+import { checkOf } from '../../model/checksum.js';
+import { MAX_KEY_BYTES, MAX_KEYS_BYTES, MAX_VALUE_BYTES } from '../limits.js';
+import type { Frame } from './frame.js';
+import { FIXED, malformed, ROW } from './layout.js';
+import { validateMetas } from './meta.js';
+
+/** Looks, once, for all that a peer could have got wrong on purpose. @throws MalformedMessage */
+export function examine(frame: Frame): void {
+  if (frame.isExamined) return;
+  if (!isId(frame.origin) || !isBucketName(frame.bucket)) throw malformed('wrong names');
+  if (frame.stamp(frame.count - 1) >= 1n << 64n) throw malformed('a wrong stamp');
+  // Reading one batch validates the whole table.
+  frame.batch(0);
+  checkKeys(frame);
+  checkValues(frame);
+  frame.isExamined = true;
+}
+
+/** News comes in the order in which it was written; what stands of an origin that was used twice need not. @throws MalformedMessage */
+export function checkStampsRise(frame: Frame): void {
+  for (let i = 1; i < frame.count && !frame.hasConsecutiveStamps; i++) {
+    const [previous, stamp] = [frame.stamp(i - 1), frame.stamp(i)];
+    if (stamp > previous) continue;
+    const batch = frame.batch(i);
+    if (stamp < previous || batch === undefined || batch !== frame.batch(i - 1))
+      throw malformed('stamps out of order');
+  }
+}
+
+/** Frames that answer a question are of the bucket that it was about. @throws MalformedMessage */
+export function checkBucket(frames: readonly Frame[], name: BucketName): void {
+  if (frames.some(({ bucket }) => bucket !== name)) throw malformed('writes of another bucket');
+}
+
+function checkKeys(frame: Frame): void {
+  const text = frame.packedKeys;
+  if (text.length > MAX_KEYS_BYTES) throw malformed('keys that are too long');
+  if (!isUtf8(text)) throw malformed('keys that are not UTF-8');
+  let keys: unknown;
+  try {
+    keys = frame.keys();
+  } catch {
+    throw malformed('keys that are not JSON');
+  }
+  if (!Array.isArray(keys) || keys.length !== frame.count || !keys.every(isKey))
+    throw malformed('wrong keys');
+}
+
+const isKey = (key: unknown): boolean =>
+  typeof key === 'string' &&
+  key.length > 0 &&
+  (3 * key.length <= MAX_KEY_BYTES || Buffer.byteLength(key) <= MAX_KEY_BYTES) &&
+  key.isWellFormed();
+
+function checkValues(frame: Frame): void {
+  const { bytes, count } = frame;
+  const contexts = frame.contexts();
+  if (contexts.length !== 0 && contexts.length !== count) throw malformed('wrong contexts');
+  const metas = frame.metas();
+  if (frame.hasMeta && metas.length !== count) throw malformed('metadata for another number of writes');
+  validateMetas(metas);
+  const values = bytes.subarray(bytes.readUInt32LE(12));
+  if (!isUtf8(values)) throw malformed('a value that is not UTF-8');
+  let start = 0;
+  for (let i = 0, at = FIXED + frame.bucket.length; i < count; i++, at += ROW) {
+    const end = bytes.readUInt32LE(at);
+    if (end < start || end > values.length || end - start > MAX_VALUE_BYTES)
+      throw malformed('a value of a wrong size');
+    const value = frame.value(i);
+    if (value !== null && !isJson(value)) throw malformed('a value that is not JSON');
+    if (checkOf(value, contexts[i], metas[i]) !== bytes.readUInt32LE(at + 4))
+      throw malformed('a value with a wrong checksum');
+    start = end;
+  }
+  if (start !== values.length) throw malformed('bytes that belong to nothing');
+}

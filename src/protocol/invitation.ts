@@ -1,0 +1,54 @@
+import { Buffer } from 'node:buffer';
+import { RumeurError } from '../model/base/errors.js';
+import { parsePeerUrl } from '../model/base/url.js';
+import { digestOf } from '../model/security/names.js';
+
+/** What the line of an invitation holds. */
+export interface InvitationLine {
+  /** Canonical. People may correct it: the check leaves it out. */
+  readonly url: string;
+  /** The fingerprint of who invites. */
+  readonly key: string;
+  /** `SECRET_BYTES` in base64url. */
+  readonly secret: string;
+}
+
+export const SECRET_BYTES = 16;
+/** In characters: secret and fingerprint together; and the check, by which a mistake in copying is told from an attack. */
+const [BODY, CHECK] = [64, 4];
+
+const checkOf = (body: string): string => digestOf(body).slice(0, CHECK);
+
+export const isInvitation = (text: string): boolean => /^\s*rumeurs?:\/\//.test(text);
+
+/** Whether more of it has to come. */
+export const isCut = (line: string): boolean =>
+  (line.replace(/\s/g, '').split('#')[1] ?? '').length < BODY + CHECK;
+
+/** `rumeur://host:port/#...`; `rumeurs://` stands for `https://`. */
+export function writeInvitation({ url, key, secret }: InvitationLine): string {
+  const body = Buffer.concat([secret, key].map((part) => Buffer.from(part, 'base64url'))).toString(
+    'base64url',
+  );
+  return `${url.replace(/^http/, 'rumeur')}/#${body}${checkOf(body)}`;
+}
+
+/** White space, as where a terminal has folded it, does not matter. @throws RumeurError `ARGUMENT_INVALID`, never with the secret in it */
+export function readInvitation(line: string): InvitationLine {
+  const [, place, code = ''] = /^rumeur(s?:\/\/[^/#]*)\/?#([\w-]*)/.exec(line.replace(/\s/g, '')) ?? [];
+  const body = code.slice(0, BODY);
+  if (code.length < BODY + CHECK || place === undefined)
+    throw damaged(`is cut: ${code.length} of the ${BODY + CHECK} characters after # are there`);
+  if (code.slice(BODY) !== checkOf(body)) throw damaged('has a wrong character after #');
+  const bytes = Buffer.from(body, 'base64url');
+  return {
+    url: parsePeerUrl(`http${place}`),
+    secret: bytes.toString('base64url', 0, SECRET_BYTES),
+    key: bytes.toString('base64url', SECRET_BYTES),
+  };
+}
+
+const damaged = (how: string): RumeurError =>
+  new RumeurError('ARGUMENT_INVALID', `the invitation ${how}`, {
+    hint: 'copy the whole line again, and put it in quotes: it is still good',
+  });

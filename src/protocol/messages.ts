@@ -1,0 +1,331 @@
+import { Buffer } from 'node:buffer';
+import type { BucketName, OriginId } from '../model/base/ids.js';
+import { dotToText } from '../model/vector/dot.js';
+import { count } from '../model/vector/intervals.js';
+import { blocksOf } from './codec/blocks.js';
+import {
+  bucket,
+  checked,
+  content,
+  type Field,
+  flag,
+  hash,
+  inList,
+  key,
+  listOf,
+  mark,
+  orElse,
+  origin,
+  orNull,
+  pair,
+  peer,
+  places,
+  reason,
+  record,
+  seq,
+  session,
+  setOf,
+  stamp,
+  text,
+  uint,
+  vector,
+  vectorOf,
+  withOrigins,
+  word,
+} from './codec/fields.js';
+import { frames } from './codec/frames.js';
+import type { Frame } from './frame/frame.js';
+import {
+  MAX_ADDRESSES,
+  MAX_BLOCKS,
+  MAX_BUCKETS,
+  MAX_GRAFT_DOTS,
+  MAX_LISTED,
+  MAX_MEMBER_ORIGINS,
+  MAX_MEMBERS,
+  MAX_ORIGINS,
+  MAX_REPORT_BYTES,
+  MAX_SENDERS,
+  MAX_SHUFFLED,
+  MAX_SOUGHT,
+  MAX_VOTERS,
+} from './limits.js';
+import { MalformedMessage } from './malformed.js';
+import type { MemberRecord } from './member-records.js';
+import { deed, ruling } from './proposal-codec.js';
+import { founding } from './bootstrap-config.js';
+import type { VersionVector } from '../model/vector/version-vector.js';
+
+const eachBucket = <T extends { readonly bucket: string }>(item: Field<T>): Field<readonly T[]> =>
+  setOf(item, MAX_BUCKETS, 'a bucket', ({ bucket: name }) => name);
+const byBucket = <T>(item: Field<T>): Field<readonly (readonly [BucketName, T])[]> =>
+  setOf(pair(bucket, item), MAX_BUCKETS, 'a bucket', ([name]) => name);
+const eachMember = <T extends { readonly peer: string }>(item: Field<T>): Field<readonly T[]> =>
+  setOf(item, MAX_MEMBERS, 'a member', (member) => member.peer);
+const eachOrigin = (name: Field<OriginId>, most: number): Field<readonly OriginId[]> =>
+  setOf(name, most, 'an origin', (each) => each);
+
+const vectors = byBucket(vector);
+/** How a bucket stood where a comparison began. */
+export interface Start {
+  readonly vector: VersionVector;
+  readonly floor: VersionVector;
+  /** Only where it shows deletes that the vector does not cover: they lie up to this write of its leader. */
+  readonly wholeFrom?: number | undefined;
+}
+
+/** Says that one vector of a message holds only the rows that differ from the link's previous vector. */
+export interface Patch {
+  /** Which vector of the message, counted from 0. */
+  readonly index: number;
+  /** The hash of the previous vector. */
+  readonly base: Uint8Array;
+  readonly removed: readonly OriginId[];
+}
+
+/** Adds an optional last field, which the reader sets only if it was sent. */
+const withLast = <T extends object, K extends string, V>(
+  fields: Field<T>,
+  name: K,
+  last: Field<V>,
+): Field<T & Readonly<Partial<Record<K, V>>>> => ({
+  write(value, to) {
+    fields.write(value, to);
+    if (value[name] !== undefined) last.write(value[name], to);
+  },
+  read(from) {
+    const value = fields.read(from);
+    return (from.more ? { ...value, [name]: last.read(from) } : value) as T & Partial<Record<K, V>>;
+  },
+});
+
+const patches = listOf(
+  record<Patch>({ index: uint, base: hash, removed: eachOrigin(origin, MAX_ORIGINS) }),
+  MAX_ORIGINS,
+);
+const withPatches = <T extends object>(fields: Field<T>) => withLast(fields, 'patches', patches);
+
+const digest = record({ bucket, vectorHash: hash, stateHash: orNull(hash) });
+const address = record({ url: text, id: peer, name: text });
+const listedBy = (name: Field<OriginId>) => record({ origin: name, seq, stamp, key, check: word });
+
+/** What others decide about a member. */
+const words = { evictedUpTo: mark, downUpTo: mark, barredAt: mark, readmittedAt: mark };
+
+const memberBy = (name: Field<OriginId>): Field<MemberRecord> =>
+  record<MemberRecord>({
+    peer,
+    name: text,
+    number: stamp,
+    origins: eachOrigin(name, MAX_MEMBER_ORIGINS),
+    vectors: byBucket(vectorOf(name)),
+    url: orNull(text),
+    ...words,
+  });
+
+/** What a message carries that goes to everybody: who has sent it, in which of its runs, and the links that it has come over. */
+const wave = { peer, sender: session, n: seq, hops: uint };
+
+/** Writes of an origin in a bucket, from one on. */
+const asked = setOf(
+  record({ bucket, origin, from: seq }),
+  MAX_BUCKETS,
+  'an origin of a bucket',
+  (each) => `${each.bucket} ${each.origin}`,
+);
+
+/** What is asked for is read from the disk. */
+const wanted = checked(vectors, (buckets) => {
+  for (const [, dots] of buckets)
+    for (const [, set] of dots.entries())
+      if (count(set) > MAX_GRAFT_DOTS) throw new MalformedMessage('a graft of too many writes');
+});
+
+const sought = record({ bucket, origin, seq });
+const reported = checked(content, (json) => {
+  if (Buffer.byteLength(json) > MAX_REPORT_BYTES) throw new MalformedMessage('a report without end');
+});
+
+/**
+ * All messages but `push`: their numbers on the wire, and their fields in their order. docs/PROTOCOL.md says what each means. Numbers
+ * are never used again for something else; 3 was one.
+ */
+export const TABLE = {
+  hello: [
+    1,
+    withLast(
+      record({
+        protocol: inList(pair(uint, uint)),
+        cluster: text,
+        peer,
+        session,
+        name: text,
+        url: orNull(text),
+        clock: uint,
+        version: text,
+        buckets: eachBucket(record({ bucket, policy: text, vectorHash: hash, stateHash: orNull(hash) })),
+        // Version 2 had neither: it is told that it does not fit, as every version must.
+        links: orElse(uint, 0),
+        crowd: orElse(uint, 0),
+      }),
+      'large',
+      setOf(bucket, MAX_BUCKETS, 'a bucket', (name) => name),
+    ),
+  ],
+  goodbye: [2, record({ code: text, reason })],
+  digest: [4, record({ round: uint, buckets: eachBucket(digest), membersHash: hash })],
+  same: [5, record({ round: uint })],
+  vectors: [
+    6,
+    withPatches(
+      record<{ reply: boolean; buckets: In<typeof vectors>; changes?: boolean }>({
+        reply: flag,
+        buckets: vectors,
+        changes: orElse(flag, undefined),
+      }),
+    ),
+  ],
+  deltaRequest: [
+    7,
+    withPatches(record({ request: uint, bucket, vector, floor: vector, horizon: uint, credit: uint })),
+  ],
+  chunk: [
+    8,
+    record({
+      request: uint,
+      n: uint,
+      frames,
+      claims: vector,
+      exact: flag,
+      last: flag,
+      heldUntil: uint,
+      seenUpTo: stamp,
+    }),
+  ],
+  credit: [9, record({ request: uint, chunks: uint })],
+  cancel: [10, record({ request: uint, reason })],
+  below: [11, record({ request: uint })],
+  ping: [12, record({ id: uint, clock: uint })],
+  pong: [13, record({ id: uint, clock: uint })],
+  peers: [14, record({ addresses: listOf(address, MAX_ADDRESSES) })],
+  ack: [15, record({ bytes: uint })],
+  compare: [16, record({ request: uint, n: uint, bucket, blocks: withOrigins(blocksOf) })],
+  differ: [
+    17,
+    record({
+      request: uint,
+      n: uint,
+      blocks: places(MAX_BLOCKS),
+      start: orNull(inList(record<Start>({ vector, floor: vector, wholeFrom: orElse(uint, undefined) }))),
+    }),
+  ],
+  listing: [
+    18,
+    record({
+      request: uint,
+      n: uint,
+      bucket,
+      items: withOrigins((name) => setOf(listedBy(name), MAX_LISTED, 'a dot', dotToText)),
+    }),
+  ],
+  answer: [19, record({ request: uint, n: uint, drop: places(MAX_LISTED), frames, answered: uint })],
+  roster: [
+    20,
+    record({
+      full: flag,
+      members: eachMember(record({ peer, number: stamp, ...words })),
+    }),
+  ],
+  members: [21, withPatches(record({ records: withOrigins((name) => eachMember(memberBy(name))) }))],
+  have: [22, record({ buckets: vectors, onRequest: flag, patienceMs: uint })],
+  graft: [23, record({ buckets: wanted, eager: flag })],
+  prune: [24, record({ origins: eachOrigin(origin, MAX_ORIGINS) })],
+  probe: [25, record({ id: uint, peer })],
+  probed: [26, record({ id: uint, peer, heardMsAgo: orNull(uint) })],
+  shuffle: [27, record({ id: uint, hops: uint, crowd: uint, addresses: listOf(address, MAX_SHUFFLED) })],
+  shuffled: [28, record({ id: uint, crowd: uint, addresses: listOf(address, MAX_SHUFFLED) })],
+  topic: [29, record({ ...wave, topic: key, message: content })],
+  ask: [30, record({ ...wave, writes: asked, patienceMs: uint })],
+  holds: [31, record({ to: session, peer, buckets: vectors })],
+  heard: [32, record({ senders: setOf(pair(session, seq), MAX_SENDERS, 'a sender', ([name]) => name) })],
+  follow: [33, record({ senders: setOf(session, MAX_SENDERS, 'a sender', (name) => name), wanted: flag })],
+  seat: [
+    34,
+    record({
+      bucket,
+      seat: text,
+      wish: listOf(peer, MAX_VOTERS),
+      founding: orNull(founding),
+      isLeader: flag,
+    }),
+  ],
+  ballot: [35, record({ bucket, term: uint, trial: flag, tailTerm: uint, last: uint })],
+  vote: [36, record({ bucket, term: uint, trial: flag, yes: flag })],
+  propose: [37, record({ bucket, term: uint, round: uint, decided: uint, base: uint, frames })],
+  accepted: [38, record({ bucket, term: uint, round: uint, last: uint })],
+  forward: [39, record({ bucket, request: uint, withinMs: uint, deed })],
+  ruled: [40, record({ bucket, request: uint, upTo: uint, ruling })],
+  survey: [41, record({ sender: session, round: uint, hops: uint, sought: listOf(sought, MAX_SOUGHT) })],
+  report: [42, record({ to: session, round: uint, text: reported })],
+  retired: [43, record({ bucket, hash: orNull(hash), except: eachOrigin(origin, MAX_ORIGINS) })],
+} satisfies Record<string, [number, unknown]>;
+
+type Table = typeof TABLE;
+type In<F> = F extends Field<infer T> ? T : never;
+type Of<T extends keyof Table> = { readonly type: T } & In<Table[T][1]>;
+
+/** All messages but the frames of news, which travel as they are. */
+export type Packed = { [T in keyof Table]: Of<T> }[keyof Table];
+
+/** New writes of one origin, in the order of their seqs. */
+export interface Push {
+  readonly type: 'push';
+  /** The links that it has come over, this one included: 1 straight from its writer. 0, not counted: it was asked for. */
+  readonly hops: number;
+  /** What it holds is looked at with `examine` when something in it is news. */
+  readonly frame: Frame;
+  /** The frames that follow `frame`, if an atomic batch spans several. */
+  readonly moreFrames?: readonly Frame[];
+}
+
+export type Message = Packed | Push;
+
+export type Hello = Of<'hello'>;
+export type Goodbye = Of<'goodbye'>;
+export type BucketDigest = In<typeof digest>;
+export type Digest = Of<'digest'>;
+export type Same = Of<'same'>;
+export type Vectors = Of<'vectors'>;
+export type DeltaRequest = Of<'deltaRequest'>;
+export type Chunk = Of<'chunk'>;
+export type Compare = Of<'compare'>;
+export type Differ = Of<'differ'>;
+export type ListedEntry = In<ReturnType<typeof listedBy>>;
+export type Listing = Of<'listing'>;
+export type Answer = Of<'answer'>;
+export type Roster = Of<'roster'>;
+export type Members = Of<'members'>;
+export type Have = Of<'have'>;
+export type Graft = Of<'graft'>;
+export type Prune = Of<'prune'>;
+export type Ping = Of<'ping'>;
+export type Pong = Of<'pong'>;
+export type Probe = Of<'probe'>;
+export type Probed = Of<'probed'>;
+export type Address = In<typeof address>;
+export type Shuffle = Of<'shuffle'>;
+export type Shuffled = Of<'shuffled'>;
+export type Ask = Of<'ask'>;
+export type Holds = Of<'holds'>;
+export type Seat = Of<'seat'>;
+export type Ballot = Of<'ballot'>;
+export type Vote = Of<'vote'>;
+export type Propose = Of<'propose'>;
+export type Accepted = Of<'accepted'>;
+export type Forward = Of<'forward'>;
+export type Ruled = Of<'ruled'>;
+export type Sought = In<typeof sought>;
+export type SurveyRequest = Of<'survey'>;
+export type SurveyReport = Of<'report'>;
+export type Retired = Of<'retired'>;
+export type Wave = Pick<Ask, keyof typeof wave>;

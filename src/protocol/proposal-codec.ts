@@ -1,0 +1,113 @@
+import { Buffer } from 'node:buffer';
+import * as z from 'zod';
+import { ERROR_CODES, type ErrorBody } from '../model/base/errors.js';
+import { isId, type PeerId } from '../model/base/ids.js';
+import { isJson } from '../model/base/is-json.js';
+import type { AnswerRow, Deed, LockMode, Verdict } from '../model/consensus/proposal.js';
+import { bytes, type Field } from './codec/fields.js';
+import { MAX_KEY_BYTES, MAX_LOCK_ROWS, MAX_VOTERS } from './limits.js';
+import { MalformedMessage } from './malformed.js';
+
+/* What is forwarded to a leader, and what comes back, travels as JSON. The schemas are made when the first one comes. */
+
+/** Ops in a transaction, and members in an op. */
+const MOST_LISTED = 1000;
+
+const asJson = <T>(what: string, schema: z.ZodType<T>): Field<T> => ({
+  write: (value, to) => void to.push(Buffer.from(JSON.stringify(value))),
+  read(from) {
+    const text = Buffer.from(bytes.read(from)).toString();
+    try {
+      return schema.parse(JSON.parse(text));
+    } catch {
+      throw new MalformedMessage(`not ${what}`);
+    }
+  },
+});
+
+/** Of one that is too long no item is looked at. */
+export const boundedList = <T>(item: z.ZodType<T>, most: number): z.ZodType<T[]> =>
+  z.custom<unknown[]>((list) => Array.isArray(list) && list.length <= most).pipe(z.array(item));
+
+export const lockMode = (): z.ZodType<LockMode> => z.enum(['exclusive', 'shared']);
+
+export function answerRows(): z.ZodType<AnswerRow[]> {
+  const text = z.string().exactOptional();
+  return boundedList(
+    z.object({ found: z.boolean(), dot: text, stamp: text, sum: z.number().exactOptional() }),
+    MOST_LISTED,
+  );
+}
+
+function deedSchema(): z.ZodType<Deed> {
+  const word = z.string().max(MAX_KEY_BYTES);
+  const ms = z.number().min(0).max(Number.MAX_SAFE_INTEGER);
+  // The leader needs `ttlMs` only for the fingerprint of an idempotent request.
+  const about = {
+    key: word.min(1),
+    once: word.exactOptional(),
+    ttlMs: ms.exactOptional(),
+  };
+  const endsAt = ms.min(1).exactOptional();
+  const op = z.union([
+    z.object({
+      ...about,
+      value: z
+        .string()
+        .refine((text) => text.isWellFormed() && isJson(text))
+        .nullable(),
+      ifDot: word.nullable().exactOptional(),
+      ifTag: word.exactOptional(),
+      tags: boundedList(word, 16).exactOptional(),
+      endsAt,
+    }),
+    z.object({ ...about, increment: z.int(), endsAt }),
+    z.object({ ...about, touch: z.literal(true), endsAt }),
+    z.object({ ...about, members: boundedList(word, MOST_LISTED), areIn: z.boolean() }),
+  ]);
+  const lock = { name: word, id: word };
+  const mode = lockMode();
+  return z.discriminatedUnion('do', [
+    z.object({ do: z.literal('write'), ops: boundedList(op, MOST_LISTED), isHasty: z.boolean() }),
+    z.object({ do: z.literal('read') }),
+    z.object({
+      do: z.literal('lock'),
+      ...lock,
+      mode,
+      ttlMs: ms,
+      waitMs: ms,
+      waitedMs: ms,
+      by: word,
+      requestId: word.exactOptional(),
+      caller: word.exactOptional(),
+    }),
+    z.object({ do: z.enum(['renew', 'unlock']), ...lock }),
+    z.object({ do: z.literal('cancelWait'), name: word, requestId: word }),
+    z.object({ do: z.literal('forceUnlock'), name: word }),
+    z.object({ do: z.literal('locks') }),
+    z.object({ do: z.literal('voters'), peers: boundedList(z.custom<PeerId>(isId), MAX_VOTERS) }),
+  ]);
+}
+
+/** A verdict, or why there is none. */
+export type Ruling = Verdict & { readonly error?: ErrorBody };
+
+function rulingSchema(): z.ZodType<Ruling> {
+  const [text, number] = [z.string().exactOptional(), z.number().exactOptional()];
+  const lock = z.object({
+    name: z.string(),
+    mode: lockMode(),
+    by: z.string(),
+    token: number,
+  });
+  const about = z.record(z.string(), z.unknown()).exactOptional();
+  return z.object({
+    rows: answerRows().exactOptional(),
+    held: z.object({ token: z.number(), ttlMs: z.number() }).exactOptional(),
+    locks: boundedList(lock, MAX_LOCK_ROWS).exactOptional(),
+    error: z.object({ code: z.enum(ERROR_CODES), message: z.string(), hint: text, about }).exactOptional(),
+  });
+}
+
+export const deed = asJson('a deed', z.lazy(deedSchema));
+export const ruling = asJson('a verdict', z.lazy(rulingSchema));

@@ -1,0 +1,71 @@
+/*
+ * A push is one frame. If an atomic batch spans several frames, they are concatenated into one push, so that
+ * the receiver gets all of them or none.
+ */
+import { Buffer } from 'node:buffer';
+import { type Intervals, NO_INTERVALS, union } from '../model/vector/intervals.js';
+import type { Frame } from './frame/frame.js';
+import { FIXED } from './frame/layout.js';
+import { MAX_OPERATIONS, MAX_PUSH_FRAMES } from './limits.js';
+import { MalformedMessage } from './malformed.js';
+import type { Push } from './messages.js';
+
+/** The frames of one push: of one bucket and origin, ascending by seq. */
+export type PushFrames = readonly [Frame, ...Frame[]];
+
+export const listFrames = ({ frame, moreFrames = [] }: Push): PushFrames => [frame, ...moreFrames];
+
+export const listSeqs = (frames: PushFrames): Intervals =>
+  frames.reduce((all, { seqs }) => (all.length === 0 ? seqs : union(all, seqs)), NO_INTERVALS);
+
+export const countWrites = (frames: PushFrames): number => frames.reduce((sum, { count }) => sum + count, 0);
+
+export const countBytes = (frames: PushFrames): number => frames.reduce((sum, { length }) => sum + length, 0);
+
+/** Distributes frames of one origin, ascending by seq, over pushes. The frames of one batch stay together. */
+export function groupIntoPushes(frames: Iterable<Frame>): PushFrames[] {
+  const pushes: [Frame, ...Frame[]][] = [];
+  for (const frame of frames) {
+    const push = pushes.at(-1);
+    const previous = push?.at(-1);
+    const open = previous?.batch(previous.count - 1);
+    const isContinued = open !== undefined && open.first === frame.batch(0)?.first;
+    if (push && isContinued && push.length < MAX_PUSH_FRAMES) push.push(frame);
+    else pushes.push([frame]);
+  }
+  return pushes;
+}
+
+export function encodePush(frames: PushFrames, hops: number): Uint8Array {
+  const first = frames[0].after(hops);
+  return frames.length === 1 ? first : Buffer.concat([first, ...frames.slice(1).map(({ bytes }) => bytes)]);
+}
+
+/** @throws MalformedMessage */
+export function decodePush(bytes: Uint8Array, hops: number, open: (frame: Uint8Array) => Frame): Push {
+  const length = readFrameLength(bytes, 0);
+  if (length === bytes.length) return { type: 'push', hops, frame: open(bytes) };
+  const frame = open(bytes.subarray(0, length));
+  const moreFrames: Frame[] = [];
+  let { count, last } = frame;
+  for (let at = length; at < bytes.length;) {
+    const next = open(bytes.subarray(at, at + readFrameLength(bytes, at)));
+    if (next.bucket !== frame.bucket || next.origin !== frame.origin || next.first <= last)
+      throw new MalformedMessage('a push whose frames do not follow each other');
+    count += next.count;
+    if (moreFrames.push(next) >= MAX_PUSH_FRAMES || count > MAX_OPERATIONS)
+      throw new MalformedMessage('a push with too many frames or writes');
+    last = next.last;
+    at += next.length;
+  }
+  return { type: 'push', hops, frame, moreFrames };
+}
+
+/** Returns the length of the frame that begins at `at`, limited to the rest of the message. */
+function readFrameLength(bytes: Uint8Array, at: number): number {
+  const rest = bytes.length - at;
+  if (rest <= FIXED) return rest;
+  let length = 0;
+  for (let i = 11; i >= 8; i--) length = 256 * length + (bytes[at + i] as number);
+  return Math.min(length, rest);
+}

@@ -1,0 +1,212 @@
+import type { OriginId } from '../../model/base/ids.js';
+import type { Entry } from '../../model/entry.js';
+import { stampMillis } from '../../model/timestamp.js';
+import { VersionVector } from '../../model/vector/version-vector.js';
+import { BatchCutter } from '../../protocol/batch-size.js';
+import { encodeMessage } from '../../protocol/codec.js';
+import { roughSize } from '../../protocol/rough-size.js';
+import { type Frame, FrameEntry } from '../../protocol/frame/frame.js';
+import { dotsIn, framesOf } from '../../protocol/frame/group.js';
+import { DELTA_WINDOW_CHUNKS, MAX_OPERATIONS } from '../../protocol/limits.js';
+import type { Link } from '../../protocol/link.js';
+import { MalformedMessage } from '../../protocol/malformed.js';
+import type { Chunk, DeltaRequest } from '../../protocol/messages.js';
+import type { Bucket } from '../core/bucket.js';
+import { bucketOn, type Core } from '../core/core.js';
+import { claimsOf } from './claims.js';
+import { scan } from './scan.js';
+import { learn, MOST_KNOWN } from '../sync/remote-vectors.js';
+import type { Turn } from '../core/turn.js';
+
+/** Rough size of an entry beside its key and value. */
+const ENTRY_OVERHEAD = 20;
+
+/** A delta that we are sending. */
+interface Serving {
+  readonly link: Link;
+  readonly bucket: Bucket;
+  readonly request: DeltaRequest;
+  /** R' of rule 1: the requester's vector and everything already sent or claimed in this request. */
+  readonly covered: VersionVector;
+  /** For each origin the least seq that was passed over (rule 8): stamps rise with seq, so all above it lie beyond too. */
+  readonly beyond: Map<OriginId, number>;
+  credit: number;
+  n: number;
+  exact: boolean;
+  heldUntil: number;
+}
+
+/** Answers delta requests: chunk by chunk, superseders first, each chunk a fresh scan (rules 1 to 6 and 8). */
+export class DeltaSource {
+  readonly #core: Core;
+  /** One delta a bucket for each link: a new request takes the place of the former, which bounds what a peer may keep here. */
+  #serving: Serving[] = [];
+
+  constructor(core: Core) {
+    this.#core = core;
+  }
+
+  request(turn: Turn, link: Link, request: DeltaRequest): void {
+    const bucket = bucketOn(this.#core, link, request.bucket);
+    if (!bucket) {
+      const reason = 'this bucket is not replicated here';
+      turn.send(link, { type: 'cancel', request: request.request, reason });
+      return;
+    }
+    // The store is asked about each gap.
+    if (request.vector.intervalCount() > MOST_KNOWN) throw new MalformedMessage('a vector without end');
+    learn(link, bucket.name, request.vector);
+    // What stands here may have been deleted by what it has been told is forgotten. Elsewhere a repair may follow; a leader's truth cannot wait for one.
+    if (bucket.policy.name === 'leader' && !request.floor.minus(request.vector).within(bucket.vector))
+      return turn.send(link, {
+        type: 'cancel',
+        request: request.request,
+        reason: 'this peer is below that floor too',
+      });
+    this.#serving = this.#serving.filter((other) => other.link !== link || other.bucket !== bucket);
+    this.#serving.push({
+      link,
+      bucket,
+      request,
+      covered: request.vector.clone(),
+      beyond: new Map(),
+      credit: Math.min(request.credit, DELTA_WINDOW_CHUNKS),
+      n: 0,
+      exact: false,
+      heldUntil: 0,
+    });
+  }
+
+  credit(link: Link, request: number, chunks: number): void {
+    const serving = this.#serving.find((one) => isOf(one, link, request));
+    if (serving) serving.credit = Math.min(serving.credit + chunks, DELTA_WINDOW_CHUNKS);
+  }
+
+  cancel(link: Link, request: number): void {
+    this.#serving = this.#serving.filter((one) => !isOf(one, link, request));
+  }
+
+  /** Whether a chunk could be sent now. */
+  get busy(): boolean {
+    return this.#serving.some(({ link, credit }) => credit > 0 && !link.closing);
+  }
+
+  /** Sends one chunk of each delta that has credit. The store must show everything that the vectors cover. */
+  serve(turn: Turn): void {
+    if (this.#serving.length === 0) return;
+    this.#serving = this.#serving.filter(
+      (serving) => !serving.link.closing && (serving.credit <= 0 || this.#serveOne(turn, serving)),
+    );
+  }
+
+  /** Sends the next chunk of a delta. @returns whether there is more to come */
+  #serveOne(turn: Turn, serving: Serving): boolean {
+    const { link, request } = serving;
+    // Rule 6, in each chunk's turn: tombstones may go while a delta is under way.
+    if (isBelow(serving)) {
+      turn.send(link, { type: 'below', request: request.request });
+      return false;
+    }
+    const chunk = this.#chunk(serving);
+    serving.credit--;
+    const bytes = encodeMessage(chunk);
+    turn.sendBytes(link, bytes);
+    const count = chunk.frames.reduce((sum, frame) => sum + frame.count, 0);
+    link.traffic.deltasSent += count;
+    this.#core.counters.deltaEntriesSent += count;
+    this.#core.counters.deltaBytesSent += bytes.length;
+    noteSent(serving, chunk);
+    return !chunk.last;
+  }
+
+  #chunk(serving: Serving): Chunk {
+    const { bucket, covered, request } = serving;
+    const { entries, exhausted } = this.#scan(serving);
+    const frames = framesOf(bucket.name, entries);
+    const sent = dotsIn(frames);
+    const claims = serving.exact ? new VersionVector() : claimsOf(bucket, covered, entries, exhausted);
+    covered.merge(sent);
+    covered.merge(claims);
+    return {
+      type: 'chunk',
+      request: request.request,
+      n: serving.n++,
+      frames,
+      claims,
+      exact: serving.exact,
+      last: exhausted,
+      heldUntil: serving.heldUntil,
+      seenUpTo: this.#core.clock.last,
+    };
+  }
+
+  /**
+   * Returns the next current entries that the requester lacks, superseders first. It stops at the chunk size,
+   * but never inside an atomic batch.
+   */
+  #scan(serving: Serving): { entries: Entry[]; exhausted: boolean } {
+    const { bucket, covered, beyond, request } = serving;
+    const room = new ChunkRoom(this.#core.options.deltaChunkBytes);
+    const cutter = new BatchCutter();
+    const entries: Entry[] = [];
+    for (const entry of scan(this.#core.view, bucket, covered, beyond)) {
+      if (cutter.endsBefore(entries.at(-1), entry, !room.has(entry)) || entries.length === MAX_OPERATIONS)
+        return { entries, exhausted: false };
+      const millis = stampMillis(entry.stamp);
+      if (millis > request.horizon) {
+        beyond.set(entry.origin, Math.min(beyond.get(entry.origin) ?? Infinity, entry.seq));
+        serving.exact = true;
+        serving.heldUntil = serving.heldUntil === 0 ? millis : Math.min(serving.heldUntil, millis);
+        room.pass();
+      } else {
+        entries.push(entry);
+        room.take(entry);
+      }
+    }
+    return { entries, exhausted: true };
+  }
+}
+
+const isOf = (serving: Serving, link: Link, request: number): boolean =>
+  serving.link === link && serving.request.request === request;
+
+/** What still goes into a chunk. A frame that fits into one is not divided, as its bytes can then go as they lie. */
+class ChunkRoom {
+  readonly #size: number;
+  #left: number;
+  #frame: Frame | undefined;
+
+  constructor(bytes: number) {
+    this.#size = this.#left = bytes;
+  }
+
+  has(entry: Entry): boolean {
+    const frame = entry instanceof FrameEntry ? entry.frame : undefined;
+    if (!frame || frame.length > this.#size) return this.#left > 0;
+    return frame === this.#frame || this.#left === this.#size || frame.length <= this.#left;
+  }
+
+  take(entry: Entry): void {
+    const frame = entry instanceof FrameEntry ? entry.frame : undefined;
+    if (!frame || frame.length > this.#size) this.#left -= roughSize(entry);
+    else if (frame !== this.#frame) this.#left -= frame.length;
+    this.#frame = frame;
+  }
+
+  /** What is passed over takes room too, so that no turn lasts long. */
+  pass(): void {
+    this.#left -= ENTRY_OVERHEAD;
+  }
+}
+
+/** What the other side covers by this chunk: at the end all of the delta, as it may have told an older vector meanwhile. */
+function noteSent({ link, bucket, covered }: Serving, { last, frames, claims }: Chunk): void {
+  if (last) return learn(link, bucket.name, covered);
+  const known = link.vectors.get(bucket.name);
+  known?.merge(dotsIn(frames));
+  known?.merge(claims);
+}
+
+/** Rule 6: whether tombstones are gone here that the requester may not know of. */
+const isBelow = ({ bucket, covered, request }: Serving): boolean =>
+  !bucket.floor.minus(covered).within(request.floor);

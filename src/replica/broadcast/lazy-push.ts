@@ -1,0 +1,142 @@
+import { getOrMake } from '../../model/base/get-or-make.js';
+import type { OriginId } from '../../model/base/ids.js';
+import { type Intervals, NO_INTERVALS, subtract } from '../../model/vector/intervals.js';
+import { VersionVector } from '../../model/vector/version-vector.js';
+import { hasPushRoom, type Link } from '../../protocol/link.js';
+import type { Bucket } from '../core/bucket.js';
+import { activeLinks, type Core } from '../core/core.js';
+import type { Turn } from '../core/turn.js';
+import { type News, Recent, unknownTo } from './recent.js';
+
+/** What others have for longer than this, and we do not, is lost: at first, and at most, milliseconds. */
+const PATIENCE_MS = { least: 20, most: 1_000 };
+/** What is missing for longer is left to anti-entropy, milliseconds; and what answers have brought counts for so long as theirs. */
+const REMEMBERED_MS = 2_000;
+/** Losses come in bursts: who has missed something tells what it has twice as often for this long, milliseconds. */
+const ALERT_MS = 2_000;
+
+/**
+ * What is said of news beside the pushes: round by round, each `lazyMs` long, one neighbour after the other is told what has come of
+ * late. Whoever hears that sees what is missing here, and sends it. (Push-pull gossip: Demers et al. 1987.) With it goes that we want
+ * no more of an origin from somebody.
+ */
+export class Announcements {
+  readonly #core: Core;
+  readonly #recent: Recent;
+  /** What others have sent because we seemed to lack it. */
+  readonly #helped = new Recent(REMEMBERED_MS / 10, REMEMBERED_MS);
+  readonly #prunes = new Map<Link, Set<OriginId>>();
+  #patienceMs = PATIENCE_MS.least;
+  #alertUntil = -Infinity;
+  /** When each link was told last. */
+  readonly #toldAt = new WeakMap<Link, number>();
+  /** When it was last looked up what the other side of a link lacks. */
+  readonly #lookedAt = new WeakMap<Link, number>();
+  #newsAt = -Infinity;
+  #dueAt = Infinity;
+
+  constructor(core: Core) {
+    this.#core = core;
+    const { lazyMs, degree } = core.options;
+    // Until the turn of each listener has come.
+    this.#recent = new Recent(lazyMs / 5, Math.max(REMEMBERED_MS, (1.5 * degree + 2) * lazyMs));
+  }
+
+  /** News that came in or was written here: whoever is not known to have it when the time has come is told. */
+  announce(turn: Turn, bucket: Bucket, origin: OriginId, seqs: Intervals): void {
+    this.#recent.add(turn.now, bucket, origin, seqs);
+    this.#newsAt = turn.now;
+    this.#collect(turn.now);
+  }
+
+  /** What is too large to be pushed unasked: whoever is not known to have it is told at once. */
+  offer(turn: Turn, bucket: Bucket, origin: OriginId, seqs: Intervals): void {
+    const news = new Map([[bucket, new VersionVector([[origin, seqs]])]]);
+    for (const link of activeLinks(this.#core)) this.#tell(turn, link, news, true);
+  }
+
+  /** The other side of the link is to push no more of this origin's writes. */
+  prune(turn: Turn, link: Link, origin: OriginId): void {
+    getOrMake(this.#prunes, link, () => new Set()).add(origin);
+    this.#collect(turn.now);
+  }
+
+  #collect(now: number): void {
+    const { lazyMs } = this.#core.options;
+    if (this.#dueAt === Infinity) this.#dueAt = now + (now < this.#alertUntil ? lazyMs / 2 : lazyMs);
+  }
+
+  /** Somebody has sent what we lacked. */
+  helped({ now }: Turn, bucket: Bucket, origin: OriginId, seqs: Intervals): void {
+    this.#alertUntil = now + ALERT_MS;
+    this.#patienceMs = Math.max(PATIENCE_MS.least, 0.8 * this.#patienceMs);
+    this.#helped.add(now, bucket, origin, seqs);
+  }
+
+  /** Somebody has sent what had come by itself: we were too hasty. That two of them help is as it should be. */
+  hadIt({ now }: Turn, bucket: Bucket, origin: OriginId, seqs: Intervals): void {
+    const helped = this.#helped.between(now - REMEMBERED_MS, now).get(bucket);
+    if (subtract(seqs, helped?.get(origin) ?? NO_INTERVALS).length > 0)
+      this.#patienceMs = Math.min(PATIENCE_MS.most, 1.5 * this.#patienceMs);
+  }
+
+  /** What the other side lacks by what it has just told, although we have had it for as long as it says. */
+  lackedBy({ now }: Turn, link: Link, patienceMs: number): News {
+    const { lazyMs } = this.#core.options;
+    // Nobody tells us more often than that, unless it wants to keep us busy.
+    if (link.rttMs === null || now - (this.#lookedAt.get(link) ?? -Infinity) < lazyMs / 4) return new Map();
+    this.#lookedAt.set(link, now);
+    const until = now - link.rttMs / 2 - patienceMs;
+    return unknownTo(link, this.#recent.between(until - 1.5 * lazyMs, until));
+  }
+
+  wake(turn: Turn): void {
+    if (turn.now < this.#dueAt) return;
+    this.#dueAt = Infinity;
+    for (const [link, origins] of this.#prunes) {
+      this.#core.counters.prunesSent++;
+      turn.send(link, { type: 'prune', origins: [...origins] });
+    }
+    this.#prunes.clear();
+    const toldOf = (link: Link): number => this.#toldAt.get(link) ?? -1;
+    // Whoever was told longest ago hears of all that has come since.
+    const links = listeners(this.#core).sort((a, b) => toldOf(a) - toldOf(b));
+    const [next] = links;
+    if (!next) return;
+    this.#tell(turn, next, this.#recent.between(toldOf(next), turn.now), false);
+    this.#toldAt.set(next, turn.now);
+    if (links.some((link) => toldOf(link) < this.#newsAt)) this.#collect(turn.now);
+  }
+
+  /** All of it, so that the other side sees what is missing; but only who does not know all of it already. */
+  #tell(turn: Turn, link: Link, news: News, onRequest: boolean): void {
+    if (unknownTo(link, news).size === 0) return;
+    if (!hasPushRoom(link)) {
+      link.flow.lagging = true;
+      return;
+    }
+    this.#core.counters.havesSent++;
+    const buckets = [...news].flatMap(([{ name }, vector]) =>
+      link.refused.has(name) ? [] : [[name, vector] as const],
+    );
+    turn.send(link, { type: 'have', buckets, onRequest, patienceMs: Math.round(this.#patienceMs) });
+  }
+
+  nextWakeAt(): number {
+    return this.#dueAt;
+  }
+}
+
+/**
+ * Who is told. With more links than in a crowd only `degree` of them, those to the peers that follow us in the order of ids:
+ * so in a mesh everybody is told by as many, and the bytes of announcements do not grow with it. A chance of its own would
+ * leave some peers without any.
+ */
+function listeners(core: Core): Link[] {
+  const links = activeLinks(core);
+  const { degree } = core.options;
+  if (links.length <= 1.5 * degree) return links;
+  const isBefore = ({ hello }: Link): boolean => hello !== undefined && hello.peer < core.self.peer;
+  const ring = links.sort((a, b) => ((a.hello?.peer ?? '') < (b.hello?.peer ?? '') ? -1 : 1));
+  return [...ring.filter((link) => !isBefore(link)), ...ring.filter(isBefore)].slice(0, degree);
+}

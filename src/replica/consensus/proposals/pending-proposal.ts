@@ -1,0 +1,12 @@
+import type { RumeurError } from '../../../model/base/errors.js';
+import type { Deed, Verdict } from '../../../model/consensus/proposal.js';
+import type { Turn } from '../../core/turn.js';
+
+/** Somebody waits for what a leader makes of a deed. */
+export interface Petition {
+  readonly deed: Deed;
+  /** Whether he is still there. */
+  readonly isOpen: () => boolean;
+  /** Only the first answer counts. */
+  readonly answer: (turn: Turn, outcome: Verdict | RumeurError) => void;
+}

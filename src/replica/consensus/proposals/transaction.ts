@@ -1,0 +1,154 @@
+import { compareUtf8 } from '../../../model/base/bytes.js';
+import { RumeurError } from '../../../model/base/errors.js';
+import type { Cell } from '../../../model/cell.js';
+import { checkUnchanged } from '../../../model/condition.js';
+import type { AnswerRow, LeaderOp, MembersOp } from '../../../model/consensus/proposal.js';
+import { dotToText } from '../../../model/vector/dot.js';
+import type { Entry } from '../../../model/entry.js';
+import { toRecordId } from '../../../model/idempotency.js';
+import { buildMeta } from '../../../model/entry-metadata.js';
+import { type Clock, hasValue, shownIn } from '../../../model/ttl.js';
+import type { IncrementOp } from '../../../model/write-op.js';
+import { FIRST_KEY, membersIn, stampOfWrite } from '../../../model/policies/leader.js';
+import { stampToText } from '../../../model/timestamp.js';
+import {
+  createKeyReusedError,
+  decodeRecord,
+  encodeRecord,
+  fingerprintRequest,
+  isFinalRejection,
+  type RecordedOutcome,
+} from '../../state/idempotency-record.js';
+import type { IdempotencyTable } from '../../state/idempotency-table.js';
+import type { Turn } from '../../core/turn.js';
+import type { Draft } from './pending-state.js';
+import { MOST_TAIL_BYTES, tooLarge } from '../limits.js';
+
+/** What an op makes of a key; without a `value` nothing is written. */
+interface Effect extends Partial<Pick<Entry, 'value' | 'meta'>> {
+  readonly sum?: number;
+}
+
+/**
+ * Drafts all of the ops, or with an error none. With an idempotency key, the outcome is recorded in the same
+ * transaction, even if it is a no-op or a rejection. So every later leader returns the same outcome.
+ * @throws RumeurError `CHANGED`, `KEY_INVALID`, `VALUE_INVALID`, `VALUE_TOO_LARGE`, `ARGUMENT_INVALID`,
+ * `IDEMPOTENCY_LIMIT`
+ */
+export function transact(
+  turn: Turn,
+  draft: Draft,
+  table: IdempotencyTable,
+  ops: readonly LeaderOp[],
+  now: Clock,
+): readonly AnswerRow[] {
+  const once = ops[0]?.once;
+  if (once === undefined) {
+    const { entries, rowsUpTo } = rehearse(turn, draft, ops, now);
+    draft.commit(entries);
+    return rowsUpTo(draft.last);
+  }
+  const [key, fingerprint] = [toRecordId(once), fingerprintRequest(ops)];
+  const known = decodeRecord(draft.get(turn, key)[0]);
+  if (known && known.fingerprint !== fingerprint) throw createKeyReusedError();
+  if (known?.outcome instanceof RumeurError) throw known.outcome;
+  if (known) return known.outcome;
+  const refusal = table.checkRoom(key);
+  if (refusal) throw refusal;
+  const commit = (entries: readonly Entry[], outcome: RecordedOutcome): void =>
+    draft.commit([
+      ...entries,
+      draft.entry(entries.length, key, encodeRecord({ fingerprint, outcome }, now())),
+    ]);
+  try {
+    const { entries, rowsUpTo } = rehearse(turn, draft, ops, now);
+    const rows = rowsUpTo(Infinity);
+    commit(entries, rows);
+    return rows;
+  } catch (error) {
+    if (isFinalRejection(error)) commit([], error);
+    throw error;
+  }
+}
+
+interface Rehearsal {
+  readonly entries: readonly Entry[];
+  /** @param last the write that ends the transaction */
+  readonly rowsUpTo: (last: number) => AnswerRow[];
+}
+
+/** Each op meets what those before it have made. */
+function rehearse(turn: Turn, draft: Draft, ops: readonly LeaderOp[], now: Clock): Rehearsal {
+  const entries: Entry[] = [];
+  const written = new Map<string, Entry>();
+  let read = 0;
+  const outcomes = ops.map((op) => {
+    if (op.key < FIRST_KEY) throw reserved();
+    const own = written.get(op.key);
+    const cell = own ? [own] : draft.get(turn, op.key);
+    const shown = shownIn(cell, now);
+    if ('ifDot' in op) checkUnchanged(shown, op);
+    // A few short ops must not have large values read and written again without end.
+    if (!('value' in op)) read += shown[0]?.value?.length ?? 0;
+    if (read > MOST_TAIL_BYTES) throw tooLarge('transaction', read, MOST_TAIL_BYTES);
+    const { value, meta, sum } = effectOf(op, cell, shown[0]);
+    if (typeof value === 'string') draft.checkMemory(turn, op.key);
+    const entry = value === undefined ? undefined : draft.entry(entries.length, op.key, { value, meta });
+    if (entry) {
+      entries.push(entry);
+      written.set(op.key, entry);
+    }
+    return { found: shown.length > 0, entry, sum };
+  });
+  const rowsUpTo = (last: number): AnswerRow[] =>
+    outcomes.map(({ found, entry, sum }) => {
+      const row = entry
+        ? { found, dot: dotToText(entry), stamp: stampToText(stampOfWrite(entry.seq, entry.seq === last)) }
+        : { found };
+      return sum === undefined ? row : { ...row, sum };
+    });
+  return { entries, rowsUpTo };
+}
+
+function effectOf(op: LeaderOp, cell: Cell, present: Entry | undefined): Effect {
+  if ('increment' in op) return count(op, present);
+  if ('members' in op) return changeMembers(op, present);
+  if ('touch' in op)
+    return present ? { value: present.value, meta: buildMeta(op.endsAt, present.meta?.tags) } : {};
+  if (op.ifTag !== undefined && cell[0]?.meta?.tags?.includes(op.ifTag) !== true) return {};
+  // Deleting an expired value frees its memory sooner.
+  if (op.value === null) return cell.some(hasValue) ? { value: null } : {};
+  return { value: op.value, meta: buildMeta(op.endsAt, op.tags) };
+}
+
+/** A counter is a value that is a whole number; only the increment that creates it sets its TTL. */
+function count({ key, increment, endsAt }: IncrementOp, present: Entry | undefined): Effect {
+  const before = Number(present?.value ?? 0);
+  const sum = before + increment;
+  if (Number.isSafeInteger(before) && Number.isSafeInteger(sum))
+    return { value: String(sum), meta: present ? present.meta : buildMeta(endsAt), sum };
+  throw new RumeurError(
+    'VALUE_INVALID',
+    `'${key}' cannot be changed by ${increment}: its value and the sum must be safe integers`,
+    {
+      hint: 'set it to a whole number, or delete it',
+    },
+  );
+}
+
+function changeMembers({ key, members, areIn }: MembersOp, present: Entry | undefined): Effect {
+  const set = new Set(membersIn(key, present?.value ?? undefined));
+  const before = set.size;
+  for (const member of members)
+    if (areIn) set.add(member);
+    else set.delete(member);
+  const sum = Math.abs(set.size - before);
+  if (sum === 0) return { sum };
+  if (set.size === 0) return { value: null, sum };
+  return { value: JSON.stringify([...set].sort(compareUtf8)), meta: present?.meta, sum };
+}
+
+const reserved = (): RumeurError =>
+  new RumeurError('KEY_INVALID', 'in a bucket with a leader no key may begin with U+0000', {
+    hint: 'those are its own: begin with any other character',
+  });

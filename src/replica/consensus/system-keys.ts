@@ -1,0 +1,66 @@
+import * as z from 'zod';
+import { isId, type PeerId } from '../../model/base/ids.js';
+import type { Entry } from '../../model/entry.js';
+import { RESERVED } from '../../model/policies/leader.js';
+import type { LockWish } from '../../model/consensus/proposal.js';
+import { boundedList, lockMode } from '../../protocol/proposal-codec.js';
+import type { Voter } from '../../protocol/bootstrap-config.js';
+import { MAX_VOTERS } from '../../protocol/limits.js';
+import { MOST_SHARING } from './limits.js';
+
+/* What a bucket with a leader knows of itself are ordinary writes, as JSON, under keys that no user sees. */
+
+/** `Voter[]`. */
+export const VOTERS_KEY = `${RESERVED}voters`;
+/** `Reign`: the first write of each leader. */
+export const LEADER_KEY = `${RESERVED}leader`;
+/** Before the name of a lock: those who hold it. */
+export const LOCK_PREFIX = `${RESERVED}lock:`;
+
+export interface Reign {
+  readonly term: number;
+  readonly peer: PeerId;
+  readonly name: string;
+}
+
+export interface Holder extends Pick<LockWish, 'id' | 'mode' | 'ttlMs' | 'by' | 'caller'> {
+  /** The number of the write that gave it. */
+  readonly token: number;
+}
+
+/** Records come from peers too: what is none counts as absent, everywhere alike. */
+function reader<T>(make: () => z.ZodType<T>): (entry: Entry | undefined) => T | undefined {
+  let schema: z.ZodType<T> | undefined;
+  return (entry) => {
+    const value = entry?.value ?? null;
+    return value === null ? undefined : (schema ??= make()).safeParse(JSON.parse(value)).data;
+  };
+}
+
+export const listIn = reader<readonly Voter[]>(() => {
+  const voter = z.object({
+    peer: z.custom<PeerId>(isId),
+    seat: z.string(),
+    name: z.string(),
+    url: z.string().nullable(),
+  });
+  return boundedList(voter, MAX_VOTERS).refine(({ length }) => length > 0);
+});
+
+export const reignIn = reader<Reign>(() =>
+  z.object({ term: z.int(), peer: z.custom<PeerId>(isId), name: z.string() }),
+);
+
+export const holdersIn = reader<readonly Holder[]>(() =>
+  boundedList(
+    z.object({
+      id: z.string(),
+      mode: lockMode(),
+      ttlMs: z.number(),
+      by: z.string(),
+      caller: z.string().exactOptional(),
+      token: z.int(),
+    }),
+    MOST_SHARING,
+  ),
+);

@@ -1,0 +1,73 @@
+/*
+ * What one peer can observe of the voters of a bucket right now, and what the operator should do about it.
+ * Status, probes, metrics and error hints use this. Elections and commits never do.
+ */
+import type { VoterInfo, VoterState } from '../../model/consensus/leadership.js';
+import type { Voter } from '../../protocol/bootstrap-config.js';
+import { activeLinks } from '../core/core.js';
+import { isReplaced } from '../core/peer-replacement.js';
+import type { Hall } from './group-context.js';
+import type { Reign } from './system-keys.js';
+
+const countQuorum = (voters: readonly unknown[]): number => (voters.length >> 1) + 1;
+
+/** Returns the state of a voter as this peer sees it. */
+export function getVoterState(hall: Hall, voter: Voter): VoterState {
+  const { core, company } = hall;
+  if (company.isSelf(voter)) return 'up';
+  if (company.linkToVoter(voter)) return hall.isSuspect(voter.peer) ? 'down' : 'up';
+  // The same peer id with another seat means that its store was damaged.
+  if (company.asVoter(voter.peer) || hasSuccessor(hall, voter)) return 'replaced';
+  const isGone = core.members.isDown(voter.peer) || core.members.isBarred(voter.peer);
+  return expectsLinks(hall) || isGone ? 'down' : 'up';
+}
+
+/** In a large cluster a non-voter keeps no links to the voters. It relies on the failure detector. */
+const expectsLinks = ({ core, ledger, company }: Hall): boolean =>
+  !core.isCrowded || ledger.voters.some(company.isSelf);
+
+function hasSuccessor({ core, ledger, company }: Hall, voter: Voter): boolean {
+  const ids = new Set([core.self.peer, ...activeLinks(core).flatMap(({ hello }) => hello?.peer ?? [])]);
+  const running = [...ids].flatMap((peer) => company.asVoter(peer) ?? []);
+  // Another voter with the same name or address is not a successor.
+  const isAmbiguous = ledger.voters.some(
+    (other) => other.seat !== voter.seat && company.isPresent(other) && isReplaced(voter, [other]),
+  );
+  return !isAmbiguous && isReplaced({ name: voter.name, url: company.urlOf(voter.peer) }, running);
+}
+
+/** Returns whether the leader that a non-voter has read from the bucket still leads. */
+export function isStillLeader(hall: Hall, { peer }: Reign): boolean {
+  const { ledger, company } = hall;
+  const said = company.saidOn(company.linkTo(peer));
+  if (said) return said.isLeader && !hall.isSuspect(peer);
+  if (expectsLinks(hall)) return false;
+  const up = ledger.voters.filter((voter) => getVoterState(hall, voter) === 'up');
+  return up.length >= countQuorum(ledger.voters) && up.some((voter) => voter.peer === peer);
+}
+
+/** Returns how many more voters may fail. During a change of voters, each of the lists needs a quorum. */
+export const countFailureTolerance = (lists: readonly (readonly VoterInfo[])[]): number =>
+  Math.min(...lists.map((list) => list.filter(({ state }) => state === 'up').length - countQuorum(list)));
+
+/** Returns which voters are missing and the command that helps, or `undefined` if all voters are up. */
+export function describeMissingVoters(bucket: string, voters: readonly VoterInfo[]): string | undefined {
+  const listNames = (wanted: VoterState): string[] =>
+    voters.filter(({ state }) => state === wanted).map(({ name }) => name);
+  const [down, replaced] = [listNames('down'), listNames('replaced')];
+  if (down.length + replaced.length === 0) return undefined;
+  const quorum = countQuorum(voters);
+  const command = `rumeur <config> voters ${bucket}`;
+  const recover = `run \`${command} --refound\` at the peer with the latest data`;
+  const lost = `${replaced.join(', ')} came back with an empty or copied data directory and cannot vote`;
+  if (voters.length - replaced.length < quorum) return `${lost}. No leader can be elected: ${recover}`;
+  if (countFailureTolerance([voters]) < 0)
+    return (
+      `a leader needs ${quorum} of the ${voters.length} voters: bring back ${down.join(' or ')}. ` +
+      `If the voters are lost for good, ${recover}`
+    );
+  if (replaced.length === 0)
+    return `cannot reach ${down.join(', ')}: restart the voter, or replace it with \`${command} <peer>...\``;
+  const peers = voters.map(({ url, name }) => url ?? name).join(' ');
+  return `${lost}. To restore the vote, run \`${command} ${peers}\``;
+}

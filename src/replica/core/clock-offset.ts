@@ -1,0 +1,52 @@
+import { RumeurError } from '../../model/base/errors.js';
+import { stampAt } from '../../model/timestamp.js';
+import { isExhausted } from './clock.js';
+import { activeLinks, type Core } from './core.js';
+import type { Turn } from './turn.js';
+
+/** The two clocks of this machine, read at one moment. */
+export type Times = Pick<Turn, 'now' | 'wall'>;
+
+/** A clock that was set, or a machine that slept, shows in the distance of its two clocks: by more than this, milliseconds. */
+export const JUMP_MS = 1_000;
+
+/**
+ * How far each neighbour's clock is ahead of ours now, milliseconds. What was measured before ours jumped ahead proves nothing: the
+ * machine may have slept. One that jumps back was set.
+ */
+export const clocksOfOthers = (core: Core, { now, wall }: Times): number[] =>
+  activeLinks(core)
+    .filter(({ clock }) => wall - now - clock.gap < JUMP_MS)
+    .map(({ clock }) => clock.lead + now - wall);
+
+/** How far our clock is off the cluster's now, milliseconds: above 0 when it is behind. */
+export const clockOffset = (core: Core, times: Times): number => ownClockOffset(clocksOfOthers(core, times));
+
+/**
+ * How far our clock is off the cluster's, from the differences to our neighbours' clocks (theirs minus ours): the
+ * median, ourselves counted as one, and of two middles the one nearer to us. So one wrong neighbour never makes us
+ * doubt, and two that agree do.
+ */
+export function ownClockOffset(neighbours: readonly number[]): number {
+  const sorted = [0, ...neighbours].sort((a, b) => a - b);
+  const high = sorted[sorted.length >> 1] ?? 0;
+  const low = sorted[(sorted.length - 1) >> 1] ?? 0;
+  return Math.abs(low) <= Math.abs(high) ? low : high;
+}
+
+/** Returns the error with which local writes are rejected while the clock is wrong, or `undefined`. */
+export function findClockError(core: Core, times: Times): RumeurError | undefined {
+  if (isExhausted(stampAt(times.wall))) {
+    return new RumeurError('CLOCK_DRIFT', "this machine's clock is beyond the range of timestamps", {
+      hint: 'set the clock right (NTP) and write again; reads go on',
+    });
+  }
+  const offset = clockOffset(core, times);
+  if (Math.abs(offset) <= core.options.maxClockDriftMs) return undefined;
+  const seconds = Math.round(Math.abs(offset) / 1000);
+  return new RumeurError(
+    'CLOCK_DRIFT',
+    `this machine's clock is ${seconds} s ${offset > 0 ? 'behind' : 'ahead of'} the other peers'`,
+    { hint: 'set the clock right (NTP) and write again; reads go on' },
+  );
+}

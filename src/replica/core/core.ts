@@ -1,0 +1,197 @@
+import { type BucketName, isId, type LinkId, type OriginId, type PeerId } from '../../model/base/ids.js';
+import type { Random } from '../../model/base/random.js';
+import type { TableRegistry } from '../../model/base/table-registry.js';
+import { type Link, type Self, younger, youngest } from '../../protocol/link.js';
+import type { AddressBook } from '../../protocol/address-book.js';
+import type { Frame } from '../../protocol/frame/frame.js';
+import type { MemberRecord } from '../../protocol/member-records.js';
+import type { BucketDigest } from '../../protocol/messages.js';
+import { type Bucket, isAhead } from './bucket.js';
+import type { Clock } from './clock.js';
+import type { IdempotencyTable } from '../state/idempotency-table.js';
+import type { OwnDelay } from './pause-detector.js';
+import type { View } from './store-view.js';
+import type { Register } from '../../model/security/trust-store.js';
+import type { MemoryState } from '../../model/memory-state.js';
+
+/** What the replica is configured with; every number in milliseconds or bytes as its name says. docs/CONFIG.md tells what the first of them do. */
+export interface ReplicaOptions {
+  readonly discovery: boolean;
+  readonly lazyMs: number;
+  readonly meshPeers: number;
+  readonly degree: number;
+  readonly antiEntropyMs: readonly [least: number, most: number];
+  readonly maxClockDriftMs: number;
+  readonly pingMs: number;
+  readonly pingTimeoutMs: number;
+  readonly announceMs: number;
+  readonly evictAfterMs: number;
+  readonly dialBackoffMs: readonly [least: number, most: number];
+  readonly name: string;
+  readonly version: string;
+  /** Where others reach us; `null` when we cannot be dialled. */
+  readonly url: string | null;
+  /** How many links are kept. */
+  readonly links: number;
+  readonly deltaChunkBytes: number;
+  readonly idempotencyBytes: number;
+  /** Whether the store outlives the process: only such peers are members, whom tombstones wait for (rule 10). */
+  readonly durable: boolean;
+  /** Of a closed cluster: who its members are. Records also come into it from outside, between two turns. */
+  readonly register?: Register | undefined;
+  /** Opens frames, instead of `Frame.open`: a simulator opens once what comes to a thousand peers. */
+  readonly open?: (message: Uint8Array) => Frame;
+  /** The same record as it is held already: a simulator holds once what a thousand peers have heard. Default: itself. */
+  readonly held?: (record: MemberRecord) => MemberRecord;
+}
+
+/** Counters since the start, for `status`, tests and benchmarks. */
+export const newCounters = () => ({
+  /** Operations written here. */
+  writes: 0,
+  /** Operations of others that came and did not come to stand, as another one wins over them. */
+  conflicts: 0,
+  /** Operations pushed to and received in pushes from others, duplicates included. */
+  pushesSent: 0,
+  pushesReceived: 0,
+  /** Received pushed operations that were no news. */
+  pushesDuplicate: 0,
+  /** Bytes of pushes that held news: the least that had to come, with those of deltas. */
+  newsBytesReceived: 0,
+  /** Pushes with news whose hops were counted, and their hops: all together, and the most. */
+  hopsCounted: 0,
+  hops: 0,
+  hopsMost: 0,
+  /** Messages of the broadcast tree: announcements, questions for what was missing, and links that left a tree. */
+  havesSent: 0,
+  havesReceived: 0,
+  graftsSent: 0,
+  graftsReceived: 0,
+  prunesSent: 0,
+  prunesReceived: 0,
+  /** Pushed operations left out because a link's window was full. */
+  pushesDropped: 0,
+  /** Entries and bytes of deltas. */
+  deltaEntriesSent: 0,
+  deltaEntriesReceived: 0,
+  deltaBytesSent: 0,
+  deltaBytesReceived: 0,
+  rounds: 0,
+  /** Comparisons that found equal vectors and unequal data. */
+  divergences: 0,
+  /** Sessions of range reconciliation begun, entries that they took out, and entries that they brought. */
+  reconciliations: 0,
+  shed: 0,
+  repaired: 0,
+  tombstonesDropped: 0,
+  /** Writes that came in older than a tombstone that was dropped, to keys without an entry: kept (rule 12). */
+  lateWrites: 0,
+  /** How often dots were uncovered, of an origin that was used twice. */
+  uncoverings: 0,
+  bytesSent: 0,
+  bytesReceived: 0,
+});
+
+export type Counters = ReturnType<typeof newCounters>;
+
+/** What is known of the members, for those who do not look after them. */
+export interface MemberBook {
+  get(peer: PeerId): MemberRecord | undefined;
+  /** Whether this peer was confirmed down and has announced nothing since; never of who is no member. */
+  isDown(peer: PeerId): boolean;
+  /** Whether it was evicted by hand: nobody lets it in until somebody adds it again. */
+  isBarred(peer: PeerId): boolean;
+  /** Whether there is anybody but ourselves. */
+  readonly hasOthers: boolean;
+  /** Equal when two peers have heard the same of the same members. */
+  hash(): Uint8Array;
+  /** All but the evicted ones. */
+  counted(): readonly MemberRecord[];
+}
+
+export const NOBODY: MemberBook = {
+  get: () => undefined,
+  isDown: () => false,
+  isBarred: () => false,
+  hasOthers: false,
+  hash: () => new Uint8Array(16),
+  counted: () => [],
+};
+
+/** The state that the replica's parts share. */
+export interface Core {
+  readonly options: ReplicaOptions;
+  readonly self: Self;
+  readonly random: Random;
+  readonly view: View;
+  readonly clock: Clock;
+  readonly delay: OwnDelay;
+  readonly buckets: ReadonlyMap<BucketName, Bucket>;
+  readonly links: Map<LinkId, Link>;
+  readonly addresses: AddressBook;
+  readonly counters: Counters;
+  readonly idempotency: IdempotencyTable;
+  /** Parts register their growing tables here, for the metrics. */
+  readonly tables: TableRegistry;
+  /** The origin under which we write now. */
+  origin: OriginId;
+  /** Why nothing may be written under it any more: a new one follows before the next input. */
+  burnt: string | undefined;
+  members: MemberBook;
+  /** How full the heap is, as the shell last reported it. */
+  memory: MemoryState;
+  /** Whether there are too many peers to be linked to all. */
+  isCrowded: boolean;
+  /** Counts the flushes that were asked for. */
+  flushes: number;
+  /**
+   * Whether all that a former life of the store held is back, as far as there is somebody or something to bring it. Before, this peer announces
+   * nothing and drops no tombstones: what comes back may be older than tombstones that others keep for it alone.
+   */
+  isWhole: boolean;
+}
+
+/** The one link to each peer that carries gossip. */
+export function activeLinks(core: Core): Link[] {
+  const byPeer = new Map<PeerId, Link>();
+  for (const link of core.links.values()) {
+    if (!link.hello || link.closing) continue;
+    const other = byPeer.get(link.hello.peer);
+    byPeer.set(link.hello.peer, other ? younger(other, link) : link);
+  }
+  return [...byPeer.values()];
+}
+
+/**
+ * Whether there is a link to a peer, as it is now. One that is about to end counts: whoever is leaving would not answer a
+ * dial, and when its link has ended there is a pause first.
+ */
+export function linkedPeers(core: Core): (id: PeerId) => boolean {
+  const linked = new Set<PeerId>();
+  for (const { hello } of core.links.values()) if (hello) linked.add(hello.peer);
+  return (id) => linked.has(id);
+}
+
+export function linkTo(core: Core, id: PeerId): Link | undefined {
+  const links = [...core.links.values()].filter((link) => link.hello?.peer === id && !link.closing);
+  return youngest(links);
+}
+
+/** Whom a peer id or a canonical url names: that of a peer that was met, or of one that a link is to. */
+export function peerIdOf(core: Core, target: string): PeerId | undefined {
+  if (isId(target)) return target as PeerId;
+  const known = core.addresses.get(target)?.record.id;
+  if (known !== undefined) return known;
+  const links = [...core.links.values()];
+  return links.find(({ url, hello }) => url === target || hello?.url === target)?.hello?.peer;
+}
+
+/** The bucket of this name, unless the two sides of the link disagree about its policy. */
+export const bucketOn = (core: Core, link: Link, name: BucketName): Bucket | undefined =>
+  link.refused.has(name) ? undefined : core.buckets.get(name);
+
+export const digestOf = (bucket: Bucket): BucketDigest => ({
+  bucket: bucket.name,
+  vectorHash: bucket.vector.hash(),
+  stateHash: isAhead(bucket) ? null : bucket.fingerprint.toBytes(),
+});

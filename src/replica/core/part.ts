@@ -1,0 +1,45 @@
+import type { Link } from '../../protocol/link.js';
+import type { Message } from '../../protocol/messages.js';
+import type { Fact, FactOf } from './facts.js';
+import type { Input } from './step.js';
+import type { Turn } from './turn.js';
+
+/**
+ * Takes a message that has come. @param size in bytes
+ * @returns `unasked` when it answers what nobody asked for
+ */
+export type Handler<T extends Message['type']> = (
+  turn: Turn,
+  link: Link,
+  message: Extract<Message, { type: T }>,
+  size: number,
+) => unknown;
+
+/** By type of message. Several parts may take the same. */
+export type Handlers = { readonly [T in Message['type']]?: Handler<T> };
+/** By kind of input. */
+export type Inputs = {
+  readonly [K in Input['kind']]?: (turn: Turn, input: Extract<Input, { kind: K }>) => void;
+};
+/** By kind of fact, whoever tells it. */
+export type Listeners = { readonly [K in Fact['kind']]?: (turn: Turn, fact: FactOf<K>) => void };
+
+/**
+ * One job of the replica. It knows the core that all share, the turn, and the facts that others tell, and no other part. Each field
+ * may be left out; a part that has nothing to do in a turn is not called.
+ */
+export interface Part {
+  /** For the log. */
+  readonly name: string;
+  readonly handlers?: Handlers;
+  readonly inputs?: Inputs;
+  readonly on?: Listeners;
+  /** Before every input. */
+  begin?(turn: Turn): void;
+  /** After every input: what it has changed is known. */
+  end?(turn: Turn): void;
+  /** Does what is due. The store is behind when others have written in this turn (`turn.wrote`). */
+  wake?(turn: Turn): void;
+  /** When something is due, on the monotonic clock; infinite never. */
+  nextWakeAt?(now: number): number;
+}

@@ -1,0 +1,156 @@
+import { Allowance, type Rate } from '../../model/base/token-bucket.js';
+import type { OriginId } from '../../model/base/ids.js';
+import { nextStamp, type Stamp, STAMP_ZERO, stampMillis } from '../../model/timestamp.js';
+import {
+  isEvicted,
+  lastOf,
+  latest,
+  type MemberRecord,
+  NO_WORDS,
+  wordsOf,
+} from '../../protocol/member-records.js';
+import { Complaints } from '../core/log-throttle.js';
+import type { Bucket } from '../core/bucket.js';
+import type { Core } from '../core/core.js';
+import { MAX_RECORD_INTERVALS, weightOf } from './limits.js';
+import { ANNOUNCEMENTS_BEFORE_EVICTION, type Members } from './members.js';
+import type { Roster } from './membership-sync.js';
+import { spend } from '../core/quotas.js';
+import type { Turn } from '../core/turn.js';
+
+/** Rough bytes of a record without vectors, and of an interval in one that comes with others, which name the same origins. */
+const [RECORD_BYTES, INTERVAL_BYTES] = [120, 8];
+/**
+ * Bytes a second of announcements that a peer gets to hear of all members together, about: where there are so many or so
+ * large ones that it would be more, each announces itself more rarely.
+ */
+const HEARD_PER_SECOND = 16 * 2 ** 10;
+/**
+ * Who is said to be down, or to have said what it has not, answers at once; should that go on, as rarely as it announces
+ * itself otherwise: who is slandered does not flood the cluster.
+ */
+const REFUTATIONS: Rate = { most: 4, perMs: 1 / 60_000 };
+
+/** Origins that an announcement names at most: the present one and the latest former ones. */
+const MAX_OWN_ORIGINS = 8;
+
+/**
+ * Tells the cluster what of our data is on the disk (rule 10): from then on tombstones no longer wait for us. Only for
+ * peers with a durable store, and always of a state that was flushed before.
+ */
+export class Announcer {
+  readonly #core: Core;
+  readonly #members: Members;
+  readonly #roster: Roster;
+  readonly #complaints = new Complaints();
+  #lookAt = 0;
+  /** When the last announcement was begun. */
+  #begunAt = -Infinity;
+  /** It is due although nothing has changed: others say of us what is wrong. */
+  #isContradicted = false;
+  readonly #refutations = new Allowance(0, REFUTATIONS);
+  /** What is announced once it is on the disk. */
+  #flushing:
+    (Pick<MemberRecord, 'vectors'> & { readonly mark: number; readonly uncoverings: number }) | undefined;
+
+  constructor(core: Core, members: Members, roster: Roster) {
+    this.#core = core;
+    this.#members = members;
+    this.#roster = roster;
+  }
+
+  wake(turn: Turn): void {
+    if (this.#flushing || turn.now < this.nextWakeAt()) return;
+    this.#lookAt = turn.now + this.#core.options.announceMs;
+    const isRested = turn.now - this.#begunAt >= this.pauseMs();
+    const hasNews = isRested && (this.#isContradicted || this.#hasChanged());
+    if (!hasNews && !this.#isUrgent(turn)) return;
+    this.#begunAt = turn.now;
+    this.#flushing = {
+      mark: turn.requestFlush(this.#core),
+      vectors: [...this.#core.buckets.values()].map(({ name, vector }) => [name, vector.clone()] as const),
+      uncoverings: this.#core.counters.uncoverings,
+    };
+  }
+
+  /** The others have a wrong record of us, or none, or one that was made before our clock lagged behind, or will soon take us for gone. */
+  #isUrgent(turn: Turn): boolean {
+    const { options, origin } = this.#core;
+    const own = this.#members.own;
+    if (!own || isEvicted(own) || this.#members.isBeyond(own, turn.wall)) return true;
+    if (own.number < this.#formerNumber(turn)) return true;
+    if (own.origins[0] !== origin || own.name !== options.name || own.url !== options.url) return true;
+    return turn.wall - stampMillis(own.number) >= options.evictAfterMs / ANNOUNCEMENTS_BEFORE_EVICTION;
+  }
+
+  #hasChanged(): boolean {
+    const { buckets } = this.#core;
+    const announced = new Map(this.#members.own?.vectors);
+    const isNews = ({ name, vector }: Bucket): boolean => announced.get(name)?.equals(vector) !== true;
+    return announced.size !== buckets.size || [...buckets.values()].some(isNews);
+  }
+
+  /** The least time between two announcements that are not urgent, of ours and so about of any member, milliseconds. */
+  pauseMs(): number {
+    const own = this.#members.own;
+    const bytes = own ? RECORD_BYTES + INTERVAL_BYTES * weightOf(own) : 0;
+    const ofAll = bytes * this.#members.counted().length;
+    return Math.max(this.#core.options.announceMs, (1000 * ofAll) / HEARD_PER_SECOND);
+  }
+
+  /** Others say of us what is wrong: they are to hear from ourselves soon. */
+  contradicted(now: number): void {
+    if (this.#isContradicted) return;
+    this.#isContradicted = true;
+    if (spend(this.#refutations, now, 1)) this.#hurry(now);
+  }
+
+  #hurry(now: number): void {
+    this.#begunAt = -Infinity;
+    this.#lookAt = now;
+  }
+
+  /** All that was persisted up to the request with this mark is on the disk. */
+  flushed(turn: Turn, mark: number): void {
+    const flushed = this.#flushing;
+    if (flushed?.mark !== mark) return;
+    this.#flushing = undefined;
+    if (flushed.uncoverings !== this.#core.counters.uncoverings) {
+      // An origin was used twice: what is covered again by now need not be on the disk.
+      return this.#hurry(turn.now);
+    }
+    const own = this.#members.own;
+    const sound = own && !this.#members.isBeyond(own, turn.wall) ? own : undefined;
+    const last = latest(this.#formerNumber(turn), sound ? lastOf(sound) : STAMP_ZERO);
+    const record: MemberRecord = {
+      peer: this.#core.self.peer,
+      name: this.#core.options.name,
+      url: this.#core.options.url,
+      number: nextStamp(last, turn.wall),
+      origins: originsOf(this.#core.origin, own),
+      vectors: flushed.vectors,
+      ...wordsOf(sound ?? NO_WORDS),
+    };
+    if (weightOf(record) > MAX_RECORD_INTERVALS) {
+      const message = 'what this peer covers is too fragmented to be announced: tombstones wait for it';
+      const level = this.#complaints.level('us', 'too large', turn.now);
+      return turn.note(level, 'announcement-too-large', message);
+    }
+    this.#isContradicted = false;
+    this.#members.announce(turn, record);
+    this.#roster.publish(turn, record);
+  }
+
+  /** The greatest number of ours, unless it is from the future. */
+  #formerNumber({ wall }: Turn): Stamp {
+    const { ownUpTo } = this.#members;
+    return this.#core.clock.isBeyond(ownUpTo, wall) ? STAMP_ZERO : ownUpTo;
+  }
+
+  nextWakeAt(): number {
+    return this.#core.options.durable && !this.#flushing ? this.#lookAt : Infinity;
+  }
+}
+
+const originsOf = (origin: OriginId, own: MemberRecord | undefined): OriginId[] =>
+  [...new Set([origin, ...(own?.origins ?? [])])].slice(0, MAX_OWN_ORIGINS);

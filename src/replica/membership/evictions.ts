@@ -1,0 +1,42 @@
+import { RumeurError } from '../../model/base/errors.js';
+import type { PeerId } from '../../model/base/ids.js';
+import { STAMP_ZERO } from '../../model/timestamp.js';
+import { type MemberRecord, NO_WORDS } from '../../protocol/member-records.js';
+import { type Core, linkTo, peerIdOf } from '../core/core.js';
+import type { Members } from './members.js';
+import type { Turn } from '../core/turn.js';
+
+/**
+ * Evicts a peer from the cluster: no tombstone waits for it, and nobody lets it in until somebody adds it again.
+ * @param target its peer id, or an address at which it was met
+ * @throws RumeurError `NOT_FOUND`, `ARGUMENT_INVALID`
+ */
+export function evict(core: Core, members: Members, turn: Turn, target: string): MemberRecord {
+  const peer = peerIdOf(core, target);
+  const record = peer && (members.get(peer) ?? strangerOf(core, peer));
+  if (!record) {
+    const hint = 'only who was met can be evicted; to forget an address, remove it without evicting';
+    throw new RumeurError('NOT_FOUND', `no peer was ever met as '${target}'`, { hint });
+  }
+  if (peer === core.self.peer) {
+    const hint = 'stop it and evict it at another one';
+    throw new RumeurError('ARGUMENT_INVALID', 'a peer cannot evict itself', { hint });
+  }
+  return members.decide(turn, record, 'barredAt');
+}
+
+/** A peer without a durable store announces nothing, and yet may be evicted. */
+function strangerOf(core: Core, peer: PeerId): MemberRecord | undefined {
+  const known = [...core.addresses.active()].find(({ record }) => record.id === peer)?.record;
+  const hello = linkTo(core, peer)?.hello;
+  if (!known && !hello) return undefined;
+  return {
+    peer,
+    name: hello?.name ?? known?.name ?? '',
+    url: hello?.url ?? known?.url ?? null,
+    number: STAMP_ZERO,
+    origins: [],
+    vectors: [],
+    ...NO_WORDS,
+  };
+}

@@ -1,0 +1,58 @@
+import type { PeerId } from '../../model/base/ids.js';
+import { stampMillis } from '../../model/timestamp.js';
+import type { Link } from '../../protocol/link.js';
+import { isDown, isEvicted, type MemberRecord } from '../../protocol/member-records.js';
+import { Complaints } from '../core/log-throttle.js';
+import type { Turn } from '../core/turn.js';
+
+/** Tells people what changes among the members. Whoever says such things again and again does not fill the log. */
+export class MemberNews {
+  readonly #self: PeerId;
+  readonly #complaints = new Complaints();
+
+  constructor(self: PeerId) {
+    this.#self = self;
+  }
+
+  refused(turn: Turn, link: Link, record: MemberRecord, why: string): void {
+    const from = link.hello?.peer ?? link.remote;
+    const level = this.#complaints.level(from, `member that ${why}`, turn.now);
+    const message = `what ${nameOf(link)} says of member ${record.name} ${why}`;
+    turn.note(level, 'member-refused', message, { peer: record.peer, from });
+  }
+
+  forgotten(turn: Turn, loser: MemberRecord, winner: MemberRecord): void {
+    const message = `member ${loser.name} is forgotten to make room for ${winner.name}`;
+    turn.note('warn', 'member-forgotten', message, { peer: loser.peer });
+  }
+
+  /** An announcement of ours that we know nothing of. */
+  forged(turn: Turn, link: Link, record: MemberRecord): void {
+    const from = link.hello?.peer ?? link.remote;
+    const message = `${nameOf(link)} tells an announcement that this peer has not made: this store was restored from an older copy, or somebody made it up`;
+    const fields = { from, number: stampMillis(record.number) };
+    turn.note(this.#complaints.level(from, 'own record', turn.now), 'own-record', message, fields);
+  }
+
+  changed(turn: Turn, former: MemberRecord | undefined, next: MemberRecord): void {
+    const [before, after] = [former && stateOf(former), stateOf(next)];
+    if (before === after || (next.peer === this.#self && after !== 'evicted')) return;
+    const name = `member ${next.name}`;
+    const fields = { peer: next.peer, number: stampMillis(next.number) };
+    const warn = (): 'warn' | 'debug' => this.#complaints.level(next.peer, after, turn.now);
+    if (after === 'evicted')
+      turn.note(warn(), 'member-evicted', `${name} was evicted: tombstones no longer wait for it`, fields);
+    else if (!before)
+      turn.note('info', 'member-joined', `${name} has joined: tombstones wait for it`, fields);
+    else if (before === 'evicted')
+      turn.note('info', 'member-returned', `${name} is back: tombstones wait for it again`, fields);
+    else if (after === 'down')
+      turn.note(warn(), 'member-down', `${name} is down: tombstones wait for it`, fields);
+    else turn.note('info', 'member-up', `${name} is up again`, fields);
+  }
+}
+
+const stateOf = (record: MemberRecord): 'evicted' | 'down' | 'up' =>
+  isEvicted(record) ? 'evicted' : isDown(record) ? 'down' : 'up';
+
+const nameOf = ({ hello, remote }: Link): string => hello?.name ?? remote;

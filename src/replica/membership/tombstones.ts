@@ -1,0 +1,182 @@
+import type { Entry } from '../../model/entry.js';
+import { isIdempotencyRecordKey } from '../../model/idempotency.js';
+import { pairs } from '../../model/vector/intervals.js';
+import { endOf } from '../../model/ttl.js';
+import { type Stamp, stampAt } from '../../model/timestamp.js';
+import { VersionVector } from '../../model/vector/version-vector.js';
+import type { Announcer } from './durable-watermark-publisher.js';
+import type { Bucket } from '../core/bucket.js';
+import { activeLinks, type Core } from '../core/core.js';
+import { invalidateShadowedBy } from '../state/stale-renewals.js';
+import { ExpiryHorizon } from './expiry-horizon.js';
+import type { Members } from './members.js';
+import type { Roster } from './membership-sync.js';
+import type { Turn } from '../core/turn.js';
+
+/** Tombstones looked at in one turn. */
+const SLICE = 1_000;
+/** Looks for something to drop in the time between two announcements. */
+const LOOKS = 4;
+/** What was looked at is looked at again after this: reconciliation may have brought a tombstone back, milliseconds. */
+const SWEEP_AGAIN_MS = 60_000;
+
+/** What may go: tombstones of these dots, not above this stamp. */
+interface Consent {
+  readonly dots: VersionVector;
+  readonly upTo: Stamp | undefined;
+}
+
+/** What is remembered of a bucket, so that nothing is scanned twice without a reason. */
+interface Progress {
+  /** Tombstones of these dots need not be looked at again until then, */
+  readonly seen: VersionVector;
+  /** but for these: they have to wait, until the next look. */
+  readonly kept: VersionVector;
+  /** Whether it was looked through before, since all of it was doubted. */
+  readonly isAgain: boolean;
+  /** When all of it is doubted. */
+  readonly doubtAt: number;
+}
+
+/**
+ * Drops tombstones that everybody has (rules 10 to 12): those that every member has announced to have on its disk, once
+ * we ourselves cover all that members have announced. Else a write older than the tombstone, known to a member and not
+ * yet to us, would come after the drop and stand up again. What may be missing here since is in the floor.
+ */
+export class Tombstones {
+  readonly #core: Core;
+  readonly #members: Members;
+  readonly #roster: Roster;
+  readonly #announcer: Announcer;
+  readonly #horizon: ExpiryHorizon;
+  readonly #progress = new Map<Bucket, Progress>();
+  /** Buckets that are being looked through. */
+  readonly #due = new Set<Bucket>();
+  #lookAt = 0;
+
+  constructor(core: Core, members: Members, roster: Roster, announcer: Announcer) {
+    this.#core = core;
+    this.#members = members;
+    this.#roster = roster;
+    this.#announcer = announcer;
+    this.#horizon = new ExpiryHorizon(core);
+  }
+
+  /** The next slice. The store must show everything that the vectors cover: not in a turn with writes of its own. */
+  wake(turn: Turn): void {
+    this.#horizon.observe(turn);
+    if (turn.now >= this.#lookAt) {
+      this.#lookAt = turn.now + this.#announcer.pauseMs() / LOOKS;
+      for (const bucket of this.#core.buckets.values())
+        if (bucket.tombstones > 0 && !this.#due.has(bucket)) this.#begin(turn, bucket);
+    }
+    for (const bucket of this.#due) {
+      if (turn.wrote) return;
+      if (!this.#sweep(turn, bucket)) this.#due.delete(bucket);
+    }
+  }
+
+  nextWakeAt(now: number): number {
+    if (this.#due.size > 0) return now;
+    for (const { tombstones } of this.#core.buckets.values()) if (tombstones > 0) return this.#lookAt;
+    return Infinity;
+  }
+
+  #begin({ now }: Turn, bucket: Bucket): void {
+    const former = this.#progress.get(bucket);
+    const isKnown = former !== undefined && now < former.doubtAt;
+    this.#progress.set(bucket, {
+      seen: isKnown ? former.seen.minus(former.kept) : new VersionVector(),
+      kept: new VersionVector(),
+      isAgain: isKnown,
+      doubtAt: isKnown ? former.doubtAt : now + SWEEP_AGAIN_MS,
+    });
+    this.#due.add(bucket);
+  }
+
+  /**
+   * Rule 10. Where no peer has a durable store, nobody announces anything: those that we are linked to stand in, and
+   * tombstones wait besides for as long as an absent member would be waited for.
+   */
+  #consent(turn: Turn, bucket: Bucket): Consent | undefined {
+    if (!this.#roster.isSettled(turn.now)) return undefined;
+    const announced = [...this.#members.announced(bucket.name)].map(([, vector]) => vector);
+    const isAlone = announced.length === 0;
+    const vectors = isAlone ? this.#linked(bucket) : announced;
+    if (!vectors.every((vector) => vector.within(bucket.vector))) return undefined;
+    return {
+      dots: vectors.reduce((all, vector) => all.intersect(vector), bucket.vector.clone()),
+      upTo: isAlone ? stampAt(turn.wall - this.#core.options.evictAfterMs) : undefined,
+    };
+  }
+
+  #linked(bucket: Bucket): VersionVector[] {
+    return activeLinks(this.#core)
+      .filter(({ refused }) => !refused.has(bucket.name))
+      .map(({ vectors }) => vectors.get(bucket.name) ?? new VersionVector());
+  }
+
+  /** One slice of a bucket. @returns whether there may be more to do at once */
+  #sweep(turn: Turn, bucket: Bucket): boolean {
+    const consent = this.#consent(turn, bucket);
+    const progress = this.#progress.get(bucket);
+    if (!consent || !progress) return false;
+    let [looked, dropped, upTo] = [0, 0, bucket.droppedUpTo];
+    const expiredUpTo = this.#horizon.read(turn, this.#core.members.hasOthers || this.#core.links.size > 0);
+    for (const row of this.#candidates(bucket, progress, consent)) {
+      if (looked++ === SLICE) break;
+      if (isIdempotencyRecordKey(row.key)) continue;
+      const end = endOf(row);
+      if (end < Infinity && end > expiredUpTo) continue;
+      if (
+        this.#isAwaited(bucket, row) ||
+        !invalidateShadowedBy(turn, bucket, row) ||
+        !turn.remove(bucket, row)
+      ) {
+        progress.kept.add(row.origin, row.seq, row.seq);
+        continue;
+      }
+      dropped++;
+      bucket.forgotten.add(row, bucket.floor);
+      if (row.stamp > upTo) upTo = row.stamp;
+    }
+    if (dropped > 0) {
+      // Rule 11: the floor belongs to the transaction of the drop.
+      turn.raiseFloor(bucket, consent.dots);
+      turn.setDropped(bucket, upTo);
+      this.#core.counters.tombstonesDropped += dropped;
+      const message = `${dropped} tombstones of bucket '${bucket.name}' are gone`;
+      turn.note('debug', 'tombstones-dropped', message, { standing: bucket.tombstones });
+    }
+    return looked > SLICE;
+  }
+
+  /** Tombstones that were not looked at yet, by origin and seq. Those that were taken are noted. */
+  *#candidates(bucket: Bucket, { seen, kept, isAgain }: Progress, { dots, upTo }: Consent): Iterable<Entry> {
+    for (const [origin, set] of dots.minus(seen).entries()) {
+      for (const [lo, hi] of pairs(set)) {
+        for (const row of this.#core.view.tombstones(bucket.name, origin, lo, hi)) {
+          if (upTo !== undefined && row.stamp > upTo && endOf(row) === Infinity) {
+            kept.add(origin, row.seq, hi);
+            // Stamps rise with seq: what follows is too young as well, but for values that end. Those are looked for now and then.
+            if (isAgain) break;
+            continue;
+          }
+          yield row;
+          seen.add(origin, lo, row.seq);
+        }
+        seen.add(origin, lo, hi);
+      }
+    }
+  }
+
+  /**
+   * A tombstone that names what it supersedes stays while somebody whom we are linked to has of that what we lack: its
+   * author need not be a member, and then nobody has announced it. What nobody has, a crash may have lost for good.
+   */
+  #isAwaited(bucket: Bucket, { context }: Entry): boolean {
+    if (!context || context.within(bucket.vector)) return false;
+    const missing = context.minus(bucket.vector);
+    return this.#linked(bucket).some((known) => known.intersect(missing).size > 0);
+  }
+}

@@ -1,0 +1,25 @@
+import type { BucketName } from '../../model/base/ids.js';
+import type { VersionVector } from '../../model/vector/version-vector.js';
+import type { Link } from '../../protocol/link.js';
+import type { Core } from '../core/core.js';
+import { isLevel } from '../sync/remote-vectors.js';
+import type { Turn } from '../core/turn.js';
+import { unconfirmedOn } from '../sync/unconfirmed.js';
+
+/** How things stood with a peer when its last link ended: what it announced may be much older. */
+export interface Parting {
+  /** By our wall clock, milliseconds since 1970. */
+  readonly at: number;
+  /** What it covered of those buckets that it was compared in. */
+  readonly vectors: ReadonlyMap<BucketName, VersionVector>;
+  /** Operations that came here after it had last answered, and may not have got there. */
+  readonly unconfirmed: number;
+}
+
+/** What the other side of a link that has ended knew is ours to keep. */
+export function partingOf(core: Core, turn: Turn, link: Link): Parting {
+  const { vectors } = link;
+  for (const bucket of core.buckets.values())
+    if (isLevel(link, bucket)) vectors.get(bucket.name)?.merge(bucket.vector);
+  return { at: turn.wall, vectors, unconfirmed: unconfirmedOn(core, link) };
+}

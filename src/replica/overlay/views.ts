@@ -1,0 +1,141 @@
+import type { Link } from '../../protocol/link.js';
+import type { Hello } from '../../protocol/messages.js';
+import type { SampleBound } from '../../protocol/address-book.js';
+import { activeLinks, type Core, linkedPeers } from '../core/core.js';
+import { Places, YOUNG_MS } from './link-eviction-policy.js';
+import type { Liveness } from './suspicions.js';
+
+/** Below this part of `meshPeers` a crowd is none any more: who sits near the bound changes nothing for a while. */
+const HYSTERESIS = 0.8;
+/** About so often a link beyond the wanted number ends, milliseconds. */
+const TRIM_MS = 1_000;
+/**
+ * Whether there are so few peers that each is linked to each, or a crowd, in which each keeps an *active view*, a few
+ * links, and a *passive view*, the addresses in its book: see docs/PROTOCOL.md#views. In HyParView (Leitão, Pereira and
+ * Rodrigues, 2007) views are full at all times, and a join pushes somebody out; here most joins push out nobody.
+ */
+export class Views {
+  readonly #core: Core;
+  readonly #liveness: Liveness;
+  readonly #places: Places;
+  /** Live peers that we know, as far as we know. */
+  #known = 0;
+  #trimAt = 0;
+
+  constructor(core: Core, liveness: Liveness) {
+    this.#core = core;
+    this.#liveness = liveness;
+    this.#places = new Places(core, this);
+  }
+
+  /** What we tell neighbours: how many live peers we know, if we keep links to a few only. */
+  get crowd(): number {
+    return this.#core.isCrowded ? this.#known : 0;
+  }
+
+  /** Up to so many other peers all are linked to all. */
+  get #bound(): number {
+    return Math.min(this.#core.options.meshPeers, this.#core.options.links);
+  }
+
+  /** Links at a time. */
+  get most(): number {
+    const { links, degree } = this.#core.options;
+    return this.#core.isCrowded ? Math.min(links, Math.ceil(1.5 * degree)) : links;
+  }
+
+  /** In a crowd, how many links are kept: below `most`, so that there is room for newcomers, unless that is next to none. */
+  get degree(): number {
+    return Math.min(this.#core.options.degree, Math.max(this.most - 1, Math.min(2, this.most)));
+  }
+
+  /** In a crowd, how many links are too few. */
+  get least(): number {
+    return Math.ceil(0.75 * this.degree);
+  }
+
+  /** How many links we have that count towards what is wanted. */
+  get counted(): number {
+    return this.#places.counted(activeLinks(this.#core));
+  }
+
+  /** How many addresses are kept, and which of them do not make room. */
+  sample(): SampleBound {
+    const capacity = this.#core.isCrowded ? 2 * this.#core.options.meshPeers : Infinity;
+    return { capacity, isLinked: linkedPeers(this.#core) };
+  }
+
+  /**
+   * Looks anew how many there are. Hearsay alone makes no crowd: half of a mesh must be linked to us, or more than half of
+   * our neighbours say that they are in one, as a newcomer knows hardly anybody. Of those who dialled us only those who
+   * have stayed for a while count: else a storm of strangers that come and go would make a crowd of a few.
+   * @returns when the next one counts
+   */
+  #update(now: number): number {
+    const links = activeLinks(this.#core);
+    const isYoung = ({ direction, openedAt }: Link): boolean =>
+      direction === 'in' && now - openedAt <= YOUNG_MS;
+    const settled = links.filter((link) => !isYoung(link));
+    const wasCrowded = this.#core.isCrowded;
+    this.#known = this.#countLive(links, settled);
+    this.#core.isCrowded = this.#isCrowd(settled, this.#known);
+    // Who is wanted now is not the first to go.
+    if (this.#core.isCrowded && !wasCrowded) this.#trimAt = now + TRIM_MS;
+    return Math.min(...links.filter(isYoung).map(({ openedAt }) => openedAt + YOUNG_MS + 1));
+  }
+
+  #isCrowd(links: readonly Link[], known: number): boolean {
+    if (!this.#core.options.discovery) return false;
+    const claimed = medianOf(links.map(({ crowd }) => crowd));
+    const bound = this.#bound;
+    const few = HYSTERESIS * bound;
+    if (this.#core.isCrowded) return Math.max(claimed, known) >= few;
+    return (claimed > 0 && claimed >= few) || (known > bound && links.length >= bound / 2);
+  }
+
+  /** Of those that are linked to us only these may count. */
+  #countLive(links: readonly Link[], counting = links): number {
+    const live = new Set<string>();
+    // Somebody who has dialled us while we were about to: whose address it is was not proven, but is plain.
+    const linkedAt = new Set<string | null | undefined>();
+    for (const { hello } of counting) if (hello) live.add(hello.peer);
+    for (const { hello, url } of links) linkedAt.add(url).add(hello?.url);
+    for (const { record, failures } of this.#core.addresses.active()) {
+      const { id, url } = record;
+      if (id === undefined && linkedAt.has(url)) continue;
+      if (failures === 0 && (id === undefined || !this.#liveness.isDown(id))) live.add(id ?? url);
+    }
+    return live.size;
+  }
+
+  /**
+   * Whether there is room for the peer that has introduced itself; else which link makes room for it. Somebody who has no
+   * other link always finds room, and whoever we dialled was wanted.
+   */
+  roomFor(link: Link, hello: Hello, now: number): boolean | Link {
+    const active = activeLinks(this.#core);
+    if (active.length < this.#core.options.links && this.#places.free(active).length < this.most) return true;
+    return this.#core.isCrowded && (this.#places.loserFor(link, hello, active, now) ?? false);
+  }
+
+  /**
+   * In a crowd, links beyond the wanted number end, one by one, at random.
+   * @returns when there is more to do
+   */
+  wake(now: number, end: (link: Link) => void): number {
+    const settledAt = this.#update(now);
+    const surplus = this.#core.isCrowded ? this.#places.surplus(activeLinks(this.#core), now) : undefined;
+    if (!surplus) return settledAt;
+    if (now >= this.#trimAt) {
+      this.#trimAt = now + TRIM_MS * (0.5 + this.#core.random.float());
+      end(surplus);
+    }
+    return Math.min(this.#trimAt, settledAt);
+  }
+}
+
+/** The middle one; of an even number, the lower of the two in the middle: more than half say as much. */
+function medianOf(numbers: number[]): number {
+  numbers.sort((a, b) => a - b);
+  return numbers[(numbers.length - 1) >> 1] ?? 0;
+}

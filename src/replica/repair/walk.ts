@@ -1,0 +1,235 @@
+import type { OriginId } from '../../model/base/ids.js';
+import { isLive, standing } from '../../model/cell.js';
+import type { Entry } from '../../model/entry.js';
+import { isIdempotencyRecordKey } from '../../model/idempotency.js';
+import { pairs } from '../../model/vector/intervals.js';
+import { endOf } from '../../model/ttl.js';
+import type { VersionVector } from '../../model/vector/version-vector.js';
+import { roughSize } from '../../protocol/rough-size.js';
+import type { Compare, ListedEntry } from '../../protocol/messages.js';
+import type { Bucket } from '../core/bucket.js';
+import { RANGE_SHIFTS, type RangeBlock, type RangeLevel } from '../../protocol/ranges.js';
+import type { View } from '../core/store-view.js';
+import { BLOCKS_ASKED, ENTRIES_LISTED, LISTED_BYTES } from './limits.js';
+import { inquiryAbout, shortHash, SUM_OF_NOTHING } from './supersession.js';
+
+type SummedBlock = Compare['blocks'][number];
+
+/** Something that differs, or may: an origin, or a block of a level, and what of it is still to be looked into. */
+interface Span {
+  readonly origin: OriginId;
+  readonly level: RangeLevel | typeof WHOLE_ORIGIN;
+  /** Blocks of the next finer level; of the finest one seqs. */
+  readonly from: number;
+  readonly to: number;
+  /** Only values that end are listed, instead of live entries. */
+  readonly isMortal?: true;
+}
+
+export type Question =
+  | { readonly kind: 'compare'; readonly blocks: readonly SummedBlock[] }
+  | { readonly kind: 'listing'; readonly items: readonly ListedEntry[]; readonly spans: readonly Span[] };
+
+const COARSEST: RangeLevel = 2;
+const WHOLE_ORIGIN = 3;
+const LAST_INDEX = 2 ** (53 - RANGE_SHIFTS[COARSEST]) - 1;
+const FAN_OUT = 64;
+/**
+ * Coarsest blocks without live entries that a thorough walk asks about: 2^30 dots that were deleted or overwritten. One
+ * lie about an origin would else be a walk of years.
+ */
+const MOST_EMPTY = 2 ** 14;
+
+/**
+ * The way through a bucket's blocks of dots, question by question: those of the coarsest level first, then depth first
+ * through what differs, so that little is remembered. Only live entries count; every question is read afresh.
+ *
+ * To find out what is to go here, it is enough to ask about what stands here. A thorough walk also finds what stands on
+ * the other side only: it goes through blocks without live entries, and asks about each dot that is covered.
+ */
+export class Walk {
+  readonly #view: View;
+  readonly #bucket: Bucket;
+  readonly #isThorough: boolean;
+  /** What was not looked into yet, the next one last. */
+  readonly #stack: Span[];
+  /** Coarsest blocks without live entries that may still be asked about. */
+  #emptyLeft = MOST_EMPTY;
+  #hasListedMortals = false;
+  /** Entries of the next listing. */
+  #mostListed = ENTRIES_LISTED;
+
+  constructor(view: View, bucket: Bucket, isThorough: boolean) {
+    this.#view = view;
+    this.#bucket = bucket;
+    this.#isThorough = isThorough;
+    const origins = [...bucket.vector.entries()].map(([origin]) => origin).sort((a, b) => (a < b ? 1 : -1));
+    this.#stack = origins.map((origin) => ({ origin, level: WHOLE_ORIGIN, from: 0, to: LAST_INDEX }));
+  }
+
+  /** The next question, `undefined` when there is none. The store must show all that the turn knows. */
+  next(): Question | undefined {
+    for (let top = this.#stack.at(-1); top; top = this.#stack.at(-1)) {
+      if (top.level === 0) {
+        const listing = this.#list();
+        if (listing.items.length > 0) return listing;
+      } else {
+        const blocks = this.#open(top.level);
+        if (blocks.length > 0) return { kind: 'compare', blocks };
+      }
+    }
+    return undefined;
+  }
+
+  /**
+   * Lists the values with a TTL, at the end of the walk. They are not part of the sums, so a comparison
+   * misses those whose tombstones the other peer has collected. The range is the other peer's vector and not
+   * its floor, because a floor with gaps may cover a tombstone but not the value.
+   * @param covered the version vector of the other side
+   * @returns `undefined` if they were already listed
+   */
+  nextMortals(covered: VersionVector): Question | undefined {
+    if (this.#hasListedMortals) return undefined;
+    this.#hasListedMortals = true;
+    for (const [origin, set] of covered.entries())
+      for (const [from, to] of pairs(set)) this.#stack.push({ origin, level: 0, from, to, isMortal: true });
+    return this.next();
+  }
+
+  /** These blocks of a question differ. */
+  differ(blocks: readonly RangeBlock[]): void {
+    this.#push(blocks.map(spanOf));
+  }
+
+  /**
+   * The entries of a listing from the place `judged` on have not been answered. Each listing costs what it holds: whoever
+   * answers few of them is asked about few.
+   */
+  listAgain({ items, spans }: Extract<Question, { kind: 'listing' }>, judged: number): void {
+    const first = items[judged];
+    this.#mostListed = Math.min(ENTRIES_LISTED, 2 * (first ? judged : this.#mostListed));
+    if (!first) return;
+    const at = spans.findIndex(
+      ({ origin, from, to }) => origin === first.origin && from <= first.seq && first.seq <= to,
+    );
+    this.#push(spans.slice(at).map((span, i) => (i === 0 ? { ...span, from: first.seq } : span)));
+  }
+
+  #push(spans: readonly Span[]): void {
+    this.#stack.push(...spans.toReversed());
+  }
+
+  /** The blocks within the next ones of this level, as many as go into a question. */
+  #open(level: Exclude<Span['level'], 0>): SummedBlock[] {
+    const blocks: SummedBlock[] = [];
+    for (let top = this.#stack.at(-1); top?.level === level; top = this.#stack.at(-1)) {
+      this.#stack.pop();
+      for (const block of this.#blocks(top.origin, (level - 1) as RangeLevel, top.from, top.to)) {
+        if (blocks.length === BLOCKS_ASKED) {
+          this.#stack.push({ ...top, from: block.index });
+          return blocks;
+        }
+        blocks.push(block);
+      }
+    }
+    return blocks;
+  }
+
+  *#blocks(
+    origin: OriginId,
+    level: RangeLevel,
+    from: number,
+    to: number,
+  ): Generator<SummedBlock, undefined, undefined> {
+    let next = from;
+    for (const { index, sum } of this.#bucket.sums.blocks(origin, level, from, to)) {
+      if (this.#isThorough) yield* this.#emptyBlocks(origin, level, next, index - 1);
+      yield { origin, level, index, sum: shortHash(sum) };
+      next = index + 1;
+    }
+    if (this.#isThorough) yield* this.#emptyBlocks(origin, level, next, to);
+    return undefined;
+  }
+
+  /** Of blocks that all have no live entries: those with dots that are covered. */
+  *#emptyBlocks(
+    origin: OriginId,
+    level: RangeLevel,
+    from: number,
+    to: number,
+  ): Generator<SummedBlock, undefined, undefined> {
+    const size = 2 ** RANGE_SHIFTS[level];
+    const covered = this.#bucket.vector.get(origin);
+    let next = from;
+    for (let i = 0; i < covered.length && next <= to; i += 2) {
+      const first = Math.floor((covered[i] as number) / size);
+      const last = Math.min(to, Math.floor((covered[i + 1] as number) / size));
+      for (next = Math.max(next, first); next <= last; next++) {
+        if (level === COARSEST && --this.#emptyLeft < 0) return undefined;
+        yield { origin, level, index: next, sum: SUM_OF_NOTHING };
+      }
+    }
+    return undefined;
+  }
+
+  /** The live entries of the next blocks of the finest level, and inquiries about the other dots. */
+  #list(): Extract<Question, { kind: 'listing' }> {
+    const items: ListedEntry[] = [];
+    const spans: Span[] = [];
+    let bytes = 0;
+    for (let top = this.#stack.at(-1); top?.level === 0; top = this.#stack.at(-1)) {
+      if (items.length >= this.#mostListed || bytes >= LISTED_BYTES) break;
+      const { origin } = top;
+      this.#stack.pop();
+      let next = top.from;
+      for (const { seq, key } of this.#entriesOf({ ...top, from: next })) {
+        if (items.length >= this.#mostListed || bytes >= LISTED_BYTES) {
+          this.#stack.push({ ...top, from: next });
+          return { kind: 'listing', items, spans: [...spans, { ...top, to: next - 1 }] };
+        }
+        const cell = this.#view.get(this.#bucket.name, key);
+        const entry = standing(cell, { origin, seq });
+        const isListed = entry !== undefined && (top.isMortal ? endOf(entry) < Infinity : isLive(entry));
+        items.push(...this.#inquiries(origin, next, isListed ? seq - 1 : seq));
+        if (isListed) items.push(listed(entry));
+        for (const one of cell) bytes += roughSize(one);
+        next = seq + 1;
+      }
+      items.push(...this.#inquiries(origin, next, top.to));
+      spans.push(top);
+    }
+    return { kind: 'listing', items, spans };
+  }
+
+  #entriesOf({ origin, from, to, isMortal }: Span): Entry[] {
+    const { name } = this.#bucket;
+    if (!isMortal) return [...this.#view.dots(name, origin, from, to, 'rising')];
+    const entries: Entry[] = [];
+    // One more than is listed, so that the rest is come back to.
+    for (const entry of this.#view.tombstones(name, origin, from, to))
+      if (isIdempotencyRecordKey(entry.key) || endOf(entry) === Infinity) continue;
+      else if (entries.push(entry) > this.#mostListed) break;
+    return entries;
+  }
+
+  /** About the dots that are covered, of those that have no live entry here. */
+  #inquiries(origin: OriginId, from: number, to: number): ListedEntry[] {
+    const inquiries: ListedEntry[] = [];
+    for (let seq = from; this.#isThorough && seq <= to; seq++)
+      if (this.#bucket.vector.covers({ origin, seq })) inquiries.push(inquiryAbout(origin, seq));
+    return inquiries;
+  }
+}
+
+function spanOf({ origin, level, index }: RangeBlock): Span {
+  const size = level === 0 ? 2 ** RANGE_SHIFTS[0] : FAN_OUT;
+  return { origin, level: level as RangeLevel, from: index * size, to: (index + 1) * size - 1 };
+}
+
+const listed = ({ origin, seq, stamp, key, check }: Entry): ListedEntry => ({
+  origin,
+  seq,
+  stamp,
+  key,
+  check,
+});

@@ -1,0 +1,38 @@
+import { copyOf } from '../../model/base/bytes.js';
+import { type Cell, EMPTY_CELL, isLive, keyOf } from '../../model/cell.js';
+import { KeyOrder } from './key-order.js';
+import type { KeyRange } from './key-range.js';
+
+const isConflict = (cell: Cell): boolean => cell.length > 1 && cell.filter(isLive).length > 1;
+
+/** The keys of a bucket under which several values stand: they are counted and listed without a look at any other. */
+export class Conflicts {
+  readonly #keys = new KeyOrder();
+  #count = 0;
+
+  /** @param stored at least those cells in which several writes stand */
+  constructor(stored: Iterable<Cell> = []) {
+    for (const cell of stored) this.changed(EMPTY_CELL, cell);
+  }
+
+  get count(): number {
+    return this.#count;
+  }
+
+  /** What stands under a key has changed. */
+  changed(before: Cell, after: Cell): void {
+    const change = Number(isConflict(after)) - Number(isConflict(before));
+    if (change > 0) this.#keys.add(copyOf(keyOf(after)));
+    if (change < 0) this.#keys.remove(keyOf(before));
+    this.#count += change;
+  }
+
+  /** To be used up before anything is written. */
+  *cells(range: KeyRange, cellOf: (key: string) => Cell): Iterable<Cell> {
+    for (const key of this.#keys.within(range)) {
+      const cell = cellOf(key);
+      // A store that has failed did not take the last change.
+      if (isConflict(cell)) yield cell;
+    }
+  }
+}

@@ -1,0 +1,92 @@
+/* The content of an idempotency record. Leader buckets and all other buckets use the same format. */
+import * as z from 'zod';
+import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
+import type { AnswerRow, LeaderOp } from '../../model/consensus/proposal.js';
+import type { Entry } from '../../model/entry.js';
+import { hashText, RECORD_TTL_MS } from '../../model/idempotency.js';
+import { buildMeta } from '../../model/entry-metadata.js';
+import type { LocalOp } from '../../model/write-op.js';
+import type { Content } from '../../model/policies/policy.js';
+import { VersionVector } from '../../model/vector/version-vector.js';
+import { answerRows } from '../../protocol/proposal-codec.js';
+
+/** Rejections that depend on the request or on the data. All other errors are transient and not recorded. */
+const FINAL_CODES = [
+  'ARGUMENT_INVALID',
+  'BATCH_TOO_LARGE',
+  'CHANGED',
+  'EXISTS',
+  'POLICY',
+  'KEY_INVALID',
+  'VALUE_INVALID',
+  'VALUE_TOO_LARGE',
+] as const satisfies readonly ErrorCode[];
+
+/** One result for each op of a request, or the rejection of the whole request. */
+export type RecordedOutcome = readonly AnswerRow[] | RumeurError;
+
+export interface IdempotencyRecord {
+  /** See `fingerprintRequest`. */
+  readonly fingerprint: string;
+  readonly outcome: RecordedOutcome;
+}
+
+/** Whether the error is the outcome of a request, which every retry must get too. */
+export const isFinalRejection = (error: unknown): error is RumeurError =>
+  error instanceof RumeurError && (FINAL_CODES as readonly ErrorCode[]).includes(error.code);
+
+/**
+ * Hashes everything that the client asked for: keys, values, conditions, contexts, tags and TTLs. A retry has
+ * the same fingerprint at every peer and at any time.
+ */
+export const fingerprintRequest = (ops: readonly (LocalOp | LeaderOp)[]): string =>
+  hashText(JSON.stringify(ops.map(listFields), encodeField));
+
+/** Leaves out an expiry that the peer computed from a TTL, because it differs between attempts. */
+const listFields = (op: LocalOp | LeaderOp): unknown[] =>
+  Object.entries(op)
+    .filter(([name, value]) => value !== undefined && !(name === 'endsAt' && 'ttlMs' in op))
+    .sort(([a], [b]) => (a < b ? -1 : 1));
+
+function encodeField(_name: string, value: unknown): unknown {
+  if (value instanceof VersionVector) return [...value.hash()];
+  return typeof value === 'bigint' ? String(value) : value;
+}
+
+/**
+ * Builds the entry content of a record.
+ * @param now the cluster's time, in milliseconds since 1970
+ */
+export function encodeRecord({ fingerprint, outcome }: IdempotencyRecord, now: number): Content {
+  const stored =
+    outcome instanceof RumeurError
+      ? { fingerprint, error: { code: outcome.code, message: outcome.message, hint: outcome.hint } }
+      : { fingerprint, rows: outcome };
+  return { value: JSON.stringify(stored), meta: buildMeta(now + RECORD_TTL_MS) };
+}
+
+const schema = z.lazy(() => {
+  const error = z.object({
+    code: z.enum(FINAL_CODES),
+    message: z.string(),
+    hint: z.string().exactOptional(),
+  });
+  return z.union([
+    z.object({ fingerprint: z.string(), rows: answerRows() }),
+    z.object({ fingerprint: z.string(), error }),
+  ]);
+});
+
+/** Records also come from other peers. An invalid one counts as absent. */
+export function decodeRecord(entry: Entry | undefined): IdempotencyRecord | undefined {
+  const stored = schema.safeParse(JSON.parse(entry?.value ?? 'null')).data;
+  if (!stored) return undefined;
+  if ('rows' in stored) return { fingerprint: stored.fingerprint, outcome: stored.rows };
+  const { code, message } = stored.error;
+  return { fingerprint: stored.fingerprint, outcome: new RumeurError(code, message, stored.error) };
+}
+
+export const createKeyReusedError = (): RumeurError =>
+  new RumeurError('ARGUMENT_INVALID', 'this idempotency key was already used for a different request', {
+    hint: 'use a new key for each write; a retry must repeat the same keys, values, conditions, tags and TTL',
+  });

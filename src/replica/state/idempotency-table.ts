@@ -1,0 +1,101 @@
+import { copyOf } from '../../model/base/bytes.js';
+import { RumeurError } from '../../model/base/errors.js';
+import { FairShare } from '../../model/base/fair-share.js';
+import { getOrMake } from '../../model/base/get-or-make.js';
+import { Heap } from '../../model/base/binary-heap.js';
+import type { BucketName } from '../../model/base/ids.js';
+import { readCaller, readRecordId } from '../../model/idempotency.js';
+
+/** What a record takes in this table and in the store's index, apart from its value, in bytes. */
+const RECORD_OVERHEAD_BYTES = 768;
+
+/** A record that the store holds. */
+export interface HeldRecord {
+  readonly bucket: BucketName;
+  /** Its store key. */
+  readonly key: string;
+  readonly bytes: number;
+  /** When this peer deletes it, on the monotonic clock. */
+  readonly deleteAt: number;
+}
+
+/**
+ * Indexes the idempotency records in the store, and shares their space between the callers.
+ *
+ * The table never evicts a record. Instead it rejects new keys from a caller that has used up its
+ * `FairShare`.
+ */
+export class IdempotencyTable {
+  /**
+   * By bucket and record id. A key has several records if peers executed it without knowing of each other.
+   */
+  readonly #records = new Map<BucketName, Map<string, readonly HeldRecord[]>>();
+  readonly #deadlines = new Heap<HeldRecord>((a, b) => a.deleteAt < b.deleteAt);
+  readonly #shares: FairShare;
+
+  constructor(maxBytes: number) {
+    // Replicated records are never rejected, so a caller that writes on both sides of a partition exceeds its
+    // share. That must not lock out the other callers.
+    this.#shares = new FairShare(maxBytes, maxBytes / 2);
+  }
+
+  /** The size of all records, in bytes. */
+  get bytes(): number {
+    return this.#shares.total;
+  }
+
+  /** When the next record is due for deletion, on the monotonic clock. */
+  get nextDeleteAt(): number {
+    return this.#deadlines.peek()?.deleteAt ?? Infinity;
+  }
+
+  find(bucket: BucketName, recordId: string): readonly HeldRecord[] {
+    return this.#records.get(bucket)?.get(recordId) ?? [];
+  }
+
+  /** @returns the error for a new key, if its caller has used up its share */
+  checkRoom(recordId: string): RumeurError | undefined {
+    const caller = readCaller(recordId);
+    // The size of the record is unknown until the write has been executed.
+    if (this.#shares.hasRoom(caller, 1)) return undefined;
+    const used = this.#shares.getUsage(caller);
+    return new RumeurError(
+      'IDEMPOTENCY_LIMIT',
+      `this caller has used up its share of the idempotency records (${used} bytes); nothing was written`,
+      { hint: 'retry later, because records expire after ten minutes, or raise limits.idempotencyBytes' },
+    );
+  }
+
+  /** Adds a record, or replaces the record with the same store key. */
+  add(bucket: BucketName, key: string, valueBytes: number, deleteAt: number): void {
+    this.remove(bucket, key);
+    const record = { bucket, key: copyOf(key), bytes: RECORD_OVERHEAD_BYTES + valueBytes, deleteAt };
+    const id = readRecordId(record.key);
+    getOrMake(this.#records, bucket, () => new Map()).set(id, this.find(bucket, id).concat(record));
+    this.#deadlines.push(record);
+    this.#shares.charge(readCaller(key), record.bytes);
+  }
+
+  remove(bucket: BucketName, key: string): void {
+    const id = readRecordId(key);
+    const records = this.find(bucket, id);
+    const record = records.find((one) => one.key === key);
+    if (!record) return;
+    const rest = records.filter((one) => one !== record);
+    if (rest.length > 0) this.#records.get(bucket)?.set(id, rest);
+    else this.#records.get(bucket)?.delete(id);
+    this.#shares.charge(readCaller(key), -record.bytes);
+  }
+
+  /** Removes and returns one record that is due for deletion, if there is one. */
+  takeExpired(now: number): HeldRecord | undefined {
+    while (this.nextDeleteAt <= now) {
+      const record = this.#deadlines.pop() as HeldRecord;
+      // The heap still contains records that were removed or replaced.
+      if (!this.find(record.bucket, readRecordId(record.key)).includes(record)) continue;
+      this.remove(record.bucket, record.key);
+      return record;
+    }
+    return undefined;
+  }
+}

@@ -1,0 +1,80 @@
+import { compareUtf8 } from '../../model/base/bytes.js';
+import { firstWhere } from '../../model/base/lower-bound.js';
+import { boundsOf, type KeyBounds, type KeyRange } from './key-range.js';
+
+/** Keys in a block at most. */
+const MOST = 512;
+
+interface Block {
+  /** No key of the block is below it, and none of the next block's is. */
+  readonly from: string;
+  readonly keys: string[];
+  isInOrder: boolean;
+}
+
+/**
+ * The keys of a bucket in the order of their UTF-8 bytes. Writes only find the block to which a new key belongs; a block is put in
+ * order when somebody reads it, or when it is full.
+ */
+export class KeyOrder {
+  readonly #blocks: Block[] = [{ from: '', keys: [], isInOrder: true }];
+  /** Where the last key belonged: others often do too. */
+  #last = 0;
+
+  /** @param key one that was not there */
+  add(key: string): void {
+    const at = this.#blockOf(key);
+    const block = this.#blocks[at] as Block;
+    block.isInOrder = false;
+    if (block.keys.push(key) <= MOST) return;
+    const keys = inOrder(block).splice(MOST >> 1);
+    this.#blocks.splice(at + 1, 0, { from: keys[0] as string, keys, isInOrder: true });
+  }
+
+  /** @param key one that is there */
+  remove(key: string): void {
+    const at = this.#blockOf(key);
+    const { keys } = this.#blocks[at] as Block;
+    keys.splice(keys.indexOf(key), 1);
+    if (keys.length === 0 && at > 0) this.#blocks.splice(at, 1);
+  }
+
+  /** The keys of a range. Nothing may be added or removed meanwhile. */
+  *within(range: KeyRange): Generator<string, undefined, undefined> {
+    const { least, isBeyond } = boundsOf(range);
+    if (range.reverse === true) return yield* this.#down(least, isBeyond);
+    for (let at = this.#blockOf(least); at < this.#blocks.length; at++)
+      for (const key of inOrder(this.#blocks[at] as Block)) {
+        if (isBeyond(key)) return undefined;
+        if (key !== range.after && compareUtf8(key, least) >= 0) yield key;
+      }
+    return undefined;
+  }
+
+  *#down(least: string, isBeyond: KeyBounds['isBeyond']): Generator<string, undefined, undefined> {
+    const end = firstWhere(this.#blocks.length, (at) => isBeyond((this.#blocks[at] as Block).from));
+    for (let at = end - 1; at >= 0; at--)
+      for (const key of inOrder(this.#blocks[at] as Block).toReversed()) {
+        if (compareUtf8(key, least) < 0) return undefined;
+        if (!isBeyond(key)) yield key;
+      }
+    return undefined;
+  }
+
+  /** The last block that does not begin above the key. */
+  #blockOf(key: string): number {
+    const isBehind = (at: number): boolean => {
+      const block = this.#blocks[at];
+      return block === undefined || compareUtf8(block.from, key) > 0;
+    };
+    if (isBehind(this.#last) || !isBehind(this.#last + 1))
+      this.#last = firstWhere(this.#blocks.length, isBehind) - 1;
+    return this.#last;
+  }
+}
+
+function inOrder(block: Block): string[] {
+  if (!block.isInOrder) block.keys.sort(compareUtf8);
+  block.isInOrder = true;
+  return block.keys;
+}

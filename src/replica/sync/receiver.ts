@@ -1,0 +1,85 @@
+import { decodeMessage } from '../../protocol/codec.js';
+import { ACK_EVERY_BYTES } from '../../protocol/limits.js';
+import type { Link } from '../../protocol/link.js';
+import { MalformedMessage } from '../../protocol/malformed.js';
+import type { Message } from '../../protocol/messages.js';
+import { expand, hasLargeVector, LinkPatches } from '../../protocol/vector-patches.js';
+import type { Core } from '../core/core.js';
+import { type Parts, reportFailure } from '../core/parts.js';
+import { affords } from '../core/quotas.js';
+import type { Received, Source } from '../core/step.js';
+import type { Turn } from '../core/turn.js';
+
+/** What it weighs as a misdeed to send what we stumble over: ten in a row are too many. */
+const STUMBLE = 10;
+
+/** Messages with writes, and how these have come. */
+const BRINGS: Partial<Record<Message['type'], Source['how']>> = {
+  push: 'push',
+  propose: 'push',
+  chunk: 'delta',
+  answer: 'repair',
+};
+
+/** Opens what comes in on the links, and hands it to the parts that take it; who breaks the protocol is sent away. */
+export class Receiver {
+  readonly #core: Core;
+  readonly #parts: Parts;
+
+  constructor(core: Core, parts: Parts) {
+    this.#core = core;
+    this.#parts = parts;
+  }
+
+  receive(turn: Turn, { link: id, bytes }: Received): void {
+    const link = this.#core.links.get(id);
+    if (!link || link.closing) return;
+    link.heardAt = this.#core.delay.awake(turn.now);
+    this.#core.counters.bytesReceived += bytes.length;
+    let what = 'a message';
+    try {
+      const message = decodeMessage(bytes, this.#core.options.open);
+      what = message.type;
+      this.#take(turn, link, this.#expand(link, message), bytes.length);
+    } catch (error) {
+      if (error instanceof MalformedMessage)
+        return turn.tell({ kind: 'malformed', link, why: error.message });
+      reportFailure(turn, what, error);
+      turn.suspect(link, `a ${what} that we stumbled over`, STUMBLE);
+    } finally {
+      turn.source = undefined;
+    }
+  }
+
+  #expand(link: Link, message: Message): Message {
+    if (!hasLargeVector(message)) return message;
+    const { received } = (link.patches ??= new LinkPatches());
+    return expand(message, received, (bucket) => this.#core.buckets.has(bucket));
+  }
+
+  #take(turn: Turn, link: Link, message: Message, size: number): void {
+    const { type } = message;
+    if (!link.hello && type !== 'hello' && type !== 'goodbye')
+      throw new MalformedMessage(`${type} before hello`);
+    acknowledge(turn, link, size);
+    if (!affords(link, message, turn.now)) turn.suspect(link, `more ${type} than anybody needs`);
+    else if (type === 'ack')
+      link.flow.acknowledged = Math.max(link.flow.acknowledged, Math.min(message.bytes, link.flow.sent));
+    else {
+      const how = BRINGS[type];
+      if (how && link.hello) turn.source = { peer: link.hello.peer, how };
+      // Answers belong to a question of ours (rule 7).
+      if (!this.#parts.message(turn, link, message, size))
+        turn.suspect(link, `${type} that nobody asked for`);
+    }
+  }
+}
+
+/** Gives the other side credit for what has come. */
+function acknowledge(turn: Turn, link: Link, bytes: number): void {
+  const { flow } = link;
+  flow.received += bytes;
+  if (flow.received - flow.receivedAcknowledged < ACK_EVERY_BYTES) return;
+  flow.receivedAcknowledged = flow.received;
+  turn.send(link, { type: 'ack', bytes: flow.received });
+}

@@ -1,0 +1,90 @@
+import { RumeurError } from '../../model/base/errors.js';
+import type { AnswerRow } from '../../model/consensus/proposal.js';
+import { dotFromText, dotToText } from '../../model/vector/dot.js';
+import { compareWrites } from '../../model/entry.js';
+import { toRecordId } from '../../model/idempotency.js';
+import type { LocalOp } from '../../model/write-op.js';
+import type { Content } from '../../model/policies/policy.js';
+import { stampFromText, stampToText, STAMP_ZERO } from '../../model/timestamp.js';
+import type { Bucket } from '../core/bucket.js';
+import { clockOffset } from '../core/clock-offset.js';
+import type { Core } from '../core/core.js';
+import {
+  createKeyReusedError,
+  decodeRecord,
+  encodeRecord,
+  fingerprintRequest,
+  type IdempotencyRecord,
+  isFinalRejection,
+  type RecordedOutcome,
+} from '../state/idempotency-record.js';
+import type { OpResult, Written } from '../core/step.js';
+import type { Turn } from '../core/turn.js';
+
+/** A write with an idempotency key, in a bucket without a leader. */
+export interface IdempotentWrite {
+  readonly bucket: Bucket;
+  readonly once: string;
+  readonly ops: readonly LocalOp[];
+  /** Applies the ops, or rejects all of them. */
+  readonly execute: () => Written;
+  /** Writes one more entry in the same atomic batch, directly after those of `execute`. */
+  readonly append: (key: string, content: Content) => void;
+}
+
+/**
+ * Returns the recorded outcome if this peer has a record of the key. Otherwise executes the write and records
+ * its outcome, which may be a no-op or a final rejection.
+ */
+export function writeOnce(core: Core, turn: Turn, write: IdempotentWrite): Written {
+  const { bucket, ops } = write;
+  const [recordId, fingerprint] = [toRecordId(write.once), fingerprintRequest(ops)];
+  const known = findOutcome(readRecords(core, turn, bucket, recordId), fingerprint);
+  if (known instanceof RumeurError) return known;
+  if (known) return known.map((row, i) => resultOf(row, ops[i]?.key ?? ''));
+  const written = core.idempotency.checkRoom(recordId) ?? write.execute();
+  const outcome = written instanceof RumeurError ? written : written.map(rowOf);
+  if (written instanceof RumeurError && !isFinalRejection(written)) return written;
+  // The dot makes the store key unique, so no record supersedes another one, whatever the policy is.
+  const key = recordId + dotToText({ origin: core.origin, seq: bucket.ownSeq + 1 });
+  write.append(key, encodeRecord({ fingerprint, outcome }, turn.wall + clockOffset(core, turn)));
+  return written;
+}
+
+/** Returns the records of an idempotency key, oldest first. */
+const readRecords = (core: Core, turn: Turn, bucket: Bucket, recordId: string): IdempotencyRecord[] =>
+  core.idempotency
+    .find(bucket.name, recordId)
+    .flatMap(({ key }) => turn.get(bucket, key))
+    .sort(compareWrites)
+    .flatMap((entry) => decodeRecord(entry) ?? []);
+
+/**
+ * Two peers execute the same key if neither has the other's record yet. Afterwards, all peers return the
+ * first outcome that wrote something: a rejection or a no-op would hide that the write was applied.
+ */
+function findOutcome(
+  records: readonly IdempotencyRecord[],
+  fingerprint: string,
+): RecordedOutcome | undefined {
+  if (records.length === 0) return undefined;
+  const outcomes = records.filter((one) => one.fingerprint === fingerprint).map(({ outcome }) => outcome);
+  return outcomes.find(hasWritten) ?? outcomes[0] ?? createKeyReusedError();
+}
+
+const hasWritten = (outcome: RecordedOutcome): boolean =>
+  !(outcome instanceof RumeurError) && outcome.some(({ dot }) => dot !== undefined);
+
+const rowOf = ({ found, entry, sum }: OpResult): AnswerRow => ({
+  found,
+  ...(entry ? { dot: dotToText(entry), stamp: stampToText(entry.stamp) } : {}),
+  ...(sum === undefined ? {} : { sum }),
+});
+
+/** As the write itself gave it, but for what stands under the key by now. */
+function resultOf({ found, dot, stamp, sum }: AnswerRow, key: string): OpResult {
+  const again = { found, cell: [], ...(sum === undefined ? {} : { sum }) };
+  if (dot === undefined) return again;
+  const written = stampFromText(stamp ?? '') ?? STAMP_ZERO;
+  return { ...again, entry: { ...dotFromText(dot), key, stamp: written, value: null, check: 0 } };
+}

@@ -1,0 +1,97 @@
+import type { Batch } from '../replica/state/batch.js';
+import type { Store } from '../storage/store.js';
+
+/** What may be on its way to the store before nothing more is handled, in bytes. */
+const MAX_BYTES = 8 * 2 ** 20;
+/** A write or flush that is not done after so long is told of, in milliseconds. */
+const SLOW_MS = 5_000;
+
+export interface BacklogEvents {
+  /** There is room for more. */
+  room(): void;
+  /** The disk has been at one thing for longer than 5 seconds; told once, until `caughtUp`. */
+  slow(ms: number): void;
+  /** After that: all that was committed until then is on the disk. */
+  caughtUp(): void;
+}
+
+/** Watches how the store gets on with what it is given. */
+export class Backlog {
+  readonly #store: Store;
+  readonly #events: BacklogEvents;
+  #isWaiting = false;
+  #isSlow = false;
+  #timer: NodeJS.Timeout | undefined;
+  #ended = false;
+
+  constructor(store: Store, events: BacklogEvents) {
+    this.#store = store;
+    this.#events = events;
+  }
+
+  get isFull(): boolean {
+    return this.#store.backlog > MAX_BYTES;
+  }
+
+  /** Whether it is full; if so `room` follows, also where no commit has made it so: the store writes by itself too. */
+  mustWait(): boolean {
+    if (!this.isFull) return false;
+    this.#awaitRoom();
+    return true;
+  }
+
+  /** @throws what the store throws: then nothing of the batch was taken */
+  commit(batch: Batch): void {
+    this.#store.commit(batch);
+    this.#timer ??= this.#alarm(SLOW_MS);
+    if (this.isFull) this.#awaitRoom();
+  }
+
+  #awaitRoom(): void {
+    if (this.#isWaiting) return;
+    this.#isWaiting = true;
+    this.#when(this.#store.committed(), () => {
+      this.#isWaiting = false;
+      this.#events.room();
+    });
+  }
+
+  #alarm(ms: number): NodeJS.Timeout {
+    // Of a process that was stopped for a while timers are due first, and then what was long done.
+    const timer = setTimeout(() => setImmediate(() => this.#look()), ms);
+    return timer.unref();
+  }
+
+  #look(): void {
+    this.#timer = undefined;
+    const { busySince } = this.#store;
+    if (busySince === undefined || this.#isSlow || this.#ended) return;
+    const ms = performance.now() - busySince;
+    if (ms < SLOW_MS) {
+      this.#timer = this.#alarm(Math.max(1, SLOW_MS - ms));
+      return;
+    }
+    this.#isSlow = true;
+    this.#when(this.#store.flushed(), () => {
+      this.#isSlow = false;
+      this.#events.caughtUp();
+    });
+    this.#events.slow(ms);
+  }
+
+  /** The store tells by itself when it has failed. */
+  #when(done: Promise<void>, then: () => void): void {
+    done.then(
+      () => {
+        if (!this.#ended) then();
+      },
+      () => undefined,
+    );
+  }
+
+  /** Nothing is told any more. */
+  end(): void {
+    this.#ended = true;
+    clearTimeout(this.#timer);
+  }
+}

@@ -1,0 +1,205 @@
+import { RumeurError } from '../model/base/errors.js';
+import {
+  MEMORY_EFFECTS,
+  MEMORY_HINT,
+  MEMORY_STATES,
+  type MemoryState,
+  type MemoryStatus,
+} from '../model/memory-state.js';
+import type { Note } from '../replica/core/step.js';
+import type { Store } from '../storage/store.js';
+import type { JsHeap } from './heap.js';
+
+/** The threshold of each state, in percentage points of the heap relative to `limits.heapPercent`. */
+const THRESHOLDS: Readonly<Record<MemoryState, number>> = {
+  ok: -Infinity,
+  warning: -15,
+  full: 0,
+  critical: 15,
+};
+/** A store does not open above this threshold. It is above `critical`, so that a peer can always restart. */
+const OPEN_THRESHOLD = 20;
+/** A state ends only this many points below its threshold. */
+const HYSTERESIS = 2;
+/** TTLs and tags take memory outside the index. A key takes at most this multiple of its index entry. */
+const MAX_GROWTH_FACTOR = 4;
+/** A compaction or a new measurement needs at least this many points of possible change. */
+const MIN_RECLAIMABLE_POINTS = 4;
+const MIN_GROWTH_POINTS = 0.25;
+/** How long a measurement is trusted in an idle process, in which V8 collects nothing; milliseconds. */
+const REMEASURE_MS = { warning: 60_000, full: 3_000, critical: 3_000 } as const;
+/** Periodic collections take at most 1/20 of the time. */
+const COLLECTION_PAUSE_FACTOR = 20;
+
+export interface MemoryMonitorOptions {
+  readonly heap: JsHeap;
+  /** `limits.heapPercent`. */
+  readonly heapPercent: number;
+  /** Called when `state` has changed. */
+  readonly onChange: (note: Note) => void;
+  /** Called when a compaction has failed. */
+  readonly onError: (error: unknown) => void;
+}
+
+/**
+ * Estimates the live heap of the process and derives the memory state from it.
+ *
+ * The estimate is the heap after the last full garbage collection, plus the change of the store's index
+ * since then. So it includes the memory of a host application, excludes garbage, and reacts to writes at
+ * once. The monitor also compacts the store when many small commits take too much of the heap.
+ *
+ * The caller calls `update` after each commit, and `close` before it closes the store.
+ */
+export class MemoryMonitor {
+  state: MemoryState = 'ok';
+  readonly #store: Pick<Store, 'indexBytes' | 'reclaimableBytes' | 'compact'>;
+  readonly #options: MemoryMonitorOptions;
+  readonly #unsubscribe: () => void;
+  /** The live heap and the size of the index at the last measurement. */
+  #measuredBytes = 0;
+  #measuredIndexBytes = 0;
+  #collectionMs = 0;
+  #timer: NodeJS.Timeout | undefined;
+  #isCollecting = false;
+  #isCompacting = false;
+  #isClosed = false;
+
+  constructor(
+    store: Pick<Store, 'indexBytes' | 'reclaimableBytes' | 'compact'>,
+    options: MemoryMonitorOptions,
+  ) {
+    this.#store = store;
+    this.#options = options;
+    this.#unsubscribe = options.heap.onCollected(() => this.measure());
+  }
+
+  get status(): MemoryStatus {
+    return {
+      state: this.state,
+      usedBytes: this.#usedBytes,
+      limitBytes: Math.floor(this.#toBytes(THRESHOLDS.full)),
+      indexBytes: this.#store.indexBytes,
+    };
+  }
+
+  get #usedBytes(): number {
+    return this.#measuredBytes + this.#store.indexBytes - this.#measuredIndexBytes;
+  }
+
+  get #pointBytes(): number {
+    return this.#options.heap.maxBytes / 100;
+  }
+
+  #toBytes(threshold: number): number {
+    return (this.#options.heapPercent + threshold) * this.#pointBytes;
+  }
+
+  /** Takes the current heap as the live heap. Call it at the start, after `settleHeap`. */
+  measure(): void {
+    if (this.#isClosed) return;
+    this.#measuredBytes = this.#options.heap.readUsedBytes();
+    this.#measuredIndexBytes = this.#store.indexBytes;
+    this.update();
+    this.#scheduleMeasurement();
+  }
+
+  /** Recomputes the state from the size of the index. It makes no system call. */
+  update(): void {
+    const used = this.#usedBytes;
+    const rank = MEMORY_STATES.indexOf(this.state);
+    const state = MEMORY_STATES.findLast(
+      (one, i) => used >= this.#toBytes(THRESHOLDS[one] - (i <= rank ? HYSTERESIS : 0)),
+    ) as MemoryState;
+    if (state !== this.state) {
+      this.state = state;
+      this.#scheduleMeasurement();
+      this.#options.onChange(buildNote(this.status));
+    }
+    const growth = used - this.#measuredBytes;
+    const next = THRESHOLDS[state === 'ok' || state === 'warning' ? 'full' : 'critical'];
+    const mayReachNext = this.#measuredBytes + MAX_GROWTH_FACTOR * growth >= this.#toBytes(next);
+    if (mayReachNext && growth >= MIN_GROWTH_POINTS * this.#pointBytes) void this.#collect();
+    // A compaction rewrites the whole log, so it waits until it frees more than what is left below `warning`.
+    const worthBytes = Math.max(
+      MIN_RECLAIMABLE_POINTS * this.#pointBytes,
+      this.#toBytes(THRESHOLDS.warning) - used,
+    );
+    if (this.#store.reclaimableBytes >= worthBytes) void this.#compact();
+  }
+
+  #scheduleMeasurement(): void {
+    clearTimeout(this.#timer);
+    if (this.state === 'ok') return;
+    const delayMs = Math.max(REMEASURE_MS[this.state], COLLECTION_PAUSE_FACTOR * this.#collectionMs);
+    this.#timer = setTimeout(() => void this.#collect(), delayMs).unref();
+  }
+
+  async #collect(): Promise<void> {
+    if (this.#isCollecting) return;
+    this.#isCollecting = true;
+    const startedAt = performance.now();
+    await this.#options.heap.collect();
+    this.#collectionMs = performance.now() - startedAt;
+    this.#isCollecting = false;
+    this.measure();
+  }
+
+  async #compact(): Promise<void> {
+    if (this.#isCompacting) return;
+    this.#isCompacting = true;
+    try {
+      await this.#store.compact();
+      this.#isCompacting = false;
+      if (!this.#isClosed) this.update();
+    } catch (error) {
+      if (!this.#isClosed) this.#options.onError(error);
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#unsubscribe();
+    clearTimeout(this.#timer);
+  }
+}
+
+/** Collects garbage if it could change the first memory state. Call it when the store is loaded. */
+export async function settleHeap(heap: JsHeap, heapPercent: number): Promise<void> {
+  if (heap.readUsedBytes() >= ((heapPercent + THRESHOLDS.warning) * heap.maxBytes) / 100)
+    await heap.collect();
+}
+
+/**
+ * Returns a function to call while a store is being loaded, with the size of its index so far.
+ * That function rejects with `MEMORY_FULL` if the store does not fit, before V8 would abort the process.
+ */
+export function createLoadCheck(heap: JsHeap, heapPercent: number): (indexBytes: number) => Promise<void> {
+  const toBytes = (threshold: number): number => ((heapPercent + threshold) * heap.maxBytes) / 100;
+  let otherBytes = heap.readUsedBytes();
+  return async (indexBytes) => {
+    // The newest keys are still in the young generation, so only the estimate includes them.
+    if (Math.max(heap.readUsedBytes(), otherBytes + indexBytes) < toBytes(OPEN_THRESHOLD + HYSTERESIS))
+      return;
+    await heap.collect();
+    otherBytes = heap.readUsedBytes() - indexBytes;
+    if (otherBytes + indexBytes < toBytes(OPEN_THRESHOLD)) return;
+    throw new RumeurError(
+      'MEMORY_FULL',
+      `the keys of the store do not fit in a heap of ${toMib(heap.maxBytes)} MB`,
+      {
+        hint: 'start the peer with a larger heap (NODE_OPTIONS=--max-old-space-size=<MB>); the data is unchanged',
+      },
+    );
+  };
+}
+
+function buildNote({ state, ...fields }: MemoryStatus): Note {
+  const usage = `${toMib(fields.usedBytes)} MB used, limit ${toMib(fields.limitBytes)} MB`;
+  const event = `memory-${state}`;
+  if (state === 'ok')
+    return { level: 'info', event, message: `the heap has free space again (${usage})`, fields };
+  const message = `${MEMORY_EFFECTS[state]} (${usage}): ${MEMORY_HINT}`;
+  return { level: state === 'warning' ? 'warn' : 'error', event, message, fields };
+}
+
+const toMib = (bytes: number): number => Math.round(bytes / 2 ** 20);

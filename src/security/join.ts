@@ -1,0 +1,39 @@
+import { RumeurError, toRumeurError } from '../model/base/errors.js';
+import type { Card } from '../protocol/handshake.js';
+import { readInvitation } from '../protocol/invitation.js';
+import { call } from './secure-dial.js';
+import type { Keyring } from './keyring.js';
+import type { Joined } from './joined.js';
+
+/**
+ * Spends an invitation. It needs neither a store nor a port, so it can be done before a first start.
+ * @param cluster `null`: whichever has invited
+ * @throws RumeurError `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `PEER_REFUSED`, `CLOCK_DRIFT`, `CLUSTER_MISMATCH`
+ */
+export async function join(keyring: Keyring, line: string, cluster: Card['cluster']): Promise<Joined> {
+  const { name, gossip } = keyring.config;
+  const invited = { ...readInvitation(line), maxClockDriftMs: gossip.maxClockDriftMs };
+  const { url } = invited;
+  if (invited.key === keyring.register.self)
+    throw new RumeurError('ARGUMENT_INVALID', 'this peer has made that invitation itself', {
+      hint: 'run join at the peer that is to come in',
+    });
+  try {
+    const signal = AbortSignal.timeout(gossip.dialTimeoutMs);
+    const { socket, card } = await call(keyring, { url, invited, signal, card: { name, cluster } });
+    socket.destroySoon();
+    const { members = [], buckets = {} } = card.welcome ?? {};
+    return {
+      cluster: card.cluster ?? keyring.config.cluster.name,
+      members: [card.name, ...members],
+      url,
+      buckets,
+    };
+  } catch (cause) {
+    const { code, message, hint = NO_WAY, about } = toRumeurError(cause);
+    throw new RumeurError(code, `cannot join at ${url}: ${message}`, { cause, hint, about });
+  }
+}
+
+const NO_WAY =
+  'is it running, and its port open to this machine? If it is reached at another host or port, write that into the line: it is still good';

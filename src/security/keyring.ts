@@ -1,0 +1,118 @@
+import { randomBytes } from 'node:crypto';
+import { RumeurError, toRumeurError } from '../model/base/errors.js';
+import type { Register } from '../model/security/trust-store.js';
+import type { Statement } from '../model/security/signed-record.js';
+import { toDiskError } from '../storage/errors.js';
+import type { Config } from '../config/config.js';
+import { keepPrivate } from '../runtime/open-store.js';
+import { Credentials, type Surroundings } from './credentials.js';
+import { Invitations } from './invitations.js';
+import { keyFilesIn, readOrMake } from './key-files.js';
+import { KeyPair, newKey } from './key-pair.js';
+import { RegisterFile } from './trust-store-file.js';
+
+interface Parts {
+  readonly file: RegisterFile;
+  readonly credentials: Credentials;
+  readonly adminToken: string;
+}
+
+/** All that a peer of a closed cluster proves itself with, and knows others by. It outlives the lives of the store. */
+export class Keyring {
+  readonly config: Config;
+  readonly around: Surroundings;
+  readonly register: Register;
+  readonly credentials: Credentials;
+  readonly invitations: Invitations;
+  /** What the command line on this machine proves itself by. */
+  readonly adminToken: string;
+  readonly #file: RegisterFile;
+  readonly #listeners = new Set<() => void>();
+  #telling: NodeJS.Immediate | undefined;
+
+  private constructor(config: Config, around: Surroundings, { file, credentials, adminToken }: Parts) {
+    this.config = config;
+    this.around = around;
+    this.#file = file;
+    this.register = file.register;
+    this.credentials = credentials;
+    this.adminToken = adminToken;
+    this.invitations = new Invitations(around.clock);
+  }
+
+  /** Makes what is not there yet. @throws RumeurError `CONFIG_INVALID`, `DISK_FULL`, `DISK_FAILED` */
+  static async open(config: Config, around: Surroundings): Promise<Keyring> {
+    const files = keyFilesIn(config.dataDir);
+    try {
+      const key = await readOrMake(files.key, newKey);
+      await keepPrivate(config.dataDir);
+      const keyring: Keyring = new Keyring(config, around, {
+        adminToken: await adminTokenIn(files.adminToken),
+        file: await RegisterFile.open(files.register, keyPairOf(key, files.key), () => keyring.#grown()),
+        credentials: await Credentials.open(config, key, around),
+      });
+      return keyring;
+    } catch (error) {
+      throw toDiskError(error, config.dataDir);
+    }
+  }
+
+  /** It holds here at once, and spreads. @throws RumeurError `OVERLOADED`; `DISK_FULL`, `DISK_FAILED` where it may not outlast a restart */
+  async declare(statement: Statement): Promise<void> {
+    this.register.declare(statement);
+    await this.save();
+  }
+
+  /** @throws RumeurError `DISK_FULL`, `DISK_FAILED` */
+  save(): Promise<void> {
+    return this.#file.save();
+  }
+
+  /** Calls `listener` soon after records have come, from wherever. @returns the way to stop it */
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /** Not at once: records come by the hundred, in the middle of a turn of the replica. */
+  #grown(): void {
+    this.#telling ??= setImmediate(() => {
+      this.#telling = undefined;
+      void this.#saveOrSay();
+      for (const listener of this.#listeners) listener();
+    });
+  }
+
+  #saveOrSay(): Promise<void> {
+    return this.save().catch((thrown: unknown) =>
+      this.around.onNote({
+        level: 'error',
+        event: 'register-unsaved',
+        message: toRumeurError(thrown).message,
+      }),
+    );
+  }
+
+  async close(): Promise<void> {
+    clearImmediate(this.#telling);
+    this.credentials.close();
+    await this.#saveOrSay();
+  }
+}
+
+function keyPairOf(pem: string, path: string): KeyPair {
+  try {
+    return new KeyPair(pem);
+  } catch (cause) {
+    throw new RumeurError('CONFIG_INVALID', `${path} holds no private key of P-256`, {
+      cause,
+      hint: 'put it back from a backup; or delete it, and invite this peer anew',
+    });
+  }
+}
+
+async function adminTokenIn(path: string): Promise<string> {
+  const token = (await readOrMake(path, () => `${randomBytes(32).toString('base64url')}\n`)).trim();
+  if (token.length >= 32) return token;
+  throw new RumeurError('CONFIG_INVALID', `${path} holds no token`, { hint: 'delete it: a new one is made' });
+}

@@ -1,0 +1,93 @@
+import http from 'node:http';
+import https from 'node:https';
+import type { Socket } from 'node:net';
+import { connect, type TLSSocket } from 'node:tls';
+import { RumeurError } from '../model/base/errors.js';
+import { type Card, dial, type Invited, type Met } from '../protocol/handshake.js';
+import { PEERS_PATH, TO_TLS } from '../net/paths.js';
+import { DIAL_FAILED, dialFailureOf } from '../net/disconnect-reasons.js';
+import { converse, unlessEnded } from './auth-handshake.js';
+import type { Keyring } from './keyring.js';
+
+export interface Call {
+  readonly url: string;
+  readonly card: Card;
+  /** Gives it up; without effect once it has come about. */
+  readonly signal: AbortSignal;
+  readonly invited?: Invited;
+}
+
+/**
+ * Opens a connection to a member. TLS begins by an upgrade (RFC 2817), so it runs from peer to peer through any proxy that passes
+ * upgrades on, and at a server that is somebody else's.
+ * @throws RumeurError `PEER_UNREACHABLE`, and the handshake's; with `about.refused` where somebody has answered
+ */
+export async function call(
+  keyring: Keyring,
+  { url, card, signal, invited }: Call,
+): Promise<Met & { socket: TLSSocket }> {
+  let socket: TLSSocket | undefined;
+  const giveUp = (): unknown => socket?.destroy();
+  signal.addEventListener('abort', giveUp);
+  try {
+    const plain = await upgraded(url, signal);
+    // Not a certificate says who is there, but the handshake that follows.
+    socket = connect({
+      socket: plain,
+      secureContext: keyring.credentials.context,
+      rejectUnauthorized: false,
+    });
+    socket.on('error', giveUp);
+    await unlessEnded(socket, 'secureConnect');
+    return { socket, ...(await converse(keyring, socket, card, (side) => dial(side, invited))) };
+  } catch (cause) {
+    socket?.destroySoon();
+    if (cause instanceof RumeurError && !signal.aborted) throw cause;
+    throw new RumeurError('PEER_UNREACHABLE', signal.aborted ? DIAL_FAILED.timeout : dialFailureOf(cause), {
+      cause,
+    });
+  } finally {
+    signal.removeEventListener('abort', giveUp);
+  }
+}
+
+function upgraded(url: string, signal: AbortSignal): Promise<Socket> {
+  const headers = { connection: 'upgrade', upgrade: TO_TLS };
+  // A proxy's own TLS protects nothing here: all that it carries is encrypted once more.
+  const options = { headers, signal, agent: false, rejectUnauthorized: false };
+  return new Promise((resolve, reject) => {
+    (url.startsWith('https') ? https : http)
+      .get(url + PEERS_PATH, options)
+      .on('error', reject)
+      .on('upgrade', (_response, socket) => resolve(socket.setNoDelay().on('error', () => undefined)))
+      .on('response', (response) => {
+        response.destroy();
+        reject(declined(response.statusCode ?? 0));
+      });
+  });
+}
+
+const DECLINED: Readonly<Record<number, readonly [message: string, hint: string]>> = {
+  426: [
+    'a proxy before it does not forward upgrades (426)',
+    'have it pass Upgrade and Connection on; nginx: proxy_http_version 1.1; proxy_set_header Upgrade $http_upgrade; proxy_set_header Connection upgrade',
+  ],
+  429: ['too many attempts from this address have failed (429)', 'wait a few seconds'],
+  502: [
+    'a proxy answers there, and does not reach the peer (502)',
+    'is the peer running, where the proxy looks for it?',
+  ],
+  503: [DIAL_FAILED.notReady, 'try again later'],
+};
+
+function declined(status: number): RumeurError {
+  const [message, hint] = DECLINED[status] ?? [
+    `no peer of a closed cluster answers there (HTTP ${status})`,
+    `check the port; a proxy has to pass ${PEERS_PATH} on; an open peer has to be closed first (docs/MEMBERS.md)`,
+  ];
+  const isPassing = status === 429 || status >= 500;
+  return new RumeurError('PEER_UNREACHABLE', message, {
+    hint,
+    about: isPassing ? undefined : { refused: 'upgrade' },
+  });
+}

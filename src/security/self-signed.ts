@@ -1,0 +1,48 @@
+import { createPublicKey, randomBytes, sign, X509Certificate } from 'node:crypto';
+import { isIP } from 'node:net';
+import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
+import * as x509 from '@peculiar/asn1-x509';
+import { digestOf } from '../model/security/names.js';
+
+const ECDSA_WITH_SHA256 = '1.2.840.10045.4.3.2';
+const COMMON_NAME = '2.5.4.3';
+
+const extension = (extnID: string, value: unknown): x509.Extension =>
+  new x509.Extension({ extnID, extnValue: new OctetString(AsnConvert.serialize(value)) });
+
+/** A certificate in PEM (RFC 5280) for these host names and addresses. It is no CA's: who trusts it trusts nothing else by that. */
+export function selfSigned(
+  keyPem: string,
+  names: readonly string[],
+  notBefore: Date,
+  notAfter: Date,
+): string {
+  const publicKey = createPublicKey(keyPem).export({ type: 'spki', format: 'der' });
+  // Clients look certificates up by their subject: no two peers may have the same.
+  const value = new x509.AttributeValue({ utf8String: `Rumeur ${digestOf(publicKey)}` });
+  const subject = new x509.Name([
+    new x509.RelativeDistinguishedName([new x509.AttributeTypeAndValue({ type: COMMON_NAME, value })]),
+  ]);
+  const alternatives = names.map(
+    (name) => new x509.GeneralName(isIP(name) ? { iPAddress: name } : { dNSName: name }),
+  );
+  const signatureAlgorithm = new x509.AlgorithmIdentifier({ algorithm: ECDSA_WITH_SHA256 });
+  const tbsCertificate = new x509.TBSCertificate({
+    version: x509.Version.v3,
+    serialNumber: Uint8Array.of(1, ...randomBytes(15)).buffer,
+    signature: signatureAlgorithm,
+    issuer: subject,
+    subject,
+    validity: new x509.Validity({ notBefore, notAfter }),
+    subjectPublicKeyInfo: AsnConvert.parse(publicKey, x509.SubjectPublicKeyInfo),
+    extensions: new x509.Extensions([
+      extension(x509.id_ce_basicConstraints, new x509.BasicConstraints({ cA: false })),
+      extension(x509.id_ce_extKeyUsage, new x509.ExtendedKeyUsage([x509.id_kp_serverAuth])),
+      extension(x509.id_ce_subjectAltName, new x509.SubjectAlternativeName(alternatives)),
+    ]),
+  });
+  const signature = sign('sha256', Buffer.from(AsnConvert.serialize(tbsCertificate)), keyPem);
+  const signatureValue = Uint8Array.from(signature).buffer;
+  const certificate = new x509.Certificate({ tbsCertificate, signatureAlgorithm, signatureValue });
+  return new X509Certificate(Buffer.from(AsnConvert.serialize(certificate))).toString();
+}

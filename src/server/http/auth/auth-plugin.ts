@@ -1,0 +1,140 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { Readable } from 'node:stream';
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
+import { sendJson } from '../response.js';
+import type { Reception } from './auth-hook.js';
+import { methodOf } from '../routes.js';
+import type { PeerService } from '../../../services/service.js';
+import { LONGEST_PAUSE_MS } from '../../../services/auth/caller-quota.js';
+import { type CheckedPass, deedOf, unauthenticated } from '../../../services/auth/authorizer.js';
+import { DESCRIPTIONS, WISHES } from './route-permissions.js';
+import { after, bodyBytesOf, charge, paced } from './throttle.js';
+import type { Warden } from '../../../services/auth/authenticator.js';
+
+interface Received {
+  readonly pass: CheckedPass;
+  /** The framework tells it, with the headers that let a page read it. */
+  refusal?: RumeurError;
+}
+
+/** The HTTP door of a closed peer: who asks, whether he may, and what it costs him. */
+export class HttpReception implements Reception {
+  readonly #warden: Warden;
+  readonly #received = new WeakMap<IncomingMessage, Received>();
+
+  constructor(warden: Warden) {
+    this.#warden = warden;
+  }
+
+  receive(request: IncomingMessage, response: ServerResponse, next: (isAdmitted: boolean) => void): void {
+    const arrival = this.#warden.identify(request);
+    const { pass } = arrival;
+    const { account } = pass.holder;
+    const received: Received = { pass };
+    this.#received.set(request, received);
+    this.#warden.perimeter.usedBy(request.socket, pass);
+    // Ours, beside the many that a stream has.
+    response.setMaxListeners(response.getMaxListeners() + 4);
+    charge(account, request, response);
+    // It is not booked, so that a debt is paid soon after a flood has ended.
+    if ((account?.pauseMs ?? 0) > LONGEST_PAUSE_MS) {
+      received.refusal = FAR_BEYOND;
+      return after(LONGEST_PAUSE_MS, request.socket, () => next(false));
+    }
+    try {
+      response.once(
+        'close',
+        this.#warden.admit(arrival, () => response.destroy()),
+      );
+      pass.count();
+    } catch (thrown) {
+      received.refusal = toRumeurError(thrown);
+    }
+    after(account?.pauseMs ?? 0, request.socket, () => next(!received.refusal));
+  }
+
+  passOf({ raw }: Pick<FastifyRequest, 'raw'>): CheckedPass {
+    const received = this.#received.get(raw);
+    if (received) return received.pass;
+    throw new RumeurError('INTERNAL', 'a request has come past the reception');
+  }
+
+  guard(app: FastifyInstance, service: PeerService): void {
+    app.addHook('onRoute', ({ method, url }) => {
+      const route = `${methodOf(String(method))} ${url}`;
+      if (!WISHES[route]) throw new RumeurError('INTERNAL', `nobody has said who may ${route}`);
+    });
+    app.addHook('onRequest', (request, reply, done) => {
+      this.#check(request, reply, service);
+      done();
+    });
+    app.addHook('onSend', (request, _reply, payload, done) => {
+      const { account } = this.passOf(request).holder;
+      if (account && payload instanceof Readable) return done(null, paced(payload, account, request.socket));
+      // It crosses no connection, and was made all the same.
+      if (request.method === 'HEAD') account?.spend((payload as string | Buffer | undefined)?.length ?? 0);
+      done(null, payload);
+    });
+    app.post('/login', (request, reply) => this.#login(request, reply));
+    app.post('/logout', (request, reply) => this.#logout(request, reply));
+  }
+
+  /** Before the body is read. What writes is checked again with it, and recorded, when it is performed. */
+  #check(request: FastifyRequest, reply: FastifyReply, service: PeerService): void {
+    const refusal = this.#received.get(request.raw)?.refusal;
+    if (refusal) throw refusal;
+    const [pass, method] = [this.passOf(request), methodOf(request.method)];
+    const route = `${method} ${request.routeOptions.url}`;
+    const wish = WISHES[route]?.(request, method);
+    if (!wish) {
+      if (bodyBytesOf(request.raw) > UNASKED_BODY_BYTES) throw NO_PLACE_FOR_BODY;
+      if (pass.isAnonymous && DESCRIPTIONS.includes(route)) pass.holder.account?.described();
+      return;
+    }
+    const needs = pass.check(wish, service);
+    // It has left while the framework was loaded, and would never give back what it takes.
+    if (reply.raw.destroyed) return void reply.hijack();
+    if (wish.act.name === 'watch' || wish.act.name === 'subscribe')
+      reply.raw.once('close', pass.take('watches'));
+    // Streams, metrics and the monitor's status are answered without `perform`.
+    if (method === 'GET')
+      reply.raw.once('close', () => {
+        const { statusCode } = reply.raw;
+        if (!pass.hasPerformed)
+          pass.record('reads', deedOf(wish, needs), statusCode < 400 ? 'ok' : String(statusCode));
+      });
+  }
+
+  #login(request: FastifyRequest, reply: FastifyReply): FastifyReply {
+    const pass = this.passOf(request);
+    if (pass.isAnonymous) throw pass.refuse({ act: 'login' }, unauthenticated('login needs a token'));
+    const { proof, cookie } = this.#warden.logins.begin(pass.holder);
+    pass.record('logins', { act: 'login' });
+    return sendJson(this.#withCookie(reply, cookie), { proof });
+  }
+
+  /** The body is the proof. */
+  #logout(request: FastifyRequest, reply: FastifyReply): FastifyReply {
+    const holder = this.#warden.logins.end(String(request.body));
+    if (holder) this.#warden.passAt(this.passOf(request).address, holder).record('logins', { act: 'logout' });
+    return sendJson(holder ? this.#withCookie(reply, '') : reply, { success: true });
+  }
+
+  #withCookie(reply: FastifyReply, cookie: string): FastifyReply {
+    const { logins, perimeter } = this.#warden;
+    const isSecure = perimeter.visitorOf(reply.request.raw).scheme === 'https';
+    return reply.header('cache-control', 'no-store').header('set-cookie', logins.header(cookie, isSecure));
+  }
+}
+
+/** What anybody may send where no operation is. */
+const UNASKED_BODY_BYTES = 1024;
+
+const NO_PLACE_FOR_BODY = new RumeurError('NOT_FOUND', 'nothing takes a body at this path, by this method', {
+  hint: 'GET /docs tells what there is',
+});
+
+const FAR_BEYOND = new RumeurError('RATE_LIMITED', 'this caller is far beyond its bounds', {
+  hint: 'send nothing for a while',
+});

@@ -1,0 +1,58 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { pipeline, type Readable, Transform } from 'node:stream';
+import type { Socket } from 'node:net';
+import { toRumeurError } from '../../../model/base/errors.js';
+import type { Account } from '../../../services/auth/caller-quota.js';
+
+/** So much of a body that nobody wants is read, to keep its connection. */
+const SMALL_BODY_BYTES = 2 ** 16;
+
+/** As announced. */
+export const bodyBytesOf = ({ headers }: IncomingMessage): number =>
+  headers['transfer-encoding'] === undefined ? Number(headers['content-length'] ?? 0) : Infinity;
+
+/** Goes on after so many milliseconds, unless the connection is over by then. */
+export function after(ms: number, socket: Socket, next: () => void): void {
+  if (ms <= 0) return next();
+  setTimeout(() => {
+    try {
+      if (!socket.destroyed) next();
+    } catch (thrown) {
+      // Out of a timer it would end the process.
+      socket.destroy(toRumeurError(thrown));
+    }
+  }, ms).unref();
+}
+
+/**
+ * Charges the caller for a request and its response. Closes the connection if the response is sent before a
+ * large body has arrived.
+ */
+export function charge(
+  account: Account | undefined,
+  request: IncomingMessage,
+  response: ServerResponse,
+): void {
+  const { socket } = request;
+  response.once('close', () => account?.settle(socket));
+  if (bodyBytesOf(request) <= SMALL_BODY_BYTES) return;
+  // The caller also pays for what is discarded after an early response.
+  response.once('finish', () => {
+    if (!request.complete) socket.once('close', () => account?.settle(socket));
+  });
+  if (!response.shouldKeepAlive) return;
+  response.shouldKeepAlive = false;
+  request.once('end', () => (response.shouldKeepAlive = true));
+}
+
+/** The same stream, no faster than it is paid for. */
+export function paced(stream: Readable, account: Account, socket: Socket): Readable {
+  const brake = new Transform({
+    transform: (chunk, _encoding, done) => {
+      account.settle(socket);
+      after(account.pauseMs, socket, () => done(null, chunk));
+    },
+  });
+  // A failure reaches whoever reads the brake.
+  return pipeline(stream, brake, () => undefined);
+}

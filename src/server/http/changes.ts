@@ -1,0 +1,92 @@
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { DEFAULT_BUCKET } from '../../model/base/ids.js';
+import { contentOf } from '../../services/watch/change-content.js';
+import { listedValue, renderLine } from '../../contract/json-text.js';
+import type { OptionName } from '../../contract/options.js';
+import type { PeerService } from '../../services/service.js';
+import type { RowChange, Told } from '../../contract/types/events.js';
+import { checkKeyPart } from '../../contract/values.js';
+import { type Asked, optionsOf } from './request.js';
+import { errorOf, httpErrorOf } from './errors.js';
+import { areEventsWanted, sendLive } from './streaming.js';
+
+/** What `/changes` takes as parameters. */
+export const FEED_OPTIONS: readonly OptionName[] = ['bucket', 'prefix', 'since'];
+
+/** `GET /changes`: the feed, as NDJSON or as server-sent events. */
+export async function sendChanges(
+  service: PeerService,
+  request: FastifyRequest,
+  reply: FastifyReply,
+): Promise<FastifyReply> {
+  const isEvents = areEventsWanted(request);
+  const { query, headers } = request as Asked;
+  const { bucket = DEFAULT_BUCKET, prefix = '', since = 'now' } = optionsOf({ options: FEED_OPTIONS }, query);
+  checkKeyPart(prefix, 'the prefix');
+  const ending = new AbortController();
+  reply.raw.once('close', () => ending.abort());
+  const from = (start: string): AsyncIterable<Told> => service.changes(bucket, prefix, start, ending.signal);
+  const last = headers['last-event-id'];
+  const text = isEvents
+    ? eventsFrom(from, typeof last === 'string' && last !== '' ? last : since)
+    : linesOf(from(since));
+  // What is wrong with the question is told before anything is sent.
+  const first = await text.next();
+  async function* all(): AsyncGenerator<string> {
+    if (first.done !== true) yield first.value;
+    yield* text;
+  }
+  return sendLive(reply, isEvents, all());
+}
+
+async function* linesOf(feed: AsyncIterable<Told>): AsyncGenerator<string> {
+  let hasBegun = false;
+  try {
+    for await (const { rows, position, isUpToDate } of feed) {
+      const items = rows.map((row, i) => (i < rows.length - 1 ? shown(row) : { ...shown(row), position }));
+      if (isUpToDate) items.push({ upToDate: true, position });
+      yield items.map((item) => `${renderLine(item)}\n`).join('');
+      hasBegun = true;
+    }
+  } catch (thrown) {
+    if (!hasBegun) throw thrown;
+    // The status is long sent: the last line says why there is no other.
+    yield `${renderLine(httpErrorOf(errorOf(thrown)))}\n`;
+  }
+}
+
+/** Forget what was read: everything follows. */
+const RESET = 'event: reset\ndata: {}\n\n';
+
+/** A browser asks again by itself with the last id that it got. An error would silence it for good: it is told to forget all, and goes on. */
+async function* eventsFrom(
+  from: (since: string) => AsyncIterable<Told>,
+  since: string,
+): AsyncGenerator<string> {
+  let feed = from(since);
+  // Who was cut off before the first id begins anew, perhaps with some of it.
+  if (since === 'start') yield RESET;
+  for (;;) {
+    try {
+      for await (const { rows, position, isUpToDate } of feed) {
+        const data = rows.map((row) => `data: ${renderLine(shown(row))}\n`);
+        if (isUpToDate) data.push('event: up-to-date\ndata: {}\n');
+        yield `${data.join('\n')}id: ${position}\n\n`;
+      }
+      return;
+    } catch (thrown) {
+      const error = errorOf(thrown);
+      if (error.code !== 'POSITION_GONE') throw error;
+      feed = from('start');
+      yield RESET;
+    }
+  }
+}
+
+const shown = ({ bucket, key, dot, stamp, ...content }: RowChange): object => ({
+  bucket,
+  key,
+  ...contentOf({ bucket, key, dot, stamp, ...content }, (value) => listedValue(value, {})),
+  dot,
+  stamp,
+});

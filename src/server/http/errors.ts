@@ -1,0 +1,87 @@
+import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
+
+/** The status that goes with each code. */
+export const STATUSES: Readonly<Record<ErrorCode, number>> = {
+  ARGUMENT_INVALID: 400,
+  EVENT_UNKNOWN: 400,
+  KEY_EMPTY: 400,
+  KEY_INVALID: 400,
+  KEY_TOO_LONG: 400,
+  VALUE_INVALID: 400,
+  VALUE_TOO_LARGE: 413,
+  BATCH_TOO_LARGE: 413,
+  NOT_FOUND: 404,
+  EXISTS: 409,
+  CHANGED: 412,
+  POLICY: 422,
+  BUCKET_UNKNOWN: 404,
+  PEER_UNREACHABLE: 503,
+  PEER_REFUSED: 502,
+  CLUSTER_MISMATCH: 502,
+  PROTOCOL_MISMATCH: 502,
+  CLOCK_DRIFT: 503,
+  READ_ONLY: 503,
+  DISK_FULL: 507,
+  DISK_FAILED: 503,
+  MEMORY_FULL: 507,
+  OVERLOADED: 503,
+  RATE_LIMITED: 429,
+  IDEMPOTENCY_LIMIT: 429,
+  WATCH_OVERFLOW: 503,
+  POSITION_GONE: 410,
+  // It is written, and goes on spreading.
+  QUORUM_NOT_REACHED: 202,
+  NOT_LEADER: 503,
+  UNKNOWN: 504,
+  BUSY: 503,
+  CATCHING_UP: 503,
+  LOCKED: 423,
+  LOCK_LOST: 410,
+  TIMEOUT: 504,
+  UNAUTHENTICATED: 401,
+  FORBIDDEN: 403,
+  CONFIG_INVALID: 500,
+  IN_USE: 503,
+  INTERNAL: 500,
+};
+
+/** What an error looks like to who asks over HTTP. */
+export interface HttpError {
+  readonly error: string;
+  readonly code: ErrorCode;
+  readonly hint?: string;
+  readonly retryable?: true;
+  readonly about?: Readonly<Record<string, unknown>>;
+}
+
+export function httpErrorOf(error: RumeurError): HttpError {
+  const { message, ...rest } = error.toBody();
+  // Where the clients of the classic exercise look for the leader.
+  return { error: message, ...(error.code === 'NOT_LEADER' ? error.about : {}), ...rest };
+}
+
+/** Whatever a request has met with, in our words. */
+export function errorOf(thrown: unknown): RumeurError {
+  const isOurs = thrown instanceof RumeurError;
+  const cause = isOurs ? thrown.cause : thrown;
+  if (cause instanceof SyntaxError && (!isOurs || thrown.code === 'VALUE_INVALID')) {
+    const hint = `${cause.message}; a string stands in quotes, or goes with content-type: text/plain`;
+    return new RumeurError('VALUE_INVALID', 'Invalid JSON', { hint, cause: thrown });
+  }
+  return isOurs ? thrown : ofFramework(thrown);
+}
+
+function ofFramework(thrown: unknown): RumeurError {
+  const { code, statusCode = 500, message } = thrown as Error & { code?: string; statusCode?: number };
+  if (code === 'FST_ERR_CTP_BODY_TOO_LARGE')
+    return new RumeurError('VALUE_TOO_LARGE', 'the body is larger than any value may be', {
+      hint: 'spread it over several keys, or raise limits.valueBytes on every peer',
+      cause: thrown,
+    });
+  if (code === 'FST_ERR_BAD_URL' || thrown instanceof URIError)
+    return new RumeurError('KEY_INVALID', 'the path is not percent-encoded UTF-8', {
+      hint: 'write a key as encodeURIComponent makes it, and a percent sign as %25',
+      cause: thrown,
+    });
+  return new RumeurError(statusCode < 500 ? 'ARGUMENT_INVALID' : 'INTERNAL', message, { cause: thrown });
+}

@@ -1,0 +1,51 @@
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import type { Health } from '../../../contract/types/health.js';
+import { seesCluster } from '../../../services/auth/allow-all.js';
+import type { PeerService } from '../../../services/service.js';
+
+/** What each probe of an orchestrator asks about. */
+const PROBES: Readonly<Record<string, readonly (keyof Health)[]>> = {
+  livez: ['life'],
+  readyz: ['store', 'sync'],
+};
+
+/**
+ * Adds `/livez` and `/readyz` in the format of Kubernetes: 200 or 503, and with `?verbose` one line per
+ * check.
+ *
+ * A bucket without a leader affects all peers at once. If that failed `/readyz`, an orchestrator would stop
+ * all reads too. So `/readyz` only prints a warning about writes, and `/readyz?writes` fails.
+ */
+export function addProbes(app: FastifyInstance, service: PeerService): void {
+  for (const [name, checks] of Object.entries(PROBES))
+    app.get(`/${name}`, (request, reply) => answer(name, checks, service.health(), request, reply));
+}
+
+function answer(
+  name: string,
+  always: readonly (keyof Health)[],
+  health: Health,
+  request: FastifyRequest,
+  reply: FastifyReply,
+): FastifyReply {
+  const isReadiness = name === 'readyz';
+  const needsWrites = isReadiness && 'writes' in (request.query as object);
+  const checks = needsWrites ? [...always, 'writes' as const] : always;
+  const warning = isReadiness && !needsWrites ? health.writes : undefined;
+  const isWell = checks.every((check) => health[check] === undefined);
+  const isVerbose = !isWell || warning !== undefined || 'verbose' in (request.query as object);
+  const isTold = seesCluster(request.server.passOf(request));
+  const lines = checks.map((check) => {
+    const problem = health[check];
+    return problem === undefined
+      ? `[+]${check} ok`
+      : `[-]${check} failed: ${isTold ? problem : 'reason withheld'}`;
+  });
+  if (warning !== undefined) lines.push(`[!]writes would fail: ${isTold ? warning : 'reason withheld'}`);
+  const text = isVerbose ? [...lines, `${name} check ${isWell ? 'passed' : 'failed'}`].join('\n') : 'ok';
+  return reply
+    .code(isWell ? 200 : 503)
+    .header('cache-control', 'no-store')
+    .header('content-type', 'text/plain; charset=utf-8')
+    .send(`${text}\n`);
+}

@@ -1,0 +1,323 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { FastifyInstance } from 'fastify';
+import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom-client';
+import type { TableUsage } from '../../../model/base/table-registry.js';
+import type { Leadership } from '../../../model/consensus/leadership.js';
+import { MEMORY_STATES } from '../../../model/memory-state.js';
+import type { Room } from '../../../runtime/recovery.js';
+import type { Meter } from '../../../services/meter.js';
+import type { PeerInfo, PeerService, PeerSync, Status } from '../../../services/service.js';
+import type { ServiceTimes } from '../../../contract/types/latency.js';
+
+/** From a read in memory to a disk that takes its time, seconds. */
+const DURATIONS = [0.0001, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 5];
+/** So long a scrape waits for the file system at most, milliseconds. */
+const ROOM_WITHIN_MS = 100;
+
+/** What one scrape tells of. */
+interface Seen extends Status {
+  readonly isReady: boolean;
+  readonly known: readonly PeerInfo[];
+  /** Of the file system, as it last answered; absent without a disk. */
+  readonly room: Room | undefined;
+  readonly tables: readonly TableUsage[];
+}
+
+/** A value, and what its label says where it has one. */
+type Sample = readonly [value: number, label?: string];
+
+/** Read when somebody asks: what each is called, what it means, where it stands, and its label. */
+const GAUGES: readonly (readonly [
+  name: string,
+  help: string,
+  read: (seen: Seen) => readonly Sample[],
+  label?: string,
+])[] = [
+  ['ready', 'Whether it may be sent requests, as /readyz says.', ({ isReady }) => [[Number(isReady)]]],
+  ['in_sync', 'Whether all linked peers have the same writes.', ({ inSync }) => [[Number(inSync)]]],
+  ['read_only', 'Whether nothing can be written at present.', ({ readOnly }) => [[Number(readOnly)]]],
+  [
+    'writable',
+    '1 if a write to the bucket would succeed now, at this peer or at the leader that it names.',
+    (seen) => byBucket(seen, ({ writeError }) => Number(!writeError)),
+    'bucket',
+  ],
+  [
+    'write_success_ratio',
+    'Of the writes made here in the last 5 minutes, the share that did not fail for a reason of the peer.',
+    ({ serviceLevels: { writes } }) => (writes ? [[writes.successRate]] : []),
+  ],
+  [
+    'write_duration_seconds',
+    'So long the writes made here in the last 5 minutes took at most: 50, 95 and 99 in a hundred.',
+    ({ serviceLevels }) => percentiles(serviceLevels.writes),
+    'percentile',
+  ],
+  [
+    'replication_delay_seconds',
+    'So long writes of other peers were on their way here at most, in the last 5 minutes.',
+    ({ serviceLevels }) => percentiles(serviceLevels.replication),
+    'percentile',
+  ],
+  ['keys', 'Live keys; of sets, members.', (seen) => byBucket(seen, ({ keys }) => keys), 'bucket'],
+  [
+    'tombstones',
+    'Deletes that are still remembered.',
+    (seen) => byBucket(seen, ({ tombstones }) => tombstones),
+    'bucket',
+  ],
+  [
+    'is_leader',
+    'Whether it leads a bucket.',
+    (seen) => byLed(seen, ({ role }) => role === 'leader'),
+    'bucket',
+  ],
+  [
+    'has_leader',
+    '1 if this peer is the leader of the bucket, or is in contact with it now.',
+    (seen) => byLed(seen, ({ leader }) => leader !== null),
+    'bucket',
+  ],
+  [
+    'voter_failure_tolerance',
+    'How many more voters may fail before the bucket stops accepting writes. Negative without a quorum.',
+    (seen) => byLed(seen, ({ failureTolerance }) => failureTolerance),
+    'bucket',
+  ],
+  [
+    'voters_missing',
+    'Voters that are unreachable, or that came back without their data and cannot vote.',
+    (seen) => byLed(seen, ({ voters }) => voters.filter(({ state }) => state !== 'up').length),
+    'bucket',
+  ],
+  [
+    'replaced_members',
+    'Former identities of peers that count towards write quorums until they are evicted.',
+    ({ replacedMembers = [] }) => [[replacedMembers.length]],
+  ],
+  ['leader_term', 'Rises with each election.', (seen) => byLed(seen, ({ term }) => term), 'bucket'],
+  [
+    'undecided_writes',
+    'Writes that wait for a majority of the voters.',
+    (seen) => byLed(seen, ({ undecided }) => undecided),
+    'bucket',
+  ],
+  ['peers', 'Other peers, by state.', ({ known }) => countBy(STATES, known, ({ state }) => state), 'state'],
+  [
+    'links',
+    'Links to other peers, by who has dialled: in or out.',
+    ({ known }) => countBy(['in', 'out'], known, ({ direction }) => direction),
+    'direction',
+  ],
+  [
+    'peer_round_trip_seconds',
+    'How long a ping to another peer and back takes.',
+    ({ known }) => known.flatMap((peer) => (peer.rttMs === null ? [] : [[peer.rttMs / 1000, label(peer)]])),
+    'peer',
+  ],
+  [
+    'peer_behind_writes',
+    'Writes that another peer has and this one lacks.',
+    (seen) => byPeer(seen, ({ behind }) => behind),
+    'peer',
+  ],
+  [
+    'peer_ahead_writes',
+    'Writes that this peer has and another one lacks.',
+    (seen) => byPeer(seen, ({ ahead }) => ahead),
+    'peer',
+  ],
+  ['disk_file_bytes', 'What the files with the data take.', ({ disk }) => (disk ? [[disk.fileBytes]] : [])],
+  ['disk_live_bytes', 'What of that holds something.', ({ disk }) => (disk ? [[disk.liveBytes]] : [])],
+  [
+    'disk_available_bytes',
+    'What is left on the file system with the data.',
+    ({ room }) => (room ? [[room.freeBytes]] : []),
+  ],
+  ['disk_size_bytes', 'How large that file system is.', ({ room }) => (room ? [[room.totalBytes]] : [])],
+  [
+    'memory_state',
+    'State of the heap: 0 ok, 1 warning, 2 full (new keys are rejected), 3 critical (only deletes are accepted).',
+    ({ memory }) => (memory ? [[MEMORY_STATES.indexOf(memory.state)]] : []),
+  ],
+  [
+    'memory_used_bytes',
+    'Estimated live heap of the process.',
+    ({ memory }) => (memory ? [[memory.usedBytes]] : []),
+  ],
+  [
+    'memory_limit_bytes',
+    'Live heap at which the peer rejects new keys.',
+    ({ memory }) => (memory ? [[memory.limitBytes]] : []),
+  ],
+  [
+    'memory_index_bytes',
+    'Estimated heap of the key index.',
+    ({ memory }) => (memory ? [[memory.indexBytes]] : []),
+  ],
+  [
+    'table_size',
+    'Size of an in-memory table: entries, or bytes if its name ends in _bytes.',
+    ({ tables }) => tables.map(({ name, size }) => [size, name]),
+    'table',
+  ],
+  [
+    'table_limit',
+    'Maximum size of an in-memory table, in the unit of rumeur_table_size.',
+    ({ tables }) => tables.map(({ name, limit }) => [limit, name]),
+    'table',
+  ],
+];
+
+/** Of the counters since the start: what each is called here, and what it means. */
+const COUNTERS: Readonly<Record<string, readonly [name: string, help: string]>> = {
+  writes: ['writes_total', 'Writes that were made here.'],
+  conflicts: [
+    'conflicts_total',
+    'Writes of others that lost against what stood here: mostly made at the same time.',
+  ],
+  pushesReceived: ['pushes_received_total', 'Writes that came by the broadcast trees, duplicates included.'],
+  pushesDuplicate: ['pushes_duplicate_total', 'Of these, those that were here already.'],
+  pushesSent: ['pushes_sent_total', 'Writes that were passed on by the broadcast trees.'],
+  deltaEntriesReceived: ['deltas_received_total', 'Writes that came by anti-entropy.'],
+  deltaEntriesSent: ['deltas_sent_total', 'Writes that others got by anti-entropy.'],
+  rounds: ['anti_entropy_rounds_total', 'Comparisons with a neighbour that were begun here.'],
+  divergences: ['divergences_total', 'Comparisons that found the same writes and other data: should be 0.'],
+  repaired: ['repaired_total', 'Entries that such repairs brought.'],
+  bytesSent: ['sent_bytes_total', 'Bytes to other peers.'],
+  bytesReceived: ['received_bytes_total', 'Bytes from other peers.'],
+};
+
+const STATES = ['connected', 'alive', 'connecting', 'suspect', 'down'];
+
+const percentiles = (times: ServiceTimes | undefined): Sample[] =>
+  [[times?.p50Ms, '50'] as const, [times?.p95Ms, '95'] as const, [times?.p99Ms, '99'] as const].flatMap(
+    ([ms, percentile]) => (typeof ms === 'number' ? [[ms / 1000, percentile]] : []),
+  );
+
+const byBucket = ({ buckets }: Seen, read: (bucket: Status['buckets'][string]) => number): Sample[] =>
+  Object.entries(buckets).map(([bucket, status]) => [read(status), bucket]);
+
+const byLed = ({ buckets }: Seen, read: (leadership: Leadership) => number | boolean): Sample[] =>
+  Object.entries(buckets).flatMap(([bucket, { leadership }]) =>
+    leadership ? [[Number(read(leadership)), bucket]] : [],
+  );
+
+/** Of one that is alive without a link only an old announcement is known; and there may be thousands. */
+const byPeer = ({ peers }: Seen, read: (peer: PeerSync) => number): Sample[] =>
+  peers.flatMap((peer) => (peer.state === 'alive' ? [] : [[read(peer), label(peer)]]));
+
+/** Several peers may have one name, and Prometheus knows them by their address. */
+const label = ({ url, name, id }: PeerInfo | PeerSync): string =>
+  url?.replace(/^https?:\/\//, '') ?? name ?? id ?? '';
+
+const countBy = <T>(
+  groups: readonly string[],
+  all: readonly T[],
+  groupOf: (one: T) => string | null,
+): Sample[] => groups.map((group) => [all.filter((one) => groupOf(one) === group).length, group]);
+
+/** `/metrics`, for Prometheus. What has to be measured for it alone is measured from the first scrape on. */
+export function addMetrics(app: FastifyInstance, service: PeerService, options: MetricsOptions): void {
+  let registry: Registry | undefined;
+  const room = new LastRoom(options.room);
+  app.get('/metrics', async (_request, reply) => {
+    await room.look();
+    registry ??= openRegistry(service, options, room);
+    const texts = await Promise.all([registry, processRegistry()].map((one) => one.metrics()));
+    return reply.header('content-type', registry.contentType).send(texts.join('\n'));
+  });
+}
+
+export interface MetricsOptions {
+  readonly meter: Meter;
+  /** Asks the file system with the data how much is left on it. */
+  readonly room: () => Promise<Room | undefined>;
+  /** Returns the usage of every registered table. */
+  readonly readTables: () => readonly TableUsage[];
+}
+
+/** A disk that does not answer holds up no scrape, and is not asked again meanwhile. */
+class LastRoom {
+  readonly #ask: MetricsOptions['room'];
+  #asked: Promise<void> | undefined;
+  found: Room | undefined;
+
+  constructor(ask: MetricsOptions['room']) {
+    this.#ask = ask;
+  }
+
+  async look(): Promise<void> {
+    this.#asked ??= this.#ask().then((found) => {
+      this.found = found;
+      this.#asked = undefined;
+    });
+    await Promise.race([this.#asked, sleep(ROOM_WITHIN_MS, undefined, { ref: false })]);
+  }
+}
+
+const prefix = 'rumeur_';
+let ofProcess: Registry | undefined;
+
+/** Of the process, whose watchers never end: one for all peers in it. */
+function processRegistry(): Registry {
+  if (ofProcess) return ofProcess;
+  collectDefaultMetrics({ register: (ofProcess = new Registry()), prefix });
+  // Prometheus reserves the suffix `_total` for counters. These gauges only sum up the gauges by type.
+  for (const kind of ['handles', 'requests', 'resources'])
+    ofProcess.removeSingleMetric(`${prefix}nodejs_active_${kind}_total`);
+  return ofProcess;
+}
+
+function openRegistry(service: PeerService, { meter, readTables }: MetricsOptions, room: LastRoom): Registry {
+  const registry = new Registry();
+  const registers = [registry];
+  // One look serves all that is read in a scrape.
+  let seen: Seen | undefined;
+  const look = (): Seen => {
+    if (!seen) setImmediate(() => (seen = undefined));
+    return (seen ??= { ...see(service, room), tables: readTables() });
+  };
+  for (const [name, help, read, labelName] of GAUGES) {
+    new Gauge({
+      name: prefix + name,
+      help,
+      registers,
+      labelNames: labelName === undefined ? [] : [labelName],
+      collect() {
+        this.reset();
+        const samples = read(look());
+        // Without a label it would stand at 0, as if that were so.
+        if (samples.length === 0 && labelName === undefined) this.remove();
+        for (const [value, text] of samples)
+          this.set(labelName === undefined ? {} : { [labelName]: text ?? '' }, value);
+      },
+    });
+  }
+  for (const [counter, [name, help]] of Object.entries(COUNTERS)) {
+    new Counter({
+      name: prefix + name,
+      help,
+      registers,
+      collect() {
+        this.reset();
+        this.inc(look().counters[counter] ?? 0);
+      },
+    });
+  }
+  const durations = new Histogram({
+    name: `${prefix}operation_duration_seconds`,
+    help: 'How long operations took that were asked for over Socket.IO or HTTP, by outcome: ok, or the code of the error.',
+    labelNames: ['operation', 'outcome'],
+    buckets: DURATIONS,
+    registers,
+  });
+  meter.observer = (operation, outcome, seconds) => durations.observe({ operation, outcome }, seconds);
+  return registry;
+}
+
+function see(service: PeerService, { found }: LastRoom): Omit<Seen, 'tables'> {
+  const { store, sync } = service.health();
+  const isReady = store === undefined && sync === undefined;
+  return { ...service.status(), isReady, known: service.getPeers(), room: found };
+}

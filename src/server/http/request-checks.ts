@@ -1,0 +1,86 @@
+import { isAscii } from 'node:buffer';
+import { RumeurError } from '../../model/base/errors.js';
+import { quote } from '../../contract/suggest.js';
+
+/*
+ * Rejects requests that would otherwise be stored under another key, or as another value, than the client
+ * meant.
+ */
+
+type Headers = Readonly<Record<string, string | readonly string[] | undefined>>;
+
+/** An `ARGUMENT_INVALID` for which RFC 9110 has a more specific status than 400. */
+export class UnsupportedRequest extends RumeurError {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string>>;
+
+  constructor(status: number, message: string, hint: string, headers: Record<string, string> = {}) {
+    super('ARGUMENT_INVALID', message, { hint });
+    this.status = status;
+    this.headers = headers;
+  }
+}
+
+/**
+ * Checks that the query of a URL is percent-encoded UTF-8. The query parser keeps invalid text as it is.
+ * @throws RumeurError `KEY_INVALID` for the parameter `key`, `ARGUMENT_INVALID` for the others
+ */
+export function checkQueryEncoding(url: string): void {
+  const start = url.indexOf('?');
+  if (start < 0 || !url.includes('%', start)) return;
+  for (const parameter of url.slice(start + 1).split('&')) {
+    try {
+      decodeURIComponent(parameter);
+    } catch {
+      const [name = ''] = parameter.split('=');
+      throw new RumeurError(
+        name === 'key' ? 'KEY_INVALID' : 'ARGUMENT_INVALID',
+        `the parameter ${quote(name)} is not percent-encoded UTF-8`,
+        { hint: 'encode it with encodeURIComponent; a percent sign is %25' },
+      );
+    }
+  }
+}
+
+const SEND_UNCOMPRESSED = 'send the body uncompressed';
+
+/**
+ * Checks that a body is a whole, uncompressed value, and that its text can be read as UTF-8.
+ * @throws RumeurError `ARGUMENT_INVALID`, with the status 400, 415 or 501
+ */
+export function checkBody(headers: Headers, body: Uint8Array): void {
+  const read = (name: string): string => String(headers[name] ?? '');
+  if (!/^(?:chunked)?$/i.test(read('transfer-encoding')))
+    throw new UnsupportedRequest(501, 'the only supported Transfer-Encoding is chunked', SEND_UNCOMPRESSED);
+  if (!/^(?:identity)?$/i.test(read('content-encoding')))
+    throw new UnsupportedRequest(415, 'Content-Encoding is not supported', SEND_UNCOMPRESSED, {
+      'accept-encoding': 'identity',
+    });
+  if (read('content-range') !== '')
+    throw new UnsupportedRequest(400, 'Content-Range is not supported', 'send the whole value');
+  const type = read('content-type');
+  const charset = /;\s*charset="?([^";\s]+)/i.exec(type)?.[1];
+  if (charset === undefined || /^application\/octet-stream\b/i.test(type) || readsAsUtf8(charset, body))
+    return;
+  throw new UnsupportedRequest(
+    415,
+    `the body must be UTF-8, but its charset is ${quote(charset)}`,
+    'send UTF-8, or send bytes with content-type: application/octet-stream',
+  );
+}
+
+/** Returns whether the body is the same text in this charset and in UTF-8. */
+function readsAsUtf8(charset: string, body: Uint8Array): boolean {
+  // The caller checks that the bytes are valid UTF-8.
+  if (/^(?:utf-?8|us-ascii)$/i.test(charset)) return true;
+  try {
+    const decoder = new TextDecoder(charset);
+    return (
+      decoder.encoding === 'utf-8' ||
+      (isAscii(body) && decoder.decode(body) === new TextDecoder().decode(body))
+    );
+  } catch {
+    // The charset is unknown.
+    return false;
+  }
+}

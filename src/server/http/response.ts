@@ -1,0 +1,147 @@
+import accepts from 'accepts';
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { RumeurError } from '../../model/base/errors.js';
+import type { Role } from '../../model/consensus/leadership.js';
+import type { Led } from '../../services/consensus/led.js';
+import { JsonText, renderJson } from '../../contract/json-text.js';
+import type { Operation, Reply } from '../../contract/operation.js';
+import { subjectNameOf } from './request.js';
+import { httpErrorOf, STATUSES } from './errors.js';
+import { matchesEtag } from './etag.js';
+import { UnsupportedRequest } from './request-checks.js';
+
+const JSON_TYPE = 'application/json; charset=utf-8';
+const BYTES_TYPE = 'application/octet-stream';
+
+/** Lists are members of an object, beside which it can say that there is more. */
+export const LISTS: Readonly<Record<string, string>> = {
+  keys: 'keys',
+  entries: 'entries',
+  smembers: 'members',
+};
+
+/** Those that come a row a line to who wants it so. */
+export const isStreamed = (name: string): boolean => name === 'keys' || name === 'entries';
+
+/** @param isDone what it tells of cannot be taken back: it is answered whatever room there is */
+export function sendJson(reply: FastifyReply, body: unknown, isDone = false): FastifyReply {
+  return sendText(reply, JSON_TYPE, `${renderJson(body)}\n`, isDone);
+}
+
+function sendText(reply: FastifyReply, type: string, text: string | Buffer, isDone = false): FastifyReply {
+  reply.server.room.answer(reply.raw, text.length, isDone);
+  // Without this field a caching proxy may serve a 200 or a 404 for a time of its own choice (RFC 9111,
+  // 4.2.2).
+  if (!reply.hasHeader('cache-control')) reply.header('cache-control', 'no-cache');
+  return reply.header('content-type', type).header('x-content-type-options', 'nosniff').send(text);
+}
+
+export function sendError(reply: FastifyReply, error: RumeurError, more: object = {}): FastifyReply {
+  const status = error instanceof UnsupportedRequest ? error.status : STATUSES[error.code];
+  if (error instanceof UnsupportedRequest) reply.headers(error.headers);
+  if (error.code === 'UNAUTHENTICATED') reply.header('www-authenticate', 'Bearer');
+  if (error.retryable) reply.header('retry-after', '1');
+  return sendJson(reply.code(status), { ...httpErrorOf(error), ...more });
+}
+
+/** What a request was about. */
+export interface Subject {
+  /** The argument in the path: a key, of some a peer. */
+  readonly subject: string | undefined;
+  /** The value that was written: JSON text, or bytes. */
+  readonly written: string | Uint8Array | undefined;
+  /** Whether the value under the key is that of one write, whose dot tells it from others: counters and sets are made of several. */
+  readonly isOneWrite: boolean;
+  /** Its bucket, where that has a leader. */
+  readonly led: Led | undefined;
+}
+
+/** What an operation has answered, as HTTP. */
+export function send(
+  request: FastifyRequest,
+  reply: FastifyReply,
+  operation: Operation,
+  about: Subject,
+  answer: Reply,
+): FastifyReply {
+  const { subject, written, isOneWrite, led } = about;
+  const { value, more, after } = answer;
+  if (operation.name === 'entry') return sendEntry(request, reply, about, answer);
+  const isMissing =
+    (operation.name === 'delete' || operation.name === 'touch') && !(value as { found: boolean }).found;
+  if (isMissing) return sendError(reply, NOT_FOUND, { key: subject });
+  const list = LISTS[operation.name];
+  const name = subjectNameOf(operation);
+  if (operation.http?.method === 'GET' && list === undefined) return sendJson(reply, value);
+  // Filled step by step: to spread objects of so many shapes is slow.
+  const body: Record<string, unknown> = list === undefined ? { success: true } : {};
+  if (name !== undefined) body[name] = subject;
+  if (list !== undefined) return sendJson(reply, Object.assign(body, { [list]: value, more, after }));
+  Object.assign(body, contentOf(written), value, { found: undefined });
+  if (led && name === 'key') body['leaderId'] = led.leaderName ?? 'Unknown';
+  const { dot } = body;
+  if (typeof dot === 'string' && isOneWrite) reply.header('etag', `"${dot}"`);
+  return sendJson(reply, body, true);
+}
+
+/** Of bytes only their number stands in JSON. */
+function contentOf(written: string | Uint8Array | undefined): object {
+  if (written === undefined) return {};
+  return typeof written === 'string' ? { value: new JsonText(written) } : { bytes: written.length };
+}
+
+const NOT_FOUND = new RumeurError('NOT_FOUND', 'Key not found');
+const NO_MATCH = new RumeurError('CHANGED', 'the value does not have the ETag that If-Match names', {
+  hint: 'read it without If-Match',
+});
+
+function sendEntry(
+  request: FastifyRequest,
+  reply: FastifyReply,
+  { subject: key, isOneWrite, led }: Subject,
+  { value, found, context }: Reply,
+): FastifyReply {
+  if (found !== true) return sendError(reply, NOT_FOUND, { key, nodeRole: led?.role });
+  const row = value as { readonly value?: JsonText | Uint8Array; readonly dot?: string; nodeRole?: Role };
+  if (led) row.nodeRole = led.role;
+  const held = row.value;
+  const isBare = isBareWanted(request, held instanceof Uint8Array ? BYTES_FORMS : JSON_FORMS);
+  const vary = reply.getHeader('vary');
+  reply.header('vary', vary === undefined ? 'accept' : `${String(vary)}, accept`);
+  // The bare value and the JSON form have different ETags, so that a cache cannot confuse them.
+  const etag = isOneWrite ? `"${context ?? row.dot}${isBare ? ';bare' : ''}"` : undefined;
+  const { 'if-match': ifMatch, 'if-none-match': ifNoneMatch } = request.headers;
+  if (ifMatch !== undefined && !matchesEtag(ifMatch, etag)) return sendError(reply, NO_MATCH, { key });
+  if (etag !== undefined) reply.header('etag', etag);
+  if (matchesEtag(ifNoneMatch, etag)) return reply.code(304).header('cache-control', 'no-cache').send();
+  if (held instanceof Uint8Array)
+    return isBare
+      ? sendBare(reply, BYTES_TYPE, Buffer.from(held))
+      : sendJson(reply, { ...row, value: undefined, bytes: held.length });
+  return held && isBare ? sendRaw(reply, held.text) : sendJson(reply, row);
+}
+
+/** What may be sent of a value, what comes first to who does not mind. */
+const BYTES_FORMS = [BYTES_TYPE, 'application/json'];
+const JSON_FORMS = ['application/json', 'text/plain'];
+
+/** The value alone is sent to who asks for it, and bytes to who does not mind. */
+function isBareWanted({ query, raw }: FastifyRequest, types: readonly string[]): boolean {
+  const { raw: flag } = query as { readonly raw?: string };
+  if (flag !== undefined) return flag !== 'false';
+  const { accept = '*/*' } = raw.headers;
+  // Most do not mind, and are spared the search.
+  const wanted = accept === '*/*' ? types[0] : accepts(raw).type([...types]);
+  return wanted !== 'application/json';
+}
+
+/** A string as its text, all else as JSON. */
+function sendRaw(reply: FastifyReply, json: string): FastifyReply {
+  return json.startsWith('"')
+    ? sendBare(reply, 'text/plain; charset=utf-8', JSON.parse(json) as string)
+    : sendBare(reply, JSON_TYPE, json);
+}
+
+/** A page that somebody has stored must not run with our origin. */
+const sendBare = (reply: FastifyReply, type: string, value: string | Buffer): FastifyReply =>
+  sendText(reply.header('content-security-policy', "sandbox; default-src 'none'"), type, value);

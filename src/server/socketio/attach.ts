@@ -1,0 +1,133 @@
+import type { Server as HttpServer } from 'node:http';
+import { Server, type Socket } from 'socket.io';
+import { type RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { Meter } from '../../services/meter.js';
+import type { Pass } from '../../contract/operation.js';
+import { FREE_PASS } from '../../services/auth/allow-all.js';
+import type { PeerService } from '../../services/service.js';
+import { ClientDecoder, ClientEncoder } from './codec.js';
+import { Connection, type Shared } from './connection.js';
+import { Connections, within } from './connections.js';
+import { Door } from './connection-limiter.js';
+import { DEFAULT_EVENT_LIMITS, type EventLimits, maxMessageBytes, overloaded } from './limits.js';
+import { Outboxes } from './outbox.js';
+import type { Usher } from './auth-hook.js';
+import type { TableRegistry } from '../../model/base/table-registry.js';
+
+const PATH = '/socket.io';
+
+export interface EventsOptions {
+  readonly limits: Omit<EventLimits, keyof typeof DEFAULT_EVENT_LIMITS> & Partial<EventLimits>;
+  /** Other origins whose pages may connect; none by default. The guard of the HTTP server comes before. */
+  readonly allowedOrigins?: readonly string[];
+  /** Of a closed peer. */
+  readonly usher?: Usher | undefined;
+  /** Default: one that nobody reads. */
+  readonly meter?: Meter;
+  readonly tables?: TableRegistry;
+  /** Told of errors that are no client's fault (`INTERNAL`), with the event that met them. */
+  readonly report: (error: RumeurError, event: string) => void;
+}
+
+export interface EventsServer {
+  /** How many clients are connected. */
+  readonly clients: number;
+  /**
+   * Refuses new clients and requests, waits for the requests that are under way, then disconnects everybody. What
+   * takes longer than `graceMs` (default 1,000) is cut off. The HTTP server stays open.
+   */
+  close(graceMs?: number): Promise<void>;
+}
+
+/**
+ * Serves the Socket.IO events of the contract on an HTTP server, at the default path and namespace, beside
+ * whatever else listens there.
+ */
+export function attachEvents(
+  httpServer: HttpServer,
+  service: PeerService,
+  options: EventsOptions,
+): EventsServer {
+  const limits = { ...DEFAULT_EVENT_LIMITS, ...options.limits };
+  const { report, usher } = options;
+  const outboxes = new Outboxes(limits.unreadBytes, (bytes) =>
+    report(overloaded(`a client that leaves ${bytes} bytes unread was cut off`, 'read them'), 'answers'),
+  );
+  const door = new Door(limits.clients);
+  const shared: Shared = {
+    service,
+    limits,
+    report,
+    door,
+    meter: options.meter ?? new Meter(),
+    outboxes,
+    pending: new Set(),
+    bytes: 0,
+    stopping: false,
+  };
+  const { allowedOrigins = [] } = options;
+  class BoundedDecoder extends ClientDecoder {
+    constructor() {
+      super(maxMessageBytes(limits));
+    }
+  }
+  const io: Server = new Server(usher?.behind(httpServer) ?? httpServer, {
+    path: PATH,
+    parser: { Encoder: ClientEncoder, Decoder: BoundedDecoder },
+    maxHttpBufferSize: maxMessageBytes(limits),
+    perMessageDeflate: false,
+    httpCompression: false,
+    allowRequest: (_request, answer) =>
+      answer(null, !shared.stopping && (usher !== undefined || door.isOpen(io))),
+    ...(allowedOrigins.length === 0 ? {} : { cors: { origin: [...allowedOrigins] } }),
+  });
+  welcome(io, shared, usher);
+  options.tables?.register('clients', limits.clients, () => io.of('/').sockets.size);
+  options.tables?.register('client_backlog_bytes', limits.unreadBytes, () => outboxes.size);
+  const connections = new Connections(httpServer, io, PATH);
+  return {
+    get clients() {
+      return io.of('/').sockets.size;
+    },
+    close: async (graceMs = 1000) => {
+      shared.stopping = true;
+      const deadline = Date.now() + graceMs;
+      await within(Promise.allSettled(shared.pending), graceMs);
+      await connections.close(deadline - Date.now());
+      io.engine.close();
+    },
+  };
+}
+
+function welcome(io: Server, shared: Shared, usher: Usher | undefined): void {
+  const { door } = shared;
+  io.engine.on('connection', (connection: Socket['conn']) => {
+    door.knocks(connection);
+    usher?.knocks(connection);
+  });
+  const admit = (socket: Socket): Pass => {
+    if (usher) return usher.admit(socket, () => door.enter(socket.conn));
+    door.enter(socket.conn);
+    return FREE_PASS;
+  };
+  io.use((socket, next) => {
+    try {
+      socket.data = admit(socket);
+    } catch (thrown) {
+      const refusal = toRumeurError(thrown);
+      // What a client gets to see of an error are its message and its `data`.
+      return next(
+        Object.assign(new Error(`${refusal.code}: ${refusal.message}`), { data: refusal.toBody() }),
+      );
+    }
+    next();
+  });
+  io.on('connection', (socket) => {
+    const pass = socket.data as Pass;
+    // Who has shown a token has said enough to keep his place.
+    if (pass.identity.name !== null) door.spoke(socket.conn);
+    new Connection(socket, pass, shared);
+    // There is but one namespace: without it a connection is of no use, and takes a place.
+    socket.on('disconnect', () => socket.conn.close());
+  });
+}

@@ -1,0 +1,172 @@
+import type { Socket } from 'socket.io';
+import { type ErrorBody, toRumeurError, type RumeurError } from '../../model/base/errors.js';
+import { sizeOfOp } from '../../model/write-op.js';
+import { MAX_WRITE_BYTES } from '../../runtime/requests.js';
+import type { Meter } from '../../services/meter.js';
+import type { PeerService, WriteOp, WriteResult } from '../../services/service.js';
+import { parseCall } from './arguments.js';
+import type { Pass, Reply } from '../../contract/operation.js';
+import type { Options } from '../../contract/options.js';
+import type { Door } from './connection-limiter.js';
+import { type EventLimits, hardBacklog, overloaded } from './limits.js';
+import { Outbox, type Outboxes } from './outbox.js';
+import { type Client, findEvent } from './table.js';
+import { Watches } from './watches.js';
+
+/** What the connections of one server share. */
+export interface Shared {
+  readonly service: PeerService;
+  readonly limits: EventLimits;
+  /** Told of errors that are no client's fault. */
+  report(error: RumeurError, event: string): void;
+  readonly door: Door;
+  readonly meter: Meter;
+  readonly outboxes: Outboxes;
+  /** Requests that are under way, over all connections. */
+  readonly pending: Set<Promise<void>>;
+  /** Of their writes. */
+  bytes: number;
+  stopping: boolean;
+}
+
+type Ack = (body: object) => void;
+
+/** One client: takes its events one by one, and answers each, by its ack or by `failed`. */
+export class Connection implements Client {
+  readonly service: PeerService;
+  readonly limits: EventLimits;
+  readonly pass: Pass;
+  readonly watches: Watches;
+  readonly #shared: Shared;
+  readonly #socket: Socket;
+  readonly #outbox: Outbox;
+  readonly #disconnected = new AbortController();
+  #requests = 0;
+  #bytes = 0;
+
+  constructor(socket: Socket, pass: Pass, shared: Shared) {
+    this.pass = pass;
+    this.service = shared.service;
+    this.limits = shared.limits;
+    this.#shared = shared;
+    this.#socket = socket;
+    const outbox = new Outbox(socket.conn, shared.outboxes);
+    this.#outbox = outbox;
+    this.watches = new Watches(this.service, pass, this.limits, {
+      get backlog() {
+        return outbox.size;
+      },
+      change: (body) => socket.emit('change', body),
+      message: (body) => socket.emit('message', body),
+      failed: (body) => socket.emit('failed', body),
+      broken: (thrown, event, id) =>
+        socket.emit('failed', { event, id, error: this.#errorBody(thrown, event) }),
+    });
+    socket.onAny((...packet: unknown[]) => this.#receive(packet));
+    socket.on('disconnect', () => {
+      this.watches.stopAll();
+      this.#disconnected.abort();
+    });
+  }
+
+  disconnectSignal(): AbortSignal {
+    return this.#disconnected.signal;
+  }
+
+  write(bucket: string, ops: readonly WriteOp[], options?: Options): Promise<WriteResult[]> {
+    const bytes = ops.reduce((total, op) => total + sizeOfOp(op), 0);
+    return this.underWay(bytes, () => this.service.write(bucket, ops, options));
+  }
+
+  async underWay<T>(bytes: number, write: () => Promise<T>): Promise<T> {
+    const most = shareOf(this.limits.clientBufferBytes, MAX_WRITE_BYTES, this.#shared.bytes);
+    // A write larger than the bound is let through alone.
+    if (this.#bytes > 0 && this.#bytes + bytes > most) {
+      throw overloaded(
+        `this client has ${this.#bytes} bytes of writes under way, its share is ${most}`,
+        'wait for the acks of some of them',
+      );
+    }
+    this.#bytes += bytes;
+    this.#shared.bytes += bytes;
+    try {
+      return await write();
+    } finally {
+      this.#bytes -= bytes;
+      this.#shared.bytes -= bytes;
+    }
+  }
+
+  #receive(packet: readonly unknown[]): void {
+    // Packets that came in one piece with the client's goodbye.
+    if (!this.#socket.connected) return;
+    this.#shared.door.spoke(this.#socket.conn);
+    const last = packet.at(-1);
+    const ack = typeof last === 'function' ? (last as Ack) : undefined;
+    const event = packet[0];
+    const given = packet.slice(1, ack && -1);
+    const name = typeof event === 'string' ? event.slice(0, 64) : String(event);
+    try {
+      this.pass.count();
+      this.#admit();
+      const spec = findEvent(event);
+      const { args, options } = parseCall(spec, given);
+      const reply = this.#shared.meter.run(spec.name, () => this.pass.perform(spec, this, args, options));
+      if (reply instanceof Promise) this.#await(reply, name, ack);
+      else ack?.({ ok: true, ...reply });
+    } catch (thrown) {
+      this.#fail(thrown, name, ack);
+    }
+  }
+
+  /** @throws `OVERLOADED` */
+  #admit(): void {
+    const { requestsPerClient, pendingWrites, clientBufferBytes } = this.limits;
+    const backlog = this.#outbox.size;
+    // Even refusals pile up for a client that never reads.
+    if (backlog > hardBacklog(this.limits)) this.#outbox.cut();
+    if (backlog > clientBufferBytes) {
+      throw overloaded(
+        `${backlog} bytes of answers wait for this client`,
+        'read them before asking for more',
+      );
+    }
+    const most = shareOf(requestsPerClient, pendingWrites, this.#shared.pending.size);
+    if (this.#requests >= most) {
+      const message = `this client has ${this.#requests} requests under way, which is its share`;
+      throw overloaded(message, 'wait for the acks of some of them');
+    }
+    if (this.#shared.stopping) throw overloaded('this peer is stopping', 'go on with another peer');
+  }
+
+  #await(reply: Promise<Reply>, name: string, ack: Ack | undefined): void {
+    this.#requests++;
+    const done: Promise<void> = reply
+      .then((body) => ack?.({ ok: true, ...body }))
+      .catch((thrown: unknown) => this.#fail(thrown, name, ack))
+      .finally(() => {
+        this.#requests--;
+        this.#shared.pending.delete(done);
+      });
+    this.#shared.pending.add(done);
+  }
+
+  #fail(thrown: unknown, event: string, ack: Ack | undefined): void {
+    const error = this.#errorBody(thrown, event);
+    if (ack !== undefined) ack({ ok: false, error });
+    else this.#socket.emit('failed', { event, error });
+  }
+
+  #errorBody(thrown: unknown, event: string): ErrorBody {
+    const error = toRumeurError(thrown);
+    if (error.code === 'INTERNAL') this.#shared.report(error, event);
+    return this.pass.told(error).toBody();
+  }
+}
+
+/**
+ * What one client may have of what all share: no more than is still free, so that who comes next always finds some (the
+ * dynamic thresholds of Choudhury and Hahne, 1998). At least one: who has nothing under way may begin.
+ */
+const shareOf = (most: number, size: number, taken: number): number =>
+  Math.max(1, Math.min(most, size - taken));

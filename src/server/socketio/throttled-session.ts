@@ -1,0 +1,131 @@
+import type { IncomingMessage } from 'node:http';
+import type { Socket as Wire } from 'node:net';
+import type { Socket } from 'socket.io';
+import type { WebSocket } from 'ws';
+import { RumeurError } from '../../model/base/errors.js';
+import { LONGEST_PAUSE_MS } from '../../services/auth/caller-quota.js';
+import type { CheckedPass } from '../../services/auth/authorizer.js';
+
+/** All that a connection may send, and how long it may stay, before it is let in. */
+const [STRANGER_BYTES, STRANGER_MS] = [4096, 5_000];
+/** What a frame costs beside its bytes: many empty ones are work too. */
+const FRAME_BYTES = 256;
+const BETWEEN_PACKETS = '\x1e';
+/** For a last word to leave, milliseconds. */
+const PARTING_MS = 200;
+
+const FLOOD = new RumeurError('RATE_LIMITED', 'this caller is far beyond its bounds, and is cut off', {
+  hint: 'heed refusals, and connect again in ten seconds',
+});
+
+/** One session of Engine.IO, over whichever transports: keeps it to the pace of its pass, and can end it against its will. */
+export class Visit {
+  /** That of its first request, until it is let in. */
+  pass: CheckedPass;
+  readonly #websockets = new Set<WebSocket>();
+  readonly #deadline = setTimeout(() => this.cut(), STRANGER_MS).unref();
+  #connection: Socket['conn'] | undefined;
+  #client: Socket | undefined;
+  #bytesLeft = STRANGER_BYTES;
+  #isOver = false;
+
+  constructor(pass: CheckedPass) {
+    this.pass = pass;
+  }
+
+  /** Whether it has been neither let in nor turned away. */
+  get isWaiting(): boolean {
+    return !this.#client && !this.#isOver;
+  }
+
+  get isAnonymous(): boolean {
+    return this.pass.isAnonymous;
+  }
+
+  opened(connection: Socket['conn']): void {
+    this.#connection = connection;
+    connection.on('packet', () => this.#spend(FRAME_BYTES));
+    connection.on('packetCreate', ({ data }: { data?: string | Uint8Array }) =>
+      this.#spend(data?.length ?? 0),
+    );
+    connection.once('close', () => this.end());
+    if (this.#isOver) this.cut();
+  }
+
+  carriedBy(websocket: WebSocket, wire: Wire): void {
+    this.#websockets.add(websocket);
+    websocket.once('close', () => this.#websockets.delete(websocket));
+    for (const frame of ['ping', 'pong']) websocket.on(frame, () => this.#spend(FRAME_BYTES));
+    // Below the frames, and first: one that never ends would be gathered unseen.
+    wire.prependListener('data', ({ length }: Buffer) => this.#brings(length));
+  }
+
+  entered(client: Socket, pass: CheckedPass): void {
+    clearTimeout(this.#deadline);
+    this.#client = client;
+    this.pass = pass;
+  }
+
+  /** Whether so many bytes more may come. */
+  hasRoomFor(bytes: number): boolean {
+    return bytes === 0 || (!this.#isOver && (this.#client !== undefined || bytes <= this.#bytesLeft));
+  }
+
+  /** What a polling client sends. */
+  posted(request: IncomingMessage): void {
+    let packets = 0;
+    request.on('data', (chunk: Buffer | string) => {
+      this.#brings(chunk.length);
+      const { account } = this.pass.holder;
+      if (!account) return;
+      packets += String(chunk).split(BETWEEN_PACKETS).length - 1;
+      if (packets > account.mostPackets) request.destroy();
+    });
+  }
+
+  #brings(bytes: number): void {
+    this.#bytesLeft -= bytes;
+    if (!this.#client && this.#bytesLeft < 0) this.cut();
+    this.#spend(bytes);
+  }
+
+  #spend(bytes: number): void {
+    const { account } = this.pass.holder;
+    if (!account) return;
+    account.spend(bytes);
+    const { pauseMs } = account;
+    if (pauseMs > LONGEST_PAUSE_MS) this.end(FLOOD);
+    else if (pauseMs > 0) for (const websocket of this.#websockets) this.#pause(websocket);
+  }
+
+  #pause(websocket: WebSocket): void {
+    if (websocket.isPaused) return;
+    websocket.pause();
+    const look = (): void => {
+      if (this.#isOver) return;
+      const pauseMs = this.pass.holder.account?.pauseMs ?? 0;
+      if (pauseMs > 0) setTimeout(look, pauseMs).unref();
+      else websocket.resume();
+    };
+    look();
+  }
+
+  /** An orderly end would wait for who does not want one. @param why the last word, after which nothing is read */
+  end(why?: RumeurError): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    // A stranger who polls has until its deadline to fetch why it is turned away.
+    if (this.#client || this.#websockets.size > 0) setTimeout(() => this.cut(), PARTING_MS).unref();
+    if (!why) return;
+    for (const websocket of this.#websockets) websocket.pause();
+    this.#client?.emit('failed', { event: 'connect', error: why.toBody() });
+    this.#client?.disconnect();
+  }
+
+  cut(): void {
+    this.#isOver = true;
+    clearTimeout(this.#deadline);
+    this.#connection?.close(true);
+    for (const websocket of this.#websockets) websocket.terminate();
+  }
+}

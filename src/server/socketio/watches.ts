@@ -1,0 +1,156 @@
+import { nanoid } from 'nanoid';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type ErrorBody, RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { Bookmark } from '../../client/bookmark.js';
+import type { PeerService } from '../../services/service.js';
+import type { RowChange, Told } from '../../contract/types/events.js';
+import { watchEnded } from '../../services/watch/watchers.js';
+import { contentOf } from '../../services/watch/change-content.js';
+import { valueFor } from '../../contract/json-text.js';
+import type { Pass } from '../../contract/operation.js';
+import { type EventLimits, overloaded } from './limits.js';
+
+/** Between two looks whether a slow client has read, milliseconds. */
+const LOOK_AGAIN_MS = 50;
+
+/** What a client hears without asking. */
+export interface Listener {
+  /** Bytes that it has not read yet. */
+  readonly backlog: number;
+  change(body: object): void;
+  message(body: object): void;
+  failed(body: { event: string; id?: string; error: ErrorBody }): void;
+  /** As `failed`, of an error that is not the client's: it is logged too. */
+  broken(thrown: unknown, event: string, id: string): void;
+}
+
+/** The watches of one client. Each hears of each change once, also where their prefixes overlap. */
+export class Watches {
+  readonly #service: PeerService;
+  readonly #pass: Pass;
+  readonly #limits: EventLimits;
+  readonly #listener: Listener;
+  readonly #stops = new Map<string, () => void>();
+  /** Of those whose changes come without a position. */
+  readonly #bookmarks = new Map<string, Bookmark>();
+
+  constructor(service: PeerService, pass: Pass, limits: EventLimits, listener: Listener) {
+    this.#service = service;
+    this.#pass = pass;
+    this.#limits = limits;
+    this.#listener = listener;
+  }
+
+  /** @throws `BUCKET_UNKNOWN`, `OVERLOADED` */
+  start(bucket: string, prefix: string, raw: boolean): string {
+    const bookmark = new Bookmark(() => this.#service.position(bucket, prefix));
+    const begun = this.#add((id) =>
+      this.#service.watch(
+        bucket,
+        prefix,
+        (change) => this.#deliver(id, change, raw),
+        (error) => this.#end(id, this.#pass.told(watchEnded(error)).toBody()),
+      ),
+    );
+    this.#bookmarks.set(begun, bookmark);
+    return begun;
+  }
+
+  /** The same from a position on: nothing is lost, however slowly it is read. @throws `ARGUMENT_INVALID` too */
+  follow(bucket: string, prefix: string, since: string, raw: boolean): string {
+    return this.#add((id) => {
+      const ending = new AbortController();
+      const feed = this.#service.changes(bucket, prefix, since, ending.signal);
+      this.#tellAll(id, feed, raw).catch((thrown: unknown) => {
+        const error = toRumeurError(thrown);
+        if (error.code === 'INTERNAL') this.#listener.broken(error, 'watch', id);
+        else this.#end(id, this.#pass.told(error).toBody());
+      });
+      return () => ending.abort();
+    }, since);
+  }
+
+  async #tellAll(id: string, feed: AsyncIterable<Told>, raw: boolean): Promise<void> {
+    for await (const { rows, position, isUpToDate } of feed) {
+      rows.forEach((row, i) => this.#tell(id, row, raw, i === rows.length - 1 ? { position } : {}));
+      if (isUpToDate) this.#listener.change({ id, upToDate: true, position });
+      // What is not read yet is not read from the store either.
+      while (this.#stops.has(id) && this.#listener.backlog > this.#limits.clientBufferBytes / 2)
+        await sleep(LOOK_AGAIN_MS);
+    }
+  }
+
+  /** What is published to the topics that a pattern means. */
+  subscribe(pattern: string, raw: boolean): string {
+    return this.#add((id) =>
+      this.#service.subscribe(pattern, ({ topic, message, from }) => {
+        if (this.#listener.backlog > this.#limits.clientBufferBytes) return this.#overflow();
+        try {
+          this.#listener.message({ id, topic, message: valueFor(message, { raw }), from });
+        } catch (thrown) {
+          this.#listener.broken(thrown, 'subscribe', id);
+        }
+      }),
+    );
+  }
+
+  /** @param begin begins it under an id, and returns the way to stop it. @throws `OVERLOADED` */
+  #add(begin: (id: string) => () => void, since?: string): string {
+    const { watchesPerClient } = this.#limits;
+    if (this.#stops.size >= watchesPerClient) {
+      throw overloaded(
+        `this client has ${watchesPerClient} watches, which is the limit`,
+        'unwatch one first',
+      );
+    }
+    // Unique for ever: a client that reconnects must not take the changes of a new watch for those of an old one.
+    const id = nanoid();
+    this.#stops.set(
+      id,
+      this.#pass.watch(() => begin(id), since),
+    );
+    return id;
+  }
+
+  #end(id: string, error: ErrorBody): void {
+    this.stop(id);
+    this.#listener.failed({ event: 'watch', id, error });
+  }
+
+  /** Whether there was such a watch. */
+  stop(id: string): boolean {
+    this.#stops.get(id)?.();
+    this.#bookmarks.delete(id);
+    return this.#stops.delete(id);
+  }
+
+  stopAll(): void {
+    for (const id of [...this.#stops.keys()]) this.stop(id);
+  }
+
+  #deliver(id: string, change: RowChange, raw: boolean): void {
+    // The service may be telling a list of watches that it took before this one ended.
+    if (!this.#stops.has(id)) return;
+    if (this.#listener.backlog > this.#limits.clientBufferBytes) return this.#overflow();
+    this.#tell(id, change, raw, {});
+    this.#bookmarks.get(id)?.told();
+  }
+
+  #tell(id: string, change: RowChange, raw: boolean, more: { readonly position?: string }): void {
+    const { bucket, key, dot, stamp } = change;
+    const show = (value: string): object => ({ value: valueFor(value, { raw }) });
+    try {
+      this.#listener.change({ id, bucket, key, ...contentOf(change, show), dot, stamp, ...more });
+    } catch (thrown) {
+      this.#listener.broken(thrown, 'watch', id);
+    }
+  }
+
+  #overflow(): void {
+    const message = `the client has more than ${this.#limits.clientBufferBytes} bytes to read: its watches end`;
+    const hint = 'read faster, or listen to less; a watch goes on from its last position';
+    const error = new RumeurError('WATCH_OVERFLOW', message, { hint });
+    for (const id of [...this.#stops.keys()])
+      this.#end(id, (this.#bookmarks.get(id)?.overflow(message) ?? error).toBody());
+  }
+}

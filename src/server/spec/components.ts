@@ -1,0 +1,34 @@
+import * as z from 'zod';
+import { NAMED } from '../../contract/schemas/responses.js';
+
+export type Components = Readonly<Record<string, object>>;
+
+/**
+ * Schemas by name, as OpenAPI and AsyncAPI keep them under `components`; they refer to each other by `$ref`.
+ * @param target the dialect of JSON Schema
+ */
+export function componentsOf(
+  schemas: Readonly<Record<string, z.ZodType>>,
+  target: 'draft-2020-12' | 'draft-7',
+): Components {
+  const registry = z.registry<{ id: string }>();
+  for (const [id, schema] of Object.entries({ ...NAMED, ...schemas })) registry.add(schema, { id });
+  const made = z.toJSONSchema(registry, { target, uri: (id) => refTo(id).$ref });
+  for (const schema of Object.values(made.schemas)) {
+    delete schema.$schema;
+    delete schema.$id;
+  }
+  return made.schemas;
+}
+
+export const refTo = (id: string): { readonly $ref: string } => ({ $ref: `#/components/schemas/${id}` });
+
+/** OpenAPI and AsyncAPI say it alike. */
+export const securitySchemes = {
+  token: {
+    type: 'http',
+    scheme: 'bearer',
+    description:
+      'Only a closed peer asks for one, and `createToken` makes it. With Socket.IO also as `auth: { token }`.',
+  },
+};

@@ -1,0 +1,48 @@
+import type { FastifyInstance, FastifyRequest } from 'fastify';
+import { bucketsFor, seesCluster } from '../../services/auth/allow-all.js';
+import type { PeerService } from '../../services/service.js';
+import { sendJson } from '../http/response.js';
+import { formatConnectCall } from './reference-page/connect-call.js';
+
+/** What a peer tells of itself: to who comes by at `/`, to programs, and to people at `/docs`. @param name what people call it */
+export function addDocuments(app: FastifyInstance, service: PeerService, name: string): void {
+  const nameFor = (request: FastifyRequest): string =>
+    seesCluster(app.passOf(request)) ? name : '(withheld)';
+  const bucketFor =
+    (request: FastifyRequest) =>
+    (policy: string): string => {
+      const buckets = Object.entries(bucketsFor({ service, pass: app.passOf(request) }));
+      return buckets.find(([, bucket]) => bucket.policy === policy)?.[0] ?? policy;
+    };
+  app.get('/', (request, reply) =>
+    reply
+      .header('content-type', 'text/plain; charset=utf-8')
+      .send(greeting(nameFor(request), urlOf(request))),
+  );
+  // Of no use to most, and made of many schemas: loaded when somebody asks.
+  app.get('/openapi.json', async (request, reply) =>
+    sendJson(reply, (await import('./openapi.js')).openApi(urlOf(request), bucketFor(request))),
+  );
+  app.get('/asyncapi.json', async (request, reply) =>
+    sendJson(reply, (await import('./asyncapi.js')).asyncApi(urlOf(request), bucketFor(request))),
+  );
+  app.get('/docs', async (request, reply) => {
+    const { docsPage, POLICY } = await import('./reference-page/page.js');
+    return reply
+      .header('content-type', 'text/html; charset=utf-8')
+      .header('content-security-policy', POLICY)
+      .send(docsPage(nameFor(request), urlOf(request), bucketFor(request)));
+  });
+}
+
+/** At a server that is shared our paths have something before them. */
+const urlOf = ({ headers, protocol, raw }: FastifyRequest): string =>
+  `${protocol}://${headers.host ?? 'localhost'}${(raw as { baseUrl?: string }).baseUrl ?? ''}`;
+
+const greeting = (name: string, url: string): string => `\
+This is Rumeur, a peer-to-peer gossip database; this peer is called ${name}.
+A browser shows its console at ${url}/
+Over HTTP, for example: curl ${url}/status; all that there is stands at ${url}/docs
+Clients connect with Socket.IO: ${formatConnectCall(url)}; for example: node cli.js --url ${url} status
+Other peers name ${url.replace(/(?<=[^/])\/rumeur$/, '')} in their config.
+`;

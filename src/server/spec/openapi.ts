@@ -1,0 +1,296 @@
+import * as z from 'zod';
+import { VERSION } from '../../runtime/version.js';
+import { ARGUMENTS } from '../../contract/schemas/arguments.js';
+import { ANSWERS, change, held, row, siblings, status } from '../../contract/schemas/responses.js';
+import { type Components, componentsOf, refTo, securitySchemes } from './components.js';
+import { type BucketOf, exampleOf, exampleOptions } from '../../contract/schemas/examples.js';
+import type { Operation } from '../../contract/operation.js';
+import { type OptionName, type Options, OPTIONS, type Schema } from '../../contract/options.js';
+import { type OperationName, OPERATIONS } from '../../services/operation-table.js';
+import { isStreamed, LISTS } from '../http/response.js';
+import { bodyArgumentOf, memberNameOf, queryOptionsOf, subjectNameOf } from '../http/request.js';
+import { FEED_OPTIONS } from '../http/changes.js';
+import { NDJSON } from '../http/streaming.js';
+import type { HttpError } from '../http/errors.js';
+import type { MonitorStatus } from '../http/monitoring/monitor.js';
+import { code, role } from '../../contract/schemas/shared.js';
+
+/** What is no operation on data or peers. */
+const PROBES = {
+  '/livez': 'tells whether the peer lives; 503 where a restart would help',
+  '/readyz': 'returns 503 if the peer is not ready for requests; with ?writes, also if writes would fail',
+  '/metrics': 'tells Prometheus its measures',
+};
+
+export interface Parameter {
+  readonly name: string;
+  readonly in: 'path' | 'query' | 'header';
+  readonly description: string;
+  readonly schema: Schema;
+  readonly required?: true;
+  readonly example?: string | number | boolean | null | readonly string[];
+}
+
+export interface DescribedRequest {
+  readonly operationId: string;
+  readonly summary: string;
+  readonly description?: string;
+  readonly tags: readonly string[];
+  readonly parameters: readonly Parameter[];
+  readonly requestBody?: { readonly required: boolean; readonly content: Content };
+  readonly responses: { readonly 200: Answer; readonly 202?: Answer; readonly default: Answer };
+}
+
+/** By media type. */
+type Content = Readonly<Record<string, { readonly schema: object; readonly example?: unknown }>>;
+interface Answer {
+  readonly description: string;
+  readonly content: Content;
+}
+
+export interface OpenApi {
+  readonly openapi: '3.1.0';
+  readonly info: object;
+  readonly servers: readonly object[];
+  /** By path and by method in small letters. */
+  readonly paths: Readonly<Record<string, Readonly<Record<string, DescribedRequest>>>>;
+  readonly security: readonly object[];
+  readonly components: { readonly schemas: Components; readonly securitySchemes: object };
+}
+
+/** The API's description for other programs: OpenAPI 3.1, made of the table of operations. */
+export function openApi(url: string, bucketOf: BucketOf): OpenApi {
+  const paths: Record<string, Record<string, DescribedRequest>> = {};
+  const answers: Record<string, z.ZodType> = { Error: errorSchema, Told: told };
+  for (const operation of OPERATIONS) {
+    if (!operation.http) continue;
+    const { method, path } = operation.http;
+    answers[answerName(operation)] = answerOf(operation);
+    (paths[path] ??= {})[method.toLowerCase()] = describe(operation, path, bucketOf);
+  }
+  const info = {
+    title: 'Rumeur',
+    version: VERSION,
+    description:
+      'A peer-to-peer gossip database: every peer takes reads and writes, and all of them end up with the same data.',
+    license: { name: 'MIT', identifier: 'MIT' },
+  };
+  for (const [path, summary] of Object.entries(PROBES)) {
+    const responses = {
+      200: { description: 'ok', content: TEXT },
+      default: { description: 'not ok', content: TEXT },
+    };
+    paths[path] = {
+      get: { operationId: path.slice(1), summary, tags: ['monitor'], parameters: [], responses },
+    };
+  }
+  paths['/changes'] = { get: FEED };
+  paths['/topics/{pattern}'] = { get: SUBSCRIPTION };
+  const components = { schemas: componentsOf(answers, 'draft-2020-12'), securitySchemes };
+  // None at an open peer, and for what is public.
+  const security = [{ token: [] }, {}];
+  return { openapi: '3.1.0', info, servers: [{ url }], paths, security, components };
+}
+
+const json = (schema: object): Content => ({ 'application/json': { schema } });
+const TEXT = { 'text/plain': { schema: { type: 'string' } } };
+/** A value by itself, as a text or as bytes. */
+const BARE = { ...TEXT, 'application/octet-stream': { schema: { type: 'string', format: 'binary' } } };
+const WRONG = { description: 'what is wrong, with a stable code', content: json(refTo('Error')) };
+
+const NOT_EVERYWHERE = {
+  description: 'written, and not yet on as many disks as `waitFor` says; `about` names who has it',
+  content: json(refTo('Error')),
+};
+
+function describe(operation: Operation, path: string, bucketOf: BucketOf): DescribedRequest {
+  const { name, about, access, policy, options } = operation;
+  const examples = exampleOptions(operation, bucketOf);
+  const notes = [
+    ...(policy
+      ? [`In buckets with the policy \`${policy}\`${policy === 'leader' ? '' : ' or `leader`'}.`]
+      : []),
+    ...(isStreamed(name) ? [`With \`accept: ${NDJSON}\` all of it comes, a row a line.`] : []),
+  ];
+  return {
+    operationId: name,
+    summary: about,
+    ...(notes.length > 0 ? { description: notes.join(' ') } : {}),
+    tags: [access],
+    parameters: [
+      ...[...path.matchAll(/\{(\w+)\}/g)].flatMap(([, argument = '']) => subjectOf(argument)),
+      ...queryOptionsOf(operation).map((option) => parameterOf(option, examples)),
+      ...(options.includes('ttlMs') ? [TTL] : []),
+      ...(name === 'entry' ? [RAW] : []),
+      ...(options.includes('ifDot') ? CONDITIONS : []),
+      ...(options.includes('once') ? [ONCE] : []),
+    ],
+    ...bodyOf(operation),
+    // In the one form that comes unasked: a client that is made of this would have to tell others apart.
+    responses: {
+      200: { description: 'done', content: json(refTo(answerName(operation))) },
+      ...(options.includes('waitFor') ? { 202: NOT_EVERYWHERE } : {}),
+      default: WRONG,
+    },
+  };
+}
+
+/** The argument in a path. */
+function subjectOf(name: string): Parameter[] {
+  const about: Schema = (ARGUMENTS as Readonly<Record<string, Schema>>)[name] ?? {};
+  const { description = '', maxLength } = about;
+  const schema = { type: 'string', ...(maxLength === undefined ? {} : { maxLength }) };
+  const path = {
+    name,
+    in: 'path',
+    required: true,
+    description,
+    schema,
+    example: String(about.examples?.[0]),
+  } as const;
+  const instead = 'a key that no path can carry, such as `..`: the path then ends with `/key/`';
+  return name === 'key' ? [path, { name, in: 'query', description: instead, schema }] : [path];
+}
+
+function parameterOf(option: OptionName, examples: Options): Parameter {
+  const { description = '', ...schema } = OPTIONS[option];
+  const example = examples[option];
+  return { name: option, in: 'query', description, schema, ...(example === undefined ? {} : { example }) };
+}
+
+/** What else than the subject goes into a request. */
+function bodyOf(operation: Operation): Pick<DescribedRequest, 'requestBody'> {
+  const argument = bodyArgumentOf(operation);
+  if (argument === undefined) return {};
+  const schema = ARGUMENTS[argument];
+  const member = memberNameOf(argument);
+  const wrapped = { type: 'object', properties: { [member ?? '']: schema }, required: [member] };
+  const content = {
+    'application/json': {
+      schema: member === undefined ? schema : { anyOf: [schema, wrapped] },
+      example: exampleOf(argument),
+    },
+    ...(argument === 'value' || argument === 'message' ? BARE : {}),
+  };
+  return { requestBody: { required: argument !== operation.optional, content } };
+}
+
+const nodeRole = role.exactOptional().describe('of this peer, in a bucket with a leader');
+const leaderId = z.string().exactOptional().describe('the name of the leader, or `Unknown`');
+
+const errorSchema = z.strictObject({
+  error: z.string(),
+  code,
+  hint: z.string().exactOptional(),
+  retryable: z.literal(true).exactOptional(),
+  about: z.record(z.string(), z.unknown()).exactOptional(),
+  key: z.string().exactOptional(),
+  nodeRole,
+  currentRole: role.exactOptional(),
+  term: z.int().exactOptional(),
+  leaderId,
+  leaderUrl: z.string().nullable().exactOptional(),
+}) satisfies z.ZodType<HttpError>;
+
+const monitored = status.extend({
+  nodeId: z.string(),
+  role: nodeRole,
+  term: z.int().exactOptional(),
+  leaderId: z.string().nullable().exactOptional(),
+  totalKeys: z.int(),
+  keys: z.array(z.string()),
+}) satisfies z.ZodType<MonitorStatus>;
+
+const answerName = ({ name }: Operation): string => `${name}Answer`;
+
+/** What an operation answers, in the form that `send` gives it. */
+function answerOf(operation: Operation): z.ZodType {
+  const { name, http } = operation;
+  if (name === 'status') return monitored;
+  // What is missing is answered with 404.
+  if (name === 'entry') return z.union([row.extend({ nodeRole }), siblings]);
+  const { value, ...page } = ANSWERS[name as OperationName].shape;
+  const called = subjectNameOf(operation);
+  const subject = called === undefined ? {} : { [called]: z.string() };
+  const list = LISTS[name];
+  if (list !== undefined) return z.strictObject({ ...subject, [list]: value, ...page });
+  if (http?.method === 'GET') return value;
+  const done: Record<string, z.core.$ZodType> = { ...(value instanceof z.ZodObject ? value.shape : {}) };
+  // Where something was found it was written, and has both.
+  if ('found' in done) Object.assign(done, { dot: row.shape.dot, stamp: row.shape.stamp });
+  delete done['found'];
+  const all = z.strictObject({
+    success: z.literal(true),
+    ...subject,
+    ...done,
+    ...(called === 'key' ? { leaderId } : {}),
+  });
+  return name === 'set' ? all.extend(held) : all;
+}
+
+const position = z.string().exactOptional().describe('where to go on later, at any peer');
+/** A line of the feed. */
+const told = z.union([
+  change.extend({ position }),
+  z.strictObject({ upToDate: z.literal(true), position }),
+  errorSchema,
+]);
+
+const FEED: DescribedRequest = {
+  operationId: 'changes',
+  summary: 'tells what has changed since a position, and then what changes, without an end',
+  tags: ['read'],
+  parameters: FEED_OPTIONS.map((option) =>
+    parameterOf(option, exampleOptions({ options: FEED_OPTIONS }, String)),
+  ),
+  responses: {
+    200: {
+      description: 'a change a line, or an event',
+      content: { [NDJSON]: { schema: refTo('Told') }, 'text/event-stream': TEXT['text/plain'] },
+    },
+    default: WRONG,
+  },
+};
+
+const SUBSCRIPTION: DescribedRequest = {
+  operationId: 'subscribe',
+  summary: 'tells what is published from now on to the topics that a pattern means, without an end',
+  tags: ['read'],
+  parameters: subjectOf('pattern'),
+  responses: {
+    200: {
+      description: 'a message a line, or an event',
+      content: { [NDJSON]: TEXT['text/plain'], 'text/event-stream': TEXT['text/plain'] },
+    },
+    default: WRONG,
+  },
+};
+
+const RAW: Parameter = {
+  name: 'raw',
+  in: 'query',
+  description: 'the value alone: a string as its text, anything else as JSON',
+  schema: { type: 'boolean' },
+};
+
+const TTL: Parameter = {
+  name: 'ttl',
+  in: 'query',
+  description:
+    'how long the value is there, in seconds; without it, until it is replaced. Of a lock, an invitation or a token, how long it holds',
+  schema: { type: 'number' },
+};
+
+const ONCE: Parameter = {
+  name: 'Idempotency-Key',
+  in: 'header',
+  description: OPTIONS.once.description ?? '',
+  schema: { type: 'string', maxLength: OPTIONS.once.maxLength ?? 0 },
+};
+
+const CONDITIONS = [
+  ['If-Match', 'only if the value is still that of this ETag, its dot in quotes; `*`: only if there is one'],
+  ['If-None-Match', '`*`: only if there is none'],
+].map(([name = '', description = '']): Parameter => {
+  return { name, in: 'header', description, schema: { type: 'string' } };
+});

@@ -1,0 +1,65 @@
+import { finished } from 'node:stream/promises';
+import { createStream, type RotatingFileStream } from 'rotating-file-stream';
+import type { Config } from '../../config/config.js';
+
+/** Lines of so many milliseconds go to the disk together. */
+const GATHER_MS = 20;
+/** After a failure the disk is left alone for so long, milliseconds. */
+const AGAIN_MS = 1_000;
+const MOST_WAITING_BYTES = 2 ** 23;
+
+/** Lines on their way into a rotated file. A disk that fails or hangs costs lines, which the file then says, and never the peer. */
+export class AuditFile {
+  readonly #open: () => RotatingFileStream;
+  readonly #onLoss: (why: string) => void;
+  #stream: RotatingFileStream | undefined;
+  #lines: string[] = [];
+  #timer: NodeJS.Timeout | undefined;
+  #lost = 0;
+  #failedAt = -Infinity;
+
+  constructor(
+    path: string,
+    name: string,
+    { fileBytes, files }: Config['audit'],
+    onLoss: (why: string) => void,
+  ) {
+    this.#onLoss = onLoss;
+    this.#open = () =>
+      createStream(name, { path, size: `${fileBytes}B`, rotate: files, mode: 0o600 }).on('error', (error) => {
+        this.#stream = undefined;
+        this.#failedAt = performance.now();
+        onLoss(error.message);
+      });
+  }
+
+  add(line: string): void {
+    this.#lines.push(line);
+    this.#timer ??= setTimeout(() => this.#flush(), GATHER_MS);
+  }
+
+  #flush(): void {
+    const [lines, lost] = [this.#lines, this.#lost];
+    this.#lines = [];
+    this.#timer = undefined;
+    const isStuck = (this.#stream?.writableLength ?? 0) > MOST_WAITING_BYTES;
+    if (isStuck) this.#onLoss('the disk does not keep up');
+    if (isStuck || performance.now() - this.#failedAt < AGAIN_MS) {
+      this.#lost += lines.length;
+      return;
+    }
+    this.#lost = 0;
+    // A full disk may have left half a line.
+    const gap = lost > 0 ? `\n${JSON.stringify({ time: Date.now(), lost })}\n` : '';
+    (this.#stream ??= this.#open()).write(`${gap}${lines.join('\n')}\n`, (error) => {
+      if (error) this.#lost += lost + lines.length;
+    });
+  }
+
+  async close(): Promise<void> {
+    clearTimeout(this.#timer);
+    if (this.#lines.length > 0) this.#flush();
+    // Its listener tells of a failure.
+    if (this.#stream) await Promise.allSettled([finished(this.#stream.end())]);
+  }
+}

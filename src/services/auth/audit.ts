@@ -1,0 +1,100 @@
+import { join } from 'node:path';
+import { Allowance } from '../../model/base/token-bucket.js';
+import { RecentMap } from '../../model/base/lru-map.js';
+import type { Config } from '../../config/config.js';
+import type { Surroundings } from '../../security/credentials.js';
+import { quarterOf } from '../../security/ip-rate-limiter.js';
+import { Complaints } from '../../replica/core/log-throttle.js';
+import type { Note } from '../../replica/core/step.js';
+import { AuditFile } from './audit-file.js';
+
+/** Each has files of its own: no flood of one rotates another away. */
+export type Kind = 'administration' | 'logins' | 'refusals' | 'writes' | 'reads';
+
+const LEAST: readonly Kind[] = ['administration', 'logins', 'refusals'];
+const KEPT: Readonly<Record<Config['audit']['level'], readonly Kind[]>> = {
+  off: [],
+  administration: LEAST,
+  writes: [...LEAST, 'writes'],
+  reads: [...LEAST, 'writes', 'reads'],
+};
+
+/** Lines of one caller at one address, of what costs him nothing. Further ones are counted in his next. */
+const CHEAP_LINES = { most: 60, perMs: 1 / 1000 };
+
+/** What was done, and to what. Never a value, nor a secret. */
+export interface Deed {
+  readonly act: string;
+  readonly [detail: string]: unknown;
+}
+
+interface Line extends Deed {
+  readonly who: string | null;
+  readonly id?: string | undefined;
+  readonly from: string;
+  readonly outcome: string;
+}
+
+/** These leave a record in the register, which is bounded. */
+const DEAR = ['createToken', 'revokeToken', 'admit'];
+
+const isCheap = (kind: Kind, { act, outcome }: Line): boolean =>
+  LEAST.includes(kind) && !(outcome === 'ok' && DEAR.includes(act));
+
+/** Who has done what at this peer, and from where: a line of JSON for each act. */
+export class Audit {
+  readonly #files = new Map<Kind, AuditFile>();
+  readonly #shares = new RecentMap<string, { readonly lines: Allowance; skipped: number }>(16_384);
+  readonly #clock: () => number;
+
+  constructor({ audit, dataDir }: Config, { clock, onNote }: Surroundings) {
+    this.#clock = clock;
+    const complaints = new Complaints();
+    const onLoss = (why: string): void =>
+      onNote({
+        level: complaints.level('audit', why, performance.now()),
+        event: 'audit-failed',
+        message: `lines of the audit log are lost: ${why}`,
+      });
+    for (const kind of KEPT[audit.level])
+      this.#files.set(kind, new AuditFile(join(dataDir, 'audit'), `${kind}.ndjson`, audit, onLoss));
+  }
+
+  keeps(kind: Kind): boolean {
+    return this.#files.has(kind);
+  }
+
+  record(kind: Kind, line: Line): void {
+    const kept = isCheap(kind, line) ? this.#withinShare(kind, line) : line;
+    if (kept) this.#files.get(kind)?.add(JSON.stringify({ time: Math.floor(this.#clock()), ...kept }));
+  }
+
+  #withinShare(kind: Kind, line: Line): Line | undefined {
+    const [now, caller] = [
+      performance.now(),
+      `${kind === 'administration' ? line.act : kind} ${line.id} ${quarterOf(line.from)}`,
+    ];
+    const share = this.#shares.get(caller) ?? { lines: new Allowance(now, CHEAP_LINES), skipped: 0 };
+    this.#shares.set(caller, share);
+    const skipped = share.skipped++;
+    if (share.lines.readyAt(now) > now) return undefined;
+    share.lines.spend(now, 1);
+    share.skipped = 0;
+    return skipped > 0 ? { ...line, skipped } : line;
+  }
+
+  /** Of what happens between peers, who came in and who failed to. */
+  noted({ event, fields = {} }: Note): void {
+    const { fingerprint, by, from } = fields;
+    const where = { who: null, from: String(from) };
+    if (event === 'admitted')
+      this.record('administration', { ...where, act: 'admit', subject: fingerprint, by, outcome: 'ok' });
+    if (event === 'proof-failed') this.record('refusals', { ...where, act: 'link', outcome: 'PEER_REFUSED' });
+  }
+
+  async close(): Promise<void> {
+    const files = [...this.#files.values()];
+    this.#files.clear();
+    await Promise.all(files.map((file) => file.close()));
+  }
+}

@@ -1,0 +1,82 @@
+import { RecentMap } from '../../model/base/lru-map.js';
+import { getOrMake } from '../../model/base/get-or-make.js';
+import { type Grant, parseGrant } from '../../model/security/grant.js';
+import { digestOf } from '../../model/security/names.js';
+import type { Token } from '../../model/security/trust-state.js';
+import type { Keyring } from '../../security/keyring.js';
+import { quarterOf } from '../../security/ip-rate-limiter.js';
+import type { Identity } from '../../contract/operation.js';
+import { FREE_PASS } from './allow-all.js';
+import { Account } from './caller-quota.js';
+import { idOf } from './tokens.js';
+
+/** All who have shown the same token, or none at one address. */
+export interface Holder {
+  readonly identity: Identity;
+  /** That of its token. Only the local administrator has a name and none. */
+  readonly id?: string;
+  /** Its own, and those of anybody. */
+  readonly grants: readonly Grant[];
+  /** None for the local administrator, and for the guests of an insecure peer: they are served as by an open one. */
+  readonly account?: Account;
+  /** Why it counts no longer, if so. */
+  readonly lapse?: () => string | undefined;
+}
+
+/** What only a later version can read grants nothing here. */
+const parsed = (grants: readonly string[]): Grant[] => grants.flatMap((text) => parseGrant(text) ?? []);
+
+const GUEST: Holder = { identity: FREE_PASS.identity, grants: parsed(FREE_PASS.identity.grants) };
+const ADMINISTRATOR: Holder = { ...GUEST, identity: { ...GUEST.identity, name: 'local administrator' } };
+
+/** Knows who is who. Only digests are compared: the time that it takes tells nothing of a token. */
+export class Holders {
+  readonly #keyring: Keyring;
+  readonly #adminDigest: string;
+  readonly #public: readonly Grant[];
+  readonly #byDigest = new Map<string, Holder>();
+  readonly #byQuarter = new RecentMap<string, Holder>(16_384);
+
+  constructor(keyring: Keyring) {
+    this.#keyring = keyring;
+    this.#adminDigest = digestOf(keyring.adminToken);
+    this.#public = parsed(keyring.config.public);
+  }
+
+  ofToken(secret: unknown): Holder | undefined {
+    if (typeof secret !== 'string') return undefined;
+    // As it is read from a file, with the end of its line.
+    const digest = digestOf(secret.trim());
+    if (digest === this.#adminDigest) return ADMINISTRATOR;
+    const token = this.#keyring.register.standing.tokens.get(digest);
+    return token && getOrMake(this.#byDigest, digest, () => this.#holderOf(token));
+  }
+
+  ofAddress(address: string): Holder {
+    const { config } = this.#keyring;
+    if (config.insecure) return GUEST;
+    const quarter = quarterOf(address);
+    const holder = this.#byQuarter.get(quarter) ?? {
+      identity: { name: null, grants: config.public, expiresAt: null },
+      grants: this.#public,
+      account: new Account(config.limits.anonymous, 'anonymous'),
+    };
+    this.#byQuarter.set(quarter, holder);
+    return holder;
+  }
+
+  #holderOf(token: Token): Holder {
+    const { config, register, around } = this.#keyring;
+    const { subject, name, grants, expiresAt } = token;
+    return {
+      identity: { name, grants, expiresAt },
+      id: idOf(token),
+      grants: [...parsed(grants), ...this.#public],
+      account: new Account(config.limits.token, 'token'),
+      lapse: () => {
+        if (!register.standing.tokens.has(subject)) return 'this token was revoked';
+        return expiresAt !== null && around.clock() >= expiresAt ? 'this token has expired' : undefined;
+      },
+    };
+  }
+}

@@ -1,0 +1,79 @@
+import { Buffer } from 'node:buffer';
+import { randomBytes } from 'node:crypto';
+import { RumeurError } from '../../model/base/errors.js';
+import { parseGrant } from '../../model/security/grant.js';
+import { digestOf } from '../../model/security/names.js';
+import type { Token } from '../../model/security/trust-state.js';
+import type { Keyring } from '../../security/keyring.js';
+import { quote } from '../../contract/suggest.js';
+import type { NewToken, TokenInfo, TokenOptions, TokenService } from '../../contract/types/tokens.js';
+
+/** By which people, and scanners of repositories, know one. */
+const PREFIX = 'rumeur_';
+/** Too short for a token that was pasted in its place. */
+const NAME = /^[\p{L}\p{N}][\p{L}\p{N}_.@-]{0,39}$/u;
+const GRANTS =
+  'such as "read,write carts:*", "read carts:user7/*", "read default:motd", "write @topics:orders.*", "read @cluster:*" or "administer *:*"';
+
+/** 256 bits: nobody guesses them, so a fast hash keeps them as well as a slow one. */
+export const newSecret = (): string => randomBytes(32).toString('base64url');
+
+/** In hex: on a command line it must not begin with a dash. */
+export const idOf = ({ subject }: Token): string => Buffer.from(subject, 'base64url').toString('hex', 0, 8);
+
+/** Tokens as people ask for them: each is a statement in the register, which holds its digest. */
+export class Tokens implements TokenService {
+  readonly #keyring: Keyring;
+
+  constructor(keyring: Keyring) {
+    this.#keyring = keyring;
+  }
+
+  async create(name: string, { grants = [], ttlMs }: Partial<TokenOptions>): Promise<NewToken> {
+    if (!NAME.test(name))
+      throw invalid('that is no name for a token', 'take 1 to 40 letters, digits and _ . @ -');
+    if (grants.length === 0) throw invalid('a token needs grants', `give one or more, ${GRANTS}`);
+    for (const grant of grants)
+      if (!parseGrant(grant)) throw invalid(`${quote(grant)} is no grant`, `write one ${GRANTS}`);
+    const token = PREFIX + newSecret();
+    const createdAt = Math.floor(this.#keyring.around.clock());
+    const expiresAt = ttlMs === undefined ? null : createdAt + ttlMs;
+    const said: Token = {
+      kind: 'token',
+      subject: digestOf(token),
+      name,
+      grants: [...grants],
+      createdAt,
+      expiresAt,
+    };
+    await this.#keyring.declare(said);
+    return { token, ...infoOf(said) };
+  }
+
+  list(): TokenInfo[] {
+    return this.#standing.map(infoOf).sort((a, b) => a.createdAt - b.createdAt);
+  }
+
+  async revoke(nameOrId: string): Promise<{ count: number }> {
+    const meant = this.#standing.filter((token) => token.name === nameOrId || idOf(token) === nameOrId);
+    // What was given is not repeated: it may be the token itself.
+    if (meant.length === 0)
+      throw new RumeurError('NOT_FOUND', 'no token has this name or id', {
+        hint: 'look it up in the list of tokens',
+      });
+    await Promise.all(meant.map(({ subject }) => this.#keyring.declare({ kind: 'revoke', subject })));
+    return { count: meant.length };
+  }
+
+  get #standing(): Token[] {
+    return [...this.#keyring.register.standing.tokens.values()];
+  }
+}
+
+function infoOf(token: Token): TokenInfo {
+  const { name, grants, createdAt, expiresAt } = token;
+  return { id: idOf(token), name, grants: [...grants], createdAt, expiresAt };
+}
+
+const invalid = (what: string, hint: string): RumeurError =>
+  new RumeurError('ARGUMENT_INVALID', what, { hint });

@@ -1,0 +1,82 @@
+import { RumeurError } from '../../model/base/errors.js';
+import { parsePeerUrl } from '../../model/base/url.js';
+import type { Place } from '../../net/advertised-address.js';
+import { join } from '../../security/join.js';
+import type { Keyring } from '../../security/keyring.js';
+import { ownAddresses } from '../../security/own-certificate.js';
+import { writeInvitation } from '../../protocol/invitation.js';
+import type { Link } from '../../protocol/link.js';
+import type { Invitation, InviteOptions, Joined } from '../../contract/types/admission.js';
+import type { PeerInfo } from '../service.js';
+import { quote } from '../../contract/suggest.js';
+import type { Porch } from '../../security/peer-authenticator.js';
+
+const [USUAL_TTL_MS, LONGEST_TTL_MS] = [600_000, 86_400_000];
+
+/** Who comes into a closed cluster and who goes, as people ask for it. */
+export class Admissions {
+  readonly #keyring: Keyring;
+  readonly #place: Place;
+  readonly #porch: Porch;
+
+  constructor(keyring: Keyring, place: Place, porch: Porch) {
+    this.#keyring = keyring;
+    this.#place = place;
+    this.#porch = porch;
+  }
+
+  invite({ ttlMs = USUAL_TTL_MS, url: given }: InviteOptions): Invitation {
+    if (!Number.isInteger(ttlMs) || ttlMs < 1 || ttlMs > LONGEST_TTL_MS)
+      throw new RumeurError('ARGUMENT_INVALID', 'an invitation holds for 1 ms to a day', {
+        hint: 'peers that come by themselves, at any time, are let in by cluster.secretFile',
+      });
+    const url = parsePeerUrl(given ?? this.#place.told ?? this.#place.urlAt(ownAddresses()[0]));
+    const { secret, expiresAt } = this.#keyring.invitations.issue(ttlMs);
+    return { line: writeInvitation({ url, key: this.#keyring.register.self, secret }), expiresAt };
+  }
+
+  join(line: string): Promise<Joined> {
+    return join(this.#keyring, line, this.#keyring.config.cluster.name);
+  }
+
+  /** Gives the rows their fingerprints, and each member that has none a row: whoever may come in can be seen, and evicted. */
+  named(rows: readonly PeerInfo[], links: readonly Link[]): PeerInfo[] {
+    const { standing } = this.#keyring.register;
+    const onLinks = new Map(links.map(({ hello, proven }) => [hello?.peer, proven?.key]));
+    const known = rows.flatMap((plain): PeerInfo[] => {
+      const refusal = plain.direction === null && this.#porch.refusals.get(plain.url ?? '');
+      const row = refusal ? { ...plain, refusal } : plain;
+      const fingerprint = row.id && (onLinks.has(row.id) ? onLinks.get(row.id) : standing.keyOf(row.id));
+      if (!fingerprint) return [row];
+      return standing.isMember(fingerprint) ? [{ ...row, fingerprint }] : [];
+    });
+    const listed = new Set(known.map(({ fingerprint }) => fingerprint));
+    const unlisted = [...standing.members].filter(([fingerprint]) => !listed.has(fingerprint));
+    return [...known, ...unlisted.map(([fingerprint, name]) => ({ ...UNSEEN, name, fingerprint }))];
+  }
+
+  /** Evicts a key. @param row of the peer that was named so, if it has one */
+  async evict(named: string, row: PeerInfo | undefined): Promise<void> {
+    const { register, config } = this.#keyring;
+    const key = row?.fingerprint ?? named;
+    if (key === register.self)
+      throw new RumeurError('ARGUMENT_INVALID', `${quote(named)} has the key of this peer`, {
+        hint: 'evict it at another one',
+      });
+    if (register.standing.isMember(key)) return this.#keyring.declare(register.standing.evictionOf(key));
+    // Among open peers there is no more than an id to keep out. Else it would only seem to be done.
+    if (config.insecure && row?.id) return;
+    throw new RumeurError('NOT_FOUND', `no key of a member is known for ${quote(named)}`, {
+      hint: 'name it by its fingerprint, as getPeers shows it',
+    });
+  }
+}
+
+const UNSEEN = {
+  url: null,
+  id: null,
+  state: 'connecting',
+  rttMs: null,
+  direction: null,
+  known: 'gossip',
+} as const;

@@ -1,0 +1,104 @@
+import { Buffer } from 'node:buffer';
+import { randomUUID } from 'node:crypto';
+import { RumeurError } from '../../model/base/errors.js';
+import {
+  type Deed,
+  type LockRow,
+  MAX_LOCK_NAME_BYTES,
+  type Verdict,
+} from '../../model/consensus/proposal.js';
+import { whenAborted } from '../../client/abort.js';
+import { checkString } from '../../contract/values.js';
+import {
+  type Grant,
+  insist,
+  type LockDoor,
+  locked,
+  lockLost,
+  type Wish,
+} from '../../client/locks/lock-client.js';
+import type { LockState } from '../../contract/types/locks.js';
+
+interface Way {
+  readonly patienceMs: number;
+  readonly isClosed: boolean;
+  ask(deed: Deed, withinMs?: number): Promise<Verdict>;
+}
+
+/** The locks of one bucket, at any peer: a follower hands these deeds to its leader whatever its config says. */
+export class BucketLocks implements LockDoor {
+  readonly patienceMs: number;
+  readonly #way: Way;
+  readonly #by: string;
+
+  /** @param by what people call this peer */
+  constructor(way: Way, by: string) {
+    this.patienceMs = way.patienceMs;
+    this.#way = way;
+    this.#by = by;
+  }
+
+  async lock(wish: Wish): Promise<Grant> {
+    const deed = { do: 'lock', ...wish, by: this.#by } as const;
+    const { held } = await this.#way.ask(deed, wish.waitMs + this.patienceMs);
+    if (held) return held;
+    throw locked(wish.name);
+  }
+
+  /**
+   * Like `lock`, for a remote client that sends one request: retries across elections and keeps its place.
+   * @param disconnected removes this request from the queue when aborted. It never releases a granted lock,
+   * because the client may have reconnected and be using the lock under the same id.
+   */
+  async wait(wish: Wish, disconnected?: AbortSignal): Promise<Grant> {
+    const since = performance.now();
+    const gone = (): number => performance.now() - since;
+    const requestId = randomUUID();
+    // If the leader is unreachable, it has dropped the waiter together with the link.
+    const cancel = (): void =>
+      void this.#way.ask({ do: 'cancelWait', name: wish.name, requestId }).catch(() => undefined);
+    const forget = disconnected && whenAborted(disconnected, cancel);
+    const ask = (): Promise<Grant> => {
+      if (disconnected?.aborted === true) throw locked(wish.name);
+      const [waitMs, waitedMs] = [Math.max(0, wish.waitMs - gone()), wish.waitedMs + gone()];
+      return this.lock({ ...wish, requestId, waitMs, waitedMs });
+    };
+    return insist(ask, () => !this.#way.isClosed && gone() < Math.max(wish.waitMs, this.patienceMs)).finally(
+      forget,
+    );
+  }
+
+  async renew(name: string, id: string): Promise<Grant> {
+    const { held } = await this.#way.ask({ do: 'renew', name, id });
+    if (held) return held;
+    throw lockLost(name, 'it is not held under this id');
+  }
+
+  /** @returns whether it was held under this id */
+  async unlock(name: string, id: string): Promise<boolean> {
+    return (await this.#way.ask({ do: 'unlock', name, id })).held !== undefined;
+  }
+
+  /** Releases the lock for all holders, and returns them. */
+  async forceUnlock(name: string): Promise<readonly LockRow[]> {
+    return (await this.#way.ask({ do: 'forceUnlock', name })).locks ?? [];
+  }
+
+  async query(): Promise<LockState> {
+    const { locks = [] } = await this.#way.ask({ do: 'locks' });
+    return {
+      held: locks.filter(({ token }) => token !== undefined),
+      pending: locks.filter(({ token }) => token === undefined),
+    };
+  }
+}
+
+/** @throws `ARGUMENT_INVALID` */
+export function lockWord(given: unknown, what: 'name' | 'id'): string {
+  checkString(given, `the ${what} of a lock`);
+  if (given !== '' && given.isWellFormed() && Buffer.byteLength(given) <= MAX_LOCK_NAME_BYTES) return given;
+  throw new RumeurError(
+    'ARGUMENT_INVALID',
+    `the ${what} of a lock is Unicode of 1 to ${MAX_LOCK_NAME_BYTES} bytes`,
+  );
+}

@@ -1,0 +1,14 @@
+import { DEFAULT_BUCKET } from '../../model/base/ids.js';
+import type { Reads, Soon } from '../kv/reads.js';
+
+interface Where {
+  readonly bucket?: string | undefined;
+  readonly at?: 'leader' | undefined;
+}
+
+/** Reads at once or, with `at`, when the leader has said how far this peer must be. No value travels for that. */
+export const readAt = <T>(
+  service: Reads,
+  { at, bucket = DEFAULT_BUCKET }: Where,
+  read: () => Soon<T>,
+): Soon<T> => (at === undefined ? read() : service.freshen(bucket).then(read));

@@ -1,0 +1,42 @@
+import { RumeurError } from '../../model/base/errors.js';
+import { isId, type PeerId } from '../../model/base/ids.js';
+import type { Leadership, Remains } from '../../model/consensus/leadership.js';
+import { MAX_VOTERS } from '../../protocol/limits.js';
+import { type Given, listOf } from '../../contract/arguments.js';
+import { textOf } from '../cluster/operations.js';
+import type { Options } from '../../contract/options.js';
+import { targetOf } from '../cluster/peer-target.js';
+import type { PeerService } from '../service.js';
+import { quote } from '../../contract/suggest.js';
+
+/** @param given names, urls or ids. @returns how the bucket stands once that is decided */
+export async function setVoters(
+  service: PeerService,
+  given: unknown,
+  { bucket }: Given<Options>,
+): Promise<Leadership> {
+  const names = listOf(given, 'peers').map((one) => textOf(one, 'peer'));
+  if (names.length === 0 || names.length > MAX_VOTERS)
+    throw new RumeurError('ARGUMENT_INVALID', `a bucket has 1 to ${MAX_VOTERS} voters, not ${names.length}`);
+  const [led, self, known] = [service.led(bucket), service.status(), service.getPeers()];
+  const peers = names.map((name) => {
+    const target = targetOf(name, self, known);
+    if (isId(target)) return target as PeerId;
+    throw new RumeurError('NOT_FOUND', `no peer was met at ${quote(name)}`, {
+      hint: 'start it, and link to it with addPeer',
+    });
+  });
+  const twice = names.find((_, i) => peers.indexOf(peers[i] as PeerId) < i);
+  if (twice !== undefined)
+    throw new RumeurError('ARGUMENT_INVALID', `${quote(twice)} is named twice as a voter`);
+  await led.ask({ do: 'voters', peers });
+  return led.whenReady(() => led.leadership);
+}
+
+/** Nothing is guessed here: neither the bucket, nor that it is meant. */
+export function refound(service: PeerService, { bucket, acceptDataLoss }: Given<Options>): Promise<Remains> {
+  if (bucket !== undefined && acceptDataLoss === true) return service.led(bucket).refound();
+  throw new RumeurError('ARGUMENT_INVALID', 'to found a bucket anew may lose acknowledged writes', {
+    hint: 'if a majority of its voters is gone for good, say so with the options bucket and acceptDataLoss',
+  });
+}

@@ -1,0 +1,124 @@
+import { Buffer } from 'node:buffer';
+import { withoutShadowed } from '../../model/amendment.js';
+import type { OriginId, PeerId } from '../../model/base/ids.js';
+import type { Cell } from '../../model/cell.js';
+import type { Entry } from '../../model/entry.js';
+import { type Clock, endOf, shownIn } from '../../model/ttl.js';
+import { memberKey } from '../../model/policies/set.js';
+import { stampMillis } from '../../model/timestamp.js';
+import type { Bucket } from '../../replica/core/bucket.js';
+import { contentOf, omittedOf } from '../kv/reads/cells.js';
+import type {
+  ExplainedArrival,
+  ExplainedWrite,
+  Explanation,
+  PeerName,
+  ReplacedWrite,
+  StandingWrite,
+} from '../../contract/types/explanation.js';
+import type { Arrival, History, Loser } from './provenance-log.js';
+import { contextTextOf, type Reader } from '../kv/reads/reader.js';
+import { namesOf } from '../kv/reads/rows.js';
+
+/** Of a set, this many of its members are explained. */
+const MAX_MEMBERS = 100;
+
+/** Who is who, as far as this peer knows. */
+export interface PeerNames {
+  ofOrigin(origin: OriginId): PeerName | null;
+  ofPeer(peer: PeerId): PeerName;
+}
+
+/** Puts together what the store, the history and the member records know of a key. */
+export class Explainer {
+  readonly #reader: Reader;
+  readonly #history: History;
+  readonly #names: PeerNames;
+  readonly #now: Clock;
+
+  constructor(reader: Reader, history: History, names: PeerNames, now: Clock) {
+    this.#reader = reader;
+    this.#history = history;
+    this.#names = names;
+    this.#now = now;
+  }
+
+  explain(bucket: Bucket, key: string, maxValueBytes?: number): Explanation {
+    const about = { bucket: bucket.name, key, policy: bucket.policy.name };
+    if (bucket.policy.name === 'set') return { ...about, ...this.#set(bucket, key) };
+    const cell = this.#reader.cell(bucket, key);
+    const context = contextTextOf(bucket, cell);
+    return {
+      ...about,
+      writes: this.#standing(bucket, withoutShadowed(cell), maxValueBytes),
+      replaced: this.#history.losersOf(bucket.name, key).map((loser) => this.#replaced(bucket, loser)),
+      ...(context !== undefined && { context }),
+      more: false,
+    };
+  }
+
+  #set(bucket: Bucket, key: string): Pick<Explanation, 'writes' | 'replaced' | 'more'> {
+    const writes: StandingWrite[] = [];
+    const replaced: ReplacedWrite[] = [];
+    let members = 0;
+    for (const { member, cell } of this.#reader.memberCells(bucket, key)) {
+      if (++members > MAX_MEMBERS) return { writes, replaced, more: true };
+      writes.push(...this.#standing(bucket, cell).map((write) => ({ member, ...write })));
+      const losers = this.#history.losersOf(bucket.name, memberKey(key, member));
+      replaced.push(...losers.map((loser) => ({ member, ...this.#replaced(bucket, loser) })));
+    }
+    return { writes, replaced, more: false };
+  }
+
+  #standing(bucket: Bucket, cell: Cell, maxValueBytes?: number): StandingWrite[] {
+    const policy = bucket.policy.name;
+    const visible = shownIn(cell, this.#now);
+    // A renewal that lost against another write has no effect, and must not look like a delete.
+    return withoutShadowed(cell).map((entry) => {
+      // The store keeps an expired value for a while, but no reader may get it.
+      const isVisible = visible.includes(entry);
+      const omitted = isVisible ? omittedOf(policy, entry, maxValueBytes) : undefined;
+      const expiresAt = endOf(entry);
+      const tags = entry.meta?.tags?.length ?? 0;
+      return {
+        ...(omitted === undefined
+          ? { value: isVisible ? contentOf(policy, entry) : null }
+          : { value: '', omitted }),
+        ...(expiresAt < Infinity && { expiresAt, ttlMs: Math.max(0, Math.ceil(expiresAt - this.#now())) }),
+        ...(tags > 0 && { tags }),
+        ...this.#write(bucket, entry, this.#history.arrivalOf(bucket.name, entry)),
+      };
+    });
+  }
+
+  #replaced(bucket: Bucket, loser: Loser): ReplacedWrite {
+    const { preview, bytes, replacedAt, arrival } = loser;
+    const isWhole = preview && Buffer.byteLength(preview) === bytes;
+    const shown = isWhole ? contentOf(bucket.policy.name, { value: preview }) : preview;
+    return {
+      preview: shown === undefined ? '' : shown,
+      bytes,
+      replacedAt,
+      ...this.#write(bucket, loser, arrival),
+    };
+  }
+
+  #write(
+    { policy }: Bucket,
+    entry: Pick<Entry, 'origin' | 'seq' | 'stamp'>,
+    arrival: Arrival | undefined,
+  ): ExplainedWrite {
+    const isLed = policy.name === 'leader';
+    return {
+      ...namesOf(entry),
+      time: isLed ? null : stampMillis(entry.stamp),
+      origin: entry.origin,
+      peer: this.#names.ofOrigin(entry.origin),
+      came: arrival ? this.#came(arrival, isLed ? 'decided' : 'written') : null,
+    };
+  }
+
+  #came({ at, from }: Arrival, how: 'written' | 'decided'): ExplainedArrival {
+    return from ? { at, how: from.how, peer: this.#names.ofPeer(from.peer) } : { at, how };
+  }
+}

@@ -1,0 +1,166 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { withoutShadowed } from '../../model/amendment.js';
+import { Heap } from '../../model/base/binary-heap.js';
+import type { BucketName, OriginId } from '../../model/base/ids.js';
+import { ShardedMap } from '../../model/base/sharded-map.js';
+import { copyOf } from '../../model/base/bytes.js';
+import type { Cell } from '../../model/cell.js';
+import { isIdempotencyRecordKey } from '../../model/idempotency.js';
+import { type Clock, findLastExpiry, hasValue } from '../../model/ttl.js';
+import type { PolicyName } from '../../model/policies/policy.js';
+import type { Bucket } from '../../replica/core/bucket.js';
+import type { View } from '../../replica/core/store-view.js';
+
+/** Ends that are told of, and tombstones that are looked at, in one turn of the event loop. */
+const AT_ONCE = 1_000;
+/** And for no longer than this, milliseconds: each end may take a read of the disk. */
+const SLICE_MS = 10;
+/** A machine may sleep, and its clock be set: the time is looked at so often at least, milliseconds. */
+const LONGEST_MS = 60_000;
+/** Ends that may be out of date, at least. */
+const MOST_STALE = 10_000;
+
+interface End {
+  readonly bucket: BucketName;
+  readonly key: string;
+  /** Milliseconds since 1970. */
+  readonly at: number;
+}
+
+export const canExpire = (policy: PolicyName): boolean =>
+  policy === 'lww' || policy === 'leader' || policy === 'counter';
+
+/**
+ * Returns when a key disappears, in milliseconds since 1970: 0 if it has no value, infinite if it is
+ * permanent.
+ */
+const findKeyExpiry = (cell: Cell): number => findLastExpiry(withoutShadowed(cell).filter(hasValue));
+
+/** Of those that end at once, what was written together is told together: it lies together in the log. */
+interface Due extends End {
+  readonly order: number;
+}
+
+const newHeap = (): Heap<Due> => new Heap<Due>((a, b) => a.at < b.at || (a.at === b.at && a.order < b.order));
+
+/**
+ * Knows which values end, and when: counts those that are there, and says so when one has ended. Nothing is written or sent for that: each peer
+ * stops showing a value by itself.
+ */
+export class Expiries {
+  readonly #now: Clock;
+  readonly #onEnd: (bucket: BucketName, key: string, at: number) => void;
+  /** By bucket and key, milliseconds since 1970. */
+  readonly #ends = new Map<BucketName, ShardedMap<number>>();
+  #due = newHeap();
+  #timer: NodeJS.Timeout | undefined;
+  #timerAt = Infinity;
+  #life = 0;
+  #order = 0;
+
+  constructor(now: Clock, onEnd: (bucket: BucketName, key: string, at: number) => void) {
+    this.#now = now;
+    this.#onEnd = onEnd;
+  }
+
+  /** Values of a bucket that have not ended yet. */
+  count(bucket: BucketName): number {
+    return this.#ends.get(bucket)?.size ?? 0;
+  }
+
+  /** What stands under a key now. */
+  note(bucket: BucketName, key: string, cell: Cell): void {
+    const at = findKeyExpiry(cell);
+    if (at < Infinity && at > this.#now()) this.#add({ bucket, key: copyOf(key), at });
+    else this.#ends.get(bucket)?.delete(key);
+  }
+
+  #add(end: End): void {
+    let ends = this.#ends.get(end.bucket);
+    if (!ends) this.#ends.set(end.bucket, (ends = new ShardedMap<number>()));
+    ends.set(end.key, end.at);
+    this.#due.push({ bucket: end.bucket, key: end.key, at: end.at, order: this.#order++ });
+    if (this.#due.size > MOST_STALE && this.#due.size > 2 * this.#size) this.#tidy();
+    this.#wait();
+  }
+
+  get #size(): number {
+    return [...this.#ends.values()].reduce((sum, { size }) => sum + size, 0);
+  }
+
+  /** Each renewal leaves its former end behind. */
+  #tidy(): void {
+    this.#due = newHeap();
+    for (const [bucket, ends] of this.#ends)
+      for (const [key, at] of ends) this.#due.push({ bucket, key, at, order: this.#order++ });
+  }
+
+  /** A store was opened: what ends in it is looked for, little by little. @throws what the store does when it cannot be read */
+  async load(view: View, buckets: Iterable<Bucket>, isOver: () => boolean): Promise<void> {
+    const life = ++this.#life;
+    // What was noted before the first look stays: it would count for nothing until it is found again.
+    if (life > 1) {
+      this.#ends.clear();
+      this.#tidy();
+    }
+    for (const { name, policy, tombstones, vector } of [...buckets]) {
+      if (!canExpire(policy.name) || tombstones === 0) continue;
+      for (const [origin] of vector.clone().entries())
+        for (let next = 1; next > 0;) {
+          await nextTurn();
+          if (life !== this.#life || isOver()) return;
+          next = this.#look(view, { name, policy }, origin, next);
+        }
+    }
+  }
+
+  /** @returns the seq to go on from, 0 at the end */
+  #look(
+    view: View,
+    { name: bucket, policy }: Pick<Bucket, 'name' | 'policy'>,
+    origin: OriginId,
+    from: number,
+  ): number {
+    let left = AT_ONCE;
+    for (const entry of view.tombstones(bucket, origin, from, Number.MAX_SAFE_INTEGER)) {
+      if (left-- === 0) return entry.seq;
+      if (!hasValue(entry) || policy.isReserved?.(entry.key) === true || isIdempotencyRecordKey(entry.key))
+        continue;
+      const at = findKeyExpiry(view.get(bucket, entry.key));
+      if (this.#ends.get(bucket)?.get(entry.key) === at) continue;
+      if (at < Infinity && at > this.#now()) this.#add({ bucket, key: copyOf(entry.key), at });
+    }
+    return 0;
+  }
+
+  #wait(): void {
+    const next = this.#due.peek()?.at ?? Infinity;
+    if (next >= this.#timerAt) return;
+    clearTimeout(this.#timer);
+    this.#timerAt = next;
+    this.#timer = setTimeout(() => this.#wake(), Math.min(LONGEST_MS, Math.max(0, next - this.#now())));
+    this.#timer.unref();
+  }
+
+  #wake(): void {
+    this.#timerAt = Infinity;
+    const now = this.#now();
+    const until = performance.now() + SLICE_MS;
+    for (let left = AT_ONCE; left > 0 && performance.now() < until; left--) {
+      const end = this.#due.peek();
+      if (!end || end.at > now) break;
+      this.#due.pop();
+      const ends = this.#ends.get(end.bucket);
+      // It may have been replaced since.
+      if (ends?.get(end.key) !== end.at) continue;
+      ends.delete(end.key);
+      this.#onEnd(end.bucket, end.key, end.at);
+    }
+    this.#wait();
+  }
+
+  close(): void {
+    this.#life++;
+    clearTimeout(this.#timer);
+  }
+}

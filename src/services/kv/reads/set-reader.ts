@@ -1,0 +1,178 @@
+import { Buffer } from 'node:buffer';
+import { RumeurError } from '../../../model/base/errors.js';
+import { type Cell, isLive, keyOf } from '../../../model/cell.js';
+import { compareEntries, type Entry } from '../../../model/entry.js';
+import { memberKey, splitMemberKey } from '../../../model/policies/set.js';
+import type { Bucket } from '../../../replica/core/bucket.js';
+import type { KeyRange } from '../../../replica/state/key-range.js';
+import { PageBuilder } from './page.js';
+import { rowOf } from './rows.js';
+import type { MemberRange, Page, Row, ScanRange } from '../../service.js';
+import { CELLS_A_TURN } from './slow-reads.js';
+
+/** The members of a set that are shown as one value, or on one page: bytes of their JSON text. */
+const MAX_SET_BYTES = 8 * 2 ** 20;
+/** Stands between key and member in the store's keys; no key of a bucket of sets holds it. */
+const NUL = '\u0000';
+/** Above everything that begins with a key and NUL, and below everything else that begins with the key. */
+const PAST_MEMBERS = '\u0001';
+
+/** The cells of a range, dead ones too. */
+type Cells = (bucket: Bucket, range: KeyRange) => Iterable<Cell>;
+
+interface FoundMember {
+  readonly member: string;
+  readonly cell: Cell;
+}
+
+/** A read that yields where it may be held, so that other work gets its turn. */
+export type InTurns<T> = Generator<undefined, T, undefined>;
+
+/** Reads buckets of sets, in which each member is a cell of its own. */
+export class SetReader {
+  readonly #cells: Cells;
+
+  constructor(cells: Cells) {
+    this.#cells = cells;
+  }
+
+  /** The cells of a set's members, dead ones too. */
+  *memberCells(bucket: Bucket, key: string, after?: string): Generator<FoundMember> {
+    if (key.includes(NUL)) return;
+    const range = { prefix: key + NUL, ...(after === undefined ? {} : { after: memberKey(key, after) }) };
+    for (const cell of this.#cells(bucket, range)) yield { member: splitMemberKey(keyOf(cell)).member, cell };
+  }
+
+  members(bucket: Bucket, key: string, { after, limit }: MemberRange): Page<string> {
+    const page = new PageBuilder<string>(limit, MAX_SET_BYTES);
+    for (const { member, cell } of this.memberCells(bucket, key, after)) {
+      const goesOn = cell.some(isLive) ? page.add(member, member, member.length) : page.pass(member);
+      if (!goesOn) return page.part;
+    }
+    return page.last;
+  }
+
+  /**
+   * The sets that have members, as rows without values. Where a page ends among the removed members of a set, it goes on
+   * after the store's key of the last one: the set may yet have others.
+   */
+  keys(bucket: Bucket, wanted: ScanRange): Page<Row> {
+    const page = new PageBuilder<Row>(wanted.limit, wanted.maxBytes ?? Infinity);
+    if (wanted.prefix?.includes(NUL) === true) return page.last;
+    for (let range = pastSet(wanted, wanted.after); ;) {
+      let first: Entry | undefined;
+      for (const cell of this.#cells(bucket, range)) {
+        first = cell.find(isLive);
+        if (first) break;
+        if (!page.pass(keyOf(cell))) return page.part;
+      }
+      if (!first) return page.last;
+      const { key } = splitMemberKey(first.key);
+      if (!page.add(rowOf(key, '', first), key, key.length)) return page.part;
+      range = pastSet(wanted, key);
+    }
+  }
+
+  /** The same with values, each the array of all members. */
+  *entries(bucket: Bucket, range: ScanRange): InTurns<Page<Row>> {
+    const { rows, after } = this.keys(bucket, range);
+    const page = new PageBuilder<Row>(range.limit, range.maxBytes ?? Infinity);
+    const pace = new Pace();
+    for (const { key } of rows) {
+      const row = yield* this.#read(bucket, new SetRow(key, range.maxValueBytes), pace);
+      if (row && !page.add(row, key, Buffer.byteLength(key) + Buffer.byteLength(row.value))) return page.part;
+    }
+    return after === undefined ? page.last : { ...page.last, after };
+  }
+
+  /** `undefined` for a set without members. @throws `VALUE_TOO_LARGE` */
+  entry(bucket: Bucket, key: string): InTurns<Row | undefined> {
+    return this.#read(bucket, new SetRow(key), new Pace());
+  }
+
+  *#read(bucket: Bucket, set: SetRow, pace: Pace): InTurns<Row | undefined> {
+    let after: string | undefined;
+    do {
+      if (pace.isSpent) {
+        yield;
+        pace.rest();
+      }
+      after = this.#gather(bucket, set, after, pace);
+    } while (after !== undefined);
+    return set.row;
+  }
+
+  /** Adds members as far as the pace allows; returns the one to go on after, `undefined` at the end. */
+  #gather(bucket: Bucket, set: SetRow, after: string | undefined, pace: Pace): string | undefined {
+    let last = after;
+    for (const { member, cell } of this.memberCells(bucket, set.key, after)) {
+      if (pace.isSpent) return last;
+      pace.step();
+      const entry = cell.findLast(isLive);
+      if (entry) set.add(member, entry);
+      if (set.isOmitted) break;
+      last = member;
+    }
+    return undefined;
+  }
+}
+
+/** How many cells may still be looked at in this turn of the event loop. */
+class Pace {
+  #left = CELLS_A_TURN;
+
+  get isSpent(): boolean {
+    return this.#left <= 0;
+  }
+
+  step(): void {
+    this.#left--;
+  }
+
+  rest(): void {
+    this.#left = CELLS_A_TURN;
+  }
+}
+
+/** What of a range comes after all members of the set `after`; with a member of it, after that one. */
+function pastSet(range: KeyRange, after: string | undefined): KeyRange {
+  if (after === undefined || after.includes(NUL)) return after === undefined ? range : { ...range, after };
+  return { ...range, after: after + (range.reverse === true ? NUL : PAST_MEMBERS) };
+}
+
+/** A set as one value: the array of its members, in the order of their bytes. */
+class SetRow {
+  readonly key: string;
+  readonly #members: string[] = [];
+  readonly #mostBytes: number;
+  #greatest: Entry | undefined;
+  #bytes = 1;
+
+  constructor(key: string, mostBytes = Infinity) {
+    this.key = key;
+    this.#mostBytes = mostBytes;
+  }
+
+  get isOmitted(): boolean {
+    return this.#bytes > this.#mostBytes;
+  }
+
+  /** @throws `VALUE_TOO_LARGE` */
+  add(member: string, entry: Entry): void {
+    const text = JSON.stringify(member);
+    this.#members.push(text);
+    this.#bytes += text.length + 1;
+    if (this.#bytes > MAX_SET_BYTES && !this.isOmitted) {
+      const message = `the set '${this.key}' has more than ${MAX_SET_BYTES} bytes of members`;
+      throw new RumeurError('VALUE_TOO_LARGE', message, { hint: 'read it in pages with smembers' });
+    }
+    if (!this.#greatest || compareEntries(entry, this.#greatest) > 0) this.#greatest = entry;
+  }
+
+  /** `undefined` without members. */
+  get row(): Row | undefined {
+    if (this.isOmitted)
+      return this.#greatest && { ...rowOf(this.key, '', this.#greatest), omitted: this.#bytes };
+    return this.#greatest && rowOf(this.key, `[${this.#members.join(',')}]`, this.#greatest);
+  }
+}

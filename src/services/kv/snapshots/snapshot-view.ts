@@ -1,0 +1,91 @@
+import { RumeurError } from '../../../model/base/errors.js';
+import { compareUtf8, copyOf } from '../../../model/base/bytes.js';
+import type { BucketName } from '../../../model/base/ids.js';
+import { type Cell, keyOf } from '../../../model/cell.js';
+import { type Entry, sealEntry } from '../../../model/entry.js';
+import type { KeyRange } from '../../../replica/state/key-range.js';
+import type { Change } from '../../../replica/core/step.js';
+import type { View } from '../../../replica/core/store-view.js';
+import { KeyOrder } from '../../../replica/state/key-order.js';
+
+/** What has changed since is kept up to this size, in MiB. */
+const MOST_MIB = 64;
+/** What an entry takes up beside its key and value, in bytes. */
+const ENTRY_BYTES = 256;
+
+/** What has changed of a bucket, as it was. */
+interface Former {
+  readonly cells: Map<string, Cell>;
+  readonly order: KeyOrder;
+}
+
+/**
+ * A store as it was when this was made. It keeps what is replaced from then on (copy on write), and so takes neither time nor memory where
+ * nothing changes.
+ */
+export class FormerView implements View {
+  readonly #present: () => View;
+  readonly #former = new Map<BucketName, Former>();
+  #bytes = 0;
+
+  constructor(present: () => View) {
+    this.#present = present;
+  }
+
+  get #isFull(): boolean {
+    return this.#bytes > MOST_MIB * 2 ** 20;
+  }
+
+  /** Called after each commit, when what stood there before can still be read. */
+  changed({ bucket, entry, before }: Change): void {
+    if (this.#isFull) return this.#former.clear();
+    let former = this.#former.get(bucket);
+    if (!former) this.#former.set(bucket, (former = { cells: new Map(), order: new KeyOrder() }));
+    if (former.cells.has(entry.key)) return;
+    const key = copyOf(entry.key);
+    const cell = before.map(({ origin, seq, stamp, value, context, meta }) =>
+      sealEntry({ key, origin, seq, stamp, value, context, meta }),
+    );
+    former.cells.set(key, cell);
+    former.order.add(key);
+    this.#bytes += cell.reduce((sum, { value }) => sum + (value?.length ?? 0), ENTRY_BYTES + key.length);
+  }
+
+  #formerOf(bucket: BucketName): Former | undefined {
+    if (!this.#isFull) return this.#former.get(bucket);
+    throw new RumeurError('OVERLOADED', `more than ${MOST_MIB} MiB have changed since the snapshot`, {
+      hint: 'take a new one, and read it faster',
+    });
+  }
+
+  get(bucket: BucketName, key: string): Cell {
+    return this.#formerOf(bucket)?.cells.get(key) ?? this.#present().get(bucket, key);
+  }
+
+  *cells(bucket: BucketName, range: KeyRange): Iterable<Cell> {
+    const former = this.#formerOf(bucket);
+    const rest = [...(former?.order.within(range) ?? [])].reverse();
+    const sign = range.reverse === true ? -1 : 1;
+    const next = (): readonly Cell[] => {
+      const cell = former?.cells.get(rest.pop() ?? '') ?? [];
+      return cell.length === 0 ? [] : [cell];
+    };
+    for (const cell of this.#present().cells(bucket, range)) {
+      const key = keyOf(cell);
+      // What was deleted since and is forgotten.
+      while (rest.length > 0 && sign * compareUtf8(rest.at(-1) as string, key) < 0) yield* next();
+      if (rest.at(-1) === key) yield* next();
+      else yield cell;
+    }
+    while (rest.length > 0) yield* next();
+  }
+
+  /** Those of the present: no reader of keys asks for them. */
+  dots(...range: Parameters<View['dots']>): Iterable<Entry> {
+    return this.#present().dots(...range);
+  }
+
+  tombstones(...range: Parameters<View['tombstones']>): Iterable<Entry> {
+    return this.#present().tombstones(...range);
+  }
+}

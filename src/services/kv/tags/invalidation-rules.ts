@@ -1,0 +1,137 @@
+import { RumeurError } from '../../../model/base/errors.js';
+import { FairShare } from '../../../model/base/fair-share.js';
+import { getOrMake } from '../../../model/base/get-or-make.js';
+import type { BucketName } from '../../../model/base/ids.js';
+import type { Stamp } from '../../../model/timestamp.js';
+import { processHeap } from '../../../runtime/heap.js';
+import { ByPrefix } from '../../watch/prefix-index.js';
+import { type Invalid, matcherOf, prefixIn } from '../../../contract/pattern.js';
+
+/** How long a rule applies to arriving writes, in milliseconds. */
+export const RULE_LIFETIME_MS = 60_000;
+/**
+ * The limit for all rules of a peer. A single caller gets half: about 70,000 tags or 1,500 patterns a minute.
+ * It is less in a heap below 1 GiB, because invalidations continue when the heap is full.
+ */
+export const MAX_RULE_BYTES = Math.min(32 * 2 ** 20, Math.floor(processHeap.maxBytes / 32));
+/** Estimated heap bytes of a rule, apart from its text. */
+const RULE_OVERHEAD_BYTES = 200;
+/** A rule that needs pattern matching is tested against many writes, so its size is multiplied by this. */
+const MATCHING_FACTOR = 50;
+
+/** Whether an invalidation selects the value with this key and these tags. */
+export type Selector = (key: string, tags: readonly string[]) => boolean;
+
+export function buildSelector({ tag, prefix = '', pattern = '*' }: Invalid): Selector {
+  const matches = matcherOf(pattern);
+  return (key, tags) => key.startsWith(prefix) && matches(key) && (tag === undefined || tags.includes(tag));
+}
+
+interface Rule {
+  readonly id: string;
+  readonly caller: string;
+  readonly bytes: number;
+  /** The lookup table that holds the rule. */
+  readonly table: ByPrefix<Rule>;
+  /** The rule's key in `table`: its tag, or else the prefix of the keys that it selects. */
+  readonly prefix: string;
+  readonly selects: Selector;
+  /** The rule applies to versions with a lower stamp. */
+  readonly before: Stamp;
+  /** By the monotonic clock. */
+  readonly expiresAt: number;
+}
+
+/**
+ * Remembers the recent invalidations of this peer, so that they also apply to older writes that are still in
+ * transit.
+ *
+ * Each caller has a `FairShare` of the limit, and no rule is dropped early.
+ */
+export class InvalidationRules {
+  readonly #clock: () => number;
+  /** In the order of expiry. */
+  readonly #rules = new Map<string, Rule>();
+  readonly #tables = new Map<BucketName, Record<'byTag' | 'byKey', ByPrefix<Rule>>>();
+  readonly #shares = new FairShare(MAX_RULE_BYTES);
+
+  /** @param clock a monotonic clock, in milliseconds */
+  constructor(clock = (): number => performance.now()) {
+    this.#clock = clock;
+  }
+
+  get isEmpty(): boolean {
+    return this.#rules.size === 0;
+  }
+
+  /** The usage that counts against `MAX_RULE_BYTES`. */
+  get bytes(): number {
+    this.#dropExpired();
+    return this.#shares.total;
+  }
+
+  /**
+   * Adds a rule, or renews the same rule of the same caller.
+   * @throws RumeurError `RATE_LIMITED` if the caller has used up its share
+   */
+  add(caller: string, bucket: BucketName, invalid: Invalid, before: Stamp): void {
+    this.#dropExpired();
+    const id = JSON.stringify([caller, bucket, invalid.tag, invalid.prefix, invalid.pattern]);
+    const bytes = (RULE_OVERHEAD_BYTES + id.length) * (needsMatching(invalid) ? MATCHING_FACTOR : 1);
+    const same = this.#rules.get(id);
+    if (same) this.#remove(same);
+    else if (!this.#shares.hasRoom(caller, bytes)) throw createRuleLimitError();
+    const tables = getOrMake(this.#tables, bucket, () => ({
+      byTag: new ByPrefix<Rule>(),
+      byKey: new ByPrefix<Rule>(),
+    }));
+    const rule: Rule = {
+      id,
+      caller,
+      bytes,
+      table: invalid.tag === undefined ? tables.byKey : tables.byTag,
+      prefix: invalid.tag ?? prefixIn(invalid),
+      selects: buildSelector(invalid),
+      before,
+      expiresAt: this.#clock() + RULE_LIFETIME_MS,
+    };
+    this.#rules.set(id, rule);
+    rule.table.add(rule);
+    this.#shares.charge(caller, bytes);
+  }
+
+  /** Whether a rule applies to the version with this key, these tags and this stamp. */
+  appliesTo(bucket: BucketName, key: string, tags: readonly string[], stamp: Stamp): boolean {
+    const tables = this.#tables.get(bucket);
+    if (!tables) return false;
+    this.#dropExpired();
+    for (const candidates of [tables.byKey.of(key), ...tags.map((tag) => tables.byTag.of(tag))])
+      for (const rule of candidates) if (stamp < rule.before && rule.selects(key, tags)) return true;
+    return false;
+  }
+
+  #dropExpired(): void {
+    const now = this.#clock();
+    for (const rule of this.#rules.values()) {
+      if (rule.expiresAt > now) return;
+      this.#remove(rule);
+    }
+  }
+
+  #remove(rule: Rule): void {
+    this.#rules.delete(rule.id);
+    rule.table.delete(rule);
+    this.#shares.charge(rule.caller, -rule.bytes);
+  }
+}
+
+/** Whether the rule has more conditions than one tag, one prefix or one exact key. */
+function needsMatching({ tag, prefix, pattern }: Invalid): boolean {
+  const conditions = [tag, prefix, pattern].filter((condition) => condition !== undefined);
+  return conditions.length > 1 || (pattern?.slice(0, -1).includes('*') ?? false);
+}
+
+const createRuleLimitError = (): RumeurError =>
+  new RumeurError('RATE_LIMITED', 'too many different invalidations from this caller in the last minute', {
+    hint: 'nothing was invalidated: retry later, or invalidate by one tag or one prefix, which costs less than a pattern',
+  });

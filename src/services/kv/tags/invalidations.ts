@@ -1,0 +1,160 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { getVersion } from '../../../model/amendment.js';
+import type { BucketName } from '../../../model/base/ids.js';
+import { findLargest, type TableRegistry } from '../../../model/base/table-registry.js';
+import type { Entry } from '../../../model/entry.js';
+import { type Clock, endOf, hasValue } from '../../../model/ttl.js';
+import { stampAt } from '../../../model/timestamp.js';
+import type { Change } from '../../../replica/core/step.js';
+import type { View } from '../../../replica/core/store-view.js';
+import { type Invalid, prefixIn } from '../../../contract/pattern.js';
+import type { DataService, WriteOp, WriteResult } from '../../service.js';
+import { writeInParts } from '../writes/write-in-parts.js';
+import { buildSelector, InvalidationRules, MAX_RULE_BYTES } from './invalidation-rules.js';
+import { MAX_TAG_INDEX_BYTES, TagIndex, getTags } from './tag-index.js';
+
+/** Keys that are invalidated in one commit. */
+const KEYS_PER_COMMIT = 1_000;
+/**
+ * How long a bucket whose tag index has overflowed is scanned before the index is tried again, in
+ * milliseconds.
+ */
+const REINDEX_AFTER_MS = 600_000;
+
+/** Where values are looked up, and deleted. */
+export interface Place {
+  readonly now: Clock;
+  readonly tables: TableRegistry;
+  view(): View;
+  /** Resolves when the writes so far can be read; `undefined` where none is on its way. */
+  handled(): Promise<void> | undefined;
+  readonly scan: DataService['scan'];
+  write(bucket: string, ops: readonly WriteOp[]): Promise<WriteResult[]>;
+}
+
+export interface InvalidationRequest {
+  readonly bucket: BucketName;
+  readonly invalid: Invalid;
+  /** The client's `callerId`, for its share of the rules. Empty for a caller without limits. */
+  readonly caller: string;
+  /** A leader orders all writes, so no earlier write can arrive later. */
+  readonly hasLeader: boolean;
+}
+
+interface IndexSlot {
+  readonly index: TagIndex;
+  readonly loaded: Promise<void>;
+  /** The store that was indexed. A reopened store needs a new index. */
+  readonly view: View;
+  /** By the monotonic clock. */
+  readonly createdAt: number;
+}
+
+/**
+ * Invalidates values by tag, prefix or pattern: those that this peer has, and for a minute those that other
+ * peers wrote earlier and that arrive later. Each tombstone names the version that it invalidates, so it
+ * never deletes a concurrent or later write. The owner calls `changed` after every commit.
+ */
+export class Invalidations {
+  readonly #place: Place;
+  readonly #indexes = new Map<BucketName, IndexSlot>();
+  readonly #rules = new InvalidationRules();
+
+  constructor(place: Place) {
+    this.#place = place;
+    place.tables.register('invalidation_rules_bytes', MAX_RULE_BYTES, () => this.#rules.bytes);
+    place.tables.register('tag_index_bytes', MAX_TAG_INDEX_BYTES, () =>
+      findLargest(this.#indexes.values(), ({ index }) => index.bytes),
+    );
+  }
+
+  /**
+   * @returns how many unexpired values were invalidated at this peer
+   * @throws RumeurError `RATE_LIMITED` after too many invalidations
+   */
+  async invalidate({ bucket, invalid, caller, hasLeader }: InvalidationRequest): Promise<number> {
+    if (!hasLeader) this.#rules.add(caller, bucket, invalid, stampAt(this.#place.now()));
+    const { tag } = invalid;
+    // A leader checks the tag again, because another write may reach it first.
+    const toOp = (entry: Entry): WriteOp =>
+      hasLeader
+        ? { key: entry.key, value: null, ...(tag !== undefined && { ifTag: tag }) }
+        : { key: entry.key, invalidates: getVersion(entry) };
+    let count = 0;
+    for await (const keys of this.#findCandidates(bucket, invalid)) {
+      await this.#caughtUp();
+      const ops = this.#select(bucket, keys, invalid).map(toOp);
+      const results =
+        ops.length === 0 ? [] : await writeInParts(ops, (part) => this.#place.write(bucket, part));
+      count += results.filter(({ found, dot }) => found && dot !== undefined).length;
+    }
+    return count;
+  }
+
+  /** Returns how many unexpired values `invalidate` would delete at this peer. */
+  async count(bucket: BucketName, invalid: Invalid): Promise<number> {
+    let count = 0;
+    for await (const keys of this.#findCandidates(bucket, invalid))
+      count += this.#select(bucket, keys, invalid).filter((entry) => endOf(entry) > this.#place.now()).length;
+    return count;
+  }
+
+  /** Returns the matching values. Expired ones are included, because another peer may have renewed them. */
+  #select(bucket: BucketName, keys: readonly string[], invalid: Invalid): Entry[] {
+    const [view, selects] = [this.#place.view(), buildSelector(invalid)];
+    return keys.flatMap((key) => {
+      const cell = view.get(bucket, key);
+      return cell[0] && hasValue(cell[0]) && selects(key, getTags(cell)) ? [cell[0]] : [];
+    });
+  }
+
+  /** From here on until the end of this turn all that was written is seen, and what is written later comes later. */
+  async #caughtUp(): Promise<void> {
+    for (let handled = this.#place.handled(); handled; handled = this.#place.handled()) await handled;
+  }
+
+  /** Yields pages of candidate keys: a superset of the keys that the invalidation selects. */
+  async *#findCandidates(bucket: BucketName, invalid: Invalid): AsyncGenerator<string[]> {
+    const tagged = invalid.tag === undefined ? undefined : await this.#findTagged(bucket, invalid.tag);
+    if (tagged) {
+      for (let i = 0; i < tagged.length; i += KEYS_PER_COMMIT) yield tagged.slice(i, i + KEYS_PER_COMMIT);
+      return;
+    }
+    const range = { prefix: prefixIn(invalid), limit: KEYS_PER_COMMIT, keysOnly: true, withExpired: true };
+    for (let after: string | undefined, more = true; more; more = after !== undefined) {
+      const page = await this.#place.scan(bucket, after === undefined ? range : { ...range, after });
+      yield page.rows.map(({ key }) => key);
+      ({ after } = page);
+      await nextTurn();
+    }
+  }
+
+  /** Builds the index of the bucket on first use. Returns `undefined` if the index is too large. */
+  async #findTagged(bucket: BucketName, tag: string): Promise<string[] | undefined> {
+    const [view, now] = [this.#place.view(), performance.now()];
+    let slot = this.#indexes.get(bucket);
+    if (slot?.view !== view || (slot.index.hasOverflowed && now - slot.createdAt > REINDEX_AFTER_MS)) {
+      const index = new TagIndex();
+      slot = { index, view, createdAt: now, loaded: index.load(() => this.#place.view(), bucket) };
+      this.#indexes.set(bucket, slot);
+    }
+    try {
+      await slot.loaded;
+    } catch (error) {
+      this.#indexes.delete(bucket);
+      throw error;
+    }
+    await this.#caughtUp();
+    return slot.index.findKeys(tag);
+  }
+
+  changed({ bucket, entry: { key }, before, cell, from }: Change): void {
+    this.#indexes.get(bucket)?.index.update(key, before, cell);
+    const [current] = cell;
+    if (!from || !current || !hasValue(current) || this.#rules.isEmpty) return;
+    const version = getVersion(current);
+    if (!this.#rules.appliesTo(bucket, key, getTags(cell), version.stamp)) return;
+    // A peer that cannot write reports that in its status and its probes.
+    this.#place.write(bucket, [{ key, invalidates: version }]).catch(() => undefined);
+  }
+}

@@ -1,0 +1,89 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { withoutShadowed } from '../../../model/amendment.js';
+import { copyOf } from '../../../model/base/bytes.js';
+import type { BucketName } from '../../../model/base/ids.js';
+import { type Cell, keyOf } from '../../../model/cell.js';
+import { processHeap } from '../../../runtime/heap.js';
+import type { View } from '../../../replica/core/store-view.js';
+
+/** Keys that are indexed in one turn of the event loop. */
+const KEYS_PER_TURN = 1_000;
+/** Estimated heap bytes of one pair of tag and key, apart from their text. */
+const PAIR_OVERHEAD_BYTES = 200;
+
+/** The limit for the index of one bucket: a sixteenth of the heap. */
+export const MAX_TAG_INDEX_BYTES = Math.floor(processHeap.maxBytes / 16);
+
+export const getTags = (cell: Cell): readonly string[] => withoutShadowed(cell)[0]?.meta?.tags ?? [];
+
+/**
+ * Maps the tags of one bucket to the keys that have them.
+ *
+ * The owner calls `load` once and `update` for every change from then on. An index that outgrows its limit
+ * frees its memory and stops answering; the owner then scans the bucket instead.
+ */
+export class TagIndex {
+  /** Estimated heap usage. */
+  bytes = 0;
+  readonly #maxBytes: number;
+  #keysByTag: Map<string, Set<string>> | undefined = new Map();
+
+  constructor(maxBytes = MAX_TAG_INDEX_BYTES) {
+    this.#maxBytes = maxBytes;
+  }
+
+  get hasOverflowed(): boolean {
+    return this.#keysByTag === undefined;
+  }
+
+  /** Indexes the stored keys, a slice in each turn of the event loop. @throws if the store cannot be read */
+  async load(view: () => View, bucket: BucketName): Promise<void> {
+    for (let after: string | undefined, more = true; more && !this.hasOverflowed;) {
+      more = false;
+      let left = KEYS_PER_TURN;
+      for (const cell of view().cells(bucket, after === undefined ? {} : { after })) {
+        after = keyOf(cell);
+        this.update(after, [], cell);
+        if (--left > 0) continue;
+        more = true;
+        break;
+      }
+      await nextTurn();
+    }
+  }
+
+  update(key: string, before: Cell, after: Cell): void {
+    if (this.hasOverflowed) return;
+    for (const tag of getTags(before)) this.#remove(tag, key);
+    for (const tag of getTags(after)) this.#add(tag, key);
+    if (this.bytes <= this.#maxBytes) return;
+    this.#keysByTag = undefined;
+    this.bytes = 0;
+  }
+
+  /** Returns the keys that have the tag, or `undefined` if the index has overflowed. */
+  findKeys(tag: string): string[] | undefined {
+    return this.#keysByTag && [...(this.#keysByTag.get(tag) ?? [])];
+  }
+
+  #add(tag: string, key: string): void {
+    let keys = this.#keysByTag?.get(tag);
+    if (keys?.has(key)) return;
+    // Copy the strings: a substring would keep its whole source text in memory.
+    if (!keys) {
+      keys = new Set();
+      this.#keysByTag?.set(copyOf(tag), keys);
+    }
+    keys.add(copyOf(key));
+    this.bytes += measurePair(tag, key);
+  }
+
+  #remove(tag: string, key: string): void {
+    const keys = this.#keysByTag?.get(tag);
+    if (!keys?.delete(key)) return;
+    if (keys.size === 0) this.#keysByTag?.delete(tag);
+    this.bytes -= measurePair(tag, key);
+  }
+}
+
+const measurePair = (tag: string, key: string): number => PAIR_OVERHEAD_BYTES + tag.length + key.length;

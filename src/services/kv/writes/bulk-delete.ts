@@ -1,0 +1,80 @@
+/**
+ * Argument checks for the operations that delete many keys: `clear` and `invalidate`.
+ *
+ * An unset shell variable expands to an empty string, and an empty prefix selects every key. These operations
+ * therefore reject an empty selector unless the caller also passes `all`.
+ */
+import { RumeurError } from '../../../model/base/errors.js';
+import type { Given } from '../../../contract/arguments.js';
+import type { Invalid } from '../../../contract/pattern.js';
+import type { PeerService } from '../../service.js';
+import { checkKeyPart } from '../../../contract/values.js';
+
+/** The options that `clear` and `invalidate` share. */
+export interface BulkDeleteOptions {
+  /**
+   * Allows a missing or empty selector, which selects every key of the bucket. Selectors that are not empty
+   * still apply. Default false.
+   */
+  readonly all?: boolean | undefined;
+  /**
+   * Returns the number of keys that the call would delete at this peer, and deletes nothing. Default false.
+   */
+  readonly dryRun?: boolean | undefined;
+}
+
+/** @throws RumeurError `ARGUMENT_INVALID` if `all` is not set and a selector is empty or there is none */
+export function checkSelectors(
+  operation: 'clear' | 'invalidate',
+  selectors: Readonly<Record<string, string | undefined>>,
+  { all }: BulkDeleteOptions,
+): void {
+  if (all === true) return;
+  const problem = findProblem(selectors);
+  if (problem === undefined) return;
+  throw new RumeurError('ARGUMENT_INVALID', `${operation} deleted nothing: ${problem}`, {
+    hint: 'check for an unset variable; to delete every key of the bucket, pass all: true (--all, ?all=true)',
+  });
+}
+
+function findProblem(selectors: Readonly<Record<string, string | undefined>>): string | undefined {
+  const names = Object.keys(selectors);
+  if (names.every((name) => selectors[name] === undefined)) return `it needs one of ${names.join(', ')}`;
+  const empty = names.find((name) => selectors[name] === '');
+  if (empty !== undefined) return `'${empty}' must not be empty`;
+  // "$PREFIX*" with an unset variable.
+  return /^\*+$/.test(selectors['pattern'] ?? '') ? 'the pattern matches every key' : undefined;
+}
+
+/**
+ * Validates the options of `invalidate` and returns its filter, which has at least one selector.
+ *
+ * @throws RumeurError `ARGUMENT_INVALID`, `KEY_INVALID`, `KEY_TOO_LONG`
+ */
+function parseInvalidateFilter(options: Given<Invalid> & BulkDeleteOptions): Invalid {
+  const { tag, prefix, pattern } = options;
+  checkSelectors('invalidate', { tag, prefix, pattern }, options);
+  // The peer stores the filter and matches it against incoming keys, so its size needs a limit.
+  if (prefix !== undefined) checkKeyPart(prefix, 'the prefix');
+  if (pattern !== undefined) checkKeyPart(pattern, 'the pattern');
+  const filter = { ...(tag && { tag }), ...(prefix && { prefix }), ...(pattern && { pattern }) };
+  return Object.keys(filter).length === 0 ? { prefix: '' } : filter;
+}
+
+/**
+ * Validates the options of `invalidate` and runs it.
+ *
+ * @param caller the client's `callerId`, for its share of the invalidation rules
+ * @returns the number of matching values at this peer
+ */
+export function runInvalidate(
+  service: PeerService,
+  bucket: string,
+  options: Given<Invalid> & BulkDeleteOptions,
+  caller?: string,
+): Promise<number> {
+  const filter = parseInvalidateFilter(options);
+  return options.dryRun === true
+    ? service.countMatches(bucket, filter)
+    : service.invalidate(bucket, filter, caller);
+}

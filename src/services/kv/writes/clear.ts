@@ -1,0 +1,49 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { KeyRange } from '../../../replica/state/key-range.js';
+import type { AbortOption } from '../../../client/abort.js';
+import { type BulkDeleteOptions, checkSelectors } from './bulk-delete.js';
+import type { DataService, WriteOp, WriteResult } from '../../service.js';
+import { writeInParts } from './write-in-parts.js';
+
+/** Keys that are deleted in one commit. */
+const KEYS_A_COMMIT = 1000;
+
+/**
+ * Deletes all keys of a range, in as few commits as that takes; what is written to them meanwhile may stand.
+ *
+ * @param options `signal` stops the operation after the current commit
+ * @returns the number of deleted keys; in a dry run, the number of keys in the range
+ * @throws `ARGUMENT_INVALID` for a missing or empty selector without `all`; the errors of `write`, in which
+ * case some keys may already be deleted
+ */
+export async function clearRange(
+  service: DataService,
+  bucket: string,
+  range: KeyRange,
+  options: BulkDeleteOptions & AbortOption,
+): Promise<number> {
+  const { prefix, from, to } = range;
+  const { dryRun = false, signal } = options;
+  checkSelectors('clear', { prefix, from, to }, options);
+  if (service.policyOf(bucket) === 'leader') await service.freshen(bucket);
+  const write = (ops: readonly WriteOp[]): Promise<WriteResult[]> => service.write(bucket, ops);
+  let count = 0;
+  let after = range.after;
+  do {
+    const rest = after === undefined ? range : { ...range, after };
+    // Expired values are deleted too, without being counted: that frees their memory.
+    const page = await service.scan(bucket, {
+      ...rest,
+      limit: KEYS_A_COMMIT,
+      keysOnly: true,
+      withExpired: !dryRun,
+    });
+    const ops = page.rows.map(({ key }) => ({ key, value: null }));
+    if (dryRun) count += ops.length;
+    // An empty write waits for the disk too: the keys may be absent because of deletes that are not flushed.
+    else count += (await writeInParts(ops, write)).filter(({ found }) => found).length;
+    ({ after } = page);
+    await nextTurn();
+  } while (after !== undefined && signal?.aborted !== true);
+  return count;
+}

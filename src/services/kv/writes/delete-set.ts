@@ -1,0 +1,97 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
+import type { OpResult } from '../../../replica/core/step.js';
+import { namesOf } from '../reads/rows.js';
+import type { MemberRange, Page, Soon, WriteOp, WriteResult } from '../../service.js';
+import { writeInParts } from './write-in-parts.js';
+
+/** Members that are removed in one commit; what holds up the event loop for no longer than a `setMany`. */
+const MEMBERS_A_COMMIT = 1000;
+
+/**
+ * Removes all members that a set has here, in as few commits as that takes.
+ * @returns the last write
+ * @throws what `remove` does; where that was not the first commit, the message says how many are gone
+ */
+export async function deleteSet(
+  membersOf: (range: MemberRange) => Page<string>,
+  remove: (members: readonly string[]) => Promise<readonly OpResult[]>,
+): Promise<WriteResult> {
+  let last: WriteResult = { found: false };
+  let batch: string[] = [];
+  let removed = 0;
+  let after: string | undefined;
+  do {
+    const limit = MEMBERS_A_COMMIT - batch.length;
+    const page = membersOf(after === undefined ? { limit } : { limit, after });
+    batch.push(...page.rows);
+    ({ after } = page);
+    if (batch.length < MEMBERS_A_COMMIT && after !== undefined) {
+      await nextTurn();
+      continue;
+    }
+    if (batch.length === 0) break;
+    const results = await writeInParts(batch, remove).catch((thrown: unknown) =>
+      Promise.reject(partial(thrown, removed)),
+    );
+    last = lastWrite(results) ?? last;
+    removed += batch.length;
+    batch = [];
+  } while (after !== undefined);
+  return last;
+}
+
+function lastWrite(results: readonly OpResult[]): WriteResult | undefined {
+  const entry = results.findLast((result) => result.entry !== undefined)?.entry;
+  return entry && { found: true, ...namesOf(entry) };
+}
+
+function partial(thrown: unknown, removed: number): RumeurError {
+  const error = toRumeurError(thrown);
+  if (removed === 0) return error;
+  const message = `${error.message}; ${removed} members of the set are removed already`;
+  const hint = `${error.hint === undefined ? '' : `${error.hint}; `}delete it again for the rest`;
+  return new RumeurError(error.code, message, { hint, cause: error });
+}
+
+/**
+ * Deletions of whole sets, which read before they write: each begins when what was asked before it is done, and what is
+ * asked of its bucket after it waits for its end. So all of it happens in the order in which it was asked.
+ */
+export class Deletions {
+  /** By bucket, the end of the last one. */
+  readonly #last = new Map<string, Promise<void>>();
+
+  /** Does something after the deletions so far: at once where there are none. */
+  after<T>(bucket: string, act: () => Soon<T>): Soon<T> {
+    const last = this.#last.get(bucket);
+    return last ? last.then(act) : act();
+  }
+
+  async run<T>(bucket: string, remove: () => Promise<T>): Promise<T> {
+    let end = (): void => undefined;
+    const ended = new Promise<void>((resolve) => (end = resolve));
+    const removed = this.after(bucket, remove);
+    this.#last.set(bucket, ended);
+    try {
+      return await removed;
+    } finally {
+      if (this.#last.get(bucket) === ended) this.#last.delete(bucket);
+      end();
+    }
+  }
+}
+
+/** @throws `POLICY` for what sets do not take */
+export function checkDeletes(bucket: string, ops: readonly WriteOp[]): void {
+  for (const op of ops) {
+    if (!('value' in op) || op.value !== null || op.context !== undefined || op.ifDot !== undefined) {
+      const message = `the bucket '${bucket}' has the policy "set": its keys hold members, not values`;
+      throw new RumeurError('POLICY', message, { hint: 'use sadd and srem' });
+    }
+    if (op.once !== undefined) {
+      const hint = 'name its members with srem, which is one commit';
+      throw new RumeurError('POLICY', 'a set is deleted in several commits, so not once', { hint });
+    }
+  }
+}

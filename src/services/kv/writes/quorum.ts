@@ -1,0 +1,122 @@
+import { RumeurError } from '../../../model/base/errors.js';
+import type { Quorum } from '../../../model/quorum.js';
+import type { Given } from '../../../contract/arguments.js';
+import type { BucketPolicy } from '../../../contract/types/bucket-policy.js';
+import type { PeerName } from '../../../contract/types/explanation.js';
+
+/** How long is waited for a quorum, milliseconds, unless told otherwise. */
+export const QUORUM_WITHIN_MS = 5_000;
+
+/** An error names at most this many missing members. */
+const MAX_NAMED_MEMBERS = 8;
+
+/** Who has a write on the disk. */
+export interface Confirmation {
+  /** As many as were wanted. */
+  readonly isReached: boolean;
+  readonly holders: readonly PeerName[];
+  /** Of how many peers, those that are away too. */
+  readonly members: number;
+  /** Members that have not confirmed. Empty when the quorum was reached. */
+  readonly missing: readonly PeerName[];
+}
+
+/** What a quorum must have on disk. */
+export interface QuorumTarget {
+  /** The dots of the entries that the call wrote. */
+  readonly dots: readonly string[];
+  /** Keys whose stored entries count as well, because the call relied on them. */
+  readonly keys: readonly string[];
+  /** The call's idempotency key. Its record counts as well, even if the call wrote nothing else. */
+  readonly once?: string | undefined;
+}
+
+/** How long a write is waited for, and by how many. */
+export interface QuorumTerms {
+  readonly once?: string;
+  readonly waitFor?: Quorum;
+  readonly timeoutMs?: number;
+}
+
+/** Whoever knows who has what. */
+interface Witness {
+  policyOf(bucket: string): BucketPolicy;
+  freshen(bucket: string): Promise<unknown>;
+  confirm(bucket: string, target: QuorumTarget, wanted: Quorum, withinMs: number): Promise<Confirmation>;
+}
+
+interface Dotted {
+  readonly dot?: string;
+  readonly stamp?: string;
+}
+
+type Confirmed<W> = W & { readonly heldBy?: readonly PeerName[] };
+
+/** The same as `allWithQuorum` for one write. */
+export async function withQuorum<W extends Dotted>(
+  witness: Witness,
+  bucket: string,
+  key: string,
+  written: W,
+  terms: Given<QuorumTerms>,
+): Promise<Confirmed<W>> {
+  if (terms.waitFor === undefined) return written;
+  const [confirmed = written] = await allWithQuorum(witness, bucket, [{ key }], [written], terms);
+  return confirmed;
+}
+
+/**
+ * Waits until `waitFor` peers have the whole commit on disk, and adds their names to each result.
+ *
+ * An op that wrote nothing, such as a repeated delete, waits for every entry that its key holds. If there is
+ * no entry either, the quorum must still respond. Without `waitFor` this returns `written` at once.
+ * @param written one result for each of `ops`, in order
+ * @throws RumeurError `QUORUM_NOT_REACHED`; the write is not undone
+ */
+export async function allWithQuorum<W extends Dotted>(
+  witness: Witness,
+  bucket: string,
+  ops: readonly { readonly key: string }[],
+  written: W[],
+  { once, waitFor, timeoutMs = QUORUM_WITHIN_MS }: Given<QuorumTerms>,
+): Promise<Confirmed<W>[]> {
+  if (waitFor === undefined) return written;
+  const policy = witness.policyOf(bucket);
+  // The leader's reply already proves these two quorums.
+  if ((waitFor === 1 || waitFor === 'majority') && policy === 'leader') {
+    if (ops.length === 0) await witness.freshen(bucket);
+    return written;
+  }
+  const dots = written.flatMap(({ dot }) => dot ?? []);
+  // Deleting a set writes one entry for each member, and the result names only the last.
+  const keys = ops.flatMap(({ key }, i) => (policy === 'set' || written[i]?.dot === undefined ? key : []));
+  const confirmation = await witness.confirm(bucket, { dots, keys, once }, waitFor, timeoutMs);
+  if (confirmation.isReached) return written.map((one) => ({ ...one, heldBy: confirmation.holders }));
+  throw buildQuorumError(
+    confirmation,
+    timeoutMs,
+    written.find(({ dot }) => dot !== undefined),
+  );
+}
+
+function buildQuorumError(
+  { holders, members, missing }: Confirmation,
+  timeoutMs: number,
+  first: Dotted | undefined,
+): RumeurError {
+  const names = holders.map(({ id, name }) => name ?? id).join(', ');
+  const listed = missing.slice(0, MAX_NAMED_MEMBERS).map(({ id, name }) => `${name ?? 'peer'} (${id})`);
+  const advice =
+    listed.length === 0
+      ? 'Run `rumeur <config> status` to list the peers'
+      : `No confirmation from ${listed.join(', ')}. ` +
+        'If a peer is gone for good, run `rumeur <config> removePeer <id> --evict`';
+  return new RumeurError(
+    'QUORUM_NOT_REACHED',
+    `after ${timeoutMs} ms ${holders.length} of ${members} peers have it on their disks: ${names || 'none'}`,
+    {
+      hint: `the write is applied at this peer and keeps replicating: do not repeat it. ${advice}`,
+      about: { ...(first && { dot: first.dot, stamp: first.stamp }), heldBy: holders },
+    },
+  );
+}

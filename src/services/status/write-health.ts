@@ -1,0 +1,43 @@
+import type { RumeurError } from '../../model/base/errors.js';
+import type { Leadership } from '../../model/consensus/leadership.js';
+import { findClockError } from '../../replica/core/clock-offset.js';
+import type { Core } from '../../replica/core/core.js';
+import { explainMissingLeader } from '../../replica/consensus/status.js';
+import { findMemoryError } from '../../replica/core/memory-pressure.js';
+import type { WriteError } from '../../contract/types/health.js';
+
+/** The state of a peer that decides whether it accepts writes. */
+export interface WriteConditions {
+  readonly core: Core;
+  /** Why the store accepts no writes: a full, failed or stalled disk, or a closed peer. */
+  readonly storeError: RumeurError | undefined;
+  /** The monotonic clock and the wall clock, in milliseconds. */
+  readonly now: number;
+  readonly wall: number;
+}
+
+/**
+ * Returns why a write to a bucket would fail now, or `undefined` if nothing prevents it.
+ * A follower that redirects writes to a working leader is healthy.
+ * @param leadership only for a leader bucket
+ */
+export function findWriteError(
+  conditions: WriteConditions,
+  bucket: string,
+  leadership: Leadership | undefined,
+): WriteError | undefined {
+  const { core, storeError } = conditions;
+  // A leader numbers its writes, so a wrong clock does not stop them.
+  const clockError = leadership ? undefined : findClockError(core, conditions);
+  const error = storeError ?? clockError ?? findMemoryError(core.memory);
+  if (error) return { code: error.code, message: error.message, ...(error.hint && { hint: error.hint }) };
+  if (!leadership) return undefined;
+  const { leader, role, failureTolerance } = leadership;
+  // A leader without a quorum keeps its role for two election timeouts, but commits nothing.
+  if (leader && (role !== 'leader' || failureTolerance >= 0)) return undefined;
+  return {
+    code: 'NOT_LEADER',
+    message: `bucket '${bucket}' has no leader`,
+    hint: explainMissingLeader(bucket, leadership),
+  };
+}

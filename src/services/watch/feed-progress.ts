@@ -1,0 +1,138 @@
+import { compareWrites, type Entry } from '../../model/entry.js';
+import { atLeast, atMost, highest } from '../../model/vector/intervals.js';
+import { VersionVector } from '../../model/vector/version-vector.js';
+import type { Bucket } from '../../replica/core/bucket.js';
+import type { View } from '../../replica/core/store-view.js';
+import {
+  MAX_SCANS,
+  type Position,
+  positionFromText,
+  positionToText,
+  type ScanProgress,
+  type Subject,
+  type TablesOfVectors,
+} from './cursor-codec.js';
+import type { WriterTables } from './writer-tables.js';
+
+/** With up to this many writers, a position lists exactly what its reader has received. */
+const MAX_LISTED_WRITERS = 24;
+
+const NOTHING = new VersionVector();
+
+/**
+ * Tracks how far one reader of a feed has come, and converts that from and to a position.
+ *
+ * With many writers a position is compact. It names the vector of the last finished scan and the progress of
+ * the unfinished one. Both are vectors that a peer really had, so writer tables can name them. A compact
+ * position never covers more than the reader has received. It covers less only if writes keep interrupting a
+ * scan that takes several reads; a reader that resumes there receives some of those writes again.
+ */
+export class FeedProgress {
+  readonly #subject: Subject;
+  readonly #tables: WriterTables | undefined;
+  readonly #tableOf: TablesOfVectors = new WeakMap();
+  /** The position of the client, until this peer has the writer tables that it names. */
+  #unresolved: string | undefined;
+  #compact: Position = { covered: NOTHING, floor: NOTHING, former: NOTHING };
+  /**
+   * The exact position. `Reading` adds delivered writes to `covered`. `scans` is set only until `resume` has
+   * merged the scans into `covered`.
+   */
+  at: Position = this.#compact;
+
+  /** @param since `now`, `start` or a position. @throws `ARGUMENT_INVALID` */
+  constructor(subject: Subject, bucket: Bucket, since: string, tables?: WriterTables) {
+    this.#subject = subject;
+    this.#tables = tables;
+    if (since !== 'now' && since !== 'start') {
+      this.#unresolved = since;
+      this.resolve();
+      return;
+    }
+    const [all, floor] = [this.#snapshot(bucket), bucket.forgotten.unknown.clone()];
+    this.#begin(
+      since === 'now' ? { covered: all, floor, former: NOTHING } : { covered: NOTHING, floor, former: all },
+    );
+  }
+
+  #begin(position: Position): void {
+    this.#compact = position;
+    this.at = { ...position, covered: position.covered.clone() };
+  }
+
+  /** @returns `false` while this peer lacks a writer table that the position names */
+  resolve(): boolean {
+    if (this.#unresolved === undefined) return true;
+    const findTable = (name: string) => this.#tables?.resolve(this.#subject.bucket, name);
+    const position = positionFromText(this.#subject, this.#unresolved, findTable, this.#tableOf);
+    if (!position) return false;
+    this.#unresolved = undefined;
+    this.#begin(position);
+    return true;
+  }
+
+  #snapshot({ name, vector }: Bucket): VersionVector {
+    const copy = vector.clone();
+    const table = copy.size > MAX_LISTED_WRITERS ? this.#tables?.select(name, copy) : undefined;
+    if (table) this.#tableOf.set(copy, table);
+    return copy;
+  }
+
+  /** Adds what the scans of the position have delivered to `covered`. The peer must cover their vectors. */
+  resume(view: View, bucket: Bucket): void {
+    const { scans, ...rest } = this.at;
+    if (!scans) return;
+    for (const scan of scans) addDelivered(rest.covered, view, bucket, scan);
+    this.at = rest;
+  }
+
+  /** Call after each read. @param last the last entry of a read that has not finished the scan */
+  advance(bucket: Bucket, last: Entry | undefined): void {
+    const { scans = [], floor } = this.#compact;
+    const vector = this.#snapshot(bucket);
+    if (!last) {
+      this.#compact = { covered: vector, floor, former: NOTHING };
+      return;
+    }
+    const further = scans.filter((scan) => isFurther(bucket, scan.last, last)).slice(0, MAX_SCANS - 1);
+    const { origin, seq, stamp } = last;
+    this.#compact = { ...this.#compact, scans: [...further, { vector, last: { origin, seq, stamp } }] };
+  }
+
+  toText(): string {
+    if (this.#unresolved !== undefined) return this.#unresolved;
+    const { covered, former, floor, scans = [] } = this.at;
+    const writers = Math.max(covered.size, former.size, floor.size);
+    if (writers <= MAX_LISTED_WRITERS && scans.length === 0) return positionToText(this.#subject, this.at);
+    return positionToText(this.#subject, this.#compact, this.#tableOf);
+  }
+}
+
+/** Whether a scan reaches `a` after `b`. */
+function isFurther({ policy }: Bucket, a: ScanProgress['last'], b: ScanProgress['last']): boolean {
+  const order = compareWrites(a, b);
+  return policy.superseder === 'newer' ? order < 0 : order > 0;
+}
+
+/** A writer's stamps never decrease, so a binary search finds the last delivered entry of each writer. */
+function addDelivered(covered: VersionVector, view: View, bucket: Bucket, scan: ScanProgress): void {
+  const isNewestFirst = bucket.policy.superseder === 'newer';
+  for (const [origin, set] of scan.vector.minus(covered).entries()) {
+    const [lo, hi] = [set[0] as number, highest(set)];
+    const findEntry = (skipped: number): Entry | undefined => {
+      const [entry] = isNewestFirst
+        ? view.dots(bucket.name, origin, lo + skipped, hi, 'rising')
+        : view.dots(bucket.name, origin, lo, hi - skipped, 'falling');
+      return entry;
+    };
+    let edge: Entry | undefined;
+    // Not `firstWhere`: sequence numbers exceed its 32 bits.
+    for (let [low, high] = [0, hi - lo + 1]; low < high;) {
+      const middle = low + Math.floor((high - low) / 2);
+      const entry = findEntry(middle);
+      if (entry && isFurther(bucket, entry, scan.last)) low = middle + 1;
+      else [high, edge] = [middle, entry ?? edge];
+    }
+    if (edge) covered.addAll(origin, isNewestFirst ? atLeast(set, edge.seq) : atMost(set, edge.seq));
+  }
+}

@@ -1,0 +1,210 @@
+import { withoutShadowed } from '../../model/amendment.js';
+import { RumeurError } from '../../model/base/errors.js';
+import type { OriginId } from '../../model/base/ids.js';
+import type { Cell } from '../../model/cell.js';
+import { type Dot, dotFromText } from '../../model/vector/dot.js';
+import { compareWrites, type Entry } from '../../model/entry.js';
+import type { Clock } from '../../model/ttl.js';
+import { VersionVector } from '../../model/vector/version-vector.js';
+import type { Bucket } from '../../replica/core/bucket.js';
+import { claimsOf } from '../../replica/anti-entropy/claims.js';
+import { scan } from '../../replica/anti-entropy/scan.js';
+import type { Forgotten } from '../../replica/state/recent-tombstones.js';
+import type { View } from '../../replica/core/store-view.js';
+import { BatchCutter } from '../../protocol/batch-size.js';
+import { rowChange } from './row-change.js';
+import { measureTags } from '../kv/reads/rows.js';
+import type { RowChange } from '../../contract/types/events.js';
+import type { Meanwhile } from './dirty-key-buffer.js';
+import type { Position, Subject } from './cursor-codec.js';
+import { FeedProgress } from './feed-progress.js';
+import type { WriterTables } from './writer-tables.js';
+
+/** What is read in one turn of the event loop: writes that are looked at, and characters of what is told. */
+const [MOST_WRITES, MOST_CHARACTERS] = [1000, 2 ** 16];
+const CHANGE_CHARACTERS = 100;
+
+/** What can be read in this turn. */
+export interface Present {
+  readonly view: View;
+  readonly bucket: Bucket;
+  /** How often dots were uncovered here: they may come to name other writes. */
+  readonly uncoverings: number;
+  /** How many values were taken out here because others had forgotten their deletes. */
+  readonly shed: number;
+  readonly now: Clock;
+}
+
+/** The changes of one turn, in the order of their writes. */
+export interface Read {
+  readonly rows: readonly RowChange[];
+  /** There is nothing more. */
+  readonly isLast: boolean;
+}
+
+/**
+ * One reader of a bucket. It asks as a peer asks for a delta, and the same rules make that right: what it has been told is a
+ * version vector, writes come superseders first, and it is told nothing where deletes may be gone that it has not heard of
+ * (rules 1 to 6). So it needs no list of changes, here or anywhere, and a slow one takes no memory.
+ */
+export class Reading {
+  readonly #subject: Subject;
+  readonly #progress: FeedProgress;
+  readonly #tables: WriterTables | undefined;
+  /** Where the last read left nothing. A store that is opened anew has other buckets. */
+  #toldAllOf: Bucket | undefined;
+  #uncoverings: number | undefined;
+  /** Deletes whose tombstones were gone when it read last. */
+  #heard: { readonly of: Forgotten; readonly count: number; readonly shed: number } | undefined;
+
+  /** Deletes whose tombstones are gone and that belong to a later page. */
+  #forgotten: readonly Entry[] = [];
+
+  /** @param since `now`, `start` or a position. @throws `ARGUMENT_INVALID` */
+  constructor(bucket: Bucket, prefix: string, since: string, tables?: WriterTables) {
+    this.#subject = { bucket: bucket.name, prefix };
+    this.#tables = tables;
+    this.#progress = new FeedProgress(this.#subject, bucket, since, tables);
+  }
+
+  get #at(): Position {
+    return this.#progress.at;
+  }
+
+  /** Where another reading goes on. */
+  get position(): string {
+    return this.#progress.toText();
+  }
+
+  /** Resolves when the writer tables that `position` names are stored; `undefined` if they already are. */
+  get storing(): Promise<void> | undefined {
+    return this.#tables?.writing;
+  }
+
+  /** Whether it knows of what this peer has not heard of yet: to go on here would lead it back. */
+  isAheadOf({ vector }: Bucket): boolean {
+    if (!this.#progress.resolve()) return true;
+    const { covered, former, scans = [] } = this.#at;
+    return [covered, former, ...scans.map((one) => one.vector)].some((known) => !known.within(vector));
+  }
+
+  /** @throws `POSITION_GONE` */
+  read(present: Present, { ended, keys }: Meanwhile = UNKNOWN): Read {
+    const { view, bucket, uncoverings } = present;
+    this.#progress.resume(view, bucket);
+    const { covered } = this.#at;
+    // Who follows a few keys must not pay for the writes of all others.
+    const isFew = keys && this.#subject.prefix !== '' && this.#toldAllOf === bucket;
+    this.#toldAllOf = undefined;
+    const writes = isFew ? writesOf(present, keys, covered) : scan(view, bucket, covered, NOWHERE);
+    if (!this.#hasHeardAll(present)) throw positionGone('deletes of that time are forgotten');
+    if (uncoverings !== (this.#uncoverings ??= uncoverings))
+      throw positionGone('two peers have written under one name');
+    const expired = ended.filter((row) => this.#isNews(present, row));
+    const forgotten = this.#forgottenSince(present);
+    const [rows, dots]: [RowChange[], Entry[]] = [[], []];
+    const cutter = new BatchCutter();
+    let left = MOST_CHARACTERS;
+    let isLast = true;
+    for (const entry of writes) {
+      if (cutter.endsBefore(dots.at(-1), entry, dots.length >= MOST_WRITES || left <= 0)) {
+        isLast = false;
+        break;
+      }
+      dots.push(entry);
+      const row = this.#rowOf(present, entry);
+      if (!row) continue;
+      rows.push(row);
+      left -= CHANGE_CHARACTERS + row.key.length + (row.value?.length ?? 0) + measureTags(row);
+    }
+    const told = VersionVector.ofDots(dots);
+    const claims = claimsOf(bucket, covered, dots, isLast);
+    covered.merge(told);
+    covered.merge(claims);
+    this.#progress.advance(bucket, isLast ? undefined : dots.at(-1));
+    if (isLast) this.#toldAllOf = bucket;
+    const gone = [...expired, ...this.#takeForgotten(present, forgotten, isLast ? undefined : dots.at(-1))];
+    return { rows: [...gone, ...(bucket.policy.superseder === 'newer' ? rows.reverse() : rows)], isLast };
+  }
+
+  /** Of a value that it has not been told, or that is replaced, it hears as of any write. */
+  #isNews({ view, bucket }: Present, ended: RowChange): boolean {
+    const dot = dotFromText(ended.dot);
+    const latest = withoutShadowed(view.get(bucket.name, ended.key)).at(-1);
+    return this.#at.covered.covers(dot) && (!latest || isSame(latest, dot));
+  }
+
+  /** Whether every delete that it may have missed can still be told. */
+  #hasHeardAll({ bucket: { forgotten }, shed }: Present): boolean {
+    const { covered, floor, former } = this.#at;
+    const heard = this.#heard;
+    // Who was here all along misses nothing when this peer learns what others forgot before, as any newcomer does.
+    if (heard?.of === forgotten && heard.shed === shed && forgotten.remembersAfter(heard.count)) return true;
+    return forgotten.unknown.minus(covered).minus(former).within(floor);
+  }
+
+  /** Deletes that it has not heard of, and of which nothing stands any more. */
+  #forgottenSince({ view, bucket, shed }: Present): Entry[] {
+    const { name, forgotten } = bucket;
+    const { covered, former } = this.#at;
+    const heard = this.#heard?.of === forgotten ? this.#heard.count : 0;
+    this.#heard = { of: forgotten, count: forgotten.count, shed };
+    return [...this.#forgotten, ...forgotten.after(heard)].filter(
+      (entry) => !covered.covers(entry) && !former.covers(entry) && view.get(name, entry.key).length === 0,
+    );
+  }
+
+  /**
+   * Returns the forgotten deletes that belong to this page, and keeps the others. A delete must be in the
+   * same page as the rest of its atomic batch.
+   * @param end the last write of the page in the order of the scan; `undefined` for the last page
+   */
+  #takeForgotten({ bucket, now }: Present, deletes: readonly Entry[], end: Entry | undefined): RowChange[] {
+    const isDue = (entry: Entry): boolean =>
+      end === undefined || this.#at.covered.covers(entry) || compareWrites(entry, end) > 0;
+    this.#forgotten = deletes.filter((entry) => !isDue(entry));
+    const { name, policy } = bucket;
+    return deletes
+      .filter(isDue)
+      .flatMap(
+        (entry) => rowChange(policy.name, { bucket: name, entry, cell: [] }, now, this.#subject.prefix) ?? [],
+      );
+  }
+
+  /** What a write has made of its key; `undefined` where that is nothing to this reader. */
+  #rowOf({ view, bucket, now }: Present, entry: Entry): RowChange | undefined {
+    const cell = view.get(bucket.name, entry.key);
+    if (!isSame(this.#greatestNewIn(cell), entry)) return undefined;
+    const row = rowChange(
+      bucket.policy.name,
+      { bucket: bucket.name, entry, cell },
+      now,
+      this.#subject.prefix,
+    );
+    if (!row) return undefined;
+    const isGone = row.member ? !row.member.added : row.value === null;
+    return isGone && this.#at.former.covers(entry) ? undefined : row;
+  }
+
+  /** Of several new writes of one key this one speaks for all. */
+  #greatestNewIn(cell: Cell): Entry | undefined {
+    return cell.findLast((entry) => !this.#at.covered.covers(entry));
+  }
+}
+
+/** What `scan` would find of these keys, in its order. */
+function writesOf({ view, bucket }: Present, keys: Iterable<string>, covered: VersionVector): Entry[] {
+  const all = [...keys].flatMap((key) => view.get(bucket.name, key));
+  const rising = all.filter((entry) => !covered.covers(entry)).sort(compareWrites);
+  return bucket.policy.superseder === 'newer' ? rising.reverse() : rising;
+}
+
+const UNKNOWN: Meanwhile = { ended: [], keys: undefined };
+const NOWHERE: ReadonlyMap<OriginId, number> = new Map();
+
+const isSame = (a: Dot | undefined, b: Dot): boolean => a?.seq === b.seq && a.origin === b.origin;
+
+export const positionGone = (why: string): RumeurError =>
+  new RumeurError('POSITION_GONE', `the feed cannot go on from there: ${why}`, {
+    hint: 'forget what was read, and begin again with since: "start"',
+  });

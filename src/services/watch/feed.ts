@@ -1,0 +1,108 @@
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { toRumeurError } from '../../model/base/errors.js';
+import type { Told } from '../../contract/types/events.js';
+import { Hearing, type Watch } from './dirty-key-buffer.js';
+import { positionGone, type Present, type Read, type Reading } from './feed-reader.js';
+
+/** So often at least a reader hears that there is nothing new, milliseconds: its position stays young, and proxies see life. */
+const QUIET_MS = 15_000;
+/** How long a peer may take to learn what a reader has been told elsewhere. */
+const PATIENCE_MS = 10_000;
+/** What the version vector comes to cover without a change of any key is looked for so often. */
+const LOOK_AGAIN_MS = 50;
+
+/** Under load what comes within this time is told together. */
+const GATHER_MS = 10;
+
+/** Where a feed comes from. */
+export interface Source {
+  /** @throws while the data cannot be read; retryable where that may end */
+  present(): Present;
+  readonly watch: Watch;
+}
+
+/**
+ * The changes of a bucket, from where a reading stands, without an end: it goes on over every failure that may pass.
+ * @throws `POSITION_GONE`
+ */
+export async function* feed(
+  source: Source,
+  reading: Reading,
+  signal: AbortSignal,
+  patienceMs = PATIENCE_MS,
+): AsyncGenerator<Told> {
+  const hearing = new Hearing(source.watch);
+  // Who has given up may never ask for the next one.
+  signal.addEventListener('abort', hearing.close);
+  try {
+    yield* tell(source, reading, hearing, signal, patienceMs);
+  } finally {
+    signal.removeEventListener('abort', hearing.close);
+    hearing.close();
+  }
+}
+
+async function* tell(
+  source: Source,
+  reading: Reading,
+  hearing: Hearing,
+  signal: AbortSignal,
+  patienceMs: number,
+): AsyncGenerator<Told> {
+  let isBehind = true;
+  let toldAt = performance.now();
+  let aheadSince: number | undefined;
+  while (!signal.aborted) {
+    const read = attempt(source, reading, hearing);
+    const now = performance.now();
+    if (read === 'ahead') {
+      aheadSince ??= now;
+      if (now - aheadSince > patienceMs) throw positionGone('this peer has not heard of all that it covers');
+      await news(source, LOOK_AGAIN_MS, signal);
+      continue;
+    }
+    aheadSince = undefined;
+    const isDone = read?.isLast === true && read.rows.length === 0;
+    const isQuiet = isDone && (isBehind || now - toldAt >= QUIET_MS);
+    if (isQuiet || (read && read.rows.length > 0)) {
+      // Other peers can resolve the position only if its writer tables are stored.
+      if (reading.storing) await reading.storing;
+      yield { rows: read.rows, position: reading.position, isUpToDate: isQuiet };
+      if (isQuiet) isBehind = false;
+      toldAt = performance.now();
+    } else if (!read || isDone) {
+      // In the turn of the reading: nothing can come in between.
+      await news(source, read ? QUIET_MS - (now - toldAt) : LOOK_AGAIN_MS, signal);
+    }
+    const rest = read?.isLast === false ? 0 : GATHER_MS - (performance.now() - now);
+    await (rest > 0 ? sleep(rest) : nextTurn());
+  }
+}
+
+/** `undefined` while the data cannot be read, `ahead` while it is older than what was told. */
+function attempt(source: Source, reading: Reading, hearing: Hearing): Read | 'ahead' | undefined {
+  try {
+    const present = source.present();
+    return reading.isAheadOf(present.bucket) ? 'ahead' : reading.read(present, hearing.take());
+  } catch (thrown) {
+    const error = toRumeurError(thrown);
+    if (error.retryable) return undefined;
+    throw error;
+  }
+}
+
+/** Until a key changes, or so long. */
+function news(source: Source, ms: number, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const done = (): void => {
+      stop();
+      clearTimeout(timer);
+      signal.removeEventListener('abort', done);
+      resolve();
+    };
+    const stop = source.watch(done);
+    const timer = setTimeout(done, ms);
+    signal.addEventListener('abort', done);
+    if (signal.aborted) done();
+  });
+}

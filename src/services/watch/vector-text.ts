@@ -1,0 +1,68 @@
+/*
+ * A version vector as a part of a feed position, in characters that need no escapes in a URL or a header.
+ *
+ * The text is a list of rows, `writer.lo.hi.lo.hi!`, with numbers in base 36. It may begin with `*name!`, the
+ * name of a writer table. The rows then replace those of the table, a row without numbers removes one, and a
+ * writer that is in the table is given by its index among the table's sorted writers.
+ */
+import { firstWhere } from '../../model/base/lower-bound.js';
+import { isId, type OriginId } from '../../model/base/ids.js';
+import { type Intervals, isIntervals, NO_INTERVALS } from '../../model/vector/intervals.js';
+import { VersionVector } from '../../model/vector/version-vector.js';
+
+/** An immutable version vector that positions name by its hash. See `writer-tables.ts`. */
+export class WriterTable {
+  readonly name: string;
+  readonly vector: VersionVector;
+  /** Rows in all patches between the root of its generation and this table. */
+  readonly patchRows: number;
+  /** Set if the table could not be stored. New positions must not name it. */
+  isLost = false;
+  #writers: OriginId[] | undefined;
+
+  constructor(name: string, vector: VersionVector, patchRows: number) {
+    this.name = name;
+    this.vector = vector;
+    this.patchRows = patchRows;
+  }
+
+  /** The writers of the table, sorted. */
+  get writers(): readonly OriginId[] {
+    return (this.#writers ??= Array.from(this.vector.entries(), ([origin]) => origin).sort());
+  }
+}
+
+const encodeRow = (writer: string, set: Intervals): string =>
+  `${writer}${set.map((bound) => `.${bound.toString(36)}`).join('')}!`;
+
+export function encodeVector(vector: VersionVector, table?: WriterTable): string {
+  if (!table || table.isLost) return Array.from(vector.entries(), (row) => encodeRow(...row)).join('');
+  const { rows, removed } = vector.diff(table.vector);
+  const changes = [...rows.entries(), ...removed.map((origin) => [origin, NO_INTERVALS] as const)];
+  const shorten = (origin: OriginId): string => {
+    if (table.vector.get(origin).length === 0) return origin;
+    const { writers } = table;
+    return firstWhere(writers.length, (i) => (writers[i] as OriginId) >= origin).toString(36);
+  };
+  return `*${table.name}!${changes.map(([origin, set]) => encodeRow(shorten(origin), set)).join('')}`;
+}
+
+/** The name of the table that the text refers to, if any. */
+export const readTableName = (text: string): string | undefined => /^\*([\w-]{30})!/.exec(text)?.[1];
+
+/**
+ * @param table the one that `readTableName` names
+ * @returns `undefined` if the text is malformed
+ */
+export function decodeVector(text: string, table?: WriterTable): VersionVector | undefined {
+  const vector = table?.vector.clone() ?? new VersionVector();
+  for (const row of text.split('!').slice(table ? 1 : 0, -1)) {
+    const [writer = '', ...bounds] = row.split('.');
+    const origin = isId(writer) ? (writer as OriginId) : table?.writers[parseInt(writer, 36)];
+    const set = bounds.map((bound) => parseInt(bound, 36));
+    if (origin === undefined || !isIntervals(set)) return undefined;
+    vector.removeAll(origin, vector.get(origin));
+    vector.addAll(origin, set);
+  }
+  return vector;
+}

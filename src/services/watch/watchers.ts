@@ -1,0 +1,78 @@
+import { RumeurError } from '../../model/base/errors.js';
+import { getOrMake } from '../../model/base/get-or-make.js';
+import type { BucketName } from '../../model/base/ids.js';
+import type { Clock } from '../../model/ttl.js';
+import type { PolicyName } from '../../model/policies/policy.js';
+import type { Change } from '../../replica/core/step.js';
+import { ByPrefix } from './prefix-index.js';
+import { visibleOf } from '../kv/reads/cells.js';
+import { rowChange } from './row-change.js';
+import type { RowChange } from '../../contract/types/events.js';
+import type { TableRegistry } from '../../model/base/table-registry.js';
+
+export interface Watcher {
+  readonly prefix: string;
+  readonly listener: (change: RowChange) => void;
+  /** Told when it will hear of nothing more although nobody stopped it. */
+  readonly ended: (error: RumeurError) => void;
+}
+
+/** What a watcher hears when the disk has failed. */
+export const watchEnded = ({ code, message }: RumeurError): RumeurError =>
+  new RumeurError(code, `the watch has ended, what it told of may be undone: ${message}`, {
+    hint: 'watch again, then read the present values',
+  });
+
+/** The limit for all watches of a peer, and separately for all its subscriptions. */
+export const MAX_WATCHES = 1_000_000;
+
+/** @throws RumeurError `OVERLOADED` if no further watch or subscription fits */
+export function checkWatchCount(count: number): void {
+  if (count < MAX_WATCHES) return;
+  throw new RumeurError('OVERLOADED', `this peer has ${count} watches or subscriptions, which is the limit`, {
+    hint: 'stop those that are no longer needed',
+  });
+}
+
+/** Who wants to hear of changes, by bucket. */
+export class Watchers {
+  readonly #byBucket = new Map<BucketName, ByPrefix<Watcher>>();
+
+  #count = 0;
+
+  constructor(tables: TableRegistry) {
+    tables.register('watches', MAX_WATCHES, () => this.#count);
+  }
+
+  /** @returns a function that removes the watcher. @throws RumeurError `OVERLOADED` */
+  add(bucket: BucketName, watcher: Watcher): () => void {
+    checkWatchCount(this.#count);
+    const watchers = getOrMake(this.#byBucket, bucket, () => new ByPrefix());
+    watchers.add(watcher);
+    this.#count++;
+    return () => {
+      // `end` has already removed the watchers of an older table from the count.
+      if (watchers.delete(watcher) && this.#byBucket.get(bucket) === watchers) this.#count--;
+    };
+  }
+
+  /** Ends all of them. */
+  end(error: RumeurError): void {
+    const all = [...this.#byBucket.values()].flatMap((watchers) => watchers.all());
+    this.#byBucket.clear();
+    this.#count = 0;
+    for (const { ended } of all) ended(error);
+  }
+
+  tell(policy: PolicyName, change: Change, now: Clock): void {
+    if (this.#byBucket.get(change.bucket)?.isEmpty !== false) return;
+    const row = rowChange(policy, change, now);
+    // Of a value that had ended before it goes that was told.
+    const isNews = row && (row.value !== null || (row.member ?? visibleOf(policy, change.before, now)));
+    if (isNews) this.tellRow(change.bucket, row);
+  }
+
+  tellRow(bucket: BucketName, row: RowChange): void {
+    for (const { listener } of this.#byBucket.get(bucket)?.of(row.key) ?? []) listener(row);
+  }
+}

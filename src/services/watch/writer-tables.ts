@@ -1,0 +1,206 @@
+/*
+ * Writer tables keep feed positions short, however many writers a bucket has had.
+ *
+ * A writer table is an immutable copy of a bucket's version vector, named by its hash. A position names one
+ * table and lists only the rows that differ from it. Tables are values of a system bucket, so they are stored
+ * and replicated like any data, and every peer can resolve every position. Each table is stored as a patch of
+ * its parent.
+ *
+ * A peer creates a table only of its own vector, and only when a position would otherwise be too long. The
+ * position that a client sends never creates one.
+ */
+import { Buffer } from 'node:buffer';
+import { Allowance, type Rate } from '../../model/base/token-bucket.js';
+import { getOrMake } from '../../model/base/get-or-make.js';
+import { isId, type OriginId } from '../../model/base/ids.js';
+import { RecentMap } from '../../model/base/lru-map.js';
+import { hasLive, keyOf } from '../../model/cell.js';
+import { type Intervals, isIntervals } from '../../model/vector/intervals.js';
+import type { PutOp } from '../../model/write-op.js';
+import { WRITERS_BUCKET } from '../../model/system-buckets.js';
+import { type VectorPatch, VersionVector } from '../../model/vector/version-vector.js';
+import type { View } from '../../replica/core/store-view.js';
+import { encodeVector, WriterTable } from './vector-text.js';
+
+/** Characters of one vector in a position. A position holds three vectors at most. */
+const MAX_VECTOR_CHARACTERS = 550;
+/** This many new writers always justify a table. The limit on writers bounds the number of these tables. */
+const MIN_NEW_WRITERS = 8;
+/** Tables that only update known writers: a burst of 32, then one per hour and bucket. */
+const UPDATE_RATE: Rate = { most: 32, perMs: 1 / 3_600_000 };
+/** Rows in the patches of one generation. The next table is stored whole and begins a new generation. */
+const MAX_GENERATION_ROWS = 2 ** 16;
+/** Pause after a table could not be written, milliseconds. */
+const RETRY_MS = 10_000;
+/** Resolved tables that are kept in memory, at least. */
+const CACHED_TABLES = 8;
+
+/** What `WriterTables` needs from the peer. */
+export interface TableStore {
+  /** `undefined` while the store cannot be read. */
+  view(): View | undefined;
+  /** Writes to the system bucket. Resolves when the write is stored. */
+  write(ops: readonly PutOp[]): Promise<unknown>;
+  /** Monotonic milliseconds. */
+  now(): number;
+}
+
+/** A table as it is stored. Without a parent, `rows` is the whole vector. */
+interface StoredTable {
+  readonly parent: string | undefined;
+  readonly rows: readonly (readonly [OriginId, Intervals])[];
+  readonly removed: readonly OriginId[];
+}
+
+/** Creates and resolves the writer tables of all buckets. */
+export class WriterTables {
+  readonly #store: TableStore;
+  /** By key. */
+  #cache = new RecentMap<string, WriterTable>(CACHED_TABLES);
+  /** By bucket. */
+  readonly #current = new Map<string, WriterTable>();
+  readonly #updates = new Map<string, Allowance>();
+  #retryAt = -Infinity;
+  #writing: Promise<void> | undefined;
+
+  constructor(store: TableStore) {
+    this.#store = store;
+  }
+
+  /** Resolves when all tables that were created are stored or have failed; `undefined` if none is pending. */
+  get writing(): Promise<void> | undefined {
+    return this.#writing;
+  }
+
+  /**
+   * Returns the table by which a position should name the present vector of a bucket. Creates one if needed.
+   * @returns `undefined` if there is none: the position then lists all rows
+   */
+  select(bucket: string, vector: VersionVector): WriterTable | undefined {
+    const current = this.#current.get(bucket);
+    if (fits(vector, current)) return current;
+    // Another peer, or an earlier run of this one, may have created a table that fits.
+    const newest = this.#findNewest(bucket);
+    const base = newest && (!current || newest.name > current.name) ? newest : current;
+    const table = fits(vector, base) ? base : (this.#create(bucket, vector, base) ?? base);
+    if (table) this.#current.set(bucket, table);
+    return table;
+  }
+
+  /** @returns `undefined` if this peer lacks the table or one of its ancestors, or its hash is wrong */
+  resolve(bucket: string, name: string): WriterTable | undefined {
+    const chain: StoredTable[] = [];
+    let ancestor: WriterTable | undefined;
+    for (let next: string | undefined = name; next !== undefined; next = chain.at(-1)?.parent) {
+      if ((ancestor = this.#cache.get(`${bucket}/${next}`))) break;
+      const stored = parseTable(this.#store.view()?.get(WRITERS_BUCKET, `${bucket}/${next}`)[0]?.value);
+      // A parent's name sorts before its child's, so a forged chain cannot be a cycle.
+      if (!stored || (stored.parent !== undefined && stored.parent >= next)) return undefined;
+      chain.push(stored);
+    }
+    if (chain.length === 0) return ancestor;
+    const vector = ancestor?.vector.clone() ?? new VersionVector();
+    let patchRows = ancestor?.patchRows ?? 0;
+    for (const { parent, rows, removed } of chain.reverse()) {
+      for (const origin of removed) vector.removeAll(origin, vector.get(origin));
+      vector.replaceRows(new VersionVector(rows));
+      if (parent !== undefined) patchRows += rows.length + removed.length;
+    }
+    if (name !== buildName(readGeneration(name), readDepth(name), vector)) return undefined;
+    const table = new WriterTable(name, vector, patchRows);
+    this.#cache.set(`${bucket}/${name}`, table);
+    return table;
+  }
+
+  /** Skips a few tables whose ancestors have not arrived. */
+  #findNewest(bucket: string): WriterTable | undefined {
+    let tries = 0;
+    const range = { prefix: `${bucket}/`, reverse: true };
+    for (const cell of this.#store.view()?.cells(WRITERS_BUCKET, range) ?? []) {
+      const table = this.resolve(bucket, keyOf(cell).slice(bucket.length + 1));
+      if (table || ++tries === 4) return table;
+    }
+    return undefined;
+  }
+
+  #create(bucket: string, vector: VersionVector, base: WriterTable | undefined): WriterTable | undefined {
+    const now = this.#store.now();
+    if (now < this.#retryAt) return undefined;
+    const patch = vector.diff(base?.vector ?? new VersionVector());
+    if (base && vector.size - base.vector.size < MIN_NEW_WRITERS) {
+      const updates = getOrMake(this.#updates, bucket, () => new Allowance(now, UPDATE_RATE));
+      if (updates.readyAt(now) > now) return undefined;
+      updates.spend(now, 1);
+    }
+    const patchRows = (base?.patchRows ?? 0) + patch.rows.size + patch.removed.length;
+    if (base && patchRows <= MAX_GENERATION_ROWS) {
+      const name = buildName(readGeneration(base.name), readDepth(base.name) + 1, vector);
+      return this.#save(
+        bucket,
+        new WriterTable(name, vector.clone(), patchRows),
+        formatTable(patch, base.name),
+      );
+    }
+    const generation = base ? readGeneration(base.name) + 1 : 0;
+    const root = new WriterTable(buildName(generation, 0, vector), vector.clone(), 0);
+    return this.#save(
+      bucket,
+      root,
+      formatTable({ rows: vector, removed: [] }),
+      this.#listObsolete(bucket, generation),
+    );
+  }
+
+  /** Deletes of all tables before the previous generation. Positions that name them expire. */
+  #listObsolete(bucket: string, generation: number): PutOp[] {
+    if (generation < 2) return [];
+    const range = { prefix: `${bucket}/`, to: `${bucket}/${toDigits(generation - 1)}` };
+    const cells = [...(this.#store.view()?.cells(WRITERS_BUCKET, range) ?? [])];
+    return cells.filter(hasLive).map((cell) => ({ key: keyOf(cell), value: null }));
+  }
+
+  #save(bucket: string, table: WriterTable, value: string, deletes: readonly PutOp[] = []): WriterTable {
+    const key = `${bucket}/${table.name}`;
+    this.#cache.set(key, table);
+    const written = this.#store.write([{ key, value }, ...deletes]).catch(() => this.#discard(table));
+    const writing = Promise.all([this.#writing, written]).then(() => {
+      if (this.#writing === writing) this.#writing = undefined;
+    });
+    this.#writing = writing;
+    return table;
+  }
+
+  /** The disk is full, for example. Feeds continue with longer positions; `status` reports the disk. */
+  #discard(table: WriterTable): void {
+    table.isLost = true;
+    this.#cache = new RecentMap(CACHED_TABLES);
+    this.#current.clear();
+    this.#retryAt = this.#store.now() + RETRY_MS;
+  }
+}
+
+function fits(vector: VersionVector, table: WriterTable | undefined): boolean {
+  // A row takes at least two characters.
+  if (Math.abs(vector.size - (table?.vector.size ?? 0)) > MAX_VECTOR_CHARACTERS / 2) return false;
+  return encodeVector(vector, table).length <= MAX_VECTOR_CHARACTERS;
+}
+
+/** A name is the generation and the depth in it, four digits of base 36 each, and the hash of the vector. */
+const buildName = (generation: number, depth: number, vector: VersionVector): string =>
+  toDigits(generation) + toDigits(depth) + Buffer.from(vector.hash()).toString('base64url');
+const toDigits = (number: number): string => number.toString(36).padStart(4, '0');
+const readGeneration = (name: string): number => parseInt(name.slice(0, 4), 36);
+const readDepth = (name: string): number => parseInt(name.slice(4, 8), 36);
+
+const formatTable = ({ rows, removed }: VectorPatch, parent?: string): string =>
+  JSON.stringify({ parent, rows: [...rows.entries()], removed });
+
+/** The value is valid JSON, but it may come from any peer. */
+function parseTable(json: string | null | undefined): StoredTable | undefined {
+  const { parent, rows, removed } = (JSON.parse(json ?? 'null') ?? {}) as Record<string, unknown>;
+  const isRow = (row: unknown): boolean => Array.isArray(row) && isId(row[0]) && isIntervals(row[1]);
+  if (!Array.isArray(rows) || !rows.every(isRow) || !Array.isArray(removed) || !removed.every(isId))
+    return undefined;
+  if (parent !== undefined && typeof parent !== 'string') return undefined;
+  return { parent, rows: rows as StoredTable['rows'], removed: removed as OriginId[] };
+}

@@ -1,0 +1,56 @@
+import type { OriginId } from '../../model/base/ids.js';
+import { ShardedMap } from '../../model/base/sharded-map.js';
+import { KeyOrder } from '../../replica/state/key-order.js';
+import { OriginFrames } from './origin-frames.js';
+import type { Placed } from './frame-location.js';
+
+/** Where the writes lie that stand under a key: nearly always one. */
+export type Places = number | readonly number[];
+
+/**
+ * Heap bytes of a key without its characters: the string's header, the map entry and the slot in the order.
+ */
+const KEY_BYTES = 72;
+
+/** What is known in memory of a bucket: of each key where its writes lie, of each origin its frames. */
+export class BucketIndex {
+  readonly places = new ShardedMap<Places>();
+  readonly order = new KeyOrder();
+  readonly #origins = new Map<OriginId, OriginFrames>();
+  /** Estimated heap bytes of the keys. */
+  keyBytes = 0;
+
+  get origins(): Iterable<OriginId> {
+    return this.#origins.keys();
+  }
+
+  framesOf(origin: OriginId): OriginFrames | undefined {
+    return this.#origins.get(origin);
+  }
+
+  add(placed: Placed): void {
+    const { origin } = placed.frame;
+    let frames = this.#origins.get(origin);
+    if (frames === undefined) this.#origins.set(origin, (frames = new OriginFrames()));
+    frames.add(placed);
+  }
+
+  /** Takes the frames of a segment out, of which nothing stands. */
+  forget(segment: number): void {
+    for (const [origin, frames] of this.#origins) if (!frames.forget(segment)) this.#origins.delete(origin);
+  }
+
+  /** A write stands under a key under which nothing stood. */
+  insert(key: string, place: number): void {
+    this.places.set(key, place);
+    this.order.add(key);
+    this.keyBytes += KEY_BYTES + key.length;
+  }
+
+  /** Nothing stands under the key any more. */
+  remove(key: string): void {
+    this.places.delete(key);
+    this.order.remove(key);
+    this.keyBytes -= KEY_BYTES + key.length;
+  }
+}

@@ -1,0 +1,189 @@
+import { assert } from '../model/base/assert.js';
+import type { RumeurError } from '../model/base/errors.js';
+import type { Batch, StoredState } from '../replica/state/batch.js';
+import type { View } from '../replica/core/store-view.js';
+import { toDiskError } from './errors.js';
+import type { Log } from './log/log.js';
+import type { Port } from './log/file-system.js';
+import { Salvage } from './log/salvage.js';
+import { inSlices } from './cooperative-run.js';
+import type { Provenance, Store, StoreSizes } from './store.js';
+
+/** What nobody waits for is flushed so much later, milliseconds: until then others have it. */
+export const LAZY_MS = 200;
+/** How often it is looked whether the files are still there, milliseconds. */
+const LOOK_MS = 1_000;
+/** What may wait to be written while all is written anew, in bytes. */
+const MOST_UNWRITTEN = 4 * 2 ** 20;
+
+export interface Opened {
+  readonly provenance: Provenance;
+  readonly initial: StoredState;
+  /** Where it lies on a disk; `undefined`: in memory. */
+  readonly directory: string | undefined;
+}
+
+/** A log as the peer uses it: with promises, and a timer for what is not urgent. */
+export class LogStore implements Store {
+  readonly provenance: Provenance;
+  readonly initial: StoredState;
+  readonly #log: Log;
+  readonly #port: Port;
+  readonly #directory: string | undefined;
+  readonly #release: () => Promise<void>;
+  readonly #listeners: ((error: RumeurError) => void)[] = [];
+  readonly #rejects = new Set<(error: RumeurError) => void>();
+  #timer: NodeJS.Timeout | undefined;
+  #looking: NodeJS.Timeout | undefined;
+  #failure: RumeurError | undefined;
+  #closing: Promise<void> | undefined;
+
+  /** @param release closes the files and gives the directory up */
+  constructor(
+    log: Log,
+    port: Port,
+    { provenance, initial, directory }: Opened,
+    release: () => Promise<void>,
+  ) {
+    this.#log = log;
+    this.#port = port;
+    this.provenance = provenance;
+    this.initial = initial;
+    this.#directory = directory;
+    this.#release = release;
+    this.#lookLater();
+  }
+
+  get view(): View {
+    return this.#log.index;
+  }
+
+  commit(batch: Batch): void {
+    assert(this.#closing === undefined, 'a closed store takes no batch');
+    if (this.#failure !== undefined) throw this.#failure;
+    this.#log.commit(batch);
+    this.#timer ??= setTimeout(() => {
+      this.#timer = undefined;
+      this.#log.when('flushed', () => undefined);
+    }, LAZY_MS).unref();
+  }
+
+  get backlog(): number {
+    return this.#log.waitingBytes;
+  }
+
+  get indexBytes(): number {
+    return this.#log.index.heapBytes;
+  }
+
+  get reclaimableBytes(): number {
+    return this.#log.reclaimableBytes;
+  }
+
+  get busySince(): number | undefined {
+    return this.#port.busySince;
+  }
+
+  committed(): Promise<void> {
+    return this.#when('written');
+  }
+
+  flushed(): Promise<void> {
+    return this.#when('flushed');
+  }
+
+  #when(state: 'written' | 'flushed'): Promise<void> {
+    if (this.#failure !== undefined) return Promise.reject(this.#failure);
+    return new Promise((resolve, reject) => {
+      this.#rejects.add(reject);
+      this.#log.when(state, () => {
+        this.#rejects.delete(reject);
+        resolve();
+      });
+    });
+  }
+
+  /** The log has failed. */
+  fail(error: RumeurError): void {
+    if (this.#failure !== undefined) return;
+    this.#failure = error;
+    this.#end();
+    for (const reject of this.#rejects) reject(error);
+    this.#rejects.clear();
+    for (const listener of this.#listeners.splice(0)) listener(error);
+  }
+
+  onFailure(listener: (error: RumeurError) => void): void {
+    if (this.#failure === undefined) this.#listeners.push(listener);
+    else listener(this.#failure);
+  }
+
+  sizes(): StoreSizes | undefined {
+    if (this.#directory === undefined) return undefined;
+    return sizesOf(this.#log.bytes, this.#log.index.standingBytes);
+  }
+
+  async salvage(): Promise<Salvage | undefined> {
+    const { aside } = this.#log;
+    if (aside.length === 0) return undefined;
+    const salvage = new Salvage(this.#port);
+    await inSlices(salvage.read(aside));
+    this.#log.heed(salvage.alarm);
+    return salvage;
+  }
+
+  forgetSalvage(): void {
+    // The next start finds out: nothing may be written behind the last flush.
+    if (this.#closing !== undefined) return;
+    this.#log.forgetAside();
+  }
+
+  async compact(): Promise<void> {
+    await inSlices(this.#renew(), () => (this.backlog > MOST_UNWRITTEN ? this.committed() : undefined));
+    if (this.#closing === undefined) await this.flushed();
+  }
+
+  *#renew(): Generator<undefined, void> {
+    const work = this.#log.renew();
+    while (this.#closing === undefined && this.#failure === undefined && work.next().done !== true) yield;
+  }
+
+  /** One look after the other: a disk that hangs must not have all threads. */
+  #lookLater(): void {
+    const look = async (): Promise<void> => {
+      if (await this.#log.checkPlace()) this.#lookLater();
+    };
+    this.#looking = setTimeout(() => void look(), LOOK_MS).unref();
+  }
+
+  #end(): void {
+    clearTimeout(this.#timer);
+    clearTimeout(this.#looking);
+  }
+
+  close(): Promise<void> {
+    return (this.#closing ??= this.#close());
+  }
+
+  async #close(): Promise<void> {
+    this.#end();
+    try {
+      if (this.#failure !== undefined) return;
+      await new Promise<void>((resolve, reject) => {
+        this.#rejects.add(reject);
+        this.#log.close((error) => {
+          if (error === undefined || error === null) resolve();
+          else reject(toDiskError(error, this.#directory ?? 'memory'));
+        });
+      });
+    } finally {
+      this.#log.index.clear();
+      await this.#release();
+    }
+  }
+}
+
+export const sizesOf = (fileBytes: number, standingBytes: number): StoreSizes => {
+  const liveBytes = Math.min(fileBytes, Math.round(standingBytes));
+  return { fileBytes, liveBytes, freeBytes: fileBytes - liveBytes };
+};

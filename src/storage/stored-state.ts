@@ -1,0 +1,59 @@
+import { withoutShadowed } from '../model/amendment.js';
+import type { BucketName, OriginId, PeerId } from '../model/base/ids.js';
+import { hasLive, isLive, keyOf } from '../model/cell.js';
+import { isIdempotencyRecordKey } from '../model/idempotency.js';
+import type { StoredBucket, StoredState } from '../replica/state/batch.js';
+import { Sums } from '../replica/state/range-hash-tree.js';
+import type { Index } from './index/index.js';
+import type { Replayed } from './log/replayed.js';
+import { FIRST_KEY } from '../model/policies/leader.js';
+
+/** Keys that are counted in one go. */
+const PIECE = 1024;
+
+/** What a replica begins with. Every `yield` is a moment for others to have their turn. */
+export function* storedState(
+  { index, state, aside }: Pick<Replayed, 'index' | 'state' | 'aside'>,
+  { peer, origin }: { readonly peer: PeerId; readonly origin: OriginId },
+): Generator<undefined, StoredState, undefined> {
+  const buckets = new Map<BucketName, StoredBucket>();
+  for (const [name, { vector, floor, recentWriters, droppedUpTo, ledger }] of state.buckets) {
+    const counts = yield* countsOf(index, name, ledger ? FIRST_KEY : '');
+    buckets.set(name, {
+      vector: vector.clone(),
+      floor: floor.clone(),
+      recentWriters: recentWriters.newest(Infinity),
+      droppedUpTo,
+      ...counts,
+      crowded: () => index.crowded(name),
+      ...(ledger && { ledger }),
+    });
+  }
+  return {
+    peerId: peer,
+    origin,
+    clock: state.clock,
+    buckets,
+    addresses: state.addresses,
+    members: state.memberRecords,
+    isPartial: aside.length > 0,
+  };
+}
+
+function* countsOf(
+  index: Index,
+  name: BucketName,
+  firstKey: string,
+): Generator<undefined, Pick<StoredBucket, 'keys' | 'tombstones' | 'sums'>, undefined> {
+  const sums = new Sums();
+  let [cells, keys, tombstones] = [0, 0, 0];
+  for (const cell of index.all(name)) {
+    if (hasLive(withoutShadowed(cell)) && keyOf(cell) >= firstKey && !isIdempotencyRecordKey(keyOf(cell)))
+      keys++;
+    for (const entry of cell)
+      if (isLive(entry)) sums.add(entry);
+      else if (!isIdempotencyRecordKey(entry.key)) tombstones++;
+    if (++cells % PIECE === 0) yield;
+  }
+  return { keys, tombstones, sums };
+}

@@ -1,0 +1,63 @@
+import { beforeEach, describe, expect, test } from '@jest/globals';
+import { RumeurError } from '../../../src/model/base/errors.js';
+import { WatchStream } from '../../../src/client/watch-stream.js';
+
+describe('WatchStream', () => {
+  let push: (item: number, bytes?: number) => void;
+  let stops: number;
+  let stream: WatchStream<number>;
+  beforeEach(() => {
+    stops = 0;
+    stream = new WatchStream<number>((given) => {
+      push = (item, bytes = 1) => given(item, bytes);
+      return () => {
+        stops++;
+      };
+    });
+  });
+  const error = new RumeurError('INTERNAL', 'broken');
+
+  test('an error comes once, after what is buffered, and ends the stream', async () => {
+    push(1);
+    stream.fail(error);
+    stream.fail(new RumeurError('INTERNAL', 'a second one'));
+    push(2);
+    expect(await stream.next()).toEqual({ value: 1, done: false });
+    await expect(stream.next()).rejects.toBe(error);
+    expect(await stream.next()).toEqual({ value: undefined, done: true });
+    expect(stops).toBe(1);
+  });
+
+  test('of several readers that wait, one hears the error and the others the end', async () => {
+    const waiting = [stream.next(), stream.next()];
+    stream.fail(error);
+    const [first, second] = await Promise.allSettled(waiting);
+    expect(first).toEqual({ status: 'rejected', reason: error });
+    expect(second).toEqual({ status: 'fulfilled', value: { value: undefined, done: true } });
+  });
+
+  test('of small changes very many may wait, and are read in their order', async () => {
+    for (let i = 0; i < 20_000; i++) push(i);
+    expect((await stream.next()).value).toBe(0);
+    push(20_000);
+    let last = 0;
+    while (last < 20_000 && (await stream.next()).value === last + 1) last++;
+    expect(last).toBe(20_000);
+    expect(stops).toBe(0);
+  });
+
+  test('a reader 64 MiB behind gets these, then WATCH_OVERFLOW; what it has read does not count', async () => {
+    const half = 32 * 2 ** 20 - 256;
+    for (let i = 0; i < 10; i++) {
+      push(i, half);
+      expect((await stream.next()).value).toBe(i);
+    }
+    for (let i = 0; i < 3; i++) push(i, half);
+    for (let i = 0; i < 2; i++) expect((await stream.next()).value).toBe(i);
+    await expect(stream.next()).rejects.toMatchObject({
+      code: 'WATCH_OVERFLOW',
+      message: expect.stringContaining('64 MiB'),
+    });
+    expect(stops).toBe(1);
+  });
+});

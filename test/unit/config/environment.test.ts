@@ -1,0 +1,134 @@
+import { describe, expect, test } from '@jest/globals';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { parseConfig } from '../../../src/config/config.js';
+import { configFromEnv, loadConfig } from '../../../src/config/load-config.js';
+
+/** What is wrong, with what to do. */
+function refusalOf(act: () => unknown): string {
+  try {
+    act();
+    return '';
+  } catch (thrown) {
+    const { code, message, hint } = thrown as Record<string, string>;
+    return `${code} ${message}; ${hint}`;
+  }
+}
+
+describe('a config from the environment alone', () => {
+  test('takes every kind of field from the variable that is named after its path', () => {
+    const config = configFromEnv({
+      RUMEUR_PORT: '3001',
+      RUMEUR_NAME: '42',
+      RUMEUR_DATA_DIR: '/data',
+      RUMEUR_INSECURE: 'true',
+      RUMEUR_PEERS: 'shop2:3001, 3002,',
+      RUMEUR_GOSSIP_ANTI_ENTROPY_MS: '500,2000',
+      RUMEUR_GOSSIP_LAZY_MS: '50',
+      RUMEUR_LOG_LEVEL: 'warn',
+      RUMEUR_BUCKETS: '{"carts":{"policy":"siblings"}}',
+      RUMEUR_ADVERTISE: '',
+      HOME: '/root',
+    });
+    expect(config).toEqual({
+      port: 3001,
+      name: '42',
+      dataDir: '/data',
+      insecure: true,
+      peers: ['shop2:3001', 3002],
+      gossip: { antiEntropyMs: [500, 2000], lazyMs: 50 },
+      log: { level: 'warn' },
+      buckets: { carts: { policy: 'siblings' } },
+    });
+    expect(parseConfig(config).peers).toEqual(['http://shop2:3001', 'http://127.0.0.1:3002']);
+  });
+
+  test('takes PORT, NODE_ID and PEERS where nothing more precise is there', () => {
+    const common = { PORT: '8080', NODE_ID: 'shop1', PEERS: 'shop2:3001' };
+    expect(configFromEnv(common)).toEqual({ port: 8080, name: 'shop1', peers: ['shop2:3001'] });
+    expect(configFromEnv({ ...common, RUMEUR_PORT: '3001', RUMEUR_NAME: '' })).toMatchObject({
+      port: 3001,
+      name: 'shop1',
+    });
+  });
+
+  test('names the variables that are wrong or missing, all at once', () => {
+    const told = refusalOf(() =>
+      configFromEnv({
+        NODE_ID: 'a b',
+        RUMEUR_PEERS: 'shop:3001,shop',
+        RUMEUR_GOSSIP_LAZY_MS: '5s',
+      }),
+    );
+    expect(told).toContain('CONFIG_INVALID the environment: 4 problems');
+    expect(told).toContain('RUMEUR_PORT: missing, expected a whole number');
+    expect(told).toContain('NODE_ID: found "a b"');
+    expect(told).toContain('RUMEUR_PEERS[1]: "shop" is no address');
+    expect(told).toContain('RUMEUR_GOSSIP_LAZY_MS: found "5s"');
+    const open = refusalOf(() =>
+      configFromEnv({ PORT: '1', RUMEUR_HOST: '0.0.0.0', RUMEUR_CLOSED: 'false' }),
+    );
+    expect(open).toMatch(/RUMEUR_CLOSED: found false.* others can reach.* set RUMEUR_INSECURE=true/);
+  });
+
+  function warningsFor(name: string): string[] {
+    const warnings: string[] = [];
+    expect(configFromEnv({ PORT: '1', [name]: 'x' }, (message) => warnings.push(message))).toEqual({
+      port: 1,
+    });
+    return warnings;
+  }
+
+  test.each(['VERSION', 'TOKEN', 'HOME', 'IMAGE', 'ENV', 'NODE', 'URL', 'TAG', 'USER', 'ROOT', 'PATH'])(
+    'ignores the unrelated variable RUMEUR_%s',
+    (name) => expect(warningsFor(`RUMEUR_${name}`)).toEqual([]),
+  );
+
+  test.each([
+    ['PROT', 'PORT'],
+    ['PEER', 'PEERS'],
+    ['DATADIR', 'DATA_DIR'],
+    ['CLOSE', 'CLOSED'],
+    ['log_level', 'LOG_LEVEL'],
+    ['GOSSIP_LAZY', 'GOSSIP_LAZY_MS'],
+    ['CLUSTER_SECRET', 'CLUSTER_SECRET_FILE'],
+    ['TOKENFILE', 'TOKEN_FILE'],
+  ])('warns that RUMEUR_%s is probably RUMEUR_%s', (typo, intended) => {
+    expect(warningsFor(`RUMEUR_${typo}`)).toEqual([
+      `ignoring the unknown variable RUMEUR_${typo}; did you mean RUMEUR_${intended}?`,
+    ]);
+  });
+
+  test('names the cluster and the file of its secret', () => {
+    const { cluster } = configFromEnv({ PORT: '1', RUMEUR_CLUSTER: '7', RUMEUR_CLUSTER_SECRET_FILE: 's' });
+    expect(cluster).toEqual({ name: '7', secretFile: 's' });
+  });
+
+  test('is not confused by what Kubernetes says of a service with our name', () => {
+    const service = {
+      RUMEUR_SERVICE_HOST: '10.0.0.1',
+      RUMEUR_SERVICE_PORT: '3001',
+      RUMEUR_SERVICE_PORT_HTTP: '3001',
+      RUMEUR_PORT: 'tcp://10.0.0.1:3001',
+      RUMEUR_PORT_3001_TCP: 'tcp://10.0.0.1:3001',
+      RUMEUR_PORT_3001_TCP_PROTO: 'tcp',
+      RUMEUR_PEERS_SERVICE_HOST: '10.0.0.2',
+      RUMEUR_PEERS_PORT: 'tcp://10.0.0.2:3001',
+    };
+    expect(configFromEnv({ ...service, PORT: '3001' })).toEqual({ port: 3001 });
+  });
+});
+
+test('of a file it replaces single fields, but what other programs read does not count', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'rumeur-env-'));
+  const file = join(folder, 'shop.json');
+  writeFileSync(file, JSON.stringify({ port: 3001, gossip: { degree: 4, lazyMs: 10 } }));
+  const variables = { RUMEUR_GOSSIP_LAZY_MS: '20', PORT: '8080', NODE_ID: 'other' };
+  const config = await loadConfig(file, undefined, variables);
+  expect(config).toMatchObject({ port: 3001, name: 'shop', gossip: { degree: 4, lazyMs: 20 } });
+  await expect(loadConfig(file, undefined, { RUMEUR_PORT: 'x' })).rejects.toThrow(
+    /shop\.json: RUMEUR_PORT: found "x"/,
+  );
+  rmSync(folder, { recursive: true });
+});

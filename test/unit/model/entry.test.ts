@@ -1,0 +1,127 @@
+import { Buffer } from 'node:buffer';
+import { crc32 } from 'node:zlib';
+import { describe, expect, test } from '@jest/globals';
+import fc from '../../tools/properties.js';
+import type { OriginId } from '../../../src/model/base/ids.js';
+import { isLive } from '../../../src/model/cell.js';
+import { isSameDot } from '../../../src/model/vector/dot.js';
+import {
+  compareEntries,
+  compareWrites,
+  type Entry,
+  isSameWrite,
+  sealEntry,
+  type Write,
+} from '../../../src/model/entry.js';
+import { policyOf } from '../../../src/model/policies/registry.js';
+import { lww } from '../../../src/model/policies/lww.js';
+import { type Stamp, stampAt } from '../../../src/model/timestamp.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+
+/** Few of each, so that ties are common, the reused dot with two contents among them. */
+const entry = fc
+  .record({
+    key: fc.constant('k'),
+    origin: fc.constantFrom('a', 'b').map((letter) => letter.repeat(21) as OriginId),
+    seq: fc.integer({ min: 1, max: 3 }),
+    stamp: fc.bigInt({ min: 1n, max: 3n }).map((n) => n as Stamp),
+    value: fc.constantFrom(null, '1', '2'),
+  })
+  .map(sealEntry);
+
+const same = (a: Entry, b: Entry): boolean => isSameDot(a, b) && isSameWrite(a, b);
+
+describe('the order of writes', () => {
+  test('is total and antisymmetric', () => {
+    fc.assert(
+      fc.property(entry, entry, (a, b) => {
+        expect(Math.sign(compareEntries(a, b))).toBe(0 - Math.sign(compareEntries(b, a)));
+        expect(compareEntries(a, b) === 0).toBe(same(a, b));
+      }),
+    );
+  });
+
+  test('is transitive', () => {
+    fc.assert(
+      fc.property(entry, entry, entry, (a, b, c) => {
+        const [x, y, z] = [a, b, c].sort(compareEntries) as [Entry, Entry, Entry];
+        expect(compareEntries(x, y) <= 0 && compareEntries(y, z) <= 0 && compareEntries(x, z) <= 0).toBe(
+          true,
+        );
+      }),
+    );
+  });
+
+  test('looks at stamp, then origin, then seq, then content', () => {
+    const base = sealEntry({
+      key: 'k',
+      origin: 'b'.repeat(21) as OriginId,
+      seq: 5,
+      stamp: stampAt(5),
+      value: null,
+    });
+    const other = (change: Partial<Entry>): Entry => sealEntry({ ...base, ...change });
+    expect(compareWrites(other({ stamp: stampAt(6), seq: 1 }), base)).toBeGreaterThan(0);
+    expect(compareWrites(other({ origin: 'a'.repeat(21) as OriginId, seq: 9 }), base)).toBeLessThan(0);
+    expect(compareWrites(other({ seq: 6 }), base)).toBeGreaterThan(0);
+    expect(compareWrites(other({ value: '1' }), base)).toBe(0);
+    expect(compareEntries(other({ value: '1' }), base)).not.toBe(0);
+  });
+
+  test('the last writer wins, and nothing wins over itself', () => {
+    fc.assert(
+      fc.property(entry, entry, (a, b) => {
+        expect(policyOf('lww')).toBe(lww);
+        expect([lww.admit([b], a), lww.admit([a], b)].filter(Boolean)).toHaveLength(same(a, b) ? 0 : 1);
+      }),
+    );
+  });
+});
+
+describe('the check of an entry', () => {
+  const base: Write = {
+    key: 'Ville é',
+    origin: 'V1StGXR8_Z5jdHi6B-myT' as OriginId,
+    seq: 7,
+    stamp: stampAt(1_700_000_000_000, 3),
+    value: '123456789',
+  };
+  const context = new VersionVector([[base.origin, [1, 6]]]);
+  const checkOf = (change: Partial<Write>): number => sealEntry({ ...base, ...change }).check;
+
+  /** All but the two lowest bits, which give the kind of the entry. */
+  const above = (sum: number): number => sum >>> 2;
+
+  test('is the CRC-32 of the value, with the hash of the context behind it', () => {
+    // The check value of CRC-32 in every catalogue of them.
+    expect(above(checkOf({}))).toBe(above(0xcbf4_3926));
+    expect(checkOf({ value: null })).toBe(0);
+    expect(above(checkOf({ context }))).toBe(
+      above(crc32(Buffer.concat([Buffer.from('123456789'), context.hash()]))),
+    );
+    expect(above(checkOf({ value: null, context }))).toBe(above(crc32(context.hash())));
+  });
+
+  test('says whether there is a value, whatever that and its context are', () => {
+    fc.assert(
+      fc.property(fc.json(), fc.option(fc.nat()), (json, seq) => {
+        const known = seq === null ? {} : { context: new VersionVector([[base.origin, [1, seq + 1]]]) };
+        const entries = [json, null].map((value) => sealEntry({ ...base, value, ...known }));
+        expect(entries.map(isLive)).toEqual([true, false]);
+      }),
+    );
+  });
+
+  test('tells contents of one dot from each other, together with key and stamp', () => {
+    const changes: Partial<Write>[] = [
+      { key: 'Ville e' },
+      { stamp: stampAt(1_700_000_000_000, 4) },
+      { value: '"Nice"' },
+      { value: null },
+      { context },
+      { context: new VersionVector() },
+    ];
+    const all = [{}, ...changes].map((change) => sealEntry({ ...base, ...change }));
+    for (const a of all) for (const b of all) expect(isSameWrite(a, b)).toBe(a === b);
+  });
+});

@@ -1,0 +1,106 @@
+import { describe, expect, test } from '@jest/globals';
+import fc from '../../tools/properties.js';
+import { toHex } from '../../../src/model/base/bytes.js';
+import type { OriginId } from '../../../src/model/base/ids.js';
+import { Fingerprint } from '../../../src/model/set-hash.js';
+import { termOf, termOfHash } from '../../../src/model/entry-hash.js';
+
+const digest = fc.uint8Array({ minLength: 16, maxLength: 16 });
+/** Words of ones make carries run through. */
+const edge = fc.constantFrom(
+  new Uint8Array(16).fill(0xff),
+  new Uint8Array(16),
+  new Uint8Array([1, ...new Array<number>(15).fill(0)]),
+);
+const digests = fc.array(fc.oneof(digest, edge), { maxLength: 20 });
+
+function sum(list: readonly Uint8Array[]): Fingerprint {
+  const fingerprint = new Fingerprint();
+  for (const item of list) fingerprint.add(termOfHash(Buffer.from(item)));
+  return fingerprint;
+}
+
+/** The same by big integers: 16 bytes, least first. */
+const model = (list: readonly Uint8Array[]): bigint =>
+  list.reduce((total, bytes) => (total + toBigInt(bytes)) % 2n ** 128n, 0n);
+const toBigInt = (bytes: Uint8Array): bigint =>
+  bytes.reduceRight((total, byte) => total * 256n + BigInt(byte), 0n);
+
+const entry = fc.record({
+  key: fc.string({ unit: 'grapheme', maxLength: 9 }),
+  origin: fc.constantFrom('a', 'b').map((letter) => letter.repeat(21) as OriginId),
+  seq: fc.maxSafeNat(),
+  check: fc.nat(0xffff_ffff),
+});
+type Summand = Parameters<typeof termOf>[0];
+
+function bytesOf(summand: Summand): Uint8Array {
+  const fingerprint = new Fingerprint();
+  fingerprint.add(termOf(summand));
+  return fingerprint.toBytes();
+}
+
+describe('a fingerprint', () => {
+  test('is the sum of its members modulo 2^128, in any order', () => {
+    fc.assert(
+      fc.property(digests, (list) => {
+        expect(toBigInt(sum(list).toBytes())).toBe(model(list));
+        expect(sum([...list].reverse()).toText()).toBe(sum(list).toText());
+      }),
+    );
+  });
+
+  test('forgets what is removed', () => {
+    fc.assert(
+      fc.property(digests, digests, (stay, go) => {
+        const fingerprint = sum([...go, ...stay]);
+        for (const item of go) fingerprint.remove(termOfHash(Buffer.from(item)));
+        expect(fingerprint.toText()).toBe(sum(stay).toText());
+      }),
+    );
+  });
+
+  test('takes an entry in and out as what it comes to alone', () => {
+    fc.assert(
+      fc.property(fc.array(entry), entry, (others, one) => {
+        const fingerprint = sum(others.map(bytesOf));
+        const before = fingerprint.toText();
+        fingerprint.add(termOf(one));
+        expect(fingerprint.toText()).toBe(sum([...others, one].map(bytesOf)).toText());
+        fingerprint.remove(termOf(one));
+        expect(fingerprint.toText()).toBe(before);
+      }),
+    );
+  });
+});
+
+describe('the term of an entry', () => {
+  const base = { key: 'Ville é', origin: 'V1StGXR8_Z5jdHi6B-myT' as OriginId, seq: 7, check: 0xcbf4_3926 };
+
+  test('never changes', () => {
+    expect(toHex(bytesOf(base))).toMatchInlineSnapshot(`"dc870012a721b50ec1bfe57163ca3433"`);
+    expect(toHex(bytesOf({ ...base, seq: 2 ** 53 - 1 }))).toMatchInlineSnapshot(
+      `"8be9e7a8fce7e1e148727faca1396575"`,
+    );
+  });
+
+  test('is another one in each word when anything is', () => {
+    const changes: Partial<Summand>[] = [
+      { key: 'Ville e' },
+      { origin: 'V1StGXR8_Z5jdHi6B-myU' as OriginId },
+      { seq: 8 },
+      { seq: 7 + 2 ** 32 },
+      { check: 0 },
+    ];
+    const terms = [{}, ...changes].map((change) => toHex(bytesOf({ ...base, ...change })));
+    for (const at of [0, 8, 16, 24])
+      expect(new Set(terms.map((term) => term.slice(at, at + 8))).size).toBe(terms.length);
+  });
+
+  test('scatters: of many that are next to each other no two have the same half', () => {
+    const halves = new Set<string>();
+    for (let seq = 1; seq <= 100_000; seq++)
+      halves.add(toHex(bytesOf({ ...base, key: `k${seq}`, seq, check: seq & 7 }).subarray(0, 8)));
+    expect(halves.size).toBe(100_000);
+  });
+});

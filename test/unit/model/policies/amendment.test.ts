@@ -1,0 +1,51 @@
+import { expect, test } from '@jest/globals';
+import { toVersionRef, withoutShadowed } from '../../../../src/model/amendment.js';
+import type { OriginId } from '../../../../src/model/base/ids.js';
+import type { Cell } from '../../../../src/model/cell.js';
+import { type Entry, sealEntry } from '../../../../src/model/entry.js';
+import { lww } from '../../../../src/model/policies/lww.js';
+import { stampAt } from '../../../../src/model/timestamp.js';
+import fc from '../../../tools/properties.js';
+
+const origin = 'o'.repeat(21) as OriginId;
+const versionAt = (seq: number) => ({ origin, seq, stamp: stampAt(seq) });
+
+/** @param amends the seq of the amended version */
+const write = (seq: number, value: string | null, amends?: number): Entry =>
+  sealEntry({
+    ...versionAt(seq),
+    key: 'k',
+    value,
+    meta: amends === undefined ? undefined : { amends: toVersionRef(versionAt(amends)) },
+  });
+
+const admitAll = (entries: readonly Entry[]): Cell =>
+  entries.reduce<Cell>((cell, entry) => lww.admit(cell, entry) ?? cell, []);
+
+test('sets, deletes and amendments give the same cell in any order, also with forged references', () => {
+  const drawn = fc.tuple(
+    fc.constantFrom('1', null),
+    fc.option(fc.integer({ min: 1, max: 9 }), { nil: undefined }),
+  );
+  const histories = fc
+    .array(drawn, { maxLength: 8 })
+    .map((rows) => rows.map(([value, amends], i) => write(i + 1, value, amends)))
+    .chain((entries) =>
+      fc.tuple(fc.constant(entries), fc.shuffledSubarray(entries, { minLength: entries.length })),
+    );
+  fc.assert(
+    fc.property(histories, ([entries, shuffled]) => {
+      expect(admitAll([...shuffled, ...shuffled])).toEqual(admitAll(entries));
+    }),
+  );
+});
+
+test.each([
+  ['a renewal replaces its version', [write(1, '1'), write(2, '1', 1)], 2],
+  ['a delete wins against a later renewal', [write(1, '1'), write(2, null), write(3, '1', 1)], 2],
+  ['a set wins against a later invalidation', [write(1, '1'), write(2, '2'), write(3, null, 1)], 2],
+  ['an invalidation wins against a later renewal', [write(1, '1'), write(2, null, 1), write(3, '1', 1)], 2],
+  ['a reference to a future version does not block later sets', [write(1, '1', 9), write(2, '2')], 2],
+])('%s', (_, entries, winner) => {
+  expect(withoutShadowed(admitAll(entries)).map(({ seq }) => seq)).toEqual([winner]);
+});

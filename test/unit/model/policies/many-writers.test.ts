@@ -1,0 +1,45 @@
+import { describe, expect, test } from '@jest/globals';
+import { DEFAULT_BUCKET, type OriginId } from '../../../../src/model/base/ids.js';
+import type { Cell } from '../../../../src/model/cell.js';
+import { type Entry, sealEntry } from '../../../../src/model/entry.js';
+import type { PutOp } from '../../../../src/model/write-op.js';
+import { counter } from '../../../../src/model/policies/counter.js';
+import { buildReadContext } from '../../../../src/model/policies/read-context.js';
+import { siblings } from '../../../../src/model/policies/siblings.js';
+import type { Policy } from '../../../../src/model/policies/policy.js';
+import { STAMP_ZERO, stampAt } from '../../../../src/model/timestamp.js';
+import { VersionVector } from '../../../../src/model/vector/version-vector.js';
+import { Frame } from '../../../../src/protocol/frame/frame.js';
+
+const WRITERS = 10_000;
+const writer = (n: number): OriginId => String(n).padStart(21, 'w') as OriginId;
+const cell = Array.from({ length: WRITERS }, (_, n) =>
+  sealEntry({ key: 'k', origin: writer(n), seq: 1, stamp: stampAt(n + 1), value: '[1,0]' }),
+);
+const vector = VersionVector.ofDots(cell);
+
+/** Makes a write, and returns the cell of another peer that receives it. */
+function write(policy: Policy, op: PutOp): Cell {
+  const origin = writer(WRITERS);
+  const content = policy.prepare(cell, op, { origin, firstSeq: 1, vector, droppedUpTo: STAMP_ZERO }, cell);
+  const entry = sealEntry({
+    key: 'k',
+    origin,
+    seq: 1,
+    stamp: stampAt(WRITERS + 1),
+    value: op.value,
+    context: content?.context,
+  });
+  const [received] = Frame.open(Frame.of(DEFAULT_BUCKET, [entry]).after(1)).entries;
+  return policy.admit(cell, received as Entry) ?? cell;
+}
+
+describe('a key that 10,000 writers have written', () => {
+  test('is resolved by one write with the context of a read', () => {
+    expect(write(siblings, { key: 'k', value: '2', context: buildReadContext(cell) }).length).toBe(1);
+  });
+
+  test('can be deleted if it is a counter', () => {
+    expect(write(counter, { key: 'k', value: null }).length).toBe(1);
+  });
+});

@@ -1,0 +1,88 @@
+import { describe, expect, test } from '@jest/globals';
+import type { OriginId } from '../../../../src/model/base/ids.js';
+import type { Cell } from '../../../../src/model/cell.js';
+import { type Entry, sealEntry } from '../../../../src/model/entry.js';
+import type { WriteContext } from '../../../../src/model/write-op.js';
+import { contextFromText, contextToText } from '../../../../src/model/policies/context-text.js';
+import { buildReadContext, MAX_LISTED_SIBLINGS } from '../../../../src/model/policies/read-context.js';
+import { siblings } from '../../../../src/model/policies/siblings.js';
+import { type Stamp, STAMP_ZERO, stampAt } from '../../../../src/model/timestamp.js';
+import { VersionVector } from '../../../../src/model/vector/version-vector.js';
+
+const id = (n: number): OriginId => String(n).padStart(21, 'w') as OriginId;
+const OWN = id(0);
+const LAST_STAMP = (2n ** 64n - 2n) as Stamp;
+
+const entry = (writer: number, seq: number, context?: VersionVector): Entry =>
+  sealEntry({ key: 'k', origin: id(writer), seq, stamp: stampAt(writer + seq), value: '1', context });
+const concurrent = (count: number, seq = 1): Entry[] =>
+  Array.from({ length: count }, (_, i) => entry(i + 1, seq));
+const rejected = (code: string): object => expect.objectContaining({ code });
+
+/** Prepares a write at a peer that holds `cell` and has received all earlier writes of the same writers. */
+function prepare(cell: Cell, context: WriteContext, value: string | null = '2') {
+  const vector = new VersionVector([
+    [OWN, [1, 9]],
+    ...cell.map(({ origin, seq }) => [origin, [1, seq]] as const),
+  ]);
+  const writer = { origin: OWN, firstSeq: 1, vector, droppedUpTo: STAMP_ZERO };
+  return siblings.prepare(
+    cell,
+    { key: 'k', value, context: contextFromText(contextToText(context)) },
+    writer,
+  );
+}
+
+describe('a forged context', () => {
+  const cell = [entry(1, 5)];
+  const honest = buildReadContext(cell);
+  const withDots = (origin: OriginId, set: number[]): WriteContext => {
+    const dots = honest.dots.clone();
+    dots.addAll(origin, set);
+    return { ...honest, dots };
+  };
+
+  test('is rejected if its stamp is later than the writes that it names', () => {
+    expect(() => prepare(cell, { ...honest, stamp: LAST_STAMP })).toThrow(rejected('ARGUMENT_INVALID'));
+    const empty = { dots: new VersionVector(), stamp: LAST_STAMP };
+    expect(() => prepare(cell, empty)).toThrow(rejected('ARGUMENT_INVALID'));
+  });
+
+  test('does not move the clock if the peer cannot check its stamp', () => {
+    expect(prepare(cell, { ...withDots(OWN, [3, 3]), stamp: LAST_STAMP })?.above).toBe(honest.stamp);
+    expect(prepare(cell, { ...honest, stamp: STAMP_ZERO })?.above).toBe(honest.stamp);
+  });
+
+  test.each([
+    ['future writes of this peer', OWN, [10, 10]],
+    ['future writes of another peer', id(1), [6, Number.MAX_SAFE_INTEGER]],
+    ['a writer that does not exist', id(99), [1, 1]],
+  ])('is rejected if it names %s', (_, origin, set) => {
+    for (const value of ['2', null])
+      expect(() => prepare(cell, withDots(origin, set), value)).toThrow(rejected('CATCHING_UP'));
+  });
+
+  test('adds no dots of other keys to the history of the key', () => {
+    expect(prepare(cell, withDots(OWN, [1, 1, 3, 3]))?.context?.toText()).toBe(`${id(1)}:1-5;`);
+  });
+});
+
+describe('the context of a read', () => {
+  test('stays under 2 KB whatever the history and the number of siblings', () => {
+    const history = new VersionVector(concurrent(4000).map(({ origin }) => [origin, [1, 1]]));
+    const cells = [[entry(5000, 1, history)], concurrent(MAX_LISTED_SIBLINGS, 1e9), concurrent(10_000)];
+    for (const cell of cells) expect(contextToText(buildReadContext(cell)).length).toBeLessThan(2000);
+  });
+
+  test('of many siblings replaces them, and not one that was written later', () => {
+    const cell = concurrent(50);
+    const content = prepare(cell, buildReadContext(cell.slice(0, 49)));
+    expect(cell.filter((held) => content?.context?.covers(held) !== true)).toEqual([cell[49]]);
+  });
+
+  test('of many siblings is rejected if an older one has arrived since, or one is missing', () => {
+    const cell = concurrent(50);
+    expect(() => prepare(cell, buildReadContext(cell.slice(1)))).toThrow(rejected('CHANGED'));
+    expect(() => prepare(cell.slice(1), buildReadContext(cell))).toThrow(rejected('CHANGED'));
+  });
+});

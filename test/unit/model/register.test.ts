@@ -1,0 +1,62 @@
+import { beforeEach, expect, test } from '@jest/globals';
+import { digestOf } from '../../../src/model/security/names.js';
+import type { Register } from '../../../src/model/security/trust-store.js';
+import { registerOf } from '../../simulation/closed/meeting.js';
+
+let a: Register, b: Register, c: Register, d: Register;
+
+function hear(one: Register, ...others: Register[]): void {
+  for (const { json } of others.flatMap(({ records }) => records)) one.take(json);
+}
+
+function introduce(one: Register, other: Register): void {
+  one.declare({ kind: 'admit', subject: other.self, name: 'peer' });
+  other.declare({ kind: 'admit', subject: one.self, name: 'peer' });
+}
+
+const evict = (by: Register, whom: Register): void => by.declare(by.standing.evictionOf(whom.self));
+const membersAt = ({ standing }: Register): boolean[] =>
+  [a, b, c, d].map(({ self }) => standing.isMember(self));
+const token = (name: string) =>
+  ({
+    kind: 'token',
+    subject: digestOf(name),
+    name,
+    grants: [] as string[],
+    createdAt: 0,
+    expiresAt: null,
+  }) as const;
+
+beforeEach(() => {
+  [a, b, c, d] = [registerOf('a'), registerOf('b'), registerOf('c'), registerOf('d')];
+  introduce(a, b);
+  introduce(b, c);
+  for (const one of [a, b, c]) hear(one, a, b, c);
+});
+
+test('a thief keeps neither a second key nor a token by evicting itself first', () => {
+  b.declare(token('known'));
+  hear(a, b);
+  evict(a, b);
+  introduce(b, d);
+  b.declare(token('hidden'));
+  evict(b, b);
+  hear(c, b, d, a);
+  expect(membersAt(c)).toEqual([true, false, true, false]);
+  expect([...c.standing.tokens.keys()]).toEqual([digestOf('known')]);
+});
+
+test('two that evict each other are both out', () => {
+  evict(a, b);
+  evict(b, a);
+  hear(c, a, b);
+  expect(membersAt(c)).toEqual([false, false, true, false]);
+});
+
+test('what somebody signs who was never admitted counts for nothing', () => {
+  d.declare({ kind: 'admit', subject: a.self, name: 'a' });
+  d.declare(token('own'));
+  evict(d, b);
+  hear(a, d);
+  expect([membersAt(a), a.standing.tokens.size]).toEqual([[true, true, true, false], 0]);
+});

@@ -1,9 +1,0 @@
-import { expect, test } from '@jest/globals';
-import { isId } from '../../../src/data/base/ids.js';
-import { newId } from '../../../src/peer/new-id.js';
-
-test('new ids are ids, each its own, and none looks like an option on a command line', () => {
-  const ids = Array.from({ length: 5_000 }, () => newId());
-  expect(new Set(ids).size).toBe(ids.length);
-  expect(ids.filter((id) => !isId(id) || id.startsWith('-'))).toEqual([]);
-});

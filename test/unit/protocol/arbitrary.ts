@@ -1,0 +1,286 @@
+import fc, { anyCharacter } from '../../tools/properties.js';
+import { Buffer } from 'node:buffer';
+import type { BucketName, OriginId, PeerId, SessionId } from '../../../src/model/base/ids.js';
+import { sealEntry, type Write } from '../../../src/model/entry.js';
+import type { Stamp } from '../../../src/model/timestamp.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import { Frame } from '../../../src/protocol/frame/frame.js';
+import { framesOf } from '../../../src/protocol/frame/group.js';
+import type { MemberRecord } from '../../../src/protocol/member-records.js';
+import type { BucketDigest, Compare, ListedEntry, Message } from '../../../src/protocol/messages.js';
+import { RANGE_SHIFTS } from '../../../src/protocol/ranges.js';
+
+const ALPHABET = Array.from('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-');
+const id = fc.string({ unit: fc.constantFrom(...ALPHABET), minLength: 21, maxLength: 21 });
+export const origin = id.map((text) => text as OriginId);
+export const peer = id.map((text) => text as PeerId);
+const count = fc.maxSafeNat();
+const seq = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });
+const stamp = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }).map((n) => n as Stamp);
+/** One printable line: others are refused or made so. */
+const text = fc.string({ unit: anyCharacter, maxLength: 40 }).filter((t) => !/[\p{Cc}\u2028\u2029]/u.test(t));
+const key = fc
+  .string({ unit: anyCharacter, maxLength: 40 })
+  .filter((t) => t.length > 0 && Buffer.byteLength(t) <= 1024);
+const value = fc.option(fc.json({ maxDepth: 2 }));
+const hash = fc.uint8Array({ minLength: 16, maxLength: 16 });
+const shortHash = fc.uint8Array({ minLength: 8, maxLength: 8 });
+const bucket = fc.stringMatching(/^[a-z0-9][a-z0-9_-]{0,8}$/).map((t) => t as BucketName);
+
+const intervals = fc
+  .array(fc.tuple(fc.integer({ min: 2, max: 2 ** 40 }), fc.nat(2 ** 34)), { minLength: 1, maxLength: 5 })
+  .map((steps) => {
+    let last = -1;
+    return steps.flatMap(([gap, length]) => [last + gap, (last = last + gap + length)]);
+  });
+export const vector = fc
+  .array(fc.tuple(origin, intervals), { maxLength: 4 })
+  .map((rows) => new VersionVector(rows));
+
+const digests = fc.uniqueArray(
+  fc.record({ bucket, vectorHash: hash, stateHash: hash }) as fc.Arbitrary<BucketDigest>,
+  { selector: (d) => d.bucket, maxLength: 3 },
+);
+
+/** None, an empty one, or one that may name the writer's own origin. */
+const contextOf = (own: OriginId): fc.Arbitrary<VersionVector | undefined> =>
+  fc.option(
+    fc.tuple(vector, fc.option(intervals)).map(([others, set]) => {
+      if (set) others.addAll(own, set);
+      return others;
+    }),
+    { nil: undefined },
+  );
+
+/** Operations of one origin, seqs and stamps rising. */
+export const ops = origin.chain((own) =>
+  fc
+    .uniqueArray(fc.tuple(seq, stamp, key, value, contextOf(own)), { selector: ([s]) => s, maxLength: 6 })
+    .map((list) => {
+      const stamps = [...new Set(list.map(([, s]) => s))].sort((a, b) => (a < b ? -1 : 1));
+      const seqs = list.map(([s]) => s).sort((a, b) => a - b);
+      return stamps.map((s, i): Write => {
+        const [, , k, v, context] = list[i] as (typeof list)[number];
+        const op = { origin: own, seq: seqs[i] as number, stamp: s, key: k, value: v };
+        return context === undefined ? op : { ...op, context };
+      });
+    }),
+);
+
+/** Frames of a few origins, seqs rising within each from frame to frame. */
+const frames = fc
+  .tuple(bucket, fc.uniqueArray(ops, { selector: (list) => list[0]?.origin, maxLength: 3 }))
+  .map(([name, lists]) => framesOf(name, lists.flat().map(sealEntry)));
+
+/** One of the operations alone, or all that lie near enough to each other. */
+export const frame = fc
+  .tuple(
+    bucket,
+    ops.filter((list) => list.length > 0),
+  )
+  .map(([name, list]) => framesOf(name, list.map(sealEntry))[0] as Frame);
+
+const places = fc.uniqueArray(fc.nat(4095), { maxLength: 10 }).map((list) => list.sort((a, b) => a - b));
+
+/** Runs of blocks next to each other, some as long as the highest index allows. */
+const blocks: fc.Arbitrary<Compare['blocks']> = fc
+  .array(
+    fc.tuple(
+      origin,
+      fc.nat(RANGE_SHIFTS.length - 1),
+      fc.double({ min: 0, max: 1, noNaN: true }),
+      fc.array(shortHash, { maxLength: 4 }),
+    ),
+    { maxLength: 4 },
+  )
+  .map((runs) =>
+    runs.flatMap(([o, level, at, sums]) => {
+      const first = Math.floor(at * (2 ** (53 - (RANGE_SHIFTS[level] as number)) - 4));
+      return sums.map((sum, i) => ({ origin: o, level, index: first + i, sum }));
+    }),
+  );
+
+const listed: fc.Arbitrary<ListedEntry[]> = fc.uniqueArray(
+  fc.record({ origin, seq, stamp, key, check: fc.nat(0xffff_ffff) }),
+  { selector: (item) => `${item.origin}.${item.seq}`, maxLength: 5 },
+);
+
+const words = { evictedUpTo: stamp, downUpTo: stamp, barredAt: stamp, readmittedAt: stamp };
+
+export const record: fc.Arbitrary<MemberRecord> = fc.record({
+  peer,
+  name: text,
+  url: fc.option(text),
+  number: stamp,
+  origins: fc.uniqueArray(origin, { maxLength: 3 }),
+  vectors: fc.uniqueArray(fc.tuple(bucket, vector), { selector: ([name]) => name, maxLength: 3 }),
+  ...words,
+});
+
+const addresses = fc.array(fc.record({ url: text, id: peer, name: text }), { maxLength: 3 });
+
+const of = <T extends Message['type']>(
+  type: T,
+  fields: {
+    [K in keyof Omit<Extract<Message, { type: T }>, 'type'>]: fc.Arbitrary<Extract<Message, { type: T }>[K]>;
+  },
+): fc.Arbitrary<Message> =>
+  fc.record({ type: fc.constant(type), ...fields }) as unknown as fc.Arbitrary<Message>;
+
+const rows = (of: fc.Arbitrary<VersionVector>): fc.Arbitrary<(readonly [BucketName, VersionVector])[]> =>
+  fc.uniqueArray(fc.tuple(bucket, of), { selector: ([name]) => name, maxLength: 3 });
+
+/** Of each origin no more dots than a graft may name. */
+const fewDots = fc
+  .uniqueArray(fc.tuple(origin, seq), { selector: ([name]) => name, maxLength: 3 })
+  .map((dots) => VersionVector.ofDots(dots.map(([name, at]) => ({ origin: name, seq: at }))));
+
+const session = id.map((t) => t as SessionId);
+const asked = fc.uniqueArray(fc.record({ bucket, origin, from: seq }), {
+  selector: (each) => `${each.bucket} ${each.origin}`,
+  maxLength: 3,
+});
+const founding = fc.record({
+  origin,
+  voters: fc.uniqueArray(fc.record({ peer, seat: id, name: id, url: fc.option(id) }), {
+    selector: (voter) => voter.peer,
+    minLength: 1,
+    maxLength: 3,
+  }),
+  renewals: fc.array(fc.record({ id, upTo: count }), { maxLength: 2 }),
+});
+const deed = fc.record({
+  do: fc.constant('write' as const),
+  ops: fc.array(fc.record({ key, increment: count }), { maxLength: 3 }),
+  isHasty: fc.boolean(),
+});
+const wave = { peer, sender: session, n: seq, hops: fc.nat(127) };
+
+/** Any sound message, by type. */
+export const MESSAGES: Readonly<Record<Message['type'], fc.Arbitrary<Message>>> = {
+  hello: of('hello', {
+    protocol: fc.tuple(count, count),
+    cluster: text,
+    peer,
+    session,
+    name: text,
+    url: fc.option(text),
+    clock: count,
+    version: text,
+    buckets: digests.map((list) => list.map((d) => ({ ...d, policy: 'lww' }))),
+    links: count,
+    crowd: count,
+  }),
+  goodbye: of('goodbye', { code: text, reason: text }),
+  push: of('push', { hops: fc.nat(127), frame }),
+  have: of('have', { buckets: rows(vector), onRequest: fc.boolean(), patienceMs: fc.nat() }),
+  graft: of('graft', { buckets: rows(fewDots), eager: fc.boolean() }),
+  prune: of('prune', { origins: fc.uniqueArray(origin, { maxLength: 3 }) }),
+  digest: of('digest', { round: count, buckets: digests, membersHash: hash }),
+  same: of('same', { round: count }),
+  vectors: of('vectors', {
+    reply: fc.boolean(),
+    buckets: rows(vector),
+    changes: fc.constant(true),
+  }),
+  deltaRequest: of('deltaRequest', {
+    request: count,
+    bucket,
+    vector,
+    floor: vector,
+    horizon: count,
+    credit: count,
+  }),
+  chunk: of('chunk', {
+    request: count,
+    n: count,
+    frames,
+    claims: vector,
+    exact: fc.boolean(),
+    last: fc.boolean(),
+    heldUntil: count,
+    seenUpTo: stamp,
+  }),
+  credit: of('credit', { request: count, chunks: count }),
+  cancel: of('cancel', { request: count, reason: text }),
+  below: of('below', { request: count }),
+  ping: of('ping', { id: count, clock: count }),
+  pong: of('pong', { id: count, clock: count }),
+  peers: of('peers', { addresses }),
+  ack: of('ack', { bytes: count }),
+  compare: of('compare', { request: count, n: count, bucket, blocks }),
+  differ: of('differ', {
+    request: count,
+    n: count,
+    blocks: places,
+    start: fc.option(fc.record({ vector, floor: vector })),
+  }),
+  listing: of('listing', { request: count, n: count, bucket, items: listed }),
+  answer: of('answer', { request: count, n: count, drop: places, frames, answered: count }),
+  roster: of('roster', {
+    full: fc.boolean(),
+    members: fc.uniqueArray(fc.record({ peer, number: stamp, ...words }), {
+      selector: (member) => member.peer,
+      maxLength: 3,
+    }),
+  }),
+  members: of('members', {
+    records: fc.uniqueArray(record, { selector: (member) => member.peer, maxLength: 3 }),
+  }),
+  probe: of('probe', { id: count, peer }),
+  shuffle: of('shuffle', { id: count, hops: count, crowd: count, addresses }),
+  shuffled: of('shuffled', { id: count, crowd: count, addresses }),
+  probed: of('probed', { id: count, peer, heardMsAgo: fc.option(count) }),
+  topic: of('topic', { ...wave, topic: key, message: fc.string({ unit: anyCharacter }) }),
+  ask: of('ask', { ...wave, writes: asked, patienceMs: count }),
+  holds: of('holds', { to: session, peer, buckets: rows(vector) }),
+  survey: of('survey', {
+    sender: session,
+    hops: count,
+    round: count,
+    sought: asked.map((all) => all.map(({ from, ...about }) => ({ ...about, seq: from }))),
+  }),
+  report: of('report', { to: session, round: count, text: fc.string({ unit: anyCharacter }) }),
+  retired: of('retired', { bucket, hash: fc.option(hash), except: fc.uniqueArray(origin, { maxLength: 4 }) }),
+  seat: of('seat', {
+    bucket,
+    seat: id,
+    wish: fc.array(peer, { maxLength: 3 }),
+    founding: fc.option(founding),
+    isLeader: fc.boolean(),
+  }),
+  ballot: of('ballot', { bucket, term: count, trial: fc.boolean(), tailTerm: count, last: count }),
+  vote: of('vote', { bucket, term: count, trial: fc.boolean(), yes: fc.boolean() }),
+  propose: of('propose', { bucket, term: count, round: count, decided: count, base: count, frames }),
+  accepted: of('accepted', { bucket, term: count, round: count, last: count }),
+  forward: of('forward', { bucket, request: count, withinMs: count, deed }),
+  ruled: of('ruled', {
+    bucket,
+    request: count,
+    upTo: count,
+    ruling: fc.record({ held: fc.record({ token: count, ttlMs: count }) }),
+  }),
+  heard: of('heard', {
+    senders: fc.uniqueArray(fc.tuple(session, seq), { selector: ([name]) => name, maxLength: 3 }),
+  }),
+  follow: of('follow', { senders: fc.uniqueArray(session, { maxLength: 3 }), wanted: fc.boolean() }),
+};
+
+export const message = fc.oneof(...Object.values(MESSAGES));
+
+/** What a write says, without where it is read from. */
+export const plainWrite = ({ origin, seq, stamp, key, value, context }: Write): Write => ({
+  ...{ origin, seq, stamp, key, context },
+  value,
+});
+
+/** A message as plain data: vectors as their text, bytes as lists. */
+export const shown = (m: unknown): unknown =>
+  JSON.parse(
+    JSON.stringify(m, (_, v: unknown) => {
+      if (v instanceof VersionVector) return v.toText();
+      if (v instanceof Frame) return { bucket: v.bucket, writes: v.entries.map(plainWrite) };
+      if (v instanceof Uint8Array) return `bytes ${[...v].join(',')}`;
+      return typeof v === 'bigint' ? v.toString() : v;
+    }),
+  );

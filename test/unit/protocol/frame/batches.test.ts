@@ -1,0 +1,69 @@
+import { describe, expect, test } from '@jest/globals';
+import { Buffer } from 'node:buffer';
+import type { BatchRange } from '../../../../src/model/atomic-batch.js';
+import { sealEntry, type Write } from '../../../../src/model/entry.js';
+import { BatchCutter } from '../../../../src/protocol/batch-size.js';
+import { decodeMessage } from '../../../../src/protocol/codec.js';
+import { checkStampsRise, examine } from '../../../../src/protocol/frame/validate.js';
+import { Frame } from '../../../../src/protocol/frame/frame.js';
+import { MAX_BATCH_BYTES, MAX_PUSH_FRAMES } from '../../../../src/protocol/limits.js';
+import { MalformedMessage } from '../../../../src/protocol/malformed.js';
+import { frameOf, op } from '../../replica/builders.js';
+
+const member = (seq: number, at: number, batch?: BatchRange): Write => ({
+  ...op('a', seq, at, `k${seq}`),
+  batch,
+});
+
+function receive(...writes: Write[]): Frame {
+  const frame = Frame.open(frameOf(...writes).bytes);
+  examine(frame);
+  checkStampsRise(frame);
+  return frame;
+}
+
+describe('a frame', () => {
+  test('keeps the batch and stamp of each write, also if it has only a part of a batch', () => {
+    const [one, other] = [
+      { first: 1, last: 4 },
+      { first: 6, last: 9 },
+    ];
+    const writes = [member(2, 0, one), member(4, 0, one), member(5, 1), member(6, 2, other)];
+    const fields = ({ seq, stamp, batch }: Write) => ({ seq, stamp, batch });
+    expect(receive(...writes).entries.map(fields)).toEqual(writes.map(fields));
+  });
+
+  test('of one batch takes 16 bytes more than one of single writes', () => {
+    const singles = Array.from({ length: 500 }, (_, i) => member(i + 1, 0)).map(
+      (write, i) => ({ ...write, stamp: write.stamp + BigInt(i) }) as Write,
+    );
+    const batch = singles.map(({ seq }) => member(seq, 0, { first: 1, last: 500 }));
+    expect(receive(...batch).length - receive(...singles).length).toBe(16);
+  });
+
+  test.each([
+    ['a write beyond the end of its batch', [1, 5].map((seq) => member(seq, 0, { first: 1, last: 2 }))],
+    ['a batch that begins below seq 1', [member(1, 0, { first: 0, last: 2 })]],
+    ['one stamp for two batches', [1, 2].map((seq) => member(seq, 0, { first: seq, last: seq }))],
+    ['one stamp inside and outside a batch', [member(1, 0, { first: 1, last: 1 }), member(2, 0)]],
+  ])('with %s is malformed', (_, writes) => {
+    expect(() => receive(...writes)).toThrow(MalformedMessage);
+  });
+});
+
+test.each([
+  ['of two origins', [op('a', 1, 0, 'k'), op('b', 2, 0, 'k')]],
+  ['out of order', [op('a', 2, 0, 'k'), op('a', 2, 0, 'k')]],
+  ['beyond the limit', Array.from({ length: MAX_PUSH_FRAMES + 1 }, (_, i) => op('a', i + 1, i, 'k'))],
+])('a push with frames %s is malformed', (_, writes) => {
+  expect(() => decodeMessage(Buffer.concat(writes.map((write) => frameOf(write).bytes)))).toThrow(
+    MalformedMessage,
+  );
+});
+
+test('a message ends inside a batch that exceeds the size limit', () => {
+  const value = JSON.stringify('v'.repeat(MAX_BATCH_BYTES / 3));
+  const entry = sealEntry({ ...member(1, 0, { first: 1, last: 9 }), value });
+  const cutter = new BatchCutter();
+  expect([1, 2, 3].map(() => cutter.endsBefore(entry, entry, true))).toEqual([false, false, true]);
+});

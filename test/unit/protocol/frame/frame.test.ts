@@ -1,0 +1,156 @@
+import { describe, expect, test } from '@jest/globals';
+import fc from '../../../tools/properties.js';
+import { Buffer } from 'node:buffer';
+import { DEFAULT_BUCKET, type OriginId } from '../../../../src/model/base/ids.js';
+import { sealEntry, type Write } from '../../../../src/model/entry.js';
+import { MOST_INTERVALS } from '../../../../src/model/policies/causal.js';
+import { stampAt } from '../../../../src/model/timestamp.js';
+import { VersionVector } from '../../../../src/model/vector/version-vector.js';
+import { roughSize } from '../../../../src/protocol/rough-size.js';
+import { examine } from '../../../../src/protocol/frame/validate.js';
+import { Frame } from '../../../../src/protocol/frame/frame.js';
+import type { Shelf } from '../../../../src/protocol/frame/frame-source.js';
+import { entriesIn, framesOf } from '../../../../src/protocol/frame/group.js';
+import { MAX_CONTEXT_INTERVALS } from '../../../../src/protocol/limits.js';
+import { frame, ops, plainWrite, shown } from '../arbitrary.js';
+import { forge } from './forge.js';
+
+const O = 'o'.repeat(21) as OriginId;
+const P = 'p'.repeat(21) as OriginId;
+
+const tombstone = (seq: number, context?: VersionVector): Write => ({
+  ...{ origin: O, seq, stamp: stampAt(1, seq), key: 'k', value: null },
+  ...(context === undefined ? {} : { context }),
+});
+const frameOf = (...writes: Write[]): Frame => Frame.of(DEFAULT_BUCKET, writes.map(sealEntry));
+
+describe('a frame', () => {
+  test('gives back what it was made of, also when it was opened by somebody else', () => {
+    fc.assert(
+      fc.property(ops, (list) => {
+        const frames = framesOf(DEFAULT_BUCKET, list.map(sealEntry));
+        const opened = frames.map(({ bytes }) => Frame.open(bytes));
+        opened.forEach(examine);
+        for (const each of [frames, opened]) {
+          expect(shown(entriesIn(each).map(plainWrite))).toEqual(shown(list.map(plainWrite)));
+          expect(entriesIn(each).map(({ check }) => check)).toEqual(list.map((one) => sealEntry(one).check));
+          expect(each.every((one) => one.isSound())).toBe(true);
+        }
+      }),
+    );
+  });
+
+  test('gives back the same when its bytes are on a shelf', () => {
+    fc.assert(
+      fc.property(frame, fc.nat(50), (one, at) => {
+        const file = Buffer.concat([Buffer.alloc(at, 7), one.bytes]);
+        const shelf: Shelf = {
+          read: (from, length) => file.subarray(from, from + length),
+          damaged: (what) => {
+            throw new Error(what);
+          },
+        };
+        const [shelved, damaged] = [Frame.open(one.bytes), Frame.open(one.bytes)];
+        shelved.shelve(shelf, at);
+        expect(shown(shelved.entries.map(plainWrite))).toEqual(shown(one.entries.map(plainWrite)));
+        damaged.shelve(shelf, at);
+        file[file.length - 1] = (file[file.length - 1] as number) ^ 1;
+        expect(() => damaged.entries.map(plainWrite)).toThrow(/^the (value of|head of a frame)/);
+      }),
+    );
+  });
+
+  test('is laid out as the page says', () => {
+    const [first, second] = [{ ...tombstone(1), value: '"one"' }, tombstone(2)];
+    const dense = [
+      { ...first, stamp: stampAt(0, 5) },
+      { ...second, stamp: stampAt(0, 6), key: 'l' },
+    ];
+    expect(Buffer.from(frameOf(...dense).after(1))).toEqual(forge());
+    const listed = [dense[0] as Write, { ...(dense[1] as Write), seq: 9 }];
+    expect(Buffer.from(frameOf(...listed).after(1))).toEqual(
+      forge({
+        listed: [
+          [0, 5n],
+          [8, 6n],
+        ],
+      }),
+    );
+  });
+
+  test('has no bytes for contexts that are not there, and names no origin that it need not', () => {
+    const own = new VersionVector([[O, [1, 5, 9, 9]]]);
+    const other = new VersionVector([[P, [1, 5]]]);
+    const bare = 63 + 'default'.length + 8 + '["k"]'.length;
+    expect(frameOf(tombstone(1))).toHaveLength(bare);
+    // Place 0, and four small numbers, in five lists.
+    expect(frameOf(tombstone(1, own))).toHaveLength(bare + 10);
+    const [named, twice] = [frameOf(tombstone(1, other)), frameOf(tombstone(1, other), tombstone(2, other))];
+    expect(named).toHaveLength(bare + 8 + 22);
+    expect(twice.length - named.length).toBe(8 + ',"k"'.length + 5);
+  });
+
+  test('takes at most three times the bytes that its writes are thought to take, beside what is in it once', () => {
+    fc.assert(
+      fc.property(ops, (list) => {
+        const escapes = list.reduce(
+          (sum, { key }) => sum + JSON.stringify(key).length - JSON.stringify('').length - key.length,
+          0,
+        );
+        const rough = list.reduce((sum, op) => sum + roughSize(op), 0);
+        const frames = framesOf(DEFAULT_BUCKET, list.map(sealEntry));
+        // Origins are named once, however many contexts name them.
+        const named = list.flatMap(({ context }) => [...(context?.entries() ?? [])]).length;
+        const once = frames.length * (63 + 'default'.length + 8) + 22 * named;
+        const length = frames.reduce((sum, one) => sum + one.length, 0);
+        expect(length).toBeLessThanOrEqual(3 * rough + escapes + once);
+      }),
+    );
+  });
+
+  test('tells an empty context from none, as their checks differ', () => {
+    const read = Frame.open(frameOf(tombstone(1), tombstone(2, new VersionVector())).bytes);
+    expect(read.entries.map(({ context }) => context?.size)).toEqual([undefined, 0]);
+    expect(new Set(read.checks()).size).toBe(2);
+  });
+
+  test('has room for every context that a policy writes', () => {
+    expect(MAX_CONTEXT_INTERVALS).toBeGreaterThanOrEqual(MOST_INTERVALS);
+  });
+
+  test('goes on in the same bytes but for its hops', () => {
+    const one = frameOf(tombstone(1));
+    expect(one.after(0)).toBe(one.bytes);
+    const further = one.after(3);
+    expect([...further].filter((byte, i) => byte !== one.bytes[i])).toEqual([3]);
+  });
+});
+
+describe('frames of many writes', () => {
+  test('hold those of one origin by seq, and no more than fits a message', () => {
+    const value = `"${'v'.repeat(40_000)}"`;
+    const writes = [3, 1, 2].flatMap((seq) => [
+      { ...tombstone(seq), value },
+      { ...tombstone(seq), origin: P },
+    ]);
+    const frames = framesOf(DEFAULT_BUCKET, writes.map(sealEntry));
+    expect(frames.map(({ origin, seqs }) => [origin[0], ...seqs])).toEqual([
+      ['o', 1, 1],
+      ['o', 2, 2],
+      ['o', 3, 3],
+      ['p', 1, 3],
+    ]);
+  });
+
+  test('hold seqs that lie less than 2^32 apart', () => {
+    const seqs = [1, 2 ** 32, 2 ** 32 + 1];
+    const frames = framesOf(
+      DEFAULT_BUCKET,
+      seqs.map((seq) => sealEntry(tombstone(seq))),
+    );
+    expect(frames.map((one) => one.seqs)).toEqual([
+      [1, 1, 2 ** 32, 2 ** 32],
+      [2 ** 32 + 1, 2 ** 32 + 1],
+    ]);
+  });
+});

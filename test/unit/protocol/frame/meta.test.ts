@@ -1,0 +1,70 @@
+import { describe, expect, test } from '@jest/globals';
+import { Buffer } from 'node:buffer';
+import { DEFAULT_BUCKET, type OriginId } from '../../../../src/model/base/ids.js';
+import { sealEntry } from '../../../../src/model/entry.js';
+import { type EntryMeta, MAX_META_LENGTH } from '../../../../src/model/entry-metadata.js';
+import { stampAt } from '../../../../src/model/timestamp.js';
+import { examine } from '../../../../src/protocol/frame/validate.js';
+import { Frame } from '../../../../src/protocol/frame/frame.js';
+import { forge } from './forge.js';
+
+const origin = 'o'.repeat(21) as OriginId;
+
+function frameWith(...metas: (EntryMeta | undefined)[]): Frame {
+  const entries = metas.map((meta, i) =>
+    sealEntry({ origin, seq: i + 1, stamp: stampAt(1, i), key: `k${i}`, value: '1', meta }),
+  );
+  return Frame.of(DEFAULT_BUCKET, entries);
+}
+
+function receive(bytes: Uint8Array): Frame {
+  const frame = Frame.open(bytes);
+  examine(frame);
+  return frame;
+}
+
+/** A frame of two writes with this metadata section. */
+function forgeWith(text: string, length = Buffer.byteLength(text)): Buffer {
+  const prefix = Buffer.alloc(4);
+  prefix.writeUInt32LE(length);
+  return forge({ flags: 2, contexts: Buffer.concat([prefix, Buffer.from(text)]) });
+}
+
+describe('entry metadata in a frame', () => {
+  test('reaches the receiver unchanged', () => {
+    const cached = { expiresAt: 5, tags: ['été', 'user:7'] };
+    const metas = [undefined, cached, { ...cached }, undefined, undefined, { tags: ['a'] }];
+    expect(receive(frameWith(...metas).bytes).entries.map(({ meta }) => meta)).toEqual(metas);
+  });
+
+  test('keeps unknown fields when a peer builds a new frame of the entries', () => {
+    const meta = { expiresAt: 5, later: { version: [6] } };
+    const { entries } = receive(frameWith(undefined, meta).bytes);
+    const forwarded = receive(Frame.of(DEFAULT_BUCKET, entries.slice(1)).bytes);
+    expect(forwarded.meta(0)).toEqual(meta);
+  });
+
+  test('costs two bytes for a write that repeats the metadata of the previous one', () => {
+    const meta = { expiresAt: 1_700_000_000_000, tags: ['user:7'] };
+    const overhead = (count: number): number =>
+      frameWith(...Array.from({ length: count }, () => meta)).length -
+      frameWith(...Array.from({ length: count }, () => undefined)).length;
+    expect(overhead(101) - overhead(1)).toBe(200);
+  });
+
+  test.each([
+    ['that is not JSON', forgeWith('[{'), 'not a JSON array'],
+    ['that is not a list', forgeWith('{}'), 'not a JSON array'],
+    ['for too few writes', forgeWith('[null]'), 'another number of writes'],
+    ['that is not an object', forgeWith('[7,null]'), 'invalid metadata'],
+    ['with a wrong expiry', forgeWith('[{"expiresAt":"soon"},null]'), 'invalid metadata'],
+    ['with wrong tags', forgeWith('[{"tags":[1]},null]'), 'invalid metadata'],
+    ['that is too long', forgeWith(`[{"x":"${'x'.repeat(MAX_META_LENGTH)}"},null]`), 'invalid metadata'],
+    ['that is nested too deeply', forgeWith(`[{"x":${'['.repeat(1e5)}${']'.repeat(1e5)}},0]`), 'invalid'],
+    ['that the check does not cover', forgeWith('[{"tags":["a"]},null]'), 'a wrong checksum'],
+    ['that reaches into the values', forgeWith('[null,null]', 1000), 'a wrong layout'],
+    ['that is announced but missing', forge({ flags: 2, values: [null, null] }), 'a wrong layout'],
+  ])('%s is rejected', (_, bytes, reason) => {
+    expect(() => receive(bytes)).toThrow(reason);
+  });
+});

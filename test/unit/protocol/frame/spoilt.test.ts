@@ -1,0 +1,93 @@
+import { describe, expect, test } from '@jest/globals';
+import { Buffer } from 'node:buffer';
+import { DEFAULT_BUCKET, type OriginId } from '../../../../src/model/base/ids.js';
+import { sealEntry } from '../../../../src/model/entry.js';
+import type { Stamp } from '../../../../src/model/timestamp.js';
+import { VersionVector } from '../../../../src/model/vector/version-vector.js';
+import { examine } from '../../../../src/protocol/frame/validate.js';
+import { Frame } from '../../../../src/protocol/frame/frame.js';
+import { MalformedMessage } from '../../../../src/protocol/malformed.js';
+
+const O = 'o'.repeat(21) as OriginId;
+const P = 'p'.repeat(21) as OriginId;
+
+const write = (seq: number, stamp: number, value: string | null, context?: VersionVector) =>
+  sealEntry({
+    origin: O,
+    seq,
+    stamp: BigInt(stamp) as Stamp,
+    key: `k${seq}`,
+    value,
+    context,
+  });
+
+const FRAMES = {
+  dense: Frame.of(DEFAULT_BUCKET, [write(3, 7, '"one"'), write(4, 8, null), write(5, 9, '[2]')]),
+  listed: Frame.of(DEFAULT_BUCKET, [
+    write(3, 7, '"one"', new VersionVector([[P, [1, 4]]])),
+    write(9, 70, '2', new VersionVector([[O, [3, 3]]])),
+  ]),
+};
+
+const said = (frame: Frame): string =>
+  frame.entries
+    .map(({ key, seq, stamp, value, context }) => [key, seq, stamp, value, context?.toText()].join(' '))
+    .join('\n');
+
+/** What a peer makes of these bytes; `undefined`: it refuses them. */
+function receive(bytes: Uint8Array): string | undefined {
+  try {
+    const frame = Frame.open(bytes);
+    examine(frame);
+    return said(frame);
+  } catch (error) {
+    if (error instanceof MalformedMessage) return undefined;
+    throw error;
+  }
+}
+
+describe.each(Object.entries(FRAMES))('a spoilt frame, %s', (_, frame) => {
+  const { bytes } = frame;
+
+  test('says the same after any change of one byte, or is refused', () => {
+    for (let at = 0; at < bytes.length; at++)
+      for (const mask of [1, 0x80, 0xff, bytes[at] as number]) {
+        const spoilt = Buffer.from(bytes);
+        spoilt[at] = (spoilt[at] as number) ^ mask;
+        expect([undefined, said(frame)]).toContain(receive(spoilt));
+        // Only what changes on the way may differ.
+        if (at >= 4 && mask !== 0) expect(receive(spoilt)).toBeUndefined();
+      }
+  });
+
+  test('is found in the log, or as good for others as it was', () => {
+    for (let at = 0; at < bytes.length; at++)
+      for (const mask of [1, 0x80, 0xff]) {
+        const spoilt = Buffer.from(bytes);
+        spoilt[at] = (spoilt[at] as number) ^ mask;
+        const shelved = Frame.ofHead(bytes);
+        shelved.shelve(
+          {
+            read: (from, length) => spoilt.subarray(from, from + length),
+            damaged(what): never {
+              throw new MalformedMessage(what);
+            },
+          },
+          0,
+        );
+        let sent: string | undefined = 'found';
+        try {
+          sent = receive(shelved.atHand().bytes);
+        } catch (error) {
+          if (!(error instanceof MalformedMessage)) throw error;
+        }
+        expect(['found', said(frame)]).toContain(sent);
+      }
+  });
+
+  test('is refused when anything is missing or too much', () => {
+    for (let length = 0; length < bytes.length; length++)
+      expect(receive(bytes.subarray(0, length))).toBeUndefined();
+    expect(receive(Buffer.concat([bytes, Buffer.from('1')]))).toBeUndefined();
+  });
+});

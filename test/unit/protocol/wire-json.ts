@@ -1,0 +1,96 @@
+import { Buffer } from 'node:buffer';
+import { toHex } from '../../../src/model/base/bytes.js';
+import type { OriginId } from '../../../src/model/base/ids.js';
+import { sealEntry, type Write } from '../../../src/model/entry.js';
+import { stampFromText, stampToText } from '../../../src/model/timestamp.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
+import { Frame } from '../../../src/protocol/frame/frame.js';
+import type { MemberRecord } from '../../../src/protocol/member-records.js';
+import type { Message } from '../../../src/protocol/messages.js';
+import { WORDS } from '../../../src/protocol/member-records.js';
+
+/*
+ * Messages as docs/PROTOCOL.md writes them: JSON with hashes in hex, stamps as 16 hex digits, values as text, version
+ * vectors (contexts too) as { origin: "1-3,5-7" }, and frames as their writes.
+ */
+
+type Described = Record<string, unknown>;
+
+export const describeMessage = (bytes: Uint8Array): unknown => describe(decodeMessage(bytes));
+
+/** @param described as `describeMessage` gives it */
+export const encodeDescribed = (described: Described): Uint8Array =>
+  encodeMessage(revive('', described) as Message);
+
+function describe(value: unknown): unknown {
+  if (value instanceof Frame) return describeFrame(value);
+  if (value instanceof VersionVector) return describeVector(value);
+  if (value instanceof Uint8Array) return toHex(value);
+  if (Array.isArray(value)) return value.map(describe);
+  if (typeof value === 'bigint') return stampToText(value as never);
+  if (typeof value !== 'object' || value === null) return value;
+  const members = Object.entries(value).map(([name, member]: [string, unknown]) => [
+    name,
+    name === 'value' && member instanceof Uint8Array ? Buffer.from(member).toString() : describe(member),
+  ]);
+  return Object.fromEntries(members) as unknown;
+}
+
+const describeFrame = ({ bucket, origin, entries }: Frame): Described => ({
+  bucket,
+  origin,
+  writes: entries.map(({ seq, stamp, key, value, context }) => describe({ seq, stamp, key, value, context })),
+});
+
+const describeVector = (vector: VersionVector): Described =>
+  Object.fromEntries(
+    [...vector.entries()].map(([origin, set]) => {
+      const pairs = Array.from(
+        { length: set.length / 2 },
+        (_, i) => `${set[2 * i] ?? 0}-${set[2 * i + 1] ?? 0}`,
+      );
+      return [origin, pairs.join(',')];
+    }),
+  );
+
+export function reviveVector(described: unknown): VersionVector {
+  const rows = Object.entries(described as Record<string, string>);
+  return new VersionVector(
+    rows.map(([origin, text]) => [origin as OriginId, text.split(/[-,]/).map(Number)]),
+  );
+}
+
+function reviveFrame(described: unknown): Frame {
+  const { bucket, origin, writes } = described as Record<'bucket' | 'origin', never> & {
+    writes: Described[];
+  };
+  const entries = writes.map((write) => sealEntry(revive('', { origin, ...write }) as Write));
+  return Frame.of(bucket, entries);
+}
+
+const VECTORS = new Set(['vector', 'floor', 'claims', 'context']);
+const HASHES = new Set(['vectorHash', 'stateHash', 'membersHash', 'sum', 'hash']);
+const STAMPS = new Set(['stamp', 'number', 'seenUpTo', ...WORDS]);
+
+function revive(name: string, value: unknown): unknown {
+  if (VECTORS.has(name)) return reviveVector(value);
+  if (name === 'frame') return reviveFrame(value);
+  if (name === 'frames') return (value as unknown[]).map(reviveFrame);
+  if (HASHES.has(name) && typeof value === 'string') return Buffer.from(value, 'hex');
+  if (STAMPS.has(name)) return stampFromText(String(value));
+  if (Array.isArray(value))
+    return value.map((item) => (isVectorRow(item) ? [item[0], reviveVector(item[1])] : revive('', item)));
+  if (typeof value !== 'object' || value === null) return value;
+  return Object.fromEntries(Object.entries(value).map(([key, member]) => [key, revive(key, member)]));
+}
+
+/** `[bucket, vector]`, as in the messages `vectors` and `members`. */
+const isVectorRow = (item: unknown): item is [string, unknown] =>
+  Array.isArray(item) && item.length === 2 && typeof item[0] === 'string' && typeof item[1] === 'object';
+
+/** An entry as the worked example of state hashes writes it. */
+export const reviveEntry = (described: Described): Write => revive('', described) as Write;
+
+/** A member's record as the example of their hash writes it. */
+export const reviveRecord = (described: Described): MemberRecord => revive('', described) as MemberRecord;

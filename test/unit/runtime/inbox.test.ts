@@ -1,0 +1,108 @@
+import { describe, expect, test } from '@jest/globals';
+import type { BucketName, LinkId } from '../../../src/model/base/ids.js';
+import { Inbox } from '../../../src/runtime/inbox.js';
+import type { Input } from '../../../src/replica/core/step.js';
+
+const [FIRST, SECOND] = [1 as LinkId, 2 as LinkId];
+const MB = 2 ** 20;
+const bucket = 'default' as BucketName;
+const ENDLESS = { pause: (): void => undefined, resume: (): void => undefined };
+
+function drain(inbox: Inbox): Input[] {
+  const inputs: Input[] = [];
+  for (let input = inbox.take(); input; input = inbox.take()) inputs.push(input);
+  return inputs;
+}
+
+describe('Inbox', () => {
+  test('gives inputs in order; those of one kind in a row come together', () => {
+    const inbox = new Inbox(ENDLESS);
+    const write = (n: number) => ({ bucket, ops: [{ key: `k${n}`, value: null }] });
+    expect([1, 2].map((n) => inbox.write(write(n), 2))).toEqual([true, false]);
+    for (const link of [FIRST, SECOND, FIRST]) inbox.received({ link, bytes: new Uint8Array(10) });
+    inbox.add({ kind: 'wake' });
+    expect(inbox.write(write(3), 2)).toBe(true);
+    expect(inbox.length).toBe(4);
+    expect(drain(inbox)).toEqual([
+      { kind: 'writes', writes: [write(1), write(2)] },
+      {
+        kind: 'received',
+        messages: [FIRST, SECOND, FIRST].map((link) => ({ link, bytes: new Uint8Array(10) })),
+      },
+      { kind: 'wake' },
+      { kind: 'writes', writes: [write(3)] },
+    ]);
+    expect(inbox.length).toBe(0);
+  });
+
+  test('a turn takes about half a megabyte of messages', () => {
+    const inbox = new Inbox(ENDLESS);
+    for (let i = 0; i < 20; i++) inbox.received({ link: FIRST, bytes: new Uint8Array(MB / 10) });
+    const turns = drain(inbox).map((input) => (input.kind === 'received' ? input.messages.length : 0));
+    expect(turns).toEqual([5, 5, 5, 5]);
+  });
+
+  test('a turn takes about half a megabyte of writes, or about two thousand', () => {
+    const inbox = new Inbox(ENDLESS);
+    const write = (count: number, size: number): boolean => {
+      const ops = Array.from({ length: count }, () => ({ key: 'k', value: '1'.repeat(size) }));
+      return inbox.write({ bucket, ops }, count * (size + 1));
+    };
+    for (let i = 0; i < 20; i++) write(1, MB / 10);
+    for (let i = 0; i < 20; i++) write(500, 2);
+    const turns = drain(inbox).map((input) => (input.kind === 'writes' ? input.writes.length : 0));
+    expect(turns).toEqual([5, 5, 5, 5, 4, 4, 4, 4, 4]);
+  });
+
+  test('a link is paused at its bound and resumed when half of it was handled; others are not', () => {
+    const flow: [what: string, link: LinkId, waiting: number][] = [];
+    let waiting = 0;
+    const inbox = new Inbox({
+      pause: (link) => void flow.push(['pause', link, waiting]),
+      resume: (link) => void flow.push(['resume', link, waiting]),
+    });
+    const give = (link: LinkId): void => inbox.received({ link, bytes: new Uint8Array(MB) });
+    for (let i = 0; i < 100; i++) {
+      give(FIRST);
+      drain(inbox);
+    }
+    give(SECOND);
+    for (waiting = 1; waiting <= 20; waiting++) give(FIRST);
+    expect(flow).toEqual([['pause', FIRST, 16]]);
+    waiting = 20;
+    for (let input = inbox.take(); input; input = inbox.take())
+      if (input.kind === 'received') waiting -= input.messages.filter(({ link }) => link === FIRST).length;
+    expect(flow.slice(1)).toEqual([['resume', FIRST, 8]]);
+    expect(waiting).toBe(0);
+  });
+
+  test('short messages count for more than their bytes, in a turn and in what waits', () => {
+    const flow: string[] = [];
+    const inbox = new Inbox({ pause: () => flow.push('pause'), resume: () => flow.push('resume') });
+    let kept = 0;
+    for (; kept < 1e6 && flow.length === 0; kept++) inbox.received({ link: FIRST, bytes: new Uint8Array(8) });
+    expect(kept).toBeLessThan(100_000);
+    const turns = drain(inbox).map((input) => (input.kind === 'received' ? input.messages.length : 0));
+    expect(turns.reduce((sum, count) => sum + count)).toBe(kept);
+    expect(Math.max(...turns)).toBeLessThan(2_000);
+    expect(flow).toEqual(['pause', 'resume']);
+  });
+
+  test('who brings very much waits for itself: others come in between, and its end comes last', () => {
+    const inbox = new Inbox(ENDLESS);
+    for (let i = 0; i < 50_000; i++) inbox.received({ link: FIRST, bytes: Uint8Array.of(i >> 8, i & 255) });
+    inbox.add({ kind: 'linkClosed', link: FIRST, reason: 'lost' });
+    inbox.received({ link: SECOND, bytes: new Uint8Array(1) });
+    inbox.add({ kind: 'linkClosed', link: SECOND, reason: 'lost' });
+    const inputs = drain(inbox);
+    const closed = inputs.flatMap((input) => (input.kind === 'linkClosed' ? [input.link] : []));
+    expect(closed).toEqual([SECOND, FIRST]);
+    const messages = inputs.flatMap((input) => (input.kind === 'received' ? input.messages : []));
+    expect(messages.findIndex(({ link }) => link === SECOND)).toBeLessThan(3_000);
+    const order = messages
+      .filter(({ link }) => link === FIRST)
+      .map(({ bytes: [a = 0, b = 0] }) => a * 256 + b);
+    expect(order).toEqual(Array.from({ length: 50_000 }, (_, i) => i));
+    expect(inbox.length).toBe(0);
+  });
+});

@@ -1,0 +1,186 @@
+import { afterEach, describe, expect, jest, test } from '@jest/globals';
+import { nanoid } from 'nanoid';
+import type { RumeurError } from '../../../src/model/base/errors.js';
+import { DEFAULT_BUCKET, type LinkId } from '../../../src/model/base/ids.js';
+import { parseConfig } from '../../../src/config/config.js';
+import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
+import { Replica } from '../../../src/replica/replica.js';
+import type { Durability } from '../../../src/config/config.js';
+import { Loop } from '../../../src/runtime/loop.js';
+import { openMemory } from '../../../src/storage/open.js';
+import { eventually } from '../../tools/eventually.js';
+import { HeldDisk } from '../../tools/held-disk.js';
+import { RawPeer } from '../../tools/raw-peer.js';
+
+const rethrow = (error: RumeurError): void => {
+  throw error;
+};
+
+async function start(pendingWrites: number, durability: Durability = 'flushed', onFailure = rethrow) {
+  const { gossip, buckets, cluster, leader } = parseConfig({ port: 0 });
+  const disk = new HeldDisk();
+  const store = await (await openMemory(nanoid, disk)).begin();
+  disk.hold();
+  const settings = {
+    ...gossip,
+    leader,
+    pingMs: 10,
+    name: 'a',
+    version: '0',
+    url: null,
+    cluster: cluster.name,
+    buckets,
+    peers: [],
+    links: 1,
+    addresses: 1,
+    deltaChunkBytes: 1024,
+    idempotencyBytes: 2 ** 20,
+    durable: true,
+  };
+  const ignore = (): void => undefined;
+  const loop = new Loop(new Replica(settings, store.initial, store.view, [1, 2, 3, 4]), store, {
+    durability,
+    pendingWrites,
+    wallClock: Date.now,
+    onChange: ignore,
+    onDelivery: ignore,
+    onNote: ignore,
+    onFailure,
+  });
+  return { loop, disk };
+}
+
+const ops = (key: string, bytes: number) => [{ key, value: '1'.repeat(bytes) }];
+const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
+test('what comes in without end puts off nothing that is due', async () => {
+  const { loop } = await start(1);
+  const link = 1 as LinkId;
+  const sent: string[] = [];
+  const ignore = (): void => undefined;
+  loop.start({
+    send: (_, bytes) => void sent.push(decodeMessage(bytes).type),
+    dial: ignore,
+    close: ignore,
+    pause: ignore,
+    resume: ignore,
+    stop: () => Promise.resolve(),
+  });
+  loop.enqueue({ kind: 'linkOpened', link, direction: 'in', remote: 'b' });
+  loop.received({ link, bytes: encodeMessage(RawPeer.introduction()) });
+  const credit = encodeMessage({ type: 'credit', request: 1, chunks: 1 });
+  for (let i = 0; i < 200_000; i++) loop.received({ link, bytes: credit });
+  loop.received({ link, bytes: encodeMessage({ type: 'ping', id: 1, clock: 0 }) });
+  while (!sent.includes('pong')) await turn();
+  await loop.leave();
+  const pings = sent.slice(0, sent.indexOf('pong')).filter((type) => type === 'ping');
+  expect(pings.length).toBeGreaterThan(2);
+});
+
+describe('writes that wait for the disk', () => {
+  test('count until they are on it: more are OVERLOADED', async () => {
+    const { loop, disk } = await start(3);
+    const first = [1, 2, 3].map((i) => loop.write(DEFAULT_BUCKET, ops(`k${i}`, 1)));
+    // The replica has long answered; only the disk has not.
+    for (let i = 0; i < 5; i++) await turn();
+    await expect(loop.write(DEFAULT_BUCKET, ops('k4', 1))).rejects.toMatchObject({
+      code: 'OVERLOADED',
+      message: expect.stringContaining('3 writes'),
+    });
+    disk.release();
+    await Promise.all(first);
+    await loop.write(DEFAULT_BUCKET, ops('k5', 1));
+  });
+
+  test('are bounded in bytes as well; one that is larger than the bound goes alone', async () => {
+    const { loop, disk } = await start(1000);
+    const large = loop.write(DEFAULT_BUCKET, ops('large', 70 * 2 ** 20));
+    await turn();
+    await expect(loop.write(DEFAULT_BUCKET, ops('small', 1))).rejects.toMatchObject({
+      code: 'OVERLOADED',
+      message: expect.stringContaining('bytes'),
+    });
+    disk.release();
+    await large;
+    await loop.write(DEFAULT_BUCKET, ops('small', 1));
+  });
+});
+
+describe('a disk that fails', () => {
+  test('is noticed also where writes do not wait for it', async () => {
+    const failures: RumeurError[] = [];
+    const { loop, disk } = await start(10, 'memory', (error) => void failures.push(error));
+    await loop.write(DEFAULT_BUCKET, ops('a', 1));
+    disk.fail('ENOSPC');
+    await eventually('it has failed', () => failures.length > 0);
+    expect(failures).toMatchObject([{ code: 'DISK_FULL' }]);
+    await expect(loop.write(DEFAULT_BUCKET, ops('b', 1))).rejects.toBe(failures[0]);
+  });
+
+  test('rejects in the same tick whoever waits for it, and whoever waits for the replica', async () => {
+    const failures: RumeurError[] = [];
+    const { loop, disk } = await start(10, 'flushed', (error) => void failures.push(error));
+    const answered = loop.write(DEFAULT_BUCKET, ops('a', 1));
+    for (let i = 0; i < 5; i++) await turn();
+    const queued = loop.write(DEFAULT_BUCKET, ops('b', 1));
+    disk.fail('ENOSPC');
+    expect(failures).toMatchObject([{ code: 'DISK_FULL' }]);
+    await expect(answered).rejects.toBe(failures[0]);
+    await expect(queued).rejects.toBe(failures[0]);
+  });
+});
+
+describe('a disk that does not answer', () => {
+  afterEach(() => void jest.useRealTimers());
+
+  test('is waited for five seconds; then writes are refused until it does', async () => {
+    jest.useFakeTimers({ doNotFake: ['setImmediate', 'queueMicrotask', 'nextTick'] });
+    const { loop, disk } = await start(10);
+    const waiting = loop.write(DEFAULT_BUCKET, ops('a', 1));
+    for (let i = 0; i < 3; i++) await turn();
+    jest.advanceTimersByTime(5_001);
+    await turn();
+    const refused = { code: 'DISK_FAILED', retryable: true, message: expect.stringContaining('5 seconds') };
+    await expect(waiting).rejects.toMatchObject(refused);
+    await expect(loop.write(DEFAULT_BUCKET, ops('b', 1))).rejects.toMatchObject(refused);
+    expect(loop.stalled?.error).toMatchObject(refused);
+    disk.release();
+    await turn();
+    expect(loop.stalled).toBeUndefined();
+    await loop.write(DEFAULT_BUCKET, ops('b', 1));
+  });
+});
+
+test('who leaves while the disk hangs waits for it, and keeps no processor busy', async () => {
+  const { loop, disk } = await start(20, 'memory');
+  const writes = Array.from({ length: 10 }, () => loop.write(DEFAULT_BUCKET, ops('k', 2 ** 20)));
+  for (let i = 0; i < 30; i++) await turn();
+  const scheduled = jest.spyOn(globalThis, 'setImmediate');
+  let hasLeft = false;
+  const left = loop.leave().then(() => (hasLeft = true));
+  for (let i = 0; i < 50; i++) await turn();
+  expect([hasLeft, scheduled.mock.calls.length]).toEqual([false, 50]);
+  scheduled.mockRestore();
+  disk.release();
+  await Promise.all([left, ...writes]);
+});
+
+describe('writes that do not wait for the disk', () => {
+  test('are held back when too much is on its way to it, and refused beyond', async () => {
+    const { loop, disk } = await start(20, 'memory');
+    const written: number[] = [];
+    const writes = Array.from({ length: 20 }, async (_, i) => {
+      await loop.write(DEFAULT_BUCKET, ops(`k${i}`, 2 ** 20));
+      written.push(i);
+    });
+    for (let i = 0; i < 60; i++) await turn();
+    // The disk has taken the first; of those that wait for it, the eighth passes the bound of eight MiB.
+    expect(written.length).toBe(9);
+    for (let i = 0; i < 9; i++) writes.push(loop.write(DEFAULT_BUCKET, ops('more', 1)).then(() => undefined));
+    await expect(loop.write(DEFAULT_BUCKET, ops('one too many', 1))).rejects.toMatchObject({
+      code: 'OVERLOADED',
+    });
+    disk.release();
+    await Promise.all(writes);
+  });
+});

@@ -1,0 +1,122 @@
+import { afterEach, expect, test } from '@jest/globals';
+import { ShardedMap } from '../../../src/model/base/sharded-map.js';
+import { findOldGenerationLimit, type JsHeap } from '../../../src/runtime/heap.js';
+import { createLoadCheck, MemoryMonitor } from '../../../src/runtime/memory-monitor.js';
+
+const MIB = 2 ** 20;
+
+/** A heap of 100 bytes, so that bytes are percentage points. It holds a store, an application and garbage. */
+class SmallHeap implements JsHeap {
+  readonly maxBytes = 100;
+  indexBytes = 0;
+  reclaimableBytes = 0;
+  otherBytes = 10;
+  garbageBytes = 0;
+  compactions = 0;
+  notifyCollected = (): void => undefined;
+
+  readUsedBytes(): number {
+    return this.indexBytes + this.otherBytes + this.garbageBytes;
+  }
+
+  onCollected(listener: () => void): () => void {
+    this.notifyCollected = listener;
+    return () => undefined;
+  }
+
+  collect(): Promise<void> {
+    this.garbageBytes = 0;
+    return Promise.resolve();
+  }
+
+  compact(): Promise<void> {
+    this.compactions++;
+    this.indexBytes -= this.reclaimableBytes;
+    this.reclaimableBytes = 0;
+    return Promise.resolve();
+  }
+}
+
+const monitors: MemoryMonitor[] = [];
+afterEach(() => monitors.splice(0).forEach((monitor) => monitor.close()));
+
+function openMonitor(): { heap: SmallHeap; monitor: MemoryMonitor; events: string[] } {
+  const [heap, events] = [new SmallHeap(), [] as string[]];
+  const monitor = new MemoryMonitor(heap, {
+    heap,
+    heapPercent: 65,
+    onChange: ({ event }) => events.push(event),
+    onError: (error) => events.push(String(error)),
+  });
+  monitors.push(monitor);
+  monitor.measure();
+  return { heap, monitor, events };
+}
+
+test('the state follows the index at once, ignores garbage, and ends below its threshold', () => {
+  const { heap, monitor, events } = openMonitor();
+  const states = [39, 40, 55, 70, 68, 54, 52, 0].map((bytes) => {
+    Object.assign(heap, { indexBytes: bytes, garbageBytes: 20 });
+    monitor.update();
+    return monitor.state;
+  });
+  expect(states).toEqual(['ok', 'warning', 'full', 'critical', 'critical', 'full', 'warning', 'ok']);
+  expect(events.join(' ').replaceAll('memory-', '')).toBe('warning full critical full warning ok');
+});
+
+test('the memory of the application counts after a garbage collection', () => {
+  const { heap, monitor } = openMonitor();
+  heap.otherBytes = 70;
+  heap.notifyCollected();
+  expect(monitor.status).toEqual({ state: 'full', usedBytes: 70, limitBytes: 65, indexBytes: 0 });
+});
+
+test('keys that take more than their index entry cause a measurement before the limit', async () => {
+  const { heap, monitor } = openMonitor();
+  Object.assign(heap, { indexBytes: 15, otherBytes: 52 });
+  monitor.update();
+  await Promise.resolve();
+  expect(monitor.state).toBe('full');
+});
+
+test('small commits cause a compaction only near the limit', () => {
+  const { heap, monitor } = openMonitor();
+  const compactions = [10, 45].map((indexBytes) => {
+    Object.assign(heap, { indexBytes, reclaimableBytes: 5 });
+    monitor.update();
+    return heap.compactions;
+  });
+  expect(compactions).toEqual([0, 1]);
+});
+
+test('a store opens despite garbage, and fails by name if its keys do not fit', async () => {
+  const heap = Object.assign(new SmallHeap(), { indexBytes: 72, garbageBytes: 10 });
+  const check = createLoadCheck(heap, 65);
+  await check(72);
+  heap.indexBytes = 78;
+  await expect(check(78)).rejects.toMatchObject({ code: 'MEMORY_FULL' });
+});
+
+test.each([
+  ['--max-old-space-size=128', 176, undefined, 128],
+  ['--max-old-space-size=512 --max_old_space_size=128', 176, undefined, 128],
+  ['', 112, 64, 64],
+  ['--max-semi-space-size=100', 1000, undefined, 700],
+  ['', 1000, undefined, 950],
+])(
+  'the flags "%s" with a heap of %i MB and a worker limit of %s give %i MB',
+  (flags, heap, worker, limit) => {
+    expect(findOldGenerationLimit(flags, heap * MIB, worker)).toBe(limit * MIB);
+  },
+);
+
+test('a sharded map keeps its entries when it splits and shrinks', () => {
+  const map = new ShardedMap<number>();
+  for (let i = 0; i < 70_000; i++) map.set(`key${i}`, i);
+  map.set('key1', -1);
+  expect([map.delete('key2'), map.delete('key2'), map.size]).toEqual([true, false, 69_999]);
+  expect([map.get('key1'), map.get('key2'), map.get('key69999')]).toEqual([-1, undefined, 69_999]);
+  expect([...map].filter(([key, value]) => map.get(key) === value)).toHaveLength(69_999);
+  for (let i = 3; i < 60_000; i++) map.delete(`key${i}`);
+  expect([map.size, [...map].length, map.get('key60000')]).toEqual([10_002, 10_002, 60_000]);
+});

@@ -1,0 +1,135 @@
+import { afterEach, describe, expect, test } from '@jest/globals';
+import { nanoid } from 'nanoid';
+import { DEFAULT_BUCKET, type LinkId, type PeerId, type SessionId } from '../../../src/model/base/ids.js';
+import { parseConfig } from '../../../src/config/config.js';
+import { sealEntry } from '../../../src/model/entry.js';
+import { stampAt } from '../../../src/model/timestamp.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import { encodeMessage } from '../../../src/protocol/codec.js';
+import { Frame } from '../../../src/protocol/frame/frame.js';
+import type { Message } from '../../../src/protocol/messages.js';
+import { Replica } from '../../../src/replica/replica.js';
+import { Loop } from '../../../src/runtime/loop.js';
+import { putBack } from '../../../src/runtime/replay-salvage.js';
+import { openMemory } from '../../../src/storage/open.js';
+import { eventually } from '../../tools/eventually.js';
+import { HeldDisk } from '../../tools/held-disk.js';
+import { RawPeer } from '../../tools/raw-peer.js';
+
+const LINK = 1 as LinkId;
+const ignore = (): void => undefined;
+const loops: Loop[] = [];
+
+/** One life of a peer, on these files. */
+async function live(disk: HeldDisk) {
+  const store = await (await openMemory(nanoid, disk)).begin();
+  const { gossip, buckets, cluster, leader } = parseConfig({ port: 0 });
+  const settings = {
+    ...gossip,
+    ...{ name: 'a', version: '0', url: null, cluster: cluster.name, buckets, leader, peers: [] },
+    ...{ links: 1, addresses: 1, deltaChunkBytes: 1024, idempotencyBytes: 2 ** 20, durable: true },
+  };
+  const replica = new Replica(settings, store.initial, store.view, [1, 2, 3, 4]);
+  const loop = new Loop(replica, store, {
+    ...{ durability: 'flushed', pendingWrites: 100, wallClock: Date.now },
+    ...{ onChange: ignore, onDelivery: ignore, onNote: ignore },
+    onFailure(error) {
+      throw error;
+    },
+  });
+  loops.push(loop);
+  const idle = { send: ignore, dial: ignore, close: ignore, pause: ignore, resume: ignore };
+  loop.start({ ...idle, stop: () => Promise.resolve() });
+  const held = (): Record<string, string> =>
+    Object.fromEntries(
+      [...store.view.cells(DEFAULT_BUCKET, {})].flat().map(({ key, value }) => [key, value ?? '-']),
+    );
+  const say = (message: Message): void => loop.received({ link: LINK, bytes: encodeMessage(message) });
+  return { store, replica, loop, held, say, putBack: () => putBack(store, loop) };
+}
+
+/** A peer that wrote three keys, and the files that it left, with harm in the middle. */
+async function damaged() {
+  const disk = new HeldDisk();
+  const former = await live(disk);
+  for (const key of ['a', 'b', 'c'])
+    await former.loop.write(DEFAULT_BUCKET, [{ key, value: `"old ${key}"` }]);
+  const origin = former.store.initial.origin;
+  const copy = disk.copy((_name, bytes) => {
+    const at = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).indexOf('"old b"');
+    if (at >= 0) bytes[at + 1] = 0x58;
+  });
+  return { disk: copy, origin };
+}
+
+afterEach(async () => {
+  for (const loop of loops.splice(0)) await loop.leave();
+});
+
+describe('what only a damaged store held', () => {
+  test('is put back by a peer that is alone, once', async () => {
+    const { disk, origin } = await damaged();
+    const next = await live(disk);
+    expect(next.held()).toEqual({});
+    expect(await next.putBack()).toEqual({ restored: 2, unreadable: 1 });
+    expect(next.held()).toEqual({ a: '"old a"', c: '"old c"' });
+    expect(next.replica.core.buckets.get(DEFAULT_BUCKET)?.vector.get(origin)).toEqual([1, 1, 3, 3]);
+    expect(await next.putBack()).toBeUndefined();
+    // Nothing is left of what tells of keys that may be deleted from now on.
+    expect(disk.list()).not.toContain('1.log');
+    await next.loop.leave();
+    await next.store.close();
+    const last = await live(disk);
+    expect(await last.putBack()).toBeUndefined();
+    expect(last.held()).toEqual({ a: '"old a"', c: '"old c"' });
+  });
+
+  test('is restored in whole batches, after the writes that overwrote a part of them', async () => {
+    const disk = new HeldDisk();
+    const { loop } = await live(disk);
+    await loop.write(DEFAULT_BUCKET, [{ key: 'lost', value: '"damage this"' }]);
+    for (const name of ['a', 'b', 'c']) {
+      const ops = Array.from({ length: 700 }, (_, i) => ({ key: `${i}${name}`, value: '1' }));
+      await loop.write(DEFAULT_BUCKET, ops);
+    }
+    await loop.write(DEFAULT_BUCKET, [{ key: '0a', value: '2' }]);
+    const copy = disk.copy((_name, bytes) => {
+      const at = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).indexOf('damage this');
+      if (at >= 0) bytes[at] = 0x58;
+    });
+    const parts = [...((await (await live(copy)).store.salvage())?.found() ?? [])];
+    expect(parts.map(({ entries }) => entries.length)).toEqual([1401, 699]);
+    expect(parts[0]?.entries[0]).toMatchObject({ key: '0a', value: '2' });
+  });
+
+  test('is nothing where the store is sound', async () => {
+    const disk = new HeldDisk();
+    await (await live(disk)).loop.write(DEFAULT_BUCKET, [{ key: 'a', value: '1' }]);
+    const next = await live(disk.copy());
+    expect(await next.putBack()).toBeUndefined();
+    expect(next.held()).toEqual({ a: '1' });
+  });
+
+  test('waits until a neighbour has brought what it covers, which is not put back', async () => {
+    const { disk, origin } = await damaged();
+    const next = await live(disk);
+    next.loop.enqueue({ kind: 'linkOpened', link: LINK, direction: 'in', remote: 'b' });
+    next.say({ ...RawPeer.introduction(), peer: nanoid<PeerId>(), session: nanoid<SessionId>() });
+    const covered = new VersionVector([[origin, [1, 2]]]);
+    next.say({ type: 'vectors', reply: false, buckets: [[DEFAULT_BUCKET, covered]] });
+    const link = () => next.replica.core.links.get(LINK);
+    await eventually('it has heard', () => link()?.vectors.get(DEFAULT_BUCKET)?.size === 1);
+    let isDone = false;
+    const done = next.putBack().finally(() => (isDone = true));
+    const theirs = ['a', 'b'].map((key, i) => {
+      const stamp = stampAt(Date.now(), i);
+      return sealEntry({ origin, seq: i + 1, stamp, key, value: '"theirs"' });
+    });
+    next.say({ type: 'push', hops: 1, frame: Frame.of(DEFAULT_BUCKET, theirs.slice(0, 1)) });
+    await eventually('the first has come', () => 'a' in next.held());
+    expect(isDone).toBe(false);
+    next.say({ type: 'push', hops: 1, frame: Frame.of(DEFAULT_BUCKET, theirs.slice(1)) });
+    expect(await done).toEqual({ restored: 1, unreadable: 1 });
+    expect(next.held()).toEqual({ a: '"theirs"', b: '"theirs"', c: '"old c"' });
+  });
+});

@@ -1,0 +1,33 @@
+import { expect, test } from '@jest/globals';
+import { Manners } from '../../../src/security/ip-rate-limiter.js';
+
+const LIMITS = { connectionsPerAddress: 100, connectsPerSecond: 1, failuresPerSecond: 1 };
+
+test('connections beyond the rate wait, then are closed; those of another address do neither', () => {
+  const manners = new Manners(LIMITS);
+  expect([1, 2, 3, 4, 5].map((i) => manners.came(`2001:db8::${i}`, 0))).toEqual([
+    0,
+    0,
+    1000,
+    2000,
+    undefined,
+  ]);
+  expect(manners.came('2001:db8:0:1::1', 0)).toBe(0);
+});
+
+test('a place is free again when a connection has left', () => {
+  const manners = new Manners({ ...LIMITS, connectionsPerAddress: 1 });
+  expect([manners.came('10.0.0.1', 0), manners.came('::ffff:10.0.0.1', 0)]).toEqual([0, undefined]);
+  manners.left('10.0.0.1');
+  expect(manners.came('10.0.0.1', 0)).toBe(0);
+});
+
+test('failures slow down their address alone, and not for long after they end', () => {
+  const manners = new Manners(LIMITS);
+  expect(Array.from({ length: 1000 }, () => manners.failed('10.0.0.1', 0)).filter(Boolean)).toHaveLength(20);
+  expect([manners.came('10.0.0.1', 0), manners.came('10.0.0.2', 0), manners.came('10.0.0.1', 5000)]).toEqual([
+    undefined,
+    0,
+    0,
+  ]);
+});

@@ -1,0 +1,22 @@
+import { expect, test } from '@jest/globals';
+import { invalidate } from '../../../../src/services/pubsub/operations.js';
+import type { Caller } from '../../../../src/contract/operation.js';
+
+/** Returns the caller to whose share the operation charges an invalidation. */
+async function findChargedCaller(callerId: string | undefined): Promise<unknown> {
+  let charged: unknown;
+  const service = {
+    invalidate: (_bucket: string, _filter: object, caller?: string) => {
+      charged = caller;
+      return Promise.resolve(0);
+    },
+  };
+  const pass = { identity: { name: null }, callerId };
+  await invalidate({ service, pass } as unknown as Caller, [], { tag: 'user:7' });
+  return charged;
+}
+
+test('anonymous clients of a closed peer have their own share of the invalidation rules', async () => {
+  expect(await findChargedCaller('anybody')).toBe('anybody');
+  expect(await findChargedCaller(undefined)).toBeUndefined();
+});

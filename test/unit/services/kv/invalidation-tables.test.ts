@@ -1,0 +1,88 @@
+import { describe, expect, test } from '@jest/globals';
+import {
+  InvalidationRules,
+  MAX_RULE_BYTES,
+  RULE_LIFETIME_MS,
+} from '../../../../src/services/kv/tags/invalidation-rules.js';
+import { TagIndex } from '../../../../src/services/kv/tags/tag-index.js';
+import { DEFAULT_BUCKET, type OriginId } from '../../../../src/model/base/ids.js';
+import type { Cell } from '../../../../src/model/cell.js';
+import { sealEntry } from '../../../../src/model/entry.js';
+import { stampAt } from '../../../../src/model/timestamp.js';
+
+const NOW = stampAt(1000);
+
+describe('invalidation rules', () => {
+  function fill(rules: InvalidationRules, caller: string): number {
+    for (let count = 0; count < 100_000; count++) {
+      try {
+        rules.add(caller, DEFAULT_BUCKET, { pattern: `u/*${count}` }, NOW);
+      } catch (error) {
+        expect(error).toMatchObject({ code: 'RATE_LIMITED' });
+        return count;
+      }
+    }
+    throw new Error('the rules have no limit');
+  }
+
+  test('apply for a minute to matching versions that are older than the invalidation', () => {
+    let now = 0;
+    const rules = new InvalidationRules(() => now);
+    rules.add('', DEFAULT_BUCKET, { tag: 'user:7' }, NOW);
+    const applies = (tag: string, ms: number): boolean =>
+      rules.appliesTo(DEFAULT_BUCKET, 'user:7', [tag], stampAt(ms));
+    expect([applies('user:7', 999), applies('user:7', 1000), applies('user:70', 999)]).toEqual([
+      true,
+      false,
+      false,
+    ]);
+    now = RULE_LIFETIME_MS;
+    expect([applies('user:7', 999), rules.bytes]).toEqual([false, 0]);
+  });
+
+  test('reject a caller that has used its share, and keep room for the others', () => {
+    const rules = new InvalidationRules(() => 0);
+    rules.add('shop', DEFAULT_BUCKET, { tag: 'first' }, NOW);
+    expect(fill(rules, 'guest')).toBeGreaterThan(1000);
+    expect(rules.bytes).toBeLessThan(0.51 * MAX_RULE_BYTES);
+    expect(fill(rules, 'shop')).toBeGreaterThan(500);
+    expect(rules.appliesTo(DEFAULT_BUCKET, 'key', ['first'], stampAt(1))).toBe(true);
+  });
+
+  test('take no more room when the same invalidation is repeated', () => {
+    const rules = new InvalidationRules(() => 0);
+    rules.add('', DEFAULT_BUCKET, { pattern: 'a*b' }, NOW);
+    const { bytes } = rules;
+    rules.add('', DEFAULT_BUCKET, { pattern: 'a*b' }, stampAt(2000));
+    expect(rules.bytes).toBe(bytes);
+    expect(rules.appliesTo(DEFAULT_BUCKET, 'a-b', [], stampAt(1500))).toBe(true);
+  });
+});
+
+describe('the tag index', () => {
+  const tagged = (tag: string): Cell => [
+    sealEntry({
+      origin: 'o'.repeat(21) as OriginId,
+      seq: 1,
+      stamp: NOW,
+      key: 'k',
+      value: '1',
+      meta: { tags: [tag] },
+    }),
+  ];
+
+  test('forgets the tags of replaced and removed values', () => {
+    const index = new TagIndex();
+    index.update('k', [], tagged('old'));
+    index.update('k', tagged('old'), tagged('new'));
+    expect([index.findKeys('old'), index.findKeys('new')]).toEqual([[], ['k']]);
+    index.update('k', tagged('new'), []);
+    expect(index.bytes).toBe(0);
+  });
+
+  test('frees its memory and stops answering when it outgrows its limit', () => {
+    const index = new TagIndex(1000);
+    for (let i = 0; i < 10; i++) index.update(`k${i}`, [], tagged('tag'));
+    expect([index.findKeys('tag'), index.bytes]).toEqual([undefined, 0]);
+  });
+});

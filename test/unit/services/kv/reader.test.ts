@@ -1,0 +1,85 @@
+import { describe, expect, test } from '@jest/globals';
+import { Reader } from '../../../../src/services/kv/reads/reader.js';
+import { RumeurError } from '../../../../src/model/base/errors.js';
+import type { BucketName, OriginId } from '../../../../src/model/base/ids.js';
+import type { Cell } from '../../../../src/model/cell.js';
+import { type Entry, sealEntry } from '../../../../src/model/entry.js';
+import { memberKey } from '../../../../src/model/policies/set.js';
+import type { PolicyName } from '../../../../src/model/policies/policy.js';
+import { stampAt } from '../../../../src/model/timestamp.js';
+import { type Bucket, openBucket } from '../../../../src/replica/core/bucket.js';
+import type { KeyRange } from '../../../../src/replica/state/key-range.js';
+import type { View } from '../../../../src/replica/core/store-view.js';
+
+const ORIGIN = 'origin-00000000000000' as OriginId;
+let seq = 0;
+const write = (key: string, value: string): Entry =>
+  sealEntry({ origin: ORIGIN, seq: ++seq, stamp: stampAt(seq), key, value: value });
+
+/** The part of a view that readers use, over these cells in the order of their keys. */
+function viewOf(cells: readonly Cell[]): View {
+  const isWithin = ({ prefix = '', after = '' }: KeyRange, key = ''): boolean =>
+    key.startsWith(prefix) && key > after;
+  return {
+    get: (_bucket, key) => cells.find(([first]) => first?.key === key) ?? [],
+    cells: (_bucket, range) => cells.filter(([first]) => isWithin(range, first?.key)),
+    dots: () => [],
+    tombstones: () => [],
+  };
+}
+
+function open(policy: PolicyName, cells: readonly Cell[]) {
+  const bucket = openBucket('b' as BucketName, policy, undefined);
+  const reader = new Reader(viewOf(cells), Date.now);
+  return { reader, bucket };
+}
+
+test('while a part is missing nobody is told that there is nothing, nor a part of a sum or a list', () => {
+  const cells: Cell[] = [[write('a', '[1,0]')]];
+  const error = new RumeurError('DISK_FAILED', 'it is on its way');
+  const buckets = (['lww', 'counter', 'set', 'siblings'] as const).map((policy) => open(policy, []).bucket);
+  const [lww, counter, set, siblings] = buckets as [Bucket, Bucket, Bucket, Bucket];
+  const reader = new Reader(viewOf(cells), Date.now, undefined, () => error);
+  expect(reader.read(lww, 'a')).toBe('[1,0]');
+  for (const read of [
+    () => reader.read(lww, 'b'),
+    () => reader.read(counter, 'a'),
+    () => reader.read(set, 'a'),
+    () => reader.siblings(siblings, 'a'),
+    () => reader.members(set, 'a', { limit: 1 }),
+    () => reader.scan(lww, { limit: 1 }),
+  ])
+    expect(read).toThrow(error);
+});
+
+describe('bounds', () => {
+  test('a set too large for one value is read in pages', async () => {
+    const member = 'm'.repeat(1000);
+    const cells = Array.from({ length: 9000 }, (_, i): Cell => [
+      write(memberKey('k', String(i).padStart(4, '0') + member), 'true'),
+    ]);
+    const { reader, bucket } = open('set', cells);
+    const tooLarge = expect.objectContaining({ code: 'VALUE_TOO_LARGE' });
+    await expect(reader.read(bucket, 'k')).rejects.toEqual(tooLarge);
+    await expect(reader.scan(bucket, { limit: 10 })).rejects.toEqual(tooLarge);
+    expect(reader.scan(bucket, { limit: 10, keysOnly: true })).toMatchObject({ rows: [{ key: 'k' }] });
+    const first = reader.members(bucket, 'k', { limit: 10_000 });
+    expect(first.rows.length).toBeGreaterThan(8000);
+    expect(first.after).toBe(first.rows.at(-1));
+    const rest = reader.members(bucket, 'k', { limit: 10_000, after: first.after ?? '' });
+    expect([rest.after, first.rows.length + rest.rows.length]).toEqual([undefined, 9000]);
+  });
+
+  test('where only keys are wanted no value is read, nor does any count', async () => {
+    const cells = ['a', 'b', 'c'].map((key): Cell => [write(key, `"${'x'.repeat(100)}"`)]);
+    const { reader, bucket } = open('lww', cells);
+    const { rows, after } = await reader.scan(bucket, { limit: 10, maxBytes: 2, keysOnly: true });
+    expect([rows.map(({ key, value }) => [key, value]), after]).toEqual([
+      [
+        ['a', ''],
+        ['b', ''],
+      ],
+      'b',
+    ]);
+  });
+});

@@ -1,0 +1,200 @@
+import { describe, expect, test } from '@jest/globals';
+import { positionToText } from '../../../../src/services/watch/cursor-codec.js';
+import { type Present, Reading } from '../../../../src/services/watch/feed-reader.js';
+import { type TableStore, WriterTables } from '../../../../src/services/watch/writer-tables.js';
+import type { OriginId } from '../../../../src/model/base/ids.js';
+import { Random } from '../../../../src/model/base/random.js';
+import { sealEntry } from '../../../../src/model/entry.js';
+import { highest } from '../../../../src/model/vector/intervals.js';
+import type { PolicyName } from '../../../../src/model/policies/policy.js';
+import { stampAt } from '../../../../src/model/timestamp.js';
+import { WRITERS_BUCKET } from '../../../../src/model/system-buckets.js';
+import { VersionVector } from '../../../../src/model/vector/version-vector.js';
+import { type Bucket, openBucket } from '../../../../src/replica/core/bucket.js';
+import { newCounters } from '../../../../src/replica/core/core.js';
+import { Turn } from '../../../../src/replica/core/turn.js';
+import { BUCKET } from '../../replica/builders.js';
+import { TestStore } from '../../replica/store.js';
+
+const writer = (n: number): OriginId => String(n * 7919).padStart(21, 'w') as OriginId;
+
+/** One copy of the data. Each new `WriterTables` acts as another peer: it knows only what is stored. */
+class Data implements TableStore {
+  readonly store = new TestStore();
+  readonly bucket: Bucket;
+  readonly system = openBucket(WRITERS_BUCKET, 'lww', undefined);
+  isDiskFull = false;
+  time = 0;
+  #stamps = 1_000_000;
+
+  constructor(writers: number, policy: PolicyName = 'lww') {
+    this.bucket = openBucket(BUCKET, policy, undefined);
+    for (let n = 0; n < writers; n++) this.put(n, `k${n}`, '0');
+  }
+
+  put(n: number, key: string, value: string | null, at = ++this.#stamps, bucket = this.bucket): void {
+    const turn = new Turn({ mono: 0, wall: 0 }, this.store, newCounters());
+    const [origin, seq] = [writer(n), highest(bucket.vector.get(writer(n))) + 1];
+    turn.apply(bucket, sealEntry({ origin, seq, stamp: stampAt(at), key, value }));
+    turn.cover(bucket, origin, [seq, seq]);
+    const { persist } = turn.finish(0);
+    if (persist) this.store.commit(persist);
+  }
+
+  readonly view = (): TestStore => this.store;
+  readonly now = (): number => this.time;
+  readonly write: TableStore['write'] = (ops) => {
+    if (this.isDiskFull) return Promise.reject(new Error('the disk is full'));
+    for (const { key, value } of ops) this.put(0, key, value, undefined, this.system);
+    return Promise.resolve();
+  };
+
+  get present(): Present {
+    return { view: this.store, bucket: this.bucket, uncoverings: 0, shed: 0, now: () => 0 };
+  }
+
+  open(since: string, tables = new WriterTables(this)): Reading {
+    return new Reading(this.bucket, '', since, tables);
+  }
+
+  /** Reads to the end, and resumes at another peer after each page. */
+  follow(since: string, between = (): void => undefined) {
+    const [values, positions] = [new Map<string, string | null>(), [since]];
+    let rows = 0;
+    for (let isLast = false; !isLast;) {
+      const reading = this.open(positions.at(-1) as string);
+      expect(reading.isAheadOf(this.bucket)).toBe(false);
+      expect(positions.length).toBeLessThan(50);
+      const page = reading.read(this.present);
+      for (const { key, value } of page.rows) values.set(key, value);
+      rows += page.rows.length;
+      isLast = page.isLast;
+      positions.push(reading.position);
+      if (!isLast) between();
+    }
+    expect(Math.max(...positions.map(({ length }) => length))).toBeLessThan(2000);
+    return { values, rows, position: positions.at(-1) as string };
+  }
+}
+
+describe('a feed position of a bucket with many past writers', () => {
+  test.each(['lww', 'fww'] as const)('under %s stays under 2 KB and repeats nothing', (policy) => {
+    const data = new Data(2000, policy);
+    const { values, rows, position } = data.follow('start');
+    expect([values.size, rows]).toEqual([2000, 2000]);
+    expect(encodeURIComponent(position)).toBe(position);
+    expect(data.follow(position).rows).toBe(0);
+  });
+
+  test('skips nothing while retired writers return and old writes arrive during the scan', () => {
+    const [data, random] = [new Data(2000), Random.fromNumber(1)];
+    let [writers, rounds] = [2000, 0];
+    const { values } = data.follow('start', () => {
+      if (rounds++ >= 6) return;
+      for (let i = 0; i < 30; i++) {
+        data.put(
+          random.integer(0, 1999),
+          `k${random.integer(0, 1999)}`,
+          i % 5 === 0 ? null : String(writers),
+        );
+        // Its stamp lies in the part of the scan that is done.
+        data.put(writers, `late${writers++}`, '1', 1_000_000 + random.integer(1, 2000));
+      }
+    });
+    const current = [...data.store.cells(BUCKET, {})].flat().map(({ key, value }) => [key, value] as const);
+    expect(current.filter(([key, value]) => (values.get(key) ?? null) !== value)).toEqual([]);
+  });
+
+  test('resumes inside the writes of one writer, and after more new writes than fit into a page', () => {
+    const data = new Data(100);
+    for (let i = 0; i < 2000; i++) data.put(i % 3, `old${i}`, '1');
+    let added = 0;
+    const { values, rows } = data.follow('start', () => {
+      while (added < 1500) data.put(1, `new${added++}`, '1');
+    });
+    expect([values.size, rows]).toEqual([3600, 3600]);
+  });
+
+  test('reports a sibling that arrives beside an entry which the scan has passed', () => {
+    const data = new Data(2000, 'siblings');
+    const first = data.open('start');
+    first.read(data.present);
+    data.put(5000, 'k1999', '1', 1_001_990);
+    expect(data.follow(first.position).values.has('k1999')).toBe(true);
+  });
+
+  test('remains valid while thousands of writers come and go', () => {
+    const data = new Data(100);
+    const tables = new WriterTables(data);
+    const { position } = data.open('now', tables);
+    for (let n = 100; n < 1500; n++) {
+      data.put(n, `k${n}`, '0');
+      if (n % 10 === 0) expect(data.open('now', tables).position.length).toBeLessThan(1000);
+    }
+    expect(data.follow(position).rows).toBe(1400);
+  });
+
+  test('waits at a peer that lacks its writer table, or has a wrong one', () => {
+    const [issuer, other] = [new Data(100), new Data(100)];
+    const reading = other.open(issuer.open('now').position);
+    expect(reading.isAheadOf(other.bucket)).toBe(true);
+    const [{ key, value } = { key: '', value: '' }] = [...issuer.store.cells(WRITERS_BUCKET, {})].flat();
+    const wrong = JSON.parse(String(value)) as { rows: unknown[] };
+    other.put(0, key, JSON.stringify({ ...wrong, rows: wrong.rows.slice(1) }), undefined, other.system);
+    expect(reading.isAheadOf(other.bucket)).toBe(true);
+    other.put(0, key, value, undefined, other.system);
+    expect(reading.isAheadOf(other.bucket)).toBe(false);
+  });
+
+  test('lists all writers if the table cannot be stored', async () => {
+    const data = new Data(100);
+    data.isDiskFull = true;
+    const reading = data.open('now');
+    await reading.storing;
+    expect(data.open(reading.position).isAheadOf(data.bucket)).toBe(false);
+  });
+});
+
+describe('writer tables', () => {
+  test('are not created for few writers, nor again for the same writers', () => {
+    const few = new Data(24);
+    few.follow('start');
+    expect(few.system.keys).toBe(0);
+    const many = new Data(2000);
+    for (let i = 0; i < 3; i++) many.follow('start');
+    expect(many.system.keys).toBe(1);
+  });
+
+  test('are never created from the position of a client', () => {
+    const data = new Data(0);
+    const forged = new VersionVector(Array.from({ length: 500 }, (_, n) => [writer(n), [1, 2 ** 50]]));
+    const position = { covered: forged, floor: forged, former: forged };
+    const reading = data.open(positionToText({ bucket: BUCKET, prefix: '' }, position));
+    expect(reading.isAheadOf(data.bucket)).toBe(true);
+    expect(reading.position).not.toContain('*');
+    expect([data.system.keys, data.bucket.vector.size]).toEqual([0, 0]);
+  });
+
+  test('are rate-limited while the same writers keep writing', () => {
+    const data = new Data(0);
+    const tables = new WriterTables(data);
+    for (let seq = 1; seq < 100; seq++)
+      tables.select(BUCKET, new VersionVector(Array.from({ length: 200 }, (_, n) => [writer(n), [1, seq]])));
+    expect(data.system.keys).toBe(33);
+  });
+
+  test('are deleted two generations later', () => {
+    const data = new Data(0);
+    const tables = new WriterTables(data);
+    const names = Array.from({ length: 9 }, (_, i) => {
+      const vector = new VersionVector(Array.from({ length: 17_000 }, (_, n) => [writer(n), [1, i + 1]]));
+      return tables.select(BUCKET, vector)?.name ?? '';
+    });
+    const later = new WriterTables(data);
+    expect([3, 4, 8].map((i) => later.resolve(BUCKET, names[i] as string) !== undefined)).toEqual([
+      false,
+      true,
+      true,
+    ]);
+  });
+});

@@ -1,0 +1,123 @@
+import { describe, expect, test } from '@jest/globals';
+import { feed } from '../../../../src/services/watch/feed.js';
+import { positionFromText, positionToText } from '../../../../src/services/watch/cursor-codec.js';
+import { type Present, Reading } from '../../../../src/services/watch/feed-reader.js';
+import type { RowChange } from '../../../../src/contract/types/events.js';
+import type { BucketName, OriginId } from '../../../../src/model/base/ids.js';
+import { VersionVector } from '../../../../src/model/vector/version-vector.js';
+import { STAMP_ZERO } from '../../../../src/model/timestamp.js';
+import type { StoredBucket } from '../../../../src/replica/state/batch.js';
+import { openBucket } from '../../../../src/replica/core/bucket.js';
+import type { View } from '../../../../src/replica/core/store-view.js';
+
+const A = 'A-origin_000000000000' as OriginId;
+const B = 'zzzzzzzzzzzzzzzzzzzzz' as OriginId;
+const EMPTY: View = { get: () => [], dots: () => [], tombstones: () => [], cells: () => [] };
+
+function presentOf(vector: VersionVector, floor = new VersionVector()): Present {
+  const stored = { vector, floor } as StoredBucket;
+  return {
+    view: EMPTY,
+    bucket: openBucket('b' as BucketName, 'lww', stored),
+    uncoverings: 0,
+    shed: 0,
+    now: () => 0,
+  };
+}
+
+const SUBJECT = { bucket: 'b', prefix: 'p' };
+const NONE = new VersionVector();
+const upTo = (seq: number): VersionVector => new VersionVector([[A, [1, seq]]]);
+const after = (covered: VersionVector, floor = NONE): Reading =>
+  new Reading(
+    presentOf(NONE).bucket,
+    SUBJECT.prefix,
+    positionToText(SUBJECT, { covered, floor, former: NONE }),
+  );
+
+describe('a position', () => {
+  test('is short, and what it was made of', () => {
+    const covered = new VersionVector([
+      [A, [1, 5, 9, 2 ** 40]],
+      [B, [3, 3]],
+    ]);
+    const text = positionToText(SUBJECT, {
+      covered,
+      floor: new VersionVector([[B, [1, 3]]]),
+      former: upTo(7),
+    });
+    const read = positionFromText(SUBJECT, text);
+    expect(read?.covered.toText()).toBe(covered.toText());
+    expect(read?.floor.toText()).toBe(`${B}:1-2;`);
+    expect(read?.former.toText()).toBe(`${A}:6-7;`);
+    expect(text.length).toBeLessThan(150);
+    expect(encodeURIComponent(text)).toBe(text);
+    for (const wrong of [text.slice(1), `${text}a`, text.replace('~', ''), text.replaceAll('!', '')])
+      expect(() => positionFromText(SUBJECT, wrong)).toThrow('no position');
+    expect(() => positionFromText({ ...SUBJECT, bucket: 'c' }, text)).toThrow('of the bucket "b"');
+    expect(() => positionFromText({ ...SUBJECT, prefix: '' }, text)).toThrow('of another prefix');
+  });
+});
+
+describe('a reading', () => {
+  test('goes on while nothing is forgotten that it does not know of', () => {
+    expect(after(upTo(5)).read(presentOf(upTo(9), upTo(5)))).toEqual({ rows: [], isLast: true });
+    expect(() => after(upTo(5)).read(presentOf(upTo(9), upTo(6)))).toThrow(
+      expect.objectContaining({ code: 'POSITION_GONE' }),
+    );
+    // Dots that nobody has any more, but that its last peer had forgotten too.
+    after(upTo(5), upTo(6)).read(presentOf(upTo(9), upTo(6)));
+  });
+
+  test('hears of deletes whose tombstones are gone, while they are remembered', () => {
+    const present = presentOf(upTo(20_000));
+    const { forgotten, floor } = present.bucket;
+    const drop = (seq: number): void => {
+      const entry = { key: `p${seq}`, origin: A, seq, stamp: STAMP_ZERO, value: null, check: 0 };
+      forgotten.add(entry, floor);
+      floor.add(A, 1, seq);
+    };
+    drop(7);
+    drop(8);
+    expect(after(upTo(7)).read(present).rows).toMatchObject([{ key: 'p8', value: null }]);
+    const late = after(upTo(7));
+    for (let seq = 9; seq < 10_009; seq++) drop(seq);
+    expect(() => late.read(present)).toThrow(expect.objectContaining({ code: 'POSITION_GONE' }));
+    expect(after(upTo(10_007)).read(present).rows).toMatchObject([{ key: 'p10008' }]);
+  });
+
+  test('of a few keys does not go through the writes of all others', async () => {
+    let scans = 0;
+    const entry = { key: 'p1', origin: A, seq: 500, stamp: STAMP_ZERO, value: null, check: 0 };
+    const dots = (): never[] => {
+      scans++;
+      return [];
+    };
+    const present = { ...presentOf(upTo(4)), view: { ...EMPTY, get: () => [entry], dots } };
+    const listeners: ((row: RowChange) => void)[] = [];
+    const watch = (listener: (row: RowChange) => void): (() => void) => {
+      listeners.push(listener);
+      return () => undefined;
+    };
+    const told = feed({ present: () => present, watch }, after(upTo(4)), AbortSignal.timeout(5000));
+    await told.next();
+    present.bucket.vector.add(A, 5, 1000);
+    for (const listener of listeners)
+      listener({ bucket: 'b', key: 'p1', value: null, dot: `${A}.500`, stamp: '' });
+    const { value } = (await told.next()) as { value: unknown };
+    expect(scans).toBe(0);
+    expect(value).toMatchObject({ rows: [{ key: 'p1' }], position: after(upTo(1000)).position });
+  });
+
+  test('waits for a peer that has heard less, but not for ever', async () => {
+    const present = presentOf(upTo(4));
+    const source = { present: () => present, watch: () => () => undefined };
+    const { signal } = new AbortController();
+    const first = feed(source, after(upTo(5)), signal).next();
+    present.bucket.vector.add(A, 5, 5);
+    expect((await first).value).toMatchObject({ rows: [], isUpToDate: true });
+    await expect(feed(source, after(upTo(6)), signal, 60).next()).rejects.toMatchObject({
+      code: 'POSITION_GONE',
+    });
+  });
+});

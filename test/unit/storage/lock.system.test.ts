@@ -1,0 +1,46 @@
+import { execFileSync, spawnSync } from 'node:child_process';
+import { describe, expect, test } from '@jest/globals';
+import { lockDirectory } from '../../../src/storage/lock.js';
+import { requireProgram } from '../../tools/programs.js';
+import { SmallDisk } from '../../tools/small-disk.js';
+import { folder, hold, inUseBy } from './lock-holders.js';
+
+describe('one holder', () => {
+  test('is seen from another container, which has a network of its own', async () => {
+    const apart = [requireProgram('unshare'), '--map-root-user', '--net'];
+    if (spawnSync('unshare', [...apart.slice(1), 'true']).status !== 0) return;
+    const child = await hold(folder(), apart);
+    await expect(lockDirectory(folder())).rejects.toMatchObject(inUseBy(`process ${child.process.pid}`));
+  });
+});
+
+describe('disks', () => {
+  const withDisk = async (run: (disk: SmallDisk) => Promise<void>): Promise<void> => {
+    const disk = SmallDisk.mount(1);
+    if (disk === undefined) return;
+    try {
+      await run(disk);
+    } finally {
+      disk.unmount();
+    }
+  };
+
+  test('that are read-only need no lock', () =>
+    withDisk(async (disk) => {
+      await (await hold(disk.path)).kill();
+      disk.remount('ro');
+      const locks = await Promise.all([lockDirectory(disk.path), lockDirectory(disk.path)]);
+      expect(locks.map(({ isReadOnly }) => isReadOnly)).toEqual([true, true]);
+      for (const lock of locks) await lock.release();
+    }));
+
+  test('that are full can be locked', () =>
+    withDisk(async (disk) => {
+      // No room for another folder or socket: the one there is the root.
+      execFileSync('mount', ['-o', 'remount,nr_inodes=1', disk.path]);
+      const child = await hold(disk.path);
+      await expect(lockDirectory(disk.path)).rejects.toMatchObject(
+        inUseBy(`process ${child.process.pid}`, disk.path),
+      );
+    }));
+});

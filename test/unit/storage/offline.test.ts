@@ -1,0 +1,19 @@
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { nanoid } from 'nanoid';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { verifyStore } from '../../../src/storage/offline.js';
+import { openStore } from '../../../src/storage/open.js';
+
+let directory: string;
+beforeEach(() => void (directory = mkdtempSync(join(tmpdir(), 'rumeur-offline-'))));
+afterEach(() => rmSync(directory, { recursive: true }));
+
+test.each(['1.log', '2.log'])('a segment that is gone is named: %s', async (name) => {
+  for (let life = 0; life < 2; life++)
+    await (await (await openStore({ directory, newId: nanoid })).begin()).close();
+  expect((await verifyStore(directory, () => undefined)).problems).toEqual([]);
+  rmSync(join(directory, name));
+  expect((await verifyStore(directory, () => undefined)).problems).toEqual([{ file: name, at: 0 }]);
+});
