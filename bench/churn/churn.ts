@@ -54,7 +54,11 @@ async function phase(options: ChurnOptions, from: number, to: number): Promise<F
   const dirs = Array.from({ length: options.peers }, (_, i) => join(options.folder, `peer${i + 1}`));
   try {
     for (const dataDir of dirs) peers.push(await openPeer(dataDir, peers, options));
-    await until('all are linked', () => peers.every((peer) => linksOf(peer) === peers.length - 1));
+    await until('all are linked', async () =>
+      (await Promise.all(peers.map(async (peer) => (await linksOf(peer)) === peers.length - 1))).every(
+        Boolean,
+      ),
+    );
     if (from === 0) await load(peers, options);
     let told = performance.now();
     for (let sweep = from; sweep < to; sweep++) {
@@ -63,7 +67,9 @@ async function phase(options: ChurnOptions, from: number, to: number): Promise<F
       told = performance.now();
       options.progress(`${sweep * options.keys} of ${options.rounds} rounds`);
     }
-    await until('nothing is left of them', () => peers.every((peer) => isTidy(peer, options)));
+    await until('nothing is left of them', async () =>
+      (await Promise.all(peers.map((peer) => isTidy(peer, options)))).every(Boolean),
+    );
   } finally {
     for (const peer of peers) await peer.close();
   }
@@ -96,25 +102,29 @@ async function sweepOnce(peers: readonly Peer[], sweep: number, options: ChurnOp
   const names = Array.from({ length: keys }, (_, i) => `key-${i}`);
   await writer.setMany(names.map((name) => [name, valueOf(sweep, options)]));
   await Promise.all(names.map((name) => writer.delete(name)));
-  const isFew = (): boolean => peers.every((peer) => bucketOf(peer).tombstones < STANDING_SWEEPS * keys);
+  const isFew = async (): Promise<boolean> =>
+    (
+      await Promise.all(peers.map(async (peer) => (await bucketOf(peer)).tombstones < STANDING_SWEEPS * keys))
+    ).every(Boolean);
   await until('tombstones go', isFew);
 }
 
-const bucketOf = (peer: Peer): { keys: number; tombstones: number } => {
-  const { keys = 0, tombstones = 0 } = peer.status().buckets['default'] ?? {};
+const bucketOf = async (peer: Peer): Promise<{ keys: number; tombstones: number }> => {
+  const { keys = 0, tombstones = 0 } = (await peer.status()).buckets['default'] ?? {};
   return { keys, tombstones };
 };
 
-const linksOf = (peer: Peer): number => peer.getPeers().filter(({ state }) => state === 'connected').length;
+const linksOf = async (peer: Peer): Promise<number> =>
+  (await peer.getPeers()).filter(({ state }) => state === 'connected').length;
 
-function isTidy(peer: Peer, { lasting }: ChurnOptions): boolean {
-  const { keys, tombstones } = bucketOf(peer);
+async function isTidy(peer: Peer, { lasting }: ChurnOptions): Promise<boolean> {
+  const { keys, tombstones } = await bucketOf(peer);
   return keys === lasting && tombstones === 0;
 }
 
-async function until(what: string, holds: () => boolean): Promise<void> {
+async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
   const by = performance.now() + WITHIN_MS;
-  while (!holds()) {
+  while (!(await holds())) {
     if (performance.now() > by) throw new Error(`churn: not within ${WITHIN_MS} ms: ${what}`);
     await wait(CHECK_MS);
   }

@@ -71,7 +71,7 @@ async function measureNewcomer(proxy: Proxy): Promise<Figures> {
   const [cpu, bytes] = await measure(proxy, async () => {
     const peers = [`127.0.0.1:${proxy.port}`];
     const peer = await Peer.open({ ...COMMON, server: createServer(), storage: 'memory', peers });
-    await waitUntil(async () => (await peer.get('job0')) !== undefined && peer.status().inSync);
+    await waitUntil(async () => (await peer.get('job0')) !== undefined && (await peer.status()).inSync);
     await peer.close();
   });
   return {
@@ -80,13 +80,14 @@ async function measureNewcomer(proxy: Proxy): Promise<Figures> {
   };
 }
 
-function measureStatus(peer: Peer): Figures {
-  const samples = Array.from({ length: 9 }, () => {
+async function measureStatus(peer: Peer): Promise<Figures> {
+  const samples: number[] = [];
+  while (samples.length < 9) {
     const before = cpuMs();
-    for (let i = 0; i < 1000; i++) JSON.stringify(peer.status());
-    return cpuMs() - before;
-  });
-  return { 'status, CPU us': median(samples), 'status, bytes': JSON.stringify(peer.status()).length };
+    for (let i = 0; i < 1000; i++) JSON.stringify(await peer.status());
+    samples.push(cpuMs() - before);
+  }
+  return { 'status, CPU us': median(samples), 'status, bytes': JSON.stringify(await peer.status()).length };
 }
 
 async function measureStart(dataDir: string, rounds: number): Promise<Figures> {
@@ -118,7 +119,7 @@ export async function measureHistory(folder: string, writers: number, sizes: Siz
   const figures = {
     'longest feed position, characters': Math.max(...positions.map(({ length }) => length)),
     ...(await measureReconnects(server, proxy, join(folder, 'other'), sizes.rounds)),
-    ...measureStatus(server),
+    ...(await measureStatus(server)),
     ...(await measureNewcomer(proxy)),
   };
   await Promise.all([server.close(), proxy.close()]);

@@ -24,9 +24,9 @@ export interface BenchPeer {
   load(rows: readonly (readonly [key: string, value: BenchValue])[]): Promise<unknown> | undefined;
   get(key: string): Promise<unknown>;
   /** How many keys it holds. */
-  keys(): number;
+  keys(): number | Promise<number>;
   /** How many other peers it is connected to. */
-  links(): number;
+  links(): number | Promise<number>;
   /** Calls `listener` when a key that starts with `prefix` becomes readable here. */
   watch(prefix: string, listener: (value: BenchValue) => void): void;
   close(): Promise<void>;

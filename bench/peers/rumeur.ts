@@ -41,12 +41,12 @@ export class RumeurPeer implements BenchPeer {
     return this.#peer.get(key);
   }
 
-  keys(): number {
-    return this.#peer.status().buckets['default']?.keys ?? 0;
+  async keys(): Promise<number> {
+    return (await this.#peer.status()).buckets['default']?.keys ?? 0;
   }
 
-  links(): number {
-    return this.#peer.getPeers().filter(({ state }) => state === 'connected').length;
+  async links(): Promise<number> {
+    return (await this.#peer.getPeers()).filter(({ state }) => state === 'connected').length;
   }
 
   watch(prefix: string, listener: (value: BenchValue) => void): void {

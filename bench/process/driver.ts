@@ -55,15 +55,17 @@ export class Driver {
   async linked({ links, withinMs }: { links: number; withinMs: number }): Promise<void> {
     // One at a time: to ask all of them at every look would cost more than what is measured.
     do for (const peer of this.#peers) await reached('links', () => peer.links(), links, withinMs);
-    while (this.#peers.some((peer) => peer.links() < links));
+    while ((await Promise.all(this.#peers.map(async (peer) => peer.links()))).some((count) => count < links));
   }
 
   /** Cuts all connections, and resolves when each peer has noticed. */
   async cut({ withinMs }: { withinMs: number }): Promise<void> {
-    const before = this.#opened.links();
+    const before = await this.#opened.links();
     cutWires();
     await Promise.all(
-      this.#peers.map((peer) => reached('lost links', () => before - peer.links(), 1, withinMs)),
+      this.#peers.map((peer) =>
+        reached('lost links', async () => before - (await peer.links()), 1, withinMs),
+      ),
     );
   }
 
@@ -156,10 +158,15 @@ export class Driver {
   }
 }
 
-async function reached(what: string, count: () => number, goal: number, withinMs: number): Promise<number> {
+async function reached(
+  what: string,
+  count: () => number | Promise<number>,
+  goal: number,
+  withinMs: number,
+): Promise<number> {
   const until = now() + withinMs;
   for (;;) {
-    const reachedNow = count();
+    const reachedNow = await count();
     const at = now();
     if (reachedNow >= goal) return at;
     if (at > until) throw new Error(`${reachedNow} of ${goal} ${what} after ${withinMs} ms`);

@@ -269,8 +269,8 @@ export class PeerData extends PeerReads {
   }
 
   /** The buckets by name: their policies, and how many keys they hold (of sets: members). */
-  buckets(): Record<string, BucketInfo> {
-    return this.#service.buckets();
+  buckets(): Promise<Record<string, BucketInfo>> {
+    return this.#gate.attempt(null, () => this.#service.buckets());
   }
 
   /**

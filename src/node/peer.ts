@@ -142,8 +142,8 @@ export class Peer extends PeerData {
   }
 
   /** Those that are not revoked, expired ones too, the oldest first. @throws `POLICY` at an open peer */
-  tokens(): TokenInfo[] {
-    return this.#node.service.tokens().list();
+  tokens(): Promise<TokenInfo[]> {
+    return this.#gate.attempt(null, () => this.#node.service.tokens().list());
   }
 
   /** Revokes all tokens of a name, or the one with this id, and ends their sessions. @throws `POLICY` at an open peer, `NOT_FOUND` */
@@ -171,9 +171,11 @@ export class Peer extends PeerData {
   }
 
   /** Who leads a bucket and who votes, as far as this peer knows. @throws `POLICY`, `BUCKET_UNKNOWN` */
-  voters(options: Pick<LeaderOption, 'bucket'> = NO_OPTIONS): Leadership {
-    checkOptions(options, ['bucket']);
-    return this.#node.service.led(options.bucket).leadership;
+  voters(options: Pick<LeaderOption, 'bucket'> = NO_OPTIONS): Promise<Leadership> {
+    return this.#gate.attempt(null, () => {
+      checkOptions(options, ['bucket']);
+      return this.#node.service.led(options.bucket).leadership;
+    });
   }
 
   /**
@@ -280,13 +282,13 @@ export class Peer extends PeerData {
   }
 
   /** The other peers, linked or remembered, in the order of their urls. */
-  getPeers(): PeerInfo[] {
-    return this.#node.service.getPeers();
+  getPeers(): Promise<PeerInfo[]> {
+    return this.#gate.attempt(null, () => this.#node.service.getPeers());
   }
 
   /** This peer and how far it is in sync with those that it is linked to. */
-  status(): Status {
-    return this.#node.service.status();
+  status(): Promise<Status> {
+    return this.#gate.attempt(null, () => this.#node.service.status());
   }
 
   /** Asks all peers how they are, over the links that there are. It takes a round trip to the farthest, and a second where one does not answer. */
@@ -309,8 +311,8 @@ export class Peer extends PeerData {
   }
 
   /** The last ten minutes of this peer, a point for every two seconds. */
-  history(): RecentHistory {
-    return this.#node.service.overview.history();
+  history(): Promise<RecentHistory> {
+    return this.#gate.attempt(null, () => this.#node.service.overview.history());
   }
 
   /** Flushes, says goodbye to the others and releases port and store. May be called again. */

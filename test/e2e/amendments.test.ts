@@ -29,7 +29,11 @@ const open = (name: string, peers: string[] = []): Promise<Peer> =>
 
 const sync = (): Promise<unknown> =>
   eventually('the peers are in sync', async () => {
-    const isLinked = [a, b].every((peer) => peer.getPeers().some(({ state }) => state === 'connected'));
+    const isLinked = (
+      await Promise.all(
+        [a, b].map(async (peer) => (await peer.getPeers()).some(({ state }) => state === 'connected')),
+      )
+    ).every(Boolean);
     return isLinked && (await a.compare()).inSync && (await b.compare()).inSync;
   });
 
@@ -81,7 +85,7 @@ describe('a renewal', () => {
       expect(await peer.getMany(keys)).toEqual([undefined, 'new', undefined, undefined, 'old']);
       expect((await peer.entry('replaced'))?.expiresAt).toBeUndefined();
       expect((await peer.entry('renewed'))?.expiresAt).toBeGreaterThan(Date.now() + 2 * HOUR_MS);
-      await eventually('two keys are counted', () => peer.buckets()['default']?.keys === 2);
+      await eventually('two keys are counted', async () => (await peer.buckets())['default']?.keys === 2);
     }
     // The tombstones are collected, and the renewals that they shadowed stay invisible.
     await eventually('the deleted keys are collected', async () => {
@@ -141,7 +145,7 @@ describe('a counter with a TTL', () => {
     expect([await hit(b), await hit(b)]).toEqual([2, 3]);
     await sync();
     expect([await readExpiry(a), await readExpiry(b)]).toEqual([expiresAt, expiresAt]);
-    expect(a.buckets()['hits']?.keys).toBe(1);
+    expect((await a.buckets())['hits']?.keys).toBe(1);
 
     elapsedMs = HOUR_MS + 1000;
     expect(await readBoth('ada', 'hits')).toEqual([undefined, undefined]);

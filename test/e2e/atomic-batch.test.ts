@@ -24,16 +24,16 @@ test('a peer that catches up, and then follows, never holds a part of a batch', 
   for (const prefix of ['a', 'b', 'c']) await write(prefix);
   const reader = await open();
   const counts = new Set<number | undefined>();
-  const count = (): number | undefined => reader.buckets()['default']?.keys;
+  const count = async (): Promise<number | undefined> => (await reader.buckets())['default']?.keys;
   const observe = async (): Promise<void> => {
-    while (count() !== 4000) {
-      counts.add(count());
+    while ((await count()) !== 4000) {
+      counts.add(await count());
       await nextTurn();
     }
   };
   const observed = observe();
   await reader.addPeer(writer.url);
-  await eventually('the reader has caught up', () => count() === 3000);
+  await eventually('the reader has caught up', async () => (await count()) === 3000);
   await write('d');
   await observed;
   expect([...counts].filter((keys = 0) => keys % 1000 !== 0)).toEqual([]);

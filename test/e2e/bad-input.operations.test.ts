@@ -54,8 +54,8 @@ afterAll(async () => {
 });
 
 /** What nobody may change by mistake. */
-const present = (): unknown => {
-  const { buckets, peers, unmet } = peer.status();
+const present = async (): Promise<unknown> => {
+  const { buckets, peers, unmet } = await peer.status();
   return [peers, unmet, Object.values(buckets).map(({ hash, vector }) => [hash, vector])];
 };
 
@@ -130,12 +130,12 @@ describe('an event', () => {
   test.each(EVENTS.map((event) => [event.name, event] as const))(
     '%s is answered as described, and refused by name with one thing wrong',
     async (name, event) => {
-      const before = present();
+      const before = await present();
       const refused = fc.asyncProperty(wrongCalls(event), async (args) =>
         expect(await isDone(name, args)).toBe(false),
       );
       await fc.assert(refused, { numRuns: tries(60) });
-      expect(present()).toEqual(before);
+      expect(await present()).toEqual(before);
       if (event.access === 'administer') return;
       const answered = fc.asyncProperty(soundCalls(event), async (args) => {
         await isDone(name, args);
@@ -253,12 +253,12 @@ describe('a request', () => {
   test.each(OPERATIONS.filter(({ http }) => http).map((operation) => [operation.name, operation] as const))(
     'for %s is answered as described, and refused by name with one thing wrong',
     async (_name, operation) => {
-      const before = present();
+      const before = await present();
       const refused = fc.asyncProperty(wrongRequests(operation), async (request) =>
         expect(await isDone(operation, request)).toBe(false),
       );
       await fc.assert(refused, { numRuns: tries(60) });
-      expect(present()).toEqual(before);
+      expect(await present()).toEqual(before);
       if (operation.access === 'administer') return;
       const answered = fc.asyncProperty(soundRequests(operation), async (request) => {
         await isDone(operation, request);

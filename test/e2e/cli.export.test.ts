@@ -32,7 +32,8 @@ async function open(buckets?: ConfigInput['buckets']): Promise<Peer> {
     buckets: buckets ?? all,
   });
   peers.push(peer);
-  if (!buckets) await eventually('it leads', () => peer.voters({ bucket: 'seats' }).role === 'leader');
+  if (!buckets)
+    await eventually('it leads', async () => (await peer.voters({ bucket: 'seats' })).role === 'leader');
   return peer;
 }
 

@@ -30,7 +30,7 @@ describe('wrong clocks', () => {
   const connected = (peer: Peer, count: number): Promise<boolean> =>
     eventually(
       'connected',
-      () => peer.getPeers().filter(({ state }) => state === 'connected').length === count,
+      async () => (await peer.getPeers()).filter(({ state }) => state === 'connected').length === count,
     );
 
   const has = (peer: Peer, key: string, value: unknown): Promise<boolean> =>
@@ -39,7 +39,9 @@ describe('wrong clocks', () => {
   const converged = (): Promise<boolean> =>
     eventually(
       'all are equal',
-      () => new Set(peers.map((peer) => peer.status().buckets['default']?.hash)).size === 1,
+      async () =>
+        new Set(await Promise.all(peers.map(async (peer) => (await peer.status()).buckets['default']?.hash)))
+          .size === 1,
     );
 
   test.each([
@@ -55,7 +57,7 @@ describe('wrong clocks', () => {
       await Promise.all([connected(one, 2), connected(two, 2), connected(wrong, 2)]);
 
       await expect(wrong.set('mine', 1)).rejects.toMatchObject({ code: 'CLOCK_DRIFT' });
-      expect(wrong.status().buckets['default']?.writeError).toMatchObject({ code: 'CLOCK_DRIFT' });
+      expect((await wrong.status()).buckets['default']?.writeError).toMatchObject({ code: 'CLOCK_DRIFT' });
       expect((await fetch(`${wrong.url}/readyz?writes`)).status).toBe(503);
       await one.set('theirs', 'from one');
       await has(two, 'theirs', 'from one');
@@ -67,7 +69,7 @@ describe('wrong clocks', () => {
           () => false,
         ),
       );
-      expect(wrong.status().buckets['default']?.writeError).toBeUndefined();
+      expect((await wrong.status()).buckets['default']?.writeError).toBeUndefined();
       await has(one, 'mine', 2);
       await has(wrong, 'theirs', 'from one');
       await converged();
@@ -85,7 +87,7 @@ describe('wrong clocks', () => {
     await connected(right, 1);
     // Held back at the right one: neither applied nor covered, and its own write stands for now.
     await right.set('both', 'from now');
-    await eventually('it is held back', () => right.status().heldUntil !== undefined);
+    await eventually('it is held back', async () => (await right.status()).heldUntil !== undefined);
     expect(await right.get('both')).toBe('from now');
     expect(await right.get('only there')).toBeUndefined();
     expect(await wrong.get('both')).toBe('from the future');

@@ -10,15 +10,16 @@ test.each([1, 2, 3, 4, 5, 6])('a new link is in sync only when the data has arri
   const [source, target] = [await open(), await open()];
   /** Returns how many keys the target has when `isInSync` first holds with the link up. */
   const countWhen = async (peer: Peer, isInSync: () => boolean | Promise<boolean>): Promise<unknown> => {
-    while (!(await isInSync()) || !isLinked(peer, peer === source ? target : source)) await nextTurn();
-    return target.buckets()['default']?.keys;
+    while (!(await isInSync()) || !(await isLinked(peer, peer === source ? target : source)))
+      await nextTurn();
+    return (await target.buckets())['default']?.keys;
   };
   try {
     await source.setMany(ROWS);
     const counts = Promise.all([
       countWhen(source, async () => (await source.compare()).inSync),
       countWhen(target, async () => (await target.compare()).inSync),
-      countWhen(target, () => target.status().inSync),
+      countWhen(target, async () => (await target.status()).inSync),
     ]);
     await (run % 2 === 0 ? source.addPeer(target.url) : target.addPeer(source.url));
     expect(await counts).toEqual([ROWS.length, ROWS.length, ROWS.length]);

@@ -32,7 +32,9 @@ describe('a value with a time to live', () => {
   async function pair(): Promise<[Peer, Peer]> {
     const one = await start('one');
     const two = await start('two', { peers: [one.url] });
-    await eventually('they are linked', () => two.status().peers.some(({ state }) => state === 'connected'));
+    await eventually('they are linked', async () =>
+      (await two.status()).peers.some(({ state }) => state === 'connected'),
+    );
     return [one, two];
   }
 
@@ -54,8 +56,8 @@ describe('a value with a time to live', () => {
       value: { user: 'Ada' },
       expiresAt: expect.any(Number),
     });
-    await eventually('it counts', () => two.buckets()['default']?.keys === 2);
-    expect(two.status().buckets['default']).toMatchObject({ keys: 2, tombstones: 0 });
+    await eventually('it counts', async () => (await two.buckets())['default']?.keys === 2);
+    expect((await two.status()).buckets['default']).toMatchObject({ keys: 2, tombstones: 0 });
     await Promise.all([isGone(one, 'session'), isGone(two, 'session')]);
     expect(Date.now() - begun).toBeGreaterThanOrEqual(395);
     await eventually('it was told', () => heard.length === 3);
@@ -64,7 +66,9 @@ describe('a value with a time to live', () => {
     const keys: string[] = [];
     for await (const key of two.keys()) keys.push(key);
     expect(keys).toEqual(['stays']);
-    const [a, b] = [one, two].map((peer) => peer.status().buckets['default']);
+    const [a, b] = await Promise.all(
+      [one, two].map(async (peer) => (await peer.status()).buckets['default']),
+    );
     expect([a?.hash, a?.keys]).toEqual([b?.hash, 1]);
     expect((await one.verify()).map(({ result }) => result)).toEqual(['equal']);
     expect(await one.delete('session')).toMatchObject({ found: false });
@@ -73,7 +77,7 @@ describe('a value with a time to live', () => {
   test('counts as a key at the very first look', async () => {
     const peer = await start('one');
     await peer.set('session', 1, { ttlMs: LONG_MS });
-    expect(peer.status().buckets['default']).toMatchObject({ keys: 1, tombstones: 0 });
+    expect((await peer.status()).buckets['default']).toMatchObject({ keys: 1, tombstones: 0 });
   });
 
   test('stays when it is written without one, or renewed; and may be deleted before', async () => {
@@ -127,8 +131,8 @@ describe('a value with a time to live', () => {
   test('does not die early under a clock that is a little wrong, as others know better', async () => {
     const [one, two] = await pair();
     const ahead = await start('ahead', { peers: [one.url, two.url] }, { clock: () => Date.now() + 50_000 });
-    await eventually('it is linked to both', () => {
-      const linked = ahead.status().peers.filter(({ state }) => state === 'connected');
+    await eventually('it is linked to both', async () => {
+      const linked = (await ahead.status()).peers.filter(({ state }) => state === 'connected');
       return linked.length === 2;
     });
     await one.set('k', 'v', { ttlMs: 30_000 });

@@ -15,7 +15,7 @@ beforeAll(async () => {
   const own = { port: 0, storage: 'memory', buckets, log: { level: 'silent' } } as const;
   one = await Peer.open({ ...own, name: 'one' });
   two = await Peer.open({ ...own, name: 'two', peers: [one.url] });
-  await eventually('they are linked', () => two?.status().peers[0]?.state === 'connected');
+  await eventually('they are linked', async () => (await two?.status())?.peers[0]?.state === 'connected');
 });
 afterAll(() => Promise.all([one?.close(), two?.close()]));
 
@@ -147,7 +147,10 @@ describe('the feed', () => {
       ]);
       const [, since] = await upToNow(peer, { since: 'start' });
       await peer.delete('a');
-      await eventually('its tombstone is gone', () => peer.status().buckets['default']?.tombstones === 0);
+      await eventually(
+        'its tombstone is gone',
+        async () => (await peer.status()).buckets['default']?.tombstones === 0,
+      );
       await peer.set('b', 3);
       const [items, later] = await upToNow(peer, { since });
       expect(told(items)).toEqual([

@@ -27,8 +27,9 @@ describe('a peer without links that receives a forged token', () => {
     ['a page cursor', 'GET', '/keys?after=%F4%8F%BF%BF', {}, 200],
     ['a dot to trace', 'GET', `/trace/${STRANGER}.999999999999999`, {}, 200],
   ])('keeps its clock and its version vectors: %s', async (_, method, path, headers, status) => {
-    const vectors = (): unknown => Object.values(peer.status().buckets).map(({ vector }) => vector);
-    const before = vectors();
+    const vectors = async (): Promise<unknown> =>
+      Object.values((await peer.status()).buckets).map(({ vector }) => vector);
+    const before = await vectors();
     const body = method === 'PUT' ? '1' : null;
     const response = await fetch(peer.url + path, {
       method,
@@ -37,7 +38,7 @@ describe('a peer without links that receives a forged token', () => {
     });
     await response.body?.cancel();
     expect(response.status).toBe(status);
-    expect(vectors()).toEqual(before);
+    expect(await vectors()).toEqual(before);
     const { stamp } = await peer.set('other', 1);
     expect(stampMillis(stampFromText(stamp) as Stamp)).toBeLessThanOrEqual(Date.now());
   });

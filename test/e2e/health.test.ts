@@ -65,11 +65,14 @@ test('a voter that lost its disk is reported, and the recommended commands repai
   await three.close();
   rmSync(join(folder, 'node3'), { recursive: true });
   await (await open(2)).whenSynced();
-  await eventually('the voter is reported', () =>
-    one.voters().voters.some(({ state }) => state === 'replaced'),
+  await eventually('the voter is reported', async () =>
+    (await one.voters()).voters.some(({ state }) => state === 'replaced'),
   );
   await eventually('the bucket has a leader', () => one.set('seat', 'Bob'));
-  await eventually('the former member is reported', () => one.status().replacedMembers?.length === 1);
+  await eventually(
+    'the former member is reported',
+    async () => (await one.status()).replacedMembers?.length === 1,
+  );
   const metrics = await fetchText(one, '/metrics');
   expect(metrics).toContain('rumeur_voter_failure_tolerance{bucket="default"} 0');
   expect(metrics).toContain('rumeur_voters_missing{bucket="default"} 1');
@@ -79,7 +82,7 @@ test('a voter that lost its disk is reported, and the recommended commands repai
   for (const line of stdout.split('\n').filter((text) => text.includes('`rumeur')))
     await runAdvice(one, line);
   await waitUntilHealthy(one);
-  expect(one.voters().failureTolerance).toBe(1);
+  expect((await one.voters()).failureTolerance).toBe(1);
   expect((await one.set('seat', 'Eve', { waitFor: 'all' })).heldBy).toHaveLength(3);
 });
 
@@ -97,11 +100,11 @@ test('after a restore every report shows that writes fail, and names the command
   await restoreFiles(await openAll());
   const peers = await Promise.all([open(0), open(1), open(2)]);
   for (const peer of peers) {
-    await eventually('all voters are known to be lost', () => {
-      const { voters } = peer.voters();
+    await eventually('all voters are known to be lost', async () => {
+      const { voters } = await peer.voters();
       return voters.length === 3 && voters.every(({ state }) => state === 'replaced');
     });
-    expect(peer.voters()).toMatchObject({ leader: null, failureTolerance: -2 });
+    expect(await peer.voters()).toMatchObject({ leader: null, failureTolerance: -2 });
     expect(await fetchText(peer, '/readyz?writes')).toMatch(
       /^503 [^]*writes failed.*voters default --refound/,
     );
@@ -136,8 +139,11 @@ test.each(['an open', 'a closed'])('the restore runbook brings back %s cluster',
   await Promise.all(others.map((peer) => peer.whenSynced()));
   await eventually('all vote again', () => one.setVoters([...NAMES]));
   // A member counts as replaced only after the peer has dialled its address.
-  await eventually('all former members are reported', () => one.status().replacedMembers?.length === 3);
-  const { replacedMembers = [] } = one.status();
+  await eventually(
+    'all former members are reported',
+    async () => (await one.status()).replacedMembers?.length === 3,
+  );
+  const { replacedMembers = [] } = await one.status();
   expect(replacedMembers.map(({ name }) => name).sort()).toEqual(NAMES);
   for (const { id } of replacedMembers) await one.removePeer(id, { evict: true });
   await waitUntilHealthy(one);
@@ -152,10 +158,13 @@ test('a peer whose links are all silent is not in sync', async () => {
   const two = await Peer.open({ ...config, peers: [proxy.port] });
   opened.push(one, two);
   try {
-    await eventually('the round trip is measured', () => two.status().inSync && two.getPeers()[0]?.rttMs);
+    await eventually(
+      'the round trip is measured',
+      async () => (await two.status()).inSync && (await two.getPeers())[0]?.rttMs,
+    );
     proxy.hold('both');
-    await eventually('the neighbour is suspect', () => two.getPeers()[0]?.state === 'suspect');
-    expect(two.status().inSync).toBe(false);
+    await eventually('the neighbour is suspect', async () => (await two.getPeers())[0]?.state === 'suspect');
+    expect((await two.status()).inSync).toBe(false);
   } finally {
     await proxy.close();
   }

@@ -49,11 +49,11 @@ describe('in buckets without a leader', () => {
       log: { level: 'silent' },
     });
 
-  const readVectors = (peer: Peer): unknown[] =>
-    Object.values(peer.status().buckets).map(({ vector }) => Object.entries(vector).sort());
+  const readVectors = async (peer: Peer): Promise<unknown[]> =>
+    Object.values((await peer.status()).buckets).map(({ vector }) => Object.entries(vector).sort());
   const waitForSync = (): Promise<unknown> =>
-    eventually('both peers cover the same writes', () => {
-      return JSON.stringify(readVectors(a)) === JSON.stringify(readVectors(b));
+    eventually('both peers cover the same writes', async () => {
+      return JSON.stringify(await readVectors(a)) === JSON.stringify(await readVectors(b));
     });
 
   /** Each request, and a later write that supersedes it or would change its outcome. */
@@ -91,11 +91,11 @@ describe('in buckets without a leader', () => {
     expect(outcomes).toMatchObject({ CHANGED: 'CHANGED', EXISTS: 'EXISTS', 'no-op': { found: false } });
     b = await open(1);
     await waitForSync();
-    const vectors = readVectors(b);
+    const vectors = await readVectors(b);
     const expectReplays = async (peer: Peer): Promise<void> => {
       for (const [name, request] of CASES)
         expect([name, await settle(request(peer, name))]).toEqual([name, outcomes[name]]);
-      expect(readVectors(peer)).toEqual(vectors);
+      expect(await readVectors(peer)).toEqual(vectors);
     };
     await expectReplays(b);
     await b.close();
@@ -111,7 +111,7 @@ describe('in buckets without a leader', () => {
       expect(await collect(b.keys({ bucket }))).toEqual(keys);
       expect(await collect(b.keys({ bucket, reverse: true }))).toEqual(keys.toReversed());
     }
-    expect(b.status().buckets['fww']).toMatchObject({ keys: 3, tombstones: 0 });
+    expect((await b.status()).buckets['fww']).toMatchObject({ keys: 3, tombstones: 0 });
     const seen: string[] = [];
     for await (const item of b.watch({ bucket: 'fww', since: 'start' })) {
       if (!('key' in item)) break;

@@ -33,7 +33,7 @@ test('what the bucket keeps for itself is shown nowhere', async () => {
   }
   expect((await first.explain('\0leader')).writes).toEqual([]);
   expect((await first.explain('a')).writes).toMatchObject([{ time: null, came: { how: 'decided' } }]);
-  expect(first.buckets()['default']?.keys).toBe(1);
+  expect((await first.buckets())['default']?.keys).toBe(1);
 });
 
 test('of all who want the last seat one gets it, and everybody reads who', async () => {
@@ -45,7 +45,7 @@ test('of all who want the last seat one gets it, and everybody reads who', async
 test('a voter that is there is not evicted', async () => {
   await eventually(
     'all voters are linked',
-    () => first.voters().voters.filter((one) => one.linked).length === 3,
+    async () => (await first.voters()).voters.filter((one) => one.linked).length === 3,
   );
   expect(await codeOf(first.removePeer('node3', { evict: true }))).toBe('POLICY');
 });
@@ -115,9 +115,9 @@ describe('bad input', () => {
     await using other = (await openVoters(1))[0];
     await Promise.all([one.set('k', 'one'), other.set('k', 'other')]);
     await one.addPeer(other.url);
-    expect(await eventually('it is refused', () => one.status().peers[0]?.refused?.['default'])).toMatch(
-      /founded twice/,
-    );
+    expect(
+      await eventually('it is refused', async () => (await one.status()).peers[0]?.refused?.['default']),
+    ).toMatch(/founded twice/);
     expect([await one.get('k', AT), await other.get('k', AT)]).toEqual(['one', 'other']);
   });
 });

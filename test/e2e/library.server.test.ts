@@ -50,8 +50,8 @@ describe('a peer that shares the server of a program', () => {
     expect([peer.port, peer.url]).toEqual([0, '']);
     const host = await listen();
     expect(peer.url).toBe(`http://${host}`);
-    await eventually('the other one is told where to dial it', () =>
-      other.getPeers().some(({ url }) => url === peer.url),
+    await eventually('the other one is told where to dial it', async () =>
+      (await other.getPeers()).some(({ url }) => url === peer.url),
     );
 
     expect((await ask(`${host}/rumeur/key/Ville`, { method: 'PUT', body: 'Lyon' }))[0]).toBe(200);

@@ -29,7 +29,7 @@ test('who joins has what the others had when whenSynced resolves', async () => {
     await first.setMany(Array.from({ length: 1000 }, (_, i) => [`k${at + i}`, 'x'.repeat(100)] as const));
   const second = await start({ peers: [first.url] });
   await Promise.all([second.whenSynced(), second.whenSynced()]);
-  expect(second.buckets()['default']?.keys).toBe(5000);
+  expect((await second.buckets())['default']?.keys).toBe(5000);
 });
 
 test('the wait for others that are silent ends in time, with the signal, and with the peer', async () => {

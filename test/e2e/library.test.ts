@@ -209,7 +209,7 @@ describe('Peer', () => {
   test('without a name or a place for its data a peer on any port keeps it in memory', async () => {
     const peer = await Peer.open({ port: 0, log: { level: 'fatal' } });
     open.push(peer);
-    expect(peer.status()).toMatchObject({ storage: 'memory', durability: 'memory' });
+    expect(await peer.status()).toMatchObject({ storage: 'memory', durability: 'memory' });
   });
 
   test('close ends watches, answers what was acknowledged, and may be called twice', async () => {
@@ -229,11 +229,14 @@ describe('Peer', () => {
 
   test('who knows others and is linked to none is not in sync', async () => {
     const one = await start('one');
-    expect(one.status().inSync).toBe(true);
+    expect((await one.status()).inSync).toBe(true);
     const two = await start('two', { peers: [one.url] });
-    await eventually('they are in sync', () => one.status().inSync && two.status().inSync);
+    await eventually(
+      'they are in sync',
+      async () => (await one.status()).inSync && (await two.status()).inSync,
+    );
     await one.close();
-    await eventually('it is cut off', () => !two.status().inSync);
+    await eventually('it is cut off', async () => !(await two.status()).inSync);
   });
 
   test('after a mistake of ours it can be read, claims neither links nor to be in sync, and begins anew', async () => {
@@ -241,23 +244,26 @@ describe('Peer', () => {
     const two = await start('two', { peers: [one.url], log: { level: 'silent' } });
     await start('three', { peers: [two.url] });
     await two.set('k', 1);
-    const states = (): string[] => two.getPeers().map(({ state }) => state);
-    await eventually('all are in sync', () => two.status().inSync && states().length === 2);
-    await eventually('both are linked', () => states().every((state) => state === 'connected'));
+    const states = async (): Promise<string[]> => (await two.getPeers()).map(({ state }) => state);
+    await eventually(
+      'all are in sync',
+      async () => (await two.status()).inSync && (await states()).length === 2,
+    );
+    await eventually('both are linked', async () => (await states()).every((state) => state === 'connected'));
     const mend = breakReplica(two.id);
     await expect(two.set('k', 2)).rejects.toMatchObject({ code: 'INTERNAL' });
-    expect(two.status()).toMatchObject({
+    expect(await two.status()).toMatchObject({
       readOnly: true,
       failure: { code: 'INTERNAL', message: 'broken' },
       disk: { state: 'ok' },
       inSync: false,
       buckets: { default: { inSync: false } },
     });
-    expect(states().filter((state) => state === 'connected')).toEqual([]);
-    expect(two.status().peers.filter(({ traffic }) => traffic !== undefined)).toEqual([]);
+    expect((await states()).filter((state) => state === 'connected')).toEqual([]);
+    expect((await two.status()).peers.filter(({ traffic }) => traffic !== undefined)).toEqual([]);
     await eventually('it can be read', async () => (await two.get('k').catch(() => undefined)) === 1);
     mend();
-    await eventually('it can be written', () => !two.status().readOnly);
+    await eventually('it can be written', async () => !(await two.status()).readOnly);
     await two.set('k', 3);
     await eventually('it has reached the others', async () => (await one.get('k')) === 3);
   });
@@ -273,7 +279,7 @@ describe('Peer', () => {
       leadership: { role: 'follower', leader: null, failureTolerance: -1 },
       writeError: { code: 'INTERNAL' },
     };
-    const [{ buckets: status }, survey] = [peer.status(), peer.survey()];
+    const [{ buckets: status }, survey] = [await peer.status(), peer.survey()];
     expect(status['default']).toMatchObject(failed);
     expect((await survey).peers[0]?.status?.buckets['default']).toMatchObject(failed);
     mend();
@@ -284,9 +290,9 @@ describe('Peer', () => {
     await peer.set('k', 1);
     const mend = breakReplica(peer.id);
     await expect(peer.set('k', 2)).rejects.toMatchObject({ code: 'INTERNAL' });
-    expect(peer.status()).toMatchObject({ readOnly: true, inSync: false, peers: [] });
+    expect(await peer.status()).toMatchObject({ readOnly: true, inSync: false, peers: [] });
     mend();
-    await eventually('it can be written', () => !peer.status().readOnly);
+    await eventually('it can be written', async () => !(await peer.status()).readOnly);
     expect(await peer.get('k')).toBe(1);
   });
 

@@ -103,7 +103,9 @@ test('the alerts and the dashboard ask for what peers tell', async () => {
   await fetch(`${one.url}/key/Ville/incr`, { method: 'POST' });
   await one.set('Ville', 'Lyon');
   await eventually('the other one has it', () => two.get('Ville'));
-  await eventually('both have pinged each other', () => peers.every((peer) => peer.getPeers()[0]?.rttMs));
+  await eventually('both have pinged each other', async () =>
+    (await Promise.all(peers.map(async (peer) => (await peer.getPeers())[0]?.rttMs))).every(Boolean),
+  );
   const samples = await scrape();
   expect(expressions.flatMap((expression) => missing(expression, samples))).toEqual([]);
   expect(missing({ text: 'rumeur_peers{state="gone"}', shown: ['key'] }, samples)).toHaveLength(2);

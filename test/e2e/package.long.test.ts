@@ -138,7 +138,7 @@ describe('the package', () => {
        test('a peer', async () => {
          const peer = await Peer.open({ port: 0 });
          await peer.set('a', 1);
-         expect([await peer.get('a'), peer.status().storage]).toEqual([1, 'memory']);
+         expect([await peer.get('a'), (await peer.status()).storage]).toEqual([1, 'memory']);
          await peer.close();
        });
        ${CLOSED}
@@ -159,7 +159,7 @@ describe('the package', () => {
        const two = await Peer.open({ port: 0, peers: [one.url], log: { level: 'warn' } });
        await one.set('a', VERSION);
        while ((await two.get('a')) !== VERSION) await new Promise((next) => setTimeout(next, 10));
-       console.log(await two.get('a'), one.status().uptimeMs >= 0);
+       console.log(await two.get('a'), (await one.status()).uptimeMs >= 0);
        process.kill(process.pid, 'SIGKILL');`,
     );
     const away = join(folder, 'away');
@@ -189,8 +189,8 @@ describe('the package', () => {
       `import { Peer, type Invitation, type Joined, type Json, type PeerInfo, type Status } from 'rumeur';
        const peer: Peer = await Peer.open({ port: 0, peers: ['localhost:3002', 3003] });
        const value: Json | undefined = await peer.get('k');
-       const peers: PeerInfo[] = peer.getPeers();
-       const status: Status = peer.status();
+       const peers: PeerInfo[] = await peer.getPeers();
+       const status: Status = await peer.status();
        for await (const change of peer.watch({ prefix: 'V' })) if (change.deleted) break;
        const closed = await Peer.open({ port: 0, closed: true, cluster: { secretFile: 's' }, tls: { caFile: 'c' } });
        const invitation: Invitation = await closed.invite();

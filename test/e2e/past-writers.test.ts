@@ -39,7 +39,10 @@ describe('peers with thousands of past writers', () => {
   }
 
   const waitForKey = (peer: Peer, key: string): Promise<unknown> =>
-    eventually(`${key} has arrived`, async () => (await peer.get(key)) !== undefined && peer.status().inSync);
+    eventually(
+      `${key} has arrived`,
+      async () => (await peer.get(key)) !== undefined && (await peer.status()).inSync,
+    );
 
   test('issue a short position that works at another peer, also after its restart', async () => {
     const [a, b] = [await start('a'), await start('b')];
@@ -65,8 +68,10 @@ describe('peers with thousands of past writers', () => {
     await b.addPeer(`127.0.0.1:${proxy.port}`);
     await Promise.all([waitForKey(a, 'from b'), waitForKey(b, 'from a')]);
     expect(proxy.bytes).toBeLessThan(15_000);
-    expect(a.status().buckets['default']?.writers).toEqual(b.status().buckets['default']?.writers);
-    expect(a.status().buckets['default']?.writers?.count).toBe(WRITERS + 2);
-    expect(JSON.stringify(a.status()).length).toBeLessThan(3000);
+    expect((await a.status()).buckets['default']?.writers).toEqual(
+      (await b.status()).buckets['default']?.writers,
+    );
+    expect((await a.status()).buckets['default']?.writers?.count).toBe(WRITERS + 2);
+    expect(JSON.stringify(await a.status()).length).toBeLessThan(3000);
   });
 });

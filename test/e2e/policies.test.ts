@@ -44,9 +44,12 @@ describe('peers that write at the same time', () => {
   async function synced(...peers: Peer[]): Promise<void> {
     await eventually('all peers are in sync', async () => {
       await Promise.all(peers.map((peer) => peer.compare()));
-      const buckets = peers.map((peer) => peer.status().buckets);
+      const buckets = await Promise.all(peers.map(async (peer) => (await peer.status()).buckets));
       const hashes = buckets.map((one) => JSON.stringify(Object.values(one).map(({ hash }) => hash)));
-      return peers.every((peer) => peer.status().inSync) && new Set(hashes).size === 1;
+      return (
+        (await Promise.all(peers.map(async (peer) => (await peer.status()).inSync))).every(Boolean) &&
+        new Set(hashes).size === 1
+      );
     });
   }
 
@@ -165,8 +168,8 @@ describe('peers that write at the same time', () => {
     await synced(a, b);
     await b.increment('page', 1, { bucket: 'visits' });
     const since = expect.any(Number);
-    const lags = await eventually('both know that a lacks it', () => {
-      const [here, there] = [a.status().peers[0], b.status().peers[0]];
+    const lags = await eventually('both know that a lacks it', async () => {
+      const [here, there] = [(await a.status()).peers[0], (await b.status()).peers[0]];
       return here?.behind === 1 && there?.ahead === 1 && [here.buckets, there.buckets];
     });
     expect(lags).toEqual([
@@ -177,7 +180,7 @@ describe('peers that write at the same time', () => {
       expect(lag['visits']?.since).toBeGreaterThanOrEqual(before);
     }
     await synced(a, b);
-    expect([a.status().peers[0]?.buckets, b.status().peers[0]?.buckets]).toEqual([{}, {}]);
+    expect([(await a.status()).peers[0]?.buckets, (await b.status()).peers[0]?.buckets]).toEqual([{}, {}]);
   });
 
   test('of a member that is away status tells what it lacks, by its last announcement', async () => {
@@ -188,23 +191,26 @@ describe('peers that write at the same time', () => {
     await a.set('k', 1);
     await a.delete('k');
     // Only now it is forgotten that a key was deleted: b has told a that it has everything.
-    await eventually('b has announced both', () => a.status().buckets['default']?.tombstones === 0);
+    await eventually(
+      'b has announced both',
+      async () => (await a.status()).buckets['default']?.tombstones === 0,
+    );
     await synced(a, b);
     await b.close();
     // What is sent over a link that still seems to stand counts as sent.
-    await eventually('a has heard it leave', () => a.getPeers()[0]?.direction === null);
+    await eventually('a has heard it leave', async () => (await a.getPeers())[0]?.direction === null);
     await a.setMany([
       ['k', 2],
       ['l', 3],
     ]);
-    await eventually('b lacks two writes', () => a.status().peers[0]?.ahead === 2);
-    const { state, buckets } = a.status().peers[0] ?? {};
+    await eventually('b lacks two writes', async () => (await a.status()).peers[0]?.ahead === 2);
+    const { state, buckets } = (await a.status()).peers[0] ?? {};
     expect([state === 'connected', buckets]).toEqual([
       false,
       { default: { behind: 0, ahead: 2, since: expect.any(Number) } },
     ]);
     await a.removePeer(b.id, { evict: true });
-    expect(a.status().peers).toEqual([]);
+    expect((await a.status()).peers).toEqual([]);
   });
 
   test('what is left of a set of many removed members is listed, whole', async () => {
@@ -216,7 +222,7 @@ describe('peers that write at the same time', () => {
       await a.remove('large', many.slice(i, i + 1000), { bucket });
     }
     await a.add('large', 'z', { bucket });
-    expect(a.status().buckets[bucket]).toMatchObject({ keys: 1, tombstones: 5000 });
+    expect((await a.status()).buckets[bucket]).toMatchObject({ keys: 1, tombstones: 5000 });
     expect(await listOf(a.members('large', { bucket }))).toEqual(['z']);
     expect(await listOf(a.keys({ bucket }))).toEqual(['large']);
     expect(await listOf(a.entries({ bucket }))).toMatchObject([{ key: 'large', value: ['z'] }]);
@@ -238,7 +244,7 @@ describe('peers that write at the same time', () => {
       [b, 'its policy is counter there, and lww here'],
     ] as const;
     for (const [peer, visits] of reasons) {
-      const { peers, buckets, inSync } = peer.status();
+      const { peers, buckets, inSync } = await peer.status();
       expect(peers).toMatchObject([{ refused: { visits }, behind: 0, ahead: 0 }]);
       expect(buckets['default']).toMatchObject({ inSync: true });
       expect([buckets['visits']?.inSync, inSync]).toEqual([false, false]);
@@ -252,18 +258,21 @@ describe('peers that write at the same time', () => {
     await a.set('k', 1);
     await synced(a, b);
     const gone = { id: b.id, url: b.url };
-    await eventually('b is a member', () => a.status().buckets['default']?.heldBy.length === 0);
+    await eventually('b is a member', async () => (await a.status()).buckets['default']?.heldBy.length === 0);
     await b.close();
     await a.delete('k');
-    const held = await eventually('b holds the tombstone back', () => {
-      const { heldBy = [] } = a.status().buckets['default'] ?? {};
+    const held = await eventually('b holds the tombstone back', async () => {
+      const { heldBy = [] } = (await a.status()).buckets['default'] ?? {};
       return heldBy.find(({ peer }) => peer === gone.id);
     });
     expect(held).toEqual({ peer: gone.id, name: 'b', since: expect.any(Number) });
-    expect(a.status().buckets['default']).toMatchObject({ tombstones: 1, keys: 0 });
+    expect((await a.status()).buckets['default']).toMatchObject({ tombstones: 1, keys: 0 });
     await a.removePeer(gone.url, { evict: true });
-    await eventually('the tombstone is gone', () => a.status().buckets['default']?.tombstones === 0);
-    expect(a.status().buckets['default']).toMatchObject({ heldBy: [], floor: expect.any(Object) });
+    await eventually(
+      'the tombstone is gone',
+      async () => (await a.status()).buckets['default']?.tombstones === 0,
+    );
+    expect((await a.status()).buckets['default']).toMatchObject({ heldBy: [], floor: expect.any(Object) });
     await expect(a.removePeer('no-such-peer-00000000', { evict: true })).rejects.toMatchObject({
       code: 'NOT_FOUND',
     });

@@ -27,8 +27,14 @@ beforeAll(async () => {
   ports = await freePorts(3);
   peers = await Promise.all([0, 1, 2].map(open));
   await Promise.all(peers.map((peer) => peer.whenSynced()));
-  await eventually('all are linked', () =>
-    peers.every((peer) => peer.getPeers().filter(({ state }) => state === 'connected').length === 2),
+  await eventually('all are linked', async () =>
+    (
+      await Promise.all(
+        peers.map(
+          async (peer) => (await peer.getPeers()).filter(({ state }) => state === 'connected').length === 2,
+        ),
+      )
+    ).every(Boolean),
   );
 });
 afterAll(async () => {

@@ -35,9 +35,10 @@ async function open(
   peers.push(peer);
   await eventually(
     'it is linked',
-    () =>
-      to.every((other) => other.getPeers().some(({ id }) => id === peer.id)) &&
-      peer.getPeers().every(({ state }) => state === 'connected'),
+    async () =>
+      (
+        await Promise.all(to.map(async (other) => (await other.getPeers()).some(({ id }) => id === peer.id)))
+      ).every(Boolean) && (await peer.getPeers()).every(({ state }) => state === 'connected'),
   );
   return peer;
 }
@@ -67,7 +68,9 @@ test('one end of a chain tells of all, and of a write from before anybody looked
     /^All 3 peers hold the same data\n[^]*\nb +\S+ +in sync +a c\n/,
   );
   expect((await cli(['--url', a.url, 'trace', 'Ville'])).stdout).toMatch(/\na +\d+ ms +\w+ +b +2\n/);
-  expect(await eventually('it is timed', () => a.history().untilAll)).toMatchObject({ count: 1 });
+  expect(await eventually('it is timed', async () => (await a.history()).untilAll)).toMatchObject({
+    count: 1,
+  });
   await expect(a.trace('Ville')).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
 });
 
@@ -79,8 +82,8 @@ test('a wrong clock and another policy are named, and so is who has ended', asyn
   const d = await open('d', [a], { buckets: { default: { policy: 'fww' } } });
   await says(b, /^d has another policy for the bucket default$/);
   await a.addPeer(d.url);
-  await eventually('it is remembered', () =>
-    a.getPeers().some(({ id, known }) => id === d.id && known === 'added'),
+  await eventually('it is remembered', async () =>
+    (await a.getPeers()).some(({ id, known }) => id === d.id && known === 'added'),
   );
   await d.close();
   await says(a, /^d is down, for/);
@@ -101,7 +104,7 @@ afterAll(() => disk?.unmount());
 test('a thousand callers share a round, and what is no report is silence', async () => {
   const a = await open('a');
   const raw = await RawPeer.join(a.url);
-  await eventually('it is linked', () => a.getPeers().length === 1);
+  await eventually('it is linked', async () => (await a.getPeers()).length === 1);
   const surveys = Promise.all(Array.from({ length: 1_000 }, () => a.survey()));
   const { sender: to, round } = await raw.hears('survey');
   for (const text of ['', 'null', '{"id":1}', '['.repeat(100_000)])

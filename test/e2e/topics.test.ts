@@ -9,8 +9,14 @@ beforeAll(async () => {
     Peer.open({ port: 0, name, peers: others, storage: 'memory', log: { level: 'silent' } });
   const first = await open('one', []);
   peers = [first, await open('two', [first.url]), await open('three', [first.url])];
-  await eventually('all are linked', () =>
-    peers.every((peer) => peer.getPeers().filter(({ state }) => state === 'connected').length === 2),
+  await eventually('all are linked', async () =>
+    (
+      await Promise.all(
+        peers.map(
+          async (peer) => (await peer.getPeers()).filter(({ state }) => state === 'connected').length === 2,
+        ),
+      )
+    ).every(Boolean),
   );
 });
 afterAll(() => Promise.all(peers.map((peer) => peer.close())));

@@ -46,13 +46,15 @@ export class ClosedPeers {
   }
 }
 
-export const isLinked = (one: Peer, other: Peer): boolean =>
-  one.getPeers().some(({ id, state }) => id === other.id && state === 'connected');
+export const isLinked = async (one: Peer, other: Peer): Promise<boolean> =>
+  (await one.getPeers()).some(({ id, state }) => id === other.id && state === 'connected');
 
 /** Each to each, and in sync. */
 export const linked = (...peers: Peer[]): Promise<unknown> =>
-  eventually(`${peers.map(({ name }) => name).join(', ')} are linked`, () =>
-    peers.every(
-      (one) => one.status().inSync && peers.every((other) => one === other || isLinked(one, other)),
-    ),
-  );
+  eventually(`${peers.map(({ name }) => name).join(', ')} are linked`, async () => {
+    for (const one of peers) {
+      if (!(await one.status()).inSync) return false;
+      for (const other of peers) if (one !== other && !(await isLinked(one, other))) return false;
+    }
+    return true;
+  });

@@ -25,9 +25,10 @@ export async function openVoters(count = 3): Promise<[Peer, Peer, Peer, ...Peer[
 }
 
 export const leaderOf = async (peers: readonly Peer[]): Promise<Peer> =>
-  (await eventually('one of them leads', () =>
-    peers.find((peer) => peer.voters().role === 'leader'),
-  )) as Peer;
+  (await eventually('one of them leads', async () => {
+    const states = await Promise.all(peers.map((peer) => peer.voters()));
+    return peers.find((_, i) => states[i]?.role === 'leader');
+  })) as Peer;
 
 export const codeOf = (asked: Promise<unknown>): Promise<string> =>
   asked.then(

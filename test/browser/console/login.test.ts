@@ -30,7 +30,7 @@ inBrowser('the console of a closed peer', (visit) => {
       await logIn('read default:a*');
       await heading('This token may not see the console');
       await logIn('read *:*');
-      await page.getByText(String(peer.status().fingerprint)).waitFor();
+      await page.getByText(String((await peer.status()).fingerprint)).waitFor();
       expect(await page.context().cookies()).toMatchObject([
         { httpOnly: true, secure: true, sameSite: 'Strict' },
       ]);

@@ -134,10 +134,10 @@ test('a token that an evicted peer has made behind a cut ends with the news; an 
   const a = await peers.open('a');
   const [b, c] = [await peers.invited('b', a), await peers.invited('c', a)];
   const early = await tokenAt(b);
-  await eventually('a knows it', () => a.tokens().length === 1);
+  await eventually('a knows it', async () => (await a.tokens()).length === 1);
   await a.close();
   const token = await tokenAt(b);
-  await eventually('c knows both', () => c.tokens().length === 2);
+  await eventually('c knows both', async () => (await c.tokens()).length === 2);
   await Promise.all([b.close(), c.close()]);
   // At new ports, so that they do not find each other.
   const [evicting, unaware] = [await peers.open('a'), await peers.open('c')];

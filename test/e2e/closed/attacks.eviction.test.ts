@@ -60,7 +60,7 @@ test('an eviction ends all links of a key, whatever ids and names they go by', a
   for (const name of ['a', stolen.self]) {
     const raw = await RawPeer.dial(a.url, undefined, await proven(a, stolen));
     raw.send(raw.hello({ name }));
-    await eventually('it is linked', () => a.getPeers().some(({ id }) => id === raw.id));
+    await eventually('it is linked', async () => (await a.getPeers()).some(({ id }) => id === raw.id));
     links.push(raw);
   }
   await a.removePeer(stolen.self, { evict: true });
@@ -77,8 +77,10 @@ test('a voter cannot keep its key by staying linked, and the other two go on', a
   const [a, b, m] = await Promise.all([open(0), open(1), open(2)]);
   await eventually('one leads', () => a.set('Ville', 'Lyon'));
   await linked(a, b, m);
-  await a.removePeer(m.status().fingerprint ?? '', { evict: true });
-  await eventually('it is cut', () => !isLinked(a, m) && !isLinked(b, m), { withinMs: 2000 });
+  await a.removePeer((await m.status()).fingerprint ?? '', { evict: true });
+  await eventually('it is cut', async () => !(await isLinked(a, m)) && !(await isLinked(b, m)), {
+    withinMs: 2000,
+  });
   await eventually('one of the two leads', () => b.set('Ville', 'Nice'));
 });
 
@@ -97,7 +99,7 @@ test('nor does a key that it has hidden by an eviction of its own, which keeps a
   stolen.declare({ kind: 'evict', subject: hidden.self, kept: [heir.self] });
   await publish(a, stolen);
   await a.removePeer(stolen.self, { evict: true });
-  expect(a.getPeers().filter(({ fingerprint }) => fingerprint)).toEqual([]);
+  expect((await a.getPeers()).filter(({ fingerprint }) => fingerprint)).toEqual([]);
   hidden.declare({ kind: 'admit', subject: heir.self, name: 'heir' });
   expect(await (await intruder.dial(a)).claim(heir, { path: linesOf(hidden) })).toEqual({
     refused: 'stranger',

@@ -37,7 +37,7 @@ test('a guessed secret gets one word, and nothing to go on guessing with at home
 
 test('admissions that a stranger has signed let nobody in, and are not kept', async () => {
   const [a, stranger] = [await peers.open('a'), newcomer()];
-  for (const subject of [stranger.self, a.status().fingerprint ?? ''])
+  for (const subject of [stranger.self, (await a.status()).fingerprint ?? ''])
     stranger.declare({ kind: 'admit', subject, name: 'mallory' });
   const path = stranger.records.map(({ json }) => json);
   expect(await (await intruder.dial(a)).claim(stranger, { path })).toEqual(STRANGER);
@@ -107,7 +107,7 @@ describe('a man in the middle', () => {
     const again = await intruder.upgrade(a);
     again.write(Buffer.concat(said.slice(1)));
     await once(again, 'end');
-    expect(a.getPeers().filter(({ state }) => state === 'connected')).toEqual([]);
+    expect((await a.getPeers()).filter(({ state }) => state === 'connected')).toEqual([]);
   });
 });
 

@@ -37,7 +37,7 @@ describe('sessions', () => {
       const peer = await peers.open('a', {}, { clock: () => Date.now() + aheadMs });
       const maker = how === 'expired' ? peer : await peers.invited('b', peer);
       const { token, id } = await maker.createToken('web', { grants, ttlMs: 50_000 });
-      await eventually('it is known', () => peer.tokens().length === 1);
+      await eventually('it is known', async () => (await peer.tokens()).length === 1);
       const bystander = await enter(peer, await tokenAt(peer));
       const sockets = [await enter(peer, token), await enter(peer, token, 'polling')] as const;
       const feeds = [await ask(peer, token, '/changes'), await ask(peer, token, '/topics/*')];

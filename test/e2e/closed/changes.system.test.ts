@@ -83,7 +83,9 @@ test('certificates, CA and secret change at five peers under load: no write fail
     for (const peer of five)
       await eventually('it has the new one', () => isCertifiedBy(next.cert, peer), { everyMs: 100 });
   });
-  expect(five.map((peer) => peer.status().buckets['default']?.keys)).toEqual(five.map(() => count));
+  expect(await Promise.all(five.map(async (peer) => (await peer.status()).buckets['default']?.keys))).toEqual(
+    five.map(() => count),
+  );
   const stranger = 'refused there: the two are not members';
   await expect(knock(a, withSecret('x', former))).rejects.toThrow(stranger);
   await expect(knock(a, withTls('x', old.issue(), next.cert))).rejects.toThrow(stranger);
@@ -99,10 +101,13 @@ test('certificates, CA and secret change at five peers under load: no write fail
 test('a peer renews its own certificate while it runs, with the same key', async () => {
   let lead = -700 * 86_400_000;
   const a = await peers.open('a', {}, { clock: () => Date.now() + lead });
-  const { fingerprint, certificateExpiresAt } = a.status();
+  const { fingerprint, certificateExpiresAt } = await a.status();
   lead = 0;
-  await eventually('it is renewed', () => a.status().certificateExpiresAt !== certificateExpiresAt);
-  expect([await isCertifiedBy(peers.read(a, 'certificate'), a), a.status().fingerprint]).toEqual([
+  await eventually(
+    'it is renewed',
+    async () => (await a.status()).certificateExpiresAt !== certificateExpiresAt,
+  );
+  expect([await isCertifiedBy(peers.read(a, 'certificate'), a), (await a.status()).fingerprint]).toEqual([
     true,
     fingerprint,
   ]);
@@ -138,12 +143,18 @@ test('an open cluster is closed peer by peer, and each write reaches all that ru
       });
       await linked(...three);
     }
-    expect(three.flatMap((peer) => peer.getPeers().map(({ fingerprint }) => fingerprint?.length))).toEqual(
-      Array(6).fill(43),
-    );
+    expect(
+      (
+        await Promise.all(
+          three.map(async (peer) => (await peer.getPeers()).map(({ fingerprint }) => fingerprint?.length)),
+        )
+      ).flat(),
+    ).toEqual(Array(6).fill(43));
   }
-  await eventually('all have all', () =>
-    three.every((peer) => peer.status().buckets['default']?.keys === count),
+  await eventually('all have all', async () =>
+    (
+      await Promise.all(three.map(async (peer) => (await peer.status()).buckets['default']?.keys === count))
+    ).every(Boolean),
   );
   await expect(RawPeer.dial(first.url)).rejects.toThrow('426');
 }, 60_000);
@@ -155,7 +166,7 @@ test('a link from when two were open gives way to an encrypted one when one invi
   await b.join((await a.invite()).line);
   await eventually(
     'it is encrypted',
-    () => a.getPeers().some(({ state, fingerprint }) => state === 'connected' && fingerprint),
+    async () => (await a.getPeers()).some(({ state, fingerprint }) => state === 'connected' && fingerprint),
     { withinMs: 8000 },
   );
 });

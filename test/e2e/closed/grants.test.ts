@@ -137,7 +137,7 @@ beforeAll(async () => {
     await call(admin, 'sadd', key, 'canary', sets);
   }
   admin.close();
-  await eventually('it leads', () => peer.voters().role === 'leader');
+  await eventually('it leads', async () => (await peer.voters()).role === 'leader');
 });
 afterAll(() => peers.close());
 

@@ -12,7 +12,7 @@ let peers: ClosedPeers;
 beforeEach(() => void (peers = new ClosedPeers()));
 afterEach(() => peers.close());
 
-const fingerprintOf = (peer: Peer): string => peer.status().fingerprint ?? '';
+const fingerprintOf = async (peer: Peer): Promise<string> => (await peer.status()).fingerprint ?? '';
 const refused = (why: string): Record<string, unknown> => ({ about: { refused: why } });
 
 test('who is invited by one member meets all, with nothing but a host in the configs', async () => {
@@ -24,13 +24,10 @@ test('who is invited by one member meets all, with nothing but a host in the con
   expect(await c.join((await a.invite()).line)).toMatchObject({ cluster: 'rumeur', members: ['a', 'b'] });
   await linked(a, b, c);
   expect(await c.get('Ville')).toBe('Lyon');
-  expect(
-    c
-      .getPeers()
-      .map(({ fingerprint }) => fingerprint)
-      .sort(),
-  ).toEqual([a, b].map(fingerprintOf).sort());
-  expect(Object.keys(c.status().buckets)).toEqual(['default']);
+  expect((await c.getPeers()).map(({ fingerprint }) => fingerprint).sort()).toEqual(
+    (await Promise.all([a, b].map(fingerprintOf))).sort(),
+  );
+  expect(Object.keys((await c.status()).buckets)).toEqual(['default']);
   await expect(c.get('k', { bucket: 'rumeur-trust' })).rejects.toMatchObject({ code: 'BUCKET_UNKNOWN' });
   const keys = join(peers.folder, 'c', 'keys');
   expect(readdirSync(keys).map((file) => statSync(join(keys, file)).mode & 0o77)).toEqual([0, 0, 0, 0]);
@@ -66,7 +63,7 @@ test.each(['a', 'b'])(
     await expect(b.join(line)).rejects.toThrow('cannot join');
     rmSync(file, { recursive: true });
     await b.join(line);
-    expect(peers.read({ name }, 'register')).toContain(fingerprintOf(name === 'a' ? b : a));
+    expect(peers.read({ name }, 'register')).toContain(await fingerprintOf(name === 'a' ? b : a));
   },
 );
 
@@ -75,16 +72,18 @@ test('an evicted key is cut everywhere and never comes back; whom it has invited
   const b = await peers.invited('b', a);
   const c = await peers.invited('c', b);
   await linked(a, b, c);
-  await a.removePeer(fingerprintOf(b), { evict: true });
-  await eventually('b is cut', () => !isLinked(b, a) && !isLinked(b, c), { withinMs: 2000 });
+  await a.removePeer(await fingerprintOf(b), { evict: true });
+  await eventually('b is cut', async () => !(await isLinked(b, a)) && !(await isLinked(b, c)), {
+    withinMs: 2000,
+  });
   await linked(a, c);
   await eventually(
     'b tells why',
-    () => statusText(b.status(), Date.now(), b.getPeers()).includes('the key was evicted'),
+    async () => statusText(await b.status(), Date.now(), await b.getPeers()).includes('the key was evicted'),
     { withinMs: 5000 },
   );
   await expect(b.join((await c.invite()).line)).rejects.toMatchObject(refused('evicted'));
-  expect(c.getPeers().map(({ name }) => name)).toEqual(['a']);
+  expect((await c.getPeers()).map(({ name }) => name)).toEqual(['a']);
 });
 
 test('a member that was off for three years gets in, where it knows nobody any more', async () => {
@@ -101,7 +100,7 @@ test('a member that was off for three years gets in, where it knows nobody any m
   await c.set('news', 1);
   const old = await peers.open('old', { peers: [c.url] });
   await eventually('it has the news', () => old.get('news'));
-  expect(old.status().certificateExpiresAt).toBeGreaterThan(Date.now());
+  expect((await old.status()).certificateExpiresAt).toBeGreaterThan(Date.now());
 });
 
 test('a member that has lost its store finds its way back by its keys', async () => {
@@ -116,7 +115,7 @@ test('a member that has lost its store finds its way back by its keys', async ()
 
 test('fingerprints in the configs admit, also at an address with https', async () => {
   const made = await Promise.all([peers.open('a'), peers.open('b')]);
-  const trust = made.map(fingerprintOf);
+  const trust = await Promise.all(made.map(fingerprintOf));
   await Promise.all(made.map((peer) => peer.close()));
   const a = await peers.open('a', { trust });
   await linked(a, await peers.open('b', { trust, peers: [a.url.replace('http', 'https')] }));
@@ -132,7 +131,9 @@ test('a peer at the plain server of a program invites as any other', async () =>
     log: { level: 'silent' },
   });
   try {
-    expect((await peers.invited('b', a)).getPeers()).toMatchObject([{ fingerprint: fingerprintOf(a) }]);
+    expect(await (await peers.invited('b', a)).getPeers()).toMatchObject([
+      { fingerprint: await fingerprintOf(a) },
+    ]);
   } finally {
     await a.close();
     server.close();

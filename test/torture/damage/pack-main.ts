@@ -88,7 +88,7 @@ async function fill(): Promise<Filled[]> {
 async function settle(ms: number): Promise<boolean> {
   const until = performance.now() + ms;
   while (performance.now() < until) {
-    const statuses = running().map((peer) => peer.status());
+    const statuses = await Promise.all(running().map((peer) => peer.status()));
     if (statuses.every(({ readOnly }) => !readOnly) && areSame(statuses)) return true;
     await new Promise((resolve) => setTimeout(resolve, 10));
   }
@@ -125,7 +125,7 @@ async function read(peer: Peer, keys: readonly BucketKey[]): Promise<Shown> {
       if (!(error instanceof RumeurError)) throw error;
     }
   }
-  return { values, others, hasSalvaged: peer.status().disk?.salvaged !== undefined };
+  return { values, others, hasSalvaged: (await peer.status()).disk?.salvaged !== undefined };
 }
 
 async function close(): Promise<string[]> {
