@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import type { Row } from './rows.js';
+import type { Row } from './result-table.js';
 import { shown } from './stats.js';
 
 /** By figure: Rumeur over the plain peer, as it was when somebody last kept it. */

@@ -1,7 +1,7 @@
 import { RumeurError } from '../src/model/base/errors.js';
-import { resolveCommand, STANDALONE, type CommandName } from './registry.js';
-import { SELF } from './self.js';
-import { USUAL_CONFIG } from './usual-config.js';
+import { resolveCommand, STANDALONE, type CommandName } from './command-registry.js';
+import { SELF } from './program-name.js';
+import { USUAL_CONFIG } from './default-config.js';
 
 /** What a command line asks for, before the command's own arguments are looked at. */
 export type Invocation =

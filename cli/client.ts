@@ -1,8 +1,8 @@
 import { ERROR_CODES, RumeurError, type ErrorCode } from '../src/model/base/errors.js';
 import { CLIENTS_PATH } from '../src/net/paths.js';
 import { io, type Socket } from '../src/net/socket-io-client.cjs';
-import { SELF } from './self.js';
-import type { SafeWay } from './trust/safe-way.js';
+import { SELF } from './program-name.js';
+import type { SafeWay } from './security/secure-endpoint.js';
 
 /** Between two attempts to connect again, milliseconds. */
 const LONGEST_PAUSE_MS = 2000;

@@ -1,5 +1,5 @@
 import { RumeurError } from '../src/model/base/errors.js';
-import { SELF } from './self.js';
+import { SELF } from './program-name.js';
 import type { Session } from './session.js';
 
 /** How a command is written; the help is made from it. */

@@ -2,10 +2,10 @@ import { RumeurError, toRumeurError } from '../src/model/base/errors.js';
 import { holdsInvitation, parseArgv, type Invocation } from './argv.js';
 import { EXIT, exitCodeOf } from './exit-codes.js';
 import { endQuietlyWithReader, errorText, flushOutput, note, print } from './output.js';
-import { COMMANDS } from './registry.js';
+import { COMMANDS } from './command-registry.js';
 import { VERSION } from '../src/runtime/version.js';
-import { SELF } from './self.js';
-import { hasUsualPeer } from './usual-config.js';
+import { SELF } from './program-name.js';
+import { hasUsualPeer } from './default-config.js';
 
 /** Runs one command line and ends the process with its exit code. */
 export async function main(argv: readonly string[]): Promise<void> {
@@ -32,7 +32,7 @@ async function exitCode(argv: readonly string[]): Promise<number> {
 async function perform(invocation: Invocation, defaultUrl: string | undefined): Promise<number> {
   if (invocation.kind === 'unknown') throw await unknownCommand(invocation.word);
   if (invocation.kind === 'incomplete') throw await incomplete(invocation.word);
-  const { helpText, parseCommand } = await import('./program.js');
+  const { helpText, parseCommand } = await import('./help-and-options.js');
   if (invocation.kind === 'version') {
     await print(`${VERSION}\n`);
     return EXIT.done;
@@ -58,7 +58,7 @@ async function perform(invocation: Invocation, defaultUrl: string | undefined): 
 
 /** One word alone: a config without a command, or a command that does not exist. */
 async function incomplete(word: string): Promise<RumeurError> {
-  const { findConfig } = await import('./target.js');
+  const { findConfig } = await import('./target-peer.js');
   try {
     findConfig(word);
   } catch (error) {
@@ -70,7 +70,7 @@ async function incomplete(word: string): Promise<RumeurError> {
 }
 
 async function unknownCommand(word: string): Promise<RumeurError> {
-  const { nearestCommand } = await import('./suggest.js');
+  const { nearestCommand } = await import('./suggest-command.js');
   const nearest = nearestCommand(word);
   const hint = nearest === undefined ? '' : `did you mean ${nearest}? `;
   return new RumeurError('ARGUMENT_INVALID', `unknown command ${JSON.stringify(word)}`, {

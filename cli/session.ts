@@ -3,10 +3,10 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { RumeurError } from '../src/model/base/errors.js';
 import type { Config } from '../src/config/config.js';
 import type { Answer, PeerClient } from './client.js';
-import { findConfig, targetOfChecked, targetOfConfig, targetOfUrl, type Target } from './target.js';
-import { SELF } from './self.js';
-import { needsTls, type Proofs, proofsFor } from './trust/proofs.js';
-import { hasUsualPeer, USUAL_CONFIG, usualConfig } from './usual-config.js';
+import { findConfig, targetOfChecked, targetOfConfig, targetOfUrl, type Target } from './target-peer.js';
+import { SELF } from './program-name.js';
+import { needsTls, type Proofs, proofsFor } from './security/credentials.js';
+import { hasUsualPeer, USUAL_CONFIG, usualConfig } from './default-config.js';
 
 /** Between two dials of a peer that was there, milliseconds. */
 const AGAIN_MS = 200;
@@ -95,7 +95,7 @@ export class Session {
       const proofs = proofsFor(target, this.options);
       const way =
         hasSecret || needsTls(target, proofs)
-          ? (await import('./trust/safe-way.js')).safeWayTo(target, proofs)
+          ? (await import('./security/secure-endpoint.js')).safeWayTo(target, proofs)
           : target.url;
       this.#client = await PeerClient.connect(way, { timeoutMs: this.options.timeoutMs, reconnect });
       return this.#client;

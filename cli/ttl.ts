@@ -1,6 +1,6 @@
 import { RumeurError } from '../src/model/base/errors.js';
 import { type CommandContext, textOption } from './command.js';
-import { millisOf } from './duration.js';
+import { millisOf } from './format/units.js';
 
 export const TTL = [
   '--ttl <time>',

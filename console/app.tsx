@@ -1,17 +1,17 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
 import type { Survey } from '../src/contract/types/diagnostics.js';
-import { LoginPage, LogOut } from './access/login.js';
-import { InsecureWarning } from './access/trust.js';
+import { LoginPage, LogOut } from './auth/login.js';
+import { InsecureWarning } from './auth/security-status.js';
 import { Refusal } from './base/client.js';
 import { Dialog } from './base/dialog.js';
 import { useKeys } from './base/hooks.js';
 import { amend, href, useRoute } from './base/route.js';
-import { proofOf } from './base/session.js';
-import { Sign } from './base/sign.js';
-import { useCluster } from './cluster.js';
+import { proofOf } from './base/login-session.js';
+import { Sign } from './base/status-icon.js';
+import { useCluster } from './use-cluster-status.js';
 import { DataPage } from './data/page.js';
-import { MeasuresPage } from './measures/page.js';
+import { MeasuresPage } from './metrics/page.js';
 import { NetworkPage } from './network/page.js';
 import { SimulatePage } from './simulate/page.js';
 

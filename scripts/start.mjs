@@ -10,7 +10,7 @@ installAndBuild();
 async function runConfigs(configs) {
   const { errorText } = await import('../dist/cli/output.js');
   const { exitCodeOf } = await import('../dist/cli/exit-codes.js');
-  const { runLocalCluster } = await import('../dist/cli/local-cluster.js');
+  const { runLocalCluster } = await import('../dist/cli/demo/run-configs.js');
   try {
     process.exitCode = await runLocalCluster(configs);
   } catch (error) {

@@ -8,11 +8,11 @@ import { Replica } from '../src/replica/replica.js';
 import type { Input, LocalWrite, Note, Reply, Step } from '../src/replica/core/step.js';
 import type { View } from '../src/replica/core/store-view.js';
 import type { Salvage } from '../src/storage/log/salvage.js';
-import { AlarmClock } from './alarm-clock.js';
+import { AlarmClock } from './sim-timer.js';
 import { Disk, type FileCopy } from './disk/disk.js';
-import { KeptState } from './disk/kept-state.js';
-import { Inbox } from './inbox.js';
-import { LightStore } from './light-store.js';
+import { KeptState } from './disk/durable-state.js';
+import { Inbox } from './sim-inbox.js';
+import { LightStore } from './memory-store.js';
 import {
   acknowledgedOf,
   DEFAULTS,

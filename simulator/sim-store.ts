@@ -9,7 +9,7 @@ import { Salvage } from '../src/storage/log/salvage.js';
 import { idsFor } from '../src/storage/provenance.js';
 import { storedState } from '../src/storage/stored-state.js';
 import type { Disk } from './disk/disk.js';
-import { type Schedule, SimPort } from './disk/sim-port.js';
+import { type Schedule, SimPort } from './disk/sim-file-system.js';
 
 /** What a simulated peer keeps its data in. */
 export interface SimStore {

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { Peer } from '../../src/index.js';
-import { type FileUse, fileUseOf } from './files.js';
+import { type FileUse, fileUseOf } from './disk-usage.js';
 
 export interface ChurnOptions {
   /** How often a key is set and deleted, over all keys. */

@@ -1,6 +1,6 @@
 // A child process with many real peers, in memory, that write in turn. Arguments: peers, writes a second.
 import { Peer } from '../../src/index.js';
-import { keyOf, valueOf } from '../data.js';
+import { keyOf, valueOf } from '../test-data.js';
 
 const KEYS = 2_000;
 const EVERY_MS = 100;

@@ -4,7 +4,7 @@ import { Command } from 'commander';
 import type { Browser } from 'playwright-core';
 import { launchChromium } from '../../test/browser/chromium.js';
 import { positive } from '../../test/tools/positive.js';
-import { describeMachine } from '../machine.js';
+import { describeMachine } from '../machine-info.js';
 import { quantile, shown, shownSummary, summary } from '../stats.js';
 
 const LOADS = 7;

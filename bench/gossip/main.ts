@@ -1,7 +1,7 @@
 import { type GossipOptions, HELP, parseGossipOptions } from './options.js';
 import { Progress } from './progress.js';
-import { markdownOf, type Outcome, type Row, type Table } from './table.js';
-import { tablesOf } from './tables.js';
+import { markdownOf, type Outcome, type Row, type Table } from './markdown-table.js';
+import { tablesOf } from './experiments.js';
 
 /** @returns the exit code */
 export function main(argv: readonly string[]): number {

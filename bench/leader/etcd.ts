@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { eventually } from '../../test/tools/eventually.js';
 import { freePorts } from '../../test/tools/ports.js';
-import type { Contender, Line } from './contender.js';
+import type { Contender, Line } from './system-under-test.js';
 import { Grpc } from './grpc.js';
 
 const urlOf = (port = 0): string => `http://127.0.0.1:${port}`;

@@ -1,5 +1,5 @@
 import { connect, type Socket } from 'node:net';
-import { gather, type Waiting } from './contender.js';
+import { gather, type Waiting } from './system-under-test.js';
 
 /** Of HTTP/2, RFC 9113. */
 const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';

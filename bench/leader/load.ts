@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
-import { keyOf, valueOf } from '../data.js';
+import { keyOf, valueOf } from '../test-data.js';
 import { quantile } from '../stats.js';
-import type { Contender, Line } from './contender.js';
+import type { Contender, Line } from './system-under-test.js';
 
 const KEYS = 10_000;
 const ROWS = Array.from({ length: KEYS }, (_, i) => [keyOf('k', i), JSON.stringify(valueOf(i))] as const);

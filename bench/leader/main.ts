@@ -1,9 +1,9 @@
 import { tmpdir } from 'node:os';
 import { Command } from 'commander';
 import { positive } from '../../test/tools/positive.js';
-import { describeMachine, ForeignLoad } from '../machine.js';
+import { describeMachine, ForeignLoad } from '../machine-info.js';
 import { median, shown, shownSummary, summary } from '../stats.js';
-import type { Contender } from './contender.js';
+import type { Contender } from './system-under-test.js';
 import { etcdVersion, startEtcd } from './etcd.js';
 import { type Figures, fill, type Load, measure } from './load.js';
 import { startRumeur } from './rumeur.js';

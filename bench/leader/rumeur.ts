@@ -5,7 +5,7 @@ import type { ConfigInput } from '../../src/index.js';
 import { eventually } from '../../test/tools/eventually.js';
 import { Cluster } from '../../test/tools/peer-process.js';
 import { freePorts } from '../../test/tools/ports.js';
-import { type Contender, gather, type Line, type Waiting } from './contender.js';
+import { type Contender, gather, type Line, type Waiting } from './system-under-test.js';
 
 /** How packets of Socket.IO begin. */
 const [PING, PONG, CONNECT, EVENT, ACK] = ['2', '3', '40', '42', '43'];

@@ -1,6 +1,6 @@
 import { Peer } from '../../src/index.js';
-import type { BenchValue } from '../data.js';
-import type { BenchPeer, PeerSettings } from './peer.js';
+import type { BenchValue } from '../test-data.js';
+import type { BenchPeer, PeerSettings } from './bench-peer.js';
 
 /** Rumeur through its public library. */
 export class RumeurPeer implements BenchPeer {

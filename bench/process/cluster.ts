@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import type { PeerSettings, Variant } from '../peers/peer.js';
-import type { Usage } from './driver.js';
+import type { PeerSettings, Variant } from '../peers/bench-peer.js';
+import type { Usage } from './peer-driver.js';
 import { RemotePeer } from './remote-peer.js';
 
 export interface ClusterOptions extends Pick<PeerSettings, 'variant' | 'config'> {

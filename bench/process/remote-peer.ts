@@ -1,9 +1,9 @@
 import { fork, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import type { Answer, Argument, Call, Message, Method } from './messages.js';
+import type { Answer, Argument, Call, Message, Method } from './ipc-messages.js';
 
-const CHILD = fileURLToPath(new URL('child.js', import.meta.url));
+const CHILD = fileURLToPath(new URL('child-main.js', import.meta.url));
 
 interface Waiting {
   readonly resolve: (answer: unknown) => void;

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { keyOf, now } from '../data.js';
+import { keyOf, now } from '../test-data.js';
 import { Cluster } from '../process/cluster.js';
 import type { Round, Scenario } from './scenario.js';
 

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { type Asker, besideBare } from './beside-bare.js';
+import { type Asker, besideBare } from './framework-overhead.js';
 
 const BODY = JSON.stringify('x'.repeat(100));
 /** As `curl` and `fetch` say it. */

@@ -1,4 +1,4 @@
-import type { Variant } from '../peers/peer.js';
+import type { Variant } from '../peers/bench-peer.js';
 import type { ClusterOptions } from '../process/cluster.js';
 
 /** How much is done in one round. */

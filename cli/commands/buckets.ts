@@ -2,7 +2,7 @@ import type { BucketInfo } from '../../src/services/service.js';
 import type { CommandModule } from '../command.js';
 import { keysText } from '../keys-text.js';
 import { print } from '../output.js';
-import { table } from '../table.js';
+import { table } from '../format/table.js';
 
 export const command: CommandModule = {
   usage: {

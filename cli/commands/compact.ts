@@ -3,7 +3,7 @@ import { compactStore } from '../../src/storage/offline.js';
 import type { CommandModule } from '../command.js';
 import { print } from '../output.js';
 import { shownSize } from '../sizes.js';
-import { dataDirOf } from '../store-report.js';
+import { dataDirOf } from '../verify-store.js';
 
 export const command: CommandModule = {
   usage: {

@@ -1,5 +1,5 @@
 import { WAIT_FOR, type CommandModule } from '../command.js';
-import { count, COUNTER_TTL } from '../counting.js';
+import { count, COUNTER_TTL } from '../counter-update.js';
 
 export const command: CommandModule = {
   usage: {

@@ -2,15 +2,15 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { RumeurError } from '../../src/model/base/errors.js';
-import { pc } from '../colors.js';
+import { pc } from '../format/colors.js';
 import { type CommandModule, textOption, wholeNumber } from '../command.js';
-import { handleInterrupts } from '../interrupts.js';
+import { handleInterrupts } from '../signals.js';
 import { print } from '../output.js';
-import { MOST_PEERS, type Plan, planOf } from '../playground/plan.js';
-import { DemoSteward } from '../playground/steward.js';
-import type { Ward } from '../playground/ward.js';
-import { freePorts } from '../ports.js';
-import { SELF } from '../self.js';
+import { MOST_PEERS, type Plan, planOf } from '../demo/playground/topology.js';
+import { DemoSteward } from '../demo/playground/controller.js';
+import type { Ward } from '../demo/playground/managed-peer.js';
+import { freePorts } from '../free-ports.js';
+import { SELF } from '../program-name.js';
 
 export const command: CommandModule = {
   usage: {

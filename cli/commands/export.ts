@@ -2,12 +2,12 @@ import { RumeurError } from '../../src/model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../src/model/base/ids.js';
 import type { PeerClient } from '../client.js';
 import { AT, required, textOption, type CommandModule } from '../command.js';
-import { exitCodeBy } from '../guarded.js';
+import { exitCodeBy } from '../lock/run-with-lock.js';
 import { note, print } from '../output.js';
-import { type Buckets, canListAllBuckets, listBuckets, requireBucket } from '../transfer/buckets.js';
-import { type Page, readJsonPages, readNdjsonPages, type Selection } from '../transfer/export-pages.js';
-import { AtomicFile, formatOf, STANDARD, type Format } from '../transfer/files.js';
-import { Progress, shownSeconds } from '../transfer/progress.js';
+import { type Buckets, canListAllBuckets, listBuckets, requireBucket } from '../import-export/list-buckets.js';
+import { type Page, readJsonPages, readNdjsonPages, type Selection } from '../import-export/export-pages.js';
+import { AtomicFile, formatOf, STANDARD, type Format } from '../import-export/files.js';
+import { Progress, shownSeconds } from '../import-export/progress.js';
 
 export const command: CommandModule = {
   usage: {

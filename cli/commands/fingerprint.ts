@@ -1,9 +1,9 @@
 import { Buffer } from 'node:buffer';
 import { type CommandModule, misuse } from '../command.js';
 import { note, print } from '../output.js';
-import { pinOf } from '../trust/checks.js';
-import { certificateOf } from '../trust/files.js';
-import { withKeyring } from '../trust/keyring.js';
+import { pinOf } from '../security/server-verifiers.js';
+import { certificateOf } from '../security/credential-files.js';
+import { withKeyring } from '../security/keyring.js';
 
 export const command: CommandModule = {
   usage: {

@@ -1,8 +1,8 @@
 import type { PeerInfo } from '../../src/services/service.js';
 import type { CommandModule } from '../command.js';
 import { print } from '../output.js';
-import { shownState, table } from '../table.js';
-import { isUnencrypted } from '../trust/text.js';
+import { shownState, table } from '../format/table.js';
+import { isUnencrypted } from '../format/security.js';
 
 export const command: CommandModule = {
   usage: {

@@ -3,7 +3,7 @@ import type { PeerClient } from '../client.js';
 import { AT, required, type CommandModule } from '../command.js';
 import { note, print } from '../output.js';
 import type { Session } from '../session.js';
-import { shownValue } from '../values.js';
+import { shownValue } from '../value-text.js';
 
 export const command: CommandModule = {
   usage: {

@@ -6,16 +6,16 @@ import { required, textOption, type CommandContext, type CommandModule } from '.
 import { EXIT } from '../exit-codes.js';
 import { note, print } from '../output.js';
 import type { Session } from '../session.js';
-import { listBuckets, requireBucket } from '../transfer/buckets.js';
-import { bytesOf, formatOf, peek, sizeOf, spooled, STANDARD, type Format } from '../transfer/files.js';
-import { Inventory } from '../transfer/inventory.js';
-import { HEADER_PEEK_BYTES, isManifest, startsWithHeader } from '../transfer/manifest.js';
-import { Progress, shownSeconds } from '../transfer/progress.js';
-import { checkedEntry, type Entry, isBad, type Parsed } from '../transfer/record.js';
-import { BatchSender } from '../transfer/sender.js';
-import { sinkTo } from '../transfer/sink.js';
-import { portionsOf } from '../transfer/source.js';
-import { Targets } from '../transfer/targets.js';
+import { listBuckets, requireBucket } from '../import-export/list-buckets.js';
+import { bytesOf, formatOf, peek, sizeOf, spooled, STANDARD, type Format } from '../import-export/files.js';
+import { Inventory } from '../import-export/completeness-check.js';
+import { HEADER_PEEK_BYTES, isManifest, startsWithHeader } from '../import-export/manifest.js';
+import { Progress, shownSeconds } from '../import-export/progress.js';
+import { checkedEntry, type Entry, isBad, type Parsed } from '../import-export/record-format.js';
+import { BatchSender } from '../import-export/batch-sender.js';
+import { sinkTo } from '../import-export/bucket-sink.js';
+import { portionsOf } from '../import-export/read-input.js';
+import { Targets } from '../import-export/bucket-mapping.js';
 
 export const command: CommandModule = {
   usage: {

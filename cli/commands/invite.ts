@@ -1,8 +1,8 @@
 import type { Invitation } from '../../src/contract/types/admission.js';
 import { type CommandModule, textOption } from '../command.js';
-import { duration } from '../duration.js';
+import { duration } from '../format/units.js';
 import { note, print } from '../output.js';
-import { isOnLoopback } from '../target.js';
+import { isOnLoopback } from '../target-peer.js';
 import { ttlOption } from '../ttl.js';
 
 export const command: CommandModule = {

@@ -23,7 +23,7 @@ peer instead of a line it is another word for addPeer.`,
     const isAsked = given === '' || given === '-';
     if (!isAsked && words.length === 1 && !isInvitation(given) && !REMAINS.test(given))
       return addPeer.run(context);
-    const { spend } = await import('../trust/newcomer.js');
+    const { spend } = await import('../security/redeem-invitation.js');
     const { joined, remarks } = await spend(context.session, isAsked ? await askForLine() : given);
     const text = `member of ${JSON.stringify(joined.cluster)} with ${joined.members.map(shownName).join(', ')}`;
     await print(`${context.session.json ? JSON.stringify(joined) : text}\n`);

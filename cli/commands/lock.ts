@@ -2,7 +2,7 @@ import { Holder } from '../../src/client/locks/lock-session.js';
 import { type Grant, LOCK_TTL_MS, type LockDoor, locked } from '../../src/client/locks/lock-client.js';
 import type { PeerClient } from '../client.js';
 import { type CommandModule, required, rest } from '../command.js';
-import { exitCodeBy, PASSED_ON, runGuarded } from '../guarded.js';
+import { exitCodeBy, PASSED_ON, runGuarded } from '../lock/run-with-lock.js';
 import { MAX_GRACE_MS } from '../lock/process-tree.js';
 import type { Session } from '../session.js';
 import { ttlOption } from '../ttl.js';

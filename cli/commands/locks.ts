@@ -1,7 +1,7 @@
 import type { LockState } from '../../src/contract/types/locks.js';
 import type { CommandModule } from '../command.js';
 import { print } from '../output.js';
-import { table } from '../table.js';
+import { table } from '../format/table.js';
 
 export const command: CommandModule = {
   usage: {

@@ -3,9 +3,9 @@ import type { Survey } from '../../src/contract/types/diagnostics.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { PeerClient } from '../client.js';
 import { type CommandModule, misuse, required, rest, textOption } from '../command.js';
-import { millisOf } from '../duration.js';
+import { millisOf } from '../format/units.js';
 import { print } from '../output.js';
-import { SEATS } from '../playground/plan.js';
+import { SEATS } from '../demo/playground/topology.js';
 
 const OF_LINKS = ['cut', 'slow', 'heal'];
 const OF_PEERS = ['stop', 'kill', 'start'];

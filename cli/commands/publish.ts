@@ -1,7 +1,7 @@
 import { encodeRaw } from '../../src/contract/values.js';
 import { required, type CommandModule } from '../command.js';
 import { print } from '../output.js';
-import { valueText } from '../values.js';
+import { valueText } from '../value-text.js';
 
 export const command: CommandModule = {
   usage: {

@@ -16,7 +16,7 @@ import {
 import { readStdin } from '../input.js';
 import { note, print } from '../output.js';
 import { TTL, ttlOption } from '../ttl.js';
-import { valueText, withoutLastNewline, type ValueMode } from '../values.js';
+import { valueText, withoutLastNewline, type ValueMode } from '../value-text.js';
 
 export const command: CommandModule = {
   usage: {

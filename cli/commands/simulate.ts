@@ -3,7 +3,7 @@ import { EXIT } from '../exit-codes.js';
 import { print } from '../output.js';
 import { experimentOptions } from '../simulate/options.js';
 import { reportText } from '../simulate/report.js';
-import { VirtualClock } from '../simulate/virtual-clock.js';
+import { VirtualClock } from '../simulate/progress.js';
 
 export const command: CommandModule = {
   usage: {

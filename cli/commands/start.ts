@@ -1,5 +1,5 @@
 import type { CommandModule } from '../command.js';
-import { untilStopped } from '../lifetime.js';
+import { untilStopped } from '../shutdown.js';
 import { note, print } from '../output.js';
 
 export const command: CommandModule = {
@@ -22,7 +22,7 @@ rumeur.json in the working directory need not be named.`,
     const { Peer } = await import('../../src/index.js');
     const peer = await Peer.open(config);
     const { name, url, id } = peer;
-    if (config.closed) await (await import('../trust/welcome.js')).welcome(config, peer.port, session.self);
+    if (config.closed) await (await import('../security/startup-banner.js')).welcome(config, peer.port, session.self);
     await print(
       session.json ? `${JSON.stringify({ ready: true, name, url, id })}\n` : `ready ${name} ${url} ${id}\n`,
     );

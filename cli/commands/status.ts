@@ -1,18 +1,18 @@
-import { pc } from '../colors.js';
+import { pc } from '../format/colors.js';
 import type { PeerInfo, Status } from '../../src/services/service.js';
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/memory-state.js';
 import { describeReplacedMember, formatWriteError } from '../../src/contract/types/health.js';
 import type { CommandModule } from '../command.js';
-import { duration } from '../duration.js';
-import { gossipLines } from '../gossip-text.js';
+import { duration } from '../format/units.js';
+import { gossipLines } from '../format/gossip-stats.js';
 import { keysText } from '../keys-text.js';
-import { leaderText } from '../leader-text.js';
-import { levelsTable } from '../levels-text.js';
+import { leaderText } from '../format/leader-status.js';
+import { levelsTable } from '../format/latency.js';
 import { print, shownName } from '../output.js';
-import { lagLines, peersTable, syncLine } from '../sync-text.js';
+import { lagLines, peersTable, syncLine } from '../format/sync-status.js';
 import { shownSize } from '../sizes.js';
-import { table } from '../table.js';
-import { trustLines } from '../trust/text.js';
+import { table } from '../format/table.js';
+import { trustLines } from '../format/security.js';
 
 export const command: CommandModule = {
   usage: {

@@ -1,6 +1,6 @@
 import { isRecord } from '../client.js';
 import { required, type CommandModule } from '../command.js';
-import { follow } from '../following.js';
+import { follow } from '../reconnecting-stream.js';
 import { note, shownName } from '../output.js';
 
 export const command: CommandModule = {

@@ -6,13 +6,13 @@ import {
   conditionOf,
   groupsOf,
   namesById,
-} from '../../console/network/facts.js';
-import { findingsOf } from '../../console/network/headline.js';
+} from '../../console/network/peer-conditions.js';
+import { findingsOf } from '../../console/network/health-checks.js';
 import { BEHIND_MS } from '../../src/services/diagnostics/metrics-recorder.js';
 import type { Survey } from '../../src/contract/types/diagnostics.js';
 import type { CommandModule } from '../command.js';
 import { print, shownName } from '../output.js';
-import { table } from '../table.js';
+import { table } from '../format/table.js';
 
 export const command: CommandModule = {
   usage: {

@@ -5,8 +5,8 @@ import { CLUSTER, EVERYWHERE, parseGrant, TOPICS } from '../../src/model/securit
 import { codeOf } from '../../src/storage/errors.js';
 import { type CommandContext, type CommandModule, misuse, textOption } from '../command.js';
 import { note, print } from '../output.js';
-import { table } from '../table.js';
-import { expiryText } from '../trust/text.js';
+import { table } from '../format/table.js';
+import { expiryText } from '../format/security.js';
 import { ttlOption } from '../ttl.js';
 
 export const command: CommandModule = {

@@ -1,10 +1,10 @@
-import { namesById } from '../../console/network/facts.js';
+import { namesById } from '../../console/network/peer-conditions.js';
 import type { Explanation } from '../../src/contract/types/explanation.js';
 import type { Survey, Trace } from '../../src/contract/types/diagnostics.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { type CommandModule, required } from '../command.js';
 import { print } from '../output.js';
-import { table } from '../table.js';
+import { table } from '../format/table.js';
 
 export const command: CommandModule = {
   usage: {

@@ -3,7 +3,7 @@ import type { CommandModule } from '../command.js';
 import { EXIT } from '../exit-codes.js';
 import { print } from '../output.js';
 import type { Session } from '../session.js';
-import { comparePeers, comparisonsText } from '../comparisons.js';
+import { comparePeers, comparisonsText } from '../verify-peers.js';
 
 export const command: CommandModule = {
   usage: {
@@ -30,7 +30,7 @@ async function verifyStore(session: Session, peer: string | undefined): Promise<
     const hint = 'leave out one of the two';
     throw new RumeurError('ARGUMENT_INVALID', `both --store and the peer ${peer}`, { hint });
   }
-  const { checkStore, storeText } = await import('../store-report.js');
+  const { checkStore, storeText } = await import('../verify-store.js');
   const report = await checkStore(session);
   const isSound = report.problems.length === 0;
   const json = (): string => `${JSON.stringify({ sound: isSound, ...report })}\n`;

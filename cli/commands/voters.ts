@@ -2,7 +2,7 @@ import { RumeurError } from '../../src/model/base/errors.js';
 import type { Leadership, Remains } from '../../src/model/consensus/leadership.js';
 import { type CommandModule, rest } from '../command.js';
 import { EXIT } from '../exit-codes.js';
-import { planText, remainsText, votersText } from '../leader-text.js';
+import { planText, remainsText, votersText } from '../format/leader-status.js';
 import { print } from '../output.js';
 
 export const command: CommandModule = {

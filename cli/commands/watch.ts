@@ -1,4 +1,4 @@
-import { follow } from '../following.js';
+import { follow } from '../reconnecting-stream.js';
 import { isRecord } from '../client.js';
 import { textOption, type CommandModule } from '../command.js';
 import { note, noteIfPattern, shownName } from '../output.js';

@@ -1,7 +1,7 @@
 import type { Pass } from '../../src/contract/operation.js';
 import type { CommandModule } from '../command.js';
 import { print, shownName } from '../output.js';
-import { expiryText } from '../trust/text.js';
+import { expiryText } from '../format/security.js';
 
 export const command: CommandModule = {
   usage: {

@@ -1,11 +1,11 @@
 import { parseArgs } from 'node:util';
 import { errorText } from '../output.js';
 import { RumeurError } from '../../src/model/base/errors.js';
-import { loadCities } from './cities.js';
-import { Observer } from './observer.js';
-import { count, Screen } from './screen.js';
-import { Stage } from './stage.js';
-import { ROLES, Story } from './story.js';
+import { loadCities } from './recovery/cities.js';
+import { Observer } from './recovery/sync-monitor.js';
+import { count, Screen } from './recovery/progress-display.js';
+import { Stage } from './cluster.js';
+import { ROLES, Story } from './recovery/scenario.js';
 
 const HELP = `npm run demo -- [options]
 

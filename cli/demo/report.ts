@@ -1,7 +1,7 @@
-import type { PeerProcess } from './peer-process.js';
-import type { Observer } from './observer.js';
-import { count } from './screen.js';
-import { table } from '../table.js';
+import type { PeerProcess } from './recovery/peer.js';
+import type { Observer } from './recovery/sync-monitor.js';
+import { count } from './recovery/progress-display.js';
+import { table } from '../format/table.js';
 
 /** A peer at the end, and since when it had all the time it needed: its start or the last write, whichever is later. */
 export interface Outcome {

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { handleInterrupts } from '../interrupts.js';
+import { handleInterrupts } from '../signals.js';
 import { DemoNode } from './node.js';
 
 const ORDERS =

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { logLine, PeerChild } from '../peer-child.js';
+import { logLine, PeerChild } from '../demo/peer-process.js';
 
 /** Of a log: who leads, errors, and what is no entry at all, such as why the peer cannot start. */
 const WORTH_TELLING = /"(elected|stepped-down|leader-found)"|"level":[56]0|^[^{]/;

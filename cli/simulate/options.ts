@@ -1,7 +1,7 @@
 import type { ExperimentOptions } from '../../simulator/experiment/options.js';
 import type { RumeurError } from '../../src/model/base/errors.js';
 import { misuse, wholeNumber } from '../command.js';
-import { millisOf } from '../duration.js';
+import { millisOf } from '../format/units.js';
 
 /** As commander gives them: text, or nothing. */
 type Written = Readonly<Record<string, unknown>>;

@@ -1,7 +1,7 @@
 import type { ExperimentResult } from '../../simulator/experiment/options.js';
-import { TREES_GROW_IN } from '../../simulator/experiment/stretch.js';
-import { pc } from '../colors.js';
-import { table } from '../table.js';
+import { TREES_GROW_IN } from '../../simulator/experiment/measurement-window.js';
+import { pc } from '../format/colors.js';
+import { table } from '../format/table.js';
 
 /** Columns of a full bar. */
 const WIDTH = 40;

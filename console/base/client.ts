@@ -2,7 +2,7 @@ import { io, type Socket, WebSocket as Transport } from 'socket.io-client';
 import { getOrMake } from '../../src/model/base/get-or-make.js';
 import type { ErrorBody, ErrorCode } from '../../src/model/base/errors.js';
 import { CLIENTS_PATH } from '../../src/net/paths.js';
-import { forgetProof, proofOf } from './session.js';
+import { forgetProof, proofOf } from './login-session.js';
 
 const ANSWER_MS = 15_000;
 /** A peer that has just gone is not dialled for so long, milliseconds. */

@@ -1,10 +1,10 @@
 import type { VNode } from 'preact';
-import { Problem } from '../base/action.js';
+import { Problem } from '../base/use-action.js';
 import { usePoll } from '../base/hooks.js';
-import { figure } from '../base/words.js';
+import { figure } from '../base/format.js';
 import { Form } from './form.js';
-import { LIVE_MS } from './place.js';
-import { type KeyProps, writerOf } from './seen.js';
+import { LIVE_MS } from './route-state.js';
+import { type KeyProps, writerOf } from './key-state.js';
 
 export function Counter({ client, bucket, name, seen, isBusy, write }: KeyProps): VNode {
   // The parts need not add up to it: one may have taken over others.

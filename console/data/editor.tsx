@@ -1,11 +1,11 @@
 import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
-import { lasting, many } from '../base/words.js';
-import { Choices } from './choices.js';
-import { type Draft, draftOf, type DraftProps, kindOf, save, tagsOf, ttlOf } from './draft.js';
+import { lasting, many } from '../base/format.js';
+import { Choices } from './sibling-picker.js';
+import { type Draft, draftOf, type DraftProps, kindOf, save, tagsOf, ttlOf } from './editor-draft.js';
 import { Form, VERBATIM } from './form.js';
-import { glimpse, type KeyProps, type Seen, versionOf, writerOf } from './seen.js';
-import { Unread } from './unread.js';
+import { glimpse, type KeyProps, type Seen, versionOf, writerOf } from './key-state.js';
+import { Unread } from './lazy-value.js';
 
 const MOST_LINES = 14;
 

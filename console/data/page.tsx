@@ -1,13 +1,13 @@
 import type { VNode } from 'preact';
 import type { BucketPolicy } from '../../src/contract/types/bucket-policy.js';
 import type { BucketBrief } from '../../src/contract/types/diagnostics.js';
-import type { PageProps } from '../base/page.js';
+import type { PageProps } from '../base/page-props.js';
 import { href } from '../base/route.js';
-import { Sign } from '../base/sign.js';
-import { figure, many } from '../base/words.js';
-import { Keys } from './keys.js';
-import { OpenKey } from './open-key.js';
-import type { Place } from './place.js';
+import { Sign } from '../base/status-icon.js';
+import { figure, many } from '../base/format.js';
+import { Keys } from './key-list.js';
+import { OpenKey } from './key-details.js';
+import type { Place } from './route-state.js';
 import { Search } from './search.js';
 
 const RULES: Readonly<Record<BucketPolicy, string>> = {

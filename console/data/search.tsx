@@ -1,10 +1,10 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { Problem } from '../base/action.js';
+import { Problem } from '../base/use-action.js';
 import { usePoll } from '../base/hooks.js';
 import { VERBATIM } from './form.js';
-import { prefixesBelow } from './pages.js';
-import { FIRST_PAGE, linkTo, type Place } from './place.js';
+import { prefixesBelow } from './pagination.js';
+import { FIRST_PAGE, linkTo, type Place } from './route-state.js';
 
 const PREFIXES_MS = 5_000;
 

@@ -1,7 +1,7 @@
 import type { Survey } from '../../src/contract/types/diagnostics.js';
-import { duration, figure } from '../base/words.js';
-import type { MapLink } from '../picture/model.js';
-import { answering, namesById } from './facts.js';
+import { duration, figure } from '../base/format.js';
+import type { MapLink } from '../visualization/model.js';
+import { answering, namesById } from './peer-conditions.js';
 
 export interface NamedLink extends MapLink {
   readonly names: readonly [string, string];

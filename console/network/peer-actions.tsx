@@ -3,11 +3,11 @@ import { useState } from 'preact/hooks';
 import type { BucketComparison } from '../../src/contract/types/comparison.js';
 import type { Move } from '../../src/contract/types/demo-topology.js';
 import type { SurveyedPeer } from '../../src/contract/types/diagnostics.js';
-import { Problem, useAction } from '../base/action.js';
+import { Problem, useAction } from '../base/use-action.js';
 import { Client } from '../base/client.js';
 import { Dialog } from '../base/dialog.js';
-import type { PageProps } from '../base/page.js';
-import { listed, many } from '../base/words.js';
+import type { PageProps } from '../base/page-props.js';
+import { listed, many } from '../base/format.js';
 
 const LABELS = { start: 'Start', stop: 'Stop', kill: 'kill -9' };
 

@@ -1,16 +1,16 @@
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
-import type { Comparison } from '../../simulator/comparison/compare.js';
-import type { Spread } from '../../simulator/comparison/follower.js';
-import { scenarioOf } from '../../simulator/comparison/scenario.js';
-import { Problem } from '../base/action.js';
-import type { PageProps } from '../base/page.js';
-import { Sign } from '../base/sign.js';
-import { duration, many } from '../base/words.js';
-import { ScenarioForm } from './form.js';
-import { useRun } from './run.js';
+import type { Comparison } from '../../simulator/flood-vs-tree/compare.js';
+import type { Spread } from '../../simulator/flood-vs-tree/write-tracer.js';
+import { scenarioOf } from '../../simulator/flood-vs-tree/scenario.js';
+import { Problem } from '../base/use-action.js';
+import type { PageProps } from '../base/page-props.js';
+import { Sign } from '../base/status-icon.js';
+import { duration, many } from '../base/format.js';
+import { ScenarioForm } from './scenario-form.js';
+import { useRun } from './use-simulation.js';
 import { SideBySide } from './side-by-side.js';
-import { copies } from './view.js';
+import { copies } from './view-model.js';
 
 export function SimulatePage({ route: { query } }: PageProps): VNode {
   const scenario = useMemo(() => scenarioOf(query), [query]);

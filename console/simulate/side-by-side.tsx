@@ -1,12 +1,12 @@
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
-import type { Comparison } from '../../simulator/comparison/compare.js';
+import type { Comparison } from '../../simulator/flood-vs-tree/compare.js';
 import { amend } from '../base/route.js';
-import { duration } from '../base/words.js';
-import { PeerMap } from '../picture/map.js';
-import { type Playhead, useMoves, usePlay, usePlayhead } from '../picture/playhead.js';
-import { TimeLine } from '../picture/time-line.js';
-import { copies, type Side, viewOf } from './view.js';
+import { duration } from '../base/format.js';
+import { PeerMap } from '../visualization/peer-map.js';
+import { type Playhead, useMoves, usePlay, usePlayhead } from '../visualization/playhead.js';
+import { TimeLine } from '../visualization/timeline.js';
+import { copies, type Side, viewOf } from './view-model.js';
 
 const PLAYS_MS = 5_000;
 

@@ -1,10 +1,10 @@
 import type { SimPeer } from '../sim-peer.js';
 import type { SimPeerOptions } from '../sim-peer-options.js';
 import { World } from '../world.js';
-import { addGraph, addMesh, lossOf, measured, someOf } from './cluster.js';
+import { addGraph, addMesh, lossOf, measured, someOf } from './cluster-setup.js';
 import type { ExperimentOptions, ExperimentProgress, ExperimentResult } from './options.js';
-import type { Stretch } from './stretch.js';
-import { Trace } from './trace.js';
+import type { Stretch } from './measurement-window.js';
+import { Trace } from './delivery-tracker.js';
 import { type Traffic, traffic } from './traffic.js';
 
 /** Time to form the cluster before the first write, milliseconds. */

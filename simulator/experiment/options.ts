@@ -1,4 +1,4 @@
-import type { Hops, LastArrivals } from './stretch.js';
+import type { Hops, LastArrivals } from './measurement-window.js';
 
 /** What `rumeur simulate` plays through. */
 export interface ExperimentOptions {

@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
 import ts from 'typescript';
 import { exitCodeOf } from '../../cli/exit-codes.js';
-import { commandEntries } from '../../cli/registry.js';
+import { commandEntries } from '../../cli/command-registry.js';
 import { ERROR_CODES } from '../../src/model/base/errors.js';
 import { parseConfig } from '../../src/config/config.js';
 import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../src/protocol/limits.js';
@@ -123,7 +123,7 @@ describe('docs/OPERATIONS.md', () => {
 test('docs/SIMULATOR.md lists every field of simulate --json', () => {
   const fields = ['ExperimentOptions', 'ExperimentResult', 'Hops'].flatMap((name) => [
     ...membersOf('../simulator/experiment/options.ts', name),
-    ...membersOf('../simulator/experiment/stretch.ts', name),
+    ...membersOf('../simulator/experiment/measurement-window.ts', name),
   ]);
   expect(fields).toEqual(expect.arrayContaining(['partitionMs', 'byDeltas', 'afterMs', 'mean']));
   const text = proseOf(readPage('docs/SIMULATOR.md'));

@@ -4,7 +4,7 @@ import { FAULT_NAMES } from './plan/draw-faults.js';
 import { drawPlan } from './plan/draw.js';
 import { runPlan } from './scenario.js';
 import { isLong } from '../tools/long.js';
-import { stateText } from '../../simulator/state-text.js';
+import { stateText } from '../../simulator/state-dump.js';
 
 const SEEDS = Number(process.env['RUMEUR_SEEDS'] ?? (isLong ? 400 : 8));
 const FIRST = Number(process.env['RUMEUR_SEED'] ?? 1);

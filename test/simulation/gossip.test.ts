@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import { lossOf, type Strategy } from '../../simulator/experiment/cluster.js';
-import { runCrash } from '../../simulator/experiment/crash.js';
-import { runSteady } from '../../simulator/experiment/steady.js';
+import { lossOf, type Strategy } from '../../simulator/experiment/cluster-setup.js';
+import { runCrash } from '../../simulator/experiment/mass-crash.js';
+import { runSteady } from '../../simulator/experiment/steady-state.js';
 import { isLong } from '../tools/long.js';
 
 const TREES: Strategy = { kind: 'tree' };

@@ -9,7 +9,7 @@ import type { Plan } from './plan/plan.js';
 import { isFullMesh } from './mesh.js';
 import { dropAll, lookAfter } from './tidy.js';
 import { Violation } from './violation.js';
-import { stateText } from '../../simulator/state-text.js';
+import { stateText } from '../../simulator/state-dump.js';
 
 /** How long peers that are well may take to agree, milliseconds of virtual time. */
 const SETTLE_MS = 120_000;

@@ -3,7 +3,7 @@ import { isIdempotencyRecordKey } from '../../src/model/idempotency.js';
 import { endOf, MIN_RETENTION_MS } from '../../src/model/ttl.js';
 import type { BucketName, PeerId } from '../../src/model/base/ids.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
-import { YEAR_2100 } from '../../simulator/state-text.js';
+import { YEAR_2100 } from '../../simulator/state-dump.js';
 import type { World } from '../../simulator/world.js';
 import { flushedVector } from './checks/tombstones.js';
 import { isFullMesh } from './mesh.js';

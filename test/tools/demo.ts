@@ -1,4 +1,4 @@
-import { type Ending, PeerChild } from '../../cli/peer-child.js';
+import { type Ending, PeerChild } from '../../cli/demo/peer-process.js';
 
 export interface Demo {
   /** Of peer1, peer2 and so on. */

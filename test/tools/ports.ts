@@ -1,1 +1,1 @@
-export { freePorts } from '../../cli/ports.js';
+export { freePorts } from '../../cli/free-ports.js';

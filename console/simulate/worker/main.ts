@@ -1,6 +1,6 @@
 import './no-eval.js';
-import { compare, type Comparison } from '../../../simulator/comparison/compare.js';
-import type { Scenario } from '../../../simulator/comparison/scenario.js';
+import { compare, type Comparison } from '../../../simulator/flood-vs-tree/compare.js';
+import type { Scenario } from '../../../simulator/flood-vs-tree/scenario.js';
 
 /** How far it is, of 1, and at last the result. What is thrown comes to the page as the worker's `error`. */
 export type Report = number | Comparison;

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { Page } from 'playwright-core';
-import { compare } from '../../../simulator/comparison/compare.js';
+import { compare } from '../../../simulator/flood-vs-tree/compare.js';
 import { openPeerProcess } from '../../tools/open-peer.js';
 import { expectAccessible, inBrowser, tabTo } from './visit.js';
 

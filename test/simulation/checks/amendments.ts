@@ -6,7 +6,7 @@ import { compareWrites, type Entry } from '../../../src/model/entry.js';
 import { endOf, shownIn } from '../../../src/model/ttl.js';
 import type { LocalOp } from '../../../src/model/write-op.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { YEAR_2100 } from '../../../simulator/state-text.js';
+import { YEAR_2100 } from '../../../simulator/state-dump.js';
 import { Violation } from '../violation.js';
 import { type BucketLog, isSameDot } from './op-log.js';
 

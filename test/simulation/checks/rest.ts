@@ -8,7 +8,7 @@ import { Violation } from '../violation.js';
 import { type BucketLog, isSameDot } from './op-log.js';
 import { checkStore } from './stores.js';
 import type { Witness } from './witness.js';
-import { stateText } from '../../../simulator/state-text.js';
+import { stateText } from '../../../simulator/state-dump.js';
 
 /** Intervals that one origin is covered in at rest. */
 const MOST_INTERVALS = 100;

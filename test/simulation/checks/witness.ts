@@ -11,7 +11,7 @@ import type { Input, Step } from '../../../src/replica/core/step.js';
 import type { Damage } from '../../../simulator/disk/disk.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { Acknowledged } from '../../../simulator/sim-peer-options.js';
-import { YEAR_2100 } from '../../../simulator/state-text.js';
+import { YEAR_2100 } from '../../../simulator/state-dump.js';
 import type { Observer, World } from '../../../simulator/world.js';
 import { Violation } from '../violation.js';
 import { AmendmentWatch } from './amendments.js';

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { overBudget } from '../../../bench/budget.js';
-import { type Row, ROWS } from '../../../bench/rows.js';
+import { type Row, ROWS } from '../../../bench/result-table.js';
 import { ROOT } from '../../tools/markdown.js';
 
 const rowOf = (better: Row['better'], ...ratios: [number, number, number]): Row => {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { parseGossipOptions } from '../../../bench/gossip/options.js';
-import { markdownOf, type Table } from '../../../bench/gossip/table.js';
-import { tablesOf } from '../../../bench/gossip/tables.js';
+import { markdownOf, type Table } from '../../../bench/gossip/markdown-table.js';
+import { tablesOf } from '../../../bench/gossip/experiments.js';
 import { proseOf, readPage } from '../../tools/markdown.js';
 
 const TABLE: Table = {

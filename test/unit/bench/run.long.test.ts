@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { ROWS, type Row } from '../../../bench/rows.js';
+import { ROWS, type Row } from '../../../bench/result-table.js';
 
 const BENCH = fileURLToPath(new URL('../../../scripts/bench.mjs', import.meta.url));
-const CLOSED = fileURLToPath(new URL('../../../dist/bench/closed/main.js', import.meta.url));
+const CLOSED = fileURLToPath(new URL('../../../dist/bench/security/main.js', import.meta.url));
 const run = promisify(execFile);
 
 describe('npm run bench', () => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { parseArgv } from '../../../cli/argv.js';
-import { nearestCommand } from '../../../cli/suggest.js';
+import { nearestCommand } from '../../../cli/suggest-command.js';
 
 const parse = (line: string, url?: string) => parseArgv(line === '' ? [] : line.split(' '), url);
 const run = (config: string | undefined, command: string, ...rest: string[]) => ({

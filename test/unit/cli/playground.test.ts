@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { DelayLine } from '../../../cli/playground/delay-line.js';
-import { pairsOf } from '../../../cli/playground/plan.js';
+import { DelayLine } from '../../../cli/demo/playground/delay-line.js';
+import { pairsOf } from '../../../cli/demo/playground/topology.js';
 
 test.each([1, 2, 3, 4, 5])('%i peers are a mesh', (count) => {
   expect(pairsOf(count)).toHaveLength((count * (count - 1)) / 2);

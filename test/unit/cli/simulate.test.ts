@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
-import { helpText } from '../../../cli/program.js';
+import { helpText } from '../../../cli/help-and-options.js';
 import { experimentOptions } from '../../../cli/simulate/options.js';
 import { reportText } from '../../../cli/simulate/report.js';
-import { progressText } from '../../../cli/simulate/virtual-clock.js';
-import { Progress, TerminalLine } from '../../../cli/transfer/progress.js';
-import { addMesh, measured } from '../../../simulator/experiment/cluster.js';
+import { progressText } from '../../../cli/simulate/progress.js';
+import { Progress, TerminalLine } from '../../../cli/import-export/progress.js';
+import { addMesh, measured } from '../../../simulator/experiment/cluster-setup.js';
 import { runExperiment } from '../../../simulator/experiment/experiment.js';
 import type { ExperimentProgress } from '../../../simulator/experiment/options.js';
 import { World } from '../../../simulator/world.js';

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { TimeScale } from '../../../console/picture/time-scale.js';
+import { TimeScale } from '../../../console/visualization/time-scale.js';
 
 test('time runs evenly', () => {
   const scale = new TimeScale([10, 40, 10]);

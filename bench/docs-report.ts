@@ -1,0 +1,34 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import type { Row } from './result-table.js';
+
+const PAGE = fileURLToPath(new URL('../../docs/BENCHMARKS.md', import.meta.url));
+const MOST_TIMES = 10;
+const [BEGIN, END] = ['<!-- bench:results -->', '<!-- /bench:results -->'];
+
+/** How many times as well Rumeur does as the plain peer, as a chart that GitHub and others draw. */
+export function chartOf(rows: readonly Row[]): string {
+  const all = rows.map(({ label, ratio, better }) => ({
+    name: `"${label.replaceAll('`', '')}"`,
+    times: better === 'more' ? ratio.median : 1 / ratio.median,
+  }));
+  // What is a hundred times as well would leave no room for the others.
+  const shown = all.filter(({ times }) => times <= MOST_TIMES);
+  return [
+    '```mermaid',
+    'xychart-beta horizontal',
+    '  title "Rumeur beside the plain peer: times as well"',
+    `  x-axis [${shown.map(({ name }) => name).join(', ')}]`,
+    `  y-axis "times" 0 --> ${Math.ceil(Math.max(1, ...shown.map(({ times }) => times)))}`,
+    `  bar [${shown.map(({ times }) => times.toFixed(2)).join(', ')}]`,
+    '```',
+  ].join('\n');
+}
+
+/** Puts results in the place of the former ones. */
+export function writeResults(text: string): void {
+  const page = readFileSync(PAGE, 'utf8');
+  const [from, to] = [page.indexOf(BEGIN), page.indexOf(END)];
+  if (from < 0 || to < from) throw new Error(`${PAGE} has no place for results`);
+  writeFileSync(PAGE, `${page.slice(0, from)}${BEGIN}\n\n${text.trim()}\n\n${page.slice(to)}`);
+}

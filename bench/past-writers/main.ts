@@ -1,0 +1,37 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import process from 'node:process';
+import { Command } from 'commander';
+import { positive } from '../../test/tools/positive.js';
+import { aligned } from '../result-table.js';
+import { shown } from '../stats.js';
+import { type Figures, measureHistory, type Sizes } from './measure.js';
+
+const { few, many, ...sizes } = new Command('npm run bench:history --')
+  .description('Measures the same writes by few and by many past writers, in CPU time and bytes.')
+  .option('--few <n>', 'past writers', positive, 10)
+  .option('--many <n>', 'past writers', positive, 10_000)
+  .option('--writes <n>', 'in both histories', positive, 10_000)
+  .option('--rounds <n>', 'of handshakes and start-ups; the table shows medians', positive, 7)
+  .option('--compact', 'compacts the log before the measurements', false)
+  .parse()
+  .opts<Sizes & { few: number; many: number }>();
+
+async function run(writers: number, rounds = sizes.rounds): Promise<Figures> {
+  const folder = await mkdtemp(join(tmpdir(), 'rumeur-history-'));
+  try {
+    return await measureHistory(folder, writers, { ...sizes, rounds });
+  } finally {
+    await rm(folder, { recursive: true, force: true });
+  }
+}
+
+// Warms up the compiler, so that the first column does not pay for it.
+await run(many, 2);
+const [base, large] = [await run(few), await run(many)];
+const rows = Object.entries(base).map(([label, value]) => {
+  const other = large[label] ?? NaN;
+  return [label, shown(value), shown(other), (other / value).toFixed(2)];
+});
+process.stdout.write(`${aligned(['', `${few} writers`, `${many} writers`, 'ratio'], rows)}\n`);

@@ -1,0 +1,78 @@
+import { close, fdatasync, open, write } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { Worker } from 'node:worker_threads';
+import { Server } from 'socket.io';
+import { shown } from '../stats.js';
+import type { Round, Scenario } from './scenario.js';
+
+const FOR_MS = 1_000;
+/** A value and what a frame puts around it, bytes. */
+const MESSAGE = Buffer.alloc(160, 'x');
+
+/** What the machine gives to any program of this kind: messages over a link of Socket.IO, and flushes of a file. */
+export const limits: Scenario = {
+  name: 'limits',
+  async run({ rounds, freshDir, progress }): Promise<Round[]> {
+    const results: Round[] = [];
+    for (let round = 1; round <= rounds; round++) {
+      progress(`limits, round ${round} of ${rounds}`);
+      const flushes = await flushesIn(join(await freshDir(), 'file'));
+      results.push({ flushed: { flushes, messages: await messagesTo() } });
+    }
+    return results;
+  },
+  judge(rounds) {
+    const best = (figure: string): string =>
+      shown(Math.max(...rounds.map(({ flushed }) => flushed?.[figure] ?? 0)));
+    const text = `The machine itself: ${best('messages')} small messages/s over one link of Socket.IO, ${best('flushes')} flushes/s of a file.`;
+    return { lines: [text], isWell: true };
+  },
+};
+
+/** One after the other, each of a few bytes that were appended. */
+async function flushesIn(path: string): Promise<number> {
+  const file = await promisify(open)(path, 'a');
+  const end = performance.now() + FOR_MS;
+  let count = 0;
+  for (; performance.now() < end; count++) {
+    await promisify(write)(file, MESSAGE);
+    await promisify(fdatasync)(file);
+  }
+  await promisify(close)(file);
+  return (1000 * count) / FOR_MS;
+}
+
+/** A thread of its own connects and counts. */
+async function messagesTo(): Promise<number> {
+  const http = createServer();
+  const server = new Server(http, {
+    transports: ['websocket'],
+    perMessageDeflate: false,
+    serveClient: false,
+  });
+  await new Promise<void>((resolve) => http.listen(0, '127.0.0.1', resolve));
+  const { port } = http.address() as AddressInfo;
+  const counter = new Worker(new URL('../process/message-counter.js', import.meta.url), { workerData: port });
+  try {
+    return await new Promise((resolve, reject) => {
+      counter.once('error', reject);
+      counter.once('message', (count: number) => resolve((1000 * count) / FOR_MS));
+      server.on('connection', (socket) => {
+        const end = performance.now() + FOR_MS;
+        const send = (): void => {
+          for (let i = 0; i < 100; i++) socket.emit('message', MESSAGE);
+          // What was sent has left before more is made.
+          if (performance.now() < end) socket.conn.once('drain', send);
+          else socket.emit('end');
+        };
+        send();
+      });
+    });
+  } finally {
+    await counter.terminate();
+    await server.close();
+  }
+}

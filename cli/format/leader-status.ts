@@ -1,0 +1,60 @@
+import type { Leadership, Remains, VoterInfo } from '../../src/model/consensus/leadership.js';
+import { pc } from './colors.js';
+import { shownName } from '../output.js';
+import { table } from './table.js';
+
+const namesOf = (names: readonly string[]): string => names.map(shownName).join(', ');
+
+/** Who leads, in a line, and below it what a person should look at. */
+export function leaderText({
+  role,
+  term,
+  leader,
+  voters,
+  nextVoters,
+  undecided,
+  failureTolerance,
+  warning,
+}: Leadership): string {
+  const who = leader ? `${shownName(leader.name)} leads` : pc.red('no leader');
+  const linked = `${voters.filter((voter) => voter.linked).length} of ${voters.length} voters are linked`;
+  const tolerance = failureTolerance < 0 ? pc.red('no quorum') : `${failureTolerance || 'no'} more may fail`;
+  return [
+    `${who} in term ${term}; this peer is ${role}, ${linked}, ${tolerance}${undecided > 0 ? `; undecided writes: ${undecided}` : ''}`,
+    ...(nextVoters ? [`the voters are about to be ${namesOf(nextVoters.map(({ name }) => name))}`] : []),
+    ...(warning === undefined ? [] : [pc.yellow(shownName(warning))]),
+  ].join('\n  ');
+}
+
+export function votersText(leadership: Leadership): string {
+  const stateOf = ({ id, linked, state }: VoterInfo): string => {
+    if (state === 'replaced') return 'replaced, cannot vote';
+    if (id === leadership.leader?.id) return 'leader';
+    return !linked ? 'not linked' : state === 'up' ? 'linked' : 'not responding';
+  };
+  const rows = leadership.voters.map((voter) => [voter.name, voter.url ?? '', voter.id, stateOf(voter)]);
+  return `${leaderText(leadership)}\n${rows.length === 0 ? '' : `\n${table(['voter', 'url', 'id', 'state'], rows)}`}`;
+}
+
+const balanceOf = ({ decided, undecided, missing }: Omit<Remains, 'isWhole'>): string => `\
+  kept            all writes up to number ${decided}, and ${undecided} behind them that were not known to be decided
+  may be missing  whatever ${namesOf(missing) || 'others'} acknowledged after these, locks too
+`;
+
+/** What a founding would come to. */
+export function planText(bucket: string, leadership: Leadership): string {
+  const missing = leadership.voters.filter(({ linked }) => !linked).map(({ name }) => name);
+  if (2 * missing.length < leadership.voters.length && leadership.decided > 0)
+    return `Nothing was done. A majority of the voters of ${bucket} is there: change the voters instead, which loses no write.\n`;
+  return `Nothing was done. With --accept-data-loss ${bucket} is founded anew, with this peer as its only voter:
+${balanceOf({ ...leadership, missing })}Do that at one peer alone, and only if the others are gone for good: if they are merely cut off, there will be two leaders.
+`;
+}
+
+export function remainsText(bucket: string, remains: Remains): string {
+  const gaps = '  and some earlier writes, or parts of transactions: this peer was still catching up\n';
+  return `${bucket} is founded anew, with this peer as its only voter:
+${balanceOf(remains)}${remains.isWhole ? '' : gaps}One voter survives no failure. Start two peers with empty data directories, wait until they are in sync, and then:
+  voters ${bucket} <this peer> <second> <third>
+`;
+}

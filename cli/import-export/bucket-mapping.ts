@@ -1,0 +1,88 @@
+import { RumeurError } from '../../src/model/base/errors.js';
+import { DEFAULT_BUCKET } from '../../src/model/base/ids.js';
+import { note } from '../output.js';
+import type { Buckets } from './list-buckets.js';
+import type { Inventory } from './completeness-check.js';
+import type { Entry } from './record-format.js';
+import { findUnsupported } from './bucket-sink.js';
+
+/** The options `--from-bucket` and `--bucket` of an import. */
+export interface BucketMapping {
+  readonly from: string | undefined;
+  readonly to: string | undefined;
+}
+
+/** Decides which bucket of the peer each record of a file goes to. */
+export class Targets {
+  readonly #buckets: Buckets;
+  readonly #mapping: BucketMapping;
+  /** With `to`: the one bucket of the file that goes there. Two buckets must not merge by accident. */
+  #source: string | undefined;
+
+  constructor(buckets: Buckets, mapping: BucketMapping) {
+    this.#buckets = buckets;
+    this.#mapping = mapping;
+  }
+
+  /** Whether `--from-bucket` selects the record. */
+  isSelected({ bucket = DEFAULT_BUCKET }: Pick<Entry, 'bucket'>): boolean {
+    return bucket === (this.#mapping.from ?? bucket);
+  }
+
+  /** Returns the target of a selected record, or why it cannot be stored. */
+  resolve(entry: Entry): { bucket: string; policy: string } | { problem: string } {
+    const { to } = this.#mapping;
+    const source = entry.bucket ?? DEFAULT_BUCKET;
+    if (to !== undefined && source !== (this.#source ??= source))
+      return { problem: `the record is from a second bucket, ${JSON.stringify(source)}: add --from-bucket` };
+    const bucket = to ?? source;
+    const policy = this.#buckets.get(bucket)?.policy;
+    if (policy === undefined) return { problem: `the peer has no bucket ${JSON.stringify(bucket)}` };
+    const unsupported = findUnsupported(entry, policy);
+    if (unsupported === undefined) return { bucket, policy };
+    return { problem: `the bucket ${bucket} has the policy "${policy}", which cannot store ${unsupported}` };
+  }
+
+  /**
+   * Compares the buckets of a file with those of the peer, before the first write. A difference is only a
+   * warning if the bucket has no records, or if `--bucket` asks for the conversion.
+   * @returns the buckets of the peer that will be written to
+   * @throws RumeurError `ARGUMENT_INVALID`, `BUCKET_UNKNOWN`, `POLICY`
+   */
+  check({ policies, filled }: Inventory): string[] {
+    const { from, to } = this.#mapping;
+    const all = [...new Set([...policies.keys(), ...filled])];
+    if (from !== undefined && !all.includes(from))
+      throw new RumeurError('ARGUMENT_INVALID', `the file has no bucket ${JSON.stringify(from)}`, {
+        hint: `it has ${all.join(', ')}`,
+      });
+    const selected = all.filter((bucket) => this.isSelected({ bucket }));
+    const sources = selected.filter((name) => filled.has(name));
+    if (to !== undefined && sources.length > 1)
+      throw new RumeurError('ARGUMENT_INVALID', `the file has several buckets: ${sources.join(', ')}`, {
+        hint: 'choose one with --from-bucket, or leave out --bucket to import all of them',
+      });
+    const differing = (to === undefined ? selected : sources).filter((name) => {
+      const policy = this.#buckets.get(to ?? name)?.policy;
+      return policy === undefined || policy !== (policies.get(name) ?? policy);
+    });
+    const describe = (name: string): string => this.#describeDifference(name, policies.get(name));
+    const fatal = to === undefined ? differing.filter((name) => filled.has(name)) : [];
+    if (fatal.length > 0) {
+      const code = fatal.every((name) => this.#buckets.has(name)) ? 'POLICY' : 'BUCKET_UNKNOWN';
+      throw new RumeurError(code, `nothing was written: ${fatal.map(describe).join('; ')}`, {
+        hint: 'add the buckets to the config, or choose a target with --from-bucket <name> --bucket <target>',
+      });
+    }
+    for (const name of differing) note(`warning: ${describe(name)}`);
+    return sources.map((name) => to ?? name);
+  }
+
+  #describeDifference(name: string, exported: string | undefined): string {
+    const target = this.#mapping.to ?? name;
+    const policy = this.#buckets.get(target)?.policy;
+    const source = `the bucket ${name}${exported === undefined ? '' : ` with the policy "${exported}"`}`;
+    if (policy === undefined) return `${source} is missing at the peer, or the token has no grant for it`;
+    return `${source} differs from ${target} at the peer, which has the policy "${policy}"`;
+  }
+}

@@ -1,0 +1,129 @@
+import { isDeepStrictEqual } from 'node:util';
+import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
+import { contextToText } from '../../src/model/policies/context-text.js';
+import { STAMP_ZERO } from '../../src/model/timestamp.js';
+import { VersionVector } from '../../src/model/vector/version-vector.js';
+import type { Answer, PeerClient } from '../client.js';
+import type { Entry } from './record-format.js';
+import type { Sink } from './batch-sender.js';
+
+/** Of a set, members that one event takes. */
+const MOST_MEMBERS = 1000;
+/** Who writes with it has seen nothing, and so replaces nothing. */
+const NOTHING_SEEN = contextToText({ dots: new VersionVector(), stamp: STAMP_ZERO });
+
+type Write = (entry: Entry) => Promise<unknown>;
+
+/**
+ * How the entries of a file get into a bucket so that its keys hold what the file says: by `set` or, where the policy has
+ * other commands, by those.
+ */
+export function sinkTo(client: PeerClient, bucket: string, policy: string): Sink {
+  const plain = { bucket };
+  const options = { ...plain, raw: true };
+  const callWith =
+    (given: object): Call =>
+    (event, key, ...more) =>
+      client.call(event, key, ...more, given);
+  const call = callWith(options);
+  const setMany = async (entries: readonly Entry[]): Promise<void> => {
+    if (entries.some(({ expiresAt, tags }) => (expiresAt ?? tags) !== undefined))
+      await client.call('write', entries.map(changeOf), options);
+    else
+      await client.call(
+        'setMany',
+        entries.map(({ key, value: text }) => [key, text]),
+        options,
+      );
+  };
+  switch (policy) {
+    case 'counter':
+      return inTurn((entry) => countTo(client, bucket, entry));
+    case 'set':
+      return { ...inTurn((entry) => addAll(callWith(plain), entry)), isOfParts: true };
+    case 'siblings':
+      return inTurn(({ key, value: text, beside }) =>
+        (beside === true ? callWith({ ...options, context: NOTHING_SEEN }) : call)('set', key, text),
+      );
+    case 'fww':
+      return { setMany, set: (entry) => setOnce(call, entry) };
+    default:
+      return {
+        setMany,
+        set: (entry) => setMany([entry]),
+      };
+  }
+}
+
+/** Names the part of a record that a bucket with this policy cannot store, if there is one. */
+export function findUnsupported(entry: Entry, policy: string): string | undefined {
+  const hasMetadata = policy === 'lww' || policy === 'leader';
+  if (entry.tags !== undefined && !hasMetadata) return 'tags';
+  if (entry.expiresAt !== undefined && !hasMetadata && policy !== 'counter') return 'an expiry time';
+  if (entry.beside === true && policy !== 'siblings') return 'a second value under one key';
+  return entry.continued === true && policy !== 'set' ? 'further members of a set' : undefined;
+}
+
+const changeOf = ({ key, value, expiresAt, tags }: Entry): object => ({ key, value, expiresAt, tags });
+
+type Call = (event: string, key: string, ...more: readonly unknown[]) => Promise<Answer>;
+
+/** One after the other where they are of one key, all others at once: what a key is to hold may depend on what it holds. */
+function inTurn(write: Write): Sink {
+  const last = new Map<string, Promise<unknown>>();
+  const set = async (entry: Entry): Promise<void> => {
+    const written = (last.get(entry.key) ?? Promise.resolve()).then(() => write(entry));
+    const ended = written.catch(() => undefined);
+    last.set(entry.key, ended);
+    try {
+      await written;
+    } finally {
+      if (last.get(entry.key) === ended) last.delete(entry.key);
+    }
+  };
+  const setMany = async (entries: readonly Entry[]): Promise<void> => {
+    const outcomes = await Promise.allSettled(entries.map(set));
+    const refused = outcomes.find((outcome) => outcome.status === 'rejected');
+    if (refused) throw refused.reason;
+  };
+  return { setMany, set };
+}
+
+/** Counts by what is missing. Increments that others make meanwhile count beside it. */
+async function countTo(client: PeerClient, bucket: string, { key, value, expiresAt }: Entry): Promise<void> {
+  const sum = typeof value === 'string' ? Number(value) : NaN;
+  if (!Number.isInteger(sum)) throw invalid('a counter holds a whole number', value);
+  if (!Number.isSafeInteger(sum)) throw invalid('one peer alone counts up to 2^53 - 1', value);
+  const { value: row } = await client.call('entry', key, { bucket });
+  const present = row as { readonly value: number; readonly expiresAt?: number } | null;
+  if (present && present.expiresAt === expiresAt) {
+    if (sum !== present.value) await client.call('incr', key, sum - present.value, { bucket });
+    return;
+  }
+  // Only the increment that creates a counter sets its expiry.
+  if (present) await client.call('delete', key, { bucket });
+  await client.call('incr', key, sum, { bucket, expiresAt });
+}
+
+async function addAll(call: Call, { key, value }: Entry): Promise<void> {
+  const members: unknown = typeof value === 'string' ? JSON.parse(value) : undefined;
+  if (!Array.isArray(members)) throw invalid('a set holds an array of strings', value);
+  for (let i = 0; i < members.length; i += MOST_MEMBERS)
+    await call('sadd', key, members.slice(i, i + MOST_MEMBERS));
+}
+
+/** The first write stands: nothing is wrong where it says the same. */
+async function setOnce(call: Call, { key, value }: Entry): Promise<void> {
+  try {
+    await call('set', key, value);
+  } catch (thrown) {
+    if (toRumeurError(thrown).code !== 'EXISTS' || !isDeepStrictEqual((await call('get', key)).value, value))
+      throw thrown;
+  }
+}
+
+const invalid = (rule: string, value: string | Uint8Array): RumeurError =>
+  new RumeurError(
+    'VALUE_INVALID',
+    `${rule}, not ${typeof value === 'string' ? value.slice(0, 60) : 'bytes'}`,
+  );

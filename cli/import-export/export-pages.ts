@@ -1,0 +1,124 @@
+import { RumeurError } from '../../src/model/base/errors.js';
+import { DEFAULT_BUCKET } from '../../src/model/base/ids.js';
+import type { PeerClient } from '../client.js';
+import { entryPages, type EntryRow, keyPages, memberPages } from '../pages.js';
+import { formatHeader, formatTrailer, type Policies } from './manifest.js';
+import { formatRecord, onOneLine } from './record-format.js';
+
+/** What an export reads. */
+export interface Selection {
+  readonly policies: Policies;
+  readonly prefix: string;
+  /** The option `at` for the reads of a bucket. */
+  readonly readOptions: (bucket: string) => { readonly at?: string };
+}
+
+/** A piece of the output, and how many keys it completes. */
+export interface Page {
+  readonly keys: number;
+  readonly text: string;
+}
+
+interface Source {
+  readonly client: PeerClient;
+  /** The options of every read. */
+  readonly options: { readonly bucket: string; readonly at?: string };
+  /** The field `bucket` of each record; `undefined` for the default bucket. */
+  readonly bucket: string | undefined;
+}
+
+/** Yields a header, the records of all selected buckets, and a trailer. */
+export async function* readNdjsonPages(client: PeerClient, selection: Selection): AsyncGenerator<Page> {
+  const { policies, prefix, readOptions } = selection;
+  let records = 0;
+  yield { keys: 0, text: formatHeader(policies) };
+  for (const [name, policy] of policies) {
+    const options = { bucket: name, ...readOptions(name) };
+    const source = { client, options, bucket: name === DEFAULT_BUCKET ? undefined : name };
+    for await (const { keys, lines } of (policy === 'set' ? readSets : readValues)(source, prefix)) {
+      records += lines.length;
+      yield { keys, text: lines.join('') };
+    }
+  }
+  yield { keys: 0, text: formatTrailer(records) };
+}
+
+type Records = AsyncGenerator<{ readonly keys: number; readonly lines: readonly string[] }>;
+
+async function* readValues(source: Source, prefix: string): Records {
+  for await (const rows of entryPages(source.client, { ...source.options, raw: true, prefix })) {
+    const lines = await Promise.all(rows.map((row) => formatRow(source, row)));
+    yield { keys: lines.filter(({ length }) => length > 0).length, lines: lines.flat() };
+  }
+}
+
+/** A set may be larger than any reply, so each page of its members becomes one line. */
+async function* readSets({ client, options, bucket }: Source, prefix: string): Records {
+  for await (const keys of keyPages(client, { ...options, prefix })) {
+    for (const key of keys) {
+      let continued: true | undefined;
+      for await (const members of memberPages(client, key, options)) {
+        if (members.length === 0) continue;
+        const line = formatRecord({ bucket, key, continued, value: JSON.stringify(members) });
+        yield { keys: continued ? 0 : 1, lines: [line] };
+        continued = true;
+      }
+    }
+  }
+}
+
+/** A page holds neither bytes nor siblings, so those are read again. By then the key may be gone. */
+async function formatRow({ client, options, bucket }: Source, row: EntryRow): Promise<string[]> {
+  const { key } = row;
+  if (row.siblings !== undefined) {
+    const { value: values } = await client.call('get', key, { ...options, raw: true, siblings: true });
+    return (values as (string | Uint8Array)[]).map((value, i) =>
+      formatRecord({ bucket, key, beside: i > 0 || undefined, value }),
+    );
+  }
+  const full: unknown =
+    row.value === undefined ? (await client.call('entry', key, { ...options, raw: true })).value : row;
+  if (full === null) return [];
+  const { expiresAt, tags, value } = full as Omit<EntryRow, 'value'> & { value: string | Uint8Array };
+  return [formatRecord({ bucket, key, expiresAt, tags, value })];
+}
+
+const DROPPED_BY_JSON = [
+  ['expiresAt', 'the expiry times'],
+  ['tags', 'the tags'],
+  ['siblings', 'the concurrent values'],
+] as const;
+
+/**
+ * Yields one JSON object of key to value, for the only bucket of the selection.
+ * @param warn called once for each kind of metadata that the format drops
+ * @throws RumeurError `VALUE_INVALID` for a bytes value
+ */
+export async function* readJsonPages(
+  client: PeerClient,
+  { policies, prefix, readOptions }: Selection,
+  warn: (text: string) => void,
+): AsyncGenerator<Page> {
+  const [bucket = DEFAULT_BUCKET] = policies.keys();
+  const unreported = new Set(DROPPED_BY_JSON);
+  let separator = '\n';
+  yield { keys: 0, text: '{' };
+  for await (const rows of entryPages(client, { bucket, ...readOptions(bucket), raw: true, prefix })) {
+    if (rows.length === 0) continue;
+    for (const dropped of unreported) {
+      const row = rows.find((one) => one[dropped[0]] !== undefined);
+      if (!row) continue;
+      warn(`the JSON format drops ${dropped[1]} of keys such as ${JSON.stringify(row.key)}`);
+      unreported.delete(dropped);
+    }
+    yield { keys: rows.length, text: separator + rows.map(formatMember).join(',\n') };
+    separator = ',\n';
+  }
+  yield { keys: 0, text: separator === '\n' ? '}\n' : '\n}\n' };
+}
+
+function formatMember({ key, value }: EntryRow): string {
+  if (value !== undefined) return `${JSON.stringify(key)}:${onOneLine(value)}`;
+  const message = `${JSON.stringify(key)} holds bytes, which the JSON format cannot store`;
+  throw new RumeurError('VALUE_INVALID', message, { hint: 'use --format ndjson' });
+}

@@ -1,0 +1,132 @@
+import { isJson } from '../../src/model/base/is-json.js';
+import { isRecord } from '../client.js';
+import type { Given } from '../../src/contract/arguments.js';
+import { checkKey, encodeRaw, type ValueLimits } from '../../src/contract/values.js';
+import { toRumeurError } from '../../src/model/base/errors.js';
+import { roundTrip, scanJson } from '../json-scanner.js';
+
+/** One key to write; `number` is its line in the input, `value` JSON text or bytes. */
+export interface Entry {
+  readonly number: number;
+  /** The bucket that the record was exported from; absent for `default`. */
+  readonly bucket?: string;
+  readonly key: string;
+  readonly value: string | Uint8Array;
+  /** In a bucket of siblings: it stands beside what the lines before it say, instead of replacing that. */
+  readonly beside?: true;
+  /** In a bucket of sets: further members of the set on the previous line. */
+  readonly continued?: true;
+  /** When the value ends, milliseconds since 1970. */
+  readonly expiresAt?: number;
+  readonly tags?: readonly string[];
+}
+
+/** Something that cannot be written, and why. */
+export interface BadEntry {
+  readonly number: number;
+  readonly problem: string;
+}
+
+export type Parsed = Entry | BadEntry;
+
+export const isBad = (parsed: Parsed): parsed is BadEntry => 'problem' in parsed;
+
+/** Reads a line `{"key": ..., "value": ...}`. No digit of the value is lost. */
+export function parseLine(number: number, text: string, limits: ValueLimits): Parsed {
+  try {
+    return checkedEntry({ number, ...membersOf(text) }, limits);
+  } catch (thrown) {
+    return { number, problem: toRumeurError(thrown).message };
+  }
+}
+
+/** An entry within the limits, or what is wrong with it; `value` is known to be JSON. */
+export function checkedEntry(entry: Entry, limits: ValueLimits): Parsed {
+  try {
+    checkKey(entry.key, limits);
+    // A text this short is neither too large nor nested too deep.
+    if (entry.value.length > Math.min(limits.valueDepth, limits.valueBytes / 3))
+      encodeRaw(entry.value, limits);
+    return entry;
+  } catch (thrown) {
+    return { number: entry.number, problem: toRumeurError(thrown).message };
+  }
+}
+
+type Members = Omit<Entry, 'number'>;
+
+const isTrue = (given: unknown): boolean => given === true;
+const isString = (given: unknown): boolean => typeof given === 'string';
+
+/** The members of a record apart from its value, each with its check and what the check expects. */
+const FIELDS = new Map<string, readonly [isValid: (given: unknown) => boolean, problem: string]>([
+  ['bucket', [isString, 'must be a string']],
+  ['key', [isString, 'is no string']],
+  ['beside', [isTrue, 'is not true']],
+  ['continued', [isTrue, 'must be true']],
+  ['expiresAt', [Number.isSafeInteger, 'must be a whole number of milliseconds']],
+  ['tags', [(given) => Array.isArray(given) && given.every(isString), 'must be an array of strings']],
+]);
+
+/** Formats one line of an export. The value comes last, so that `parseLine` can copy its text unchanged. */
+export function formatRecord({ value, ...fields }: Given<Members> & Pick<Members, 'value'>): string {
+  const content =
+    typeof value === 'string'
+      ? `"value":${onOneLine(value)}`
+      : `"base64":"${Buffer.from(value).toString('base64')}"`;
+  return `${JSON.stringify(fields).slice(0, -1)},${content}}\n`;
+}
+
+/**
+ * Replaces line breaks with spaces. That is safe because JSON has literal line breaks only between tokens.
+ */
+export const onOneLine = (json: string): string =>
+  /[\r\n]/.test(json) ? json.replace(/[\r\n]/g, ' ') : json;
+
+function membersOf(text: string): Members {
+  const parsed: unknown = JSON.parse(text);
+  if (!isRecord(parsed)) throw new Error('not an object with "key" and "value"');
+  const { value, base64, ...fields } = parsed;
+  if (fields['key'] === undefined) throw new Error('no "key"');
+  if (value === undefined && base64 === undefined) throw new Error('no "value"');
+  for (const name of Object.keys(fields)) {
+    const field = FIELDS.get(name);
+    if (!field) throw new Error(`unknown member ${JSON.stringify(name)} beside "key" and "value"`);
+    if (!field[0](fields[name])) throw new Error(`"${name}" ${field[1]}`);
+  }
+  return { ...(fields as Omit<Members, 'value'>), value: extractValue(text, fields, value) };
+}
+
+function extractValue(text: string, fields: object, parsedValue: unknown): string | Uint8Array {
+  // Nearly every line is as `export` writes it; the value's text then follows `"value":`.
+  const prefix = `${JSON.stringify(fields).slice(0, -1)},"value":`;
+  const value = text.startsWith(prefix) && text.endsWith('}') ? text.slice(prefix.length, -1) : undefined;
+  // If that text is valid JSON by itself, no other member follows the value.
+  if (value !== undefined && (roundTrip(parsedValue) === value || isJson(value))) return value;
+  const { members, duplicate } = scanJson(text);
+  if (duplicate !== undefined) throw new Error(`the member ${JSON.stringify(duplicate)} occurs twice`);
+  const named = new Map(members);
+  const base64 = named.get('base64');
+  return base64 === undefined ? (named.get('value') as string) : bytesIn(base64);
+}
+
+/** @throws Error for what is no string of base64 */
+function bytesIn(json: string): Uint8Array {
+  const text = JSON.parse(json) as unknown;
+  const bytes = Buffer.from(typeof text === 'string' ? text : '', 'base64');
+  if (bytes.toString('base64') === text) return bytes;
+  throw new Error('"base64" is no base64');
+}
+
+/** The members of one object of key to value. @throws Error when the text is no such object */
+export function parseObject(text: string, limits: ValueLimits): Parsed[] {
+  const { members } = scanJson(text);
+  if (members === undefined) throw new Error('not one object of key to value');
+  const seen = new Set<string>();
+  return members.map(([key, value], index) => {
+    const number = index + 1;
+    const isTwice = seen.size === seen.add(key).size;
+    if (isTwice) return { number, problem: `the key ${JSON.stringify(key)} occurs twice` };
+    return checkedEntry({ number, key, value }, limits);
+  });
+}

@@ -1,0 +1,88 @@
+import { spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { constants } from 'node:os';
+import { isatty } from 'node:tty';
+import type { Lock } from '../../src/contract/types/locks.js';
+import { RumeurError } from '../../src/model/base/errors.js';
+import { ProcessTree, sendSignal } from './process-tree.js';
+import { startWatchdog } from './watchdog.js';
+import { note } from '../output.js';
+
+export const PASSED_ON = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2'] as const;
+
+/** As a shell reports it. */
+export const exitCodeBy = (signal: NodeJS.Signals): number => 128 + constants.signals[signal];
+
+/** The lease of a held lock. */
+export interface LeaseClock {
+  readonly ttlMs: number;
+  /** Time until the leader may grant the lock to another client, in milliseconds. */
+  readonly remainingMs: number;
+}
+
+/**
+ * Runs a program while a lock is held. Resolves only after the program and its descendants have exited, so
+ * the caller can then release the lock.
+ * @param interrupted aborted if the command received a signal before the program started
+ * @returns the exit code of the program
+ * @throws RumeurError `LOCK_LOST`; `ARGUMENT_INVALID` if the program cannot be started
+ */
+export async function runGuarded(
+  lock: Lock,
+  lease: LeaseClock,
+  [program = '', ...args]: readonly string[],
+  interrupted: AbortSignal,
+): Promise<number> {
+  const marker = randomUUID();
+  const watchdog = await startWatchdog(marker);
+  const extend = (): void => watchdog.extend(lease.remainingMs);
+  const timer = setInterval(extend, Math.min(1_000, lease.ttlMs / 10));
+  const tree = new ProcessTree(marker);
+  try {
+    interrupted.throwIfAborted();
+    lock.signal.throwIfAborted();
+    extend();
+    const { pid, exited } = startProgram(program, args, {
+      RUMEUR_LOCK_TOKEN: String(lock.token),
+      // The markers of enclosing `lock` commands stay in the list.
+      RUMEUR_LOCK_MARKERS: `${process.env['RUMEUR_LOCK_MARKERS'] ?? ''} ${marker}`.trim(),
+    });
+    if (pid !== undefined) for (const tracker of [watchdog, tree]) tracker.track(pid);
+    const code = await Promise.race([exited, once(lock.signal, 'abort').then(() => undefined)]);
+    const { found, survivors } = await tree.terminate(() => lease.remainingMs);
+    if (survivors.length > 0)
+      note(`rumeur: cannot kill these processes of ${program}: ${survivors.join(', ')}`);
+    else if (code !== undefined && found > 0)
+      note(`rumeur: terminated ${found} process${found === 1 ? '' : 'es'} that ${program} left running`);
+    if (code === undefined || lock.signal.aborted) throw lock.signal.reason;
+    return code;
+  } finally {
+    clearInterval(timer);
+    watchdog.stop();
+  }
+}
+
+/** Starts the program and forwards signals to it. `exited` resolves with its exit code. */
+function startProgram(
+  program: string,
+  args: readonly string[],
+  variables: Readonly<Record<string, string>>,
+): { pid: number | undefined; exited: Promise<number> } {
+  // A new process group comes with a new session, which has no terminal. Interactive programs need theirs.
+  const detached = process.platform !== 'win32' && !isatty(0);
+  const child = spawn(program, args, { stdio: 'inherit', env: { ...process.env, ...variables }, detached });
+  const forward = (signal: NodeJS.Signals): void => {
+    if (detached && child.pid !== undefined) sendSignal(-child.pid, signal);
+    else child.kill(signal);
+  };
+  for (const signal of PASSED_ON) process.on(signal, forward);
+  const exited = once(child, 'exit').then(
+    ([code, signal]) => (code as number | null) ?? exitCodeBy(signal as NodeJS.Signals),
+    (cause: unknown) => {
+      const message = `cannot run ${program}: ${(cause as Error).message}`;
+      throw new RumeurError('ARGUMENT_INVALID', message, { cause });
+    },
+  );
+  return { pid: child.pid, exited };
+}

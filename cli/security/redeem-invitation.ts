@@ -1,0 +1,128 @@
+import { writeFile } from 'node:fs/promises';
+import { hostname } from 'node:os';
+import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
+import { type Config, type ConfigInput, parseConfig } from '../../src/config/config.js';
+import { Environment } from '../../src/config/environment.js';
+import { loadConfig } from '../../src/config/load-config.js';
+import { join } from '../../src/security/join.js';
+import type { Joined } from '../../src/security/joined.js';
+import { toDiskError } from '../../src/storage/errors.js';
+import { readInvitation } from '../../src/protocol/invitation.js';
+import { note, printable, shownName } from '../output.js';
+import { freePortFrom } from '../free-ports.js';
+import { SELF } from '../program-name.js';
+import type { Session } from '../session.js';
+import { isOnLoopback } from '../target-peer.js';
+import { USUAL_CONFIG } from '../default-config.js';
+import { withKeyring } from './keyring.js';
+
+const [ANYWHERE, USUAL_PORT] = ['0.0.0.0', 3001];
+
+export interface Arrival {
+  readonly joined: Joined;
+  /** What is left for the user to do, or to know. */
+  readonly remarks: readonly string[];
+}
+
+/** By the peer where it runs, else in its place, else for one that is yet to be. @throws RumeurError */
+export async function spend(session: Session, line: string): Promise<Arrival> {
+  // A mistake in copying is told before anything is made or asked.
+  readInvitation(line);
+  if (!session.hasPeer) return fromNothing(line);
+  const { isOwn, closed } = await session.target();
+  if (isOwn && !closed) throw notClosed();
+  try {
+    return await atRunning(session, line);
+  } catch (error) {
+    if (!closed || toRumeurError(error).about?.['absent'] !== true) throw error;
+  }
+  const joined = await withKeyring(closed, (keyring) => join(keyring, line, closed.cluster.name));
+  return {
+    joined,
+    remarks: [...differences(closed.buckets, joined), `start it with: ${session.self} start`],
+  };
+}
+
+async function atRunning(session: Session, line: string): Promise<Arrival> {
+  const client = await session.connect({ hasSecret: true });
+  const buckets = (await client.call('buckets', {})).value as Config['buckets'];
+  // The peer waits for the other one in its turn, and has more to say than that the time is up.
+  const joined = (await client.callWithin(2 * session.options.timeoutMs, 'join', line, {})).value as Joined;
+  return { joined, remarks: differences(buckets, joined) };
+}
+
+async function fromNothing(line: string): Promise<Arrival> {
+  const { url, key } = readInvitation(line);
+  const draft = await draftBeside(url);
+  const config = await loadConfig(draft);
+  if (!config.closed) throw notClosed();
+  const joined = await withKeyring(config, (keyring) => {
+    const { standing } = keyring.register;
+    if (standing.members.size > 0 && !standing.isMember(key))
+      throw new RumeurError(
+        'IN_USE',
+        `${config.dataDir} is left of a member of other peers, who would come along`,
+        {
+          hint: 'delete it, or join in another folder: the line is still good',
+        },
+      );
+    return join(keyring, line, draft.cluster === undefined ? null : config.cluster.name);
+  });
+  const whole = { cluster: joined.cluster, buckets: bucketsOf(joined), ...draft };
+  await writeFile(USUAL_CONFIG, `${JSON.stringify(whole, null, 2)}\n`, { flag: 'wx', flush: true }).catch(
+    (error: unknown) => Promise.reject(toDiskError(error, process.cwd())),
+  );
+  const led = Object.entries(whole.buckets ?? {}).filter(([, { policy }]) => policy === 'leader');
+  const remarks = [
+    ...led.map(
+      ([name]) =>
+        `bucket ${name} has a leader: to join gives no vote; ${SELF} voters ${name} shows who has one`,
+    ),
+    `wrote ${USUAL_CONFIG}: ${config.name}, port ${config.port} on ${config.host}; start it, in this folder, with: ${SELF} start`,
+  ];
+  return { joined, remarks };
+}
+
+/** With the port of who has invited, if it can be had: one rule of a firewall does for all. */
+async function draftBeside(url: string): Promise<ConfigInput> {
+  const theirs = Number(new URL(url).port);
+  return new Environment(process.env, false).over({
+    name: /^[\w-]{1,64}/.exec(hostname())?.[0] ?? 'peer',
+    host: ANYWHERE,
+    port: await freePortFrom(theirs < 1024 ? USUAL_PORT : theirs, ANYWHERE),
+    // Not by the name: that may be changed, or be that of another config here.
+    dataDir: '.rumeur/rumeur',
+  }) as ConfigInput;
+}
+
+/** Those of who has invited, as far as they hold here. */
+function bucketsOf({ buckets }: Joined): Config['buckets'] {
+  try {
+    return Object.fromEntries(
+      Object.entries(parseConfig({ port: 0, buckets }, 'the buckets of who has invited').buckets).map(
+        // By a voter on loopback this peer might think itself meant, and found the bucket a second time.
+        ([name, { voters, ...rest }]) => [
+          name,
+          !voters || voters.some(isOnLoopback) ? rest : { ...rest, voters },
+        ],
+      ),
+    );
+  } catch (error) {
+    note(`${printable(toRumeurError(error).message)}\nthey are left out: are both of the same version?`);
+    return {};
+  }
+}
+
+function differences(ours: Config['buckets'], joined: Joined): string[] {
+  const [here, there] = [new Map(Object.entries(ours)), new Map(Object.entries(bucketsOf(joined)))];
+  return [...new Set([...there.keys(), ...here.keys()])].flatMap((name) => {
+    const [our = 'missing', their = 'missing'] = [here.get(name)?.policy, there.get(name)?.policy];
+    if (our === their) return [];
+    return `bucket ${name} is ${our} here and ${their} at ${shownName(joined.members[0] ?? joined.url)}: not replicated until "buckets" of both configs agree`;
+  });
+}
+
+const notClosed = (): RumeurError =>
+  new RumeurError('CONFIG_INVALID', 'this peer is open: it has no key to be a member by', {
+    hint: `add "host": "0.0.0.0" without "insecure", or "closed": true, to its config (RUMEUR_HOST, RUMEUR_CLOSED), and restart it if it runs; or, for a new ${USUAL_CONFIG}, name no config and unset PORT and RUMEUR_PORT: the line is still good`,
+  });

@@ -1,0 +1,47 @@
+import type { VNode } from 'preact';
+import { useLayoutEffect, useRef } from 'preact/hooks';
+import { Problem, useAction } from '../base/use-action.js';
+import type { Refusal } from '../base/client.js';
+import { logIn, logOut, proofOf } from '../base/login-session.js';
+
+/** In the place of all pages: each is made of a survey, which names keys of all buckets. */
+export function LoginPage({ refusal }: { readonly refusal: Refusal | undefined }): VNode {
+  const action = useAction();
+  const field = useRef<HTMLInputElement>(null);
+  useLayoutEffect(() => {
+    document.title = 'Log in · Rumeur';
+    field.current?.focus();
+  }, []);
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    action.run(() => logIn(field.current?.value.trim() ?? ''));
+  };
+  return (
+    <main class="login">
+      <h1>{refusal?.code === 'FORBIDDEN' ? 'This token may not see the console' : 'Log in to Rumeur'}</h1>
+      <p class="soft">
+        The console shows all peers and all buckets, so it takes a token that may read everything.
+      </p>
+      <form onSubmit={submit}>
+        <label for="token">Token</label>
+        <div class="actions">
+          <input id="token" ref={field} type="password" autocomplete="current-password" required />
+          <button class="btn main">Log in</button>
+          <LogOut />
+        </div>
+        <Problem error={action.error} />
+      </form>
+      <p class="soft">To make one, on the machine of a peer:</p>
+      <code>rumeur token create console --grant 'read,write *:*'</code>
+    </main>
+  );
+}
+
+export function LogOut(): VNode | null {
+  const action = useAction();
+  return proofOf() === undefined ? null : (
+    <button type="button" class="btn" onClick={() => action.run(logOut)}>
+      Log out
+    </button>
+  );
+}

@@ -1,0 +1,37 @@
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import { Dialog } from '../base/dialog.js';
+import { conditionOf, glimpse, type KeyProps, type Seen } from './key-state.js';
+
+const UNCONDITIONAL: Partial<Record<string, string>> = {
+  counter: 'All goes that this peer has counted or heard of by then.',
+  set: 'All members go that this peer has by then.',
+};
+
+/** What the question shows is what goes, whatever comes while it is open. */
+export function Delete({ client, name, seen, write }: KeyProps): VNode {
+  const [meant, setMeant] = useState<Seen | undefined>(undefined);
+  return (
+    <>
+      {(seen.values.length > 0 || seen.more) && (
+        <button type="button" class="btn small" onClick={() => setMeant(seen)}>
+          Delete…
+        </button>
+      )}
+      {meant && (
+        <Dialog title={`Delete ${name}?`} onClose={() => setMeant(undefined)}>
+          <p>{UNCONDITIONAL[meant.policy] ?? <code>{meant.values.map(glimpse).join(' and ')}</code>}</p>
+          <div class="actions">
+            <button class="btn">Keep it</button>
+            <button
+              class="btn main"
+              onClick={() => write(() => client.call('delete', name, conditionOf(meant)))}
+            >
+              Delete for everybody
+            </button>
+          </div>
+        </Dialog>
+      )}
+    </>
+  );
+}

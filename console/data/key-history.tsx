@@ -1,0 +1,71 @@
+import type { VNode } from 'preact';
+import type { ReplacedWrite } from '../../src/contract/types/explanation.js';
+import { href } from '../base/route.js';
+import { duration } from '../base/format.js';
+import { glimpse, moment, type Seen, type Write, writerOf } from './key-state.js';
+
+const MOST_STEPS = 12;
+/** So much a peer tells of a value that was replaced. */
+const PREVIEW_BYTES = 200;
+const WAYS = { push: '', delta: ' in catching up', repair: ' in a repair' };
+
+/** The writes that this peer knows of a key, the last to come first. */
+export function Story({ seen }: { readonly seen: Seen }): VNode | null {
+  const { bucket, policy, writes, replaced, values, more } = seen;
+  const steps = [...writes, ...replaced.map(asWrite)].sort(
+    (a, b) => (b.came?.at ?? 0) - (a.came?.at ?? 0) || (a.stamp < b.stamp ? 1 : -1),
+  );
+  const standing = policy === 'siblings' && values.length > 1 ? 'undecided' : 'stands';
+  if (steps.length === 0) return null;
+  return (
+    <section class="story">
+      <h3>How it came to be</h3>
+      <ol>
+        {steps.slice(0, MOST_STEPS).map((step) => {
+          const { dot, member, deleted, came, time, ttlMs } = step;
+          const at = came?.at ?? time;
+          return (
+            <li key={dot} class={values.includes(step) ? standing : undefined}>
+              <small>{at !== null && moment(at)}</small>
+              <div>
+                <code>{member === undefined ? glimpse(step) : `${deleted ? '−' : '+'} ${member}`}</code>
+                <small>
+                  {wayOf(step)}.{ttlMs === 0 && ' It has ended.'}
+                  {!writes.includes(step) && ' Replaced since.'}{' '}
+                  {policy !== 'leader' && (
+                    <a class="link" href={href(['network'], { write: `${bucket}.${dot}` })}>
+                      Its way
+                    </a>
+                  )}
+                </small>
+              </div>
+            </li>
+          );
+        })}
+      </ol>
+      {(more || steps.length > MOST_STEPS) && (
+        <small>The last writes{more && ' of its first members'} only.</small>
+      )}
+    </section>
+  );
+}
+
+function asWrite({ preview, bytes, ...write }: ReplacedWrite): Write {
+  if (preview === null) return { ...write, deleted: true };
+  // So bytes are stored.
+  if (preview.startsWith(' ')) return { ...write, value: '(bytes)' };
+  return {
+    ...write,
+    value: preview === '' ? '(no longer kept)' : preview + (bytes > PREVIEW_BYTES ? '…' : ''),
+  };
+}
+
+function wayOf(write: Write): string {
+  const { came, time } = write;
+  const written = `Written at ${writerOf(write)}`;
+  if (came?.how === 'decided') return 'Decided by the voters';
+  if (!came || came.how === 'written') return written;
+  const over = came.peer?.id === write.peer?.id ? '' : ` from ${came.peer?.name ?? 'another peer'}`;
+  const later = time !== null && came.at >= time ? ` ${duration(came.at - time)} later` : '';
+  return `${written}, came here${later}${over}${WAYS[came.how]}`;
+}

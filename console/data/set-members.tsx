@@ -1,0 +1,67 @@
+import type { VNode } from 'preact';
+import { useRef } from 'preact/hooks';
+import { Problem } from '../base/use-action.js';
+import { usePoll } from '../base/hooks.js';
+import { Form, VERBATIM } from './form.js';
+import { filledPage } from './pagination.js';
+import { linkTo, LIVE_MS } from './route-state.js';
+import type { KeyProps } from './key-state.js';
+
+const MEMBERS = 40;
+
+export function Members(props: KeyProps): VNode {
+  const { client, bucket, name, route, isBusy, write } = props;
+  const start = route.query['member'];
+  const list = useRef<HTMLUListElement>(null);
+  const { value: page, error } = usePoll(
+    () =>
+      filledPage(start, (after) => client.ask<string[]>('smembers', name, { bucket, after, limit: MEMBERS })),
+    LIVE_MS,
+    [client, start, isBusy],
+  );
+  const remove = (member: string): void => {
+    list.current?.focus();
+    write(() => client.call('srem', name, member, { bucket }));
+  };
+  return (
+    <>
+      <ul ref={list} class="chips" aria-label="Members" tabIndex={-1}>
+        {page?.value.map((member) => (
+          <li key={member}>
+            <code>{member}</code>
+            {/* The second click of a double one would hit the member that has moved up. */}
+            <button aria-label={`Remove ${member}`} onClick={({ detail }) => detail > 1 || remove(member)}>
+              ×
+            </button>
+          </li>
+        ))}
+      </ul>
+      {page?.value.length === 0 && <p class="soft">No members here.</p>}
+      <p class="actions">
+        {start && (
+          <a class="link" href={linkTo(props, name)}>
+            First members
+          </a>
+        )}
+        {page?.after && (
+          <a class="link" href={linkTo(props, name, { member: page.after })}>
+            Next members
+          </a>
+        )}
+      </p>
+      <Form
+        class="one-line"
+        onSend={({ member }, form) =>
+          write(async () => {
+            await client.call('sadd', name, member, { bucket });
+            if (new FormData(form).get('member') === member) form.reset();
+          })
+        }
+      >
+        <input name="member" aria-label="A new member" placeholder="a new member" required {...VERBATIM} />
+        <button class="btn">Add</button>
+      </Form>
+      <Problem error={error} />
+    </>
+  );
+}

@@ -1,0 +1,166 @@
+import type { VNode } from 'preact';
+import type { HistoryPoint, RecentHistory } from '../../src/contract/types/diagnostics.js';
+import { useState } from 'preact/hooks';
+import { Problem } from '../base/use-action.js';
+import { usePoll, useWidth } from '../base/hooks.js';
+import type { PageProps } from '../base/page-props.js';
+import { amend } from '../base/route.js';
+import { duration, figure, listed, many, size } from '../base/format.js';
+import { type Frame, Lines, type Plot, Troubles } from './chart.js';
+
+/** Points that the width stands for: one, two, five or ten minutes. */
+const WINDOWS = [30, 60, 150, 300];
+/** For the labels on the right, pixels. */
+const GUTTER = 56;
+
+const PLOTS: Readonly<Record<string, Plot>> = {
+  'Writes a second': {
+    format: figure,
+    series: [{ label: 'made here or arrived', style: 'main', of: (point) => point.writesPerSecond }],
+  },
+  'Until everybody has it': {
+    format: duration,
+    isLogarithmic: true,
+    series: [
+      { label: 'half of the writes', style: 'main', of: (point) => point.untilAll?.p50Ms },
+      { label: '99 of 100', style: 'thin', of: (point) => point.untilAll?.p99Ms },
+      { label: '99 of 100, to this peer', style: 'other', of: (point) => point.untilHere?.p99Ms },
+    ],
+  },
+  'Copies of each write': {
+    format: (copies) => String(copies),
+    series: [
+      { label: 'came to this peer', style: 'main', of: (point) => point.copies },
+      { label: 'the least that will do', style: 'bound', of: () => 1 },
+      { label: 'one over each link', style: 'other', of: (point) => point.links },
+    ],
+  },
+  Memory: {
+    format: size,
+    series: [{ label: 'of the process', style: 'main', of: (point) => point.memoryBytes }],
+  },
+  Disk: { format: size, series: [{ label: 'of the store', style: 'main', of: (point) => point.diskBytes }] },
+};
+
+export function MeasuresPage({ client, survey, route }: PageProps): VNode {
+  const { value: history, error } = usePoll(() => client.call<RecentHistory>('history'), 2_000, [client]);
+  const own = survey.peers.find(({ id }) => id === survey.self)?.name;
+  if (!history) return <Problem error={error} />;
+  const { untilAll, points, everyMs } = history;
+  return (
+    <>
+      <div class="headline">
+        <div>
+          <h1>
+            {untilAll
+              ? `Half of the writes were everywhere within ${duration(untilAll.p50Ms)}, and 99 of 100 within ${duration(untilAll.p99Ms)}`
+              : 'No write has been timed yet'}
+          </h1>
+          <p>
+            The last {duration(Math.max(1, points.length) * everyMs)}, as {own} saw them. Writes are followed
+            to the last peer that answers, and only while somebody looks
+            {untilAll && `: ${many(untilAll.count, 'write')} so far`}.
+          </p>
+        </div>
+      </div>
+      <Problem error={error} />
+      {points.length > 0 && <Charts history={history} chosenAt={Number(route.query['time'])} />}
+    </>
+  );
+}
+
+interface ChartsProps {
+  readonly history: RecentHistory;
+  /** The end of the point that the address names. */
+  readonly chosenAt: number;
+}
+
+function Charts({ history: { points, everyMs }, chosenAt }: ChartsProps): VNode {
+  const [box, whole] = useWidth();
+  const [pointed, setPointed] = useState<number | undefined>(undefined);
+  const [width, last] = [whole - GUTTER, points.length - 1];
+  const window = WINDOWS.find((count) => count > last) ?? points.length;
+  const frame: Frame = { points, width, x: (index) => width * (1 - (last - index) / window) };
+  const chosen = points.findIndex(({ at }) => at === chosenAt);
+  const index = Math.max(0, Math.min(last, pointed ?? (chosen < 0 ? last : chosen)));
+  const point = points[index] as HistoryPoint;
+  const when = index === last ? 'now' : `at ${new Date(point.at).toLocaleTimeString('en-GB')}`;
+  const cursor = index < last && <i class="cursor" style={{ left: `${frame.x(index)}px` }} />;
+  const follow = ({ clientX }: PointerEvent): void => {
+    const share = (clientX - (box.current?.getBoundingClientRect().x ?? 0)) / width;
+    setPointed(share < 0 ? undefined : Math.round(last - (1 - share) * window));
+  };
+  const rows = Object.entries(PLOTS).map(([title, plot]) => (
+    <section key={title} class="measure" aria-label={title}>
+      <div>
+        <h2>{title}</h2>
+        <Legend plot={plot} point={point} />
+      </div>
+      <div class="chart">
+        <Lines frame={frame} plot={plot} />
+        {cursor}
+      </div>
+    </section>
+  ));
+  return (
+    <>
+      <div class="measure ruler">
+        <p class="soft">
+          The figures are those {index === last && 'of '}
+          {when}
+        </p>
+        <div ref={box}>
+          <small>{duration(window * everyMs)} ago</small>
+          <input
+            type="range"
+            min={last - window}
+            max={last}
+            value={index}
+            aria-label="Time"
+            aria-valuetext={when}
+            style={{ width: `${width + 12}px` }}
+            onInput={({ currentTarget: { valueAsNumber: to } }) =>
+              amend({ time: to < last ? String(points[Math.max(0, to)]?.at) : undefined })
+            }
+          />
+        </div>
+      </div>
+      <div onPointerMove={follow} onPointerLeave={() => setPointed(undefined)}>
+        {rows.slice(0, 3)}
+        <section class="measure" aria-label="Who is behind">
+          <div>
+            <h2>Who is behind</h2>
+            <p>{listed(troublesAt(point), 3) || 'nobody'}</p>
+            <small>full: lacks writes; striped: out of reach</small>
+          </div>
+          <div class="chart">
+            <Troubles frame={frame} />
+            {cursor}
+          </div>
+        </section>
+        {rows.slice(3)}
+      </div>
+    </>
+  );
+}
+
+const troublesAt = (point: HistoryPoint): string[] => [
+  ...point.away.map((name) => `${name} away`),
+  ...Object.entries(point.behind).map(([name, count]) => `${name} lacks ${figure(count)}`),
+];
+
+const Legend = ({ plot, point }: { readonly plot: Plot; readonly point: HistoryPoint }): VNode => (
+  <ul class="legend">
+    {plot.series.map(({ label, style, of }) => {
+      const value = of(point) ?? undefined;
+      return (
+        <li key={label}>
+          <svg width="16" height="8" aria-hidden="true">
+            <path class={`series ${style}`} d="M1 4h14" />
+          </svg>
+          <b>{value === undefined ? '\u200b' : plot.format(value)}</b> <small>{label}</small>
+        </li>
+      );
+    })}
+  </ul>
+);

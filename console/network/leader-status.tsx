@@ -1,0 +1,63 @@
+import type { VNode } from 'preact';
+import type { Leadership } from '../../src/model/consensus/leadership.js';
+import { figure, listed, many } from '../base/format.js';
+import type { Realm } from './peer-conditions.js';
+
+/** A bucket with a leader: each voter as it sees itself, so that one who has not heard of its fall shows too. */
+export function Leaders({ realm }: { readonly realm: Realm }): VNode {
+  const { bucket, leader, latest, views, needed, sides, spare } = realm;
+  const { voters, warning } = latest;
+  const term = views.get(leader?.id ?? '')?.term;
+  return (
+    <section class="leaders" aria-label={`Voters of ${bucket}`}>
+      <h2>
+        {leader ? `${leader.name} leads ${bucket}, in term ${term}` : `Nobody leads ${bucket}`}{' '}
+        <span>
+          {voters.length > 0 && `${needed} of ${many(voters.length, 'voter')} must agree`}
+          {leader && `; ${spare === 0 ? 'no' : spare} more may fail`}
+        </span>
+      </h2>
+      {sides
+        .filter(({ length }) => length < needed)
+        .map((side) => (
+          <p key={side.join()} class="lacks">
+            {listed(side)}: {side.length} of {voters.length} is no majority. This side takes no writes, as the
+            others might decide otherwise.
+          </p>
+        ))}
+      {warning !== undefined && <p class="lacks">{warning}</p>}
+      <table>
+        <thead>
+          <tr>
+            {['Voter', 'Role', 'Term', 'Votes', 'Decided', 'Undecided'].map((title) => (
+              <th key={title}>{title}</th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {voters.map(({ id, name, state }) => {
+            const view = views.get(id);
+            return (
+              <tr key={id}>
+                <td>{name}</td>
+                <td class={view ? view.role : 'lacks'}>
+                  {view?.role ?? (state === 'replaced' ? state : 'silent')}
+                </td>
+                <td>{view?.term}</td>
+                <td>{view && votesOf(view, needed)}</td>
+                <td>{view && figure(view.decided)}</td>
+                <td class={view?.undecided ? 'both' : 'soft'}>{view && figure(view.undecided)}</td>
+              </tr>
+            );
+          })}
+        </tbody>
+      </table>
+    </section>
+  );
+}
+
+function votesOf({ ballot, votedFor }: Leadership, needed: number): string {
+  if (ballot)
+    return `has ${ballot.yes.length} of ${needed}${ballot.trial ? ' on trial' : ''}: ${ballot.yes.join(', ')}`;
+  return votedFor === undefined ? '' : `voted for ${votedFor}`;
+}

@@ -1,0 +1,149 @@
+import { BEHIND_MS } from '../../src/services/diagnostics/metrics-recorder.js';
+import { DIAL_FAILED } from '../../src/net/disconnect-reasons.js';
+import type { Brief, Survey, SurveyedPeer } from '../../src/contract/types/diagnostics.js';
+import { getOrMake } from '../../src/model/base/get-or-make.js';
+import type { Leadership } from '../../src/model/consensus/leadership.js';
+import type { State } from '../base/state.js';
+import { duration, figure, lasting, sum } from '../base/format.js';
+
+/* What follows from a survey. The headline, the map and the lists all go by these, and so agree. */
+
+/** From here on a clock decides which of two writes is taken for the later one, milliseconds. */
+const CLOCK_OFF_MS = 2_000;
+
+/** So long after its start a peer may be without a link, milliseconds. */
+const STARTS_MS = 3_000;
+
+export type Answering = SurveyedPeer & { readonly status: Brief };
+
+export const answering = ({ peers }: Survey): Answering[] =>
+  peers.filter((peer): peer is Answering => peer.status !== null);
+export const namesOf = (peers: readonly { readonly name: string }[]): string[] =>
+  peers.map(({ name }) => name);
+export const namesById = ({ peers }: Survey): Map<string, string> =>
+  new Map(peers.map(({ id, name }) => [id, name]));
+export const lackOf = ({ lacks }: SurveyedPeer): number => sum(Object.values(lacks));
+/** Its machine says so. */
+export const isDown = ({ silence }: SurveyedPeer): boolean => silence === DIAL_FAILED.refused;
+export const isBehind = (peer: SurveyedPeer): boolean => peer.behindMs >= BEHIND_MS && lackOf(peer) > 0;
+export const hasWrongClock = ({ clockAheadMs }: SurveyedPeer): boolean =>
+  Math.abs(clockAheadMs) >= CLOCK_OFF_MS;
+export const clockOf = ({ clockAheadMs: ms }: SurveyedPeer): string =>
+  `${duration(1_000 * Math.round(Math.abs(ms) / 1_000))} ${ms > 0 ? 'ahead' : 'behind'}`;
+
+export const isStarting = ({ status }: SurveyedPeer): boolean =>
+  status !== null && !status.failure && status.links.length === 0 && status.uptimeMs < STARTS_MS;
+
+/** Those that links join, also by way of one that has not answered; the largest group first. Who starts or has failed has no links, and that is no cut. */
+export function groupsOf(survey: Survey): Answering[][] {
+  const all = answering(survey).filter(
+    (peer) => peer.status.links.length > 0 || !(peer.status.failure ?? isStarting(peer)),
+  );
+  const parents = new Map<string, string>();
+  const rootOf = (id: string): string => (parents.has(id) ? rootOf(parents.get(id) as string) : id);
+  for (const { id, status } of all)
+    for (const { peer } of status.links)
+      if (rootOf(peer) !== rootOf(id)) parents.set(rootOf(peer), rootOf(id));
+  const groups = new Map<string, Answering[]>();
+  for (const peer of all) getOrMake(groups, rootOf(peer.id), () => []).push(peer);
+  return [...groups.values()].sort((a, b) => b.length - a.length);
+}
+
+/** The same writes must make the same data. @returns a bucket in which this peer does not hold what most do who have all writes */
+export function oddBucketOf(peer: SurveyedPeer, { peers }: Survey): string | undefined {
+  const hashAt = ({ status, lacks }: SurveyedPeer, bucket: string): string | undefined => {
+    const { policy, hash } = status?.buckets[bucket] ?? {};
+    return policy !== peer.status?.buckets[bucket]?.policy || Object.hasOwn(lacks, bucket)
+      ? undefined
+      : (hash ?? undefined);
+  };
+  return Object.keys(peer.status?.buckets ?? {}).find((bucket) => {
+    const [own, all] = [hashAt(peer, bucket), peers.flatMap((one) => hashAt(one, bucket) ?? [])];
+    return own !== undefined && 2 * all.filter((hash) => hash === own).length <= all.length;
+  });
+}
+
+export interface Condition {
+  readonly state: State;
+  /** Absent where all is well. */
+  readonly note?: string;
+}
+
+/** @param groups as `groupsOf` makes them */
+export function conditionOf(
+  peer: SurveyedPeer,
+  survey: Survey,
+  groups: readonly (readonly SurveyedPeer[])[],
+): Condition {
+  const { status, name, silentMs } = peer;
+  const lack = lackOf(peer);
+  const played = survey.scene?.peers.find((one) => one.name === name)?.state ?? 'running';
+  if (!status)
+    return {
+      state: 'down',
+      note: played === 'running' ? `${isDown(peer) ? 'down' : 'silent'} for ${lasting(silentMs)}` : played,
+    };
+  if (status.failure)
+    return { state: 'fault', note: status.failure.code === 'DISK_FULL' ? 'disk full' : 'takes no writes' };
+  if (status.memory)
+    return { state: 'fault', note: status.memory === 'warning' ? 'low on memory' : 'out of memory' };
+  if (isStarting(peer)) return { state: 'idle', note: 'starting' };
+  if (!groups[0]?.includes(peer))
+    return { state: 'cut', note: lack > 0 ? `cut off, lacks ${figure(lack)}` : 'cut off' };
+  if (hasWrongClock(peer)) return { state: 'fault', note: `clock ${clockOf(peer)}` };
+  if (isBehind(peer)) return { state: 'behind', note: `${figure(lack)} behind` };
+  const refused = status.links.filter((link) => link.refused);
+  return 2 * refused.length > status.links.length || oddBucketOf(peer, survey) !== undefined
+    ? { state: 'fault', note: 'a bucket differs' }
+    : { state: 'sync' };
+}
+
+/** A bucket with a leader, from what all say of it. */
+export interface Realm {
+  readonly bucket: string;
+  /** What each has said, by id, and who knows most. */
+  readonly views: ReadonlyMap<string, Leadership>;
+  readonly latest: Leadership;
+  readonly needed: number;
+  /** The names of the voters in each group that has some. */
+  readonly sides: readonly (readonly string[])[];
+  /** Only one that has a majority within reach, and how many of those may still fail. */
+  readonly leader: Answering | undefined;
+  readonly spare: number;
+}
+
+export function realmsOf(survey: Survey, groups: readonly (readonly Answering[])[]): Realm[] {
+  const peers = answering(survey);
+  const buckets = new Set(peers.flatMap(({ status }) => Object.keys(status.buckets)));
+  return [...buckets].flatMap((bucket) => {
+    const said = peers
+      .flatMap((peer) => {
+        const view = peer.status.buckets[bucket]?.leadership;
+        return view ? { peer, view } : [];
+      })
+      .sort(({ view: a }, { view: b }) => b.term - a.term || b.decided - a.decided);
+    if (!said[0]) return [];
+    // A peer whose store has failed sees no voters at all.
+    const latest = (said.find(({ peer }) => !peer.status.failure) ?? said[0]).view;
+    const needed = (latest.voters.length >> 1) + 1;
+    const spareAt = ({ voters }: Leadership): number =>
+      voters.filter(({ state, id }) => state === 'up' && peers.some((peer) => peer.id === id)).length -
+      needed;
+    const isOver = ({ term }: Leadership): boolean =>
+      said.filter(({ view }) => view.term > term).length >= needed;
+    const reign = said.find(({ view }) => view.role === 'leader' && spareAt(view) >= 0 && !isOver(view));
+    const sides = groups.map((group) =>
+      namesOf(group.filter(({ id }) => latest.voters.some((voter) => voter.id === id))),
+    );
+    const views = new Map(said.map(({ peer, view }) => [peer.id, view]));
+    return {
+      bucket,
+      views,
+      latest,
+      needed,
+      sides: sides.filter((side) => side.length > 0),
+      leader: reign?.peer,
+      spare: reign ? spareAt(reign.view) : 0,
+    };
+  });
+}

@@ -1,0 +1,124 @@
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import type { Reach, WriteName } from '../../src/contract/types/diagnostics.js';
+import { isJson } from '../../src/model/base/is-json.js';
+import { Problem, useAction } from '../base/use-action.js';
+import { Client } from '../base/client.js';
+import type { PageProps } from '../base/page-props.js';
+import { amend } from '../base/route.js';
+import { duration, figure, legible } from '../base/format.js';
+import { answering } from './peer-conditions.js';
+import { idOf } from './use-selected-write.js';
+
+const LISTED = 4;
+const VERBATIM = { spellcheck: false, autocapitalize: 'off' } as const;
+
+interface Props extends PageProps {
+  readonly shown: WriteName | undefined;
+  readonly onWritten: (write: WriteName) => void;
+}
+
+export function Writes(props: Props): VNode {
+  const { survey, route, shown } = props;
+  const pinned = route.query['write'];
+  // Nobody can choose from a list that runs away.
+  const [held, setHeld] = useState<readonly Reach[] | undefined>(undefined);
+  const [hold, release] = [() => setHeld(held ?? survey.writes), () => setHeld(undefined)];
+  const writes = (held && survey.writesPerSecond >= 2 ? held : survey.writes).slice(0, LISTED);
+  return (
+    <section aria-label="Writes">
+      <h2>
+        Writes{' '}
+        <span>{survey.writesPerSecond >= 2 && `${figure(Math.round(survey.writesPerSecond))} a second`}</span>
+      </h2>
+      <Compose {...props} />
+      <ul onPointerEnter={hold} onPointerLeave={release} onFocusIn={hold} onFocusOut={release}>
+        {writes.map((write) => (
+          <li key={idOf(write)}>
+            <button
+              class="row"
+              aria-pressed={shown !== undefined && idOf(shown) === idOf(write)}
+              onClick={() => amend({ write: idOf(write) })}
+            >
+              <code>{legible(write.key ?? write.dot)}</code>
+              <span class="soft">
+                {write.holders} of {survey.peers.length}
+                {write.ms !== null && write.holders > 1 && ` · ${duration(write.ms)}`}
+              </span>
+            </button>
+          </li>
+        ))}
+      </ul>
+      {pinned !== undefined && (
+        <button class="row link" onClick={() => amend({ write: undefined })}>
+          Play new writes as they come
+        </button>
+      )}
+    </section>
+  );
+}
+
+/** Outside a demo it is empty, and adds keys only: a value is replaced where it is seen, on the page of the data. */
+function Compose({ survey, client, onWritten }: Props): VNode {
+  const action = useAction();
+  const { scene } = survey;
+  const own = answering(survey).find(({ id }) => id === survey.self);
+  const buckets = Object.entries(own?.status.buckets ?? {}).filter(
+    ([, { policy }]) => policy !== 'counter' && policy !== 'set',
+  );
+  const write = async (form: HTMLFormElement): Promise<void> => {
+    const {
+      key,
+      value = '',
+      bucket = 'default',
+      url,
+    } = Object.fromEntries(new FormData(form)) as Partial<Record<string, string>>;
+    const text = isJson(value) ? value : JSON.stringify(value);
+    const options = { bucket, raw: true, ...(!scene && { ifDot: null }) };
+    const { dot } = await (url ? Client.at(url) : client).call<{ dot: string }>('set', key, text, options);
+    onWritten({ bucket, dot });
+  };
+  return (
+    <form
+      id="write"
+      class="compose"
+      onSubmit={(event) => {
+        event.preventDefault();
+        action.run(() => write(event.currentTarget));
+      }}
+    >
+      <input
+        name="key"
+        aria-label="Key"
+        placeholder="a new key"
+        defaultValue={scene && 'MonChamp'}
+        required
+        {...VERBATIM}
+      />
+      <input name="value" aria-label="Value" placeholder="value" defaultValue={scene && '42'} {...VERBATIM} />
+      <select name="bucket" aria-label="Bucket">
+        {buckets.map(([name]) => (
+          <option key={name} value={name}>
+            in {name}
+          </option>
+        ))}
+      </select>
+      {scene && (
+        <select name="url" aria-label="Where">
+          <option value="">here</option>
+          {scene.peers
+            .filter(({ state }) => state === 'running')
+            .map(({ name, url }) => (
+              <option key={name} value={url}>
+                at {name}
+              </option>
+            ))}
+        </select>
+      )}
+      <button class={scene && survey.writes.length === 0 ? 'btn main' : 'btn'}>
+        {action.isBusy ? 'Writing…' : 'Write'}
+      </button>
+      <Problem error={action.error} />
+    </form>
+  );
+}

@@ -1,0 +1,71 @@
+import { useEffect, useState } from 'preact/hooks';
+import type { Survey, Trace, TracedArrival, WriteName } from '../../src/contract/types/diagnostics.js';
+import { useLatest, usePoll } from '../base/hooks.js';
+import type { PageProps } from '../base/page-props.js';
+import { amend } from '../base/route.js';
+import type { Arrival } from '../visualization/model.js';
+import { type Playhead, usePlay } from '../visualization/playhead.js';
+
+/** So long a write is shown at least before a newer one takes its place, milliseconds. */
+const DWELL_MS = 4_000;
+
+/** As the address has it. */
+export const idOf = ({ bucket, dot }: WriteName): string => `${bucket}.${dot}`;
+
+const isEverywhere = ({ bucket, arrivals }: Trace, { peers }: Survey): boolean =>
+  peers.every(({ id, status }) => !status?.buckets[bucket] || arrivals.some(({ peer }) => peer === id));
+
+/** On one machine several hops fit into a millisecond. They are drawn one after the other, within what is rounded away. */
+const drawn = ({ how, ms, ...arrival }: TracedArrival): Arrival => ({
+  ...arrival,
+  ms: ms === null ? null : ms + 0.49 * (1 - 0.6 ** (arrival.hops ?? 0)),
+  isLate: how === 'delta' || how === 'repair',
+});
+
+interface Shown {
+  readonly trace: Trace | undefined;
+  readonly arrivals: readonly Arrival[];
+  readonly error: Error | undefined;
+  /** Plays this one now, and goes on with those that come later. */
+  readonly show: (write: WriteName) => void;
+}
+
+/** The write that is played: the one in the address, else the latest, as soon as the one before has been played to its end. */
+export function useShown({ client, survey, route }: PageProps, head: Playhead): Shown {
+  const latest = survey.writes[0] && idOf(survey.writes[0]);
+  const [followed, setFollowed] = useState({ id: latest, since: performance.now() });
+  useEffect(() => {
+    const isOver =
+      followed.id === undefined || (head.place === 1 && performance.now() - followed.since > DWELL_MS);
+    if (isOver && latest !== undefined && latest !== followed.id)
+      setFollowed({ id: latest, since: performance.now() });
+  }, [survey]);
+  const id = route.query['write'] ?? followed.id;
+  const { value, error } = usePoll(
+    async (): Promise<Trace | undefined> => {
+      if (id === undefined) return undefined;
+      const known = last.current;
+      if (known && idOf(known) === id && isEverywhere(known, survey)) return known;
+      const parts = id.split('.');
+      return client.call<Trace>('trace', parts.slice(-2).join('.'), { bucket: parts.slice(0, -2).join('.') });
+    },
+    400,
+    [id],
+  );
+  const trace = error && value && idOf(value) !== id ? undefined : value;
+  const last = useLatest(trace);
+  const arrivals = trace?.arrivals.map(drawn) ?? [];
+  // Again when it has come further, as after a cut.
+  usePlay(
+    head,
+    trace && `${idOf(trace)} ${trace.holders}`,
+    arrivals.flatMap(({ ms }) => ms ?? []),
+  );
+  const show = (write: WriteName): void => {
+    setFollowed({ id: idOf(write), since: performance.now() });
+    amend({ write: undefined });
+    // On a phone the form is far below it.
+    document.querySelector('.map')?.scrollIntoView({ block: 'nearest' });
+  };
+  return { trace, arrivals, error, show };
+}

@@ -1,0 +1,56 @@
+import type { VNode } from 'preact';
+import { BOUNDS, type Scenario, scenarioOf, USUAL } from '../../simulator/flood-vs-tree/scenario.js';
+import { amend, href } from '../base/route.js';
+
+const FIELDS = [
+  ['peers', 'Peers'],
+  ['links', 'Links each'],
+  ['loss', 'Loss, %'],
+  ['cut', 'Cut, seconds'],
+  ['seed', 'Seed'],
+] as const;
+
+const PRESETS: Readonly<Record<string, Partial<Scenario>>> = {
+  'a handful': { peers: 6, links: 3 },
+  'all is well': {},
+  'a bad network': { loss: 30 },
+  'cut in two': { links: 3, cut: 5 },
+  'a crowd': { peers: 60 },
+};
+
+/** All of it, so that an address keeps its meaning when what is usual changes. */
+const queryOf = (scenario: Scenario): Record<string, string> =>
+  Object.fromEntries(FIELDS.map(([name]) => [name, String(scenario[name])]));
+
+export function ScenarioForm({ scenario }: { readonly scenario: Scenario }): VNode {
+  const change = (name: keyof Scenario, field: HTMLInputElement): void => {
+    const next = scenarioOf({ ...queryOf(scenario), [name]: field.value });
+    // What was out of bounds may leave the address as it is.
+    field.valueAsNumber = next[name];
+    amend(queryOf(next));
+  };
+  return (
+    <div class="scenario" role="group" aria-label="Scenario">
+      {FIELDS.map(([name, label]) => (
+        <label key={name}>
+          <small>{label}</small>
+          <input
+            type="number"
+            min={Math.min(BOUNDS[name][0], scenario[name])}
+            max={BOUNDS[name][1]}
+            value={scenario[name]}
+            onChange={({ currentTarget }) => change(name, currentTarget)}
+          />
+        </label>
+      ))}
+      <p class="actions">
+        <small>For example</small>
+        {Object.entries(PRESETS).map(([title, preset]) => (
+          <a key={title} class="btn small" href={href(['simulate'], queryOf({ ...USUAL, ...preset }))}>
+            {title}
+          </a>
+        ))}
+      </p>
+    </div>
+  );
+}

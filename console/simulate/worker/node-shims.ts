@@ -1,0 +1,30 @@
+/* What the core imports from Node.js: the build puts this file in the place of those modules. */
+import { sha256 } from '@noble/hashes/sha2.js';
+import { Buffer } from 'buffer';
+import crc from 'crc-32';
+import ip from 'ipaddr.js';
+
+/** It throws at `base64url`, which only writes with tags need. */
+export { Buffer };
+
+export const isAscii = (bytes: Uint8Array): boolean => bytes.every((byte) => byte < 0x80);
+
+/** What is no UTF-8 does not come back as it was. */
+export const isUtf8 = (bytes: Uint8Array): boolean =>
+  isAscii(bytes) || Buffer.compare(Buffer.from(Buffer.from(bytes).toString()), bytes) === 0;
+
+export function hash(algorithm: string, bytes: Uint8Array, encoding: string): Buffer {
+  if (algorithm !== 'sha256' || encoding !== 'buffer')
+    throw new TypeError(
+      `no ${algorithm} as ${encoding} in a browser: add it to console/simulate/worker/node-shims.ts`,
+    );
+  return Buffer.from(sha256(bytes));
+}
+
+export const crc32 = (data: string | Uint8Array, sum = 0): number =>
+  crc.buf(typeof data === 'string' ? Buffer.from(data) : data, sum) >>> 0;
+
+export const isIP = (text: string): number =>
+  ip.IPv4.isValidFourPartDecimal(text) ? 4 : ip.IPv6.isValid(text) ? 6 : 0;
+
+export const setImmediate = (): Promise<void> => new Promise((resolve) => setTimeout(resolve));

@@ -1,0 +1,34 @@
+import type { VNode } from 'preact';
+import type { Leg } from './hops.js';
+import type { Point } from './model.js';
+import { type Playhead, useMoves } from './playhead.js';
+
+interface Props {
+  readonly legs: readonly Leg[];
+  readonly head: Playhead;
+  readonly where: (id: string) => Point;
+  /** Of a peer. */
+  readonly radius: number;
+}
+
+/** Copies for who has the write stay at its door, where they can be counted. Hundreds of them are two paths. */
+export function Needless({ legs, head, where, radius }: Props): VNode {
+  useMoves(head);
+  const size = 2 + radius / 3;
+  let [trails, dots] = ['', ''];
+  for (const { from, peer, left, came } of legs) {
+    if (head.place <= left) continue;
+    const [[x0, y0], [x1, y1]] = [where(from ?? peer), where(peer)];
+    const door = Math.max(0.5, 1 - (radius + 2 + size) / Math.hypot(x1 - x0, y1 - y0));
+    const share = door * Math.min(1, (head.place - left) / (came - left));
+    const tip = `M${x0 + share * (x1 - x0)} ${y0 + share * (y1 - y0)}`;
+    trails += `${tip}L${x0} ${y0}`;
+    dots += `${tip}h0`;
+  }
+  return (
+    <svg class="sheet needless">
+      <path d={trails} />
+      <path class="dots" stroke-width={size} d={dots} />
+    </svg>
+  );
+}

@@ -1,0 +1,232 @@
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import { useWidth } from '../base/hooks.js';
+import { type Leg, legsOf } from './hops.js';
+import type { Arrival, MapLink, MapPeer, Point } from './model.js';
+import { Needless } from './duplicate-markers.js';
+import { byHops, crosses, onRing, type Places } from './graph-layout.js';
+import { type Playhead, useMoves } from './playhead.js';
+
+/** More peers than these have no names on the map, and are arranged by hops. */
+export const FEW = 16;
+/** More than these are too small for the number of their hops. */
+export const NUMBERED = 40;
+
+interface Props {
+  readonly peers: readonly MapPeer[];
+  readonly links: readonly MapLink[];
+  readonly arrivals: readonly Arrival[];
+  readonly head: Playhead;
+  /** Copies that came to who had the write. */
+  readonly needless?: readonly Arrival[];
+  /** Default: a few on a ring, a crowd by hops. */
+  readonly places?: Places | undefined;
+  /** The id of the peer that is open. */
+  readonly open?: string | undefined;
+  readonly onPeer?: (peer: MapPeer) => void;
+  /** A link was clicked, or a line was drawn across some. */
+  readonly onLinks?: ((links: readonly MapLink[], by: 'click' | 'line') => void) | undefined;
+}
+
+type Where = (id: string) => Point;
+
+/** Over which links a write goes. It is for eyes and mouse: the lists beside it say and do the same. */
+export function PeerMap(props: Props): VNode {
+  const { peers, links, arrivals, needless, head, open, onPeer, onLinks } = props;
+  const [box, width] = useWidth();
+  const { isFew, isNarrow, height, radius, rx, ry } = sizesOf(peers.length, width);
+  const ids = peers.map(({ id }) => id);
+  const places = props.places ?? (isFew ? onRing(ids) : byHops(ids, arrivals));
+  const where: Where = (id) => {
+    const [x, y] = places.at.get(id) ?? [0, 0];
+    return [width / 2 + x * rx, height / 2 + y * ry];
+  };
+  const line = ({ ends: [a, b] }: MapLink): string => `M${where(a).join()}L${where(b).join()}`;
+  const wires = (state: MapLink['state']): string =>
+    links.map((link) => (link.state === state ? line(link) : '')).join('');
+  const cut = (from: Point, to: Point): void =>
+    onLinks?.(
+      links.filter(({ ends: [a, b] }) => crosses(from, to, where(a), where(b))),
+      'line',
+    );
+  const legs = legsOf(arrivals, head.scale).filter(({ peer }) => places.at.has(peer));
+  return (
+    <div ref={box} class={isFew ? 'map' : 'map crowd'} role="img" aria-label="Peers and their links">
+      <svg height={height}>
+        {onLinks && <Knife onCut={cut} />}
+        <HopRings rings={places.rings} middle={[width / 2, height / 2]} radii={[rx, ry]} />
+        {(['up', 'slow', 'cut', 'gone'] as const).map((state) => (
+          <path key={state} class={`wire is-${state}`} d={wires(state)} />
+        ))}
+        {isFew &&
+          links.map((link) => (
+            <path
+              key={link.ends.join()}
+              class={onLinks ? 'grip can' : 'grip'}
+              d={line(link)}
+              onClick={() => onLinks?.([link], 'click')}
+            >
+              <title>{link.title}</title>
+            </path>
+          ))}
+        {peers.map((peer) => (
+          <g
+            key={peer.id}
+            class={`peer is-${peer.state}${onPeer ? ' can' : ''}`}
+            transform={`translate(${where(peer.id).join()})`}
+            onClick={() => onPeer?.(peer)}
+          >
+            <title>{peer.name}</title>
+            {peer.id === open && <circle class="open" r={radius + 7} />}
+            <circle class="rim" r={radius + 2} pathLength={100} />
+            {isFew && (
+              <Label
+                peer={peer}
+                outward={places.at.get(peer.id) ?? [0, 0]}
+                radius={radius}
+                room={!isNarrow ? 'wide' : peers.length > 4 ? 'tight' : 'narrow'}
+              />
+            )}
+          </g>
+        ))}
+      </svg>
+      {needless && <Needless legs={legsOf(needless, head.scale)} {...{ head, where, radius }} />}
+      <Rumour {...{ legs, peers, links, head, where, radius }} />
+    </div>
+  );
+}
+
+/** In pixels: `radius` of a peer, `rx` and `ry` of the ellipse that holds all. */
+function sizesOf(count: number, width: number) {
+  const [isFew, isNarrow] = [count <= FEW, width < 560];
+  const height = isNarrow ? 320 : isFew ? 412 : 380;
+  const [named, bare] = [count > 8 || isNarrow ? 14 : 19, isNarrow ? 4 : 6];
+  const radius = isFew ? named : count > NUMBERED ? bare : 10;
+  const ry = height / 2 - (isFew ? 58 : 16);
+  const rx = Math.max(
+    1,
+    Math.min(width / 2 - (!isFew ? 16 : isNarrow ? 60 : 150), ry * Math.min(2.3, 0.3 * count + 0.3)),
+  );
+  return { isFew, isNarrow, height, radius, rx, ry };
+}
+
+function HopRings(props: {
+  readonly rings: readonly number[];
+  readonly middle: Point;
+  readonly radii: Point;
+}): VNode {
+  const { rings, middle, radii } = props;
+  const [[x, y], [rx, ry]] = [middle, radii];
+  return (
+    <>
+      {rings.map((r, i) => (
+        <g key={i} class="hop-ring">
+          <ellipse cx={x} cy={y} rx={r * rx} ry={r * ry} />
+          <text x={x} y={y - r * ry + 4}>
+            {i + 1}
+            {i > 0 && i + 1 === rings.length && ' hops'}
+          </text>
+        </g>
+      ))}
+    </>
+  );
+}
+
+function Label(props: {
+  readonly peer: MapPeer;
+  readonly outward: Point;
+  readonly radius: number;
+  /** `narrow`: above or below its peer; `tight`: the name alone. */
+  readonly room: 'wide' | 'narrow' | 'tight';
+}): VNode {
+  const {
+    peer,
+    outward: [dx, dy],
+    radius,
+    room,
+  } = props;
+  const note = room === 'tight' ? undefined : peer.note;
+  const side = Math.abs(dx) > 0.3 && room !== 'narrow' ? Math.sign(dx) : 0;
+  const lines = note === undefined ? 0 : 15;
+  const [x, y] = [
+    side * (radius + (room === 'wide' ? 12 : 6)),
+    side !== 0 ? 4 - lines / 2 : dy < -0.01 ? -radius - 11 - lines : radius + 20,
+  ];
+  return (
+    <text x={x} y={y} text-anchor={['end', 'middle', 'start'][side + 1]}>
+      {peer.name}
+      <tspan x={x} dy={lines}>
+        {note}
+      </tspan>
+    </text>
+  );
+}
+
+/** What moves lies on a sheet of its own, so that the rest is not painted again in each frame. */
+function Rumour(
+  props: Pick<Props, 'peers' | 'links' | 'head'> & {
+    readonly legs: readonly Leg[];
+    readonly where: Where;
+    readonly radius: number;
+  },
+): VNode {
+  const { legs, peers, links, head, where, radius } = props;
+  useMoves(head);
+  const { place } = head;
+  // Once it is over, the way that a write went must not hide what has broken since.
+  const down = new Set<string | null>(
+    place < 1 ? [] : peers.filter(({ state }) => state === 'down').map(({ id }) => id),
+  );
+  const cuts = place < 1 ? [] : links.filter(({ state }) => state === 'cut');
+  const isBroken = ({ from, peer }: Leg): boolean =>
+    down.has(from) || cuts.some(({ ends }) => ends.every((end) => end === from || end === peer));
+  const begun = legs
+    .filter(({ left, peer }) => left <= place && !down.has(peer))
+    .map((leg) => {
+      const share = leg.came <= place ? 1 : (place - leg.left) / (leg.came - leg.left);
+      const [[x0, y0], [x1, y1]] = [where(leg.from ?? leg.peer), where(leg.peer)];
+      return { leg, share, start: `${x0} ${y0}`, tip: `${x0 + share * (x1 - x0)} ${y0 + share * (y1 - y0)}` };
+    })
+    .filter(({ share }) => share > 0);
+  const ways = (isLate: boolean): string =>
+    begun
+      .filter(({ leg }) => (leg.isLate ?? false) === isLate && !isBroken(leg))
+      .map(({ start, tip }) => `M${start}L${tip}`)
+      .join('');
+  return (
+    <svg class="sheet">
+      <path class="way" d={ways(false)} />
+      <path class="way late" d={ways(true)} />
+      {begun.map(({ leg, share, tip }) => (
+        <g key={leg.peer} class={share < 1 ? 'disc' : 'disc has'} transform={`translate(${tip})`}>
+          <circle r={share < 1 ? radius / 2.5 : radius - 1} />
+          {share === 1 && radius > 8 && <text dy=".35em">{leg.hops}</text>}
+        </g>
+      ))}
+    </svg>
+  );
+}
+
+/** A finger scrolls instead. */
+function Knife({ onCut }: { readonly onCut: (from: Point, to: Point) => void }): VNode {
+  const [stroke, setStroke] = useState<readonly [Point, Point] | undefined>(undefined);
+  const pointOf = ({ offsetX, offsetY }: PointerEvent): Point => [offsetX, offsetY];
+  return (
+    <>
+      <rect
+        class="board"
+        width="100%"
+        height="100%"
+        onPointerDown={(event) => {
+          if (event.pointerType === 'touch' || event.button !== 0) return;
+          event.currentTarget.setPointerCapture(event.pointerId);
+          setStroke([pointOf(event), pointOf(event)]);
+        }}
+        onPointerMove={(event) => stroke && setStroke([stroke[0], pointOf(event)])}
+        onPointerUp={(event) => stroke && onCut(stroke[0], pointOf(event))}
+        onLostPointerCapture={() => setStroke(undefined)}
+      />
+      {stroke && <path class="knife" d={`M${stroke.join('L')}`} />}
+    </>
+  );
+}

@@ -1,0 +1,215 @@
+import type { ComponentChildren, VNode } from 'preact';
+import { useKeys, useWidth } from '../base/hooks.js';
+import { duration, figure, many } from '../base/format.js';
+import { type Leg, legsOf } from './hops.js';
+import { FEW, NUMBERED } from './peer-map.js';
+import type { Arrival, MapPeer } from './model.js';
+import { type Playhead, useMoves } from './playhead.js';
+import type { TimeScale } from './time-scale.js';
+
+/** Between two labels of the axis, pixels. */
+const LABEL_ROOM = 72;
+const HANDLE_STEPS = 1000;
+
+interface Props {
+  readonly peers: readonly MapPeer[];
+  /** In the order of time. */
+  readonly arrivals: readonly Arrival[];
+  readonly head: Playhead;
+  /** Says which write it is. */
+  readonly children?: ComponentChildren;
+}
+
+/** When each peer had a write: a lane for each, in the order of their arrivals, and the handle. */
+export function TimeLine({ peers, arrivals, head, children }: Props): VNode {
+  const [box, width] = useWidth();
+  useKeys({ ' ': head.toggle, ArrowLeft: head.back, ArrowRight: head.on });
+  const names = new Map(peers.map(({ id, name }) => [id, name]));
+  const legs = legsOf(
+    arrivals.filter(({ peer }) => names.has(peer)),
+    head.scale,
+  );
+  const order = [...new Set([...legs.map(({ peer }) => peer), ...names.keys()])];
+  const isFew = order.length <= FEW;
+  const lane = isFew ? (order.length > 8 ? 18 : 22) : 96 / order.length;
+  const left = isFew ? Math.min(width / 3, 24 + 7 * Math.max(...peers.map(({ name }) => name.length))) : 8;
+  const [length, bottom] = [Math.max(1, width - left - (isFew ? 56 : 8)), order.length * lane + 8];
+  const x = (place: number): number => left + place * length;
+  const y = (id: string): number => (order.indexOf(id) + 0.5) * lane;
+  const way = ({ from, peer, left: sent, came }: Leg): string =>
+    from !== null && names.has(from) ? `M${x(sent)} ${y(from)}L${x(came)} ${y(peer)}` : '';
+  const ways = (areLate: boolean): string =>
+    legs.map((leg) => ((leg.isLate ?? false) === areLate ? way(leg) : '')).join('');
+  return (
+    <div class={isFew ? 'time-line' : 'time-line crowd'}>
+      <div class="caption">
+        <p>
+          {children} <Count legs={legs} of={peers.length} head={head} />
+        </p>
+        <small>{noteOf(head, peers.length)} </small>
+        <Buttons head={head} />
+      </div>
+      <div ref={box} class="lanes">
+        <svg height={bottom + 28} aria-hidden="true">
+          <Axis scale={head.scale} x={x} bottom={bottom} />
+          <path class="lane" d={order.map((id) => `M${left} ${y(id)}h${length}`).join('')} />
+          <path
+            class="held"
+            stroke-width={Math.min(3, lane / 2)}
+            d={legs.map(({ peer, came }) => `M${x(came)} ${y(peer)}H${x(1)}`).join('')}
+          />
+          <path class="way" d={ways(false)} />
+          <path class="way late" d={ways(true)} />
+          {isFew &&
+            order.map((id, i) => (
+              <g key={id} transform={`translate(0 ${y(id)})`}>
+                <text dy=".35em">{names.get(id)}</text>
+                <text class={legs[i] ? 'when' : 'when lacking'} x={width} dy=".35em">
+                  {legs[i] ? whenOf(legs[i]) : absenceOf(id, peers)}
+                </text>
+                {legs[i] && (
+                  <g class="disc" transform={`translate(${x(legs[i].came)})`}>
+                    <circle r="8" />
+                    <text dy=".35em">{legs[i].hops}</text>
+                  </g>
+                )}
+              </g>
+            ))}
+        </svg>
+        <div class="track" style={{ left: `${left}px`, width: `${length}px`, height: `${bottom}px` }}>
+          <Handle legs={legs} of={peers.length} head={head} />
+        </div>
+      </div>
+      <ol class="unseen" aria-label="Who had it when">
+        {order.map((id, i) => (
+          <li key={id}>
+            {names.get(id)}: {legs[i] ? storyOf(legs[i], names) : absenceOf(id, peers)}
+          </li>
+        ))}
+      </ol>
+    </div>
+  );
+}
+
+const noteOf = ({ lastsMs, scale }: Playhead, peers: number): string =>
+  [
+    lastsMs > 2 * scale.length && `shown ${figure(Math.round(lastsMs / scale.length))} times slower`,
+    peers <= NUMBERED && 'the numbers are hops',
+  ]
+    .filter(Boolean)
+    .join('; ');
+
+/** Who does not answer may well have it. */
+export const absenceOf = (id: string, peers: readonly MapPeer[]): string =>
+  peers.some((peer) => peer.id === id && peer.state === 'down') ? 'silent' : 'not yet';
+
+const whenOf = (leg: Arrival): string =>
+  leg.ms === null ? 'has it' : leg.from === null ? '' : duration(leg.ms);
+
+/** How a write came to one peer, in words. */
+export function storyOf(arrival: Arrival, names: ReadonlyMap<string, string>): string {
+  const { from, hops, ms, isLate } = arrival;
+  if (from === null) return hops === 0 ? 'written here' : 'has it, and does not remember how it came';
+  const how = `${isLate ? 'fetched from' : 'from'} ${names.get(from) ?? 'a peer that is gone'}`;
+  return `${how}${ms === null ? '' : ` after ${duration(ms)}`}${hops === null ? '' : `, in ${many(hops, 'hop')}`}`;
+}
+
+function Axis({
+  scale,
+  x,
+  bottom,
+}: {
+  readonly scale: TimeScale;
+  readonly x: (place: number) => number;
+  readonly bottom: number;
+}): VNode {
+  const labelled = [0];
+  for (const place of scale.places)
+    if (
+      x(place) - x(labelled.at(-1) ?? 0) >= LABEL_ROOM &&
+      Math.round(scale.timeAt(place)) !== Math.round(scale.timeAt(labelled.at(-1) ?? 0))
+    )
+      labelled.push(place);
+  return (
+    <g class="axis">
+      {scale.silences.map(({ from, to, ms }) => (
+        <g key={from}>
+          <rect x={x(from)} width={x(to) - x(from)} height={bottom} />
+          {x(to) - x(from) > 2.5 * LABEL_ROOM && (
+            <text x={x((from + to) / 2)} y={bottom + 22}>
+              {duration(ms)}, drawn short
+            </text>
+          )}
+        </g>
+      ))}
+      {labelled.map((place) => (
+        <text key={place} x={Math.max(20, x(place))} y={bottom + 22}>
+          {place === 0 ? 'written' : `${figure(Math.round(scale.timeAt(place)))} ms`}
+        </text>
+      ))}
+    </g>
+  );
+}
+
+interface Moving {
+  readonly legs: readonly Leg[];
+  readonly of: number;
+  readonly head: Playhead;
+}
+
+const reachedIn = ({ legs, head }: Moving): Leg[] => legs.filter(({ came }) => came <= head.place);
+
+function Count(props: Moving): VNode {
+  useMoves(props.head, () => reachedIn(props).length);
+  const reached = reachedIn(props);
+  const ms = reached.at(-1)?.ms ?? null;
+  return (
+    <span class="soft count">
+      {reached.length} of {props.of}
+      {ms === null || reached.length === 1 ? '' : ` after ${duration(ms)}`}
+    </span>
+  );
+}
+
+/** What is still to come lies under a veil. */
+function Handle(props: Moving): VNode {
+  const { head, of } = props;
+  useMoves(head);
+  return (
+    <>
+      <div class="future">
+        <div style={{ transform: `translateX(${100 * head.place}%)` }} />
+      </div>
+      <input
+        type="range"
+        max={HANDLE_STEPS}
+        value={Math.round(HANDLE_STEPS * head.place)}
+        aria-label="Time since the write"
+        aria-valuetext={`${duration(head.scale.timeAt(head.place))} after the write: ${reachedIn(props).length} of ${of} peers have it`}
+        onInput={({ currentTarget }) => head.seek(currentTarget.valueAsNumber / HANDLE_STEPS)}
+      />
+    </>
+  );
+}
+
+function Buttons({ head }: { readonly head: Playhead }): VNode {
+  useMoves(head, () => head.isPlaying);
+  const buttons = [
+    ['One arrival back', head.back, 'M9 2 4 7l5 5 1-1-4-4 4-4z'],
+    head.isPlaying
+      ? (['Pause', head.toggle, 'M3 2h3v10H3zm5 0h3v10H8z'] as const)
+      : (['Play', head.toggle, 'M3 1v12l9-6z'] as const),
+    ['One arrival on', head.on, 'm5 2 5 5-5 5-1-1 4-4-4-4z'],
+  ] as const;
+  return (
+    <span class="buttons">
+      {buttons.map(([label, act, form], i) => (
+        <button key={i} class="icon" aria-label={label} onClick={act}>
+          <svg width="14" height="14" aria-hidden="true">
+            <path d={form} />
+          </svg>
+        </button>
+      ))}
+    </span>
+  );
+}

@@ -1,0 +1,100 @@
+import type { Input } from '../src/replica/core/step.js';
+import type { Time } from './sim-timer.js';
+
+/** What a process that is stopped or slow has waiting. Messages that came in a row are taken in one turn, as in the product's loop. */
+class WaitingInputs {
+  #inputs: Input[] = [];
+
+  get length(): number {
+    return this.#inputs.length;
+  }
+
+  add(input: Input): void {
+    const last = this.#inputs.at(-1);
+    if (last?.kind === 'received' && input.kind === 'received') {
+      this.#inputs[this.#inputs.length - 1] = {
+        kind: 'received',
+        messages: [...last.messages, ...input.messages],
+      };
+    } else if (last?.kind === 'writes' && input.kind === 'writes') {
+      this.#inputs[this.#inputs.length - 1] = { kind: 'writes', writes: [...last.writes, ...input.writes] };
+    } else if (last?.kind !== 'wake' || input.kind !== 'wake') this.#inputs.push(input);
+  }
+
+  /** Everything that waits, which is then gone. */
+  takeAll(): Input[] {
+    const inputs = this.#inputs;
+    this.#inputs = [];
+    return inputs;
+  }
+}
+
+/** What comes to a process, which handles it at once, or late where it is stopped or slow. */
+export class Inbox {
+  readonly #time: Time;
+  readonly #handle: (input: Input) => void;
+  readonly #waiting = new WaitingInputs();
+  /** Counts the processes: what waits for a former one is gone. */
+  #life = 0;
+  /** The process does nothing until then. */
+  #stoppedUntil = 0;
+  /** The process looks at what came in only from time to time. */
+  #slow: { readonly everyMs: number; readonly until: number } | undefined;
+
+  constructor(time: Time, handle: (input: Input) => void) {
+    this.#time = time;
+    this.#handle = handle;
+  }
+
+  get isAwake(): boolean {
+    return this.#stoppedUntil <= this.#time.now;
+  }
+
+  stop(forMs: number): void {
+    this.#stoppedUntil = Math.max(this.#stoppedUntil, this.#time.now + forMs);
+  }
+
+  slowDown(everyMs: number, forMs: number): void {
+    this.#slow = { everyMs, until: this.#time.now + forMs };
+  }
+
+  resume(): void {
+    this.#stoppedUntil = 0;
+    this.#slow = undefined;
+    this.#drain();
+  }
+
+  /** The process has ended. */
+  end(): void {
+    this.#life++;
+    this.#stoppedUntil = 0;
+    this.#slow = undefined;
+    this.#waiting.takeAll();
+  }
+
+  take(input: Input): void {
+    const { now } = this.#time;
+    if (this.#slow && this.isAwake) {
+      if (now < this.#slow.until) this.#stoppedUntil = now + this.#slow.everyMs;
+      else this.#slow = undefined;
+    }
+    if (this.isAwake && this.#waiting.length === 0) return this.#handle(input);
+    if (this.#waiting.length === 0) this.#drainAt(this.#stoppedUntil);
+    this.#waiting.add(input);
+  }
+
+  #drainAt(at: number): void {
+    const life = this.#life;
+    this.#time.at(at, () => {
+      if (this.#life !== life) return;
+      // It may have been stopped for longer meanwhile.
+      if (this.isAwake) this.#drain();
+      else this.#drainAt(this.#stoppedUntil);
+    });
+  }
+
+  #drain(): void {
+    const life = this.#life;
+    for (const input of this.#waiting.takeAll()) if (this.#life === life) this.#handle(input);
+  }
+}
