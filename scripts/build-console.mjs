@@ -32,7 +32,9 @@ const metafiles = await Promise.all([
   bundle({ entryPoints: ['console/main.tsx', 'console/style.css'] }),
   bundle({
     entryPoints: { worker: 'console/simulate/worker/main.ts' },
-    alias: Object.fromEntries(OF_NODE.map((name) => [`node:${name}`, './console/simulate/worker/node-shims.ts'])),
+    alias: Object.fromEntries(
+      OF_NODE.map((name) => [`node:${name}`, './console/simulate/worker/node-shims.ts']),
+    ),
   }),
 ]);
 export const inConsole = writeNotices(ROOT, 'dist/console/LICENSES.txt', metafiles);

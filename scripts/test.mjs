@@ -1,11 +1,13 @@
 // Installs and builds if needed, then runs one of the test groups that jest.config.js defines.
-// Usage: `node scripts/test.mjs <group> [Jest arguments]`
+// Usage: `node scripts/test.mjs <group> [--no-system] [Jest arguments]`
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { installAndBuild } from './setup.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
-const [group, ...args] = process.argv.slice(2);
+const [name, ...words] = process.argv.slice(2);
+const group = name === 'e2e' && words.includes('--no-system') ? 'e2e-no-system' : name;
+const args = group === name ? words : words.filter((word) => word !== '--no-system');
 const JEST = [
   '--experimental-vm-modules',
   '--disable-warning=ExperimentalWarning',

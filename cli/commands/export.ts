@@ -4,7 +4,12 @@ import type { PeerClient } from '../client.js';
 import { AT, required, textOption, type CommandModule } from '../command.js';
 import { exitCodeBy } from '../lock/run-with-lock.js';
 import { note, print } from '../output.js';
-import { type Buckets, canListAllBuckets, listBuckets, requireBucket } from '../import-export/list-buckets.js';
+import {
+  type Buckets,
+  canListAllBuckets,
+  listBuckets,
+  requireBucket,
+} from '../import-export/list-buckets.js';
 import { type Page, readJsonPages, readNdjsonPages, type Selection } from '../import-export/export-pages.js';
 import { AtomicFile, formatOf, STANDARD, type Format } from '../import-export/files.js';
 import { Progress, shownSeconds } from '../import-export/progress.js';

@@ -22,7 +22,8 @@ rumeur.json in the working directory need not be named.`,
     const { Peer } = await import('../../src/index.js');
     const peer = await Peer.open(config);
     const { name, url, id } = peer;
-    if (config.closed) await (await import('../security/startup-banner.js')).welcome(config, peer.port, session.self);
+    if (config.closed)
+      await (await import('../security/startup-banner.js')).welcome(config, peer.port, session.self);
     await print(
       session.json ? `${JSON.stringify({ ready: true, name, url, id })}\n` : `ready ${name} ${url} ${id}\n`,
     );

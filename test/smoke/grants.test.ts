@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { EVENTS } from '../../../src/server/socketio/table.js';
-import { openApi } from '../../../src/server/spec/openapi.js';
-import type { Peer } from '../../../src/index.js';
-import { ClosedPeers } from '../../tools/closed-peers.js';
-import { eventually } from '../../tools/eventually.js';
-import { freePorts } from '../../tools/ports.js';
-import { call, connect } from '../../tools/socket-client.js';
+import { EVENTS } from '../../src/server/socketio/table.js';
+import { openApi } from '../../src/server/spec/openapi.js';
+import type { Peer } from '../../src/index.js';
+import { ClosedPeers } from '../tools/closed-peers.js';
+import { eventually } from '../tools/eventually.js';
+import { freePorts } from '../tools/ports.js';
+import { call, connect } from '../tools/socket-client.js';
 
 const on = (accesses: string, keys: string): string[] =>
   ['carts', 'hits', 'sets', 'locks'].map((bucket) => `${accesses} ${bucket}:${keys}`);
