@@ -198,7 +198,7 @@ function connectError(url: string, failure: ConnectFailure): RumeurError {
   }
   if (failure.message === 'timeout') return silent(url, 'no answer in time');
   return unreachable(url, REASONS[code ?? failure.message] ?? code ?? failure.message, {
-    about: { absent: code === 'ECONNREFUSED' },
+    details: { absent: code === 'ECONNREFUSED' },
   });
 }
 

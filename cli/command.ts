@@ -60,20 +60,20 @@ export function wholeNumber(
 }
 
 /** How many peers are to have a write, for commands that write one key. */
-export const WAIT_FOR = [
-  '--wait-for <peers>',
+export const ACKS = [
+  '--acks <peers>',
   'answer when so many peers have it on their disks: a number, majority or all',
 ] as const;
 
-/** The option `--wait-for` as the events take it: for as long as any answer is waited for. */
+/** The option `--acks` as the events take it: for as long as any answer is waited for. */
 export function waitOption({ options, session }: CommandContext): {
-  waitFor?: number | string;
+  acks?: number | string;
   timeoutMs?: number;
 } {
-  const { waitFor } = options;
-  if (typeof waitFor !== 'string') return {};
+  const { acks } = options;
+  if (typeof acks !== 'string') return {};
   return {
-    waitFor: /^\d{1,4}$/.test(waitFor) ? Number(waitFor) : waitFor,
+    acks: /^\d{1,4}$/.test(acks) ? Number(acks) : acks,
     // The answer takes its time too.
     timeoutMs: Math.ceil(0.9 * session.options.timeoutMs),
   };
@@ -86,19 +86,19 @@ export function contextOption(context: CommandContext): { context?: string } {
 }
 
 /** For commands that read: the session passes it on. */
-export const AT = ['--at <leader>'] as const;
+export const CONSISTENCY = ['--consistency <level>'] as const;
 
-export const IF_DOT = [
-  '--if-dot <dot>',
+export const IF_VERSION = [
+  '--if-version <version>',
   'only if the value is still that of this write, as explain and set --json tell it',
 ] as const;
 
-/** The options `--if-dot` and `--if-absent` as the events take them. */
-export function conditionOption(context: CommandContext): { ifDot?: string | null } {
-  const ifDot = textOption(context, 'ifDot');
-  if (context.options['ifAbsent'] !== true) return ifDot === undefined ? {} : { ifDot };
-  if (ifDot === undefined) return { ifDot: null };
-  throw new RumeurError('ARGUMENT_INVALID', '--if-dot and --if-absent exclude each other', {
+/** The options `--if-version` and `--if-absent` as the events take them. */
+export function conditionOption(context: CommandContext): { ifVersion?: string | null } {
+  const ifVersion = textOption(context, 'ifVersion');
+  if (context.options['ifAbsent'] !== true) return ifVersion === undefined ? {} : { ifVersion };
+  if (ifVersion === undefined) return { ifVersion: null };
+  throw new RumeurError('ARGUMENT_INVALID', '--if-version and --if-absent exclude each other', {
     hint: 'leave out one of the two',
   });
 }

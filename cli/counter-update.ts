@@ -15,7 +15,7 @@ export async function count(event: 'incr' | 'decr', context: CommandContext): Pr
   const key = required(context, 0);
   const by = stepOf(context.arguments[1] ?? '1');
   const options = session.eventOptions({ ...waitOption(context), ...ttlOption(context) });
-  const { value } = await session.callOnce(event, [key, by], options);
+  const { value } = await session.callIdempotent(event, [key, by], options);
   const sum = isRecord(value) ? value['value'] : undefined;
   await print(session.json ? `${JSON.stringify(value)}\n` : `${String(sum)}\n`);
   return undefined;

@@ -16,7 +16,7 @@ const USAGE: ReadonlySet<ErrorCode> = new Set([
 /** Whatever is neither the caller's mistake nor a missing answer counts as refused. */
 export function exitCodeOf(code: ErrorCode): number {
   if (code === 'NOT_FOUND') return EXIT.notFound;
-  if (code === 'PEER_UNREACHABLE') return EXIT.unreachable;
-  if (code === 'TIMEOUT' || code === 'UNKNOWN' || code === 'QUORUM_NOT_REACHED') return EXIT.timedOut;
+  if (code === 'PEER_UNREACHABLE' || code === 'CLOSED') return EXIT.unreachable;
+  if (code === 'TIMEOUT' || code === 'OUTCOME_UNKNOWN' || code === 'QUORUM_NOT_REACHED') return EXIT.timedOut;
   return USAGE.has(code) ? EXIT.usage : EXIT.refused;
 }

@@ -223,7 +223,7 @@ const LONGEST_TIMEOUT_MS = 3_600_000;
 const textOf = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined);
 
 function globalsOf(options: Readonly<Record<string, unknown>>): GlobalOptions {
-  const { timeout, bucket, url, json, at, tokenFile, fingerprint, caFile } = options;
+  const { timeout, bucket, url, json, consistency, tokenFile, fingerprint, caFile } = options;
   const timeoutMs = timeout === undefined ? DEFAULT_TIMEOUT_MS : Number(timeout);
   if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > LONGEST_TIMEOUT_MS) {
     throw new RumeurError(
@@ -242,6 +242,6 @@ function globalsOf(options: Readonly<Record<string, unknown>>): GlobalOptions {
     fingerprint: textOf(fingerprint),
     caFile: textOf(caFile),
     timeoutMs,
-    ...(typeof at === 'string' ? { at } : {}),
+    ...(typeof consistency === 'string' ? { consistency } : {}),
   };
 }

@@ -21,7 +21,7 @@ export interface GlobalOptions extends Proofs {
   readonly timeoutMs: number;
   readonly url: string | undefined;
   /** Only of commands that read. */
-  readonly at?: string;
+  readonly consistency?: string;
 }
 
 /** One run of one command: which peer it is for, and the connection to it. */
@@ -78,8 +78,12 @@ export class Session {
 
   /** The options of an event that works on a bucket. */
   eventOptions(more: Readonly<Record<string, unknown>> = {}): Record<string, unknown> {
-    const { bucket, at } = this.options;
-    return { ...(bucket === undefined ? {} : { bucket }), ...(at === undefined ? {} : { at }), ...more };
+    const { bucket, consistency } = this.options;
+    return {
+      ...(bucket === undefined ? {} : { bucket }),
+      ...(consistency === undefined ? {} : { consistency }),
+      ...more,
+    };
   }
 
   /** The same where values travel: as JSON text, so that every digit survives. */
@@ -105,12 +109,12 @@ export class Session {
   }
 
   /** Asks again when the answer is lost, as long as any answer is waited for; what is asked for is done once all the same. */
-  async callOnce(event: string, args: readonly unknown[], options: object): Promise<Answer> {
+  async callIdempotent(event: string, args: readonly unknown[], options: object): Promise<Answer> {
     const until = performance.now() + this.options.timeoutMs;
-    const once = randomUUID();
+    const idempotencyKey = randomUUID();
     for (let client = await this.connect(); ; client = await this.#connectAgain(until)) {
       try {
-        return await client.call(event, ...args, { ...options, once });
+        return await client.call(event, ...args, { ...options, idempotencyKey });
       } catch (error) {
         if (!isUnreachable(error) || performance.now() > until) throw error;
       }
@@ -140,6 +144,6 @@ export class Session {
       await this.config();
       hint = error.hint ?? `is it running? start it with: ${this.self} start`;
     }
-    return new RumeurError(error.code, error.message, { hint, cause: error, about: error.about });
+    return new RumeurError(error.code, error.message, { hint, cause: error, details: error.details });
   }
 }

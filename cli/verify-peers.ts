@@ -126,7 +126,7 @@ const WHERE: Readonly<Record<DifferentWrite['where'], string>> = {
   content: 'held here and there with different content',
 };
 
-function exampleText({ key, member, dot, where }: DifferentWrite): string {
+function exampleText({ key, member, version, where }: DifferentWrite): string {
   const name = member === undefined ? shownName(key) : `${shownName(key)}: ${shownName(member)}`;
-  return `  ${name}  ${WHERE[where]} (${dot})`;
+  return `  ${name}  ${WHERE[where]} (${version})`;
 }

@@ -49,7 +49,7 @@ export class RumeurLevel<K = string, V = string> extends AbstractLevel<Bytes, K,
   }
 
   async _batch(operations: { type: 'put' | 'del'; key: Bytes; value: Bytes }[]) {
-    await this.#bucket.write(
+    await this.#bucket.batch(
       operations.map(({ type, key, value }) =>
         type === 'put' ? { key: this.#keyOf(key), value } : { key: this.#keyOf(key), deleted: true },
       ),

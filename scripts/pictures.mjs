@@ -57,8 +57,8 @@ try {
   await live(18);
   await take('measures', { fullPage: true });
 
-  const { dot } = await call(4, 'set', 'MonChamp', 42, {});
-  await open(`network?write=default.${dot}`, 'hold the same data', /MonChamp written at peer4, 8 of 8/);
+  const { version } = await call(4, 'set', 'MonChamp', 42, {});
+  await open(`network?write=default.${version}`, 'hold the same data', /MonChamp written at peer4, 8 of 8/);
   await page.getByRole('slider').fill('720');
   await page.getByRole('slider').blur();
   await take('network');

@@ -7,7 +7,7 @@ export type { Snapshot } from './client/snapshot.js';
 export { Peer } from './node/peer.js';
 export { configFromEnv } from './config/load-config.js';
 export type { AbortOption } from './client/abort.js';
-export type { Items } from './client/async-stream.js';
+export type { AsyncStream } from './client/async-stream.js';
 export type { PeerBucket, WithoutBucket } from './client/peer-bucket.js';
 export type { InputOf, OutputOf, SchemaIssue, SchemaResult, StandardSchema } from './client/bucket-schema.js';
 export type { HttpServer, SharedConfig } from './node/shared-config.js';
@@ -15,7 +15,7 @@ export type {
   AsJson,
   AsValue,
   BucketOption,
-  Deleted,
+  MutationResult,
   FeedItem,
   FeedOptions,
   Json,
@@ -25,20 +25,20 @@ export type {
   Message,
   OpenOptions,
   PeerChange,
-  RangeOptions,
+  ScanOptions,
   ReadOptions,
   IncrementOptions,
-  SafetyOptions,
+  CommitOptions,
   SiblingValues,
-  SpanOptions,
+  KeyRange,
   WriteOptions,
-  Written,
+  SetResult,
 } from './contract/types/options.js';
 export type {
   BucketInfo,
   BucketLag,
   BucketStatus,
-  Counted,
+  IncrementResult,
   DiskStatus,
   HeldBy,
   PeerInfo,
@@ -58,7 +58,7 @@ export type { BucketComparison, DifferentWrite, VerifyOptions } from './contract
 export type * from './contract/types/diagnostics.js';
 export type { Actor, Scene, SceneLink } from './contract/types/demo-topology.js';
 export type { BulkDeleteOptions } from './services/kv/writes/bulk-delete.js';
-export type { Invalid } from './contract/pattern.js';
+export type { InvalidateFilter } from './contract/pattern.js';
 export type { BucketPolicy } from './contract/types/bucket-policy.js';
 export type { ReplacedMember, WriteError } from './contract/types/health.js';
 export type {
@@ -79,6 +79,6 @@ export type { Direction } from './net/transport.js';
 export type { AddressSource } from './protocol/address-book.js';
 export type { ConfigInput } from './config/config.js';
 
-export type { Invitation, InviteOptions, Joined } from './contract/types/admission.js';
+export type { Invitation, InviteOptions, JoinResult } from './contract/types/admission.js';
 export type { NewToken, TokenInfo, TokenOptions } from './contract/types/tokens.js';
 export type { MemoryState, MemoryStatus } from './model/memory-state.js';

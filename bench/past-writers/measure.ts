@@ -27,13 +27,13 @@ async function measure(proxy: Proxy, run: () => Promise<unknown>): Promise<[cpu:
   return [cpuMs() - cpu, proxy.bytes - bytes];
 }
 
-async function readPosition(peer: Peer, since: string): Promise<string[]> {
-  const positions: string[] = [];
+async function readCursor(peer: Peer, since: string): Promise<string[]> {
+  const cursors: string[] = [];
   for await (const item of peer.changes({ since })) {
-    if (item.position !== undefined) positions.push(item.position);
+    if (item.cursor !== undefined) cursors.push(item.cursor);
     if ('upToDate' in item) break;
   }
-  return positions;
+  return cursors;
 }
 
 /** A durable peer restarts and links again, after both sides have written. Includes the announcements. */
@@ -57,7 +57,7 @@ async function measureReconnects(
     });
     // The first round is the first synchronisation.
     if (round > 0) samples.push(sample);
-    else await readPosition(peer, (await readPosition(server, 'now')).at(-1) ?? '');
+    else await readCursor(peer, (await readCursor(server, 'now')).at(-1) ?? '');
     await peer.removePeer(url);
     await peer.close();
   }
@@ -115,9 +115,9 @@ export async function measureHistory(folder: string, writers: number, sizes: Siz
   await createHistory(dataDir, writers, sizes.writes, sizes.compact);
   const server = await Peer.open({ ...COMMON, port: 0, dataDir });
   const proxy = await Proxy.to(server.port);
-  const positions = await readPosition(server, 'start');
+  const cursors = await readCursor(server, 'start');
   const figures = {
-    'longest feed position, characters': Math.max(...positions.map(({ length }) => length)),
+    'longest feed cursor, characters': Math.max(...cursors.map(({ length }) => length)),
     ...(await measureReconnects(server, proxy, join(folder, 'other'), sizes.rounds)),
     ...(await measureStatus(server)),
     ...(await measureNewcomer(proxy)),

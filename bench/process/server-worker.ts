@@ -8,7 +8,7 @@ import { Server } from 'socket.io';
 import { Peer } from '../../src/index.js';
 
 const VALUE = 'x'.repeat(100);
-const ANSWER = `{"key":"k","value":"${VALUE}","dot":"123456789012345678901.1","stamp":"01a2a9354f8f0000"}`;
+const ANSWER = `{"key":"k","value":"${VALUE}","version":"123456789012345678901.1","timestamp":"01a2a9354f8f0000"}`;
 
 async function openEcho(): Promise<number> {
   const app = fastify();

@@ -3,9 +3,9 @@ import { isRecord } from '../client.js';
 import {
   conditionOption,
   contextOption,
-  IF_DOT,
+  IF_VERSION,
   required,
-  WAIT_FOR,
+  ACKS,
   waitOption,
   type CommandModule,
 } from '../command.js';
@@ -16,8 +16,8 @@ export const command: CommandModule = {
     arguments: [['<key>', 'the key']],
     options: [
       ['--context <text>', 'delete the values that get --siblings has shown with this context'],
-      WAIT_FOR,
-      IF_DOT,
+      ACKS,
+      IF_VERSION,
     ],
     details: 'Prints OK; when there was nothing to delete, a message on stderr and exit code 1.',
     examples: ['config1 delete Ville', 'config1 rm Ville'],

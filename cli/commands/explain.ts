@@ -1,6 +1,6 @@
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { ExplainedWrite, PeerName, ReplacedWrite } from '../../src/contract/types/explanation.js';
-import { AT, required, type CommandModule } from '../command.js';
+import { CONSISTENCY, required, type CommandModule } from '../command.js';
 import { print, shownName } from '../output.js';
 
 /** As the event answers it with `raw`: values are JSON text. */
@@ -20,7 +20,7 @@ export interface Explained {
 export const command: CommandModule = {
   usage: {
     arguments: [['<key>', 'the key']],
-    options: [AT],
+    options: [CONSISTENCY],
     details: `Of what was replaced it knows the last few since this peer was started. A key that was deleted has a write
 too, until the delete itself is forgotten. Exit code 1 when nothing is known of the key.`,
     examples: ['config1 explain Ville', 'config1 explain Ville --json'],
@@ -79,8 +79,8 @@ const origins = ({
   peer,
   origin,
   time,
-  dot,
-  stamp,
+  version,
+  timestamp,
   came,
   expiresAt = Infinity,
 }: ExplainedWrite): string[] => [
@@ -91,8 +91,8 @@ const origins = ({
     ? '  written    by the leader, which numbers writes and keeps no time'
     : `  written    ${timeText(time)} by ${peer ? peerText(peer) : `a peer that nobody has named (origin ${origin})`}`,
   `  came       ${came ? `${timeText(came.at)} ${CAME[came.how]}${came.peer ? peerText(came.peer) : ''}` : 'before this peer was started, or too long ago'}`,
-  `  dot        ${dot}`,
-  `  stamp      ${stamp}`,
+  `  version    ${version}`,
+  `  timestamp  ${timestamp}`,
 ];
 
 const CAME = {

@@ -1,7 +1,7 @@
 import { RumeurError } from '../../src/model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../src/model/base/ids.js';
 import type { PeerClient } from '../client.js';
-import { AT, required, textOption, type CommandModule } from '../command.js';
+import { CONSISTENCY, required, textOption, type CommandModule } from '../command.js';
 import { exitCodeBy } from '../lock/run-with-lock.js';
 import { note, print } from '../output.js';
 import {
@@ -20,7 +20,7 @@ export const command: CommandModule = {
     options: [
       ['--format <format>', 'ndjson or json (default: by the name; stdout is ndjson)'],
       ['--prefix <prefix>', 'only keys that begin so, as for a token that may read no others'],
-      AT,
+      CONSISTENCY,
     ],
     details: `Exports all buckets, or the one that --bucket names. NDJSON has a header with the buckets and their
 policies, one {"key":...,"value":...} per line with its bucket, expiry and tags, and a trailer by which import
@@ -39,14 +39,16 @@ snapshot: each key is exported as it is when it is read.`,
     const file = required(context, 0);
     const format = formatOf(file, textOption(context, 'format'));
     const client = await session.connect();
-    const { bucket: named, at } = session.options;
+    const { bucket: named, consistency } = session.options;
     const buckets = await selectBuckets(client, named, format);
     const selection: Selection = {
       policies: new Map([...buckets].map(([name, { policy }]) => [name, policy])),
       prefix: textOption(context, 'prefix') ?? '',
-      // Among all buckets, --at applies to those that have a leader.
+      // Among all buckets, --consistency applies to those that have a leader.
       readOptions: (name) =>
-        at !== undefined && (buckets.size === 1 || buckets.get(name)?.policy === 'leader') ? { at } : {},
+        consistency !== undefined && (buckets.size === 1 || buckets.get(name)?.policy === 'leader')
+          ? { consistency }
+          : {},
     };
     const total = [...buckets.values()].reduce((sum, { keys = 0 }) => sum + keys, 0);
     const progress = new Progress({ label: 'export', total });

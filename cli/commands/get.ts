@@ -1,6 +1,6 @@
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { PeerClient } from '../client.js';
-import { AT, required, type CommandModule } from '../command.js';
+import { CONSISTENCY, required, type CommandModule } from '../command.js';
 import { note, print } from '../output.js';
 import type { Session } from '../session.js';
 import { shownValue } from '../value-text.js';
@@ -8,7 +8,7 @@ import { shownValue } from '../value-text.js';
 export const command: CommandModule = {
   usage: {
     arguments: [['<key>', 'the key']],
-    options: [['--siblings'], AT],
+    options: [['--siblings'], CONSISTENCY],
     details: `Strings are printed bare, bytes as they are, everything else as JSON exactly as stored; with --json
 strings as JSON too, and of bytes their number. A missing key is a message on stderr and exit code 1. With --siblings one value a line, as
 JSON, and last a line context <text>, which set --context takes; with --json one document.`,

@@ -1,4 +1,4 @@
-import { AT, type CommandModule } from '../command.js';
+import { CONSISTENCY, type CommandModule } from '../command.js';
 import { printNames } from '../names.js';
 import { noteIfPattern } from '../output.js';
 import { keyPages } from '../pages.js';
@@ -6,7 +6,7 @@ import { keyPages } from '../pages.js';
 export const command: CommandModule = {
   usage: {
     arguments: [['[prefix]', 'only keys that begin so']],
-    options: [AT],
+    options: [CONSISTENCY],
     details: `One key a line, all of them, in the order of their bytes. A key with a line break or another
 control character in it is printed as a JSON string; with --json all are, in one array.`,
     examples: ['config1 keys', 'config1 keys user:', 'config1 ls --json'],

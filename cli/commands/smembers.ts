@@ -1,11 +1,11 @@
-import { AT, required, type CommandModule } from '../command.js';
+import { CONSISTENCY, required, type CommandModule } from '../command.js';
 import { printNames } from '../names.js';
 import { memberPages } from '../pages.js';
 
 export const command: CommandModule = {
   usage: {
     arguments: [['<key>', 'the key, in a bucket with the policy set']],
-    options: [AT],
+    options: [CONSISTENCY],
     details: `One member a line, all of them, in the order of their bytes; one with a line break or another control
 character in it as a JSON string. With --json all are, in one array. A set without members prints
 nothing.`,

@@ -19,10 +19,10 @@ least, as long as it runs.`,
     const [client, key] = [await session.connect(), required(context, 0)];
     const { bucket, writes } = (await client.call('explain', key, session.eventOptions()))
       .value as Explanation;
-    const last = writes.toSorted((a, b) => (a.stamp < b.stamp ? -1 : 1)).at(-1);
+    const last = writes.toSorted((a, b) => (a.timestamp < b.timestamp ? -1 : 1)).at(-1);
     if (!last) throw new RumeurError('NOT_FOUND', `this peer has no write of ${JSON.stringify(key)}`);
     const [trace, survey] = await Promise.all([
-      client.call('trace', last.dot, { bucket }),
+      client.call('trace', last.version, { bucket }),
       client.call('survey', {}),
     ]);
     await print(

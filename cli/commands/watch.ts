@@ -7,14 +7,14 @@ export const command: CommandModule = {
   usage: {
     arguments: [['[prefix]', 'only keys that begin so']],
     options: [
-      ['--since <position>', 'start for the present values first, or the position that a change came with'],
+      ['--since <cursor>', 'start for the present values first, or the cursor that a change came with'],
     ],
     details: `One change a line as it happens, wherever it was written: set <key> <value as JSON>,
 or delete <key>; of sets add <key> <member> and remove <key> <member>. Values that stand side by side are
 shown by the greatest of them, with their number: set <key> <value> (+1). Goes on until interrupted; when the connection is lost it says so on stderr,
-connects again, and goes on where it was. With --json changes come with the position from which another watch goes on, at any peer.
+connects again, and goes on where it was. With --json changes come with the cursor from which another watch goes on, at any peer.
 If the peer cannot resume (after a restore, for example), --since start prints the line reset and then all
-values again; --since <position> fails with POSITION_GONE; a plain watch warns and continues from now.`,
+values again; --since <cursor> fails with CURSOR_EXPIRED; a plain watch warns and continues from now.`,
     examples: ['config1 watch', 'config1 watch user: --json', 'config1 watch --since start'],
   },
 
@@ -25,7 +25,7 @@ values again; --since <position> fails with POSITION_GONE; a plain watch warns a
     const given = textOption(context, 'since');
     const first = given ?? 'now';
     let since = first;
-    // Changes are printed when their position arrives. A watch that resumes then prints none of them twice.
+    // Changes are printed when their cursor arrives. A watch that resumes then prints none of them twice.
     let pending = '';
     await follow(session, {
       event: 'change',
@@ -40,17 +40,17 @@ values again; --since <position> fails with POSITION_GONE; a plain watch warns a
       show(change) {
         const isMark = isRecord(change) && change['upToDate'] === true;
         if (!isMark) pending += `${session.json ? changeJson(change) : changeLine(change)}\n`;
-        if (!isRecord(change) || typeof change['position'] !== 'string') return '';
-        since = change['position'];
+        if (!isRecord(change) || typeof change['cursor'] !== 'string') return '';
+        since = change['cursor'];
         if (isMark && session.json && given !== undefined)
-          pending += `${JSON.stringify({ upToDate: true, position: since })}\n`;
+          pending += `${JSON.stringify({ upToDate: true, cursor: since })}\n`;
         const text = pending;
         pending = '';
         return text;
       },
       isOver({ code }) {
-        // The caller of `--since <position>` holds state that only the caller can rebuild.
-        if (code !== 'POSITION_GONE' || since === first || !['start', 'now'].includes(first)) return true;
+        // The caller of `--since <cursor>` holds state that only the caller can rebuild.
+        if (code !== 'CURSOR_EXPIRED' || since === first || !['start', 'now'].includes(first)) return true;
         since = first;
         if (first === 'now')
           note('the peer cannot resume this watch: changes were missed; going on from now');
@@ -75,14 +75,14 @@ interface Change {
   readonly member: { readonly name: string; readonly added: boolean } | undefined;
   /** `expiresAt` and `tags`, as members of a JSON object with a leading comma; may be empty. */
   readonly metadata: string;
-  readonly dot: string;
-  readonly stamp: string;
-  readonly position: string | undefined;
+  readonly version: string;
+  readonly timestamp: string;
+  readonly cursor: string | undefined;
 }
 
 function read(message: unknown): Change {
   if (!isRecord(message)) throw new TypeError('a change that is no object');
-  const { bucket, key, value, siblings, member, added, dot, stamp, position } = message;
+  const { bucket, key, value, siblings, member, added, version, timestamp, cursor } = message;
   return {
     bucket: String(bucket),
     key: String(key),
@@ -92,9 +92,9 @@ function read(message: unknown): Change {
     metadata: ['expiresAt', 'tags']
       .map((name) => (message[name] === undefined ? '' : `,"${name}":${JSON.stringify(message[name])}`))
       .join(''),
-    dot: String(dot),
-    stamp: String(stamp),
-    position: typeof position === 'string' ? position : undefined,
+    version: String(version),
+    timestamp: String(timestamp),
+    cursor: typeof cursor === 'string' ? cursor : undefined,
   };
 }
 
@@ -108,10 +108,10 @@ export function changeLine(message: unknown): string {
 
 /** The value stands in it as it was stored, digit by digit. */
 export function changeJson(message: unknown): string {
-  const { bucket, key, dot, stamp, position, metadata, ...what } = read(message);
-  const where = position === undefined ? '' : `,"position":${JSON.stringify(position)}`;
+  const { bucket, key, version, timestamp, cursor, metadata, ...what } = read(message);
+  const where = cursor === undefined ? '' : `,"cursor":${JSON.stringify(cursor)}`;
   const head = `"bucket":${JSON.stringify(bucket)},"key":${JSON.stringify(key)}`;
-  return `{${head},${whatJson(what)}${metadata},"dot":${JSON.stringify(dot)},"stamp":${JSON.stringify(stamp)}${where}}`;
+  return `{${head},${whatJson(what)}${metadata},"version":${JSON.stringify(version)},"timestamp":${JSON.stringify(timestamp)}${where}}`;
 }
 
 function whatJson({ value, siblings, member }: Pick<Change, 'value' | 'siblings' | 'member'>): string {

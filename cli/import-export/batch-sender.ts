@@ -32,16 +32,11 @@ const OF_ONE_ENTRY: ReadonlySet<ErrorCode> = new Set([
   'VALUE_TOO_LARGE',
   'BATCH_TOO_LARGE',
   'EXISTS',
-  'POLICY',
+  'UNSUPPORTED_BY_POLICY',
+  'INVALID_STATE',
 ]);
 /** May pass: a disk gets over most errors within seconds. */
-const PASSING: ReadonlySet<ErrorCode> = new Set([
-  'OVERLOADED',
-  'RATE_LIMITED',
-  'DISK_FULL',
-  'DISK_FAILED',
-  'BUSY',
-]);
+const PASSING: ReadonlySet<ErrorCode> = new Set(['OVERLOADED', 'RATE_LIMITED', 'DISK_FULL', 'DISK_FAILED']);
 
 interface Batch {
   readonly entries: readonly Entry[];

@@ -47,7 +47,7 @@ export class Targets {
    * Compares the buckets of a file with those of the peer, before the first write. A difference is only a
    * warning if the bucket has no records, or if `--bucket` asks for the conversion.
    * @returns the buckets of the peer that will be written to
-   * @throws RumeurError `ARGUMENT_INVALID`, `BUCKET_UNKNOWN`, `POLICY`
+   * @throws RumeurError `ARGUMENT_INVALID`, `BUCKET_UNKNOWN`, `UNSUPPORTED_BY_POLICY`
    */
   check({ policies, filled }: Inventory): string[] {
     const { from, to } = this.#mapping;
@@ -69,7 +69,9 @@ export class Targets {
     const describe = (name: string): string => this.#describeDifference(name, policies.get(name));
     const fatal = to === undefined ? differing.filter((name) => filled.has(name)) : [];
     if (fatal.length > 0) {
-      const code = fatal.every((name) => this.#buckets.has(name)) ? 'POLICY' : 'BUCKET_UNKNOWN';
+      const code = fatal.every((name) => this.#buckets.has(name))
+        ? 'UNSUPPORTED_BY_POLICY'
+        : 'BUCKET_UNKNOWN';
       throw new RumeurError(code, `nothing was written: ${fatal.map(describe).join('; ')}`, {
         hint: 'add the buckets to the config, or choose a target with --from-bucket <name> --bucket <target>',
       });

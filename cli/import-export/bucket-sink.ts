@@ -28,7 +28,7 @@ export function sinkTo(client: PeerClient, bucket: string, policy: string): Sink
   const call = callWith(options);
   const setMany = async (entries: readonly Entry[]): Promise<void> => {
     if (entries.some(({ expiresAt, tags }) => (expiresAt ?? tags) !== undefined))
-      await client.call('write', entries.map(changeOf), options);
+      await client.call('batch', entries.map(changeOf), options);
     else
       await client.call(
         'setMany',

@@ -9,8 +9,8 @@ import { formatRecord, onOneLine } from './record-format.js';
 export interface Selection {
   readonly policies: Policies;
   readonly prefix: string;
-  /** The option `at` for the reads of a bucket. */
-  readonly readOptions: (bucket: string) => { readonly at?: string };
+  /** The option `consistency` for the reads of a bucket. */
+  readonly readOptions: (bucket: string) => { readonly consistency?: string };
 }
 
 /** A piece of the output, and how many keys it completes. */
@@ -22,7 +22,7 @@ export interface Page {
 interface Source {
   readonly client: PeerClient;
   /** The options of every read. */
-  readonly options: { readonly bucket: string; readonly at?: string };
+  readonly options: { readonly bucket: string; readonly consistency?: string };
   /** The field `bucket` of each record; `undefined` for the default bucket. */
   readonly bucket: string | undefined;
 }

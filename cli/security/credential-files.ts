@@ -54,7 +54,7 @@ function readOwn({ name }: Config, path: string): string {
         `${name} has not run here as a closed peer: there is no ${path}`,
         {
           cause,
-          about: { absent: true },
+          details: { absent: true },
         },
       );
     throw new RumeurError(

@@ -5,7 +5,7 @@ import { type Config, type ConfigInput, parseConfig } from '../../src/config/con
 import { Environment } from '../../src/config/environment.js';
 import { loadConfig } from '../../src/config/load-config.js';
 import { join } from '../../src/security/join.js';
-import type { Joined } from '../../src/security/joined.js';
+import type { JoinResult } from '../../src/security/joined.js';
 import { toDiskError } from '../../src/storage/errors.js';
 import { readInvitation } from '../../src/protocol/invitation.js';
 import { note, printable, shownName } from '../output.js';
@@ -19,7 +19,7 @@ import { withKeyring } from './keyring.js';
 const [ANYWHERE, USUAL_PORT] = ['0.0.0.0', 3001];
 
 export interface Arrival {
-  readonly joined: Joined;
+  readonly joined: JoinResult;
   /** What is left for the user to do, or to know. */
   readonly remarks: readonly string[];
 }
@@ -34,7 +34,7 @@ export async function spend(session: Session, line: string): Promise<Arrival> {
   try {
     return await atRunning(session, line);
   } catch (error) {
-    if (!closed || toRumeurError(error).about?.['absent'] !== true) throw error;
+    if (!closed || toRumeurError(error).details?.['absent'] !== true) throw error;
   }
   const joined = await withKeyring(closed, (keyring) => join(keyring, line, closed.cluster.name));
   return {
@@ -47,7 +47,8 @@ async function atRunning(session: Session, line: string): Promise<Arrival> {
   const client = await session.connect({ hasSecret: true });
   const buckets = (await client.call('buckets', {})).value as Config['buckets'];
   // The peer waits for the other one in its turn, and has more to say than that the time is up.
-  const joined = (await client.callWithin(2 * session.options.timeoutMs, 'join', line, {})).value as Joined;
+  const joined = (await client.callWithin(2 * session.options.timeoutMs, 'join', line, {}))
+    .value as JoinResult;
   return { joined, remarks: differences(buckets, joined) };
 }
 
@@ -96,7 +97,7 @@ async function draftBeside(url: string): Promise<ConfigInput> {
 }
 
 /** Those of who has invited, as far as they hold here. */
-function bucketsOf({ buckets }: Joined): Config['buckets'] {
+function bucketsOf({ buckets }: JoinResult): Config['buckets'] {
   try {
     return Object.fromEntries(
       Object.entries(parseConfig({ port: 0, buckets }, 'the buckets of who has invited').buckets).map(
@@ -113,7 +114,7 @@ function bucketsOf({ buckets }: Joined): Config['buckets'] {
   }
 }
 
-function differences(ours: Config['buckets'], joined: Joined): string[] {
+function differences(ours: Config['buckets'], joined: JoinResult): string[] {
   const [here, there] = [new Map(Object.entries(ours)), new Map(Object.entries(bucketsOf(joined)))];
   return [...new Set([...there.keys(), ...here.keys()])].flatMap((name) => {
     const [our = 'missing', their = 'missing'] = [here.get(name)?.policy, there.get(name)?.policy];

@@ -81,7 +81,11 @@ export class Client {
       const message = `${new URL(this.url).host} does not answer`;
       throw new Refusal(
         isSent
-          ? { code: 'UNKNOWN', message, hint: 'a write may still be made, so look before you repeat it' }
+          ? {
+              code: 'OUTCOME_UNKNOWN',
+              message,
+              hint: 'a write may still be made, so look before you repeat it',
+            }
           : { code: 'PEER_UNREACHABLE', message },
       );
     }

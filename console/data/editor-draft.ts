@@ -16,7 +16,7 @@ export interface Content {
 export interface Draft extends Content {
   /** What its writer had before the eyes: the condition. */
   readonly seen: Seen;
-  /** Of several values, the dot of the one that it began with; none where they were joined. */
+  /** Of several values, the version of the one that it began with; none where they were joined. */
   readonly chosen?: string | undefined;
   /** As typed; until then it ends when the value that it replaces would have. */
   readonly seconds?: string;
@@ -45,7 +45,7 @@ export const unionOf = ({ values }: Seen): string | undefined =>
 export function draftOf(seen: Seen): Draft {
   const [union, last] = [unionOf(seen), seen.values.at(-1)];
   if (union !== undefined) return { seen, ...editable(union) };
-  return { seen, chosen: last?.dot, ...(last ? contentOf(last) : BLANK) };
+  return { seen, chosen: last?.version, ...(last ? contentOf(last) : BLANK) };
 }
 
 export const kindOf = ({ kind, text }: Content): string => kind ?? (isJson(text) ? 'JSON' : 'text');

@@ -46,7 +46,7 @@ export function Editor(props: KeyProps): VNode {
       {values.length === 0 && <p class="soft">There is no value under this key.</p>}
       {draft.unread ? (
         <Unread
-          key={draft.unread.dot}
+          key={draft.unread.version}
           place={props}
           seen={draft.seen}
           value={draft.unread}
@@ -101,7 +101,7 @@ const Meanwhile = ({ seen, draft, change }: DraftProps & { readonly seen: Seen }
   <div class="meanwhile">
     <b role="alert">{seen.values.length > 0 ? 'It has changed meanwhile' : 'It is gone meanwhile'}</b>
     {seen.values.map((write) => (
-      <p key={write.dot}>
+      <p key={write.version}>
         <code>{write.value ?? glimpse(write)}</code> by {writerOf(write)}
       </p>
     ))}

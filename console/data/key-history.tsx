@@ -13,7 +13,7 @@ const WAYS = { push: '', delta: ' in catching up', repair: ' in a repair' };
 export function Story({ seen }: { readonly seen: Seen }): VNode | null {
   const { bucket, policy, writes, replaced, values, more } = seen;
   const steps = [...writes, ...replaced.map(asWrite)].sort(
-    (a, b) => (b.came?.at ?? 0) - (a.came?.at ?? 0) || (a.stamp < b.stamp ? 1 : -1),
+    (a, b) => (b.came?.at ?? 0) - (a.came?.at ?? 0) || (a.timestamp < b.timestamp ? 1 : -1),
   );
   const standing = policy === 'siblings' && values.length > 1 ? 'undecided' : 'stands';
   if (steps.length === 0) return null;
@@ -22,10 +22,10 @@ export function Story({ seen }: { readonly seen: Seen }): VNode | null {
       <h3>How it came to be</h3>
       <ol>
         {steps.slice(0, MOST_STEPS).map((step) => {
-          const { dot, member, deleted, came, time, ttlMs } = step;
+          const { version, member, deleted, came, time, ttlMs } = step;
           const at = came?.at ?? time;
           return (
-            <li key={dot} class={values.includes(step) ? standing : undefined}>
+            <li key={version} class={values.includes(step) ? standing : undefined}>
               <small>{at !== null && moment(at)}</small>
               <div>
                 <code>{member === undefined ? glimpse(step) : `${deleted ? '−' : '+'} ${member}`}</code>
@@ -33,7 +33,7 @@ export function Story({ seen }: { readonly seen: Seen }): VNode | null {
                   {wayOf(step)}.{ttlMs === 0 && ' It has ended.'}
                   {!writes.includes(step) && ' Replaced since.'}{' '}
                   {policy !== 'leader' && (
-                    <a class="link" href={href(['network'], { write: `${bucket}.${dot}` })}>
+                    <a class="link" href={href(['network'], { write: `${bucket}.${version}` })}>
                       Its way
                     </a>
                   )}

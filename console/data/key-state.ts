@@ -45,15 +45,15 @@ export async function look({ client, bucket, name }: Place): Promise<Seen> {
 }
 
 /** Equal where the same values stand. */
-export const versionOf = ({ values }: Seen): string => values.map(({ dot }) => dot).join();
+export const versionOf = ({ values }: Seen): string => values.map(({ version }) => version).join();
 
 /** The options with which a write replaces what was seen, and nothing else. */
 export function conditionOf({ bucket, policy, values, context }: Seen): object {
   if (policy === 'set' || policy === 'counter') return { bucket };
-  return { bucket, context, ...(values.length < 2 && { ifDot: values[0]?.dot ?? null }) };
+  return { bucket, context, ...(values.length < 2 && { ifVersion: values[0]?.version ?? null }) };
 }
 
-/** All of one value: JSON text, or bytes. @throws Refusal `CHANGED` */
+/** All of one value: JSON text, or bytes. @throws Refusal `PRECONDITION_FAILED` */
 export async function wholeOf(
   { client, bucket, name }: Place,
   seen: Seen,
@@ -65,11 +65,11 @@ export async function wholeOf(
     const { value, context } = await client.ask<Whole[]>('get', name, { ...options, siblings: true });
     if (context === seen.context) return value[seen.values.indexOf(write)] as Whole;
   } else {
-    const entry = await client.call<{ dot: string; value: Whole } | null>('entry', name, options);
-    if (entry?.dot === write.dot) return entry.value;
+    const entry = await client.call<{ version: string; value: Whole } | null>('entry', name, options);
+    if (entry?.version === write.version) return entry.value;
   }
   throw new Refusal({
-    code: 'CHANGED',
+    code: 'PRECONDITION_FAILED',
     message: 'it has changed meanwhile',
     hint: 'look again, and decide anew',
   });

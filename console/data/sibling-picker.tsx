@@ -26,7 +26,7 @@ export function Choices({ draft, change }: DraftProps): VNode {
         {values.length} values. Which one should stand?
       </legend>
       {values.map((write) =>
-        choice(write.dot, write, `${writerOf(write)}, ${moment(write.time as number)}`, () =>
+        choice(write.version, write, `${writerOf(write)}, ${moment(write.time as number)}`, () =>
           contentOf(write),
         ),
       )}

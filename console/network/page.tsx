@@ -63,7 +63,7 @@ export function NetworkPage(props: PageProps): VNode {
           />
           {trace ? (
             <TimeLine {...{ peers, arrivals, head }}>
-              <code class="subject">{trace.key ?? trace.dot}</code>{' '}
+              <code class="subject">{trace.key ?? trace.version}</code>{' '}
               {writer !== undefined && <span class="soft">written at {writer},</span>}
             </TimeLine>
           ) : (

@@ -40,7 +40,7 @@ export function Writes(props: Props): VNode {
               aria-pressed={shown !== undefined && idOf(shown) === idOf(write)}
               onClick={() => amend({ write: idOf(write) })}
             >
-              <code>{legible(write.key ?? write.dot)}</code>
+              <code>{legible(write.key ?? write.version)}</code>
               <span class="soft">
                 {write.holders} of {survey.peers.length}
                 {write.ms !== null && write.holders > 1 && ` · ${duration(write.ms)}`}
@@ -74,9 +74,14 @@ function Compose({ survey, client, onWritten }: Props): VNode {
       url,
     } = Object.fromEntries(new FormData(form)) as Partial<Record<string, string>>;
     const text = isJson(value) ? value : JSON.stringify(value);
-    const options = { bucket, raw: true, ...(!scene && { ifDot: null }) };
-    const { dot } = await (url ? Client.at(url) : client).call<{ dot: string }>('set', key, text, options);
-    onWritten({ bucket, dot });
+    const options = { bucket, raw: true, ...(!scene && { ifVersion: null }) };
+    const { version } = await (url ? Client.at(url) : client).call<{ version: string }>(
+      'set',
+      key,
+      text,
+      options,
+    );
+    onWritten({ bucket, version });
   };
   return (
     <form

@@ -10,7 +10,7 @@ import { type Playhead, usePlay } from '../visualization/playhead.js';
 const DWELL_MS = 4_000;
 
 /** As the address has it. */
-export const idOf = ({ bucket, dot }: WriteName): string => `${bucket}.${dot}`;
+export const idOf = ({ bucket, version }: WriteName): string => `${bucket}.${version}`;
 
 const isEverywhere = ({ bucket, arrivals }: Trace, { peers }: Survey): boolean =>
   peers.every(({ id, status }) => !status?.buckets[bucket] || arrivals.some(({ peer }) => peer === id));

@@ -3,13 +3,13 @@ import { unlessAborted, whenAborted } from './abort.js';
 import type { Soon } from '../services/service.js';
 
 /** What is read in a loop: `for await (const item of items)`. It ends when the loop is left, or the block of an `await using`. */
-export interface Items<T> extends AsyncIterableIterator<T> {
+export interface AsyncStream<T> extends AsyncIterableIterator<T> {
   /** All that come, as an array: for few of them, and not for what does not end, such as changes. */
   toArray(): Promise<T[]>;
   /** Ends it, for who reads with `next` instead of a loop. */
   return(): Promise<IteratorResult<T>>;
   /** Itself: there is one reader. */
-  [Symbol.asyncIterator](): Items<T>;
+  [Symbol.asyncIterator](): AsyncStream<T>;
   /** As `return`. */
   [Symbol.asyncDispose](): Promise<void>;
 }
@@ -22,7 +22,7 @@ export function itemsOf<S, T>(
   source: AsyncIterator<S, unknown>,
   signal: AbortSignal | undefined,
   read: (item: S) => Soon<T>,
-): Items<T> {
+): AsyncStream<T> {
   // Also where nobody reads on: a source may keep what comes for its reader.
   const forget = signal && whenAborted(signal, () => void end());
   const end = async (): Promise<IteratorResult<T>> => {
@@ -30,7 +30,7 @@ export function itemsOf<S, T>(
     await source.return?.();
     return { done: true, value: undefined };
   };
-  const items: Items<T> = {
+  const items: AsyncStream<T> = {
     async next() {
       try {
         const result = await (signal ? unlessAborted(signal, () => source.next()) : source.next());

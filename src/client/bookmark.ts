@@ -1,31 +1,31 @@
 import { RumeurError } from '../model/base/errors.js';
 
-/** Changes between two positions: one takes longer to make than a change to tell. */
+/** Changes between two cursors: one takes longer to make than a change to tell. */
 const EVERY = 1000;
 
-/** A recent position of a watch of single changes: all that it covers was handed to the reader. */
+/** A recent cursor of a watch of single changes: all that it covers was handed to the reader. */
 export class Bookmark {
   readonly #present: () => string;
-  #position: string;
+  #cursor: string;
   #count = 0;
 
-  /** @param present the position that covers all that this peer has */
+  /** @param present the cursor that covers all that this peer has */
   constructor(present: () => string) {
     this.#present = present;
-    this.#position = present();
+    this.#cursor = present();
   }
 
   /** One more change was handed over. */
   told(): void {
     // Not at once: the peer has the other changes of this step already, and they are still to be told.
-    if (++this.#count % EVERY === 0) queueMicrotask(() => (this.#position = this.#present()));
+    if (++this.#count % EVERY === 0) queueMicrotask(() => (this.#cursor = this.#present()));
   }
 
   /** What a reader hears who has fallen too far behind. */
   overflow(message: string): RumeurError {
     return new RumeurError('WATCH_OVERFLOW', message, {
-      hint: 'watch again with about.position as since: that misses nothing, however slowly it is read',
-      about: { position: this.#position },
+      hint: 'watch again with details.cursor as since: that misses nothing, however slowly it is read',
+      details: { cursor: this.#cursor },
     });
   }
 }

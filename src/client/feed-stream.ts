@@ -34,10 +34,10 @@ async function* itemsOf<T>(
   end: () => void,
 ): AsyncGenerator<FeedItem<T>, undefined> {
   try {
-    for await (const { rows, position, isUpToDate } of feed) {
+    for await (const { rows, cursor, isUpToDate } of feed) {
       for (const row of rows.slice(0, -1)) yield toChange<T>(row);
-      for (const row of rows.slice(-1)) yield { ...toChange<T>(row), position };
-      if (isUpToDate) yield { upToDate: true, position };
+      for (const row of rows.slice(-1)) yield { ...toChange<T>(row), cursor };
+      if (isUpToDate) yield { upToDate: true, cursor };
     }
   } finally {
     end();

@@ -5,7 +5,7 @@ import { readAt } from '../services/consensus/linearizable-read.js';
 import type { OptionName } from '../contract/options.js';
 import { rangeIn } from '../services/kv/scan-handlers.js';
 import { bucketOf, READ_OPTIONS } from './peer-input.js';
-import type { RangeOptions, ReadOptions } from '../contract/types/options.js';
+import type { ScanOptions, ReadOptions } from '../contract/types/options.js';
 import type { Page, Reads, Row, Soon } from '../services/service.js';
 import { checkKey } from '../contract/values.js';
 
@@ -14,20 +14,25 @@ const PAGE = 1000;
 const PAGE_BYTES = 2 ** 20;
 
 /** Options that say which keys of a bucket are meant. */
-export const SPAN_OPTIONS: readonly OptionName[] = ['bucket', 'prefix', 'from', 'to'];
+export const KEY_RANGE_OPTIONS: readonly OptionName[] = ['bucket', 'prefix', 'from', 'to'];
 
 /** The rows of a range, read page by page. */
 export async function* rowsIn(
   service: Reads,
   gate: Gate,
-  given: RangeOptions | null,
+  given: ScanOptions | null,
   keysOnly: boolean,
 ): AsyncGenerator<Row> {
   const { limit = Infinity, ...rest } = given ?? {};
   const options = given && rest;
   let left = limit;
   const rows = paged(gate, rest.after, (after) => {
-    const bucket = bucketOf(options as RangeOptions, [...SPAN_OPTIONS, 'after', 'reverse', 'at']);
+    const bucket = bucketOf(options as ScanOptions, [
+      ...KEY_RANGE_OPTIONS,
+      'after',
+      'reverse',
+      'consistency',
+    ]);
     if (limit !== Infinity) checkCount(limit);
     const range = rangeIn({ ...options, ...above(after) });
     const page = { ...range, limit: Math.min(PAGE, left), maxBytes: PAGE_BYTES, keysOnly };

@@ -2,11 +2,11 @@ import { RumeurError } from '../model/base/errors.js';
 import type { AbortOption } from './abort.js';
 import { listOf, pairOps } from '../contract/arguments.js';
 import type { BulkDeleteOptions } from '../services/kv/writes/bulk-delete.js';
-import { type Items, itemsOf } from './async-stream.js';
+import { type AsyncStream, itemsOf } from './async-stream.js';
 import type { PeerData } from './peer-data.js';
 import type {
   BucketOption,
-  Deleted,
+  MutationResult,
   FeedItem,
   FeedOptions,
   Json,
@@ -14,18 +14,18 @@ import type {
   KeyExplanation,
   KeyValue,
   PeerChange,
-  RangeOptions,
+  ScanOptions,
   ReadOptions,
   IncrementOptions,
-  SafetyOptions,
+  CommitOptions,
   SiblingValues,
-  SpanOptions,
+  KeyRange,
   WriteOptions,
-  Written,
+  SetResult,
 } from '../contract/types/options.js';
-import type { Invalid } from '../contract/pattern.js';
+import type { InvalidateFilter } from '../contract/pattern.js';
 import { fitted, type StandardSchema } from './bucket-schema.js';
-import type { Counted, Soon } from '../services/service.js';
+import type { IncrementResult, Soon } from '../services/service.js';
 import { soon } from '../contract/maybe-promise.js';
 
 /** The options of a call without the bucket, which is known. */
@@ -78,15 +78,15 @@ export class PeerBucket<T = Json, Input = T> {
   }
 
   /** As `Peer.set`. */
-  async set(key: string, value: Input, options?: WithoutBucket<WriteOptions>): Promise<Written> {
+  async set(key: string, value: Input, options?: WithoutBucket<WriteOptions>): Promise<SetResult> {
     return soon(this.#fit([[key, value]]), ([fit]) => this.#peer.set(key, fit as Json, this.#in(options)));
   }
 
   /** As `Peer.setMany`. */
   async setMany(
     rows: Iterable<readonly [key: string, value: Input]>,
-    options?: WithoutBucket & SafetyOptions,
-  ): Promise<Written[]> {
+    options?: WithoutBucket & CommitOptions,
+  ): Promise<SetResult[]> {
     const pairs = pairOps(rows, (key, value) => [key as string, value] as const);
     return soon(this.#fit(pairs), (values) =>
       this.#peer.setMany(
@@ -96,26 +96,26 @@ export class PeerBucket<T = Json, Input = T> {
     );
   }
 
-  /** As `Peer.write`. */
-  async write(
+  /** As `Peer.batch`. */
+  async batch(
     changes: Iterable<KeyChange<Input>>,
-    options?: WithoutBucket & SafetyOptions,
-  ): Promise<Deleted[]> {
+    options?: WithoutBucket & CommitOptions,
+  ): Promise<MutationResult[]> {
     const list = listOf(changes, 'changes').map((change) => ({ ...(change as KeyChange) }));
     const sets = list.filter(({ value }) => value !== undefined);
     return soon(this.#fit(sets.map(({ key, value }) => [key, value])), (values) => {
       sets.forEach((change, i) => Object.assign(change, { value: values[i] }));
-      return this.#peer.write(list as KeyChange<Json>[], this.#in(options));
+      return this.#peer.batch(list as KeyChange<Json>[], this.#in(options));
     });
   }
 
   /** As `Peer.clear`. */
-  async clear(span: WithoutBucket<SpanOptions> & BulkDeleteOptions): Promise<number> {
+  async clear(span: WithoutBucket<KeyRange> & BulkDeleteOptions): Promise<number> {
     return this.#peer.clear(this.#in(span));
   }
 
   /** As `Peer.invalidate`. */
-  async invalidate(which: Invalid & BulkDeleteOptions & AbortOption): Promise<number> {
+  async invalidate(which: InvalidateFilter & BulkDeleteOptions & AbortOption): Promise<number> {
     return this.#peer.invalidate(this.#in(which));
   }
 
@@ -123,12 +123,12 @@ export class PeerBucket<T = Json, Input = T> {
   async touch(
     key: string,
     options?: WithoutBucket<Pick<WriteOptions, 'ttlMs' | 'signal'>>,
-  ): Promise<Deleted> {
+  ): Promise<MutationResult> {
     return this.#peer.touch(key, this.#in(options));
   }
 
   /** As `Peer.delete`. */
-  async delete(key: string, options?: WithoutBucket<Omit<WriteOptions, 'ttlMs'>>): Promise<Deleted> {
+  async delete(key: string, options?: WithoutBucket<Omit<WriteOptions, 'ttlMs'>>): Promise<MutationResult> {
     return this.#peer.delete(key, this.#in(options));
   }
 
@@ -142,24 +142,24 @@ export class PeerBucket<T = Json, Input = T> {
     return { values: values.map((one, i) => ({ ...one, value: fit[i] as T })), context };
   }
 
-  /** As `Peer.increment`. */
-  async increment(key: string, by?: number, options?: WithoutBucket & IncrementOptions): Promise<Counted> {
-    return this.#peer.increment(key, by, this.#in(options));
+  /** As `Peer.incr`. */
+  async incr(key: string, by?: number, options?: WithoutBucket & IncrementOptions): Promise<IncrementResult> {
+    return this.#peer.incr(key, by, this.#in(options));
   }
 
-  /** As `Peer.add`. */
-  async add(key: string, members: string | Iterable<string>, options?: WithoutBucket): Promise<number> {
-    return this.#peer.add(key, members, this.#in(options));
+  /** As `Peer.sadd`. */
+  async sadd(key: string, members: string | Iterable<string>, options?: WithoutBucket): Promise<number> {
+    return this.#peer.sadd(key, members, this.#in(options));
   }
 
-  /** As `Peer.remove`. */
-  async remove(key: string, members: string | Iterable<string>, options?: WithoutBucket): Promise<number> {
-    return this.#peer.remove(key, members, this.#in(options));
+  /** As `Peer.srem`. */
+  async srem(key: string, members: string | Iterable<string>, options?: WithoutBucket): Promise<number> {
+    return this.#peer.srem(key, members, this.#in(options));
   }
 
-  /** As `Peer.members`. */
-  members(key: string, options?: WithoutBucket<ReadOptions>): Items<string> {
-    return this.#peer.members(key, this.#in(options));
+  /** As `Peer.smembers`. */
+  smembers(key: string, options?: WithoutBucket<ReadOptions>): AsyncStream<string> {
+    return this.#peer.smembers(key, this.#in(options));
   }
 
   /** As `Peer.explain`: values are told as they were written. */
@@ -168,25 +168,25 @@ export class PeerBucket<T = Json, Input = T> {
   }
 
   /** As `Peer.keys`. */
-  keys(range?: WithoutBucket<RangeOptions>): Items<string> {
+  keys(range?: WithoutBucket<ScanOptions>): AsyncStream<string> {
     return this.#peer.keys(this.#in(range));
   }
 
   /** As `Peer.entries`. */
-  entries(range?: WithoutBucket<RangeOptions>): Items<KeyValue<T>> {
+  entries(range?: WithoutBucket<ScanOptions>): AsyncStream<KeyValue<T>> {
     return itemsOf(this.#peer.entries<T>(this.#in(range)), undefined, (row) => this.#read(row));
   }
 
   /** As `Peer.watch`. */
-  watch(options?: WithoutBucket<FeedOptions> & { readonly since?: undefined }): Items<PeerChange<T>>;
+  watch(options?: WithoutBucket<FeedOptions> & { readonly since?: undefined }): AsyncStream<PeerChange<T>>;
   /** With `since` it is `changes`. */
-  watch(options: WithoutBucket<FeedOptions>): Items<FeedItem<T>>;
-  watch(options?: WithoutBucket<FeedOptions>): Items<FeedItem<T>> {
+  watch(options: WithoutBucket<FeedOptions>): AsyncStream<FeedItem<T>>;
+  watch(options?: WithoutBucket<FeedOptions>): AsyncStream<FeedItem<T>> {
     return itemsOf(this.#peer.watch<T>(this.#in(options)), undefined, (change) => this.#read(change));
   }
 
   /** As `Peer.changes`. */
-  changes(options?: WithoutBucket<FeedOptions>): Items<FeedItem<T>> {
+  changes(options?: WithoutBucket<FeedOptions>): AsyncStream<FeedItem<T>> {
     return itemsOf(this.#peer.changes<T>(this.#in(options)), undefined, (item) => this.#read(item));
   }
 

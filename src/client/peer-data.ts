@@ -1,19 +1,26 @@
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import { signalIn } from './abort.js';
-import { changeOps, checkStep, membersOf, pairOps, termsIn, withOnce } from '../contract/arguments.js';
+import {
+  changeOps,
+  checkStep,
+  membersOf,
+  pairOps,
+  termsIn,
+  withIdempotencyKey,
+} from '../contract/arguments.js';
 import { type BulkDeleteOptions, runInvalidate } from '../services/kv/writes/bulk-delete.js';
 import { clearRange } from '../services/kv/writes/clear.js';
 import type { Gate } from './call-guard.js';
-import { type Items, itemsOf } from './async-stream.js';
+import { type AsyncStream, itemsOf } from './async-stream.js';
 import { readAt } from '../services/consensus/linearizable-read.js';
 import { rangeIn } from '../services/kv/scan-handlers.js';
-import { SPAN_OPTIONS } from './paging.js';
+import { KEY_RANGE_OPTIONS } from './paging.js';
 import {
   bucketOf,
   COUNT_OPTIONS,
   DELETE_OPTIONS,
   NO_OPTIONS,
-  ONCE_OPTIONS,
+  IDEMPOTENCY_OPTIONS,
   READ_OPTIONS,
   toChange,
   WRITE_OPTIONS,
@@ -21,7 +28,7 @@ import {
 import type {
   AsValue,
   BucketOption,
-  Deleted,
+  MutationResult,
   IncrementOptions,
   FeedItem,
   FeedOptions,
@@ -30,16 +37,16 @@ import type {
   KeyExplanation,
   PeerChange,
   ReadOptions,
-  SafetyOptions,
+  CommitOptions,
   SiblingValues,
-  SpanOptions,
+  KeyRange,
   WriteOptions,
-  Written,
+  SetResult,
 } from '../contract/types/options.js';
 import { allWithQuorum, withQuorum } from '../services/kv/writes/quorum.js';
 import { PeerReads } from './peer-reads.js';
-import type { BucketInfo, Counted, PeerService, WriteResult } from '../services/service.js';
-import type { Invalid } from '../contract/pattern.js';
+import type { BucketInfo, IncrementResult, PeerService, WriteResult } from '../services/service.js';
+import type { InvalidateFilter } from '../contract/pattern.js';
 import type { RowChange } from '../contract/types/events.js';
 import { checkKey, checkKeyPart, decodeValue, encodeValue, type ValueLimits } from '../contract/values.js';
 import { Bookmark } from './bookmark.js';
@@ -63,10 +70,10 @@ export class PeerData extends PeerReads {
   /**
    * Writes a value; resolves when the write is as durable as the config's `durability` says. An error from the disk does
    * not say that the write is undone: it may have gone to other peers before, and come back from them. Write it again.
-   * @throws those of `get`, and `VALUE_INVALID`, `VALUE_TOO_LARGE`, `CLOCK_DRIFT`, `OVERLOADED`, `DISK_FULL`, `DISK_FAILED`; `CHANGED` where `ifDot` does not hold, `EXISTS` where the first write stands, `POLICY` where keys hold counters or sets;
-   * with a leader `NOT_LEADER` and `BUSY` where nothing was written, and `UNKNOWN` where it may still be: ask again with the same `once`
+   * @throws those of `get`, and `VALUE_INVALID`, `VALUE_TOO_LARGE`, `CLOCK_DRIFT`, `OVERLOADED`, `DISK_FULL`, `DISK_FAILED`; `PRECONDITION_FAILED` where `ifVersion` does not hold, `EXISTS` where the first write stands, `UNSUPPORTED_BY_POLICY` where keys hold counters or sets;
+   * with a leader `NOT_LEADER` and `OVERLOADED` where nothing was written, and `OUTCOME_UNKNOWN` where it may still be: ask again with the same `idempotencyKey`
    */
-  set<T>(key: string, value: T & AsValue<T>, options: WriteOptions = NO_OPTIONS): Promise<Written> {
+  set<T>(key: string, value: T & AsValue<T>, options: WriteOptions = NO_OPTIONS): Promise<SetResult> {
     const written = this.#gate.attempt(
       options,
       () => {
@@ -81,12 +88,12 @@ export class PeerData extends PeerReads {
   }
 
   /** Whoever does not wait for others pays nothing for those who do. */
-  #confirmed<W extends Partial<Written>>(
+  #confirmed<W extends Partial<SetResult>>(
     key: string,
     written: Promise<W>,
-    options: BucketOption & SafetyOptions,
+    options: BucketOption & CommitOptions,
   ): Promise<W> {
-    if ((options as SafetyOptions | null)?.waitFor === undefined) return written;
+    if ((options as CommitOptions | null)?.acks === undefined) return written;
     return written.then((one) =>
       this.#gate.attempt(options, () =>
         withQuorum(this.#service, bucketOf(options, WRITE_OPTIONS), key, one, options),
@@ -101,16 +108,20 @@ export class PeerData extends PeerReads {
    */
   setMany<R extends readonly [key: string, value: unknown]>(
     rows: Iterable<R & readonly [key: string, value: AsValue<R[1]>]>,
-    options: BucketOption & SafetyOptions = NO_OPTIONS,
-  ): Promise<Written[]> {
+    options: BucketOption & CommitOptions = NO_OPTIONS,
+  ): Promise<SetResult[]> {
     return this.#gate.attempt(options, async () => {
       const ops = pairOps(rows, (key, value) => {
         checkKey(key, this.#limits);
         return { key, value: encodeValue(value, this.#limits) };
       });
       const bucket = bucketOf(options, COUNT_OPTIONS);
-      const results = await this.#service.write(bucket, withOnce(ops, options.once), options);
-      const written = results.map(({ dot = '', stamp = '' }) => ({ dot, stamp }));
+      const results = await this.#service.write(
+        bucket,
+        withIdempotencyKey(ops, options.idempotencyKey),
+        options,
+      );
+      const written = results.map(({ version = '', timestamp = '' }) => ({ version, timestamp }));
       return allWithQuorum(this.#service, bucket, ops, written, options);
     });
   }
@@ -120,17 +131,21 @@ export class PeerData extends PeerReads {
    * conditions does not hold. One result for each, in their order. The batch is atomic at every peer
    * (docs/BATCHES.md), except for deletes of whole sets. Errors as `setMany`.
    */
-  write<C extends KeyChange>(
+  batch<C extends KeyChange>(
     changes: Iterable<C & { readonly value?: AsValue<C['value']> }>,
-    options: BucketOption & SafetyOptions = NO_OPTIONS,
-  ): Promise<Deleted[]> {
+    options: BucketOption & CommitOptions = NO_OPTIONS,
+  ): Promise<MutationResult[]> {
     return this.#gate.attempt(options, async () => {
       const ops = changeOps(changes, (key, value) => {
         checkKey(key, value === undefined ? undefined : this.#limits);
         return { key, value: value === undefined ? null : encodeValue(value, this.#limits) };
       });
       const bucket = bucketOf(options, COUNT_OPTIONS);
-      const results = await this.#service.write(bucket, withOnce(ops, options.once), options);
+      const results = await this.#service.write(
+        bucket,
+        withIdempotencyKey(ops, options.idempotencyKey),
+        options,
+      );
       return allWithQuorum(this.#service, bucket, ops, results, options);
     });
   }
@@ -142,9 +157,9 @@ export class PeerData extends PeerReads {
    * @throws RumeurError `ARGUMENT_INVALID` for a missing or empty selector without `all`; otherwise as
    * `delete`
    */
-  clear(span: SpanOptions & BulkDeleteOptions): Promise<number> {
+  clear(span: KeyRange & BulkDeleteOptions): Promise<number> {
     return this.#gate.attempt(span, () => {
-      const bucket = bucketOf(span, [...SPAN_OPTIONS, 'all', 'dryRun']);
+      const bucket = bucketOf(span, [...KEY_RANGE_OPTIONS, 'all', 'dryRun']);
       return clearRange(this.#service, bucket, rangeIn(span), span);
     });
   }
@@ -158,7 +173,7 @@ export class PeerData extends PeerReads {
    * @returns how many values this peer had
    * @throws those of `delete`, and `RATE_LIMITED` after too many different invalidations within a minute
    */
-  invalidate(which: BucketOption & Invalid & BulkDeleteOptions): Promise<number> {
+  invalidate(which: BucketOption & InvalidateFilter & BulkDeleteOptions): Promise<number> {
     return this.#gate.attempt(which, () => {
       const bucket = bucketOf(which, ['bucket', 'tag', 'prefix', 'pattern', 'all', 'dryRun']);
       return runInvalidate(this.#service, bucket, which);
@@ -171,7 +186,10 @@ export class PeerData extends PeerReads {
    * another peer wins.
    * @throws those of `set`
    */
-  touch(key: string, options: BucketOption & Pick<WriteOptions, 'ttlMs'> = NO_OPTIONS): Promise<Deleted> {
+  touch(
+    key: string,
+    options: BucketOption & Pick<WriteOptions, 'ttlMs'> = NO_OPTIONS,
+  ): Promise<MutationResult> {
     return this.#gate.attempt(options, async () => {
       checkKey(key);
       const op = { key, touch: true, ...termsIn(options) } as const;
@@ -183,9 +201,9 @@ export class PeerData extends PeerReads {
   /**
    * Deletes a key; `found` says whether there was something to delete. Of a set it removes the members that this peer knows,
    * 1,000 in a commit: a larger one may be gone in part after an error or a crash.
-   * @throws those of `set`, and `POLICY` where the first write stands
+   * @throws those of `set`, and `UNSUPPORTED_BY_POLICY` where the first write stands
    */
-  delete(key: string, options: Omit<WriteOptions, 'ttlMs' | 'tags'> = NO_OPTIONS): Promise<Deleted> {
+  delete(key: string, options: Omit<WriteOptions, 'ttlMs' | 'tags'> = NO_OPTIONS): Promise<MutationResult> {
     const deleted = this.#gate.attempt(options, async () => {
       checkKey(key);
       const bucket = bucketOf(options, DELETE_OPTIONS);
@@ -198,7 +216,7 @@ export class PeerData extends PeerReads {
 
   /**
    * All values that stand side by side under a key, in a bucket with the policy `siblings`, and the context with which a
-   * `set` replaces exactly them. @throws those of `get`, and `POLICY`
+   * `set` replaces exactly them. @throws those of `get`, and `UNSUPPORTED_BY_POLICY`
    */
   siblings<T = Json>(key: string, options: BucketOption = NO_OPTIONS): Promise<SiblingValues<T>> {
     return this.#gate.attempt(options, async () => {
@@ -213,7 +231,7 @@ export class PeerData extends PeerReads {
    * @param by a whole number, default 1; negative to count down
    * @throws those of `set`, and `VALUE_INVALID` when the sum would not be a safe integer
    */
-  increment(key: string, by = 1, options: BucketOption & IncrementOptions = NO_OPTIONS): Promise<Counted> {
+  incr(key: string, by = 1, options: BucketOption & IncrementOptions = NO_OPTIONS): Promise<IncrementResult> {
     const counted = this.#gate.attempt(options, () => {
       checkKey(key, this.#limits);
       return this.#service.increment(bucketOf(options, COUNT_OPTIONS), key, checkStep(by), options);
@@ -222,31 +240,31 @@ export class PeerData extends PeerReads {
   }
 
   /** Adds members, strings, 1,000 at most, to a set in a bucket with the policy `set` or `leader`; resolves with how many of them were new. Errors as `set`. */
-  add(
+  sadd(
     key: string,
     members: string | Iterable<string>,
-    options: BucketOption & Pick<SafetyOptions, 'once'> = NO_OPTIONS,
+    options: BucketOption & Pick<CommitOptions, 'idempotencyKey'> = NO_OPTIONS,
   ): Promise<number> {
     return this.#gate.attempt(options, () => {
       checkKey(key, this.#limits);
-      const bucket = bucketOf(options, ONCE_OPTIONS);
-      return this.#service.addMembers(bucket, key, membersOf(members, this.#limits), options.once);
+      const bucket = bucketOf(options, IDEMPOTENCY_OPTIONS);
+      return this.#service.addMembers(bucket, key, membersOf(members, this.#limits), options.idempotencyKey);
     });
   }
 
   /** Removes members from a set; resolves with how many of them it had. Errors as `set`. */
-  remove(
+  srem(
     key: string,
     members: string | Iterable<string>,
-    options: BucketOption & Pick<SafetyOptions, 'once'> = NO_OPTIONS,
+    options: BucketOption & Pick<CommitOptions, 'idempotencyKey'> = NO_OPTIONS,
   ): Promise<number> {
     return this.#gate.attempt(options, () => {
       checkKey(key);
       return this.#service.removeMembers(
-        bucketOf(options, ONCE_OPTIONS),
+        bucketOf(options, IDEMPOTENCY_OPTIONS),
         key,
         membersOf(members),
-        options.once,
+        options.idempotencyKey,
       );
     });
   }
@@ -278,12 +296,12 @@ export class PeerData extends PeerReads {
    * A change made here comes as soon as it is applied, before it is durable: before its `set` resolves, and even when that
    * fails with an error from the disk.
    * @throws `DISK_FULL`, `DISK_FAILED` when the disk fails, as what was told may be undone: watch again, then read the present
-   * values; `WATCH_OVERFLOW` when more than 64 MiB of changes have not been read, with `about.position` to go on from; `INTERNAL` for a value of a faulty peer that is no JSON
+   * values; `WATCH_OVERFLOW` when more than 64 MiB of changes have not been read, with `details.cursor` to go on from; `INTERNAL` for a value of a faulty peer that is no JSON
    */
-  watch<T = Json>(options?: FeedOptions & { readonly since?: undefined }): Items<PeerChange<T>>;
+  watch<T = Json>(options?: FeedOptions & { readonly since?: undefined }): AsyncStream<PeerChange<T>>;
   /** With `since` it is `changes`. */
-  watch<T = Json>(options: FeedOptions): Items<FeedItem<T>>;
-  watch<T = Json>(options: FeedOptions = {}): Items<FeedItem<T>> {
+  watch<T = Json>(options: FeedOptions): AsyncStream<FeedItem<T>>;
+  watch<T = Json>(options: FeedOptions = {}): AsyncStream<FeedItem<T>> {
     this.#gate.check();
     try {
       const bucket = bucketOf(options, ['bucket', 'prefix', 'since']);
@@ -297,13 +315,13 @@ export class PeerData extends PeerReads {
   }
 
   /**
-   * What has changed since a position, and then what changes: of each key how it stands now, not every step on the way there.
-   * A reader that keeps the last `position` goes on from it at any peer, after any pause, and misses nothing. However slowly it
+   * What has changed since a cursor, and then what changes: of each key how it stands now, not every step on the way there.
+   * A reader that keeps the last `cursor` goes on from it at any peer, after any pause, and misses nothing. However slowly it
    * reads, nothing is lost and no memory taken.
-   * @param options `since`: `now` (default), `start` for the present values first, or a position. Where all there was is told stands `{ upToDate: true }`
-   * @throws `ARGUMENT_INVALID`, `KEY_INVALID`, `BUCKET_UNKNOWN`; later `POSITION_GONE` when a delete since then may be forgotten (5,000 are remembered): forget what was read, and begin again with `start`
+   * @param options `since`: `now` (default), `start` for the present values first, or a cursor. Where all there was is told stands `{ upToDate: true }`
+   * @throws `ARGUMENT_INVALID`, `KEY_INVALID`, `BUCKET_UNKNOWN`; later `CURSOR_EXPIRED` when a delete since then may be forgotten (5,000 are remembered): forget what was read, and begin again with `start`
    */
-  changes<T = Json>(options: FeedOptions = {}): Items<FeedItem<T>> {
+  changes<T = Json>(options: FeedOptions = {}): AsyncStream<FeedItem<T>> {
     this.#gate.check();
     const bucket = bucketOf(options, ['bucket', 'prefix', 'since']);
     const { prefix = '', since = 'now' } = options;
@@ -328,15 +346,15 @@ export class PeerData extends PeerReads {
         stop();
       };
     };
-    const bookmark = new Bookmark(() => this.#service.position(bucket, prefix));
+    const bookmark = new Bookmark(() => this.#service.cursor(bucket, prefix));
     const stream = new WatchStream(start, undefined, bookmark);
     const forget = this.#gate.whenShut(() => stream.end());
     return stream;
   }
 }
 
-function firstWritten([written]: readonly WriteResult[]): Written {
+function firstWritten([written]: readonly WriteResult[]): SetResult {
   if (!written) throw new RumeurError('INTERNAL', 'a write without a result');
-  const { dot = '', stamp = '' } = written;
-  return { dot, stamp };
+  const { version = '', timestamp = '' } = written;
+  return { version, timestamp };
 }

@@ -9,13 +9,13 @@ import { decodeValue } from '../contract/values.js';
 /** What a call without options has. */
 export const NO_OPTIONS = Object.freeze({});
 
-export const READ_OPTIONS: readonly OptionName[] = ['bucket', 'at'];
-const SAFETY_OPTIONS = ['once', 'waitFor', 'timeoutMs'] as const;
-export const COUNT_OPTIONS: readonly OptionName[] = ['bucket', 'ttlMs', 'expiresAt', ...SAFETY_OPTIONS];
-export const DELETE_OPTIONS: readonly OptionName[] = ['bucket', ...SAFETY_OPTIONS, 'context', 'ifDot'];
+export const READ_OPTIONS: readonly OptionName[] = ['bucket', 'consistency'];
+const COMMIT_OPTIONS = ['idempotencyKey', 'acks', 'timeoutMs'] as const;
+export const COUNT_OPTIONS: readonly OptionName[] = ['bucket', 'ttlMs', 'expiresAt', ...COMMIT_OPTIONS];
+export const DELETE_OPTIONS: readonly OptionName[] = ['bucket', ...COMMIT_OPTIONS, 'context', 'ifVersion'];
 export const WRITE_OPTIONS: readonly OptionName[] = [...DELETE_OPTIONS, 'ttlMs', 'tags'];
 /** Of a change of a set's members. */
-export const ONCE_OPTIONS: readonly OptionName[] = ['bucket', 'once'];
+export const IDEMPOTENCY_OPTIONS: readonly OptionName[] = ['bucket', 'idempotencyKey'];
 
 /** The bucket that the options name. @throws `ARGUMENT_INVALID` as `checkOptions` */
 export function bucketOf(options: BucketOption, known: readonly OptionName[] = ['bucket']): string {
@@ -42,19 +42,27 @@ export function toChange<T>({
   bucket,
   key,
   value,
-  dot,
-  stamp,
+  version,
+  timestamp,
   siblings,
   member,
   expiresAt,
   tags,
 }: RowChange): PeerChange<T> {
-  if (member) return { bucket, key, dot, stamp, member: member.name, added: member.added };
-  if (value === null) return { bucket, key, dot, stamp, deleted: true };
+  if (member) return { bucket, key, version, timestamp, member: member.name, added: member.added };
+  if (value === null) return { bucket, key, version, timestamp, deleted: true };
   const shown = decodeValue(value) as T;
   if (tags)
-    return { bucket, key, dot, stamp, value: shown, ...(expiresAt !== undefined && { expiresAt }), tags };
-  if (expiresAt !== undefined) return { bucket, key, dot, stamp, value: shown, expiresAt };
-  if (siblings === undefined) return { bucket, key, dot, stamp, value: shown };
-  return { bucket, key, dot, stamp, value: shown, siblings };
+    return {
+      bucket,
+      key,
+      version,
+      timestamp,
+      value: shown,
+      ...(expiresAt !== undefined && { expiresAt }),
+      tags,
+    };
+  if (expiresAt !== undefined) return { bucket, key, version, timestamp, value: shown, expiresAt };
+  if (siblings === undefined) return { bucket, key, version, timestamp, value: shown };
+  return { bucket, key, version, timestamp, value: shown, siblings };
 }

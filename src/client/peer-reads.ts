@@ -1,10 +1,10 @@
 import { signalIn } from './abort.js';
 import type { Gate } from './call-guard.js';
-import { type Items, itemsOf } from './async-stream.js';
+import { type AsyncStream, itemsOf } from './async-stream.js';
 import { readAt } from '../services/consensus/linearizable-read.js';
 import { membersIn, rowsIn } from './paging.js';
 import { bucketOf, NO_OPTIONS, READ_OPTIONS } from './peer-input.js';
-import type { ReadOptions, Json, KeyValue, RangeOptions } from '../contract/types/options.js';
+import type { ReadOptions, Json, KeyValue, ScanOptions } from '../contract/types/options.js';
 import type { Reads, Row } from '../services/service.js';
 import { checkKey, decodeValue } from '../contract/values.js';
 
@@ -21,7 +21,7 @@ export class PeerReads {
   /**
    * The value under a key, `undefined` when there is none; `T` is what the caller expects, nothing checks it. Of values
    * side by side the greatest, of a counter its sum, of a set the array of its members.
-   * @throws `KEY_EMPTY`, `KEY_INVALID`, `KEY_TOO_LONG`, `BUCKET_UNKNOWN`, `DISK_FAILED`, `CATCHING_UP`; of sets `VALUE_TOO_LARGE` (read it with `members`), `OVERLOADED`
+   * @throws `KEY_EMPTY`, `KEY_INVALID`, `KEY_TOO_LONG`, `BUCKET_UNKNOWN`, `DISK_FAILED`, `CATCHING_UP`; of sets `VALUE_TOO_LARGE` (read it with `smembers`), `OVERLOADED`
    */
   get<T = Json>(key: string, options: ReadOptions = NO_OPTIONS): Promise<T | undefined> {
     return this.#gate.attempt(options, async () => {
@@ -32,7 +32,7 @@ export class PeerReads {
     });
   }
 
-  /** A value with the dot and stamp of the write that it came from, `undefined` when there is none. Errors as `get`. */
+  /** A value with the version and timestamp of the write that it came from, `undefined` when there is none. Errors as `get`. */
   entry<T = Json>(key: string, options: ReadOptions = NO_OPTIONS): Promise<KeyValue<T> | undefined> {
     return this.#gate.attempt(options, async () => {
       checkKey(key);
@@ -58,17 +58,17 @@ export class PeerReads {
   }
 
   /** The members of a set in the order of their UTF-8 bytes, read page by page. Errors as `get`. */
-  members(key: string, options: ReadOptions = NO_OPTIONS): Items<string> {
+  smembers(key: string, options: ReadOptions = NO_OPTIONS): AsyncStream<string> {
     return itemsOf(membersIn(this.#service, this.#gate, key, options), signalIn(options), (name) => name);
   }
 
   /** All keys in the order of their UTF-8 bytes, read page by page. */
-  keys(range: RangeOptions = {}): Items<string> {
+  keys(range: ScanOptions = {}): AsyncStream<string> {
     return itemsOf(rowsIn(this.#service, this.#gate, range, true), signalIn(range), ({ key }) => key);
   }
 
   /** All keys with their values (see `get`), in the order of the keys' UTF-8 bytes, read page by page. */
-  entries<T = Json>(range: RangeOptions = {}): Items<KeyValue<T>> {
+  entries<T = Json>(range: ScanOptions = {}): AsyncStream<KeyValue<T>> {
     return itemsOf(rowsIn(this.#service, this.#gate, range, false), signalIn(range), shown<T>);
   }
 }

@@ -53,13 +53,13 @@ export const pairOps = <T>(given: unknown, opOf: (key: unknown, value: unknown) 
 const refusal = (what: string): RumeurError => new RumeurError('ARGUMENT_INVALID', what);
 
 /**
- * What one `write` does.
+ * What one `batch` does.
  * @param opOf checks a key and its value, `undefined` where the key is to be deleted. @throws as `pairOps`
  */
 export const changeOps = <T extends object>(
   given: unknown,
   opOf: (key: unknown, value: unknown) => T,
-): (T & Pick<Terms, 'ifDot' | 'ttlMs' | 'expiresAt' | 'tags'>)[] =>
+): (T & Pick<Terms, 'ifVersion' | 'ttlMs' | 'expiresAt' | 'tags'>)[] =>
   opsOf(given, 'changes', 'change', (change) => {
     const wanted = 'not { key, value } or { key, deleted: true }';
     if (typeof change !== 'object' || change === null) return `is ${describe(change)}, ${wanted}`;
@@ -70,7 +70,7 @@ export const changeOps = <T extends object>(
     if (!isSound) return `has no value or two fates, ${wanted}`;
     return () => {
       for (const [name, term] of Object.entries(terms))
-        if (term !== undefined) checkOption(['ifDot', 'ttlMs', 'expiresAt', 'tags'], name, term, refusal);
+        if (term !== undefined) checkOption(['ifVersion', 'ttlMs', 'expiresAt', 'tags'], name, term, refusal);
       return { ...opOf(key, value), ...termsIn(terms) };
     };
   });
@@ -123,28 +123,34 @@ export type Given<T> = { readonly [K in keyof T]: T[K] | undefined };
 /** What a write is asked for beside its value. */
 export interface Terms {
   readonly context?: string;
-  readonly ifDot?: string | null;
+  readonly ifVersion?: string | null;
   readonly ttlMs?: number;
   readonly expiresAt?: number;
-  readonly once?: string;
+  readonly idempotencyKey?: string;
   readonly tags?: readonly string[];
 }
 
 /** A commit that is made once: its first op has the id. */
-export const withOnce = <T extends object>(ops: readonly T[], once: string | undefined): readonly T[] =>
-  once === undefined ? ops : ops.map((op, i) => (i === 0 ? { ...op, once } : op));
+export const withIdempotencyKey = <T extends object>(
+  ops: readonly T[],
+  idempotencyKey: string | undefined,
+): readonly T[] =>
+  idempotencyKey === undefined ? ops : ops.map((op, i) => (i === 0 ? { ...op, idempotencyKey } : op));
 
 /**
  * What the writer has seen, how long it is for, and the condition of its write, where its options say so.
- * @throws `ARGUMENT_INVALID` for a context that is none of ours, and for what is no dot
+ * @throws `ARGUMENT_INVALID` for a context that is none of ours, and for what is no version
  */
 export function termsIn(
   terms: Given<Terms>,
-): { context?: WriteContext; ifDot?: string | null } & Pick<Terms, 'ttlMs' | 'expiresAt' | 'once' | 'tags'> {
-  const { context, ttlMs, expiresAt, once, tags } = terms;
-  if ((context ?? ttlMs ?? expiresAt ?? once ?? tags) === undefined) return conditionIn(terms);
+): { context?: WriteContext; ifVersion?: string | null } & Pick<
+  Terms,
+  'ttlMs' | 'expiresAt' | 'idempotencyKey' | 'tags'
+> {
+  const { context, ttlMs, expiresAt, idempotencyKey, tags } = terms;
+  if ((context ?? ttlMs ?? expiresAt ?? idempotencyKey ?? tags) === undefined) return conditionIn(terms);
   return {
-    ...(once === undefined ? {} : { once }),
+    ...(idempotencyKey === undefined ? {} : { idempotencyKey }),
     ...(tags === undefined ? {} : { tags }),
     ...(context === undefined ? {} : { context: contextFromText(context) }),
     ...(ttlMs === undefined ? {} : { ttlMs }),
@@ -170,13 +176,18 @@ export function resolveExpiry(
 /** Most writes have none: nothing is made for them. */
 const NO_CONDITION = Object.freeze({});
 
-function conditionIn({ ifDot }: { readonly ifDot?: unknown }): { ifDot?: string | null } {
-  if (ifDot === undefined) return NO_CONDITION;
-  if (ifDot === null || (typeof ifDot === 'string' && (ifDot === '*' || isDot(ifDot)))) return { ifDot };
-  const found = typeof ifDot === 'string' ? quote(ifDot) : describe(ifDot);
-  throw new RumeurError('ARGUMENT_INVALID', `ifDot is the dot of a write, null or "*", not ${found}`, {
-    hint: 'each answer to a write or an entry has its dot',
-  });
+function conditionIn({ ifVersion }: { readonly ifVersion?: unknown }): { ifVersion?: string | null } {
+  if (ifVersion === undefined) return NO_CONDITION;
+  if (ifVersion === null || (typeof ifVersion === 'string' && (ifVersion === '*' || isDot(ifVersion))))
+    return { ifVersion };
+  const found = typeof ifVersion === 'string' ? quote(ifVersion) : describe(ifVersion);
+  throw new RumeurError(
+    'ARGUMENT_INVALID',
+    `ifVersion is the version of a write, null or "*", not ${found}`,
+    {
+      hint: 'each answer to a write or an entry has its version',
+    },
+  );
 }
 
 /** Whether it has the form of one: `origin.seq`. */

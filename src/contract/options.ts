@@ -37,7 +37,7 @@ export interface Schema {
 /** Everything that an options object may hold; each operation says which of them it knows. */
 export interface Options {
   readonly bucket?: string;
-  readonly at?: 'leader';
+  readonly consistency?: 'linearizable';
   readonly raw?: boolean;
   readonly prefix?: string;
   readonly from?: string;
@@ -49,7 +49,7 @@ export interface Options {
   readonly conflicts?: boolean;
   readonly maxValueBytes?: number;
   readonly context?: string;
-  readonly ifDot?: string | null;
+  readonly ifVersion?: string | null;
   readonly ttlMs?: number;
   readonly expiresAt?: number;
   readonly evict?: boolean;
@@ -58,8 +58,8 @@ export interface Options {
   readonly grants?: readonly string[];
   readonly since?: string;
   readonly timeoutMs?: number;
-  readonly once?: string;
-  readonly waitFor?: Quorum;
+  readonly idempotencyKey?: string;
+  readonly acks?: Quorum;
   readonly tags?: readonly string[];
   readonly tag?: string;
   readonly pattern?: string;
@@ -82,9 +82,11 @@ const TAG: Schema = { type: 'string', minLength: 1, maxLength: 255 };
 /** What each option is: for checks and for docs. */
 export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
   bucket: text('the bucket to work on; default: `default`, for locks and voters one with a leader'),
-  at: {
-    ...text('`leader`: nothing older than any answer before, at any peer; in a bucket with a leader'),
-    pattern: '^(leader)$',
+  consistency: {
+    ...text(
+      '`linearizable`: the read sees every acknowledged write. Works at any peer; requires a leader bucket',
+    ),
+    pattern: '^(linearizable)$',
   },
   raw: flag('values travel as JSON text in strings, with every digit'),
   prefix: { ...text('only keys that start with this text'), examples: ['Vi'] },
@@ -108,10 +110,10 @@ export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
       'a value that is stored in more bytes is neither read nor sent: `omitted` tells how many. Of such a set the row tells of its first members only',
   },
   context: text('what the writer has seen, as a read with `siblings` answered it: only that is replaced'),
-  ifDot: {
+  ifVersion: {
     type: ['string', 'null'],
     description:
-      'only if the present value is still that of this dot; null: only if there is none; `*`: only if there is one. Checked by the leader where the bucket has one, else at this peer alone',
+      'only if the present value is still that of this version; null: only if there is none; `*`: only if there is one. Checked by the leader where the bucket has one, else at this peer alone',
   },
   ttlMs: {
     type: 'integer',
@@ -141,7 +143,7 @@ export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
   since: {
     type: 'string',
     description:
-      '`now`, `start` for the present values first, or the position of a change: it is good at any peer',
+      '`now`, `start` for the present values first, or the cursor of a change: it is good at any peer',
     examples: ['start'],
   },
   timeoutMs: {
@@ -150,14 +152,14 @@ export const OPTIONS: Readonly<Record<OptionName, Schema>> = {
     maximum: LONGEST_WAIT_MS,
     description: 'how long is waited, milliseconds',
   },
-  once: {
+  idempotencyKey: {
     type: 'string',
     minLength: 1,
     maxLength: 255,
     description:
       'an idempotency key: for ten minutes, every peer that has the write answers a retry with the first outcome, even a rejection. A peer that does not have the write yet cannot know the key and executes the retry, except in a leader bucket',
   },
-  waitFor: {
+  acks: {
     type: ['integer', 'string'],
     minimum: 1,
     maximum: 1024,

@@ -1,12 +1,12 @@
 /** Which values: all that is named must hold. */
-export interface Invalid {
+export interface InvalidateFilter {
   readonly tag?: string;
   readonly prefix?: string;
   readonly pattern?: string;
 }
 
 /** With which characters all keys begin that are meant. What stands before the first star is a prefix too. */
-export function prefixIn({ prefix = '', pattern = '*' }: Invalid): string {
+export function prefixIn({ prefix = '', pattern = '*' }: InvalidateFilter): string {
   const [first = ''] = pattern.split('*', 1);
   return prefix.startsWith(first) ? prefix : first;
 }

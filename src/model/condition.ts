@@ -3,13 +3,14 @@ import type { Cell } from './cell.js';
 import { dotToText } from './vector/dot.js';
 import type { PutOp } from './write-op.js';
 
-/** @throws RumeurError `CHANGED` where the condition of the write does not hold */
-export function checkUnchanged(shown: Cell, { key, ifDot }: PutOp): void {
+/** @throws RumeurError `PRECONDITION_FAILED` where the condition of the write does not hold */
+export function checkUnchanged(shown: Cell, { key, ifVersion }: PutOp): void {
   const present = shown.at(-1);
   const dot = present && dotToText(present);
-  if (ifDot === undefined || (ifDot === '*' ? dot !== undefined : dot === (ifDot ?? undefined))) return;
+  if (ifVersion === undefined || (ifVersion === '*' ? dot !== undefined : dot === (ifVersion ?? undefined)))
+    return;
   const found = dot === undefined ? 'there is no value' : `the value is that of ${dot}`;
-  throw new RumeurError('CHANGED', `'${key}' is not as the condition says: ${found}`, {
+  throw new RumeurError('PRECONDITION_FAILED', `'${key}' is not as the condition says: ${found}`, {
     hint: 'read it again, and decide anew',
   });
 }

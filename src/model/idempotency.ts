@@ -44,10 +44,10 @@ export const scopeToCaller = (caller: string, key: string): string =>
  * Returns the record id of an idempotency key. The store key of each of its records starts with this id.
  * @param once the result of `scopeToCaller`, or the plain key of a caller without a token
  */
-export function toRecordId(once: string): string {
-  const caller = once.slice(0, Math.max(0, once.indexOf(CALLER_SEPARATOR)));
+export function toRecordId(idempotencyKey: string): string {
+  const caller = idempotencyKey.slice(0, Math.max(0, idempotencyKey.indexOf(CALLER_SEPARATOR)));
   // JSON escapes lone surrogates, which UTF-8 would all turn into the same character.
-  return RECORD_PREFIX + hashText(caller).slice(0, CALLER_LENGTH) + hashText(JSON.stringify(once));
+  return RECORD_PREFIX + hashText(caller).slice(0, CALLER_LENGTH) + hashText(JSON.stringify(idempotencyKey));
 }
 
 /** Returns the record id in the store key of a record. */

@@ -1,7 +1,7 @@
 import type { BucketName } from './base/ids.js';
 import { TRUST_BUCKET } from './security/names.js';
 
-/** Holds the tables of writers that feed positions refer to (`services/watch/writer-tables.ts`). */
+/** Holds the tables of writers that feed cursors refer to (`services/watch/writer-tables.ts`). */
 export const WRITERS_BUCKET = 'rumeur-writers' as BucketName;
 
 /** Buckets that Rumeur keeps for itself. A config cannot name them, and clients cannot access them. */

@@ -27,7 +27,7 @@ export interface PutOp {
    * Only if the greatest value under the key is still of this write, `origin.seq`; `null`: only if there is no value; `*`: only if there is one. It is
    * checked where the write is made, in the same turn.
    */
-  readonly ifDot?: string | null;
+  readonly ifVersion?: string | null;
   /** Skips the op, without an error, unless the present value has this tag. Only a leader evaluates it. */
   readonly ifTag?: string;
   /** When the value ends by itself, milliseconds since 1970. Only the policy `lww` heeds it. */
@@ -35,7 +35,7 @@ export interface PutOp {
   /** By which the value can be invalidated. Only the policy `lww` heeds them. */
   readonly tags?: readonly string[];
   /** Of the first op of a commit: an id of its caller. With the same one it is made once, and answered again. */
-  readonly once?: string;
+  readonly idempotencyKey?: string;
 }
 
 export interface IncrementOp {
@@ -45,7 +45,7 @@ export interface IncrementOp {
   /** When the counter expires if this increment creates it, in milliseconds since 1970. */
   readonly endsAt?: number;
   /** As of a `PutOp`. */
-  readonly once?: string;
+  readonly idempotencyKey?: string;
 }
 
 /** Renews the TTL of the present version, and keeps its tags. It loses against a concurrent set or delete. */
@@ -55,7 +55,7 @@ export interface TouchOp {
   /** As of a `PutOp`; without it the value stays. */
   readonly endsAt?: number;
   /** As of a `PutOp`. */
-  readonly once?: string;
+  readonly idempotencyKey?: string;
 }
 
 /** Deletes one version of a key in an `lww` bucket, with its renewals. Any later version wins against it. */
@@ -63,7 +63,7 @@ export interface InvalidateOp {
   readonly key: string;
   readonly invalidates: Version;
   /** See `PutOp.once`. */
-  readonly once?: string;
+  readonly idempotencyKey?: string;
 }
 
 /** About what an operation takes in memory while it waits, in bytes: up to twice that where its text is not Latin. */

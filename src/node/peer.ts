@@ -6,7 +6,7 @@ import { loadConfig } from '../config/load-config.js';
 import { type AbortOption, signalIn } from '../client/abort.js';
 import type { BucketComparison, VerifyOptions } from '../contract/types/comparison.js';
 import { Gate } from '../client/call-guard.js';
-import { type Items, itemsOf } from '../client/async-stream.js';
+import { type AsyncStream, itemsOf } from '../client/async-stream.js';
 import type { LeaderOption } from '../contract/types/locks.js';
 import { PeerLocks } from '../client/locks/locks.js';
 import { refound, setVoters } from '../services/consensus/voters.js';
@@ -25,7 +25,7 @@ import type { RecentHistory, Survey, Trace } from '../contract/types/diagnostics
 import type { TopicMessage } from '../contract/types/events.js';
 import { checkKey, checkString, decodeValue, encodeValue } from '../contract/values.js';
 import { WatchStream } from '../client/watch-stream.js';
-import type { Invitation, InviteOptions, Joined } from '../contract/types/admission.js';
+import type { Invitation, InviteOptions, JoinResult } from '../contract/types/admission.js';
 import type { NewToken, TokenInfo, TokenOptions } from '../contract/types/tokens.js';
 
 /**
@@ -112,7 +112,7 @@ export class Peer extends PeerData {
     });
   }
 
-  /** Makes a line by which one peer can become a member of this closed cluster. @throws `POLICY` at an open peer, `ARGUMENT_INVALID` */
+  /** Makes a line by which one peer can become a member of this closed cluster. @throws `SECURITY_DISABLED` at an open peer, `ARGUMENT_INVALID` */
   invite(options: AbortOption & InviteOptions = NO_OPTIONS): Promise<Invitation> {
     return this.#gate.attempt(options, () => {
       checkOptions(options, ['ttlMs', 'url']);
@@ -122,9 +122,9 @@ export class Peer extends PeerData {
 
   /**
    * Becomes a member by a line of `invite`, for good; members that this peer has already come along.
-   * @throws `POLICY` at an open peer, `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `PEER_REFUSED`, `CLOCK_DRIFT`, `CLUSTER_MISMATCH`
+   * @throws `SECURITY_DISABLED` at an open peer, `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `PEER_REFUSED`, `CLOCK_DRIFT`, `CLUSTER_MISMATCH`
    */
-  join(line: string, options: AbortOption = NO_OPTIONS): Promise<Joined> {
+  join(line: string, options: AbortOption = NO_OPTIONS): Promise<JoinResult> {
     return this.#gate.attempt(options, () => {
       checkString(line, 'an invitation');
       checkOptions(options, []);
@@ -132,7 +132,7 @@ export class Peer extends PeerData {
     });
   }
 
-  /** Makes a token for clients, good at all members; several may have one name. @throws `POLICY` at an open peer, `ARGUMENT_INVALID` */
+  /** Makes a token for clients, good at all members; several may have one name. @throws `SECURITY_DISABLED` at an open peer, `ARGUMENT_INVALID` */
   createToken(name: string, options: AbortOption & TokenOptions): Promise<NewToken> {
     return this.#gate.attempt(options, () => {
       checkString(name, 'the name of a token');
@@ -141,12 +141,12 @@ export class Peer extends PeerData {
     });
   }
 
-  /** Those that are not revoked, expired ones too, the oldest first. @throws `POLICY` at an open peer */
+  /** Those that are not revoked, expired ones too, the oldest first. @throws `SECURITY_DISABLED` at an open peer */
   tokens(): Promise<TokenInfo[]> {
     return this.#gate.attempt(null, () => this.#node.service.tokens().list());
   }
 
-  /** Revokes all tokens of a name, or the one with this id, and ends their sessions. @throws `POLICY` at an open peer, `NOT_FOUND` */
+  /** Revokes all tokens of a name, or the one with this id, and ends their sessions. @throws `SECURITY_DISABLED` at an open peer, `NOT_FOUND` */
   revokeToken(nameOrId: string, options: AbortOption = NO_OPTIONS): Promise<{ count: number }> {
     return this.#gate.attempt(options, () => {
       checkString(nameOrId, 'the name or id of a token');
@@ -157,7 +157,7 @@ export class Peer extends PeerData {
 
   /**
    * Forgets a peer, by its url, name or id, and keeps it out of here until `addPeer`. With `evict`, for one that will not come
-   * back, all peers do, and no tombstone waits for it any more. @throws `NOT_FOUND`, `ARGUMENT_INVALID`; `POLICY` for evicting a linked voter
+   * back, all peers do, and no tombstone waits for it any more. @throws `NOT_FOUND`, `ARGUMENT_INVALID`; `INVALID_STATE` for evicting a linked voter
    */
   removePeer(
     peer: string,
@@ -170,7 +170,7 @@ export class Peer extends PeerData {
     });
   }
 
-  /** Who leads a bucket and who votes, as far as this peer knows. @throws `POLICY`, `BUCKET_UNKNOWN` */
+  /** Who leads a bucket and who votes, as far as this peer knows. @throws `UNSUPPORTED_BY_POLICY`, `BUCKET_UNKNOWN` */
   voters(options: Pick<LeaderOption, 'bucket'> = NO_OPTIONS): Promise<Leadership> {
     return this.#gate.attempt(null, () => {
       checkOptions(options, ['bucket']);
@@ -180,7 +180,7 @@ export class Peer extends PeerData {
 
   /**
    * Makes these peers, by url, name or id, the voters of a bucket. It takes a majority of the old ones and of the new, and loses nothing.
-   * @throws those of `voters`, and `ARGUMENT_INVALID`, `NOT_FOUND`, `PEER_UNREACHABLE`, `NOT_LEADER`, `BUSY`, `UNKNOWN`
+   * @throws those of `voters`, and `ARGUMENT_INVALID`, `NOT_FOUND`, `PEER_UNREACHABLE`, `NOT_LEADER`, `CONFIG_CHANGE_IN_PROGRESS`, `CATCHING_UP`, `OUTCOME_UNKNOWN`
    */
   setVoters(peers: Iterable<string>, options: LeaderOption = NO_OPTIONS): Promise<Leadership> {
     return this.#gate.attempt(options, () => {
@@ -191,7 +191,7 @@ export class Peer extends PeerData {
 
   /**
    * Founds a bucket anew from what is here, with this peer as its only voter, when most of its voters are lost for good. Acknowledged
-   * writes that only they had are lost. @throws `ARGUMENT_INVALID`, `POLICY` while a majority is there, `CATCHING_UP`
+   * writes that only they had are lost. @throws `ARGUMENT_INVALID`, `INVALID_STATE` while a majority is there, `CATCHING_UP`
    */
   refound(
     options: AbortOption & { readonly bucket: string; readonly acceptDataLoss: true },
@@ -263,7 +263,7 @@ export class Peer extends PeerData {
    * What is published from now on to the topics that `pattern` means, until the loop is left. @param pattern `*` stands for any characters
    * @throws `WATCH_OVERFLOW` when more than 64 MiB have not been read
    */
-  subscribe<T = Json>(pattern: string, options: AbortOption = NO_OPTIONS): Items<Message<T>> {
+  subscribe<T = Json>(pattern: string, options: AbortOption = NO_OPTIONS): AsyncStream<Message<T>> {
     this.#gate.check();
     checkKey(pattern);
     checkOptions(options, []);
@@ -301,12 +301,12 @@ export class Peer extends PeerData {
 
   /**
    * Who had a write after how many milliseconds, from whom, over how many hops. Each peer remembers that of its last 5,000 writes at least.
-   * @param dot as `set` answers it. @throws `ARGUMENT_INVALID`, `BUCKET_UNKNOWN`, `OVERLOADED`
+   * @param version as `set` answers it. @throws `ARGUMENT_INVALID`, `BUCKET_UNKNOWN`, `OVERLOADED`
    */
-  trace(dot: string, options: BucketOption = NO_OPTIONS): Promise<Trace> {
+  trace(version: string, options: BucketOption = NO_OPTIONS): Promise<Trace> {
     return this.#gate.attempt(options, () => {
       checkOptions(options, ['bucket']);
-      return traceAt(this.#node.service, dot, options.bucket);
+      return traceAt(this.#node.service, version, options.bucket);
     });
   }
 

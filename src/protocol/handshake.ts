@@ -197,7 +197,7 @@ function* refuse(refused: Refusal): Talk<never> {
 
 function errorOf(refused: Refusal, where: 'here' | 'there'): RumeurError {
   const [code, message, hint] = REFUSALS[refused];
-  return new RumeurError(code, `refused ${where}: ${message}`, { hint, about: { refused } });
+  return new RumeurError(code, `refused ${where}: ${message}`, { hint, details: { refused } });
 }
 
 /** Keys have no date, but writes do: it would be a member that can write nothing. */

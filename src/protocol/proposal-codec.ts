@@ -34,7 +34,7 @@ export const lockMode = (): z.ZodType<LockMode> => z.enum(['exclusive', 'shared'
 export function answerRows(): z.ZodType<AnswerRow[]> {
   const text = z.string().exactOptional();
   return boundedList(
-    z.object({ found: z.boolean(), dot: text, stamp: text, sum: z.number().exactOptional() }),
+    z.object({ found: z.boolean(), version: text, timestamp: text, sum: z.number().exactOptional() }),
     MOST_LISTED,
   );
 }
@@ -45,7 +45,7 @@ function deedSchema(): z.ZodType<Deed> {
   // The leader needs `ttlMs` only for the fingerprint of an idempotent request.
   const about = {
     key: word.min(1),
-    once: word.exactOptional(),
+    idempotencyKey: word.exactOptional(),
     ttlMs: ms.exactOptional(),
   };
   const endsAt = ms.min(1).exactOptional();
@@ -56,7 +56,7 @@ function deedSchema(): z.ZodType<Deed> {
         .string()
         .refine((text) => text.isWellFormed() && isJson(text))
         .nullable(),
-      ifDot: word.nullable().exactOptional(),
+      ifVersion: word.nullable().exactOptional(),
       ifTag: word.exactOptional(),
       tags: boundedList(word, 16).exactOptional(),
       endsAt,
@@ -100,12 +100,12 @@ function rulingSchema(): z.ZodType<Ruling> {
     by: z.string(),
     token: number,
   });
-  const about = z.record(z.string(), z.unknown()).exactOptional();
+  const details = z.record(z.string(), z.unknown()).exactOptional();
   return z.object({
     rows: answerRows().exactOptional(),
     held: z.object({ token: z.number(), ttlMs: z.number() }).exactOptional(),
     locks: boundedList(lock, MAX_LOCK_ROWS).exactOptional(),
-    error: z.object({ code: z.enum(ERROR_CODES), message: z.string(), hint: text, about }).exactOptional(),
+    error: z.object({ code: z.enum(ERROR_CODES), message: z.string(), hint: text, details }).exactOptional(),
   });
 }
 

@@ -25,7 +25,7 @@ import { type AnswerTo, type Question, Requests } from './requests.js';
 
 /** What was asked of a peer that has been closed. */
 export const closedError = (): RumeurError =>
-  new RumeurError('PEER_UNREACHABLE', 'this peer has been closed', { hint: 'open it again' });
+  new RumeurError('CLOSED', 'this peer has been closed', { hint: 'open it again' });
 
 /** A wake is put off no longer than that by what comes in meanwhile, milliseconds. */
 const OVERDUE_MS = 50;

@@ -3,14 +3,14 @@ import type { Card } from '../protocol/handshake.js';
 import { readInvitation } from '../protocol/invitation.js';
 import { call } from './secure-dial.js';
 import type { Keyring } from './keyring.js';
-import type { Joined } from './joined.js';
+import type { JoinResult } from './joined.js';
 
 /**
  * Spends an invitation. It needs neither a store nor a port, so it can be done before a first start.
  * @param cluster `null`: whichever has invited
  * @throws RumeurError `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `PEER_REFUSED`, `CLOCK_DRIFT`, `CLUSTER_MISMATCH`
  */
-export async function join(keyring: Keyring, line: string, cluster: Card['cluster']): Promise<Joined> {
+export async function join(keyring: Keyring, line: string, cluster: Card['cluster']): Promise<JoinResult> {
   const { name, gossip } = keyring.config;
   const invited = { ...readInvitation(line), maxClockDriftMs: gossip.maxClockDriftMs };
   const { url } = invited;
@@ -30,8 +30,8 @@ export async function join(keyring: Keyring, line: string, cluster: Card['cluste
       buckets,
     };
   } catch (cause) {
-    const { code, message, hint = NO_WAY, about } = toRumeurError(cause);
-    throw new RumeurError(code, `cannot join at ${url}: ${message}`, { cause, hint, about });
+    const { code, message, hint = NO_WAY, details } = toRumeurError(cause);
+    throw new RumeurError(code, `cannot join at ${url}: ${message}`, { cause, hint, details });
   }
 }
 

@@ -1,5 +1,5 @@
 /** What a peer has become a member of. */
-export interface Joined {
+export interface JoinResult {
   cluster: string;
   /** The names of the others, who has invited first. */
   members: string[];

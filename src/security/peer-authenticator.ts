@@ -61,7 +61,7 @@ export class Porch implements Seals {
       this.refusals.set(url, undefined);
       return socket;
     } catch (error) {
-      const { message, about: { refused } = {} } = toRumeurError(error);
+      const { message, details: { refused } = {} } = toRumeurError(error);
       this.refusals.set(url, refused === undefined ? undefined : message);
       if (this.isOptional && (refused === 'upgrade' || refused === 'stranger')) return undefined;
       throw error;
@@ -91,8 +91,8 @@ export class Porch implements Seals {
       this.inside.emit('connection', socket);
       this.#perimeter.manners.forgive(from);
     } catch (thrown) {
-      const { message, hint, about } = toRumeurError(thrown);
-      if (about?.['refused']) seeOff(socket);
+      const { message, hint, details } = toRumeurError(thrown);
+      if (details?.['refused']) seeOff(socket);
       else socket.destroy();
       const level = this.#complaints.level(from, message, performance.now());
       around.onNote({

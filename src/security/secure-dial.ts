@@ -20,7 +20,7 @@ export interface Call {
 /**
  * Opens a connection to a member. TLS begins by an upgrade (RFC 2817), so it runs from peer to peer through any proxy that passes
  * upgrades on, and at a server that is somebody else's.
- * @throws RumeurError `PEER_UNREACHABLE`, and the handshake's; with `about.refused` where somebody has answered
+ * @throws RumeurError `PEER_UNREACHABLE`, and the handshake's; with `details.refused` where somebody has answered
  */
 export async function call(
   keyring: Keyring,
@@ -88,6 +88,6 @@ function declined(status: number): RumeurError {
   const isPassing = status === 429 || status >= 500;
   return new RumeurError('PEER_UNREACHABLE', message, {
     hint,
-    about: isPassing ? undefined : { refused: 'upgrade' },
+    details: isPassing ? undefined : { refused: 'upgrade' },
   });
 }

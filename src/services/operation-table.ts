@@ -14,14 +14,14 @@ import { TOKEN_OPERATIONS } from './auth/operations.js';
 
 const RANGE = ['prefix', 'from', 'to'] as const;
 /** How a write is asked for again, and who is to have it. */
-const SAFETY = ['once', 'waitFor', 'timeoutMs'] as const;
+const COMMIT_OPTIONS = ['idempotencyKey', 'acks', 'timeoutMs'] as const;
 const PAGE = [...RANGE, 'after', 'reverse', 'limit'] as const;
 
 const TABLE = [
   {
     name: 'get',
     args: ['key'],
-    options: ['bucket', 'raw', 'siblings', 'at'],
+    options: ['bucket', 'raw', 'siblings', 'consistency'],
     about: 'reads a value',
     access: 'read',
     touches: 'key',
@@ -30,7 +30,7 @@ const TABLE = [
   {
     name: 'set',
     args: ['key', 'value'],
-    options: ['bucket', 'raw', 'context', 'ifDot', 'ttlMs', 'tags', ...SAFETY],
+    options: ['bucket', 'raw', 'context', 'ifVersion', 'ttlMs', 'tags', ...COMMIT_OPTIONS],
     about: 'writes a value',
     access: 'write',
     touches: 'key',
@@ -40,7 +40,7 @@ const TABLE = [
   {
     name: 'delete',
     args: ['key'],
-    options: ['bucket', 'context', 'ifDot', ...SAFETY],
+    options: ['bucket', 'context', 'ifVersion', ...COMMIT_OPTIONS],
     about: 'deletes a key',
     access: 'write',
     touches: 'key',
@@ -60,8 +60,8 @@ const TABLE = [
   {
     name: 'entry',
     args: ['key'],
-    options: ['bucket', 'raw', 'siblings', 'at'],
-    about: 'reads a value with the dot and stamp of the write that it came from',
+    options: ['bucket', 'raw', 'siblings', 'consistency'],
+    about: 'reads a value with the version and timestamp of the write that it came from',
     access: 'read',
     touches: 'key',
     http: { method: 'GET', path: '/key/{key}' },
@@ -70,26 +70,26 @@ const TABLE = [
   {
     name: 'setMany',
     args: ['[[key, value], ...]'],
-    options: ['bucket', 'raw', ...SAFETY],
+    options: ['bucket', 'raw', ...COMMIT_OPTIONS],
     about: 'writes up to 1,000 values in one commit',
     access: 'write',
     touches: 'pairs',
     run: data.setMany,
   },
   {
-    name: 'write',
+    name: 'batch',
     args: ['[{ key, value }, ...]'],
-    options: ['bucket', 'raw', ...SAFETY],
+    options: ['bucket', 'raw', ...COMMIT_OPTIONS],
     about: 'writes and deletes up to 1,000 keys in one commit: all of them or none',
     access: 'write',
     touches: 'changes',
     http: { method: 'POST', path: '/batch' },
-    run: data.write,
+    run: data.batch,
   },
   {
     name: 'keys',
     args: [],
-    options: ['bucket', ...PAGE, 'at'],
+    options: ['bucket', ...PAGE, 'consistency'],
     about: 'lists keys, in the order of their bytes',
     access: 'read',
     touches: 'range',
@@ -99,7 +99,7 @@ const TABLE = [
   {
     name: 'entries',
     args: [],
-    options: ['bucket', ...PAGE, 'conflicts', 'maxValueBytes', 'raw', 'at'],
+    options: ['bucket', ...PAGE, 'conflicts', 'maxValueBytes', 'raw', 'consistency'],
     about: 'lists keys with their values',
     access: 'read',
     touches: 'range',
@@ -132,7 +132,7 @@ const TABLE = [
     name: 'incr',
     args: ['key'],
     optional: 'by',
-    options: ['bucket', 'ttlMs', 'expiresAt', ...SAFETY],
+    options: ['bucket', 'ttlMs', 'expiresAt', ...COMMIT_OPTIONS],
     about: 'counts up, and tells the sum',
     access: 'write',
     touches: 'content',
@@ -144,7 +144,7 @@ const TABLE = [
     name: 'decr',
     args: ['key'],
     optional: 'by',
-    options: ['bucket', 'ttlMs', 'expiresAt', ...SAFETY],
+    options: ['bucket', 'ttlMs', 'expiresAt', ...COMMIT_OPTIONS],
     about: 'counts down, and tells the sum',
     access: 'write',
     touches: 'content',
@@ -155,7 +155,7 @@ const TABLE = [
   {
     name: 'sadd',
     args: ['key', 'member or [members]'],
-    options: ['bucket', 'once'],
+    options: ['bucket', 'idempotencyKey'],
     about: 'adds members to a set',
     access: 'write',
     touches: 'content',
@@ -166,7 +166,7 @@ const TABLE = [
   {
     name: 'srem',
     args: ['key', 'member or [members]'],
-    options: ['bucket', 'once'],
+    options: ['bucket', 'idempotencyKey'],
     about: 'removes members from a set',
     access: 'write',
     touches: 'content',
@@ -177,7 +177,7 @@ const TABLE = [
   {
     name: 'smembers',
     args: ['key'],
-    options: ['bucket', 'after', 'limit', 'at'],
+    options: ['bucket', 'after', 'limit', 'consistency'],
     about: 'lists the members of a set',
     access: 'read',
     touches: 'key',
@@ -198,7 +198,7 @@ const TABLE = [
   {
     name: 'explain',
     args: ['key'],
-    options: ['bucket', 'maxValueBytes', 'raw', 'at'],
+    options: ['bucket', 'maxValueBytes', 'raw', 'consistency'],
     about: 'tells which peer wrote a value, when and how it came, and what it replaced',
     access: 'read',
     touches: 'key',

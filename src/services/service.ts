@@ -10,14 +10,14 @@ import type { BucketComparison, VerifyOptions } from '../contract/types/comparis
 import type { Explanation } from '../contract/types/explanation.js';
 import type { Health, ReplacedMember, WriteError } from '../contract/types/health.js';
 import type { Led } from './consensus/led.js';
-import type { IncrementOptions, SafetyOptions } from '../contract/types/options.js';
+import type { IncrementOptions, CommitOptions } from '../contract/types/options.js';
 import type { Confirmation, QuorumTarget } from './kv/writes/quorum.js';
-import type { Invalid } from '../contract/pattern.js';
+import type { InvalidateFilter } from '../contract/pattern.js';
 import type { Held, Reads, Siblings, Soon } from './kv/reads.js';
 import type { ServiceLevels } from '../contract/types/latency.js';
 import type { Overview } from './diagnostics/overview.js';
 import type { RowChange, Told, TopicMessage } from '../contract/types/events.js';
-import type { Invitation, InviteOptions, Joined } from '../contract/types/admission.js';
+import type { Invitation, InviteOptions, JoinResult } from '../contract/types/admission.js';
 import type { TokenService } from '../contract/types/tokens.js';
 import type { MemoryStatus } from '../model/memory-state.js';
 
@@ -28,7 +28,7 @@ export type * from './kv/reads.js';
  * its writer had seen; or an increment. Members of sets go through `addMembers` and `removeMembers`.
  */
 export type WriteOp = LocalOp & {
-  /** How long the value is there, milliseconds; without it, until it is replaced. @throws `POLICY` where another policy than lww or leader rules */
+  /** How long the value is there, milliseconds; without it, until it is replaced. @throws `UNSUPPORTED_BY_POLICY` where another policy than lww or leader rules */
   readonly ttlMs?: number;
   /** An absolute alternative to `ttlMs`, in milliseconds since 1970. */
   readonly expiresAt?: number;
@@ -38,16 +38,16 @@ export type WriteOp = LocalOp & {
 export interface WriteResult {
   readonly found: boolean;
   /** `origin.seq`, absent when nothing was written. */
-  readonly dot?: string;
+  readonly version?: string;
   /** 16 hex digits, absent when nothing was written. */
-  readonly stamp?: string;
+  readonly timestamp?: string;
 }
 
 /** What an increment has led to, as this peer sees it. */
-export interface Counted {
+export interface IncrementResult {
   readonly value: number;
-  readonly dot: string;
-  readonly stamp: string;
+  readonly version: string;
+  readonly timestamp: string;
 }
 
 /**
@@ -234,11 +234,11 @@ export interface Status {
  * What a peer holds. Keys and values are validated by the caller with `contract/values.ts`. Reads see what was written before,
  * whether or not that has been acknowledged; in a bucket with a leader, once it is decided.
  *
- * Whatever names a bucket may fail with `BUCKET_UNKNOWN`, whatever its policy does not allow with `POLICY`, whatever reads
+ * Whatever names a bucket may fail with `BUCKET_UNKNOWN`, whatever its policy does not allow with `UNSUPPORTED_BY_POLICY`, whatever reads
  * or writes the store with `DISK_FAILED`.
  */
 export interface DataService extends Reads {
-  /** @throws `POLICY` where values do not stand side by side */
+  /** @throws `UNSUPPORTED_BY_POLICY` where values do not stand side by side */
   siblings(bucket: string, key: string): Soon<Siblings>;
   /**
    * One commit; resolves when it is as durable as configured. One result for each op, in order.
@@ -247,13 +247,23 @@ export interface DataService extends Reads {
    * them, one after the other: after an error or a crash in between some are gone and some are left.
    * @param safety how long a leader is waited for, and whether its disk alone will do
    */
-  write(bucket: string, ops: readonly WriteOp[], safety?: SafetyOptions): Promise<WriteResult[]>;
+  write(bucket: string, ops: readonly WriteOp[], safety?: CommitOptions): Promise<WriteResult[]>;
   /** @param by a safe integer, negative to decrement. @throws `VALUE_INVALID` when the sum would not be one */
-  increment(bucket: string, key: string, by: number, options?: IncrementOptions): Promise<Counted>;
+  increment(bucket: string, key: string, by: number, options?: IncrementOptions): Promise<IncrementResult>;
   /** One commit; resolves with how many of them were no members before. */
-  addMembers(bucket: string, key: string, members: readonly string[], once?: string): Promise<number>;
+  addMembers(
+    bucket: string,
+    key: string,
+    members: readonly string[],
+    idempotencyKey?: string,
+  ): Promise<number>;
   /** One commit; resolves with how many of them were members. */
-  removeMembers(bucket: string, key: string, members: readonly string[], once?: string): Promise<number>;
+  removeMembers(
+    bucket: string,
+    key: string,
+    members: readonly string[],
+    idempotencyKey?: string,
+  ): Promise<number>;
   /**
    * Calls `listener` after each change of a key that starts with `prefix`; returns the way to stop it. When the disk fails
    * it ends by itself, with `DISK_FULL` or `DISK_FAILED`: changes that were told of may be undone.
@@ -265,17 +275,17 @@ export interface DataService extends Reads {
     ended: (error: RumeurError) => void,
   ): () => void;
   /**
-   * The changes of a bucket since a position, one for each key that has changed, and those that follow, until `signal` ends it.
-   * @throws `ARGUMENT_INVALID`; in the feed `POSITION_GONE`
+   * The changes of a bucket since a cursor, one for each key that has changed, and those that follow, until `signal` ends it.
+   * @throws `ARGUMENT_INVALID`; in the feed `CURSOR_EXPIRED`
    */
   changes(bucket: string, prefix: string, since: string, signal: AbortSignal): AsyncIterable<Told>;
-  /** The position in these changes that covers all that is here now. */
-  position(bucket: string, prefix: string): string;
+  /** The cursor in these changes that covers all that is here now. */
+  cursor(bucket: string, prefix: string): string;
   /** Where what stands under a key came from. */
   explain(bucket: string, key: string, maxValueBytes?: number): Soon<Explanation>;
   /** The name of the peer that writes, or wrote, under an origin; `undefined` when nobody has told. */
   writerOf(origin: OriginId): string | undefined;
-  /** A bucket with a leader; without a name `locks`, else `default`, else the only one. @throws `POLICY` */
+  /** A bucket with a leader; without a name `locks`, else `default`, else the only one. @throws `UNSUPPORTED_BY_POLICY` */
   led(bucket?: string): Led;
   policyOf(bucket: string): BucketPolicy;
   buckets(): Record<string, BucketInfo>;
@@ -289,11 +299,11 @@ export interface PeerService extends DataService {
   readonly overview: Overview;
   /** @throws `ARGUMENT_INVALID` for what is no peer's url */
   addPeer(url: string): Promise<void>;
-  /** @throws `POLICY` at a peer that is not closed, `ARGUMENT_INVALID` */
+  /** @throws `SECURITY_DISABLED` at a peer that is not closed, `ARGUMENT_INVALID` */
   invite(options: InviteOptions): Invitation;
-  /** Spends an invitation, and links to who has made it. @throws `POLICY`, `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `PEER_REFUSED`, `CLOCK_DRIFT`, `CLUSTER_MISMATCH` */
-  join(line: string): Promise<Joined>;
-  /** @throws `POLICY` at a peer that is not closed */
+  /** Spends an invitation, and links to who has made it. @throws `SECURITY_DISABLED`, `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `PEER_REFUSED`, `CLOCK_DRIFT`, `CLUSTER_MISMATCH` */
+  join(line: string): Promise<JoinResult>;
+  /** @throws `SECURITY_DISABLED` at a peer that is not closed */
   tokens(): TokenService;
   /**
    * Keeps a peer out, here or, where it is evicted, everywhere. @param peer its id, name or url
@@ -312,9 +322,9 @@ export interface PeerService extends DataService {
    * @param caller the client's `callerId`, for its share of the invalidation rules
    * @returns how many were here. @throws `RATE_LIMITED` when the caller has used up that share
    */
-  invalidate(bucket: string, invalid: Invalid, caller?: string): Promise<number>;
+  invalidate(bucket: string, invalid: InvalidateFilter, caller?: string): Promise<number>;
   /** Returns the number of values that `invalidate` would delete at this peer. */
-  countMatches(bucket: string, filter: Invalid): Promise<number>;
+  countMatches(bucket: string, filter: InvalidateFilter): Promise<number>;
   /** Everything as it is now, for as long as it is read. */
   snapshot(): Promise<Held>;
   /** Waits until `wanted` peers, this one included, have all of `target` on disk, or for `withinMs`. */

@@ -48,8 +48,8 @@ describe('a client in a browser', () => {
     return page.evaluate('heard');
   };
   const written = {
-    dot: expect.stringMatching(/^[\w-]{21}\.\d+$/),
-    stamp: expect.stringMatching(/^[\da-f]{16}$/),
+    version: expect.stringMatching(/^[\w-]{21}\.\d+$/),
+    timestamp: expect.stringMatching(/^[\da-f]{16}$/),
   };
 
   test('upgrades from polling to WebSocket', async () => {

@@ -194,8 +194,8 @@ export function eventsRefuseBadInput(title: string, open: () => Promise<EventsUn
         ['srem', ['a', ['m']]],
         ['smembers', ['a']],
         ['get', ['a', { siblings: true }]],
-      ])('%s %j is POLICY where the last write wins', async (event, args) => {
-        expect(await errorOf(socket, event, ...args)).toMatchObject({ code: 'POLICY' });
+      ])('%s %j is UNSUPPORTED_BY_POLICY where the last write wins', async (event, args) => {
+        expect(await errorOf(socket, event, ...args)).toMatchObject({ code: 'UNSUPPORTED_BY_POLICY' });
       });
 
       test('values too large', async () => {

@@ -34,8 +34,8 @@ export function eventsOfPolicies(title: string, open: Open): void {
     const value = (event: string, ...args: unknown[]): Promise<unknown> => valueOf(socket, event, ...args);
     const error = (event: string, ...args: unknown[]) => errorOf(socket, event, ...args);
     const written = {
-      dot: expect.stringMatching(/^[\w-]{21}\.\d+$/),
-      stamp: expect.stringMatching(/^[0-9a-f]{16}$/),
+      version: expect.stringMatching(/^[\w-]{21}\.\d+$/),
+      timestamp: expect.stringMatching(/^[0-9a-f]{16}$/),
     };
 
     /** The changes of a bucket while `act` runs, as many as are named. */
@@ -48,7 +48,7 @@ export function eventsOfPolicies(title: string, open: Open): void {
       return seen.map((change) => {
         expect(change).toMatchObject({ id, bucket, ...written });
         return Object.fromEntries(
-          Object.entries(change).filter(([name]) => !['id', 'bucket', 'dot', 'stamp'].includes(name)),
+          Object.entries(change).filter(([name]) => !['id', 'bucket', 'version', 'timestamp'].includes(name)),
         );
       });
     }
@@ -70,7 +70,7 @@ export function eventsOfPolicies(title: string, open: Open): void {
         expect(await value('set', 'n1', { paid: true }, { bucket })).toEqual(written);
         const exists = await error('set', 'n1', { paid: false }, { bucket });
         expect(exists).toMatchObject({ code: 'EXISTS', hint: expect.any(String) });
-        expect(await error('delete', 'n1', { bucket })).toMatchObject({ code: 'POLICY' });
+        expect(await error('delete', 'n1', { bucket })).toMatchObject({ code: 'UNSUPPORTED_BY_POLICY' });
         expect(await value('get', 'n1', { bucket })).toEqual({ paid: true });
       });
 
@@ -161,11 +161,11 @@ export function eventsOfPolicies(title: string, open: Open): void {
           expect(await error('delete', 'c6', options)).toMatchObject({ code: 'ARGUMENT_INVALID' });
         }
         expect(await error('set', 'c6', 1, { context })).toMatchObject({
-          code: 'POLICY',
+          code: 'UNSUPPORTED_BY_POLICY',
           hint: expect.stringContaining('"siblings"'),
         });
         expect(await error('get', 'c6', { siblings: true })).toMatchObject({
-          code: 'POLICY',
+          code: 'UNSUPPORTED_BY_POLICY',
           hint: expect.stringContaining('"siblings"'),
         });
       });
@@ -208,7 +208,7 @@ export function eventsOfPolicies(title: string, open: Open): void {
 
       test('no values, nothing beyond the safe integers, and no counting elsewhere', async () => {
         expect(await error('set', 'page', 5, { bucket })).toMatchObject({
-          code: 'POLICY',
+          code: 'UNSUPPORTED_BY_POLICY',
           hint: expect.stringContaining('incr'),
         });
         await value('incr', 'edge', Number.MAX_SAFE_INTEGER, { bucket });
@@ -216,7 +216,7 @@ export function eventsOfPolicies(title: string, open: Open): void {
         expect(await value('get', 'edge', { bucket })).toBe(Number.MAX_SAFE_INTEGER);
         for (const other of ['default', 'orders', 'carts', 'tags']) {
           expect(await error('incr', 'page', { bucket: other })).toMatchObject({
-            code: 'POLICY',
+            code: 'UNSUPPORTED_BY_POLICY',
             hint: expect.stringContaining('"counter"'),
           });
         }
@@ -320,8 +320,12 @@ export function eventsOfPolicies(title: string, open: Open): void {
           ['s', true],
           ['s\u0000m', true],
         ] as const) {
-          expect(await error('set', key, stored, { bucket })).toMatchObject({ code: 'POLICY' });
-          expect(await error('setMany', [[key, stored]], { bucket })).toMatchObject({ code: 'POLICY' });
+          expect(await error('set', key, stored, { bucket })).toMatchObject({
+            code: 'UNSUPPORTED_BY_POLICY',
+          });
+          expect(await error('setMany', [[key, stored]], { bucket })).toMatchObject({
+            code: 'UNSUPPORTED_BY_POLICY',
+          });
         }
         expect(await error('sadd', 's\u0000m', 'x', { bucket })).toMatchObject({ code: 'KEY_INVALID' });
         expect(await ask('get', 's1\u0000a', { bucket })).toMatchObject({ found: false });
@@ -339,11 +343,13 @@ export function eventsOfPolicies(title: string, open: Open): void {
         for (const other of ['default', 'orders', 'carts', 'visits']) {
           for (const event of ['sadd', 'srem']) {
             expect(await error(event, 'k', 'm', { bucket: other })).toMatchObject({
-              code: 'POLICY',
+              code: 'UNSUPPORTED_BY_POLICY',
               hint: expect.stringContaining('"set"'),
             });
           }
-          expect(await error('smembers', 'k', { bucket: other })).toMatchObject({ code: 'POLICY' });
+          expect(await error('smembers', 'k', { bucket: other })).toMatchObject({
+            code: 'UNSUPPORTED_BY_POLICY',
+          });
         }
       });
     });

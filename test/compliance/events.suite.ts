@@ -37,8 +37,8 @@ export function eventsContract(title: string, open: () => Promise<EventsUnderTes
       expect(await call(socket, 'get', 'Ville')).toEqual({ ok: true, value: null, found: false });
       expect(await value('delete', 'Ville')).toEqual({ found: false });
       const written = {
-        dot: expect.stringMatching(/^[\w-]{21}\.\d+$/),
-        stamp: expect.stringMatching(/^[0-9a-f]{16}$/),
+        version: expect.stringMatching(/^[\w-]{21}\.\d+$/),
+        timestamp: expect.stringMatching(/^[0-9a-f]{16}$/),
       };
       expect(await call(socket, 'set', 'Ville', 'Lyon')).toEqual({ ok: true, value: written });
       expect(await call(socket, 'get', 'Ville')).toEqual({ ok: true, value: 'Lyon', found: true });
@@ -98,8 +98,8 @@ export function eventsContract(title: string, open: () => Promise<EventsUnderTes
         key,
         value: { i },
         by: expect.any(String),
-        dot: expect.any(String),
-        stamp: expect.any(String),
+        version: expect.any(String),
+        timestamp: expect.any(String),
       });
       expect(rest).toEqual({ ok: true, value: names.slice(2).map((name, i) => row(name, i + 2)) });
       await value(
@@ -117,22 +117,25 @@ export function eventsContract(title: string, open: () => Promise<EventsUnderTes
       const { id: narrow } = (await value('watch', { prefix: 'w/' })) as { id: string };
       const seen: unknown[] = [];
       socket.on('change', (change) => seen.push(change));
-      const { dot, stamp } = (await value('set', 'w/1', [1])) as { dot: string; stamp: string };
+      const { version, timestamp } = (await value('set', 'w/1', [1])) as {
+        version: string;
+        timestamp: string;
+      };
       await value('set', 'other', 2);
       await value('delete', 'w/1');
-      const about = { bucket: 'default', dot: expect.any(String), stamp: expect.any(String) };
+      const about = { bucket: 'default', version: expect.any(String), timestamp: expect.any(String) };
       await value('unwatch', wide);
       await value('set', 'w/2', 3);
       await value('unwatch', narrow);
       await value('set', 'w/3', 4);
       const of = (id: string): unknown[] => seen.filter((change) => (change as { id: string }).id === id);
       expect(of(wide)).toEqual([
-        { id: wide, ...about, key: 'w/1', value: [1], dot, stamp },
+        { id: wide, ...about, key: 'w/1', value: [1], version, timestamp },
         { id: wide, ...about, key: 'other', value: 2 },
         { id: wide, ...about, key: 'w/1', deleted: true },
       ]);
       expect(of(narrow)).toEqual([
-        { id: narrow, ...about, key: 'w/1', value: [1], dot, stamp },
+        { id: narrow, ...about, key: 'w/1', value: [1], version, timestamp },
         { id: narrow, ...about, key: 'w/1', deleted: true },
         { id: narrow, ...about, key: 'w/2', value: 3 },
       ]);
@@ -159,16 +162,16 @@ export function eventsContract(title: string, open: () => Promise<EventsUnderTes
           bucket: 'default',
           key: 'raw/2',
           value: '1.0',
-          dot: expect.any(String),
-          stamp: expect.any(String),
+          version: expect.any(String),
+          timestamp: expect.any(String),
         },
         {
           id,
           bucket: 'default',
           key: 'raw/2',
           deleted: true,
-          dot: expect.any(String),
-          stamp: expect.any(String),
+          version: expect.any(String),
+          timestamp: expect.any(String),
         },
       ]);
       expect(await value('entries', { prefix: 'raw/', raw: true })).toMatchObject([

@@ -1,6 +1,6 @@
 import { expect } from '@jest/globals';
 import { type BucketName, DEFAULT_BUCKET, type OriginId } from '../../src/model/base/ids.js';
-import type { KeyRange } from '../../src/replica/state/key-range.js';
+import type { IndexRange } from '../../src/replica/state/key-range.js';
 import type { View } from '../../src/replica/core/store-view.js';
 import { ORIGINS, plain, plainRow, type StoreModel } from './store.model.js';
 
@@ -19,7 +19,7 @@ export const KEYS = [
   '\u{10ffff}a',
   'k'.repeat(1024),
 ];
-const RANGES: KeyRange[] = ['', 'a', 'ab', '\uffff', '\u{10ffff}', 'zzz'].flatMap((prefix) =>
+const RANGES: IndexRange[] = ['', 'a', 'ab', '\uffff', '\u{10ffff}', 'zzz'].flatMap((prefix) =>
   ['', 'a', 'abc', '\ue000', '\u{10ffff}', 'zz'].flatMap((bound) => [
     { prefix, after: bound },
     { prefix, from: bound },
@@ -39,7 +39,7 @@ const SEQS = [
 ] as const;
 
 /** All that can be read of a store against the model. */
-export function expectSame(store: View, model: StoreModel, ranges: readonly KeyRange[] = RANGES): void {
+export function expectSame(store: View, model: StoreModel, ranges: readonly IndexRange[] = RANGES): void {
   for (const bucket of BUCKETS) {
     for (const key of KEYS) expect(plain(store.get(bucket, key))).toEqual(plain(model.get(bucket, key)));
     for (const range of ranges) {

@@ -10,7 +10,7 @@ import { RANGE_SHIFTS } from '../../src/protocol/ranges.js';
 import type { Batch, DroppedRow, Put, StoredBucket, VectorRow } from '../../src/replica/state/batch.js';
 import { type BlockSum, Sums } from '../../src/replica/state/range-hash-tree.js';
 import type { RangeLevel } from '../../src/protocol/ranges.js';
-import type { KeyRange } from '../../src/replica/state/key-range.js';
+import type { IndexRange } from '../../src/replica/state/key-range.js';
 import type { DotOrder } from '../../src/replica/core/store-view.js';
 
 export const ORIGINS = ['A', 'B', 'C'].map((letter) => letter.repeat(21) as OriginId);
@@ -127,7 +127,7 @@ export class StoreModel {
     return this.dots(bucket, origin, lo, hi, 'rising').filter(isTombstone);
   }
 
-  cells(bucket: BucketName, { prefix = '', from = '', to, after, reverse = false }: KeyRange): Cell[] {
+  cells(bucket: BucketName, { prefix = '', from = '', to, after, reverse = false }: IndexRange): Cell[] {
     const isLeft = (key: string): boolean =>
       after === undefined || (reverse ? byBytes(key, after) < 0 : byBytes(key, after) > 0);
     const rows = [...(this.#buckets.get(bucket)?.cells ?? [])]

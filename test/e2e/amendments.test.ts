@@ -101,12 +101,12 @@ describe('a renewal', () => {
       () => a.set('role', 'guest'),
       () => b.touch('role', { ttlMs: HOUR_MS }),
     );
-    const { dot } = (await b.entry('role')) ?? {};
+    const { version } = (await b.entry('role')) ?? {};
     for await (const change of b.watch({ since: 'start' })) {
-      expect(change).toMatchObject({ value: 'guest', dot });
+      expect(change).toMatchObject({ value: 'guest', version });
       break;
     }
-    await b.set('role', 'owner', { ifDot: dot });
+    await b.set('role', 'owner', { ifVersion: version });
     expect((await b.explain('role')).writes).toHaveLength(1);
   });
 });
@@ -133,7 +133,7 @@ describe('expired values', () => {
 
 describe('a counter with a TTL', () => {
   const hit = async (peer: Peer): Promise<number> =>
-    (await peer.increment('ada', 1, { bucket: 'hits', ttlMs: HOUR_MS })).value;
+    (await peer.incr('ada', 1, { bucket: 'hits', ttlMs: HOUR_MS })).value;
   const readExpiry = async (peer: Peer): Promise<number | undefined> =>
     (await peer.entry('ada', { bucket: 'hits' }))?.expiresAt;
 

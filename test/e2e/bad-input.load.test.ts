@@ -221,6 +221,6 @@ longTest('a peer that sends without end is taken up to a bound, or cut off', asy
     }
   });
   expect(growth).toBeLessThan(TOLERATED);
-  expect(await peer.set('after', 1)).toHaveProperty('dot');
+  expect(await peer.set('after', 1)).toHaveProperty('version');
   raw.destroy();
 });

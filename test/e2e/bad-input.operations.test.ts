@@ -76,8 +76,8 @@ function someOf(schemas: Schemas, { options, policy }: Event): fc.Arbitrary<Reco
     // A leader needs its time, and a lock that ran out would be a write that nobody has asked for.
     if (options.includes('mode'))
       return { timeoutMs: 1, ...('ttl' in schemas ? { ttl: 3600 } : { ttlMs: 3_600_000 }) };
-    if (isLed && 'waitFor' in schemas) return { timeoutMs: 5000, waitFor: 'majority' };
-    return 'waitFor' in record ? { timeoutMs: 1 } : {};
+    if (isLed && 'acks' in schemas) return { timeoutMs: 5000, acks: 'majority' };
+    return 'acks' in record ? { timeoutMs: 1 } : {};
   };
   return fc.tuple(some, bucket).map(([record, where]) => ({ ...record, ...brief(record, where), ...where }));
 }
@@ -124,7 +124,7 @@ describe('an event', () => {
     ['incr', ['k'], 'visits'],
     ['decr', ['k'], 'visits'],
   ])('%s names who has it as described', async (name, args, bucket) => {
-    expect(await isDone(name, [...args, { bucket, waitFor: 'all' }])).toBe(true);
+    expect(await isDone(name, [...args, { bucket, acks: 'all' }])).toBe(true);
   });
 
   test.each(EVENTS.map((event) => [event.name, event] as const))(

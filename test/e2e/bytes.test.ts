@@ -40,7 +40,7 @@ test('bytes go in at each door and come out of every other one as they are', asy
   expect(await peer.cli('set', 'file', '--file', file)).toMatchObject({ code: 0, stdout: 'OK\n' });
   expect((await call(socket, 'set', 'event', BYTES)).ok).toBe(true);
   expect((await call(socket, 'setMany', [['pair', BYTES], ['text', 'plain']])).ok).toBe(true); // prettier-ignore
-  expect((await call(socket, 'write', [{ key: 'change', value: BYTES }])).ok).toBe(true);
+  expect((await call(socket, 'batch', [{ key: 'change', value: BYTES }])).ok).toBe(true);
   const put = await fetch(`${peer.url}/key/http`, { method: 'PUT', body: BYTES, headers });
   expect(await put.json()).toMatchObject({ success: true, key: 'http', bytes: 1000 });
   await neighbour.set('library', BYTES);

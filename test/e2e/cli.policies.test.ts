@@ -47,7 +47,7 @@ describe('commands in buckets of each policy', () => {
     const orders = ['--bucket', 'orders'];
     expect(await run('set', 'n', '1', ...orders)).toEqual(ok);
     expect(await run('set', 'n', '2', ...orders)).toMatchObject(refused('EXISTS'));
-    expect(await run('delete', 'n', ...orders)).toMatchObject(refused('POLICY'));
+    expect(await run('delete', 'n', ...orders)).toMatchObject(refused('UNSUPPORTED_BY_POLICY'));
     expect(await run('get', 'n', ...orders)).toEqual(prints('1\n'));
   });
 
@@ -71,8 +71,10 @@ describe('commands in buckets of each policy', () => {
     expect(await run('delete', 'c', '--context', both.context, ...carts)).toEqual(ok);
     expect((await run('get', 'c', ...carts)).code).toBe(1);
     expect(await run('set', 'c', '1', '--context', 'nonsense', ...carts)).toMatchObject({ code: 2 });
-    expect(await run('set', 'c', '1', '--context', both.context)).toMatchObject(refused('POLICY'));
-    expect(await run('get', 'c', '--siblings')).toMatchObject(refused('POLICY'));
+    expect(await run('set', 'c', '1', '--context', both.context)).toMatchObject(
+      refused('UNSUPPORTED_BY_POLICY'),
+    );
+    expect(await run('get', 'c', '--siblings')).toMatchObject(refused('UNSUPPORTED_BY_POLICY'));
   });
 
   test('incr and decr', async () => {
@@ -83,16 +85,16 @@ describe('commands in buckets of each policy', () => {
     expect(await run('incr', 'page', '-2', ...visits)).toEqual(prints('-10\n'));
     expect(JSON.parse((await run('decr', 'page', '--json', ...visits)).stdout)).toEqual({
       value: -11,
-      dot: expect.any(String),
-      stamp: expect.any(String),
+      version: expect.any(String),
+      timestamp: expect.any(String),
     });
     expect(await run('get', 'page', ...visits)).toEqual(prints('-11\n'));
     for (const by of ['1.5', 'x', '9007199254740992']) {
       expect(await run('incr', 'page', by, ...visits)).toMatchObject({ code: 2, stdout: '' });
     }
-    expect(await run('incr', 'page')).toMatchObject(refused('POLICY'));
+    expect(await run('incr', 'page')).toMatchObject(refused('UNSUPPORTED_BY_POLICY'));
     expect((await run('incr', 'page')).stderr).toContain('name a bucket with the policy "counter": visits');
-    expect(await run('set', 'page', '1', ...visits)).toMatchObject(refused('POLICY'));
+    expect(await run('set', 'page', '1', ...visits)).toMatchObject(refused('UNSUPPORTED_BY_POLICY'));
   });
 
   test('sadd, srem, smembers', async () => {
@@ -111,8 +113,8 @@ describe('commands in buckets of each policy', () => {
     expect(await run('keys', ...tags)).toEqual(prints('a\n'));
     expect(await run('delete', 'a', ...tags)).toEqual(ok);
     expect(await run('keys', ...tags)).toEqual(prints(''));
-    expect(await run('sadd', 'a', 'x')).toMatchObject(refused('POLICY'));
-    expect(await run('smembers', 'a')).toMatchObject(refused('POLICY'));
+    expect(await run('sadd', 'a', 'x')).toMatchObject(refused('UNSUPPORTED_BY_POLICY'));
+    expect(await run('smembers', 'a')).toMatchObject(refused('UNSUPPORTED_BY_POLICY'));
     expect(await run('sadd', 'a', ...tags)).toMatchObject({ code: 2 });
   });
 

@@ -12,7 +12,7 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-// A peer waits 10 s for the writes that a position covers before it rejects the position.
+// A peer waits 10 s for the writes that a cursor covers before it rejects the cursor.
 test('after a restore, watch --since start prints a reset and all values again', async () => {
   const [port = 0] = await freePorts(1);
   const [dataDir, copy] = [join(cluster.folder, 'data'), join(cluster.folder, 'copy')];

@@ -67,21 +67,21 @@ test('connects again when the peer comes back, and says so', async () => {
     bucket: 'default',
     key: 'after SIGKILL',
     value: 2,
-    dot: expect.stringMatching(/\.\d+$/),
-    stamp: expect.stringMatching(/^[0-9a-f]{16}$/),
-    position: expect.any(String),
+    version: expect.stringMatching(/\.\d+$/),
+    timestamp: expect.stringMatching(/^[0-9a-f]{16}$/),
+    cursor: expect.any(String),
   });
 });
 
-test('goes on where it was, and from a position of another run', async () => {
+test('goes on where it was, and from a cursor of another run', async () => {
   const { child, seen } = await watch('--json', 'on:');
   await peer.set('on:1', 1);
   await eventually('it is seen', () => seen.out.includes('on:1'));
   child.kill('SIGINT');
   await peer.set('on:2', 2);
   await peer.set('on:3', 3);
-  const { position } = JSON.parse(seen.out.split('\n', 1)[0] ?? '') as { position: string };
-  const later = await watch('--json', 'on:', '--since', position);
+  const { cursor } = JSON.parse(seen.out.split('\n', 1)[0] ?? '') as { cursor: string };
+  const later = await watch('--json', 'on:', '--since', cursor);
   await eventually('it has all', () => later.seen.out.includes('upToDate'));
   const keys = later.seen.out
     .trim()
@@ -134,8 +134,8 @@ test('topics on the command line', async () => {
   await eventually('it is heard', () => out === 'orders.new {"id":42}\n');
   await peer.value('set', 'cached', 1, { tags: ['t'] });
   expect(await peer.cli('invalidate', '--tag', 't')).toMatchObject({ code: 0, stdout: '1\n' });
-  expect(await peer.cli('set', 'kept', 'x', '--wait-for', '1')).toMatchObject({ code: 0, stdout: 'OK\n' });
-  expect(await peer.cli('set', 'kept', 'x', '--wait-for', '2', '--timeout', '500')).toMatchObject({
+  expect(await peer.cli('set', 'kept', 'x', '--acks', '1')).toMatchObject({ code: 0, stdout: 'OK\n' });
+  expect(await peer.cli('set', 'kept', 'x', '--acks', '2', '--timeout', '500')).toMatchObject({
     code: 5,
     stderr: expect.stringContaining('QUORUM_NOT_REACHED'),
   });

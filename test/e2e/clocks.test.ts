@@ -94,7 +94,7 @@ describe('wrong clocks', () => {
 
     // The clock is set right: other keys can be written at once, under a sound stamp that the other takes.
     offset = 0;
-    const { dot: former } = await wrong.set('new', 'sound');
+    const { version: former } = await wrong.set('new', 'sound');
     await has(right, 'new', 'sound');
     await expect(wrong.set('both', 'again')).rejects.toMatchObject({ code: 'CLOCK_DRIFT' });
     expect(former).toBeDefined();

@@ -31,13 +31,13 @@ describe('crashes and lost, restored and copied stores', () => {
     const [p1 = 0, p2 = 0] = await freePorts(2);
     const one = await cluster.start('one', { port: p1, peers: [p2] });
     const two = await cluster.start('two', { port: p2, peers: [p1] });
-    const { dot: first } = await two.set('before', 1);
+    const { version: first } = await two.set('before', 1);
     await eventually('one has it', async () => (await one.get('before')) === 1);
     await two.kill('SIGKILL');
     rmSync(two.dataDir, { recursive: true });
     await two.start();
     await eventually('it is back', async () => (await two.get('before')) === 1);
-    const { dot: second } = await two.set('after', 2);
+    const { version: second } = await two.set('after', 2);
     await eventually('it spreads', async () => (await one.get('after')) === 2);
     expect(originOf(second)).not.toBe(originOf(first));
     await cluster.converged();
@@ -59,14 +59,14 @@ describe('crashes and lost, restored and copied stores', () => {
       execFileSync('cp', ['-rp', two.dataDir, backup]);
 
       await two.start();
-      const { dot: lost } = await two.set('since', 'the copy');
+      const { version: lost } = await two.set('since', 'the copy');
       await eventually('one has it', async () => (await one.get('since')) === 'the copy');
       await two.kill(signal);
       if (where === 'in their place') rmSync(two.dataDir, { recursive: true });
       execFileSync('cp', ['-rpT', backup, two.dataDir]);
 
       await two.start();
-      const { dot: next } = await two.set('next', 'write');
+      const { version: next } = await two.set('next', 'write');
       // Files that came since are still there when the older ones are put over theirs, which have not changed: nothing is lost then.
       if (where === 'in their place') expect(originOf(next)).not.toBe(originOf(lost));
       expect(next).not.toBe(lost);
@@ -93,14 +93,14 @@ describe('crashes and lost, restored and copied stores', () => {
     goBack(two.dataDir, snapshot);
 
     await two.start();
-    const { dot: lost } = await two.set('alone 1', 1);
+    const { version: lost } = await two.set('alone 1', 1);
     for (const n of [2, 3]) await two.set(`alone ${n}`, n);
     await one.start();
     await cluster.converged();
     const names = ['since 1', 'since 2', 'alone 1', 'alone 2', 'alone 3'];
     for (const peer of [one, two])
       expect(await Promise.all(names.map((name) => peer.get(name)))).toEqual([1, 2, 1, 2, 3]);
-    const { dot: next } = await two.set('next', 1);
+    const { version: next } = await two.set('next', 1);
     expect(originOf(next)).not.toBe(originOf(lost));
   });
 
@@ -112,7 +112,7 @@ describe('crashes and lost, restored and copied stores', () => {
     rmSync(two.dataDir, { recursive: true });
     await eventually('it is told of', () => Promise.resolve(two.log.includes('"event":"store-missing"')));
     await eventually('it is back', async () => (await two.get('k')) === 'kept');
-    await eventually('it can be written', async () => (await two.set('next', 1)).dot !== '');
+    await eventually('it can be written', async () => (await two.set('next', 1)).version !== '');
     await two.kill('SIGKILL');
     await two.start();
     expect(await two.get('next')).toBe(1);
@@ -127,7 +127,10 @@ describe('crashes and lost, restored and copied stores', () => {
     await one.start();
     await copy.start();
     expect(copy.id).not.toBe(one.id);
-    const [{ dot: a }, { dot: b }] = await Promise.all([one.set('from', 'one'), copy.set('from', 'copy')]);
+    const [{ version: a }, { version: b }] = await Promise.all([
+      one.set('from', 'one'),
+      copy.set('from', 'copy'),
+    ]);
     expect(originOf(a)).not.toBe(originOf(b));
     await copy.value('addPeer', one.url);
     await cluster.converged();
@@ -174,7 +177,7 @@ function goBack(dataDir: string, snapshot: string): void {
   for (const name of former) if (!present.has(name)) cpSync(join(snapshot, name), join(dataDir, name));
 }
 
-const originOf = (dot: string): string => dot.slice(0, 21);
+const originOf = (version: string): string => version.slice(0, 21);
 
 const divergences = (cluster: Cluster): number =>
   cluster.peers.filter(({ log }) => log.includes('"event":"divergence"')).length;

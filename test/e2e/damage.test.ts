@@ -18,7 +18,7 @@ afterEach(() => cluster.stop());
 const salvaged = (peer: PeerProcess): Promise<DiskStatus['salvaged']> =>
   eventually('the damage is dealt with', async () => (await peer.status()).disk?.salvaged);
 
-const originOf = ({ dot }: { dot: string }): string => dot.slice(0, 21);
+const originOf = ({ version }: { version: string }): string => version.slice(0, 21);
 
 /** A lone peer that has run twice, and so has two segments; the first holds Lyon, the second Nice. */
 async function stoppedAlone(): Promise<PeerProcess> {
@@ -80,7 +80,7 @@ describe('files that do not hold what was written, of a peer alone', () => {
     await alone.start();
     expect(await salvaged(alone)).toMatchObject({ restored: 1 });
     expect(await alone.value('keys')).toEqual(['Plage']);
-    expect(await alone.set('Ville', 'Lyon')).toHaveProperty('dot');
+    expect(await alone.set('Ville', 'Lyon')).toHaveProperty('version');
   });
 });
 
@@ -107,8 +107,8 @@ describe('files that do not hold what was written, of one peer of two', () => {
     for (const peer of [one, two])
       expect(await peer.value('entries')).toMatchObject([
         { key: 'Fleuve', value: 'Rhône' },
-        { key: 'Plage', value: 'Nice', dot: alone.dot },
-        { key: 'Ville', value: 'Lyon', dot: before.dot },
+        { key: 'Plage', value: 'Nice', version: alone.version },
+        { key: 'Ville', value: 'Lyon', version: before.version },
       ]);
     expect(originOf(await two.set('next', 1))).not.toBe(originOf(before));
   });

@@ -25,7 +25,7 @@ interface Line {
   readonly value?: unknown;
   readonly deleted?: true;
   readonly upToDate?: true;
-  readonly position?: string;
+  readonly cursor?: string;
   readonly code?: string;
 }
 
@@ -34,14 +34,14 @@ class Mirror {
   readonly state = new Map<string, unknown>();
   lines = 0;
   resets = 0;
-  #position = 'start';
+  #cursor = 'start';
 
   /** Reads from a peer until `isDone`, or until it is gone. */
   async read(url: string, isDone: (line: Line) => boolean): Promise<void> {
     const ending = new AbortController();
     try {
-      if (this.#position === 'start') this.state.clear();
-      const answer = await fetch(`${url}/changes?since=${this.#position}`, { signal: ending.signal });
+      if (this.#cursor === 'start') this.state.clear();
+      const answer = await fetch(`${url}/changes?since=${this.#cursor}`, { signal: ending.signal });
       if (answer.status === 410) {
         this.#reset();
         return;
@@ -52,7 +52,7 @@ class Mirror {
         rest = lines.pop() ?? '';
         for (const text of lines) {
           const line = JSON.parse(text) as Line;
-          if (line.code === 'POSITION_GONE') {
+          if (line.code === 'CURSOR_EXPIRED') {
             this.#reset();
             return;
           }
@@ -68,17 +68,17 @@ class Mirror {
     }
   }
 
-  #take({ key, value, deleted, position }: Line): void {
+  #take({ key, value, deleted, cursor }: Line): void {
     this.lines++;
     if (deleted) this.state.delete(key ?? '');
     else if (key !== undefined) this.state.set(key, value);
-    this.#position = position ?? this.#position;
+    this.#cursor = cursor ?? this.#cursor;
   }
 
   #reset(): void {
     this.resets++;
     this.state.clear();
-    this.#position = 'start';
+    this.#cursor = 'start';
   }
 }
 
@@ -92,7 +92,7 @@ test('a reader that moves among peers that are killed sees the last value of eve
         return written % 7 === 0 ? { key, deleted: true } : { key, value: written };
       });
       // The first peer is never killed: all that it takes stays.
-      expect(await peers[0]?.call('write', changes)).toMatchObject({ ok: true });
+      expect(await peers[0]?.call('batch', changes)).toMatchObject({ ok: true });
     }
   };
   const read = async (): Promise<void> => {

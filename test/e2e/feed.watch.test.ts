@@ -32,7 +32,7 @@ test.each([3, 300])('a feed of a prefix misses none of %i changes among others',
   const items = peer.changes({ bucket: 'tags', prefix: 'mine', signal: AbortSignal.timeout(10_000) });
   await items.next();
   const members = Array.from({ length: count }, (_, i) => `m${i}`);
-  for (const key of ['before', 'mine', 'after']) await peer.add(key, members, { bucket: 'tags' });
+  for (const key of ['before', 'mine', 'after']) await peer.sadd(key, members, { bucket: 'tags' });
   for (const member of members) expect((await items.next()).value).toMatchObject({ key: 'mine', member });
 });
 
@@ -46,7 +46,7 @@ test('the feed tells once that a value has ended', async () => {
   expect((await items.next()).value).toMatchObject({ key: 'later' });
 });
 
-test('a watch that is not read ends with a position, from which nothing is missed and little told again', async () => {
+test('a watch that is not read ends with a cursor, from which nothing is missed and little told again', async () => {
   const socket = await connect(peer.url, { transports: ['websocket'] });
   const [byEvent, inLoop]: [string[], string[]] = [[], []];
   socket.on('change', ({ key }: { key: string }) => byEvent.push(key));
@@ -64,12 +64,12 @@ test('a watch that is not read ends with a position, from which nothing is misse
     for await (const { key } of changes) inLoop.push(key);
   })().catch((one: unknown) => one);
 
-  for (const [{ code, about }, heard] of [
+  for (const [{ code, details }, heard] of [
     [error, byEvent],
     [thrown as RumeurError, inLoop],
   ] as const) {
     expect(code).toBe('WATCH_OVERFLOW');
-    const rest = await keysUpToNow(peer.changes({ since: String(about?.['position']) }));
+    const rest = await keysUpToNow(peer.changes({ since: String(details?.['cursor']) }));
     expect(new Set([...heard, ...rest]).size).toBe(1070);
     expect(rest.length).toBeLessThanOrEqual(70);
   }

@@ -39,7 +39,7 @@ describe('a peer without links that receives a forged token', () => {
     await response.body?.cancel();
     expect(response.status).toBe(status);
     expect(await vectors()).toEqual(before);
-    const { stamp } = await peer.set('other', 1);
-    expect(stampMillis(stampFromText(stamp) as Stamp)).toBeLessThanOrEqual(Date.now());
+    const { timestamp } = await peer.set('other', 1);
+    expect(stampMillis(stampFromText(timestamp) as Stamp)).toBeLessThanOrEqual(Date.now());
   });
 });

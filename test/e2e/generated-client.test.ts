@@ -18,9 +18,9 @@ const done = <T extends { success: true }>(data: T | components['schemas']['Erro
   data && 'success' in data ? data : undefined;
 
 const written = await PUT('/key/{key}', { params: { path, query: { ttl: 600 } }, body: { habitants: 522250 } });
-const dot: string | undefined = done(written.data)?.dot;
-const changed = await PUT('/key/{key}', { params: { path, header: { 'If-Match': '"' + dot + '"' } }, body: 'Lyon' });
-const late = await PUT('/key/{key}', { params: { path, header: { 'If-Match': '"' + dot + '"' } }, body: 'Paris' });
+const version: string | undefined = done(written.data)?.version;
+const changed = await PUT('/key/{key}', { params: { path, header: { 'If-Match': '"' + version + '"' } }, body: 'Lyon' });
+const late = await PUT('/key/{key}', { params: { path, header: { 'If-Match': '"' + version + '"' } }, body: 'Paris' });
 const code: components['schemas']['Error']['code'] | undefined = late.error?.code;
 const page = await GET('/entries', { params: { query: { prefix: 'Villes/', limit: 10 } } });
 const rows = page.data?.entries.map(({ key, value }) => [key, value]);
@@ -74,7 +74,7 @@ test('a client that is generated from what a peer says of itself compiles, and w
   await node(folder, join(packages, 'typescript-7/bin/tsc'), '-p', '.');
   expect(JSON.parse(await node(folder, 'program.js', peer.url))).toEqual({
     stays: true,
-    code: 'CHANGED',
+    code: 'PRECONDITION_FAILED',
     rows: [['Villes/Lyon', 'Lyon']],
     next: 5,
     buckets: ['default', 'visits'],

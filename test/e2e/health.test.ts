@@ -44,7 +44,7 @@ async function open(index: number, more: Partial<ConfigInput> = {}): Promise<Pee
 async function openAll(more: Partial<ConfigInput> = {}): Promise<[Peer, Peer, Peer]> {
   const peers = await Promise.all([open(0, more), open(1, more), open(2, more)]);
   for (const peer of peers)
-    await eventually('all have the write', () => peer.set('seat', 'Ada', { waitFor: 3 }));
+    await eventually('all have the write', () => peer.set('seat', 'Ada', { acks: 3 }));
   return peers;
 }
 
@@ -83,7 +83,7 @@ test('a voter that lost its disk is reported, and the recommended commands repai
     await runAdvice(one, line);
   await waitUntilHealthy(one);
   expect((await one.voters()).failureTolerance).toBe(1);
-  expect((await one.set('seat', 'Eve', { waitFor: 'all' })).heldBy).toHaveLength(3);
+  expect((await one.set('seat', 'Eve', { acks: 'all' })).ackedBy).toHaveLength(3);
 });
 
 /** Steps 1 and 2 of "Restoring the whole cluster" in docs/OPERATIONS.md. */
@@ -148,7 +148,7 @@ test.each(['an open', 'a closed'])('the restore runbook brings back %s cluster',
   for (const { id } of replacedMembers) await one.removePeer(id, { evict: true });
   await waitUntilHealthy(one);
   expect(await others[0].get('seat')).toBe('Ada');
-  expect((await others[1].set('seat', 'Bob', { waitFor: 'all' })).heldBy).toHaveLength(3);
+  expect((await others[1].set('seat', 'Bob', { acks: 'all' })).ackedBy).toHaveLength(3);
 });
 
 test('a peer whose links are all silent is not in sync', async () => {

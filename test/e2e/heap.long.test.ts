@@ -98,7 +98,7 @@ test(
     await fill((batch) =>
       call(
         cache,
-        'write',
+        'batch',
         makeKeys(batch).map((key) => ({ key, value: 1, ttlMs: 3_600_000, tags: ['a', `b${batch}`] })),
       ),
     );
@@ -148,7 +148,7 @@ test(
     console.log(`the small peer holds ${buckets['default']?.keys} keys`);
     expect([memory?.state, inSync]).toEqual(['critical', false]);
     expect(await small.get('user:0:0')).toBe(1);
-    expect(await call(large, 'set', 'k', 1, { waitFor: 'all', timeoutMs: 2000 })).toBe('QUORUM_NOT_REACHED');
+    expect(await call(large, 'set', 'k', 1, { acks: 'all', timeoutMs: 2000 })).toBe('QUORUM_NOT_REACHED');
     expect((await cli(['--url', large.url, 'survey'])).stdout).toContain('small is out of memory');
 
     await small.kill();

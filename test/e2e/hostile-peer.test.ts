@@ -301,7 +301,7 @@ describe('a hostile peer', () => {
         credit: HIGHEST,
       });
     }
-    expect(await victim.set('meanwhile', 1)).toHaveProperty('dot');
+    expect(await victim.set('meanwhile', 1)).toHaveProperty('version');
     expect(performance.now() - from).toBeLessThan(10_000);
     await raw.hears('chunk');
   });
@@ -375,11 +375,11 @@ describe('a hostile peer', () => {
     async (_name, claim) => {
       await claim();
       await eventually('the log says so', () => news().includes('writing under a new origin'));
-      const { dot } = await victim.set('next', 1);
-      expect(dot.slice(0, 21)).not.toBe(origin);
-      const rows = (await victim.value('entries', { prefix: 'before' })) as { dot: string }[];
+      const { version } = await victim.set('next', 1);
+      expect(version.slice(0, 21)).not.toBe(origin);
+      const rows = (await victim.value('entries', { prefix: 'before' })) as { version: string }[];
       expect(rows).toHaveLength(6);
-      for (const row of rows) expect(row.dot.slice(0, 21)).toBe(dot.slice(0, 21));
+      for (const row of rows) expect(row.version.slice(0, 21)).toBe(version.slice(0, 21));
     },
   );
 

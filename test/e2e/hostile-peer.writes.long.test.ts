@@ -97,7 +97,7 @@ describe('a hostile peer that writes', () => {
     await scene.victim.value('set', 'basket', 'eggs', { bucket });
     expect(new Set((await read(scene.victim)).value as string[])).toEqual(new Set(['forged', 'eggs']));
     expect(await scene.victim.call('delete', 'basket', { bucket })).toMatchObject({
-      error: { code: 'POLICY' },
+      error: { code: 'INVALID_STATE' },
     });
     await scene.agreed();
   });
@@ -156,9 +156,9 @@ describe('a hostile peer that writes', () => {
   });
 
   test('dots of the victim and of its friend with other contents: they are known, and stay as they are', async () => {
-    const { dot } = await scene.friend.set('of a friend', 'true');
+    const { version } = await scene.friend.set('of a friend', 'true');
     await eventually('it is known', async () => (await scene.victim.get('of a friend')) === 'true');
-    const [friend = '', seq] = dot.split('.');
+    const [friend = '', seq] = version.split('.');
     scene.raw.send(push([op(friend as OriginId, Number(seq), 'of a friend', { json: '"forged"' })]));
     scene.raw.send(push([op(scene.origin, 1, 'before', { json: '"forged"' })]));
     await scene.read();
@@ -167,8 +167,8 @@ describe('a hostile peer that writes', () => {
 
   test('claims again and again to know what the victim will write: its link ends', async () => {
     for (let i = 0; i < 50 && !scene.raw.closed; i++) {
-      const { dot } = await scene.victim.set('mine', i);
-      const covered = vector([dot.slice(0, 21) as OriginId, 1, HIGHEST]);
+      const { version } = await scene.victim.set('mine', i);
+      const covered = vector([version.slice(0, 21) as OriginId, 1, HIGHEST]);
       scene.raw.send({ type: 'vectors', reply: false, buckets: [[BUCKET, covered]] });
       await scene.read();
     }

@@ -82,7 +82,7 @@ describe('the request target', () => {
     ['GET', '/changes?prefix=%ff', 'ARGUMENT_INVALID'],
     ['PUT', '/key/a?key=b', 'ARGUMENT_INVALID'],
     ['PUT', '/key/?key=a&key=b', 'ARGUMENT_INVALID'],
-    ['PUT', '/key/k?w=all&waitFor=1', 'ARGUMENT_INVALID'],
+    ['PUT', '/key/k?acks=all&acks=1', 'ARGUMENT_INVALID'],
     ['PUT', '/key/k?ttl=1&ttl=2', 'ARGUMENT_INVALID'],
     ['DELETE', '/keys?prefix=a&prefix=b', 'ARGUMENT_INVALID'],
   ])('%s %s is rejected with %s', async (method, path, code) => {

@@ -23,16 +23,16 @@ test('an invalidation at a follower spares an untagged value that reaches the le
     // Each round lets the invalidation get one step further.
     for (let turn = 0; turn < round; turn++) await new Promise(setImmediate);
     await Promise.all([invalidated, leader.set(key, 'untagged')]);
-    expect(await leader.get(key, { at: 'leader' })).toBe('untagged');
+    expect(await leader.get(key, { consistency: 'linearizable' })).toBe('untagged');
   }
 });
 
 test('the first increment of a counter starts its window', async () => {
-  const hit = async (): Promise<number> => (await leader.increment('hits', 1, { ttlMs: 30_000 })).value;
+  const hit = async (): Promise<number> => (await leader.incr('hits', 1, { ttlMs: 30_000 })).value;
   expect(await hit()).toBe(1);
   const { expiresAt } = (await leader.entry('hits')) ?? {};
-  expect((await follower.increment('hits', 1, { ttlMs: 90_000 })).value).toBe(2);
-  expect(await leader.entry('hits', { at: 'leader' })).toMatchObject({ value: 2, expiresAt });
+  expect((await follower.incr('hits', 1, { ttlMs: 90_000 })).value).toBe(2);
+  expect(await leader.entry('hits', { consistency: 'linearizable' })).toMatchObject({ value: 2, expiresAt });
   await follower.touch('hits', { ttlMs: 1 });
   await eventually('the counter has expired', async () => !(await leader.has('hits')));
   expect(await hit()).toBe(1);

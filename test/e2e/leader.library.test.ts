@@ -3,7 +3,7 @@ import { Peer } from '../../src/index.js';
 import { eventually } from '../tools/eventually.js';
 import { codeOf, leaderOf, openVoters } from '../tools/voters.js';
 
-const AT = { at: 'leader' } as const;
+const LINEARIZABLE = { consistency: 'linearizable' } as const;
 let peers: Peer[];
 /** `outsider` does not vote. */
 let first: Peer, follower: Peer, outsider: Peer;
@@ -21,7 +21,7 @@ async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
 }
 
 test('what the bucket keeps for itself is shown nowhere', async () => {
-  await follower.set('a', 1, { once: 'own' });
+  await follower.set('a', 1, { idempotencyKey: 'own' });
   using snapshot = await first.snapshot();
   for (const reader of [first, snapshot]) {
     expect(await all(reader.keys({ reverse: true }))).toEqual(['a']);
@@ -37,8 +37,15 @@ test('what the bucket keeps for itself is shown nowhere', async () => {
 });
 
 test('of all who want the last seat one gets it, and everybody reads who', async () => {
-  const codes = await Promise.all(peers.map((peer) => codeOf(peer.set('seat', peer.name, { ifDot: null }))));
-  expect(codes.toSorted()).toEqual(['CHANGED', 'CHANGED', 'CHANGED', 'done']);
+  const codes = await Promise.all(
+    peers.map((peer) => codeOf(peer.set('seat', peer.name, { ifVersion: null }))),
+  );
+  expect(codes.toSorted()).toEqual([
+    'PRECONDITION_FAILED',
+    'PRECONDITION_FAILED',
+    'PRECONDITION_FAILED',
+    'done',
+  ]);
   for (const peer of peers) expect(await peer.get('seat')).toBe(peers[codes.indexOf('done')]?.name);
 });
 
@@ -47,7 +54,7 @@ test('a voter that is there is not evicted', async () => {
     'all voters are linked',
     async () => (await first.voters()).voters.filter((one) => one.linked).length === 3,
   );
-  expect(await codeOf(first.removePeer('node3', { evict: true }))).toBe('POLICY');
+  expect(await codeOf(first.removePeer('node3', { evict: true }))).toBe('INVALID_STATE');
 });
 
 test('a read at the leader shows the last transaction, at any peer', async () => {
@@ -56,15 +63,15 @@ test('a read at the leader shows the last transaction, at any peer', async () =>
       ['x', n],
       ['y', -n - 1],
     ]);
-    expect(await peers[n % 4]?.getMany(['x', 'y'], AT)).toEqual([n, -n - 1]);
+    expect(await peers[n % 4]?.getMany(['x', 'y'], LINEARIZABLE)).toEqual([n, -n - 1]);
   }
 });
 
 test('counters, sets, bytes, tags and times to live are forwarded', async () => {
-  const sums = await Promise.all(peers.map(async (peer) => (await peer.increment('n')).value));
+  const sums = await Promise.all(peers.map(async (peer) => (await peer.incr('n')).value));
   expect(sums.toSorted()).toEqual([1, 2, 3, 4]);
-  expect([await follower.add('s', ['c', 'b', 'a']), await outsider.remove('s', ['b', 'z'])]).toEqual([3, 1]);
-  expect(await all(follower.members('s', AT))).toEqual(['a', 'c']);
+  expect([await follower.sadd('s', ['c', 'b', 'a']), await outsider.srem('s', ['b', 'z'])]).toEqual([3, 1]);
+  expect(await all(follower.smembers('s', LINEARIZABLE))).toEqual(['a', 'c']);
   await follower.set('bytes', Uint8Array.of(0, 255));
   expect([...((await follower.get<Uint8Array>('bytes')) ?? [])]).toEqual([0, 255]);
   await first.set('page:1', 1, { tags: ['t'] });
@@ -89,13 +96,17 @@ describe('bad input', () => {
       () => follower.setMany(['1', '2', '3', '4', '5'].map((key) => [key, large] as const)),
     ],
     ['a key of the bucket itself', 'KEY_INVALID', () => follower.set('\0voters', [])],
-    ['members of bytes', 'VALUE_INVALID', () => follower.add('bytes', 'a')],
-    ['a leader where there is none', 'POLICY', () => first.get('k', { bucket: 'plain', ...AT })],
+    ['members of bytes', 'VALUE_INVALID', () => follower.sadd('bytes', 'a')],
+    [
+      'a leader where there is none',
+      'UNSUPPORTED_BY_POLICY',
+      () => first.get('k', { bucket: 'plain', ...LINEARIZABLE }),
+    ],
     ['a voter named twice', 'ARGUMENT_INVALID', () => follower.setVoters(['node1', 'node2', first.url])],
     ['a voter that nobody knows', 'NOT_FOUND', () => follower.setVoters(['127.0.0.1:1'])],
     [
       'a founding while all are there',
-      'POLICY',
+      'INVALID_STATE',
       () => first.refound({ bucket: 'default', acceptDataLoss: true }),
     ],
     [
@@ -118,7 +129,7 @@ describe('bad input', () => {
     expect(
       await eventually('it is refused', async () => (await one.status()).peers[0]?.refused?.['default']),
     ).toMatch(/founded twice/);
-    expect([await one.get('k', AT), await other.get('k', AT)]).toEqual(['one', 'other']);
+    expect([await one.get('k', LINEARIZABLE), await other.get('k', LINEARIZABLE)]).toEqual(['one', 'other']);
   });
 });
 
@@ -132,9 +143,9 @@ test('voters are changed at any peer; an even number is warned of', async () => 
 
 test('what is asked for once is done once, also by the next leader', async () => {
   const leader = await leaderOf(peers.slice(1));
-  const before = await leader.increment('paid', 5, { once: 'order-7' });
+  const before = await leader.incr('paid', 5, { idempotencyKey: 'order-7' });
   await leader.close();
   const next = await leaderOf(peers.filter((peer) => peer !== leader));
-  expect(await next.increment('paid', 5, { once: 'order-7' })).toEqual(before);
-  expect(await next.get('paid', AT)).toBe(5);
+  expect(await next.incr('paid', 5, { idempotencyKey: 'order-7' })).toEqual(before);
+  expect(await next.get('paid', LINEARIZABLE)).toBe(5);
 });

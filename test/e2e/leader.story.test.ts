@@ -86,7 +86,7 @@ test('node1 leads and takes writes; the others answer reads, and name it', async
     keys: ['a'],
   });
   for (const node of [node2, node3]) {
-    expect(await ask(node, 'GET', '/key/a?at=leader')).toMatchObject([
+    expect(await ask(node, 'GET', '/key/a?consistency=linearizable')).toMatchObject([
       200,
       { value: 1, nodeRole: 'follower' },
     ]);
@@ -101,30 +101,30 @@ test('node1 leads and takes writes; the others answer reads, and name it', async
 });
 
 test('a write waits for as many as it says: for one, not even for a majority', async () => {
-  expect((await ask(node1, 'PUT', '/key/w?w=3', 1))[1]['heldBy']).toHaveLength(3);
-  expect((await ask(node1, 'PUT', '/key/w?w=majority', 2))[1]).not.toHaveProperty('heldBy');
+  expect((await ask(node1, 'PUT', '/key/w?acks=3', 1))[1]['ackedBy']).toHaveLength(3);
+  expect((await ask(node1, 'PUT', '/key/w?acks=majority', 2))[1]).not.toHaveProperty('ackedBy');
   const signal = (name: string): void =>
     [node2, node3].forEach(({ pid }) => process.kill(pid as number, name));
   signal('SIGSTOP');
   const both = Promise.all(
-    ['w=1', 'timeoutMs=20'].map((query) => http('PUT', `${node1.url}/key/w?${query}`, 3)),
+    ['acks=1', 'timeoutMs=20'].map((query) => http('PUT', `${node1.url}/key/w?${query}`, 3)),
   );
   expect(await both.finally(() => signal('SIGCONT'))).toMatchObject([
     [200, {}],
-    [504, { code: 'UNKNOWN' }],
+    [504, { code: 'OUTCOME_UNKNOWN' }],
   ]);
   await ask(node1, 'DELETE', '/key/w');
 });
 
 test('commands have conditions, read at the leader, and hand a token to a program', async () => {
-  const { dot } = JSON.parse((await node1.cli('set', 'seat', 'Ada', '--if-absent', '--json')).stdout) as {
-    dot: string;
+  const { version } = JSON.parse((await node1.cli('set', 'seat', 'Ada', '--if-absent', '--json')).stdout) as {
+    version: string;
   };
   expect(await node1.cli('set', 'seat', 'Bob', '--if-absent')).toMatchObject({ code: 4 });
-  expect(await node1.cli('set', 'seat', 'Eve', '--if-dot', dot)).toMatchObject({ code: 0 });
-  expect(await node1.cli('delete', 'seat', '--if-dot', dot)).toMatchObject({ code: 4 });
-  expect((await node2.cli('get', 'seat', '--at', 'leader')).stdout).toBe('Eve\n');
-  expect(extractRecords((await node2.cli('export', '-', '--at', 'leader')).stdout)).toBe(
+  expect(await node1.cli('set', 'seat', 'Eve', '--if-version', version)).toMatchObject({ code: 0 });
+  expect(await node1.cli('delete', 'seat', '--if-version', version)).toMatchObject({ code: 4 });
+  expect((await node2.cli('get', 'seat', '--consistency', 'linearizable')).stdout).toBe('Eve\n');
+  expect(extractRecords((await node2.cli('export', '-', '--consistency', 'linearizable')).stdout)).toBe(
     '{"key":"seat","value":"Eve"}\n',
   );
   expect((await node2.cli('status')).stdout).toContain('bucket default: node1 leads');
@@ -157,7 +157,7 @@ test('node1 dies: another leads a higher term; it comes back as a follower with 
   expect((await statusOf(leader))['term']).toBeGreaterThan(term as number);
   await leader.set('b', 2);
   await node1.start();
-  expect(await ask(node1, 'GET', '/key/b?at=leader')).toMatchObject([
+  expect(await ask(node1, 'GET', '/key/b?consistency=linearizable')).toMatchObject([
     200,
     { value: 2, nodeRole: 'follower' },
   ]);

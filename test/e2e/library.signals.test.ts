@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { type Items, Peer } from '../../src/index.js';
+import { type AsyncStream, Peer } from '../../src/index.js';
 
 let peer: Peer;
 beforeAll(async () => {
@@ -7,7 +7,7 @@ beforeAll(async () => {
   peer = await Peer.open({ port: 0, storage: 'memory', buckets, log: { level: 'silent' } });
   await peer.setMany(Array.from({ length: 1000 }, (_, i) => [`row${i}`, i] as const));
   await peer.set('row', 0);
-  await peer.add('article', ['a', 'b'], { bucket: 'tags' });
+  await peer.sadd('article', ['a', 'b'], { bucket: 'tags' });
 });
 afterAll(() => peer.close());
 
@@ -16,9 +16,9 @@ const CALLS: readonly [string, Call][] = [
   ['get', (signal) => peer.get('k', { signal })],
   ['getMany', (signal) => peer.getMany(['k', 'l'], { signal })],
   ['set', (signal) => peer.set('given-up', 1, { signal })],
-  ['write', (signal) => peer.write([{ key: 'k', deleted: true }], { signal })],
+  ['batch', (signal) => peer.batch([{ key: 'k', deleted: true }], { signal })],
   ['clear', (signal) => peer.clear({ prefix: 'none', signal })],
-  ['increment', (signal) => peer.increment('k', 1, { bucket: 'visits', signal })],
+  ['incr', (signal) => peer.incr('k', 1, { bucket: 'visits', signal })],
   ['addPeer', (signal) => peer.addPeer('localhost:1', { signal })],
   ['compare', (signal) => peer.compare({ signal })],
   ['verify', (signal) => peer.verify({ signal })],
@@ -58,11 +58,11 @@ describe('a signal', () => {
   });
 });
 
-type Open = (options: { signal?: AbortSignal }) => Items<unknown>;
+type Open = (options: { signal?: AbortSignal }) => AsyncStream<unknown>;
 const LOOPS: readonly [string, Open][] = [
   ['keys', (options) => peer.keys(options)],
   ['entries', (options) => peer.entries({ prefix: 'row', ...options })],
-  ['members', (options) => peer.members('article', { bucket: 'tags', ...options })],
+  ['smembers', (options) => peer.smembers('article', { bucket: 'tags', ...options })],
   ['changes', (options) => peer.changes({ since: 'start', ...options })],
   ['watch', (options) => peer.watch(options)],
 ];
@@ -96,5 +96,5 @@ describe.each(LOOPS)('a loop over %s', (name, open) => {
 test('a peer is closed at the end of the block that it is used in', async () => {
   const other = await Peer.open({ port: 0, log: { level: 'silent' } });
   await other[Symbol.asyncDispose]();
-  await expect(other.get('k')).rejects.toMatchObject({ code: 'PEER_UNREACHABLE' });
+  await expect(other.get('k')).rejects.toMatchObject({ code: 'CLOSED' });
 });

@@ -43,5 +43,5 @@ test('the wait for others that are silent ends in time, with the signal, and wit
     name: 'TimeoutError',
   });
   const waiting = peer.whenSynced();
-  await Promise.all([expect(waiting).rejects.toMatchObject({ code: 'PEER_UNREACHABLE' }), peer.close()]);
+  await Promise.all([expect(waiting).rejects.toMatchObject({ code: 'CLOSED' }), peer.close()]);
 });

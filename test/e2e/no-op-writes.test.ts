@@ -25,7 +25,7 @@ beforeAll(async () => {
     ports.map((port, i) => Peer.open({ ...common, port, name: `p${i}`, dataDir: join(folder, `p${i}`) })),
   )) as typeof peers;
   await eventually('the quorum is three peers', async () => {
-    const results = await Promise.all(peers.map((peer) => peer.set('k', 1, { bucket: 'seats', waitFor: 3 })));
+    const results = await Promise.all(peers.map((peer) => peer.set('k', 1, { bucket: 'seats', acks: 3 })));
     return results.length > 0;
   });
 });
@@ -75,10 +75,10 @@ describe('explain', () => {
 
 describe('a write that changes nothing', () => {
   test.each(BUCKETS)('returns the peers that confirmed it in %s', async (bucket) => {
-    const deleted = await peers[1].delete('unknown', { bucket, waitFor: 'all' });
+    const deleted = await peers[1].delete('unknown', { bucket, acks: 'all' });
     expect(deleted).toEqual({
       found: false,
-      heldBy: [expect.anything(), expect.anything(), expect.anything()],
+      ackedBy: [expect.anything(), expect.anything(), expect.anything()],
     });
   });
 
@@ -88,11 +88,11 @@ describe('a write that changes nothing', () => {
     ['deleting a set', 'tags', (peer) => peer.delete('pending', { bucket: 'tags' })],
   ])('%s resolves only after the delete that it relies on is durable', async (_name, bucket, repeat) => {
     const [peer] = peers;
-    await (bucket === 'tags' ? peer.add('pending', 'a', { bucket }) : peer.set('pending', 1));
+    await (bucket === 'tags' ? peer.sadd('pending', 'a', { bucket }) : peer.set('pending', 1));
     const order: string[] = [];
     // The large value keeps the disk busy.
     const large = peer.set('large', 'x'.repeat(500_000));
-    const first = bucket === 'tags' ? peer.remove('pending', 'a', { bucket }) : peer.delete('pending');
+    const first = bucket === 'tags' ? peer.srem('pending', 'a', { bucket }) : peer.delete('pending');
     await Promise.all([
       large,
       first.then(() => order.push('first')),
@@ -101,36 +101,36 @@ describe('a write that changes nothing', () => {
     expect(order).toEqual(['first', 'no-op']);
   });
 
-  test('never ignores waitFor: operations without a quorum reject it', async () => {
+  test('never ignores acks: operations without a quorum reject it', async () => {
     const paths = ['POST /key/k/touch?', 'POST /invalidate?tag=t&', 'DELETE /keys?prefix=x&'];
     for (const [method = '', path] of paths.map((line) => line.split(' ')))
-      expect((await http(method, `${peers[0].url}${path}w=all`))[0]).toBe(400);
+      expect((await http(method, `${peers[0].url}${path}acks=all`))[0]).toBe(400);
     for (const path of ['members', 'members/remove'])
-      expect((await http('POST', `${peers[0].url}/key/k/${path}?bucket=tags&w=all`, ['a']))[0]).toBe(400);
+      expect((await http('POST', `${peers[0].url}/key/k/${path}?bucket=tags&acks=all`, ['a']))[0]).toBe(400);
   });
 
   test('waits for the quorum like any other write', async () => {
     const [, peer, away] = peers;
-    await peer.increment('gone', 1, { bucket: 'visits' });
-    await peer.add('gone', ['a', 'b'], { bucket: 'tags' });
+    await peer.incr('gone', 1, { bucket: 'visits' });
+    await peer.sadd('gone', ['a', 'b'], { bucket: 'tags' });
     for (const bucket of ['default', 'carts', 'seats']) await peer.set('gone', 1, { bucket });
     await away.close();
     const codes = BUCKETS.map(async (bucket) => {
-      const options = { bucket, waitFor: 'all', timeoutMs: 1_500 } as const;
+      const options = { bucket, acks: 'all', timeoutMs: 1_500 } as const;
       await peer.delete('gone', { bucket });
-      const once = bucket === 'tags' ? options : { ...options, once: `retry-${bucket}` };
+      const retried = bucket === 'tags' ? options : { ...options, idempotencyKey: `retry-${bucket}` };
       return [
-        await codeOf(peer.delete('gone', once)),
+        await codeOf(peer.delete('gone', retried)),
         ...(await Promise.all([
-          codeOf(peer.delete('gone', once)),
-          codeOf(peer.delete('unknown', { ...options, waitFor: 3 })),
-          codeOf(peer.write([{ key: 'gone', deleted: true }], options)),
-          codeOf(peer.write([], options)),
+          codeOf(peer.delete('gone', retried)),
+          codeOf(peer.delete('unknown', { ...options, acks: 3 })),
+          codeOf(peer.batch([{ key: 'gone', deleted: true }], options)),
+          codeOf(peer.batch([], options)),
         ])),
       ];
     });
     expect(new Set((await Promise.all(codes)).flat())).toEqual(new Set(['QUORUM_NOT_REACHED']));
-    const [status, body] = await http('POST', `${peer.url}/batch?w=all&timeoutMs=100`, []);
+    const [status, body] = await http('POST', `${peer.url}/batch?acks=all&timeoutMs=100`, []);
     expect([status, body['hint']]).toEqual([202, expect.stringMatching(/p2 \(.*removePeer <id> --evict/)]);
   });
 });

@@ -10,10 +10,10 @@ import { Proxy } from '../tools/proxy.js';
 /** A whole version vector of this many writers takes 50 KB. */
 const WRITERS = 2000;
 
-async function readFeed(peer: Peer, since: string): Promise<{ keys: string[]; position: string }> {
+async function readFeed(peer: Peer, since: string): Promise<{ keys: string[]; cursor: string }> {
   const keys: string[] = [];
   for await (const item of peer.changes({ since })) {
-    if ('upToDate' in item) return { keys, position: item.position ?? '' };
+    if ('upToDate' in item) return { keys, cursor: item.cursor ?? '' };
     keys.push(item.key);
   }
   throw new Error('the feed has ended');
@@ -44,16 +44,16 @@ describe('peers with thousands of past writers', () => {
       async () => (await peer.get(key)) !== undefined && (await peer.status()).inSync,
     );
 
-  test('issue a short position that works at another peer, also after its restart', async () => {
+  test('issue a short cursor that works at another peer, also after its restart', async () => {
     const [a, b] = [await start('a'), await start('b')];
-    const { position } = await readFeed(a, 'start');
-    expect(position.length).toBeLessThan(100);
+    const { cursor } = await readFeed(a, 'start');
+    expect(cursor.length).toBeLessThan(100);
     await a.set('later', 1);
     await b.addPeer(a.url);
     await waitForKey(b, 'later');
-    expect((await readFeed(b, position)).keys).toEqual(['later']);
+    expect((await readFeed(b, cursor)).keys).toEqual(['later']);
     await Promise.all([a.close(), b.close()]);
-    expect((await readFeed(await start('b'), position)).keys).toEqual(['later']);
+    expect((await readFeed(await start('b'), cursor)).keys).toEqual(['later']);
   });
 
   test('reconnect and report their status without listing those writers', async () => {

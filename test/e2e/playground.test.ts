@@ -40,7 +40,9 @@ describe('a demo of six, the least that is no mesh', () => {
   test('has a leader, and no peer misses those that it is not wired to, even if it wants the leader', async () => {
     expect((await at(2, 'set 12 Ada --bucket seats')).stdout).toBe('OK\n');
     await untilLinks('333333');
-    await Promise.all([4, 5, 6].map((peer) => at(peer, 'get 12 --bucket seats --at leader --timeout 300')));
+    await Promise.all(
+      [4, 5, 6].map((peer) => at(peer, 'get 12 --bucket seats --consistency linearizable --timeout 300')),
+    );
     for (const peer of [4, 5, 6]) {
       const others = JSON.parse((await at(peer, 'getPeers --json')).stdout) as PeerInfo[];
       expect(others.map(({ state }) => state)).toEqual(['connected', 'connected', 'connected']);
@@ -79,7 +81,7 @@ describe('a demo of six, the least that is no mesh', () => {
   test('delays messages either way', async () => {
     await at(1, 'play slow peer1 --by 150ms');
     const before = performance.now();
-    expect(await call(first, 'set', 'far', 1, { waitFor: 2 })).toMatchObject({ ok: true });
+    expect(await call(first, 'set', 'far', 1, { acks: 2 })).toMatchObject({ ok: true });
     expect(performance.now() - before).toBeGreaterThanOrEqual(300);
   });
 

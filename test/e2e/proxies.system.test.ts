@@ -92,7 +92,7 @@ describe.each(['nginx', 'haproxy'] as const)('%s with the configuration from doc
 
   test('passes keys unchanged', async () => {
     for (const key of ['a//b/../c', 'café 100%', 'a?b#c']) {
-      expect((await send('PUT', `/key/${encodeURIComponent(key)}?w=all`, '1')).status).toBe(200);
+      expect((await send('PUT', `/key/${encodeURIComponent(key)}?acks=all`, '1')).status).toBe(200);
       expect(await two.get(key)).toBe(1);
     }
   });
@@ -156,7 +156,7 @@ test('promtool accepts the metrics and the alert rules', async () => {
     const scrape = async (): Promise<string> => (await fetch(`${peer.url}/metrics`)).text();
     await scrape();
     await other.set('k', 1);
-    await fetch(`${peer.url}/key/k?w=2`, { method: 'PUT', body: '1' });
+    await fetch(`${peer.url}/key/k?acks=2`, { method: 'PUT', body: '1' });
     const run = (args: string[], input = ''): unknown => {
       const { status, stderr } = spawnSync(requireProgram('promtool'), args, { input, encoding: 'utf8' });
       return { status, stderr };

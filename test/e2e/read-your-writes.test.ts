@@ -27,7 +27,7 @@ describe('a read sees the writes that were issued before it', () => {
     ['entries', () => peer.set('b', 2), () => first(peer.entries({ prefix: 'b' })), { key: 'b', value: 2 }],
     [
       'get of a counter',
-      () => peer.increment('c', 3, { bucket: 'visits' }),
+      () => peer.incr('c', 3, { bucket: 'visits' }),
       () => peer.get('c', { bucket: 'visits' }),
       3,
     ],
@@ -39,8 +39,8 @@ describe('a read sees the writes that were issued before it', () => {
     ],
     [
       'members',
-      () => peer.add('e', ['x'], { bucket: 'tags' }),
-      () => first(peer.members('e', { bucket: 'tags' })),
+      () => peer.sadd('e', ['x'], { bucket: 'tags' }),
+      () => first(peer.smembers('e', { bucket: 'tags' })),
       'x',
     ],
     [
@@ -57,7 +57,7 @@ describe('a read sees the writes that were issued before it', () => {
 
   test('a set that is deleted loses what was added before, and keeps what is added after', async () => {
     const options = { bucket: 'tags' };
-    const asked = [peer.add('s', ['a'], options), peer.delete('s', options), peer.add('s', ['b'], options)];
+    const asked = [peer.sadd('s', ['a'], options), peer.delete('s', options), peer.sadd('s', ['b'], options)];
     expect(await peer.get('s', options)).toEqual(['b']);
     await Promise.all(asked);
     expect(await peer.get('s', options)).toEqual(['b']);

@@ -53,9 +53,9 @@ test('one end of a chain tells of all, and of a write from before anybody looked
   const a = await open('a');
   const b = await open('b', [a]);
   const c = await open('c', [b]);
-  const { dot } = await c.set('Ville', 'Lyon');
+  const { version } = await c.set('Ville', 'Lyon');
   await eventually('it has come', () => a.get('Ville'));
-  expect(await a.trace(dot)).toMatchObject({
+  expect(await a.trace(version)).toMatchObject({
     key: 'Ville',
     by: c.id,
     arrivals: [

@@ -12,7 +12,7 @@ describe('a config that says other than its data', () => {
   beforeEach(async () => {
     dataDir = mkdtempSync(join(tmpdir(), 'rumeur-terms-'));
     peer = await open('counter', 'shop');
-    await peer.increment('n', 3, { bucket: 'c' });
+    await peer.incr('n', 3, { bucket: 'c' });
     for (let i = 0; i < 20; i++) await peer.set(`key ${i}`, i);
     await peer.close();
   });

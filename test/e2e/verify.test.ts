@@ -73,10 +73,10 @@ describe('verify between peers', () => {
       const { code, stdout } = await a.cli('verify', b.url);
       return code === 4 && stdout.includes(key) && { key, stdout };
     });
-    const dot = `${origin}.${seq}`;
+    const version = `${origin}.${seq}`;
     expect(named).toMatchObject({ stdout: expect.stringMatching(/ default +different +0 +0 +1 +/) });
     expect((named as { stdout: string }).stdout).toContain(
-      `  key ${seq}  held here and there with different content (${dot})\n`,
+      `  key ${seq}  held here and there with different content (${version})\n`,
     );
     expect((named as { stdout: string }).stdout).toMatch(/something differs\n$/);
     await cluster.converged();

@@ -16,7 +16,7 @@ test('a write that is to be made once is, wherever its peer crashes, and whoever
       SimPeer,
     ];
     world.run(world.now + 2_000);
-    const increment = (): void => one.write(VISITS, { key: 'k', increment: 1, once: 'an id' });
+    const increment = (): void => one.write(VISITS, { key: 'k', increment: 1, idempotencyKey: 'an id' });
     increment();
     world.run(world.now + crashAfter);
     one.crash();
@@ -53,7 +53,7 @@ test('a write that a neighbour fetched before its flush does not look like a res
   one.leave();
   one.start();
   world.run(world.now + 30_000);
-  one.write(VISITS, { key: 'k', increment: 1, once: 'an id' });
+  one.write(VISITS, { key: 'k', increment: 1, idempotencyKey: 'an id' });
   one.ask({ kind: 'compare' });
   expect(world.run(world.now + 10_000, () => counterValue(other.view.get(VISITS, 'k')) === 2)).toBe(true);
   other.leave();
@@ -73,7 +73,8 @@ test('a full heap accepts idempotent overwrites, and a critical heap still repla
     handled: (_peer, _input, { written = [] }) =>
       void outcomes.push(...written.map((one) => (one instanceof Error ? one.code : 'done'))),
   };
-  const increment = (once: string): void => peer.write(VISITS, { key: 'k', increment: 1, once });
+  const increment = (idempotencyKey: string): void =>
+    peer.write(VISITS, { key: 'k', increment: 1, idempotencyKey });
   increment('first');
   peer.take({ kind: 'memory', state: 'full' });
   increment('second');

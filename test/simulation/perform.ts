@@ -1,4 +1,4 @@
-import { withOnce } from '../../src/contract/arguments.js';
+import { withIdempotencyKey } from '../../src/contract/arguments.js';
 import { getVersion } from '../../src/model/amendment.js';
 import type { BucketName } from '../../src/model/base/ids.js';
 import type { LocalOp, WriteContext } from '../../src/model/write-op.js';
@@ -61,7 +61,10 @@ export class Performer {
         const op = this.#opOf(write, name, peer);
         return op ? pad(op, write, action.padding) : [];
       });
-      peer.take({ kind: 'writes', writes: [{ bucket: name, ops: withOnce(ops, action.once) }] });
+      peer.take({
+        kind: 'writes',
+        writes: [{ bucket: name, ops: withIdempotencyKey(ops, action.idempotencyKey) }],
+      });
       return isAwake;
     }
     const op = this.#opOf(action, name, peer);
@@ -200,9 +203,12 @@ export class Performer {
   }
 }
 
-const toIdempotentTerms = ({ once, ifAbsent }: Idempotent): { once?: string; ifDot?: null } => ({
-  ...(once !== undefined && { once }),
-  ...(ifAbsent === true && { ifDot: null }),
+const toIdempotentTerms = ({
+  idempotencyKey,
+  ifAbsent,
+}: Idempotent): { idempotencyKey?: string; ifVersion?: null } => ({
+  ...(idempotencyKey !== undefined && { idempotencyKey }),
+  ...(ifAbsent === true && { ifVersion: null }),
 });
 
 const slotOf = (name: BucketName, { slot, key }: { slot: number; key: string }): string =>

@@ -50,13 +50,13 @@ test('a batch above the size limit is rejected by name', async () => {
 test('a set that takes several turns to read shows no part of a concurrent sadd', async () => {
   const peer = await open();
   const options = { bucket: 'sets' };
-  for (let i = 0; i < 30; i++) await peer.add('s', listKeys(`m${i}-`, 1000), options);
+  for (let i = 0; i < 30; i++) await peer.sadd('s', listKeys(`m${i}-`, 1000), options);
   const read = peer.get<string[]>('s', options);
-  await peer.add('s', ['a', 'z'], options);
+  await peer.sadd('s', ['a', 'z'], options);
   expect(((await read) ?? []).filter((member) => member.length === 1)).toEqual([]);
 });
 
-test('the feed of a leader bucket gives a position only between transactions', async () => {
+test('the feed of a leader bucket gives a cursor only between transactions', async () => {
   const voters = await openVoters();
   peers.push(...voters);
   const leader = await leaderOf(voters);
@@ -65,10 +65,10 @@ test('the feed of a leader bucket gives a position only between transactions', a
     await leader.setMany([...listKeys(prefix, 900), 'total'].map((key) => [key, 1]));
   const counts: number[] = [];
   let count = 0;
-  for await (const { key, position, upToDate } of leader.changes({ since: 'start' })) {
+  for await (const { key, cursor, upToDate } of leader.changes({ since: 'start' })) {
     if (upToDate) break;
     if (key !== 'total') count++;
-    if (position !== undefined) counts.push(count);
+    if (cursor !== undefined) counts.push(count);
   }
   expect(counts).toEqual([900, 1800, 2700]);
 });

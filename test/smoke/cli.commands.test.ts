@@ -166,8 +166,8 @@ describe('commands on a running peer', () => {
 
   test('--json of the writing commands', async () => {
     expect(JSON.parse((await run('set', 'j', '1', '--json')).stdout)).toEqual({
-      dot: expect.stringMatching(/^.+\.\d+$/),
-      stamp: expect.stringMatching(/^[0-9a-f]{16}$/),
+      version: expect.stringMatching(/^.+\.\d+$/),
+      timestamp: expect.stringMatching(/^[0-9a-f]{16}$/),
     });
     expect(JSON.parse((await run('delete', 'j', '--json')).stdout)).toMatchObject({ found: true });
     expect(JSON.parse((await run('addPeer', '127.0.0.1:1', '--json')).stdout)).toEqual({

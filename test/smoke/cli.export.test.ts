@@ -55,14 +55,14 @@ beforeAll(async () => {
   await source.set('cart', 'former', { bucket: 'carts' });
   const { context } = await source.siblings('cart', { bucket: 'carts' });
   for (const value of ['a', BYTES]) await source.set('cart', value, { bucket: 'carts', context });
-  await source.increment('home', 3, { bucket: 'visits' });
-  for (const bucket of ['visits', 'seats']) await source.increment('window', 5, { bucket, ttlMs: 3_600_000 });
-  for (const by of [1, -1]) await source.increment('zero', by, { bucket: 'visits' });
+  await source.incr('home', 3, { bucket: 'visits' });
+  for (const bucket of ['visits', 'seats']) await source.incr('window', 5, { bucket, ttlMs: 3_600_000 });
+  for (const by of [1, -1]) await source.incr('zero', by, { bucket: 'visits' });
   for (const page of ['a', 'b']) {
     const members = Array.from({ length: 600 }, (_, i) => `${page}${i}`);
-    await source.add('all', members, { bucket: 'groups' });
+    await source.sadd('all', members, { bucket: 'groups' });
   }
-  backup = (await run(source, ['export', '-', '--at', 'leader'])).stdout;
+  backup = (await run(source, ['export', '-', '--consistency', 'linearizable'])).stdout;
 });
 
 afterAll(async () => {
@@ -73,10 +73,10 @@ afterAll(async () => {
 test('export and import reproduce every bucket with its metadata, also when run twice', async () => {
   const target = await open();
   const read = async (peer: Peer, bucket: string): Promise<object[]> =>
-    (await peer.entries({ bucket }).toArray()).map((row) => ({ ...row, dot: '', stamp: '' }));
+    (await peer.entries({ bucket }).toArray()).map((row) => ({ ...row, version: '', timestamp: '' }));
   // These two counters must lose and gain an expiry.
-  await target.increment('home', 1, { bucket: 'visits', ttlMs: 60_000 });
-  await target.increment('window', 1, { bucket: 'visits' });
+  await target.incr('home', 1, { bucket: 'visits', ttlMs: 60_000 });
+  await target.incr('window', 1, { bucket: 'visits' });
   for (let i = 0; i < 2; i++) {
     expect(await run(target, ['import', '-'], backup)).toMatchObject({ code: 0 });
     for (const bucket of ['default', 'orders', 'carts', 'visits', 'groups', 'seats'])
@@ -100,7 +100,7 @@ test('entry, entries and the feed return tags', async () => {
 
 test('a batch rejects expiresAt together with ttlMs, and beyond the longest TTL', async () => {
   for (const terms of [{ expiresAt: Date.now(), ttlMs: 1 }, { expiresAt: 2 ** 52 }])
-    await expect(source.write([{ key: 'k', value: 1, ...terms }])).rejects.toMatchObject({
+    await expect(source.batch([{ key: 'k', value: 1, ...terms }])).rejects.toMatchObject({
       code: 'ARGUMENT_INVALID',
     });
 });

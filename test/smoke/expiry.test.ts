@@ -98,8 +98,8 @@ describe('a value with a time to live', () => {
     ]);
     expect(await peer.entry('kept')).not.toHaveProperty('expiresAt');
     expect(await peer.touch('gone', { ttlMs: 100 })).toEqual({ found: false });
-    await peer.set('gone', 'again', { ifDot: null });
-    await peer.write([{ key: 'batch', value: 1, ttlMs: 50 }]);
+    await peer.set('gone', 'again', { ifVersion: null });
+    await peer.batch([{ key: 'batch', value: 1, ttlMs: 50 }]);
     await isGone(peer, 'batch');
   });
 
@@ -144,12 +144,16 @@ describe('a value with a time to live', () => {
 
   test('is for buckets in which the last write wins', async () => {
     const peer = await start('one', { storage: 'memory', buckets: { carts: { policy: 'siblings' } } });
-    await expect(peer.set('k', 1, { bucket: 'carts', ttlMs: 10 })).rejects.toMatchObject({ code: 'POLICY' });
+    await expect(peer.set('k', 1, { bucket: 'carts', ttlMs: 10 })).rejects.toMatchObject({
+      code: 'UNSUPPORTED_BY_POLICY',
+    });
     for (const ttlMs of [0, -1, 1.5, '1s', 1e15])
       await expect(peer.set('k', 1, { ttlMs: ttlMs as number })).rejects.toMatchObject({
         code: 'ARGUMENT_INVALID',
       });
     await peer.set('k', 1, { bucket: 'carts' });
-    await expect(peer.touch('k', { bucket: 'carts' })).rejects.toMatchObject({ code: 'POLICY' });
+    await expect(peer.touch('k', { bucket: 'carts' })).rejects.toMatchObject({
+      code: 'UNSUPPORTED_BY_POLICY',
+    });
   });
 });

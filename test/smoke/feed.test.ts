@@ -19,11 +19,11 @@ beforeAll(async () => {
 });
 afterAll(() => Promise.all([one?.close(), two?.close()]));
 
-/** Reads until all is told: the items, and the last position. */
+/** Reads until all is told: the items, and the last cursor. */
 async function upToNow(peer: Peer | undefined, options: FeedOptions): Promise<[FeedItem[], string]> {
   const items: FeedItem[] = [];
   for await (const item of peer?.changes(options) ?? []) {
-    if (item.upToDate) return [items, item.position];
+    if (item.upToDate) return [items, item.cursor];
     items.push(item);
   }
   throw new Error('the feed has ended');
@@ -71,8 +71,8 @@ describe('the feed', () => {
       Peer.open({ port: 0, name, storage: 'memory', log: { level: 'silent' } });
     const [here, there] = await Promise.all([open('here'), open('there')]);
     try {
-      const { stamp } = await there.set('k', 'old');
-      while ((await here.set('k', 'new')).stamp <= stamp);
+      const { timestamp } = await there.set('k', 'old');
+      while ((await here.set('k', 'new')).timestamp <= timestamp);
       const [, since] = await upToNow(here, { since: 'start' });
       const next = upToNow(there, { since });
       await there.set('k2', 'later');
@@ -86,13 +86,13 @@ describe('the feed', () => {
 
   test('goes on with each change, whoever makes it, and ends when it is left or the peer is closed', async () => {
     const feed = two?.changes({ prefix: 'live/' }) as AsyncIterableIterator<FeedItem>;
-    expect((await feed.next()).value).toEqual({ upToDate: true, position: expect.any(String) });
+    expect((await feed.next()).value).toEqual({ upToDate: true, cursor: expect.any(String) });
     for (const [i, peer] of [one, two, one].entries()) {
       await peer?.set('live/k', i);
       expect((await feed.next()).value).toMatchObject({
         key: 'live/k',
         value: i,
-        position: expect.any(String),
+        cursor: expect.any(String),
       });
     }
     const waiting = feed.next();
@@ -109,12 +109,12 @@ describe('the feed', () => {
   test('tells of every policy how a key stands', async () => {
     const start = async (bucket: string): Promise<unknown[]> =>
       told((await upToNow(one, { bucket, since: 'start' }))[0]);
-    await one?.add('t', ['x', 'y'], { bucket: 'tags' });
-    await one?.remove('t', ['x'], { bucket: 'tags' });
+    await one?.sadd('t', ['x', 'y'], { bucket: 'tags' });
+    await one?.srem('t', ['x'], { bucket: 'tags' });
     expect(await start('tags')).toEqual([['t', '+y']]);
-    await one?.increment('v', 2, { bucket: 'visits' });
+    await one?.incr('v', 2, { bucket: 'visits' });
     await eventually('it has come', async () => (await two?.get('v', { bucket: 'visits' })) === 2);
-    await two?.increment('v', 3, { bucket: 'visits' });
+    await two?.incr('v', 3, { bucket: 'visits' });
     await eventually('it is back', async () => (await one?.get('v', { bucket: 'visits' })) === 5);
     expect(await start('visits')).toEqual([['v', 5]]);
     await one?.set('c', 'milk', { bucket: 'carts' });
@@ -181,7 +181,7 @@ describe('the feed', () => {
     }
   });
 
-  test('refuses what is no position of it', () => {
+  test('refuses what is no cursor of it', () => {
     for (const since of ['', 'begin', 'AAAAAAAAAA', 'x'.repeat(2_000_000)])
       expect(() => one?.changes({ since })).toThrow(expect.objectContaining({ code: 'ARGUMENT_INVALID' }));
     expect(() => one?.changes({ bucket: 'none' })).toThrow(
@@ -213,11 +213,11 @@ describe('over HTTP', () => {
     });
     const lines = (await read('prefix=http/&since=start')).trim().split('\n');
     expect(lines[0]).toMatch(
-      /^\{"bucket":"default","key":"http\/a","value":\{ {3}"n": 1.10 \},"dot":.*"position":/,
+      /^\{"bucket":"default","key":"http\/a","value":\{ {3}"n": 1.10 \},"version":.*"cursor":/,
     );
-    const { position } = JSON.parse(lines[1] ?? '') as { position: string };
+    const { cursor } = JSON.parse(lines[1] ?? '') as { cursor: string };
     await one?.delete('http/a');
-    expect(await read(`prefix=http/&since=${position}`)).toMatch(
+    expect(await read(`prefix=http/&since=${cursor}`)).toMatch(
       /^\{[^\n]*"deleted":true[^\n]*\}\n\{"upToDate"/,
     );
     expect(await read('since=nothing')).toMatch(/^400 .*ARGUMENT_INVALID/);

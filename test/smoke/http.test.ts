@@ -63,8 +63,8 @@ const bare = (path: string): Promise<{ status: number; body: string }> =>
   });
 
 const written = {
-  dot: expect.stringMatching(/^[\w-]{21}\.\d+$/),
-  stamp: expect.stringMatching(/^[\da-f]{16}$/),
+  version: expect.stringMatching(/^[\w-]{21}\.\d+$/),
+  timestamp: expect.stringMatching(/^[\da-f]{16}$/),
 };
 
 describe('a key', () => {
@@ -77,7 +77,7 @@ describe('a key', () => {
     expect(put.body).toEqual({ success: true, key: 'Ville', value: { nom: 'Lyon' }, ...written });
     const got = await ask('GET', '/key/Ville');
     expect(got.body).toEqual({ key: 'Ville', value: { nom: 'Lyon' }, ...written });
-    expect(got.headers.get('etag')).toBe(`"${(put.body as { dot: string }).dot}"`);
+    expect(got.headers.get('etag')).toBe(`"${(put.body as { version: string }).version}"`);
     expect((await ask('HEAD', '/key/Ville')).status).toBe(200);
     expect(await ask('DELETE', '/key/Ville')).toMatchObject({
       status: 200,
@@ -131,7 +131,7 @@ describe('a key', () => {
     expect(next.status).toBe(200);
     expect(await ask('PUT', '/key/stock', 3, { 'if-match': etag })).toMatchObject({
       status: 412,
-      body: { code: 'CHANGED' },
+      body: { code: 'PRECONDITION_FAILED' },
     });
     expect((await ask('DELETE', '/key/stock', undefined, { 'if-match': etag })).status).toBe(412);
     expect((await ask('PUT', '/key/stock', 3, { 'if-none-match': '*' })).status).toBe(412);
@@ -320,7 +320,7 @@ describe('what is wrong', () => {
     ['GET', '/key/k?bucket=a&bucket=b', undefined, 400, 'ARGUMENT_INVALID'],
     ['GET', '/keys?limit=0', undefined, 400, 'ARGUMENT_INVALID'],
     ['GET', '/keys?limt=1', undefined, 400, 'ARGUMENT_INVALID'],
-    ['POST', '/key/k/incr', 1, 422, 'POLICY'],
+    ['POST', '/key/k/incr', 1, 422, 'UNSUPPORTED_BY_POLICY'],
     ['POST', '/key/k/incr?bucket=visits', 1.5, 400, 'ARGUMENT_INVALID'],
     ['POST', '/key/k/touch', { ttl: 60 }, 400, 'ARGUMENT_INVALID'],
     ['DELETE', '/keys', undefined, 400, 'ARGUMENT_INVALID'],

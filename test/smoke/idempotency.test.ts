@@ -19,7 +19,7 @@ const BUCKETS = {
   set: { policy: 'set' },
 } as const;
 
-type Request = (peer: Peer, once: string) => Promise<unknown>;
+type Request = (peer: Peer, idempotencyKey: string) => Promise<unknown>;
 
 /** The result of a request, or the code of its error. */
 const settle = (request: Promise<unknown>): Promise<unknown> =>
@@ -59,17 +59,17 @@ describe('in buckets without a leader', () => {
   /** Each request, and a later write that supersedes it or would change its outcome. */
   // prettier-ignore
   const CASES: readonly (readonly [string, Request, (peer: Peer) => Promise<unknown>])[] = [
-    ['set', (p, once) => p.set('k', 1, { once, ttlMs: 60_000, tags: ['t'] }), (p) => p.set('k', 2)],
-    ['delete', (p, once) => p.delete('k', { once }), (p) => p.set('k', 3)],
-    ['no-op', (p, once) => p.delete('absent', { once }), (p) => p.set('absent', 1)],
-    ['CHANGED', (p, once) => p.set('k', 4, { once, ifDot: null }), (p) => p.delete('k')],
-    ['batch', (p, once) => p.setMany([['x', 1], ['y', 1]], { once }), (p) => p.delete('x')],
-    ['fww', (p, once) => p.set('k', 1, { once, bucket: 'fww' }), (p) => p.set('l', 1, { bucket: 'fww' })],
-    ['EXISTS', (p, once) => p.set('k', 2, { once, bucket: 'fww' }), (p) => p.set('m', 1, { bucket: 'fww' })],
-    ['siblings', (p, once) => p.set('k', 1, { once, bucket: 'siblings' }), (p) => p.set('k', 2, { bucket: 'siblings' })],
-    ['incr', (p, once) => p.increment('n', 5, { once, ttlMs: 60_000, bucket: 'counter' }), (p) => p.increment('n', 1, { bucket: 'counter' })],
-    ['sadd', (p, once) => p.add('s', ['x', 'y'], { once, bucket: 'set' }), (p) => p.remove('s', 'x', { bucket: 'set' })],
-    ['srem', (p, once) => p.remove('s', 'y', { once, bucket: 'set' }), (p) => p.add('s', 'y', { bucket: 'set' })],
+    ['set', (p, idempotencyKey) => p.set('k', 1, { idempotencyKey, ttlMs: 60_000, tags: ['t'] }), (p) => p.set('k', 2)],
+    ['delete', (p, idempotencyKey) => p.delete('k', { idempotencyKey }), (p) => p.set('k', 3)],
+    ['no-op', (p, idempotencyKey) => p.delete('absent', { idempotencyKey }), (p) => p.set('absent', 1)],
+    ['PRECONDITION_FAILED', (p, idempotencyKey) => p.set('k', 4, { idempotencyKey, ifVersion: null }), (p) => p.delete('k')],
+    ['batch', (p, idempotencyKey) => p.setMany([['x', 1], ['y', 1]], { idempotencyKey }), (p) => p.delete('x')],
+    ['fww', (p, idempotencyKey) => p.set('k', 1, { idempotencyKey, bucket: 'fww' }), (p) => p.set('l', 1, { bucket: 'fww' })],
+    ['EXISTS', (p, idempotencyKey) => p.set('k', 2, { idempotencyKey, bucket: 'fww' }), (p) => p.set('m', 1, { bucket: 'fww' })],
+    ['siblings', (p, idempotencyKey) => p.set('k', 1, { idempotencyKey, bucket: 'siblings' }), (p) => p.set('k', 2, { bucket: 'siblings' })],
+    ['incr', (p, idempotencyKey) => p.incr('n', 5, { idempotencyKey, ttlMs: 60_000, bucket: 'counter' }), (p) => p.incr('n', 1, { bucket: 'counter' })],
+    ['sadd', (p, idempotencyKey) => p.sadd('s', ['x', 'y'], { idempotencyKey, bucket: 'set' }), (p) => p.srem('s', 'x', { bucket: 'set' })],
+    ['srem', (p, idempotencyKey) => p.srem('s', 'y', { idempotencyKey, bucket: 'set' }), (p) => p.sadd('s', 'y', { bucket: 'set' })],
   ];
 
   beforeAll(async () => {
@@ -88,7 +88,11 @@ describe('in buckets without a leader', () => {
       outcomes[name] = await settle(request(a, name));
       await overwrite(a);
     }
-    expect(outcomes).toMatchObject({ CHANGED: 'CHANGED', EXISTS: 'EXISTS', 'no-op': { found: false } });
+    expect(outcomes).toMatchObject({
+      PRECONDITION_FAILED: 'PRECONDITION_FAILED',
+      EXISTS: 'EXISTS',
+      'no-op': { found: false },
+    });
     b = await open(1);
     await waitForSync();
     const vectors = await readVectors(b);
@@ -121,25 +125,25 @@ describe('in buckets without a leader', () => {
     expect(await codeOf(b.set(`${RECORD_PREFIX}x`, 1))).toBe('KEY_INVALID');
   });
 
-  test.each([{ ttlMs: 5_000 }, { tags: ['other'] }, { ifDot: null }])(
+  test.each([{ ttlMs: 5_000 }, { tags: ['other'] }, { ifVersion: null }])(
     'the same key with %j is a different request',
     async (terms) => {
-      const options = { once: 'terms', ttlMs: 60_000, tags: ['t'] };
+      const options = { idempotencyKey: 'terms', ttlMs: 60_000, tags: ['t'] };
       await a.set('terms', 1, options);
       expect(await codeOf(a.set('terms', 1, { ...options, ...terms }))).toBe('ARGUMENT_INVALID');
     },
   );
 
   test('two values with the same CRC-32 are different requests', async () => {
-    await a.set('crc', 'plumless', { once: 'crc' });
-    expect(await codeOf(a.set('crc', 'buckeroo', { once: 'crc' }))).toBe('ARGUMENT_INVALID');
+    await a.set('crc', 'plumless', { idempotencyKey: 'crc' });
+    expect(await codeOf(a.set('crc', 'buckeroo', { idempotencyKey: 'crc' }))).toBe('ARGUMENT_INVALID');
   });
 
   test('a retry is answered although its key has reached the limit of siblings', async () => {
     const bucket = 'siblings';
     await a.set('full', 1, { bucket });
     const { context } = await a.siblings('full', { bucket });
-    const options = { bucket, once: 'full', context: context as string };
+    const options = { bucket, idempotencyKey: 'full', context: context as string };
     const first = await a.set('full', 2, options);
     expect(await a.set('full', 2, options)).toEqual(first);
   });
@@ -147,16 +151,16 @@ describe('in buckets without a leader', () => {
   test('a retry waits for its quorum again', async () => {
     await waitForSync();
     await b.close();
-    const options = { bucket: 'counter', once: 'quorum', waitFor: 2 };
-    const attempt = (): Promise<string> => codeOf(a.increment('q', 1, { ...options, timeoutMs: 50 }));
+    const options = { bucket: 'counter', idempotencyKey: 'quorum', acks: 2 };
+    const attempt = (): Promise<string> => codeOf(a.incr('q', 1, { ...options, timeoutMs: 50 }));
     expect([await attempt(), await attempt()]).toEqual(['QUORUM_NOT_REACHED', 'QUORUM_NOT_REACHED']);
     b = await open(1);
     await waitForSync();
-    expect(await b.increment('q', 1, options)).toMatchObject({ value: 1, heldBy: [{}, {}] });
+    expect(await b.incr('q', 1, options)).toMatchObject({ value: 1, ackedBy: [{}, {}] });
   });
 
   test('the quorum of a no-op has its record', async () => {
-    const options = { once: 'confirmed no-op', waitFor: 2 };
+    const options = { idempotencyKey: 'confirmed no-op', acks: 2 };
     await a.delete('never set', options);
     await b.set('never set', 1);
     expect(await b.delete('never set', options)).toMatchObject({ found: false });
@@ -182,23 +186,25 @@ describe('in a leader bucket', () => {
     const leader = await leaderOf(peers);
     const expiresAt = Date.now() + 60_000;
     const attempt = async (peer: Peer): Promise<unknown[]> => [
-      await settle(peer.set('seat', 'Bob', { once: 'rejected', ifDot: null })),
-      await settle(peer.delete('absent', { once: 'no-op' })),
-      await settle(peer.set('session', 1, { once: 'ttl', ttlMs: 60_000 })),
-      await settle(peer.write([{ key: 'session', value: 2, expiresAt, tags: ['t'] }], { once: 'expiry' })),
+      await settle(peer.set('seat', 'Bob', { idempotencyKey: 'rejected', ifVersion: null })),
+      await settle(peer.delete('absent', { idempotencyKey: 'no-op' })),
+      await settle(peer.set('session', 1, { idempotencyKey: 'ttl', ttlMs: 60_000 })),
+      await settle(
+        peer.batch([{ key: 'session', value: 2, expiresAt, tags: ['t'] }], { idempotencyKey: 'expiry' }),
+      ),
     ];
     await leader.set('seat', 'Ada');
     const first = await attempt(leader);
     expect(first).toMatchObject([
-      'CHANGED',
+      'PRECONDITION_FAILED',
       { found: false },
-      { dot: expect.any(String) },
+      { version: expect.any(String) },
       [{ found: true }],
     ]);
     await leader.delete('seat');
     await leader.set('absent', 1);
     for (const peer of peers) expect(await attempt(peer)).toEqual(first);
-    expect(await collect(leader.keys({ at: 'leader' }))).toEqual(['absent', 'session']);
+    expect(await collect(leader.keys({ consistency: 'linearizable' }))).toEqual(['absent', 'session']);
   });
 });
 

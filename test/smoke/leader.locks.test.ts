@@ -31,7 +31,7 @@ test('one holds it at a time, each with a higher token', async () => {
       await peer.set('n', ((await peer.get<number>('n')) ?? 0) + 1);
     });
   await Promise.all([...peers, ...peers, ...peers].map(count));
-  expect(await one.get('n', { at: 'leader' })).toBe(9);
+  expect(await one.get('n', { consistency: 'linearizable' })).toBe(9);
   expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b));
 });
 
@@ -132,7 +132,7 @@ test('who has kept its timers from running learns at once that it may be lost', 
 test('without a bucket for locks the error shows the config', async () => {
   await using alone = await Peer.open({ port: 0, log: { level: 'silent' } });
   await expect(alone.locks.request('a', () => 1)).rejects.toMatchObject({
-    code: 'POLICY',
+    code: 'UNSUPPORTED_BY_POLICY',
     hint: expect.stringContaining('"policy": "leader"'),
   });
 });

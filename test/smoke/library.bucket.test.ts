@@ -49,7 +49,7 @@ describe('a bucket with a schema', () => {
     await expect(users.setMany(rows)).rejects.toThrow(/"bad" .* \$\.age/);
     expect(await users.has('eve')).toBe(false);
     await users.setMany(rows.slice(0, 1));
-    await users.write([
+    await users.batch([
       { key: 'eve', deleted: true },
       { key: 'max', value: { name: ' Max ' } },
     ]);
@@ -100,17 +100,19 @@ test('a bucket without a schema has the type that is given', async () => {
   const written = seats.set('Eve', { row: 3 });
   // It sees what was asked for before, whether or not anybody has waited for it.
   expect((await seats.get('Eve'))?.row).toBe(3);
-  const { dot } = await written;
-  await expect(seats.set('Eve', { row: 4 }, { ifDot: null })).rejects.toMatchObject({ code: 'CHANGED' });
-  await seats.set('Eve', { row: 4 }, { ifDot: dot });
+  const { version } = await written;
+  await expect(seats.set('Eve', { row: 4 }, { ifVersion: null })).rejects.toMatchObject({
+    code: 'PRECONDITION_FAILED',
+  });
+  await seats.set('Eve', { row: 4 }, { ifVersion: version });
   expect(await all(seats.keys({ prefix: 'E' }))).toEqual(['Eve']);
   expect(await seats.clear({ prefix: 'E' })).toBe(1);
 });
 
 test('the other policies work too', async () => {
   const tags = peer.bucket('tags');
-  expect(await tags.add('article', ['b', 'a'])).toBe(2);
-  expect(await all(tags.members('article'))).toEqual(['a', 'b']);
+  expect(await tags.sadd('article', ['b', 'a'])).toBe(2);
+  expect(await all(tags.smembers('article'))).toEqual(['a', 'b']);
   const carts = peer.bucket('carts', { schema: z.string() });
   await carts.set('ada', 'milk');
   expect((await carts.siblings('ada')).values).toMatchObject([{ value: 'milk' }]);

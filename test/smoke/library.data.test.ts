@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { Peer, type RangeOptions } from '../../src/index.js';
+import { Peer, type ScanOptions } from '../../src/index.js';
 
 let peer: Peer;
 beforeAll(async () => {
@@ -20,40 +20,52 @@ async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
 
 describe('conditions', () => {
   test('of a write hold for the value that was read, and no other', async () => {
-    const { dot } = await peer.set('stock', 5);
-    expect(await peer.entry('stock')).toMatchObject({ key: 'stock', value: 5, dot });
-    const next = await peer.set('stock', 4, { ifDot: dot });
-    await expect(peer.set('stock', 3, { ifDot: dot })).rejects.toMatchObject({ code: 'CHANGED' });
-    await expect(peer.delete('stock', { ifDot: dot })).rejects.toMatchObject({ code: 'CHANGED' });
+    const { version } = await peer.set('stock', 5);
+    expect(await peer.entry('stock')).toMatchObject({ key: 'stock', value: 5, version });
+    const next = await peer.set('stock', 4, { ifVersion: version });
+    await expect(peer.set('stock', 3, { ifVersion: version })).rejects.toMatchObject({
+      code: 'PRECONDITION_FAILED',
+    });
+    await expect(peer.delete('stock', { ifVersion: version })).rejects.toMatchObject({
+      code: 'PRECONDITION_FAILED',
+    });
     expect(await peer.get('stock')).toBe(4);
-    expect(await peer.delete('stock', { ifDot: next.dot })).toMatchObject({ found: true });
+    expect(await peer.delete('stock', { ifVersion: next.version })).toMatchObject({ found: true });
   });
 
   test('may want that there is no value, or that there is one', async () => {
-    await expect(peer.set('seat', 'Ada', { ifDot: '*' })).rejects.toMatchObject({ code: 'CHANGED' });
-    await peer.set('seat', 'Ada', { ifDot: null });
-    await expect(peer.set('seat', 'Bob', { ifDot: null })).rejects.toMatchObject({ code: 'CHANGED' });
-    await peer.set('seat', 'Eve', { ifDot: '*' });
+    await expect(peer.set('seat', 'Ada', { ifVersion: '*' })).rejects.toMatchObject({
+      code: 'PRECONDITION_FAILED',
+    });
+    await peer.set('seat', 'Ada', { ifVersion: null });
+    await expect(peer.set('seat', 'Bob', { ifVersion: null })).rejects.toMatchObject({
+      code: 'PRECONDITION_FAILED',
+    });
+    await peer.set('seat', 'Eve', { ifVersion: '*' });
     await peer.delete('seat');
-    await peer.set('seat', 'Bob', { ifDot: null });
+    await peer.set('seat', 'Bob', { ifVersion: null });
     expect(await peer.get('seat')).toBe('Bob');
   });
 
   test('of who all saw the same let one through', async () => {
-    const { dot } = await peer.set('race', 0);
-    const results = await Promise.allSettled([1, 2, 3].map((n) => peer.set('race', n, { ifDot: dot })));
+    const { version } = await peer.set('race', 0);
+    const results = await Promise.allSettled(
+      [1, 2, 3].map((n) => peer.set('race', n, { ifVersion: version })),
+    );
     expect(results.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected', 'rejected']);
   });
 
   test('that are none are refused', async () => {
-    await expect(peer.set('k', 1, { ifDot: 'what' })).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
-    await expect(peer.delete('k', { bucket: 'tags', ifDot: null })).rejects.toMatchObject({ code: 'POLICY' });
+    await expect(peer.set('k', 1, { ifVersion: 'what' })).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+    await expect(peer.delete('k', { bucket: 'tags', ifVersion: null })).rejects.toMatchObject({
+      code: 'UNSUPPORTED_BY_POLICY',
+    });
   });
 });
 
 test('write sets and deletes in one commit, or does nothing', async () => {
   await peer.set('old', 1);
-  const results = await peer.write([
+  const results = await peer.batch([
     { key: 'new', value: { n: 1 } },
     { key: 'old', deleted: true },
     { key: 'none', deleted: true },
@@ -61,22 +73,22 @@ test('write sets and deletes in one commit, or does nothing', async () => {
   expect(results.map(({ found }) => found)).toEqual([false, true, false]);
   expect(await peer.getMany(['new', 'old', 'none'])).toEqual([{ n: 1 }, undefined, undefined]);
   expect([await peer.has('new'), await peer.has('old')]).toEqual([true, false]);
-  const refused = peer.write([
+  const refused = peer.batch([
     { key: 'new', deleted: true },
-    { key: 'other', value: 1, ifDot: '*' },
+    { key: 'other', value: 1, ifVersion: '*' },
   ]);
-  await expect(refused).rejects.toMatchObject({ code: 'CHANGED' });
+  await expect(refused).rejects.toMatchObject({ code: 'PRECONDITION_FAILED' });
   expect(await peer.has('new')).toBe(true);
   const wrong = [{ key: 'a' }, { key: 'a', value: 1, deleted: true }, { key: 'a', valeu: 1 }, 'a', null];
   for (const change of wrong)
-    await expect(peer.write([change as never])).rejects.toMatchObject({
+    await expect(peer.batch([change as never])).rejects.toMatchObject({
       code: 'ARGUMENT_INVALID',
       message: expect.stringMatching(/^change 0 .*nothing was written$/),
     });
 });
 
 describe('ranges', () => {
-  const ranges: [RangeOptions, string][] = [
+  const ranges: [ScanOptions, string][] = [
     [{ prefix: 'r/' }, 'r/0 r/1 r/2 r/3 r/4'],
     [{ from: 'r/1', to: 'r/3' }, 'r/1 r/2'],
     [{ prefix: 'r/', reverse: true }, 'r/4 r/3 r/2 r/1 r/0'],
@@ -88,7 +100,7 @@ describe('ranges', () => {
   ];
   test.each(['default', 'tags'])('of keys in bucket %s', async (bucket) => {
     for (const n of [3, 1, 4, 0, 2]) {
-      if (bucket === 'tags') await peer.add(`r/${n}`, ['x', 'y'], { bucket });
+      if (bucket === 'tags') await peer.sadd(`r/${n}`, ['x', 'y'], { bucket });
       else await peer.set(`r/${n}`, n);
     }
     for (const [range, keys] of ranges)
@@ -97,8 +109,8 @@ describe('ranges', () => {
 
   test('are cleared, and tell how many that were', async () => {
     const changes = Array.from({ length: 1000 }, (_, i) => ({ key: `clear/${i}`, value: i }));
-    await peer.write(changes);
-    await peer.write(changes.map(({ key, value }) => ({ key: `${key}/more`, value })));
+    await peer.batch(changes);
+    await peer.batch(changes.map(({ key, value }) => ({ key: `${key}/more`, value })));
     await peer.set('clearly', 'another');
     expect(await peer.clear({ prefix: 'clear/', from: 'clear/5', to: 'clear/6' })).toBe(222);
     expect(await peer.clear({ prefix: 'clear/' })).toBe(1778);
@@ -106,7 +118,9 @@ describe('ranges', () => {
     expect(await all(peer.keys({ prefix: 'clear' }))).toEqual(['clearly']);
     expect(await peer.clear({ bucket: 'tags', prefix: 'r' })).toBe(5);
     await peer.set('o', 1, { bucket: 'orders' });
-    await expect(peer.clear({ bucket: 'orders', all: true })).rejects.toMatchObject({ code: 'POLICY' });
+    await expect(peer.clear({ bucket: 'orders', all: true })).rejects.toMatchObject({
+      code: 'UNSUPPORTED_BY_POLICY',
+    });
   });
 
   test('of a wrong kind are refused', async () => {

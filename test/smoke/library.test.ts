@@ -41,9 +41,9 @@ describe('Peer', () => {
   test('sets, gets, deletes and survives its end', async () => {
     const peer = await start('one');
     const value: Json = { list: [1, 'two', null, { deep: true }], __proto__: 3 };
-    const { dot, stamp } = await peer.set('Ville', value);
-    expect(dot).toMatch(/^[\w-]{21}\.1$/);
-    expect(stamp).toMatch(/^[0-9a-f]{16}$/);
+    const { version, timestamp } = await peer.set('Ville', value);
+    expect(version).toMatch(/^[\w-]{21}\.1$/);
+    expect(timestamp).toMatch(/^[0-9a-f]{16}$/);
     expect(await peer.get('Ville')).toEqual(value);
     expect(await peer.get('nothing')).toBeUndefined();
     expect(await peer.delete('nothing')).toEqual({ found: false });
@@ -55,7 +55,7 @@ describe('Peer', () => {
     expect(again.id).toBe(peer.id);
     expect(await again.get('Ville')).toEqual(value);
     expect(await again.get('gone')).toBeUndefined();
-    expect((await again.set('next', 1)).dot).toMatch(new RegExp(`^${dot.slice(0, 21)}\\.4$`));
+    expect((await again.set('next', 1)).version).toMatch(new RegExp(`^${version.slice(0, 21)}\\.4$`));
   });
 
   test('reads keys and entries of any number in the order of their bytes', async () => {
@@ -103,7 +103,7 @@ describe('Peer', () => {
     await expect(peer.setMany(rows)).rejects.toMatchObject({ code: 'KEY_EMPTY' });
     expect(await peer.get('a')).toBeUndefined();
     const written = await peer.setMany(rows.slice(0, 2));
-    expect(written.map(({ dot }) => dot.split('.')[1])).toEqual(['1', '2']);
+    expect(written.map(({ version }) => version.split('.')[1])).toEqual(['1', '2']);
     expect(await peer.get('a')).toBe(2);
   });
 
@@ -219,7 +219,7 @@ describe('Peer', () => {
     const [outcomes] = await Promise.all([Promise.allSettled(writes), peer.close(), peer.close()]);
     let more = true;
     while (more) more = !(await changes.next()).done;
-    await expect(peer.get('k')).rejects.toMatchObject({ code: 'PEER_UNREACHABLE' });
+    await expect(peer.get('k')).rejects.toMatchObject({ code: 'CLOSED' });
     expect(() => peer.watch()).toThrow(/closed/);
     const again = await start('one');
     for (const outcome of outcomes) {

@@ -60,11 +60,11 @@ describe('peers that write at the same time', () => {
     await b.set('order', 'from b', orders);
     await a.set('cart', ['milk'], carts);
     await b.set('cart', ['bread'], carts);
-    await a.increment('page', 3, visits);
-    await b.increment('page', -1, visits);
-    await a.add('article', ['x', 'y'], tags);
-    await b.add('article', ['y', 'z'], tags);
-    await b.remove('article', 'y', tags);
+    await a.incr('page', 3, visits);
+    await b.incr('page', -1, visits);
+    await a.sadd('article', ['x', 'y'], tags);
+    await b.sadd('article', ['y', 'z'], tags);
+    await b.srem('article', 'y', tags);
     await b.addPeer(a.url);
     await synced(a, b);
     for (const peer of [a, b]) {
@@ -75,11 +75,11 @@ describe('peers that write at the same time', () => {
       ]);
       expect(await peer.get('cart', carts)).toEqual(['bread']);
       expect(await peer.get('page', visits)).toBe(2);
-      expect(await listOf(peer.members('article', tags))).toEqual(['x', 'y', 'z']);
+      expect(await listOf(peer.smembers('article', tags))).toEqual(['x', 'y', 'z']);
     }
     const { context } = await b.siblings<string[]>('cart', carts);
     await b.set('cart', ['milk', 'bread'], { ...carts, ...(context === undefined ? {} : { context }) });
-    await a.remove('article', ['x', 'y'], tags);
+    await a.srem('article', ['x', 'y'], tags);
     await synced(a, b);
     for (const peer of [a, b]) {
       expect((await peer.siblings('cart', carts)).values).toMatchObject([{ value: ['milk', 'bread'] }]);
@@ -106,13 +106,13 @@ describe('peers that write at the same time', () => {
       const result = await changes.next();
       return result.done === true ? undefined : result.value;
     };
-    await a.increment('page', 2, { bucket: 'visits' });
+    await a.incr('page', 2, { bucket: 'visits' });
     expect(await next(sums)).toMatchObject({ value: 2 });
-    await a.increment('page', 3, { bucket: 'visits' });
+    await a.incr('page', 3, { bucket: 'visits' });
     expect(await next(sums)).toMatchObject({ value: 5 });
-    await a.add('article', 'x', { bucket: 'tags' });
+    await a.sadd('article', 'x', { bucket: 'tags' });
     expect(await next(members)).toMatchObject({ key: 'article', member: 'x', added: true });
-    await a.remove('article', 'x', { bucket: 'tags' });
+    await a.srem('article', 'x', { bucket: 'tags' });
     expect(await next(members)).toMatchObject({ key: 'article', member: 'x', added: false });
   });
 
@@ -128,14 +128,14 @@ describe('peers that write at the same time', () => {
     });
     const { writes, replaced } = await a.explain<string>('Ville');
     const [row] = await listOf(a.entries({ prefix: 'Ville' }));
-    const { dot, stamp } = row ?? { dot: '', stamp: '' };
+    const { version, timestamp } = row ?? { version: '', timestamp: '' };
     expect(writes).toEqual([
       {
         value: 'Paris',
-        dot,
-        stamp,
+        version,
+        timestamp,
         time: expect.any(Number),
-        origin: dot.split('.')[0],
+        origin: version.split('.')[0],
         peer: { id: b.id, name: 'b' },
         came: { at: expect.any(Number), how: 'delta', peer: { id: b.id, name: 'b' } },
       },
@@ -166,7 +166,7 @@ describe('peers that write at the same time', () => {
     const [a, b] = [await start('a', { gossip }), await start('z', { gossip })];
     await b.addPeer(a.url);
     await synced(a, b);
-    await b.increment('page', 1, { bucket: 'visits' });
+    await b.incr('page', 1, { bucket: 'visits' });
     const since = expect.any(Number);
     const lags = await eventually('both know that a lacks it', async () => {
       const [here, there] = [(await a.status()).peers[0], (await b.status()).peers[0]];
@@ -218,12 +218,12 @@ describe('peers that write at the same time', () => {
     const bucket = 'tags';
     const many = Array.from({ length: 5000 }, (_, i) => `m${i}`);
     for (let i = 0; i < many.length; i += 1000) {
-      await a.add('large', many.slice(i, i + 1000), { bucket });
-      await a.remove('large', many.slice(i, i + 1000), { bucket });
+      await a.sadd('large', many.slice(i, i + 1000), { bucket });
+      await a.srem('large', many.slice(i, i + 1000), { bucket });
     }
-    await a.add('large', 'z', { bucket });
+    await a.sadd('large', 'z', { bucket });
     expect((await a.status()).buckets[bucket]).toMatchObject({ keys: 1, tombstones: 5000 });
-    expect(await listOf(a.members('large', { bucket }))).toEqual(['z']);
+    expect(await listOf(a.smembers('large', { bucket }))).toEqual(['z']);
     expect(await listOf(a.keys({ bucket }))).toEqual(['large']);
     expect(await listOf(a.entries({ bucket }))).toMatchObject([{ key: 'large', value: ['z'] }]);
     expect(await a.get('large', { bucket })).toEqual(['z']);
@@ -236,7 +236,7 @@ describe('peers that write at the same time', () => {
     const b = await start('b', { buckets: { ...BUCKETS, visits: { policy: 'lww' } } });
     await b.addPeer(a.url);
     await a.set('k', 1);
-    await a.increment('page', 1, { bucket: 'visits' });
+    await a.incr('page', 1, { bucket: 'visits' });
     await eventually('what they agree about has come', async () => (await b.get('k')) === 1);
     await Promise.all([a.compare(), b.compare()]);
     const reasons = [

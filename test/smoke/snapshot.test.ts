@@ -25,8 +25,8 @@ const rowsOf = async (rows: AsyncIterable<{ key: string; value: unknown }>): Pro
 test('shows everything as it was, whatever is written, deleted and compacted meanwhile', async () => {
   const rows = Array.from({ length: 2500 }, (_, i) => [`k${String(i).padStart(4, '0')}`, i] as const);
   for (let i = 0; i < rows.length; i += 1000) await peer.setMany(rows.slice(i, i + 1000));
-  await peer.add('set', ['a', 'b'], { bucket: 'tags' });
-  await peer.increment('n', 5, { bucket: 'visits' });
+  await peer.sadd('set', ['a', 'b'], { bucket: 'tags' });
+  await peer.incr('n', 5, { bucket: 'visits' });
   // Asked for and not answered yet: it is in it.
   const last = peer.set('last', 1);
   const snapshot = await peer.snapshot();
@@ -36,8 +36,8 @@ test('shows everything as it was, whatever is written, deleted and compacted mea
   await peer.set('k0000', 'new');
   await peer.set('k0000', 'newer');
   await peer.set('a new one', 1);
-  await peer.remove('set', 'a', { bucket: 'tags' });
-  await peer.increment('n', 1, { bucket: 'visits' });
+  await peer.srem('set', 'a', { bucket: 'tags' });
+  await peer.incr('n', 1, { bucket: 'visits' });
   // Enough that segments of the log go.
   for (let i = 0; i < 30; i++) await peer.set('large', 'x'.repeat(900_000));
 

@@ -48,53 +48,53 @@ const namesOf = (held: readonly { name: string | null }[] | undefined): unknown[
 describe('a write that waits for others', () => {
   test('names who has it on the disk: in the library, over HTTP and by event', async () => {
     const [peer] = peers as [Peer];
-    expect(namesOf((await peer.set('a', 1, { waitFor: 'all' })).heldBy)).toEqual(['p0', 'p1', 'p2']);
-    expect((await peer.increment('n', 2, { bucket: 'visits', waitFor: 'majority' })).value).toBe(2);
-    const put = await fetch(`${peer.url}/key/b?w=3`, { method: 'PUT', body: '2' });
+    expect(namesOf((await peer.set('a', 1, { acks: 'all' })).ackedBy)).toEqual(['p0', 'p1', 'p2']);
+    expect((await peer.incr('n', 2, { bucket: 'visits', acks: 'majority' })).value).toBe(2);
+    const put = await fetch(`${peer.url}/key/b?acks=3`, { method: 'PUT', body: '2' });
     expect(put.status).toBe(200);
-    expect(namesOf(((await put.json()) as { heldBy: [] }).heldBy)).toEqual(['p0', 'p1', 'p2']);
+    expect(namesOf(((await put.json()) as { ackedBy: [] }).ackedBy)).toEqual(['p0', 'p1', 'p2']);
     const socket = await connect(peer.url);
-    const { value } = await call(socket, 'delete', 'a', { waitFor: 2 });
-    expect((value as { heldBy: [] }).heldBy.length).toBeGreaterThanOrEqual(2);
+    const { value } = await call(socket, 'delete', 'a', { acks: 2 });
+    expect((value as { ackedBy: [] }).ackedBy.length).toBeGreaterThanOrEqual(2);
     socket.disconnect();
   });
 
   test('a batch does too', async () => {
     const [peer] = peers as [Peer];
     const written = [
-      ...(await peer.setMany(Object.entries({ x: 1, y: 2 }), { waitFor: 'all' })),
-      ...(await peer.write([{ key: 'x', value: 3 }], { waitFor: 'all' })),
+      ...(await peer.setMany(Object.entries({ x: 1, y: 2 }), { acks: 'all' })),
+      ...(await peer.batch([{ key: 'x', value: 3 }], { acks: 'all' })),
     ];
-    expect(written.map(({ heldBy }) => heldBy?.length)).toEqual([3, 3, 3]);
+    expect(written.map(({ ackedBy }) => ackedBy?.length)).toEqual([3, 3, 3]);
     const batch = { method: 'POST', body: '[{ "key": "x", "value": 4 }]' };
-    expect((await fetch(`${peer.url}/batch?w=3`, batch)).status).toBe(200);
-    expect((await fetch(`${peer.url}/batch?w=4&timeoutMs=50`, batch)).status).toBe(202);
+    expect((await fetch(`${peer.url}/batch?acks=3`, batch)).status).toBe(200);
+    expect((await fetch(`${peer.url}/batch?acks=4&timeoutMs=50`, batch)).status).toBe(202);
   });
 
   test('one that not enough have in time says who has it, and stands', async () => {
     const [peer, other, away] = peers as [Peer, Peer, Peer];
     await away.close();
-    const failed = peer.set('c', 3, { waitFor: 'all', timeoutMs: 300 });
+    const failed = peer.set('c', 3, { acks: 'all', timeoutMs: 300 });
     await expect(failed).rejects.toMatchObject({
       code: 'QUORUM_NOT_REACHED',
       message: expect.stringContaining('2 of 3 peers'),
-      about: { dot: expect.any(String) },
+      details: { version: expect.any(String) },
     });
     expect(await peer.get('c')).toBe(3);
     await eventually('it spreads', async () => (await other.get('c')) === 3);
-    const put = await fetch(`${peer.url}/key/d?w=all&timeoutMs=300`, { method: 'PUT', body: '4' });
+    const put = await fetch(`${peer.url}/key/d?acks=all&timeoutMs=300`, { method: 'PUT', body: '4' });
     expect(put.status).toBe(202);
-    expect(await put.json()).toMatchObject({ code: 'QUORUM_NOT_REACHED', about: { heldBy: [{}, {}] } });
+    expect(await put.json()).toMatchObject({ code: 'QUORUM_NOT_REACHED', details: { ackedBy: [{}, {}] } });
     peers[2] = await open(2);
-    expect(namesOf((await peer.set('e', 5, { waitFor: 'all' })).heldBy)).toEqual(['p0', 'p1', 'p2']);
+    expect(namesOf((await peer.set('e', 5, { acks: 'all' })).ackedBy)).toEqual(['p0', 'p1', 'p2']);
   });
 });
 
 describe('a write with an id of its caller', () => {
   test('is made once, and answered again, also after a restart', async () => {
-    const options = { bucket: 'visits', once: 'request-7' };
-    const first = await (peers[0] as Peer).increment('once', 5, options);
-    expect(await (peers[0] as Peer).increment('once', 5, options)).toEqual(first);
+    const options = { bucket: 'visits', idempotencyKey: 'request-7' };
+    const first = await (peers[0] as Peer).incr('once', 5, options);
+    expect(await (peers[0] as Peer).incr('once', 5, options)).toEqual(first);
     const headers = { 'idempotency-key': '"page-1"' };
     const post = async (by: number): Promise<unknown> => {
       const url = `${(peers[0] as Peer).url}/key/http/incr?bucket=visits`;
@@ -104,14 +104,14 @@ describe('a write with an id of its caller', () => {
     expect(posted).toMatchObject({ success: true, value: 3 });
     await (peers[0] as Peer).close();
     peers[0] = await open(0);
-    expect(await peers[0].increment('once', 5, options)).toEqual(first);
+    expect(await peers[0].incr('once', 5, options)).toEqual(first);
     expect(await post(3)).toEqual(posted);
     expect(await peers[0].get('once', { bucket: 'visits' })).toBe(5);
     expect(await post(4)).toMatchObject({ code: 'ARGUMENT_INVALID' });
-    expect(await peers[0].add('set', ['a', 'b'], { bucket: 'tags', once: 'x' })).toBe(2);
-    expect(await peers[0].add('set', ['a', 'b'], { bucket: 'tags', once: 'x' })).toBe(2);
-    const written = await peers[0].set('k', 'v', { once: 'y', ifDot: null });
+    expect(await peers[0].sadd('set', ['a', 'b'], { bucket: 'tags', idempotencyKey: 'x' })).toBe(2);
+    expect(await peers[0].sadd('set', ['a', 'b'], { bucket: 'tags', idempotencyKey: 'x' })).toBe(2);
+    const written = await peers[0].set('k', 'v', { idempotencyKey: 'y', ifVersion: null });
     // The condition held when it was written.
-    expect(await peers[0].set('k', 'v', { once: 'y', ifDot: null })).toEqual(written);
+    expect(await peers[0].set('k', 'v', { idempotencyKey: 'y', ifVersion: null })).toEqual(written);
   });
 });

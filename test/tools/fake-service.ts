@@ -64,7 +64,7 @@ export class FakeService implements PeerService {
     throw this.#refused(bucket);
   }
 
-  position(): string {
+  cursor(): string {
     return 'start';
   }
 
@@ -140,7 +140,7 @@ export class FakeService implements PeerService {
 
   #refused(bucket: string): RumeurError {
     this.#rows(bucket);
-    return new RumeurError('POLICY', 'this bucket has the policy lww');
+    return new RumeurError('UNSUPPORTED_BY_POLICY', 'this bucket has the policy lww');
   }
 
   explain(bucket: string, key: string): Explanation {
@@ -193,7 +193,7 @@ export class FakeService implements PeerService {
   }
 
   invite(): never {
-    throw new RumeurError('POLICY', 'this peer is open');
+    throw new RumeurError('SECURITY_DISABLED', 'this peer is open');
   }
 
   tokens(): never {
@@ -277,7 +277,7 @@ export class FakeService implements PeerService {
     const found = rows.has(key);
     if (value === null && !found) return { found };
     const seq = ++this.#seq;
-    const written = { dot: `${ORIGIN}.${seq}`, stamp: seq.toString(16).padStart(16, '0') };
+    const written = { version: `${ORIGIN}.${seq}`, timestamp: seq.toString(16).padStart(16, '0') };
     if (value === null) rows.delete(key);
     else rows.set(key, { key, value, ...written });
     for (const watch of [...this.watches]) {

@@ -87,7 +87,7 @@ export class HostileScene {
   }
 
   async begin(): Promise<void> {
-    this.origin = (await this.victim.set('before', 'whole')).dot.slice(0, 21) as OriginId;
+    this.origin = (await this.victim.set('before', 'whole')).version.slice(0, 21) as OriginId;
     await this.victim.value('set', 'cart', ['whole'], CARTS);
     this.#mark = this.victim.log.length;
     this.#begun++;

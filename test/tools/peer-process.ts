@@ -227,8 +227,8 @@ export class PeerProcess {
     return this.value('get', key);
   }
 
-  async set(key: string, value: unknown): Promise<{ dot: string; stamp: string }> {
-    return (await this.value('set', key, value)) as { dot: string; stamp: string };
+  async set(key: string, value: unknown): Promise<{ version: string; timestamp: string }> {
+    return (await this.value('set', key, value)) as { version: string; timestamp: string };
   }
 
   async status(): Promise<Status> {

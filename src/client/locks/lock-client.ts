@@ -20,7 +20,7 @@ export interface LockDoor {
 
 /** Between two tries, milliseconds. */
 const AGAIN_MS = 50;
-const UNANSWERED: readonly ErrorCode[] = ['UNKNOWN', 'TIMEOUT', 'PEER_UNREACHABLE'];
+const UNANSWERED: readonly ErrorCode[] = ['OUTCOME_UNKNOWN', 'TIMEOUT', 'PEER_UNREACHABLE', 'CLOSED'];
 
 /** Asks again, over elections and restarts, while `isWanted`. */
 export async function insist<T>(ask: () => Promise<T>, isWanted: () => boolean): Promise<T> {

@@ -28,8 +28,8 @@ export class PeerLocks {
    * await peer.locks.request('backup', ({ token, signal }) => upload({ token, signal }));
    * ```
    * @param name 1 to 256 bytes
-   * @throws `LOCKED` after `timeoutMs`; `ARGUMENT_INVALID`; `POLICY` without a leader bucket; `LOCK_LOST` if
-   * `ttlMs` ends before the grant arrives; `NOT_LEADER` or `UNKNOWN` if the wait is limited and no leader
+   * @throws `LOCKED` after `timeoutMs`; `ARGUMENT_INVALID`; `UNSUPPORTED_BY_POLICY` without a leader bucket; `LOCK_LOST` if
+   * `ttlMs` ends before the grant arrives; `NOT_LEADER` or `OUTCOME_UNKNOWN` if the wait is limited and no leader
    * answers in time
    */
   request<T>(name: string, callback: (lock: Lock) => T | PromiseLike<T>): Promise<T>;
@@ -65,7 +65,7 @@ export class PeerLocks {
    * Releases a lock for all of its holders. The next waiter gets it at once, with a higher fencing token. A
    * former holder notices at its next renewal, within a third of its TTL; until then both may act.
    * @returns the former holders; empty if the lock was not held
-   * @throws `ARGUMENT_INVALID`, `POLICY`, `NOT_LEADER`; after `UNKNOWN`, call `query` before trying again
+   * @throws `ARGUMENT_INVALID`, `UNSUPPORTED_BY_POLICY`, `NOT_LEADER`; after `OUTCOME_UNKNOWN`, call `query` before trying again
    */
   forceUnlock(name: string, options: LeaderOption = NO_OPTIONS): Promise<readonly LockRow[]> {
     return this.#gate.attempt(options, () => {
@@ -74,7 +74,7 @@ export class PeerLocks {
     });
   }
 
-  /** Who holds which lock, and who waits. @throws `POLICY`, `NOT_LEADER`, `TIMEOUT` */
+  /** Who holds which lock, and who waits. @throws `UNSUPPORTED_BY_POLICY`, `NOT_LEADER`, `TIMEOUT` */
   query(options: LeaderOption = NO_OPTIONS): Promise<LockState> {
     return this.#gate.attempt(options, () => {
       checkOptions(options, ['bucket']);

@@ -3,7 +3,7 @@ import { MAX_KEY_BYTES, MAX_VOTERS } from '../../protocol/limits.js';
 import { MAX_DELAY_MS } from '../types/demo-topology.js';
 import { OPTIONS, type Schema } from '../options.js';
 
-/** Values of one `setMany` or `write`, and members of one `sadd` or `srem`: what holds up the event loop for a few milliseconds. */
+/** Values of one `setMany` or `batch`, and members of one `sadd` or `srem`: what holds up the event loop for a few milliseconds. */
 export const MAX_LIST = 1000;
 
 const key: Schema = {
@@ -16,14 +16,14 @@ const key: Schema = {
 const value: Schema = { description: 'any JSON; every digit stays as it is', examples: ['Lyon'] };
 const member: Schema = { type: 'string', maxLength: MAX_KEY_BYTES };
 
-/** A key in a `write`. */
+/** A key in a `batch`. */
 const change: Schema = {
   type: 'object',
   properties: {
     key,
     value,
     deleted: { type: 'boolean', description: 'true instead of a value: the key is deleted' },
-    ifDot: OPTIONS.ifDot,
+    ifVersion: OPTIONS.ifVersion,
     ttlMs: OPTIONS.ttlMs,
     expiresAt: OPTIONS.expiresAt,
     tags: OPTIONS.tags,
@@ -47,7 +47,7 @@ export const ARGUMENTS = {
     type: 'array',
     maxItems: MAX_LIST,
     items: change,
-    description: 'keys, each with its value or `deleted: true`; `ifDot` and `ttlMs` as in `set`',
+    description: 'keys, each with its value or `deleted: true`; `ifVersion` and `ttlMs` as in `set`',
     examples: [
       [
         { key: 'Ville', value: 'Lyon' },
@@ -107,7 +107,7 @@ export const ARGUMENTS = {
     description: `at most ${MAX_KEY_BYTES} bytes of UTF-8`,
     examples: ['orders.new'],
   },
-  dot: {
+  version: {
     type: 'string',
     description: 'the identity of a write, as `set`, `entries` and `explain` tell it',
     examples: ['V1StGXR8_Z5jdHi6B-myT.1'],
@@ -133,5 +133,5 @@ export const ARGUMENTS = {
 
 export type ArgumentName = keyof typeof ARGUMENTS;
 
-/** The members that a change in a `write` may have. */
+/** The members that a change in a `batch` may have. */
 export const CHANGE_MEMBERS: readonly string[] = Object.keys(change.properties ?? {});

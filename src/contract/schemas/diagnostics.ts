@@ -14,7 +14,7 @@ const [text, number] = [z.string(), z.number()];
 const id = text.refine((one): boolean => isId(one));
 const url = text.refine((one) => one === '' || (/^https?:/.test(one) && URL.canParse(one)));
 const bucket = text.refine((name): boolean => isBucketName(name));
-const name = { bucket, dot: text.refine(isDotText) };
+const name = { bucket, version: text.refine(isDotText) };
 const how = ['push', 'delta', 'repair'] as const;
 
 const brief = z.object({

@@ -25,8 +25,8 @@ const value = z.unknown().describe('any JSON');
 export const held = { value: value.optional(), bytes: count.exactOptional() };
 const state = z.enum(['connected', 'connecting', 'suspect', 'down', 'alive']);
 const written = {
-  dot: z.string().describe('the identity of the write'),
-  stamp: z.string().describe('its hybrid logical clock, 16 hex digits'),
+  version: z.string().describe('the identity of the write'),
+  timestamp: z.string().describe('its hybrid logical clock, 16 hex digits'),
 };
 const key = z.string();
 const tags = z.array(z.string()).exactOptional();
@@ -161,7 +161,7 @@ export const status = z.strictObject({
 const different = z.strictObject({
   key,
   member: z.string().exactOptional(),
-  dot: z.string(),
+  version: z.string(),
   where: z.enum(['only-here', 'replaced-there', 'only-there', 'content']),
 }) satisfies z.ZodType<DifferentWrite>;
 
@@ -258,8 +258,12 @@ const context = z
   .nullable()
   .exactOptional()
   .describe('with `siblings`: what a write names that replaces them');
-const changed = { found, dot: written.dot.exactOptional(), stamp: written.stamp.exactOptional() };
-const heldBy = z.array(peerName).exactOptional().describe('with `waitFor`: who has it on the disk');
+const changed = {
+  found,
+  version: written.version.exactOptional(),
+  timestamp: written.timestamp.exactOptional(),
+};
+const ackedBy = z.array(peerName).exactOptional().describe('with `acks`: who has it on the disk');
 
 const grant = {
   token: count.describe(
@@ -281,19 +285,19 @@ const tokenInfo = z.strictObject({ id: z.string(), name: z.string(), createdAt: 
 /** What each operation answers, as `Reply`. */
 export const ANSWERS = {
   get: answer(value).extend({ found, context }),
-  set: answer(z.strictObject({ ...written, heldBy })),
-  delete: answer(z.strictObject({ ...changed, heldBy })),
+  set: answer(z.strictObject({ ...written, ackedBy })),
+  delete: answer(z.strictObject({ ...changed, ackedBy })),
   touch: answer(z.strictObject(changed)),
   entry: answer(z.union([row, siblings]).nullable()).extend({ found, context }),
   setMany: answer(z.strictObject({ count })),
-  write: answer(z.strictObject({ count })),
+  batch: answer(z.strictObject({ count })),
   keys: page(key),
   entries: page(listedRow),
   clear: answer(z.strictObject({ count })),
   invalidate: answer(z.strictObject({ count })),
   publish: answer(z.null()),
-  incr: answer(z.strictObject({ value: z.int(), ...written, heldBy })),
-  decr: answer(z.strictObject({ value: z.int(), ...written, heldBy })),
+  incr: answer(z.strictObject({ value: z.int(), ...written, ackedBy })),
+  decr: answer(z.strictObject({ value: z.int(), ...written, ackedBy })),
   sadd: answer(z.strictObject({ added: count })),
   srem: answer(z.strictObject({ removed: count })),
   smembers: page(z.string()),

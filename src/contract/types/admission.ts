@@ -1,4 +1,4 @@
-export type { Joined } from '../../security/joined.js';
+export type { JoinResult } from '../../security/joined.js';
 
 /** How an invitation is to be. */
 export interface InviteOptions {

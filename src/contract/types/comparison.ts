@@ -46,7 +46,7 @@ export interface DifferentWrite {
   readonly key: string;
   /** Of sets: the member that it adds. */
   readonly member?: string;
-  readonly dot: string;
+  readonly version: string;
   /**
    * - `only-here`: held by this peer, and nothing that replaces it by the other one.
    * - `replaced-there`: held by this peer; the other one holds what replaces it, which this peer covers too.

@@ -27,10 +27,10 @@ export interface LinkBrief {
   readonly refused?: Readonly<Record<string, string>>;
 }
 
-/** Names a write: dots repeat between buckets. */
+/** Names a write: versions repeat between buckets. */
 export interface WriteName {
   readonly bucket: string;
-  readonly dot: string;
+  readonly version: string;
 }
 
 /** A write, as the peer that made it tells of it. */

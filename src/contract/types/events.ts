@@ -1,13 +1,13 @@
 import type { PeerName } from './explanation.js';
 
-/** A change of what a key holds, with the dot and stamp of the write that made it. */
+/** A change of what a key holds, with the version and timestamp of the write that made it. */
 export interface RowChange {
   readonly bucket: string;
   readonly key: string;
   /** As in `Row`; `null` when nothing is left under the key, and for changes of sets. */
   readonly value: string | null;
-  readonly dot: string;
-  readonly stamp: string;
+  readonly version: string;
+  readonly timestamp: string;
   /** How many values stand side by side; only when there are several. */
   readonly siblings?: number;
   /** When the value ends, milliseconds since 1970; only where it does, or has just done so. */
@@ -22,7 +22,7 @@ export interface RowChange {
 export interface Told {
   readonly rows: readonly RowChange[];
   /** Where to go on after them, at any peer. */
-  readonly position: string;
+  readonly cursor: string;
   /** Said once when all that there was has been told, and then whenever there was nothing for a while. */
   readonly isUpToDate: boolean;
 }

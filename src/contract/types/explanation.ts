@@ -12,15 +12,15 @@ export interface PeerName {
 export interface ExplainedWrite {
   /** Of sets: the member that it added or removed. */
   readonly member?: string;
-  readonly dot: string;
-  readonly stamp: string;
+  readonly version: string;
+  readonly timestamp: string;
   /** When the value ends, milliseconds since 1970; only where it does. */
   readonly expiresAt?: number;
   /** Of one that stands and ends: how long it is still there, milliseconds; 0 once it has ended. */
   readonly ttlMs?: number;
   /** Of one that stands: how many tags it has, if any. Their names are kept nowhere. */
   readonly tags?: number;
-  /** The time in the stamp, milliseconds since 1970; `null` in a bucket with a leader, whose stamps are numbers. */
+  /** The time in the timestamp, milliseconds since 1970; `null` in a bucket with a leader, whose timestamps are numbers. */
   readonly time: number | null;
   readonly origin: string;
   /** Which peer writes, or wrote, under that origin; `null` when nobody has told. */
@@ -64,7 +64,7 @@ export interface Explanation {
   readonly bucket: string;
   readonly key: string;
   readonly policy: BucketPolicy;
-  /** Ascending by stamp, deletes too; of a set by member, 100 members at most. Empty when nothing is known of the key. */
+  /** Ascending by timestamp, deletes too; of a set by member, 100 members at most. Empty when nothing is known of the key. */
   readonly writes: readonly StandingWrite[];
   /** The last few since this peer's start, the last first; not of sets as a whole. */
   readonly replaced: readonly ReplacedWrite[];

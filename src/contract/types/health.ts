@@ -10,7 +10,7 @@ export interface WriteError {
 
 /**
  * The former identity of a peer that came back with an empty or copied data directory. Until it is evicted,
- * `waitFor` counts it and tombstones wait for it.
+ * `acks` counts it and tombstones wait for it.
  */
 export interface ReplacedMember {
   readonly id: PeerId;

@@ -15,7 +15,7 @@ export interface LockOptions extends LeaderOption {
   readonly ifAvailable?: boolean | undefined;
   /**
    * Longest wait for the lock, in milliseconds; default: no limit. The request then fails with `LOCKED`, or
-   * with `ifAvailable` the callback gets `null`. Without a leader it fails with `NOT_LEADER` or `UNKNOWN`, up
+   * with `ifAvailable` the callback gets `null`. Without a leader it fails with `NOT_LEADER` or `OUTCOME_UNKNOWN`, up
    * to one leader request timeout later.
    */
   readonly timeoutMs?: number | undefined;

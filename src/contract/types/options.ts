@@ -52,21 +52,21 @@ export interface ReadOptions extends BucketOption {
    * In a bucket with a leader, at any peer: nothing is read that is older than any answer before. It takes a majority of the voters,
    * else it fails with `NOT_LEADER` or `TIMEOUT`. Default: what this peer has, which may be old.
    */
-  readonly at?: 'leader' | undefined;
+  readonly consistency?: 'linearizable' | undefined;
 }
 
 /** How a value is written or deleted. */
-export interface WriteOptions extends BucketOption, SafetyOptions {
+export interface WriteOptions extends BucketOption, CommitOptions {
   /**
    * In a bucket of siblings: the `context` of a read, all of whose values this write replaces; values that came later stay
    * beside it. Without one, a write replaces whatever this peer holds.
    */
   readonly context?: string | undefined;
   /**
-   * Only if the present value is still that of this dot, as `entry` and each write give it; `null`: only if there is none; `'*'`: only if there is one.
-   * Else the write fails with `CHANGED`. In a bucket with a leader that holds for the whole cluster; in others it is checked at this peer alone.
+   * Only if the present value is still that of this version, as `entry` and each write give it; `null`: only if there is none; `'*'`: only if there is one.
+   * Else the write fails with `PRECONDITION_FAILED`. In a bucket with a leader that holds for the whole cluster; in others it is checked at this peer alone.
    */
-  readonly ifDot?: string | null | undefined;
+  readonly ifVersion?: string | null | undefined;
   /**
    * How long the value is there, milliseconds; without it, until it is replaced. In buckets with the policy `lww` or `leader`. Each peer stops showing it by itself, by
    * the time that its neighbours agree on.
@@ -77,7 +77,7 @@ export interface WriteOptions extends BucketOption, SafetyOptions {
 }
 
 /** How a counter is incremented. */
-export interface IncrementOptions extends SafetyOptions {
+export interface IncrementOptions extends CommitOptions {
   /**
    * The TTL of the counter in milliseconds, if this increment creates it. Later increments do not move the
    * expiry, so the counter is a fixed window. The first increment after the expiry starts from zero. Default:
@@ -89,7 +89,7 @@ export interface IncrementOptions extends SafetyOptions {
 }
 
 /** How a write is asked for again, and who is to have it. */
-export interface SafetyOptions {
+export interface CommitOptions {
   /**
    * An idempotency key of up to 255 characters. For ten minutes, every peer that has the write answers a
    * retry with the first outcome, even a rejection or a no-op, and writes nothing. A peer that does not have
@@ -97,15 +97,15 @@ export interface SafetyOptions {
    * Fails with `ARGUMENT_INVALID` if the key was used for a different request, and with `IDEMPOTENCY_LIMIT`
    * if the caller has too many keys. See docs/IDEMPOTENCY.md.
    */
-  readonly once?: string | undefined;
+  readonly idempotencyKey?: string | undefined;
   /**
    * How many peers, this one included, are to have the write on their disks before it resolves; `majority` and `all` count peers that are away
    * too. It makes a write safe, and is no lock: others may write meanwhile. Else it fails with `QUORUM_NOT_REACHED`, and stands all the same.
    * A delete that finds nothing waits for the entries that the key holds, or for the quorum to respond.
    * In a bucket with a leader the default is `majority`, of its voters; with `1` the leader's disk will do: such a write is read only when a majority has it, and may be lost.
    */
-  readonly waitFor?: number | 'majority' | 'all' | undefined;
-  /** How long `waitFor` waits, milliseconds. Default 5,000; for a leader four election time-outs, if that is longer. */
+  readonly acks?: number | 'majority' | 'all' | undefined;
+  /** How long `acks` waits, milliseconds. Default 5,000; for a leader four election time-outs, if that is longer. */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -114,11 +114,11 @@ export type KeyChange<T = unknown> = {
   readonly key: string;
   /** When the value expires, in milliseconds since 1970; an alternative to `ttlMs`. */
   readonly expiresAt?: number | undefined;
-} & Pick<WriteOptions, 'ifDot' | 'ttlMs' | 'tags'> &
+} & Pick<WriteOptions, 'ifVersion' | 'ttlMs' | 'tags'> &
   ({ readonly value: T; readonly deleted?: never } | { readonly deleted: true; readonly value?: never });
 
 /** Which keys of a bucket, in the order of their UTF-8 bytes. */
-export interface SpanOptions extends BucketOption {
+export interface KeyRange extends BucketOption {
   /** Only keys that start with this text. Default: all. */
   readonly prefix?: string | undefined;
   /** Only this key and those above it. */
@@ -128,7 +128,7 @@ export interface SpanOptions extends BucketOption {
 }
 
 /** Which keys are read, and in which order. */
-export interface RangeOptions extends SpanOptions, ReadOptions {
+export interface ScanOptions extends KeyRange, ReadOptions {
   /** Only keys that come after this one: above it or, in reverse, below it. */
   readonly after?: string | undefined;
   /** The last key comes first. Default false. */
@@ -137,22 +137,22 @@ export interface RangeOptions extends SpanOptions, ReadOptions {
   readonly limit?: number | undefined;
 }
 
-/** The identity of a write: `origin.seq`, and its stamp as 16 hex digits. */
-export interface Written {
-  readonly dot: string;
-  readonly stamp: string;
-  /** Who has it on the disk; only with `waitFor`. */
-  readonly heldBy?: readonly PeerName[];
+/** The identity of a write: `origin.seq`, and its timestamp as 16 hex digits. */
+export interface SetResult {
+  readonly version: string;
+  readonly timestamp: string;
+  /** Who has it on the disk; only with `acks`. */
+  readonly ackedBy?: readonly PeerName[];
 }
 
-/** What became of a `delete`; dot and stamp are there when something was deleted. */
-export interface Deleted extends Partial<Written> {
+/** What became of a `delete`; version and timestamp are there when something was deleted. */
+export interface MutationResult extends Partial<SetResult> {
   /** Whether there was something to delete. */
   readonly found: boolean;
 }
 
 /** A key with its value and the greatest write that it is made of. */
-export interface KeyValue<T = Json> extends Written {
+export interface KeyValue<T = Json> extends SetResult {
   readonly key: string;
   readonly value: T;
   /** How many values stand side by side; only when there are several. */
@@ -163,9 +163,9 @@ export interface KeyValue<T = Json> extends Written {
   readonly tags?: readonly string[];
 }
 
-/** The values that stand side by side under a key, ascending by stamp. */
+/** The values that stand side by side under a key, ascending by timestamp. */
 export interface SiblingValues<T = Json> {
-  readonly values: readonly (Written & { readonly value: T })[];
+  readonly values: readonly (SetResult & { readonly value: T })[];
   /** What a write must name to replace exactly these; `undefined` when nothing was ever written there. */
   readonly context: string | undefined;
 }
@@ -174,7 +174,7 @@ export interface SiblingValues<T = Json> {
  * A change of one key: its new value, or `deleted`; in a bucket of sets the `member` that came or went. `siblings` is how
  * many values stand side by side, where there are several; `value` is the greatest of them.
  */
-export type PeerChange<T = Json> = Written & { readonly bucket: string; readonly key: string } & (
+export type PeerChange<T = Json> = SetResult & { readonly bucket: string; readonly key: string } & (
     | {
         readonly value: T;
         readonly siblings?: number;
@@ -204,7 +204,7 @@ export interface Message<T = Json> {
 export interface FeedOptions extends BucketOption {
   /** Only keys that start with this text. */
   readonly prefix?: string | undefined;
-  /** `now`, `start`, or the `position` of an item that this peer or another one gave. Default `now`. */
+  /** `now`, `start`, or the `cursor` of an item that this peer or another one gave. Default `now`. */
   readonly since?: string | undefined;
 }
 
@@ -212,12 +212,12 @@ export interface FeedOptions extends BucketOption {
 export type FeedItem<T = Json> =
   | (PeerChange<T> & { readonly upToDate?: never } & {
       /** Where to go on after it. It comes with the last of what was read together: mostly with each. */
-      readonly position?: string;
+      readonly cursor?: string;
     })
   | {
       /** Told once when the reader has all there was, and every 15 seconds when nothing else comes. */
       readonly upToDate: true;
-      readonly position: string;
+      readonly cursor: string;
       readonly bucket?: never;
       readonly key?: never;
       readonly value?: never;
@@ -231,7 +231,7 @@ export interface KeyExplanation<T = Json> {
   readonly bucket: string;
   readonly key: string;
   readonly policy: BucketPolicy;
-  /** Ascending by stamp, deletes too; of a set by member, 100 members at most. Empty when nothing is known of the key. */
+  /** Ascending by timestamp, deletes too; of a set by member, 100 members at most. Empty when nothing is known of the key. */
   readonly writes: readonly (ExplainedWrite &
     ({ readonly value: T; readonly deleted?: never } | { readonly deleted: true; readonly value?: never }))[];
   /** The last few since this peer's start, the last first. */

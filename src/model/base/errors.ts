@@ -13,10 +13,13 @@ export const ERROR_CODES = [
   'BATCH_TOO_LARGE',
   'NOT_FOUND',
   'EXISTS',
-  'CHANGED',
-  'POLICY',
+  'PRECONDITION_FAILED',
+  'UNSUPPORTED_BY_POLICY',
+  'SECURITY_DISABLED',
+  'INVALID_STATE',
   'BUCKET_UNKNOWN',
   'PEER_UNREACHABLE',
+  'CLOSED',
   'PEER_REFUSED',
   'CLUSTER_MISMATCH',
   'PROTOCOL_MISMATCH',
@@ -29,11 +32,11 @@ export const ERROR_CODES = [
   'RATE_LIMITED',
   'IDEMPOTENCY_LIMIT',
   'WATCH_OVERFLOW',
-  'POSITION_GONE',
+  'CURSOR_EXPIRED',
   'QUORUM_NOT_REACHED',
   'NOT_LEADER',
-  'UNKNOWN',
-  'BUSY',
+  'OUTCOME_UNKNOWN',
+  'CONFIG_CHANGE_IN_PROGRESS',
   'CATCHING_UP',
   'LOCKED',
   'LOCK_LOST',
@@ -58,7 +61,7 @@ const RETRYABLE: ReadonlySet<ErrorCode> = new Set([
   'MEMORY_FULL',
   'IN_USE',
   'NOT_LEADER',
-  'BUSY',
+  'CONFIG_CHANGE_IN_PROGRESS',
   'CATCHING_UP',
 ]);
 
@@ -69,46 +72,46 @@ export interface ErrorBody {
   hint?: string;
   /** Present where the same may go well when it is tried again later, here or at another peer. */
   retryable?: true;
-  /** What else is known, by names that stay. */
-  about?: Readonly<Record<string, unknown>>;
+  /** Structured data with stable field names. */
+  details?: Readonly<Record<string, unknown>>;
 }
 
 /** The one error type of Rumeur: a stable `code`, what happened, and where possible what to do. */
 export class RumeurError extends Error {
   readonly code: ErrorCode;
   readonly hint: string | undefined;
-  /** What else is known, by names that stay: see the code in docs/OPERATIONS.md. */
-  readonly about: ErrorBody['about'];
+  /** Structured data with stable field names. docs/OPERATIONS.md lists the fields of each code. */
+  readonly details: ErrorBody['details'];
 
   constructor(
     code: ErrorCode,
     message: string,
-    options: { hint?: string; cause?: unknown; about?: ErrorBody['about'] } = {},
+    options: { hint?: string; cause?: unknown; details?: ErrorBody['details'] } = {},
   ) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
     this.name = 'RumeurError';
     this.code = code;
     this.hint = options.hint;
-    this.about = options.about;
+    this.details = options.details;
   }
 
   /**
    * Whether the same may go well when it is tried again later: `OVERLOADED`, `RATE_LIMITED`,
-   * `IDEMPOTENCY_LIMIT`, `DISK_FULL`, `DISK_FAILED`, `MEMORY_FULL`, `IN_USE`, `NOT_LEADER`, `BUSY`,
-   * `CATCHING_UP`.
+   * `IDEMPOTENCY_LIMIT`, `DISK_FULL`, `DISK_FAILED`, `MEMORY_FULL`, `IN_USE`, `NOT_LEADER`,
+   * `CONFIG_CHANGE_IN_PROGRESS`, `CATCHING_UP`.
    */
   get retryable(): boolean {
     return RETRYABLE.has(this.code);
   }
 
-  /** The error as it goes to a client. */
+  /** Serialises the error for a remote client. A `CLOSED` peer is `PEER_UNREACHABLE` for that client. */
   toBody(): ErrorBody {
     return {
-      code: this.code,
+      code: this.code === 'CLOSED' ? 'PEER_UNREACHABLE' : this.code,
       message: this.message,
       ...(this.hint === undefined ? {} : { hint: this.hint }),
       ...(this.retryable ? { retryable: true } : {}),
-      ...(this.about ? { about: this.about } : {}),
+      ...(this.details ? { details: this.details } : {}),
     };
   }
 }

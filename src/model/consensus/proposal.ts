@@ -7,7 +7,7 @@ export interface MembersOp {
   readonly members: readonly string[];
   readonly areIn: boolean;
   /** As of a `PutOp`. */
-  readonly once?: string;
+  readonly idempotencyKey?: string;
 }
 
 export type LeaderOp = Omit<PutOp, 'context'> | IncrementOp | TouchOp | MembersOp;
@@ -52,9 +52,9 @@ export type Deed =
 /** What one op has come to. */
 export interface AnswerRow {
   readonly found: boolean;
-  /** The write, as `origin.seq`, and its stamp; absent when nothing was written. */
-  readonly dot?: string;
-  readonly stamp?: string;
+  /** The write, as `origin.seq`, and its timestamp; absent when nothing was written. */
+  readonly version?: string;
+  readonly timestamp?: string;
   /** What a counter has come to; of members, how many came or went. */
   readonly sum?: number;
 }

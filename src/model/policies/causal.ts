@@ -83,7 +83,7 @@ export function areTooManyBeside(writes: readonly Write[]): boolean {
 
 /**
  * `prepare` of `siblings` and `set`.
- * @throws RumeurError `POLICY` for a delete that cannot remove every value; the errors of `resolveContext`
+ * @throws RumeurError `INVALID_STATE` for a delete that cannot remove every value; the errors of `resolveContext`
  */
 export function prepareSeen(cell: Cell, op: PutOp, vector: VersionVector): Content | undefined {
   const replaced = op.context ? resolveContext(op.key, op.context, cell, vector) : cell;
@@ -100,11 +100,11 @@ function checkDelete(replaced: Cell, key: string, { dots }: WriteContext): void 
 }
 
 const tooMuchHistory = (key: string): RumeurError =>
-  new RumeurError('POLICY', `the history of '${key}' has more than ${MOST_INTERVALS} gaps`, {
+  new RumeurError('INVALID_STATE', `the history of '${key}' has more than ${MOST_INTERVALS} gaps`, {
     hint: 'wait until this peer is in sync, which closes gaps, or write another key',
   });
 
-/** @throws `POLICY` when no peer would take so large a context */
+/** @throws `INVALID_STATE` when no peer would take so large a context */
 export function contentOf({ key, value }: PutOp, { dots, stamp }: WriteContext): Content {
   if (isContextTooLarge(dots)) throw tooMuchHistory(key);
   return dots.size === 0 ? { value } : { value, context: dots, above: stamp };

@@ -100,7 +100,7 @@ function ownTotal(cell: Cell, origin: OriginId): Entry | undefined {
 
 function remove(cell: Cell, op: PutOp): Content | undefined {
   if (op.value !== null) {
-    throw new RumeurError('POLICY', `'${op.key}' is a counter and takes no values`, {
+    throw new RumeurError('UNSUPPORTED_BY_POLICY', `'${op.key}' is a counter and takes no values`, {
       hint: 'use incr and decr',
     });
   }

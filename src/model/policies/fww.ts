@@ -15,9 +15,13 @@ export const fww: Policy = {
     refuseContext(put);
     const { key, value } = put;
     if (value === null) {
-      throw new RumeurError('POLICY', `'${key}' cannot be deleted: in this bucket the first write stands`, {
-        hint: 'use a bucket with another policy for what may go again',
-      });
+      throw new RumeurError(
+        'UNSUPPORTED_BY_POLICY',
+        `'${key}' cannot be deleted: in this bucket the first write stands`,
+        {
+          hint: 'use a bucket with another policy for what may go again',
+        },
+      );
     }
     // Whatever stands is older than a write of now, even a tombstone that no peer of ours wrote: it would win.
     if (cell.length > 0) {

@@ -50,14 +50,18 @@ export function hasReceived(context: WriteContext, cell: Cell, vector: VersionVe
 
 /**
  * Validates the context of a client and returns the entries that its write replaces.
- * @throws RumeurError `CATCHING_UP` if it names a write that this peer has not received; `CHANGED` if it
+ * @throws RumeurError `CATCHING_UP` if it names a write that this peer has not received; `PRECONDITION_FAILED` if it
  * names siblings by a hash that does not match; `ARGUMENT_INVALID` if its stamp is forged
  */
 export function resolveContext(key: string, context: WriteContext, cell: Cell, vector: VersionVector): Cell {
   if (!hasReceived(context, cell, vector)) {
     const hint = 'read the key with its siblings at this peer, and write with that context';
     if (context.hash !== undefined)
-      throw new RumeurError('CHANGED', `the siblings of '${key}' differ from those that were read`, { hint });
+      throw new RumeurError(
+        'PRECONDITION_FAILED',
+        `the siblings of '${key}' differ from those that were read`,
+        { hint },
+      );
     const message = `the context names writes of '${key}' that this peer has not received`;
     throw new RumeurError('CATCHING_UP', message, { hint: `try again later, or ${hint}` });
   }

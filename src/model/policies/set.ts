@@ -24,7 +24,7 @@ export const set: Policy = {
     const isMember = put.key.includes(SEPARATOR) && (put.value === null || put.value === PRESENT);
     if (!isMember) {
       throw new RumeurError(
-        'POLICY',
+        'UNSUPPORTED_BY_POLICY',
         `'${put.key}' is in a bucket of sets, whose keys hold members, not values`,
         { hint: 'use sadd and srem' },
       );

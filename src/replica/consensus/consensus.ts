@@ -121,7 +121,8 @@ export class Leaders implements Part {
     { bucket, request }: { readonly bucket: BucketName; readonly request: number },
   ): Assembly | undefined {
     const assembly = this.#stirred(bucket);
-    if (!assembly) turn.reply(request, new RumeurError('POLICY', `the bucket '${bucket}' has no leader`));
+    if (!assembly)
+      turn.reply(request, new RumeurError('UNSUPPORTED_BY_POLICY', `the bucket '${bucket}' has no leader`));
     return assembly;
   }
 

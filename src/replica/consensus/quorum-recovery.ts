@@ -116,4 +116,5 @@ export class Refounding {
   }
 }
 
-const refused = (message: string, hint: string): RumeurError => new RumeurError('POLICY', message, { hint });
+const refused = (message: string, hint: string): RumeurError =>
+  new RumeurError('INVALID_STATE', message, { hint });

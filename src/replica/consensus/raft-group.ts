@@ -191,7 +191,10 @@ export class Assembly {
   refound(turn: Turn, request: number): void {
     for (const { peer } of this.hall.ledger.voters) this.#bonds.use(turn, peer);
     if (this.#refounding)
-      turn.reply(request, new RumeurError('BUSY', 'somebody else is founding the bucket anew'));
+      turn.reply(
+        request,
+        new RumeurError('CONFIG_CHANGE_IN_PROGRESS', 'somebody else is founding the bucket anew'),
+      );
     else this.#refounding = new Refounding(this.hall, turn, request);
   }
 

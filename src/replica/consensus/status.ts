@@ -48,13 +48,13 @@ export function leadershipOf(hall: Hall, role: Role, reign: Reign | undefined, o
 /** In the words that readers of the classic exercise know. */
 export function notLeader(bucket: string, leadership: Leadership): RumeurError {
   const { role, term, leader } = leadership;
-  const about = {
+  const details = {
     currentRole: role,
     term,
     leaderId: leader?.name ?? 'Unknown',
     leaderUrl: leader?.url ?? null,
   };
-  return new RumeurError('NOT_LEADER', 'Not the leader', { hint: hintOf(bucket, leadership), about });
+  return new RumeurError('NOT_LEADER', 'Not the leader', { hint: hintOf(bucket, leadership), details });
 }
 
 function hintOf(bucket: string, leadership: Leadership): string {

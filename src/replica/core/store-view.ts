@@ -1,7 +1,7 @@
 import type { BucketName, OriginId } from '../../model/base/ids.js';
 import type { Cell } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
-import type { KeyRange } from '../state/key-range.js';
+import type { IndexRange } from '../state/key-range.js';
 
 export type DotOrder = 'falling' | 'rising';
 
@@ -19,5 +19,5 @@ export interface View {
   /** The tombstones among them, rising by seq. */
   tombstones(bucket: BucketName, origin: OriginId, lo: number, hi: number): Iterable<Entry>;
   /** The cells that are not empty. */
-  cells(bucket: BucketName, range: KeyRange): Iterable<Cell>;
+  cells(bucket: BucketName, range: IndexRange): Iterable<Cell>;
 }

@@ -1,7 +1,7 @@
 import { copyOf } from '../../model/base/bytes.js';
 import { type Cell, EMPTY_CELL, isLive, keyOf } from '../../model/cell.js';
 import { KeyOrder } from './key-order.js';
-import type { KeyRange } from './key-range.js';
+import type { IndexRange } from './key-range.js';
 
 const isConflict = (cell: Cell): boolean => cell.length > 1 && cell.filter(isLive).length > 1;
 
@@ -28,7 +28,7 @@ export class Conflicts {
   }
 
   /** To be used up before anything is written. */
-  *cells(range: KeyRange, cellOf: (key: string) => Cell): Iterable<Cell> {
+  *cells(range: IndexRange, cellOf: (key: string) => Cell): Iterable<Cell> {
     for (const key of this.#keys.within(range)) {
       const cell = cellOf(key);
       // A store that has failed did not take the last change.

@@ -14,9 +14,10 @@ import { answerRows } from '../../protocol/proposal-codec.js';
 const FINAL_CODES = [
   'ARGUMENT_INVALID',
   'BATCH_TOO_LARGE',
-  'CHANGED',
+  'PRECONDITION_FAILED',
   'EXISTS',
-  'POLICY',
+  'UNSUPPORTED_BY_POLICY',
+  'INVALID_STATE',
   'KEY_INVALID',
   'VALUE_INVALID',
   'VALUE_TOO_LARGE',

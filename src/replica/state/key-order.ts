@@ -1,6 +1,6 @@
 import { compareUtf8 } from '../../model/base/bytes.js';
 import { firstWhere } from '../../model/base/lower-bound.js';
-import { boundsOf, type KeyBounds, type KeyRange } from './key-range.js';
+import { boundsOf, type KeyBounds, type IndexRange } from './key-range.js';
 
 /** Keys in a block at most. */
 const MOST = 512;
@@ -40,7 +40,7 @@ export class KeyOrder {
   }
 
   /** The keys of a range. Nothing may be added or removed meanwhile. */
-  *within(range: KeyRange): Generator<string, undefined, undefined> {
+  *within(range: IndexRange): Generator<string, undefined, undefined> {
     const { least, isBeyond } = boundsOf(range);
     if (range.reverse === true) return yield* this.#down(least, isBeyond);
     for (let at = this.#blockOf(least); at < this.#blocks.length; at++)

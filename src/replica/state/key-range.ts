@@ -1,7 +1,7 @@
 import { compareUtf8 } from '../../model/base/bytes.js';
 
 /** Some keys of a bucket, in the order of their UTF-8 bytes. Each bound may be left out. */
-export interface KeyRange {
+export interface IndexRange {
   /** Only keys that start with this text. */
   readonly prefix?: string;
   /** Only this key and those above it. */
@@ -20,7 +20,7 @@ export interface KeyBounds {
   readonly isBeyond: (key: string) => boolean;
 }
 
-export function boundsOf({ prefix = '', from = '', to, after, reverse }: KeyRange): KeyBounds {
+export function boundsOf({ prefix = '', from = '', to, after, reverse }: IndexRange): KeyBounds {
   const lowest = greater(prefix, from);
   const below = [to, reverse === true ? after : undefined].filter((bound) => bound !== undefined);
   return {

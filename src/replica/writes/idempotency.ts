@@ -24,7 +24,7 @@ import type { Turn } from '../core/turn.js';
 /** A write with an idempotency key, in a bucket without a leader. */
 export interface IdempotentWrite {
   readonly bucket: Bucket;
-  readonly once: string;
+  readonly idempotencyKey: string;
   readonly ops: readonly LocalOp[];
   /** Applies the ops, or rejects all of them. */
   readonly execute: () => Written;
@@ -36,9 +36,9 @@ export interface IdempotentWrite {
  * Returns the recorded outcome if this peer has a record of the key. Otherwise executes the write and records
  * its outcome, which may be a no-op or a final rejection.
  */
-export function writeOnce(core: Core, turn: Turn, write: IdempotentWrite): Written {
+export function writeIdempotent(core: Core, turn: Turn, write: IdempotentWrite): Written {
   const { bucket, ops } = write;
-  const [recordId, fingerprint] = [toRecordId(write.once), fingerprintRequest(ops)];
+  const [recordId, fingerprint] = [toRecordId(write.idempotencyKey), fingerprintRequest(ops)];
   const known = findOutcome(readRecords(core, turn, bucket, recordId), fingerprint);
   if (known instanceof RumeurError) return known;
   if (known) return known.map((row, i) => resultOf(row, ops[i]?.key ?? ''));
@@ -73,18 +73,18 @@ function findOutcome(
 }
 
 const hasWritten = (outcome: RecordedOutcome): boolean =>
-  !(outcome instanceof RumeurError) && outcome.some(({ dot }) => dot !== undefined);
+  !(outcome instanceof RumeurError) && outcome.some(({ version }) => version !== undefined);
 
 const rowOf = ({ found, entry, sum }: OpResult): AnswerRow => ({
   found,
-  ...(entry ? { dot: dotToText(entry), stamp: stampToText(entry.stamp) } : {}),
+  ...(entry ? { version: dotToText(entry), timestamp: stampToText(entry.stamp) } : {}),
   ...(sum === undefined ? {} : { sum }),
 });
 
 /** As the write itself gave it, but for what stands under the key by now. */
-function resultOf({ found, dot, stamp, sum }: AnswerRow, key: string): OpResult {
+function resultOf({ found, version, timestamp, sum }: AnswerRow, key: string): OpResult {
   const again = { found, cell: [], ...(sum === undefined ? {} : { sum }) };
-  if (dot === undefined) return again;
-  const written = stampFromText(stamp ?? '') ?? STAMP_ZERO;
-  return { ...again, entry: { ...dotFromText(dot), key, stamp: written, value: null, check: 0 } };
+  if (version === undefined) return again;
+  const written = stampFromText(timestamp ?? '') ?? STAMP_ZERO;
+  return { ...again, entry: { ...dotFromText(version), key, stamp: written, value: null, check: 0 } };
 }

@@ -29,7 +29,7 @@ import { checkMemory } from '../core/memory-pressure.js';
 import { reportFailure } from '../core/parts.js';
 import type { LocalWrite, OpResult, Written } from '../core/step.js';
 import type { Turn } from '../core/turn.js';
-import { writeOnce } from './idempotency.js';
+import { writeIdempotent } from './idempotency.js';
 import { findGreatestAbove, type OpenBatch } from './open-batch.js';
 
 /** What an op finds, and what it makes of it: `undefined` when there is nothing to write. */
@@ -85,7 +85,7 @@ export class Writer {
       this.#changeOrigin(turn, 'the wall clock ran ahead and was set right');
     }
     for (const write of writes) {
-      const isDelayed = write.ops[0]?.once !== undefined && activeLinks(this.#core).length > 0;
+      const isDelayed = write.ops[0]?.idempotencyKey !== undefined && activeLinks(this.#core).length > 0;
       const written = this.#tryOne(turn, write, isDelayed ? promised : news, refusal);
       if (isAwaited) turn.answerWrite(written);
     }
@@ -105,13 +105,13 @@ export class Writer {
   /** Also where a mistake of ours cuts it short, what has been written until then is covered and goes out. */
   #tryOne(turn: Turn, write: LocalWrite, news: News, refusal: RumeurError | undefined): Written {
     try {
-      const once = write.ops[0]?.once;
-      const bucket = once === undefined ? undefined : this.#core.buckets.get(write.bucket);
-      if (once === undefined || !bucket) return refusal ?? this.#writeOne(turn, write, news);
+      const idempotencyKey = write.ops[0]?.idempotencyKey;
+      const bucket = idempotencyKey === undefined ? undefined : this.#core.buckets.get(write.bucket);
+      if (idempotencyKey === undefined || !bucket) return refusal ?? this.#writeOne(turn, write, news);
       const slot: RecordSlot = {};
-      return writeOnce(this.#core, turn, {
+      return writeIdempotent(this.#core, turn, {
         bucket,
-        once,
+        idempotencyKey,
         ops: write.ops,
         execute: () => refusal ?? this.#writeOne(turn, write, news, slot),
         append: (key, content) => {
@@ -218,7 +218,7 @@ export class Writer {
   /** @throws RumeurError */
   #prepare(turn: Turn, bucket: Bucket, op: LocalOp, cell = turn.get(bucket, op.key)): Prepared {
     const shown = this.#shownIn(turn, cell);
-    if ('ifDot' in op) checkUnchanged(shown, op);
+    if ('ifVersion' in op) checkUnchanged(shown, op);
     const content = bucket.policy.prepare(cell, op, this.#stateIn(bucket), shown);
     const found = shown.length > 0;
     // An expired value cannot be renewed. It can be deleted, which wins against a renewal at another peer.

@@ -167,11 +167,11 @@ function answer(caller: Metered, request: FastifyRequest, reply: FastifyReply): 
 /** Performs the operation. With an `If-Match` list, it tries each version in turn; each attempt is atomic. */
 function perform(caller: Caller, operation: Operation, call: HttpCall): Soon<Reply> {
   const result = caller.pass.perform(operation, caller, call.args, call.options);
-  if (call.otherDots === undefined) return result;
-  const [ifDot, ...otherDots] = call.otherDots;
+  if (call.otherVersions === undefined) return result;
+  const [ifVersion, ...otherVersions] = call.otherVersions;
   return Promise.resolve(result).catch((error: unknown) => {
-    if (ifDot === undefined || toRumeurError(error).code !== 'CHANGED') throw error;
-    return perform(caller, operation, { ...call, options: { ...call.options, ifDot }, otherDots });
+    if (ifVersion === undefined || toRumeurError(error).code !== 'PRECONDITION_FAILED') throw error;
+    return perform(caller, operation, { ...call, options: { ...call.options, ifVersion }, otherVersions });
   });
 }
 

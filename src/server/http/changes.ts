@@ -42,9 +42,9 @@ export async function sendChanges(
 async function* linesOf(feed: AsyncIterable<Told>): AsyncGenerator<string> {
   let hasBegun = false;
   try {
-    for await (const { rows, position, isUpToDate } of feed) {
-      const items = rows.map((row, i) => (i < rows.length - 1 ? shown(row) : { ...shown(row), position }));
-      if (isUpToDate) items.push({ upToDate: true, position });
+    for await (const { rows, cursor, isUpToDate } of feed) {
+      const items = rows.map((row, i) => (i < rows.length - 1 ? shown(row) : { ...shown(row), cursor }));
+      if (isUpToDate) items.push({ upToDate: true, cursor });
       yield items.map((item) => `${renderLine(item)}\n`).join('');
       hasBegun = true;
     }
@@ -68,25 +68,25 @@ async function* eventsFrom(
   if (since === 'start') yield RESET;
   for (;;) {
     try {
-      for await (const { rows, position, isUpToDate } of feed) {
+      for await (const { rows, cursor, isUpToDate } of feed) {
         const data = rows.map((row) => `data: ${renderLine(shown(row))}\n`);
         if (isUpToDate) data.push('event: up-to-date\ndata: {}\n');
-        yield `${data.join('\n')}id: ${position}\n\n`;
+        yield `${data.join('\n')}id: ${cursor}\n\n`;
       }
       return;
     } catch (thrown) {
       const error = errorOf(thrown);
-      if (error.code !== 'POSITION_GONE') throw error;
+      if (error.code !== 'CURSOR_EXPIRED') throw error;
       feed = from('start');
       yield RESET;
     }
   }
 }
 
-const shown = ({ bucket, key, dot, stamp, ...content }: RowChange): object => ({
+const shown = ({ bucket, key, version, timestamp, ...content }: RowChange): object => ({
   bucket,
   key,
-  ...contentOf({ bucket, key, dot, stamp, ...content }, (value) => listedValue(value, {})),
-  dot,
-  stamp,
+  ...contentOf({ bucket, key, version, timestamp, ...content }, (value) => listedValue(value, {})),
+  version,
+  timestamp,
 });

@@ -12,10 +12,13 @@ export const STATUSES: Readonly<Record<ErrorCode, number>> = {
   BATCH_TOO_LARGE: 413,
   NOT_FOUND: 404,
   EXISTS: 409,
-  CHANGED: 412,
-  POLICY: 422,
+  PRECONDITION_FAILED: 412,
+  UNSUPPORTED_BY_POLICY: 422,
+  SECURITY_DISABLED: 422,
+  INVALID_STATE: 422,
   BUCKET_UNKNOWN: 404,
   PEER_UNREACHABLE: 503,
+  CLOSED: 503,
   PEER_REFUSED: 502,
   CLUSTER_MISMATCH: 502,
   PROTOCOL_MISMATCH: 502,
@@ -28,12 +31,12 @@ export const STATUSES: Readonly<Record<ErrorCode, number>> = {
   RATE_LIMITED: 429,
   IDEMPOTENCY_LIMIT: 429,
   WATCH_OVERFLOW: 503,
-  POSITION_GONE: 410,
+  CURSOR_EXPIRED: 410,
   // It is written, and goes on spreading.
   QUORUM_NOT_REACHED: 202,
   NOT_LEADER: 503,
-  UNKNOWN: 504,
-  BUSY: 503,
+  OUTCOME_UNKNOWN: 504,
+  CONFIG_CHANGE_IN_PROGRESS: 503,
   CATCHING_UP: 503,
   LOCKED: 423,
   LOCK_LOST: 410,
@@ -51,13 +54,13 @@ export interface HttpError {
   readonly code: ErrorCode;
   readonly hint?: string;
   readonly retryable?: true;
-  readonly about?: Readonly<Record<string, unknown>>;
+  readonly details?: Readonly<Record<string, unknown>>;
 }
 
 export function httpErrorOf(error: RumeurError): HttpError {
   const { message, ...rest } = error.toBody();
   // Where the clients of the classic exercise look for the leader.
-  return { error: message, ...(error.code === 'NOT_LEADER' ? error.about : {}), ...rest };
+  return { error: message, ...(error.code === 'NOT_LEADER' ? error.details : {}), ...rest };
 }
 
 /** Whatever a request has met with, in our words. */

@@ -24,17 +24,17 @@ export interface HttpCall {
   readonly args: readonly unknown[];
   readonly options: Options;
   /**
-   * The further versions of an `If-Match` list. Each is tried as `ifDot` if the write fails with `CHANGED`.
+   * The further versions of an `If-Match` list. Each is tried as `ifVersion` if the write fails with `PRECONDITION_FAILED`.
    */
-  readonly otherDots?: readonly string[];
+  readonly otherVersions?: readonly string[];
 }
 
-type Condition = Options & Pick<HttpCall, 'otherDots'>;
+type Condition = Options & Pick<HttpCall, 'otherVersions'>;
 
 const NO_BODY = 'what it takes are parameters in the address, such as ?ttl=60';
 
 /** Options that go otherwise over HTTP: values are JSON there, and conditions are headers. */
-const ELSEWHERE: ReadonlySet<OptionName> = new Set(['raw', 'ifDot', 'ttlMs', 'once']);
+const ELSEWHERE: ReadonlySet<OptionName> = new Set(['raw', 'ifVersion', 'ttlMs', 'idempotencyKey']);
 export const queryOptionsOf = ({ options }: Pick<Operation, 'options'>): OptionName[] =>
   options.filter((name) => !ELSEWHERE.has(name));
 
@@ -43,15 +43,15 @@ export function callOf(found: Found, asked: Asked, policyOf: (bucket: string) =>
   const { operation } = found;
   const given = optionsOf(operation, asked.query);
   if (operation.access === 'read') return buildCall(found, asked, given);
-  const { otherDots, ...condition } = conditionsOf(operation, asked.headers, () =>
+  const { otherVersions, ...condition } = conditionsOf(operation, asked.headers, () =>
     policyOf(given.bucket ?? 'default'),
   );
   const call = buildCall(
     found,
     asked,
-    Object.assign(given, onceIn(operation, asked.headers['idempotency-key']), condition),
+    Object.assign(given, parseIdempotencyKey(operation, asked.headers['idempotency-key']), condition),
   );
-  return otherDots ? { ...call, otherDots } : call;
+  return otherVersions ? { ...call, otherVersions } : call;
 }
 
 function buildCall({ operation, argument }: Found, asked: Asked, options: Options): HttpCall {
@@ -66,17 +66,17 @@ function buildCall({ operation, argument }: Found, asked: Asked, options: Option
   }
   if (name === 'value' || name === 'message')
     return { subject, args: [...own, valueOfBody(asked)], options: { raw: true, ...options } };
-  if (operation.name === 'write')
+  if (operation.name === 'batch')
     return { subject, args: [changesIn(textOf(asked))], options: { raw: true, ...options } };
   return { subject, args: [...own, memberOf(asked, name)], options };
 }
 
 /** `Idempotency-Key`, in quotes or without. @throws `ARGUMENT_INVALID` where nothing is written */
-function onceIn({ options }: Operation, key: string | readonly string[] | undefined): Options {
+function parseIdempotencyKey({ options }: Operation, key: string | readonly string[] | undefined): Options {
   if (key === undefined) return {};
-  const once = String(key).replace(/^"(.*)"$/, '$1');
-  checkOption(options, 'once', once, refusal);
-  return { once };
+  const idempotencyKey = String(key).replace(/^"(.*)"$/, '$1');
+  checkOption(options, 'idempotencyKey', idempotencyKey, refusal);
+  return { idempotencyKey };
 }
 
 const refusal = (what: string, hint?: string): RumeurError =>
@@ -125,17 +125,16 @@ export function optionsOf(
     }
     // It is about the answer, see `send`.
     const isRaw = name === 'raw' && operation.name === 'entry';
-    const option = name === 'w' ? 'waitFor' : name;
-    if (text === '' && DESTRUCTIVE_FLAGS.has(option))
-      throw refusal(`parameter ${option} must not be empty`, `write ${option}=true to confirm the operation`);
+    if (text === '' && DESTRUCTIVE_FLAGS.has(name))
+      throw refusal(`parameter ${name} must not be empty`, `write ${name}=true to confirm the operation`);
     // A grant has commas of its own.
     const value =
-      option === 'grants'
+      name === 'grants'
         ? [text].flat()
-        : valueOf((OPTIONS as Partial<typeof OPTIONS>)[option as OptionName]?.type, text);
-    checkOption(isRaw ? ['raw'] : queryOptionsOf(operation), option, value, refusal);
-    if (option in options) throw createRepeatedError(option);
-    if (!isRaw) options[option] = value;
+        : valueOf((OPTIONS as Partial<typeof OPTIONS>)[name as OptionName]?.type, text);
+    checkOption(isRaw ? ['raw'] : queryOptionsOf(operation), name, value, refusal);
+    if (name in options) throw createRepeatedError(name);
+    if (!isRaw) options[name] = value;
   }
   return options;
 }
@@ -166,23 +165,23 @@ function conditionsOf(
 ): Condition {
   const [match, noMatch] = [headers['if-match'], headers['if-none-match']];
   if (match === undefined && noMatch === undefined) return {};
-  if (!options.includes('ifDot')) throw unfit('this takes no condition');
+  if (!options.includes('ifVersion')) throw unfit('this takes no condition');
   if (noMatch !== undefined) {
     if (noMatch !== '*' || match !== undefined) throw unfit('a write takes If-Match, or If-None-Match: *');
-    return { ifDot: null };
+    return { ifVersion: null };
   }
-  if (match === '*') return { ifDot: '*' };
+  if (match === '*') return { ifVersion: '*' };
   const tags = parseEtags(String(match)) ?? [];
   const [tag] = tags;
   if (tag === undefined || tags.length > MAX_ETAGS)
     throw unfit(`If-Match must be *, or 1 to ${MAX_ETAGS} ETags in quotes`);
-  const [ifDot, ...otherDots] = tags.filter((one) => isDot(one));
+  const [ifVersion, ...otherVersions] = tags.filter((one) => isDot(one));
   const hasContext = !tags.every((one) => isDot(one)) && policyOf() === 'siblings';
   if (tags.length > 1 && (hasContext || headers['idempotency-key'] !== undefined))
     throw unfit('If-Match must be a single ETag for siblings, and with an Idempotency-Key');
   if (hasContext) return { context: tag };
-  if (ifDot !== undefined) return { ifDot, otherDots };
-  throw new RumeurError('CHANGED', 'no value ever had this ETag', {
+  if (ifVersion !== undefined) return { ifVersion, otherVersions };
+  throw new RumeurError('PRECONDITION_FAILED', 'no value ever had this ETag', {
     hint: 'read the key again, and decide anew',
   });
 }

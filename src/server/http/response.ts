@@ -50,7 +50,7 @@ export interface Subject {
   readonly subject: string | undefined;
   /** The value that was written: JSON text, or bytes. */
   readonly written: string | Uint8Array | undefined;
-  /** Whether the value under the key is that of one write, whose dot tells it from others: counters and sets are made of several. */
+  /** Whether the value under the key is that of one write, whose version tells it from others: counters and sets are made of several. */
   readonly isOneWrite: boolean;
   /** Its bucket, where that has a leader. */
   readonly led: Led | undefined;
@@ -79,8 +79,8 @@ export function send(
   if (list !== undefined) return sendJson(reply, Object.assign(body, { [list]: value, more, after }));
   Object.assign(body, contentOf(written), value, { found: undefined });
   if (led && name === 'key') body['leaderId'] = led.leaderName ?? 'Unknown';
-  const { dot } = body;
-  if (typeof dot === 'string' && isOneWrite) reply.header('etag', `"${dot}"`);
+  const { version } = body;
+  if (typeof version === 'string' && isOneWrite) reply.header('etag', `"${version}"`);
   return sendJson(reply, body, true);
 }
 
@@ -91,9 +91,13 @@ function contentOf(written: string | Uint8Array | undefined): object {
 }
 
 const NOT_FOUND = new RumeurError('NOT_FOUND', 'Key not found');
-const NO_MATCH = new RumeurError('CHANGED', 'the value does not have the ETag that If-Match names', {
-  hint: 'read it without If-Match',
-});
+const NO_MATCH = new RumeurError(
+  'PRECONDITION_FAILED',
+  'the value does not have the ETag that If-Match names',
+  {
+    hint: 'read it without If-Match',
+  },
+);
 
 function sendEntry(
   request: FastifyRequest,
@@ -102,14 +106,14 @@ function sendEntry(
   { value, found, context }: Reply,
 ): FastifyReply {
   if (found !== true) return sendError(reply, NOT_FOUND, { key, nodeRole: led?.role });
-  const row = value as { readonly value?: JsonText | Uint8Array; readonly dot?: string; nodeRole?: Role };
+  const row = value as { readonly value?: JsonText | Uint8Array; readonly version?: string; nodeRole?: Role };
   if (led) row.nodeRole = led.role;
   const held = row.value;
   const isBare = isBareWanted(request, held instanceof Uint8Array ? BYTES_FORMS : JSON_FORMS);
   const vary = reply.getHeader('vary');
   reply.header('vary', vary === undefined ? 'accept' : `${String(vary)}, accept`);
   // The bare value and the JSON form have different ETags, so that a cache cannot confuse them.
-  const etag = isOneWrite ? `"${context ?? row.dot}${isBare ? ';bare' : ''}"` : undefined;
+  const etag = isOneWrite ? `"${context ?? row.version}${isBare ? ';bare' : ''}"` : undefined;
   const { 'if-match': ifMatch, 'if-none-match': ifNoneMatch } = request.headers;
   if (ifMatch !== undefined && !matchesEtag(ifMatch, etag)) return sendError(reply, NO_MATCH, { key });
   if (etag !== undefined) reply.header('etag', etag);

@@ -44,8 +44,7 @@ const CONNECTED = [
     name: 'watch',
     args: [],
     options: ['bucket', 'prefix', 'raw', 'since'],
-    about:
-      'tells each change from now on, or since a position, in events `change`, until the connection ends',
+    about: 'tells each change from now on, or since a cursor, in events `change`, until the connection ends',
     access: 'read',
     touches: 'range',
     run: watch,

@@ -31,7 +31,7 @@ export class Watches {
   readonly #limits: EventLimits;
   readonly #listener: Listener;
   readonly #stops = new Map<string, () => void>();
-  /** Of those whose changes come without a position. */
+  /** Of those whose changes come without a cursor. */
   readonly #bookmarks = new Map<string, Bookmark>();
 
   constructor(service: PeerService, pass: Pass, limits: EventLimits, listener: Listener) {
@@ -43,7 +43,7 @@ export class Watches {
 
   /** @throws `BUCKET_UNKNOWN`, `OVERLOADED` */
   start(bucket: string, prefix: string, raw: boolean): string {
-    const bookmark = new Bookmark(() => this.#service.position(bucket, prefix));
+    const bookmark = new Bookmark(() => this.#service.cursor(bucket, prefix));
     const begun = this.#add((id) =>
       this.#service.watch(
         bucket,
@@ -56,7 +56,7 @@ export class Watches {
     return begun;
   }
 
-  /** The same from a position on: nothing is lost, however slowly it is read. @throws `ARGUMENT_INVALID` too */
+  /** The same from a cursor on: nothing is lost, however slowly it is read. @throws `ARGUMENT_INVALID` too */
   follow(bucket: string, prefix: string, since: string, raw: boolean): string {
     return this.#add((id) => {
       const ending = new AbortController();
@@ -71,9 +71,9 @@ export class Watches {
   }
 
   async #tellAll(id: string, feed: AsyncIterable<Told>, raw: boolean): Promise<void> {
-    for await (const { rows, position, isUpToDate } of feed) {
-      rows.forEach((row, i) => this.#tell(id, row, raw, i === rows.length - 1 ? { position } : {}));
-      if (isUpToDate) this.#listener.change({ id, upToDate: true, position });
+    for await (const { rows, cursor, isUpToDate } of feed) {
+      rows.forEach((row, i) => this.#tell(id, row, raw, i === rows.length - 1 ? { cursor } : {}));
+      if (isUpToDate) this.#listener.change({ id, upToDate: true, cursor });
       // What is not read yet is not read from the store either.
       while (this.#stops.has(id) && this.#listener.backlog > this.#limits.clientBufferBytes / 2)
         await sleep(LOOK_AGAIN_MS);
@@ -136,11 +136,11 @@ export class Watches {
     this.#bookmarks.get(id)?.told();
   }
 
-  #tell(id: string, change: RowChange, raw: boolean, more: { readonly position?: string }): void {
-    const { bucket, key, dot, stamp } = change;
+  #tell(id: string, change: RowChange, raw: boolean, more: { readonly cursor?: string }): void {
+    const { bucket, key, version, timestamp } = change;
     const show = (value: string): object => ({ value: valueFor(value, { raw }) });
     try {
-      this.#listener.change({ id, bucket, key, ...contentOf(change, show), dot, stamp, ...more });
+      this.#listener.change({ id, bucket, key, ...contentOf(change, show), version, timestamp, ...more });
     } catch (thrown) {
       this.#listener.broken(thrown, 'watch', id);
     }
@@ -148,7 +148,7 @@ export class Watches {
 
   #overflow(): void {
     const message = `the client has more than ${this.#limits.clientBufferBytes} bytes to read: its watches end`;
-    const hint = 'read faster, or listen to less; a watch goes on from its last position';
+    const hint = 'read faster, or listen to less; a watch goes on from its last cursor';
     const error = new RumeurError('WATCH_OVERFLOW', message, { hint });
     for (const id of [...this.#stops.keys()])
       this.#end(id, (this.#bookmarks.get(id)?.overflow(message) ?? error).toBody());

@@ -16,7 +16,7 @@ const error = z.strictObject({
   message: z.string(),
   hint: z.string().exactOptional().describe('what to do about it'),
   retryable: z.literal(true).exactOptional().describe('the same may go well later'),
-  about: z.record(z.string(), z.unknown()).exactOptional().describe('what else is known'),
+  details: z.record(z.string(), z.unknown()).exactOptional().describe('structured data about the error'),
 }) satisfies z.ZodType<ErrorBody>;
 
 const refusal = z.strictObject({ ok: z.literal(false), error });
@@ -32,8 +32,8 @@ const CONNECTED = {
 const TOLD = {
   change: z
     .union([
-      change.extend({ id: z.string(), position: z.string().exactOptional() }),
-      z.strictObject({ id: z.string(), upToDate: z.literal(true), position: z.string() }),
+      change.extend({ id: z.string(), cursor: z.string().exactOptional() }),
+      z.strictObject({ id: z.string(), upToDate: z.literal(true), cursor: z.string() }),
     ])
     .describe('a change that a watch tells of; with `since` also where to go on, at any peer'),
   message: z

@@ -99,7 +99,7 @@ const BARE = { ...TEXT, 'application/octet-stream': { schema: { type: 'string', 
 const WRONG = { description: 'what is wrong, with a stable code', content: json(refTo('Error')) };
 
 const NOT_EVERYWHERE = {
-  description: 'written, and not yet on as many disks as `waitFor` says; `about` names who has it',
+  description: 'written, and not yet on as many disks as `acks` says; `details` names who has it',
   content: json(refTo('Error')),
 };
 
@@ -122,14 +122,14 @@ function describe(operation: Operation, path: string, bucketOf: BucketOf): Descr
       ...queryOptionsOf(operation).map((option) => parameterOf(option, examples)),
       ...(options.includes('ttlMs') ? [TTL] : []),
       ...(name === 'entry' ? [RAW] : []),
-      ...(options.includes('ifDot') ? CONDITIONS : []),
-      ...(options.includes('once') ? [ONCE] : []),
+      ...(options.includes('ifVersion') ? CONDITIONS : []),
+      ...(options.includes('idempotencyKey') ? [IDEMPOTENCY_KEY] : []),
     ],
     ...bodyOf(operation),
     // In the one form that comes unasked: a client that is made of this would have to tell others apart.
     responses: {
       200: { description: 'done', content: json(refTo(answerName(operation))) },
-      ...(options.includes('waitFor') ? { 202: NOT_EVERYWHERE } : {}),
+      ...(options.includes('acks') ? { 202: NOT_EVERYWHERE } : {}),
       default: WRONG,
     },
   };
@@ -183,7 +183,7 @@ const errorSchema = z.strictObject({
   code,
   hint: z.string().exactOptional(),
   retryable: z.literal(true).exactOptional(),
-  about: z.record(z.string(), z.unknown()).exactOptional(),
+  details: z.record(z.string(), z.unknown()).exactOptional(),
   key: z.string().exactOptional(),
   nodeRole,
   currentRole: role.exactOptional(),
@@ -217,7 +217,7 @@ function answerOf(operation: Operation): z.ZodType {
   if (http?.method === 'GET') return value;
   const done: Record<string, z.core.$ZodType> = { ...(value instanceof z.ZodObject ? value.shape : {}) };
   // Where something was found it was written, and has both.
-  if ('found' in done) Object.assign(done, { dot: row.shape.dot, stamp: row.shape.stamp });
+  if ('found' in done) Object.assign(done, { version: row.shape.version, timestamp: row.shape.timestamp });
   delete done['found'];
   const all = z.strictObject({
     success: z.literal(true),
@@ -228,17 +228,17 @@ function answerOf(operation: Operation): z.ZodType {
   return name === 'set' ? all.extend(held) : all;
 }
 
-const position = z.string().exactOptional().describe('where to go on later, at any peer');
+const cursor = z.string().exactOptional().describe('where to go on later, at any peer');
 /** A line of the feed. */
 const told = z.union([
-  change.extend({ position }),
-  z.strictObject({ upToDate: z.literal(true), position }),
+  change.extend({ cursor }),
+  z.strictObject({ upToDate: z.literal(true), cursor }),
   errorSchema,
 ]);
 
 const FEED: DescribedRequest = {
   operationId: 'changes',
-  summary: 'tells what has changed since a position, and then what changes, without an end',
+  summary: 'tells what has changed since a cursor, and then what changes, without an end',
   tags: ['read'],
   parameters: FEED_OPTIONS.map((option) =>
     parameterOf(option, exampleOptions({ options: FEED_OPTIONS }, String)),
@@ -281,15 +281,18 @@ const TTL: Parameter = {
   schema: { type: 'number' },
 };
 
-const ONCE: Parameter = {
+const IDEMPOTENCY_KEY: Parameter = {
   name: 'Idempotency-Key',
   in: 'header',
-  description: OPTIONS.once.description ?? '',
-  schema: { type: 'string', maxLength: OPTIONS.once.maxLength ?? 0 },
+  description: OPTIONS.idempotencyKey.description ?? '',
+  schema: { type: 'string', maxLength: OPTIONS.idempotencyKey.maxLength ?? 0 },
 };
 
 const CONDITIONS = [
-  ['If-Match', 'only if the value is still that of this ETag, its dot in quotes; `*`: only if there is one'],
+  [
+    'If-Match',
+    'only if the value is still that of this ETag, its version in quotes; `*`: only if there is one',
+  ],
   ['If-None-Match', '`*`: only if there is none'],
 ].map(([name = '', description = '']): Parameter => {
   return { name, in: 'header', description, schema: { type: 'string' } };

@@ -22,13 +22,13 @@ const KINDS: Readonly<Record<Access, Kind>> = {
   administer: 'administration',
 };
 /** Their hints list buckets. */
-const NAMING_BUCKETS: readonly ErrorCode[] = ['BUCKET_UNKNOWN', 'POLICY'];
+const NAMING_BUCKETS: readonly ErrorCode[] = ['BUCKET_UNKNOWN', 'UNSUPPORTED_BY_POLICY', 'INVALID_STATE'];
 /** Their messages may have paths, or anything. */
 const OF_THE_MACHINE: readonly ErrorCode[] = ['DISK_FULL', 'DISK_FAILED', 'INTERNAL'];
 /** They count as refusals: no sound client causes many. */
 const NONSENSE: readonly ErrorCode[] = ['EVENT_UNKNOWN', 'ARGUMENT_INVALID'];
-/** So much of a position counts as one watch more: it is kept, and anybody can make up one of megabytes. */
-const POSITION_CHARACTERS = 2048;
+/** So much of a cursor counts as one watch more: it is kept, and anybody can make up one of megabytes. */
+const CURSOR_CHARACTERS = 2048;
 
 /** The pass of a caller of a closed peer, at whichever door. */
 export class CheckedPass implements Pass {
@@ -131,12 +131,12 @@ export class CheckedPass implements Pass {
     }
   }
 
-  /** With the `once` of somebody else one would get his answer, or keep his write from being made. */
+  /** With the `idempotencyKey` of somebody else one would get his answer, or keep his write from being made. */
   #apart(options: Options): Options {
     const id = this.callerId;
-    return options.once === undefined || id === undefined
+    return options.idempotencyKey === undefined || id === undefined
       ? options
-      : { ...options, once: scopeToCaller(id, options.once) };
+      : { ...options, idempotencyKey: scopeToCaller(id, options.idempotencyKey) };
   }
 
   /** @returns the way to give it back. @throws `RATE_LIMITED` */
@@ -148,7 +148,7 @@ export class CheckedPass implements Pass {
   }
 
   watch(begin: () => () => void, since = ''): () => void {
-    const give = this.take('watches', 1 + Math.floor(since.length / POSITION_CHARACTERS));
+    const give = this.take('watches', 1 + Math.floor(since.length / CURSOR_CHARACTERS));
     try {
       const stop = begin();
       return () => {

@@ -52,7 +52,7 @@ function ledBucketOf({ bucket }: Options, service: PeerService): string {
   try {
     return bucket ?? service.led().name;
   } catch (error) {
-    if (error instanceof RumeurError && error.code === 'POLICY') return EVERYWHERE;
+    if (error instanceof RumeurError && error.code === 'UNSUPPORTED_BY_POLICY') return EVERYWHERE;
     throw error;
   }
 }
@@ -69,7 +69,7 @@ const whole = (bucket: string): Rule => ({
 export const RULES: Readonly<Record<Touched, Rule>> = {
   key: {
     on: 'this key of this bucket',
-    needs: (wish) => ofKey(wish, wish.subject, wish.options.ifDot !== undefined),
+    needs: (wish) => ofKey(wish, wish.subject, wish.options.ifVersion !== undefined),
   },
   content: { on: 'this key of this bucket', needs: (wish) => ofKey(wish, wish.subject, true) },
   pairs: {
@@ -78,7 +78,7 @@ export const RULES: Readonly<Record<Touched, Rule>> = {
   },
   changes: {
     on: 'each of these keys of this bucket',
-    needs: (wish) => ofList(wish, ({ key, ifDot }) => ofKey(wish, key, ifDot !== undefined)),
+    needs: (wish) => ofList(wish, ({ key, ifVersion }) => ofKey(wish, key, ifVersion !== undefined)),
   },
   range: {
     on: 'all keys with the prefix that is named, without one on the whole bucket',

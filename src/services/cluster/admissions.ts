@@ -6,7 +6,7 @@ import type { Keyring } from '../../security/keyring.js';
 import { ownAddresses } from '../../security/own-certificate.js';
 import { writeInvitation } from '../../protocol/invitation.js';
 import type { Link } from '../../protocol/link.js';
-import type { Invitation, InviteOptions, Joined } from '../../contract/types/admission.js';
+import type { Invitation, InviteOptions, JoinResult } from '../../contract/types/admission.js';
 import type { PeerInfo } from '../service.js';
 import { quote } from '../../contract/suggest.js';
 import type { Porch } from '../../security/peer-authenticator.js';
@@ -35,7 +35,7 @@ export class Admissions {
     return { line: writeInvitation({ url, key: this.#keyring.register.self, secret }), expiresAt };
   }
 
-  join(line: string): Promise<Joined> {
+  join(line: string): Promise<JoinResult> {
     return join(this.#keyring, line, this.#keyring.config.cluster.name);
   }
 

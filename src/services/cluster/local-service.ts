@@ -22,7 +22,7 @@ import type { Confirmation, QuorumTarget } from '../kv/writes/quorum.js';
 import { collectDots } from '../kv/writes/quorum-dots.js';
 import { Readiness } from '../status/readiness.js';
 import type { BucketStatus, Held, PeerInfo, PeerService, Status, SyncCheck } from '../service.js';
-import type { Invalid } from '../../contract/pattern.js';
+import type { InvalidateFilter } from '../../contract/pattern.js';
 import { Snapshots } from '../kv/snapshots/snapshots.js';
 import { Invalidations } from '../kv/tags/invalidations.js';
 import type { TopicMessage } from '../../contract/types/events.js';
@@ -37,7 +37,7 @@ import type { Present } from '../diagnostics/report.js';
 import type { Steward } from '../diagnostics/fault-injector.js';
 import { isSystemBucket } from '../../model/system-buckets.js';
 import { TRUST_BUCKET } from '../../model/security/names.js';
-import type { Invitation, InviteOptions, Joined } from '../../contract/types/admission.js';
+import type { Invitation, InviteOptions, JoinResult } from '../../contract/types/admission.js';
 import type { Enclosure } from '../../node/security-module.js';
 import { isInSync } from './replication-lag.js';
 import { refusedOn, shownBuckets } from '../status/user-buckets.js';
@@ -112,7 +112,7 @@ export class LocalService extends LedData implements PeerService {
     return this.#enclosed.admissions.invite(options);
   }
 
-  async join(line: string): Promise<Joined> {
+  async join(line: string): Promise<JoinResult> {
     const joined = await this.#enclosed.admissions.join(line);
     await this.loop.ask({ kind: 'addPeer', url: joined.url });
     return joined;
@@ -122,11 +122,11 @@ export class LocalService extends LedData implements PeerService {
     return this.#enclosed.tokens;
   }
 
-  /** @throws `POLICY` */
+  /** @throws `SECURITY_DISABLED` */
   get #enclosed(): Enclosure {
     if (this.#enclosure) return this.#enclosure;
     throw new RumeurError(
-      'POLICY',
+      'SECURITY_DISABLED',
       'this peer is open: it has no key, and needs neither invitations nor tokens',
       {
         hint: 'set "host": "0.0.0.0" without "insecure", or "closed": true, in its config, and start it again',
@@ -188,7 +188,7 @@ export class LocalService extends LedData implements PeerService {
     return this.#snapshots.take(new Map(all.map(({ name, refusal }) => [name, refusal])));
   }
 
-  invalidate(name: string, invalid: Invalid, caller = ''): Promise<number> {
+  invalidate(name: string, invalid: InvalidateFilter, caller = ''): Promise<number> {
     const { name: bucket } = this.bucketWith('lww', name, 'or delete by clear');
     const led = this.ledBuckets.get(name);
     const act = (): Promise<number> =>
@@ -198,7 +198,7 @@ export class LocalService extends LedData implements PeerService {
     return act().then((count) => this.loop.write(bucket, []).then(() => count));
   }
 
-  async countMatches(name: string, filter: Invalid): Promise<number> {
+  async countMatches(name: string, filter: InvalidateFilter): Promise<number> {
     const { name: bucket } = this.bucketWith('lww', name, 'or delete by clear');
     if (this.ledBuckets.has(name)) await this.freshen(name);
     return this.#invalidations.count(bucket, filter);

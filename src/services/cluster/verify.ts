@@ -70,5 +70,5 @@ const WHERE = {
 
 function exampleOf(policy: PolicyName | undefined, { key, origin, seq, kind }: Difference): DifferentWrite {
   const named = policy === 'set' ? splitMemberKey(key) : { key };
-  return { ...named, dot: dotToText({ origin, seq }), where: WHERE[kind] };
+  return { ...named, version: dotToText({ origin, seq }), where: WHERE[kind] };
 }

@@ -3,11 +3,11 @@ import { DEFAULT_BUCKET } from '../../model/base/ids.js';
 import type { AnswerRow, Deed, LeaderOp, MembersOp, Verdict } from '../../model/consensus/proposal.js';
 import type { Bucket } from '../../replica/core/bucket.js';
 import type { Assembly } from '../../replica/consensus/raft-group.js';
-import { withOnce } from '../../contract/arguments.js';
+import { withIdempotencyKey } from '../../contract/arguments.js';
 import { LocalData } from '../kv/local-data.js';
-import type { IncrementOptions, SafetyOptions } from '../../contract/types/options.js';
+import type { IncrementOptions, CommitOptions } from '../../contract/types/options.js';
 import { QUORUM_WITHIN_MS } from '../kv/writes/quorum.js';
-import type { Counted, DataService, Soon, WriteOp, WriteResult } from '../service.js';
+import type { IncrementResult, DataService, Soon, WriteOp, WriteResult } from '../service.js';
 import { type Host, LedBucket } from './consensus-bucket.js';
 
 const READ: Deed = { do: 'read' };
@@ -41,7 +41,7 @@ export class LedData extends LocalData implements DataService {
         : `the bucket '${this.bucket(name).name}' has no leader`;
     const line =
       '"buckets": { "locks": { "policy": "leader", "voters": ["host1:3001", "host2:3001", "host3:3001"] } }';
-    throw new RumeurError('POLICY', what, {
+    throw new RumeurError('UNSUPPORTED_BY_POLICY', what, {
       hint:
         names === ''
           ? `put one into the config of each peer: ${line}`
@@ -54,12 +54,12 @@ export class LedData extends LocalData implements DataService {
     return names.length === 1 ? names[0] : ['locks', DEFAULT_BUCKET].find((name) => names.includes(name));
   }
 
-  /** A wiped voter's name has passed to its successor, who must not be evicted in its place. @throws `POLICY` */
+  /** A wiped voter's name has passed to its successor, who must not be evicted in its place. @throws `INVALID_STATE` */
   protected checkIsNoLinkedVoter(peer: string): void {
     for (const [bucket, { leadership }] of this.ledBuckets) {
       const voter = leadership.voters.find(({ id, linked }) => id === peer && linked);
       if (voter)
-        throw new RumeurError('POLICY', `${voter.name} is linked, and a voter of '${bucket}'`, {
+        throw new RumeurError('INVALID_STATE', `${voter.name} is linked, and a voter of '${bucket}'`, {
           hint:
             `run \`rumeur <config> voters ${bucket} <peer>...\` first. ` +
             'To evict an earlier peer of that name, give its id, which `rumeur <config> status` prints',
@@ -82,34 +82,39 @@ export class LedData extends LocalData implements DataService {
     return super.readable(name);
   }
 
-  override write(name: string, ops: readonly WriteOp[], safety?: SafetyOptions): Promise<WriteResult[]> {
+  override write(name: string, ops: readonly WriteOp[], safety?: CommitOptions): Promise<WriteResult[]> {
     const led = this.ledBuckets.get(name);
     if (!led) return super.write(name, ops);
     if (ops.some((op) => 'context' in op))
-      this.bucketWith('siblings', name, 'or write with ifDot instead of a context');
+      this.bucketWith('siblings', name, 'or write with ifVersion instead of a context');
     // The leader orders invalidations like any delete, so they reach it as deletes.
     const timed = this.timed(name, ops) as readonly LeaderOp[];
     return ops.length === 0 ? Promise.resolve([]) : this.#transact(led, timed, safety);
   }
 
-  override increment(name: string, key: string, by: number, options?: IncrementOptions): Promise<Counted> {
+  override increment(
+    name: string,
+    key: string,
+    by: number,
+    options?: IncrementOptions,
+  ): Promise<IncrementResult> {
     const led = this.ledBuckets.get(name);
     if (!led) return super.increment(name, key, by, options);
-    const ops = withOnce([this.buildIncrement(key, by, options)], options?.once);
+    const ops = withIdempotencyKey([this.buildIncrement(key, by, options)], options?.idempotencyKey);
     return this.#transact(led, ops, options).then(([row]) => {
-      const { sum, dot, stamp } = row as Required<AnswerRow>;
-      return { value: sum, dot, stamp };
+      const { sum, version, timestamp } = row as Required<AnswerRow>;
+      return { value: sum, version, timestamp };
     });
   }
 
-  protected override changeMembers(name: string, op: MembersOp, once?: string): Promise<number> {
+  protected override changeMembers(name: string, op: MembersOp, idempotencyKey?: string): Promise<number> {
     const led = this.ledBuckets.get(name);
-    if (!led) return super.changeMembers(name, op, once);
-    return this.#transact(led, withOnce([op], once)).then(([row]) => row?.sum ?? 0);
+    if (!led) return super.changeMembers(name, op, idempotencyKey);
+    return this.#transact(led, withIdempotencyKey([op], idempotencyKey)).then(([row]) => row?.sum ?? 0);
   }
 
-  #transact(led: LedBucket, ops: readonly LeaderOp[], safety?: SafetyOptions): Promise<AnswerRow[]> {
-    const deed: Deed = { do: 'write', ops, isHasty: safety?.waitFor === 1 };
+  #transact(led: LedBucket, ops: readonly LeaderOp[], safety?: CommitOptions): Promise<AnswerRow[]> {
+    const deed: Deed = { do: 'write', ops, isHasty: safety?.acks === 1 };
     return this.levels.write(() => led.ask(deed, safety?.timeoutMs)).then(rowsOf);
   }
 }

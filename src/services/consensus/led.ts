@@ -13,10 +13,10 @@ export interface Led {
   readonly locks: BucketLocks;
   /** How long an answer is waited for unless told otherwise, milliseconds: some elections fit into it. */
   readonly patienceMs: number;
-  /** @throws `NOT_LEADER`, `BUSY`, `TIMEOUT`: nothing was done; `UNKNOWN`: it may still be */
+  /** @throws `NOT_LEADER`, `OVERLOADED`, `TIMEOUT`: nothing was done; `OUTCOME_UNKNOWN`: it may still be */
   ask(deed: Deed, withinMs?: number): Promise<Verdict>;
   /** Reads when it is whole, and has all that its leader has told anybody here: mostly at once. @throws `CATCHING_UP` */
   whenReady<T>(read: () => Soon<T>): Soon<T>;
-  /** Founds it anew, with this peer as its only voter. @throws `POLICY` while a majority is there, `CATCHING_UP` */
+  /** Founds it anew, with this peer as its only voter. @throws `INVALID_STATE` while a majority is there, `CATCHING_UP` */
   refound(): Promise<Remains>;
 }

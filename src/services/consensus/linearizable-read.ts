@@ -3,12 +3,12 @@ import type { Reads, Soon } from '../kv/reads.js';
 
 interface Where {
   readonly bucket?: string | undefined;
-  readonly at?: 'leader' | undefined;
+  readonly consistency?: 'linearizable' | undefined;
 }
 
-/** Reads at once or, with `at`, when the leader has said how far this peer must be. No value travels for that. */
+/** Reads at once or, with `consistency`, when the leader has said how far this peer must be. No value travels for that. */
 export const readAt = <T>(
   service: Reads,
-  { at, bucket = DEFAULT_BUCKET }: Where,
+  { consistency, bucket = DEFAULT_BUCKET }: Where,
   read: () => Soon<T>,
-): Soon<T> => (at === undefined ? read() : service.freshen(bucket).then(read));
+): Soon<T> => (consistency === undefined ? read() : service.freshen(bucket).then(read));

@@ -5,7 +5,7 @@ import { LOCK_TTL_MS } from '../../client/locks/lock-client.js';
 import { readAt } from './linearizable-read.js';
 import { refound, setVoters } from './voters.js';
 
-/** A read that heeds the option `at`. */
+/** A read that heeds the option `consistency`. */
 export const reading =
   (run: Handler): Handler =>
   (caller, args, options) =>

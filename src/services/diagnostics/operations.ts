@@ -6,13 +6,13 @@ import { MAX_DELAY_MS, type Move } from '../../contract/types/demo-topology.js';
 import type { Trace } from '../../contract/types/diagnostics.js';
 
 /** @throws `ARGUMENT_INVALID`, `BUCKET_UNKNOWN`, `OVERLOADED` */
-export function traceAt(service: PeerService, dot: unknown, bucket = 'default'): Promise<Trace> {
-  if (typeof dot !== 'string' || !isDotText(dot))
-    throw new RumeurError('ARGUMENT_INVALID', 'that is no dot', {
+export function traceAt(service: PeerService, version: unknown, bucket = 'default'): Promise<Trace> {
+  if (typeof version !== 'string' || !isDotText(version))
+    throw new RumeurError('ARGUMENT_INVALID', 'invalid version id', {
       hint: 'name a write as set, entries or explain tell it',
     });
   service.policyOf(bucket);
-  return service.overview.trace({ bucket, dot });
+  return service.overview.trace({ bucket, version });
 }
 
 /** @throws `ARGUMENT_INVALID` */
@@ -49,13 +49,13 @@ export const SURVEY_OPERATIONS = [
   },
   {
     name: 'trace',
-    args: ['dot'],
+    args: ['version'],
     options: ['bucket'],
     about: 'tells who had a write after how many milliseconds, from whom, over how many hops',
     access: 'read',
     touches: 'everything',
-    http: { method: 'GET', path: '/trace/{dot}' },
-    run: async ({ service }, [dot], { bucket }) => ({ value: await traceAt(service, dot, bucket) }),
+    http: { method: 'GET', path: '/trace/{version}' },
+    run: async ({ service }, [version], { bucket }) => ({ value: await traceAt(service, version, bucket) }),
   },
   {
     name: 'history',

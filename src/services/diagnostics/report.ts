@@ -112,7 +112,7 @@ const linksOf = ({ links, replica }: Present): LinkBrief[] =>
 const ownWrites = (present: Present): OwnWrite[] =>
   present.history.madeLast(OWN_WRITES).flatMap((write) => {
     const key = keyOf(present, write);
-    return key === undefined ? [] : { bucket: write.bucket, dot: dotToText(write), key, at: write.at };
+    return key === undefined ? [] : { bucket: write.bucket, version: dotToText(write), key, at: write.at };
   });
 
 /** Of a member, that of its set. */

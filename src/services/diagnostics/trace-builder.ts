@@ -15,9 +15,9 @@ export class Trail {
   /** By holder, with times by our clock; `null`: it has not told. */
   readonly #sightings = new Map<string, Sighting | null>();
 
-  constructor({ bucket, dot }: WriteName) {
-    this.name = { bucket, dot };
-    this.sought = { bucket: bucket as BucketName, ...dotFromText(dot) };
+  constructor({ bucket, version }: WriteName) {
+    this.name = { bucket, version };
+    this.sought = { bucket: bucket as BucketName, ...dotFromText(version) };
   }
 
   /** @param place of this write among those that were sought; below 0 if it was not */

@@ -10,7 +10,7 @@ const STRAGGLERS = 24;
 /** A write that is older when it is taken up is shown, and not timed: its last peer may have joined long after it. Milliseconds. */
 const RECENT_MS = 10_000;
 
-export const idOf = ({ bucket, dot }: WriteName): string => `${bucket} ${dot}`;
+export const idOf = ({ bucket, version }: WriteName): string => `${bucket} ${version}`;
 
 /** The writes that are followed while somebody looks: all of them where there are few. */
 export class Sample {

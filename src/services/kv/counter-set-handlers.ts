@@ -24,7 +24,7 @@ export const add: Handler = async (caller, [key, given], options) => {
   checkKey(key, caller.limits);
   const members = membersOf(given, caller.limits);
   const write = (): Promise<number> =>
-    caller.service.addMembers(bucketOf(options), key, members, options.once);
+    caller.service.addMembers(bucketOf(options), key, members, options.idempotencyKey);
   return { value: { added: await caller.underWay(sizeOf(key, members), write) } };
 };
 
@@ -32,7 +32,7 @@ export const remove: Handler = async (caller, [key, given], options) => {
   checkKey(key);
   const members = membersOf(given);
   const write = (): Promise<number> =>
-    caller.service.removeMembers(bucketOf(options), key, members, options.once);
+    caller.service.removeMembers(bucketOf(options), key, members, options.idempotencyKey);
   return { value: { removed: await caller.underWay(sizeOf(key, members), write) } };
 };
 

@@ -1,11 +1,11 @@
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { PutOp } from '../../model/write-op.js';
-import { changeOps, pairOps, termsIn, withOnce } from '../../contract/arguments.js';
+import { changeOps, pairOps, termsIn, withIdempotencyKey } from '../../contract/arguments.js';
 import type { ValueLimits } from '../../contract/json.js';
 import { allWithQuorum, withQuorum } from './writes/quorum.js';
 import type { Row, WriteOp, WriteResult } from '../service.js';
-import type { Written } from '../../contract/types/options.js';
+import type { SetResult } from '../../contract/types/options.js';
 import { checkKey, encodeRaw, encodeValue } from '../../contract/values.js';
 import { listedValue, valueFor } from '../../contract/json-text.js';
 import type { Caller, Handler, Reply } from '../../contract/operation.js';
@@ -55,9 +55,15 @@ const tooManyBytes = (): RumeurError =>
 
 export const set: Handler = async (caller, [key, value], options) => {
   const op = { ...toOp(key, value, options, caller.limits), ...termsIn(options) };
-  const { dot, stamp } = await writeOne(caller, options, op);
+  const { version, timestamp } = await writeOne(caller, options, op);
   return {
-    value: await withQuorum(caller.service, bucketOf(options), op.key, { dot, stamp } as Written, options),
+    value: await withQuorum(
+      caller.service,
+      bucketOf(options),
+      op.key,
+      { version, timestamp } as SetResult,
+      options,
+    ),
   };
 };
 
@@ -80,7 +86,7 @@ export const setMany: Handler = (caller, [rows], options) =>
     pairOps(rows, (key, value) => toOp(key, value, options, caller.limits)),
   );
 
-export const write: Handler = (caller, [changes], options) =>
+export const batch: Handler = (caller, [changes], options) =>
   writeAll(
     caller,
     options,
@@ -95,7 +101,9 @@ async function writeAll(caller: Caller, options: Options, ops: readonly WriteOp[
   // The bucket is looked up even when there is nothing to write to it.
   if (ops.length === 0) await caller.service.scan(bucketOf(options), { limit: 1, keysOnly: true });
   const results =
-    ops.length === 0 ? [] : await caller.write(bucketOf(options), withOnce(ops, options.once), options);
+    ops.length === 0
+      ? []
+      : await caller.write(bucketOf(options), withIdempotencyKey(ops, options.idempotencyKey), options);
   await allWithQuorum(caller.service, bucketOf(options), ops, results, options);
   return { value: { count: ops.length } };
 }

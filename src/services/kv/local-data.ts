@@ -16,7 +16,7 @@ import type { Bucket } from '../../replica/core/bucket.js';
 import { clockOffset } from '../../replica/core/clock-offset.js';
 import type { Replica } from '../../replica/replica.js';
 import type { Change, OpResult } from '../../replica/core/step.js';
-import { resolveExpiry, withOnce } from '../../contract/arguments.js';
+import { resolveExpiry, withIdempotencyKey } from '../../contract/arguments.js';
 import { waitForContexts } from './writes/context-wait.js';
 import { checkDeletes, Deletions, deleteSet } from './writes/delete-set.js';
 import { canExpire, Expiries } from './expiries.js';
@@ -31,7 +31,7 @@ import type { Reader } from './reads/reader.js';
 import { namesOf, resultsOf } from './reads/rows.js';
 import type {
   BucketInfo,
-  Counted,
+  IncrementResult,
   MemberRange,
   Page,
   Row,
@@ -146,7 +146,7 @@ export class LocalData {
     return this.bucket(name);
   }
 
-  /** @throws `POLICY` with the buckets that will do, and what else can be done */
+  /** @throws `UNSUPPORTED_BY_POLICY` with the buckets that will do, and what else can be done */
   protected bucketWith(policy: PolicyName, name: string, otherwise: string): Bucket {
     const bucket = this.bucket(name);
     // A leader does all that the others do, but never has two values.
@@ -154,9 +154,13 @@ export class LocalData {
       return bucket;
     const fit = shownBuckets(this.replica.core).filter((other) => other.policy.name === policy);
     const names = fit.length === 0 ? 'the config has none' : fit.map((other) => other.name).join(', ');
-    throw new RumeurError('POLICY', `the bucket '${name}' has the policy "${bucket.policy.name}"`, {
-      hint: `name a bucket with the policy "${policy}": ${names}; ${otherwise}`,
-    });
+    throw new RumeurError(
+      'UNSUPPORTED_BY_POLICY',
+      `the bucket '${name}' has the policy "${bucket.policy.name}"`,
+      {
+        hint: `name a bucket with the policy "${policy}": ${names}; ${otherwise}`,
+      },
+    );
   }
 
   read(bucket: string, key: string): Soon<string | undefined> {
@@ -212,7 +216,7 @@ export class LocalData {
     return this.levels.write(() => this.loop.writeAs(bucket.name, ops, resultsOf));
   }
 
-  /** @throws `POLICY` where values cannot end by themselves */
+  /** @throws `UNSUPPORTED_BY_POLICY` where values cannot end by themselves */
   protected timed(bucket: string, ops: readonly WriteOp[]): readonly WriteOp[] {
     if (!ops.some(hasTerms)) return ops;
     this.bucketWith('lww', bucket, 'or write without tags and a time to live');
@@ -228,8 +232,11 @@ export class LocalData {
 
   /** Whether this peer has a record of the write's idempotency key, so that nothing will be written. */
   #isRetry({ name }: Bucket, ops: readonly WriteOp[]): boolean {
-    const once = ops[0]?.once;
-    return once !== undefined && this.replica.core.idempotency.find(name, toRecordId(once)).length > 0;
+    const idempotencyKey = ops[0]?.idempotencyKey;
+    return (
+      idempotencyKey !== undefined &&
+      this.replica.core.idempotency.find(name, toRecordId(idempotencyKey)).length > 0
+    );
   }
 
   /** Where values may gather under a key. */
@@ -247,9 +254,14 @@ export class LocalData {
     }
   }
 
-  async increment(name: string, key: string, by: number, options?: IncrementOptions): Promise<Counted> {
+  async increment(
+    name: string,
+    key: string,
+    by: number,
+    options?: IncrementOptions,
+  ): Promise<IncrementResult> {
     const bucket = this.bucketWith('counter', name, 'or set a value that is a number');
-    const ops = withOnce([this.buildIncrement(key, by, options)], options?.once);
+    const ops = withIdempotencyKey([this.buildIncrement(key, by, options)], options?.idempotencyKey);
     const [result] = await this.levels.write(() => this.loop.write(bucket.name, ops));
     if (!result?.entry || result.sum === undefined)
       throw new RumeurError('INTERNAL', 'an increment without a result');
@@ -266,15 +278,25 @@ export class LocalData {
     return { key, increment, ...(ttlMs !== undefined && { ttlMs }), endsAt };
   }
 
-  addMembers(name: string, key: string, members: readonly string[], once?: string): Promise<number> {
-    return this.changeMembers(name, { key, members, areIn: true }, once);
+  addMembers(
+    name: string,
+    key: string,
+    members: readonly string[],
+    idempotencyKey?: string,
+  ): Promise<number> {
+    return this.changeMembers(name, { key, members, areIn: true }, idempotencyKey);
   }
 
-  removeMembers(name: string, key: string, members: readonly string[], once?: string): Promise<number> {
-    return this.changeMembers(name, { key, members, areIn: false }, once);
+  removeMembers(
+    name: string,
+    key: string,
+    members: readonly string[],
+    idempotencyKey?: string,
+  ): Promise<number> {
+    return this.changeMembers(name, { key, members, areIn: false }, idempotencyKey);
   }
 
-  protected async changeMembers(name: string, op: MembersOp, once?: string): Promise<number> {
+  protected async changeMembers(name: string, op: MembersOp, idempotencyKey?: string): Promise<number> {
     const bucket = this.bucketWith('set', name, 'or set a value that is an array');
     const ops = op.members.map((member) => {
       const key = memberKey(op.key, member);
@@ -282,7 +304,9 @@ export class LocalData {
       return { key, value: op.areIn ? PRESENT : null };
     });
     const results = await this.#deletions.after(bucket.name, () =>
-      ops.length === 0 ? [] : this.levels.write(() => this.loop.write(bucket.name, withOnce(ops, once))),
+      ops.length === 0
+        ? []
+        : this.levels.write(() => this.loop.write(bucket.name, withIdempotencyKey(ops, idempotencyKey))),
     );
     return results.filter(({ found }) => found !== op.areIn).length;
   }
@@ -318,8 +342,8 @@ export class LocalData {
     return this.#watchers.add(this.bucket(bucket).name, { prefix, listener, ended });
   }
 
-  position(bucket: string, prefix: string): string {
-    return new Reading(this.bucket(bucket), prefix, 'now', this.#writerTables).position;
+  cursor(bucket: string, prefix: string): string {
+    return new Reading(this.bucket(bucket), prefix, 'now', this.#writerTables).cursor;
   }
 
   changes(name: string, prefix: string, since: string, signal: AbortSignal): AsyncIterable<Told> {

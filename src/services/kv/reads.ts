@@ -1,22 +1,22 @@
-import type { KeyRange } from '../../replica/state/key-range.js';
+import type { IndexRange } from '../../replica/state/key-range.js';
 
 /**
  * A key with what it holds: the value; of concurrent values the greatest; of a counter the sum; of a set the sorted array
- * of its members. Dot and stamp are those of the greatest write that it is made of.
+ * of its members. Version and timestamp are those of the greatest write that it is made of.
  */
 export interface Row {
   readonly key: string;
   /** JSON text. */
   readonly value: string;
-  readonly dot: string;
-  readonly stamp: string;
+  readonly version: string;
+  readonly timestamp: string;
   /** How many values stand side by side; only when there are several. */
   readonly siblings?: number;
   /** When the value ends, milliseconds since 1970; only where it does. */
   readonly expiresAt?: number;
   /** The tags of the value; only if it has any. */
   readonly tags?: readonly string[];
-  /** The bytes of a value beyond `maxValueBytes`, which is empty then. Of a set they, dot and stamp are of its first members. */
+  /** The bytes of a value beyond `maxValueBytes`, which is empty then. Of a set they, version and timestamp are of its first members. */
   readonly omitted?: number;
 }
 
@@ -24,11 +24,11 @@ export interface Row {
 export interface Sibling {
   /** JSON text. */
   readonly value: string;
-  readonly dot: string;
-  readonly stamp: string;
+  readonly version: string;
+  readonly timestamp: string;
 }
 
-/** All values under a key, ascending by stamp, and what a write must name that has seen them. */
+/** All values under a key, ascending by timestamp, and what a write must name that has seen them. */
 export interface Siblings {
   readonly values: readonly Sibling[];
   /** Opaque text, made of what this cell holds; `undefined` when nothing was ever written there. */
@@ -56,7 +56,7 @@ export interface MemberRange {
   readonly limit: number;
 }
 
-export interface ScanRange extends KeyRange {
+export interface ScanRange extends IndexRange {
   /** Leaves values out: those of the rows are empty. */
   readonly keysOnly?: boolean;
   /** With `keysOnly`: also lists keys whose values have expired and are not garbage-collected yet. */
@@ -78,11 +78,11 @@ export interface Reads {
    * @throws `VALUE_TOO_LARGE`, `OVERLOADED`, both for sets only
    */
   read(bucket: string, key: string): Soon<string | undefined>;
-  /** The same with the dot and stamp of the write that it came from. */
+  /** The same with the version and timestamp of the write that it came from. */
   entry(bucket: string, key: string): Soon<Row | undefined>;
   /** What several keys hold, read in one turn: of a transaction all is seen, or nothing. */
   readMany(bucket: string, keys: readonly string[]): Soon<(string | undefined)[]>;
-  /** Reads from then on show all that the bucket's leader has acknowledged so far. @throws `POLICY`, `NOT_LEADER`, `TIMEOUT` */
+  /** Reads from then on show all that the bucket's leader has acknowledged so far. @throws `UNSUPPORTED_BY_POLICY`, `NOT_LEADER`, `TIMEOUT` */
   freshen(bucket: string): Promise<unknown>;
   /** The members of a set in the order of their UTF-8 bytes. */
   members(bucket: string, key: string, range: MemberRange): Soon<Page<string>>;

@@ -1,5 +1,5 @@
 import { originIn } from '../../model/vector/dot.js';
-import type { KeyRange } from '../../replica/state/key-range.js';
+import type { IndexRange } from '../../replica/state/key-range.js';
 import type { Given } from '../../contract/arguments.js';
 import { clearRange } from './writes/clear.js';
 import type { DataService, Page, Row } from '../service.js';
@@ -19,7 +19,7 @@ export const entries: Handler = (caller, _args, options) =>
 export function listing(service: DataService, options: Pick<Options, 'raw'>): (row: Row) => object {
   const writers = new Map<string, string | undefined>();
   return ({ key, value, ...about }) => {
-    const origin = originIn(about.dot);
+    const origin = originIn(about.version);
     if (!writers.has(origin)) writers.set(origin, service.writerOf(origin));
     return {
       key,
@@ -35,7 +35,7 @@ export const clear: Handler = async ({ service }, _args, options) => ({
 });
 
 /** Which keys the options name. @throws `ARGUMENT_INVALID`, `KEY_INVALID`, `KEY_TOO_LONG` */
-export function rangeIn({ prefix, from, to, after, reverse }: Given<KeyRange>): KeyRange {
+export function rangeIn({ prefix, from, to, after, reverse }: Given<IndexRange>): IndexRange {
   if (prefix !== undefined) checkKeyPart(prefix, 'the prefix');
   if (from !== undefined) checkKeyPart(from, 'the first key');
   if (to !== undefined) checkKeyPart(to, 'the key below which to end');

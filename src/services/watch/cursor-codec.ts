@@ -6,7 +6,7 @@ import type { VersionVector } from '../../model/vector/version-vector.js';
 import { decodeVector, encodeVector, readTableName, type WriterTable } from './vector-text.js';
 
 /** How far the reader of a bucket is: it is known as a peer is to another, by a version vector and a floor. */
-export interface Position {
+export interface Cursor {
   /** What it has been told, and what that replaces. */
   readonly covered: VersionVector;
   /** Deletes that may be missing there: they were forgotten before it began. */
@@ -27,10 +27,10 @@ export interface ScanProgress {
   readonly last: Dot & { readonly stamp: Stamp };
 }
 
-/** A position keeps two scans: the furthest one, and the latest one, which restarted at newer writes. */
+/** A cursor keeps two scans: the furthest one, and the latest one, which restarted at newer writes. */
 export const MAX_SCANS = 2;
 
-/** Maps each vector of a position to the writer table that it is encoded against. */
+/** Maps each vector of a cursor to the writer table that it is encoded against. */
 export type TablesOfVectors = WeakMap<VersionVector, WriterTable>;
 
 /** What a feed is about. */
@@ -42,20 +42,20 @@ export interface Subject {
 /** What comes from outside is bounded: more than any vector takes. */
 const MOST_CHARACTERS = 2 ** 22;
 
-/** A longer floor is omitted from a compact position. That can only expire the position earlier. */
+/** A longer floor is omitted from a compact cursor. That can only expire the cursor earlier. */
 const MAX_FLOOR_CHARACTERS = 120;
 
 /**
- * A position as readers keep it: opaque, and valid at every peer. The text is
+ * A cursor as readers keep it: opaque, and valid at every peer. The text is
  * `bucket~check~covered~floor~former`, followed by `~vector~stamp~dot` for each scan. The check detects
- * accidents only. A forged position affects nothing but its own reader.
- * @param tables makes the position compact: vectors are named by their tables, and the floor is bounded
+ * accidents only. A forged cursor affects nothing but its own reader.
+ * @param tables makes the cursor compact: vectors are named by their tables, and the floor is bounded
  */
-export function positionToText(subject: Subject, position: Position, tables?: TablesOfVectors): string {
-  const { covered, former, scans = [] } = position;
+export function cursorToText(subject: Subject, cursor: Cursor, tables?: TablesOfVectors): string {
+  const { covered, former, scans = [] } = cursor;
   const encode = (vector: VersionVector): string => encodeVector(vector, tables?.get(vector));
   // Beyond what is covered there is next to nothing, once all is told.
-  const floor = encode(position.floor.minus(covered).minus(former));
+  const floor = encode(cursor.floor.minus(covered).minus(former));
   const parts = [
     encode(covered),
     tables && floor.length > MAX_FLOOR_CHARACTERS ? '' : floor,
@@ -69,15 +69,15 @@ export function positionToText(subject: Subject, position: Position, tables?: Ta
 /**
  * @param findTable resolves the name of a writer table
  * @param tables receives the table of each vector that has one
- * @returns `undefined` if the position names a writer table that `findTable` does not find
- * @throws `ARGUMENT_INVALID` for anything that `positionToText` does not make for this subject
+ * @returns `undefined` if the cursor names a writer table that `findTable` does not find
+ * @throws `ARGUMENT_INVALID` for anything that `cursorToText` does not make for this subject
  */
-export function positionFromText(
+export function cursorFromText(
   subject: Subject,
   text: string,
   findTable?: (name: string) => WriterTable | undefined,
   tables?: TablesOfVectors,
-): Position | undefined {
+): Cursor | undefined {
   if (text.length > MOST_CHARACTERS) throw invalid('it is too long');
   const [bucket = '', check, ...parts] = text.split('~');
   if (check === undefined) throw invalid('no peer has made it');
@@ -111,6 +111,6 @@ export function positionFromText(
 const checkOf = ({ prefix }: Subject, body: string): string => crc32(`${prefix}~${body}`).toString(36);
 
 const invalid = (what: string): RumeurError =>
-  new RumeurError('ARGUMENT_INVALID', `this is no position of this feed: ${what}`, {
-    hint: 'give back the last position that came with a change, as it is, or "start", or "now"',
+  new RumeurError('ARGUMENT_INVALID', `this is no cursor of this feed: ${what}`, {
+    hint: 'give back the last cursor that came with a change, as it is, or "start", or "now"',
   });

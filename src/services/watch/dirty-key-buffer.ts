@@ -12,7 +12,7 @@ export type Watch = (listener: (heard: RowChange | RumeurError) => void) => () =
 
 /** What has happened to the keys of a reader between two reads. */
 export interface Meanwhile {
-  /** Values that have ended by themselves: nothing is written then, so no position shows it. */
+  /** Values that have ended by themselves: nothing is written then, so no cursor shows it. */
   readonly ended: readonly RowChange[];
   /** All that have changed, as they are stored; `undefined` where that is not known. */
   readonly keys: ReadonlySet<string> | undefined;

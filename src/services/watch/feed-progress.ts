@@ -5,42 +5,42 @@ import type { Bucket } from '../../replica/core/bucket.js';
 import type { View } from '../../replica/core/store-view.js';
 import {
   MAX_SCANS,
-  type Position,
-  positionFromText,
-  positionToText,
+  type Cursor,
+  cursorFromText,
+  cursorToText,
   type ScanProgress,
   type Subject,
   type TablesOfVectors,
 } from './cursor-codec.js';
 import type { WriterTables } from './writer-tables.js';
 
-/** With up to this many writers, a position lists exactly what its reader has received. */
+/** With up to this many writers, a cursor lists exactly what its reader has received. */
 const MAX_LISTED_WRITERS = 24;
 
 const NOTHING = new VersionVector();
 
 /**
- * Tracks how far one reader of a feed has come, and converts that from and to a position.
+ * Tracks how far one reader of a feed has come, and converts that from and to a cursor.
  *
- * With many writers a position is compact. It names the vector of the last finished scan and the progress of
+ * With many writers a cursor is compact. It names the vector of the last finished scan and the progress of
  * the unfinished one. Both are vectors that a peer really had, so writer tables can name them. A compact
- * position never covers more than the reader has received. It covers less only if writes keep interrupting a
+ * cursor never covers more than the reader has received. It covers less only if writes keep interrupting a
  * scan that takes several reads; a reader that resumes there receives some of those writes again.
  */
 export class FeedProgress {
   readonly #subject: Subject;
   readonly #tables: WriterTables | undefined;
   readonly #tableOf: TablesOfVectors = new WeakMap();
-  /** The position of the client, until this peer has the writer tables that it names. */
+  /** The cursor of the client, until this peer has the writer tables that it names. */
   #unresolved: string | undefined;
-  #compact: Position = { covered: NOTHING, floor: NOTHING, former: NOTHING };
+  #compact: Cursor = { covered: NOTHING, floor: NOTHING, former: NOTHING };
   /**
-   * The exact position. `Reading` adds delivered writes to `covered`. `scans` is set only until `resume` has
+   * The exact cursor. `Reading` adds delivered writes to `covered`. `scans` is set only until `resume` has
    * merged the scans into `covered`.
    */
-  at: Position = this.#compact;
+  at: Cursor = this.#compact;
 
-  /** @param since `now`, `start` or a position. @throws `ARGUMENT_INVALID` */
+  /** @param since `now`, `start` or a cursor. @throws `ARGUMENT_INVALID` */
   constructor(subject: Subject, bucket: Bucket, since: string, tables?: WriterTables) {
     this.#subject = subject;
     this.#tables = tables;
@@ -55,19 +55,19 @@ export class FeedProgress {
     );
   }
 
-  #begin(position: Position): void {
-    this.#compact = position;
-    this.at = { ...position, covered: position.covered.clone() };
+  #begin(cursor: Cursor): void {
+    this.#compact = cursor;
+    this.at = { ...cursor, covered: cursor.covered.clone() };
   }
 
-  /** @returns `false` while this peer lacks a writer table that the position names */
+  /** @returns `false` while this peer lacks a writer table that the cursor names */
   resolve(): boolean {
     if (this.#unresolved === undefined) return true;
     const findTable = (name: string) => this.#tables?.resolve(this.#subject.bucket, name);
-    const position = positionFromText(this.#subject, this.#unresolved, findTable, this.#tableOf);
-    if (!position) return false;
+    const cursor = cursorFromText(this.#subject, this.#unresolved, findTable, this.#tableOf);
+    if (!cursor) return false;
     this.#unresolved = undefined;
-    this.#begin(position);
+    this.#begin(cursor);
     return true;
   }
 
@@ -78,7 +78,7 @@ export class FeedProgress {
     return copy;
   }
 
-  /** Adds what the scans of the position have delivered to `covered`. The peer must cover their vectors. */
+  /** Adds what the scans of the cursor have delivered to `covered`. The peer must cover their vectors. */
   resume(view: View, bucket: Bucket): void {
     const { scans, ...rest } = this.at;
     if (!scans) return;
@@ -103,8 +103,8 @@ export class FeedProgress {
     if (this.#unresolved !== undefined) return this.#unresolved;
     const { covered, former, floor, scans = [] } = this.at;
     const writers = Math.max(covered.size, former.size, floor.size);
-    if (writers <= MAX_LISTED_WRITERS && scans.length === 0) return positionToText(this.#subject, this.at);
-    return positionToText(this.#subject, this.#compact, this.#tableOf);
+    if (writers <= MAX_LISTED_WRITERS && scans.length === 0) return cursorToText(this.#subject, this.at);
+    return cursorToText(this.#subject, this.#compact, this.#tableOf);
   }
 }
 

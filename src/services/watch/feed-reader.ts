@@ -16,7 +16,7 @@ import { rowChange } from './row-change.js';
 import { measureTags } from '../kv/reads/rows.js';
 import type { RowChange } from '../../contract/types/events.js';
 import type { Meanwhile } from './dirty-key-buffer.js';
-import type { Position, Subject } from './cursor-codec.js';
+import type { Cursor, Subject } from './cursor-codec.js';
 import { FeedProgress } from './feed-progress.js';
 import type { WriterTables } from './writer-tables.js';
 
@@ -60,23 +60,23 @@ export class Reading {
   /** Deletes whose tombstones are gone and that belong to a later page. */
   #forgotten: readonly Entry[] = [];
 
-  /** @param since `now`, `start` or a position. @throws `ARGUMENT_INVALID` */
+  /** @param since `now`, `start` or a cursor. @throws `ARGUMENT_INVALID` */
   constructor(bucket: Bucket, prefix: string, since: string, tables?: WriterTables) {
     this.#subject = { bucket: bucket.name, prefix };
     this.#tables = tables;
     this.#progress = new FeedProgress(this.#subject, bucket, since, tables);
   }
 
-  get #at(): Position {
+  get #at(): Cursor {
     return this.#progress.at;
   }
 
   /** Where another reading goes on. */
-  get position(): string {
+  get cursor(): string {
     return this.#progress.toText();
   }
 
-  /** Resolves when the writer tables that `position` names are stored; `undefined` if they already are. */
+  /** Resolves when the writer tables that `cursor` names are stored; `undefined` if they already are. */
   get storing(): Promise<void> | undefined {
     return this.#tables?.writing;
   }
@@ -88,7 +88,7 @@ export class Reading {
     return [covered, former, ...scans.map((one) => one.vector)].some((known) => !known.within(vector));
   }
 
-  /** @throws `POSITION_GONE` */
+  /** @throws `CURSOR_EXPIRED` */
   read(present: Present, { ended, keys }: Meanwhile = UNKNOWN): Read {
     const { view, bucket, uncoverings } = present;
     this.#progress.resume(view, bucket);
@@ -97,9 +97,9 @@ export class Reading {
     const isFew = keys && this.#subject.prefix !== '' && this.#toldAllOf === bucket;
     this.#toldAllOf = undefined;
     const writes = isFew ? writesOf(present, keys, covered) : scan(view, bucket, covered, NOWHERE);
-    if (!this.#hasHeardAll(present)) throw positionGone('deletes of that time are forgotten');
+    if (!this.#hasHeardAll(present)) throw createCursorExpiredError('deletes of that time are forgotten');
     if (uncoverings !== (this.#uncoverings ??= uncoverings))
-      throw positionGone('two peers have written under one name');
+      throw createCursorExpiredError('two peers have written under one name');
     const expired = ended.filter((row) => this.#isNews(present, row));
     const forgotten = this.#forgottenSince(present);
     const [rows, dots]: [RowChange[], Entry[]] = [[], []];
@@ -129,7 +129,7 @@ export class Reading {
 
   /** Of a value that it has not been told, or that is replaced, it hears as of any write. */
   #isNews({ view, bucket }: Present, ended: RowChange): boolean {
-    const dot = dotFromText(ended.dot);
+    const dot = dotFromText(ended.version);
     const latest = withoutShadowed(view.get(bucket.name, ended.key)).at(-1);
     return this.#at.covered.covers(dot) && (!latest || isSame(latest, dot));
   }
@@ -204,7 +204,7 @@ const NOWHERE: ReadonlyMap<OriginId, number> = new Map();
 
 const isSame = (a: Dot | undefined, b: Dot): boolean => a?.seq === b.seq && a.origin === b.origin;
 
-export const positionGone = (why: string): RumeurError =>
-  new RumeurError('POSITION_GONE', `the feed cannot go on from there: ${why}`, {
+export const createCursorExpiredError = (why: string): RumeurError =>
+  new RumeurError('CURSOR_EXPIRED', `the feed cannot go on from there: ${why}`, {
     hint: 'forget what was read, and begin again with since: "start"',
   });

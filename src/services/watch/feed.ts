@@ -2,9 +2,9 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import { toRumeurError } from '../../model/base/errors.js';
 import type { Told } from '../../contract/types/events.js';
 import { Hearing, type Watch } from './dirty-key-buffer.js';
-import { positionGone, type Present, type Read, type Reading } from './feed-reader.js';
+import { createCursorExpiredError, type Present, type Read, type Reading } from './feed-reader.js';
 
-/** So often at least a reader hears that there is nothing new, milliseconds: its position stays young, and proxies see life. */
+/** So often at least a reader hears that there is nothing new, milliseconds: its cursor stays young, and proxies see life. */
 const QUIET_MS = 15_000;
 /** How long a peer may take to learn what a reader has been told elsewhere. */
 const PATIENCE_MS = 10_000;
@@ -23,7 +23,7 @@ export interface Source {
 
 /**
  * The changes of a bucket, from where a reading stands, without an end: it goes on over every failure that may pass.
- * @throws `POSITION_GONE`
+ * @throws `CURSOR_EXPIRED`
  */
 export async function* feed(
   source: Source,
@@ -57,7 +57,8 @@ async function* tell(
     const now = performance.now();
     if (read === 'ahead') {
       aheadSince ??= now;
-      if (now - aheadSince > patienceMs) throw positionGone('this peer has not heard of all that it covers');
+      if (now - aheadSince > patienceMs)
+        throw createCursorExpiredError('this peer has not heard of all that it covers');
       await news(source, LOOK_AGAIN_MS, signal);
       continue;
     }
@@ -65,9 +66,9 @@ async function* tell(
     const isDone = read?.isLast === true && read.rows.length === 0;
     const isQuiet = isDone && (isBehind || now - toldAt >= QUIET_MS);
     if (isQuiet || (read && read.rows.length > 0)) {
-      // Other peers can resolve the position only if its writer tables are stored.
+      // Other peers can resolve the cursor only if its writer tables are stored.
       if (reading.storing) await reading.storing;
-      yield { rows: read.rows, position: reading.position, isUpToDate: isQuiet };
+      yield { rows: read.rows, cursor: reading.cursor, isUpToDate: isQuiet };
       if (isQuiet) isBehind = false;
       toldAt = performance.now();
     } else if (!read || isDone) {

@@ -29,11 +29,12 @@ export function rowChange(
   if (!key.startsWith(prefix) || (policy === 'leader' && key < FIRST_KEY)) return undefined;
   // Written out: a spread costs more than all the rest.
   // Under `lww` the write may be shadowed by the first entry of its cell.
-  const { dot, stamp } = namesOf(policy === 'lww' ? (cell[0] ?? entry) : entry);
+  const { version, timestamp } = namesOf(policy === 'lww' ? (cell[0] ?? entry) : entry);
   const visible = visibleOf(policy, cell, now);
-  if (!visible) return { bucket, key, value: null, dot, stamp };
+  if (!visible) return { bucket, key, value: null, version, timestamp };
   const { value, siblings, endsAt } = visible;
-  if (endsAt < Infinity) return addTags({ bucket, key, value, dot, stamp, expiresAt: endsAt }, visible.entry);
-  if (siblings > 1) return { bucket, key, value, dot, stamp, siblings };
-  return addTags({ bucket, key, value, dot, stamp }, visible.entry);
+  if (endsAt < Infinity)
+    return addTags({ bucket, key, value, version, timestamp, expiresAt: endsAt }, visible.entry);
+  if (siblings > 1) return { bucket, key, value, version, timestamp, siblings };
+  return addTags({ bucket, key, value, version, timestamp }, visible.entry);
 }

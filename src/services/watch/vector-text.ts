@@ -1,5 +1,5 @@
 /*
- * A version vector as a part of a feed position, in characters that need no escapes in a URL or a header.
+ * A version vector as a part of a feed cursor, in characters that need no escapes in a URL or a header.
  *
  * The text is a list of rows, `writer.lo.hi.lo.hi!`, with numbers in base 36. It may begin with `*name!`, the
  * name of a writer table. The rows then replace those of the table, a row without numbers removes one, and a
@@ -10,13 +10,13 @@ import { isId, type OriginId } from '../../model/base/ids.js';
 import { type Intervals, isIntervals, NO_INTERVALS } from '../../model/vector/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 
-/** An immutable version vector that positions name by its hash. See `writer-tables.ts`. */
+/** An immutable version vector that cursors name by its hash. See `writer-tables.ts`. */
 export class WriterTable {
   readonly name: string;
   readonly vector: VersionVector;
   /** Rows in all patches between the root of its generation and this table. */
   readonly patchRows: number;
-  /** Set if the table could not be stored. New positions must not name it. */
+  /** Set if the table could not be stored. New cursors must not name it. */
   isLost = false;
   #writers: OriginId[] | undefined;
 

@@ -1,13 +1,13 @@
 /*
- * Writer tables keep feed positions short, however many writers a bucket has had.
+ * Writer tables keep feed cursors short, however many writers a bucket has had.
  *
- * A writer table is an immutable copy of a bucket's version vector, named by its hash. A position names one
+ * A writer table is an immutable copy of a bucket's version vector, named by its hash. A cursor names one
  * table and lists only the rows that differ from it. Tables are values of a system bucket, so they are stored
- * and replicated like any data, and every peer can resolve every position. Each table is stored as a patch of
+ * and replicated like any data, and every peer can resolve every cursor. Each table is stored as a patch of
  * its parent.
  *
- * A peer creates a table only of its own vector, and only when a position would otherwise be too long. The
- * position that a client sends never creates one.
+ * A peer creates a table only of its own vector, and only when a cursor would otherwise be too long. The
+ * cursor that a client sends never creates one.
  */
 import { Buffer } from 'node:buffer';
 import { Allowance, type Rate } from '../../model/base/token-bucket.js';
@@ -22,7 +22,7 @@ import { type VectorPatch, VersionVector } from '../../model/vector/version-vect
 import type { View } from '../../replica/core/store-view.js';
 import { encodeVector, WriterTable } from './vector-text.js';
 
-/** Characters of one vector in a position. A position holds three vectors at most. */
+/** Characters of one vector in a cursor. A cursor holds three vectors at most. */
 const MAX_VECTOR_CHARACTERS = 550;
 /** This many new writers always justify a table. The limit on writers bounds the number of these tables. */
 const MIN_NEW_WRITERS = 8;
@@ -73,8 +73,8 @@ export class WriterTables {
   }
 
   /**
-   * Returns the table by which a position should name the present vector of a bucket. Creates one if needed.
-   * @returns `undefined` if there is none: the position then lists all rows
+   * Returns the table by which a cursor should name the present vector of a bucket. Creates one if needed.
+   * @returns `undefined` if there is none: the cursor then lists all rows
    */
   select(bucket: string, vector: VersionVector): WriterTable | undefined {
     const current = this.#current.get(bucket);
@@ -151,7 +151,7 @@ export class WriterTables {
     );
   }
 
-  /** Deletes of all tables before the previous generation. Positions that name them expire. */
+  /** Deletes of all tables before the previous generation. Cursors that name them expire. */
   #listObsolete(bucket: string, generation: number): PutOp[] {
     if (generation < 2) return [];
     const range = { prefix: `${bucket}/`, to: `${bucket}/${toDigits(generation - 1)}` };
@@ -170,7 +170,7 @@ export class WriterTables {
     return table;
   }
 
-  /** The disk is full, for example. Feeds continue with longer positions; `status` reports the disk. */
+  /** The disk is full, for example. Feeds continue with longer cursors; `status` reports the disk. */
   #discard(table: WriterTable): void {
     table.isLost = true;
     this.#cache = new RecentMap(CACHED_TABLES);

@@ -5,7 +5,7 @@ import { isCheckOfValue } from '../../model/checksum.js';
 import { type Dot, isSameDot } from '../../model/vector/dot.js';
 import { compareEntries, type Entry } from '../../model/entry.js';
 import type { Frame } from '../../protocol/frame/frame.js';
-import type { KeyRange } from '../../replica/state/key-range.js';
+import type { IndexRange } from '../../replica/state/key-range.js';
 import type { View } from '../../replica/core/store-view.js';
 import { BucketIndex, type Places } from './bucket-index.js';
 import { Column } from './column.js';
@@ -166,7 +166,7 @@ export class Index implements View {
       if (typeof places !== 'number') yield this.#cell(key, places);
   }
 
-  *cells(name: BucketName, range: KeyRange): Iterable<Cell> {
+  *cells(name: BucketName, range: IndexRange): Iterable<Cell> {
     const bucket = this.#buckets.get(name);
     for (const key of bucket?.order.within(range) ?? [])
       yield this.#cell(key, bucket?.places.get(key) as Places);

@@ -99,7 +99,7 @@ inBrowser('the page of the data', (visit) => {
       await shows(page, '.meanwhile', '2 by there');
       await shows(page, '.meanwhile', 'It ends in 10 min');
       await button(page, 'Save').click();
-      await shows(page, '.problem', 'CHANGED');
+      await shows(page, '.problem', 'PRECONDITION_FAILED');
       await page.keyboard.press('Escape');
       await expectAccessible(page);
       await button(page, 'Seen, go on with mine').click();
@@ -113,14 +113,14 @@ inBrowser('the page of the data', (visit) => {
       const [write] = (await here.explain('price')).writes;
       expect(write).toMatchObject({ tags: 1, ttlMs: expect.closeTo(600_000, -5) });
       expect(await link(page, 'Its way').first().getAttribute('href')).toBe(
-        `#/network?write=default.${write?.dot}`,
+        `#/network?write=default.${write?.version}`,
       );
 
       await button(page, 'Delete…').click();
       await here.set('price', 'unseen');
       await shows(page, '.stands', 'unseen');
       await button(page, 'Delete for everybody').click();
-      await shows(page, '.problem', 'CHANGED');
+      await shows(page, '.problem', 'PRECONDITION_FAILED');
       await button(page, 'Delete…').click();
       await button(page, 'Delete for everybody').click();
       await becomes(() => there.has('price'), false);
@@ -173,12 +173,12 @@ inBrowser('the page of the data', (visit) => {
       await button(page, 'Save').click();
       await shows(page, '.editor', 'neither changed nor deleted');
 
-      await there.increment('home', 5, { bucket: 'visits' });
+      await there.incr('home', 5, { bucket: 'visits' });
       await page.goto(at('visits/home'));
       await button(page, 'Count down').click();
       await shows(page, '.counted', '4');
 
-      await there.add('post', ['old'], { bucket: 'tags' });
+      await there.sadd('post', ['old'], { bucket: 'tags' });
       await page.goto(at('tags/post'));
       await page.getByLabel('A new member').fill(MARKUP);
       await page.keyboard.press('Enter');

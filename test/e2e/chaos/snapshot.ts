@@ -4,8 +4,8 @@ import { BUCKET_NAMES, type BucketName, type Place } from './field.js';
 export interface Row {
   readonly key: string;
   readonly value: unknown;
-  readonly dot: string;
-  readonly stamp: string;
+  readonly version: string;
+  readonly timestamp: string;
 }
 
 /** All that one peer holds, as its clients see it. */

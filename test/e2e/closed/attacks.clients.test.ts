@@ -89,10 +89,10 @@ describe('a narrow token', () => {
       expect((await errorOf(socket, 'invalidate', { [option]: 'k*'.repeat(50_000) })).code).toBe(
         'KEY_TOO_LONG',
       );
-    expect((await errorOf(socket, 'write', Array(1001).fill(0))).code).toBe('ARGUMENT_INVALID');
+    expect((await errorOf(socket, 'batch', Array(1001).fill(0))).code).toBe('ARGUMENT_INVALID');
   });
 
-  test('pays with watches for a long position', async () => {
+  test('pays with watches for a long cursor', async () => {
     const socket = await enter(await peers.open('a', { limits: { token: { watches: 2 } } }));
     const codes = [];
     for (const length of [3000, 3000, 5000])

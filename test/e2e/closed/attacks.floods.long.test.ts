@@ -23,7 +23,7 @@ afterEach(() => {
 async function writesOf(peer: Peer): Promise<number> {
   let count = 0;
   for (const until = performance.now() + 2000; performance.now() < until;)
-    await peer.set('count', ++count, { waitFor: 2 });
+    await peer.set('count', ++count, { acks: 2 });
   return count;
 }
 

@@ -19,11 +19,11 @@ afterEach(() => peers.close());
 const newSecret = (): string => randomBytes(32).toString('base64');
 
 /** Writes without a pause while something is done; each must get to so many disks. @returns how many */
-async function underLoad(at: readonly Peer[], waitFor: number, act: () => Promise<unknown>): Promise<number> {
+async function underLoad(at: readonly Peer[], acks: number, act: () => Promise<unknown>): Promise<number> {
   const done = new AbortController();
   let count = 0;
   const writers = at.map(async (peer) => {
-    while (!done.signal.aborted) await peer.set(newSecret(), ++count, { waitFor });
+    while (!done.signal.aborted) await peer.set(newSecret(), ++count, { acks });
   });
   await Promise.all([act().finally(() => done.abort()), ...writers]);
   return count;

@@ -13,7 +13,7 @@ beforeEach(() => void (peers = new ClosedPeers()));
 afterEach(() => peers.close());
 
 const fingerprintOf = async (peer: Peer): Promise<string> => (await peer.status()).fingerprint ?? '';
-const refused = (why: string): Record<string, unknown> => ({ about: { refused: why } });
+const refused = (why: string): Record<string, unknown> => ({ details: { refused: why } });
 
 test('who is invited by one member meets all, with nothing but a host in the configs', async () => {
   const config = { host: '0.0.0.0', closed: undefined };

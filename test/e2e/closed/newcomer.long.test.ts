@@ -141,7 +141,7 @@ jest.setTimeout(180_000);
 
   test('loses the first machine, and the others go on, over a restart too', async () => {
     await Promise.all([host1.powerOff(), host4.powerOff()]);
-    expect(await answer(host2, 'node cli.js set Ville Nantes --wait-for 2')).toMatch(/^OK/);
+    expect(await answer(host2, 'node cli.js set Ville Nantes --acks 2')).toMatch(/^OK/);
     await host3.powerOff();
     await answer(host2, 'node cli.js set Ville Brest');
     await host3.type('node cli.js start').shows('ready ');

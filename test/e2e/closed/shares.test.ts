@@ -33,7 +33,7 @@ test('pending requests count against their token after the client has disconnect
   const [greedy, other] = [await createToken(peer, 'greedy'), await createToken(peer, 'other')];
   const first = await connectWith(peer, greedy);
   for (let i = 0; i < 10; i++) expect(await attempt(first, 'set', 'k', i)).toBe('ok');
-  for (let i = 0; i < 3; i++) first.emit('set', 'k', i, { waitFor: 2, timeoutMs: 60_000 }, () => undefined);
+  for (let i = 0; i < 3; i++) first.emit('set', 'k', i, { acks: 2, timeoutMs: 60_000 }, () => undefined);
   await eventually('the writes wait', async () => (await readTableSize(peer, 'quorum_waits')) === 3);
   first.disconnect();
   expect(await attempt(await connectWith(peer, greedy), 'set', 'k', 1)).toBe('RATE_LIMITED');
@@ -57,7 +57,7 @@ longTest(
         Array.from({ length: round === 0 ? 999 : 1000 }, (_, i) => lock(greedy, `${round}:${i}`)),
       );
     expect(await readTableSize(peer, 'locks')).toBe(5000);
-    expect(await lock(greedy, 'more')).toBe('BUSY');
+    expect(await lock(greedy, 'more')).toBe('OVERLOADED');
     expect(await lock(await connectWith(peer, await createToken(peer, 'other')), 'more')).toBe('ok');
   },
   60_000,

@@ -22,7 +22,7 @@ const TRANSIENT_CODES: readonly string[] = ['CLOCK_DRIFT', 'IDEMPOTENCY_LIMIT'];
 
 /** An attempt that a peer executed, as opposed to one that it answered from a record. */
 interface Execution {
-  readonly once: string;
+  readonly idempotencyKey: string;
   readonly bucket: BucketName;
   readonly peer: SimPeer;
   readonly life: number;
@@ -33,7 +33,7 @@ interface Execution {
 }
 
 interface Attempt {
-  readonly once: string;
+  readonly idempotencyKey: string;
   readonly bucket: BucketName;
   readonly written: Written;
   /** The record that the attempt added, if any. */
@@ -69,10 +69,10 @@ export class IdempotencyWatch {
   }
 
   #checkAttempt(peer: SimPeer, attempt: Attempt): void {
-    const { once, bucket, written, record } = attempt;
+    const { idempotencyKey, bucket, written, record } = attempt;
     const { now } = this.#world;
     const outcome = describeOutcome(written);
-    const earlier = this.#executions.filter((one) => one.once === once);
+    const earlier = this.#executions.filter((one) => one.idempotencyKey === idempotencyKey);
     const known = earlier.filter((one) => now - one.at < TEN_MINUTES_MS && this.#mustKnow(peer, one));
     // A replayed result has no cell.
     const results = written instanceof Error ? [] : written.filter(({ cell }) => cell.length > 0);
@@ -80,7 +80,10 @@ export class IdempotencyWatch {
     const same = earlier.filter((one) => one.outcome === outcome);
     const isReplay = !record && writes.length === 0 && same.length > 0;
     const fail = (kind: string, text: string): never => {
-      throw new Violation(kind, `${peer.url}, bucket '${bucket}', ${JSON.stringify(once)}: ${text}`);
+      throw new Violation(
+        kind,
+        `${peer.url}, bucket '${bucket}', ${JSON.stringify(idempotencyKey)}: ${text}`,
+      );
     };
     const [first] = known;
     if (first) {
@@ -90,14 +93,23 @@ export class IdempotencyWatch {
     }
     if (outcome === 'ARGUMENT_INVALID') fail('retry', 'the key collides with another request');
     if (outcome === 'IDEMPOTENCY_LIMIT') {
-      if (once.startsWith(QUIET_CALLER)) fail('share', 'a caller without records is refused');
+      if (idempotencyKey.startsWith(QUIET_CALLER)) fail('share', 'a caller without records is refused');
       this.#count('refusedKeys');
     }
     if (isReplay && !this.#mayLoseRecords && same.every(({ at }) => now - at > DELETED_AFTER_MS))
       fail('share', 'an expired record is still stored');
     if (isReplay || TRANSIENT_CODES.includes(outcome)) return;
     if (record && exceedsShare(peer, record)) fail('share', 'a caller exceeds half of the limit');
-    this.#executions.push({ once, bucket, peer, life: peer.life, at: now, outcome, writes, record });
+    this.#executions.push({
+      idempotencyKey,
+      bucket,
+      peer,
+      life: peer.life,
+      at: now,
+      outcome,
+      writes,
+      record,
+    });
   }
 
   #mustKnow(peer: SimPeer, execution: Execution): boolean {
@@ -129,12 +141,12 @@ function listAttempts(input: Input, { persist, written = [] }: Step): Attempt[] 
     persist?.puts.flatMap(({ key, after }) => (isIdempotencyRecordKey(key) ? after : [])),
   );
   return input.writes.flatMap(({ bucket, ops }, i) => {
-    const [once, result] = [ops[0]?.once, written[i]];
-    if (once === undefined || result === undefined) return [];
-    const id = toRecordId(once);
+    const [idempotencyKey, result] = [ops[0]?.idempotencyKey, written[i]];
+    if (idempotencyKey === undefined || result === undefined) return [];
+    const id = toRecordId(idempotencyKey);
     const record = [...added].find(({ key }) => key.startsWith(id));
     if (record) added.delete(record);
-    return [{ once, bucket, written: result, record }];
+    return [{ idempotencyKey, bucket, written: result, record }];
   });
 }
 

@@ -97,7 +97,7 @@ function refusalOf(talk: Talk, script: string[]): string {
       assert(step.value?.includes('canary') !== true, 'a stranger hears no name');
     }
   } catch (error) {
-    if (error instanceof RumeurError && error.about) return String(error.about['refused']);
+    if (error instanceof RumeurError && error.details) return String(error.details['refused']);
     throw error;
   }
   throw new Error('a stranger was let in');

@@ -50,9 +50,9 @@ export class Callers {
     const deeds = [
       () => this.#write(peer, [{ key, value }]),
       () => this.#write(peer, [{ key, value: null }]),
-      () => this.#write(peer, [{ key, value, once: value }]),
+      () => this.#write(peer, [{ key, value, idempotencyKey: value }]),
       () => this.#write(peer, [{ key: COUNTER, increment: 1 }]),
-      () => this.#write(peer, [{ key, value, ifDot: this.#dotOf(peer, key) }]),
+      () => this.#write(peer, [{ key, value, ifVersion: this.#dotOf(peer, key) }]),
       () => this.#transact(peer),
       () => this.#stage.ask(peer, { do: 'write', ops: [{ key, value }], isHasty: true }),
       () => this.read(peer),
@@ -81,22 +81,27 @@ export class Callers {
   #write(peer: SimPeer, ops: readonly LeaderOp[], before = this.#history.writes.length, tries = 3): void {
     const op = ops[0] as LeaderOp;
     // Whoever gave it an id asks again, answered or not.
-    if (op.once !== undefined && tries > 1)
+    if (op.idempotencyKey !== undefined && tries > 1)
       this.#stage.world.after(this.#random.integer(1, 500), () =>
         this.#write(this.somebody(), ops, before, tries - 1),
       );
     this.#stage.ask(peer, { do: 'write', ops, isHasty: false }, (outcome) => {
       if (!(outcome instanceof Error))
         return outcome.rows?.forEach((row, i) => this.#written(ops[i] as LeaderOp, row, before));
-      if (outcome.code !== 'UNKNOWN' && op.once === undefined && 'value' in op) this.#refused.add(op.value);
-      if (outcome.code === 'CHANGED' && 'ifDot' in op && op.ifDot?.startsWith('undefined') !== true)
-        this.#onceWas(op.key, before, (seq) => seq !== seqOf(op.ifDot));
+      if (outcome.code !== 'OUTCOME_UNKNOWN' && op.idempotencyKey === undefined && 'value' in op)
+        this.#refused.add(op.value);
+      if (
+        outcome.code === 'PRECONDITION_FAILED' &&
+        'ifVersion' in op &&
+        op.ifVersion?.startsWith('undefined') !== true
+      )
+        this.#onceWas(op.key, before, (seq) => seq !== seqOf(op.ifVersion));
     });
   }
 
-  #written(op: LeaderOp, { dot, found, sum }: AnswerRow, before: number): void {
+  #written(op: LeaderOp, { version, found, sum }: AnswerRow, before: number): void {
     this.acknowledged++;
-    const seq = seqOf(dot);
+    const seq = seqOf(version);
     if (seq === undefined) return this.#onceWas(op.key, before, (present) => present === undefined);
     const [write, former] = [this.#history.writes[seq - 1], this.#history.valueAt(op.key, seq - 1)];
     const value = 'value' in op ? op.value : String(sum);
@@ -107,7 +112,7 @@ export class Callers {
       );
     if (seq <= before)
       throw new Violation('linearizable', `write ${seq} was asked for when ${before} were decided`);
-    const isMet = !('ifDot' in op) || seqOf(op.ifDot) === former?.seq;
+    const isMet = !('ifVersion' in op) || seqOf(op.ifVersion) === former?.seq;
     const isCounted = sum === undefined || sum === Number(former?.value ?? 0) + 1;
     if (!isMet || !isCounted || found !== (former !== undefined))
       throw new Violation(
@@ -195,5 +200,5 @@ export class Callers {
   }
 }
 
-const seqOf = (dot: string | null | undefined): number | undefined =>
-  dot ? dotFromText(dot).seq : undefined;
+const seqOf = (version: string | null | undefined): number | undefined =>
+  version ? dotFromText(version).seq : undefined;

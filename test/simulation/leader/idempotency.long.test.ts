@@ -8,7 +8,11 @@ test('a record in a leader bucket lasts ten minutes across an election, and then
   const peers = [0, 1, 2].map(() => stage.add([0, 1, 2]));
   const [first, second] = peers as [SimPeer, SimPeer];
   const increment = (peer: SimPeer): unknown =>
-    stage.answerTo(peer, { do: 'write', ops: [{ key: 'n', increment: 1, once: 'key' }], isHasty: false });
+    stage.answerTo(peer, {
+      do: 'write',
+      ops: [{ key: 'n', increment: 1, idempotencyKey: 'key' }],
+      isHasty: false,
+    });
   world.run(1_000);
   expect(increment(first)).toMatchObject({ rows: [{ sum: 1 }] });
   first.crash();

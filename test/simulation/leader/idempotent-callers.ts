@@ -35,9 +35,9 @@ export class IdempotentCallers {
   tryAct(peer: SimPeer, key: string, value: string): boolean {
     const random = this.#random;
     if (this.#stage.world.seed % 5 !== 1 || random.float() >= 1 / 3) return false;
-    const terms = random.pick([{ value: null }, { value, ifDot: null }, { value, ifDot: '*' }]);
-    const op = { key, value, ...terms, once: value };
-    // A write with `waitFor: 1` may be lost, so only its rejection is final.
+    const terms = random.pick([{ value: null }, { value, ifVersion: null }, { value, ifVersion: '*' }]);
+    const op = { key, value, ...terms, idempotencyKey: value };
+    // A write with `acks: 1` may be lost, so only its rejection is final.
     this.#send(peer, op, random.float() < 0.5);
     for (let i = 1; i < ATTEMPTS; i++)
       this.#stage.world.after(random.integer(1, MAX_RETRY_DELAY_MS), () =>
@@ -46,12 +46,12 @@ export class IdempotentCallers {
     return true;
   }
 
-  #send(peer: SimPeer, op: LeaderOp & { readonly once: string }, isHasty: boolean): void {
+  #send(peer: SimPeer, op: LeaderOp & { readonly idempotencyKey: string }, isHasty: boolean): void {
     this.#stage.ask(peer, { do: 'write', ops: [op], isHasty }, (answer) => {
-      if (answer instanceof Error ? answer.code !== 'CHANGED' : isHasty) return;
+      if (answer instanceof Error ? answer.code !== 'PRECONDITION_FAILED' : isHasty) return;
       const outcome = answer instanceof Error ? answer.code : JSON.stringify(answer.rows?.map(Object.values));
-      const first = this.#outcomes.get(op.once) ?? outcome;
-      this.#outcomes.set(op.once, first);
+      const first = this.#outcomes.get(op.idempotencyKey) ?? outcome;
+      this.#outcomes.set(op.idempotencyKey, first);
       if (first !== outcome)
         throw new Violation('one outcome a key', `${JSON.stringify(op)} got ${first}, then ${outcome}`);
     });
@@ -60,7 +60,7 @@ export class IdempotentCallers {
   /** At the end: no copy of a rejected request was applied. */
   checkAll(): void {
     for (const { value, seq } of this.#history.writes)
-      if (value !== null && this.#outcomes.get(value) === 'CHANGED')
+      if (value !== null && this.#outcomes.get(value) === 'PRECONDITION_FAILED')
         throw new Violation('one outcome a key', `${value} was rejected, and is write ${seq}`);
   }
 }

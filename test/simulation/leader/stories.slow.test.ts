@@ -31,7 +31,7 @@ const lock = (id: string, more: Partial<LockWish> = {}): Deed => ({
 });
 const tokenOf = (answer: unknown): number => (answer as Verdict).held?.token ?? NaN;
 const idsOf = (...peers: SimPeer[]): PeerId[] => peers.map(({ replica }) => replica.peerId);
-const DONE = { rows: [expect.objectContaining({ dot: expect.any(String) })] };
+const DONE = { rows: [expect.objectContaining({ version: expect.any(String) })] };
 
 function open(voters: number, all = voters): Peers {
   const peers = Array.from({ length: all }, () => stage.add([...new Array<void>(voters).keys()]));
@@ -187,7 +187,7 @@ describe('founded anew', () => {
     const [, two] = open(3);
     two.crash();
     two.start();
-    expect(stage.refound(two)).toMatchObject({ code: 'POLICY' });
+    expect(stage.refound(two)).toMatchObject({ code: 'INVALID_STATE' });
   });
 
   test('it is not by one who has less than another that is left', () => {
@@ -197,7 +197,7 @@ describe('founded anew', () => {
     for (const peer of [one, two]) peer.crash();
     five.start();
     expect(stage.refound(five)).toMatchObject({
-      code: 'POLICY',
+      code: 'INVALID_STATE',
       message: expect.stringContaining(three.url),
     });
   });
@@ -246,7 +246,7 @@ describe('at the bounds', () => {
     });
     stage.answerTo(one, { do: 'unlock', name: 'door', id: 'holder' });
     stage.within(100);
-    expect([granted, refused]).toEqual([[7], new Array(100).fill('BUSY')]);
+    expect([granted, refused]).toEqual([[7], new Array(100).fill('OVERLOADED')]);
   });
 
   test('cancelWait removes only the request that it names, and never a holder', () => {

@@ -50,8 +50,8 @@ const claimRecordsWithoutSending = chunks((chunk, from) => {
 const refusal = new RumeurError('IDEMPOTENCY_LIMIT', 'the table is full');
 
 const setOnce = (at: number, peer: number, n: number, caller = BUSY_CALLER): Action => {
-  const once = scopeToCaller(caller, `${n}`);
-  return { at, peer, bucket: 'a', do: 'set', key: 'k', n, once };
+  const idempotencyKey = scopeToCaller(caller, `${n}`);
+  return { at, peer, bucket: 'a', do: 'set', key: 'k', n, idempotencyKey };
 };
 
 /** Retries just before the record expires, and after it has expired. Peer 2 is down all the time. */
@@ -60,7 +60,7 @@ const LATE_RETRIES = story(
     { at: 1_000, peer: 2, do: 'crash', kept: 1, silent: false },
     setOnce(2_000, 0, 1),
     // Peer 2 fetches this write at the end, when its batch has lost the record.
-    { at: 2_100, peer: 0, bucket: 'a', do: 'set', key: 'other', n: 2, once: 'never retried' },
+    { at: 2_100, peer: 0, bucket: 'a', do: 'set', key: 'other', n: 2, idempotencyKey: 'never retried' },
     { at: 300_000, peer: 1, do: 'leave' },
     { at: 301_000, peer: 1, do: 'start' },
     ...[0, 1].map((peer) => setOnce(601_000, peer, 1)),
@@ -118,12 +118,12 @@ export const IDEMPOTENCY_MUTANTS: readonly Mutant[] = [
     name: 'idempotency: a rejection is not final',
     draw: withRetries,
     sabotage: forget((outcome) => outcome instanceof Error),
-    found: /^retry: .* after CHANGED/,
+    found: /^retry: .* after PRECONDITION_FAILED/,
   },
   {
     name: 'idempotency: a no-op is not final',
     draw: withRetries,
-    sabotage: forget((outcome) => !(outcome instanceof Error) && outcome.every(({ dot }) => !dot)),
+    sabotage: forget((outcome) => !(outcome instanceof Error) && outcome.every(({ version }) => !version)),
     found: /^retry: .* after no-op/,
   },
   {

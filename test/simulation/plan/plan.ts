@@ -93,9 +93,9 @@ export type NetworkFault =
   | { readonly do: 'setRight' }
   | { readonly do: 'join'; readonly as: PlannedPeer };
 
-/** Makes a write idempotent. Its retries are actions with the same `once`. */
+/** Makes a write idempotent. Its retries are actions with the same `idempotencyKey`. */
 export interface Idempotent {
-  readonly once?: string;
+  readonly idempotencyKey?: string;
   /** The write is conditional: its key must not have a value. */
   readonly ifAbsent?: boolean;
 }

@@ -38,9 +38,13 @@ export function addRetries(plan: Plan, share?: number): Plan {
   const attempts = new Map<Action, Action[]>();
   for (const [i, write] of keyed.entries()) {
     // The quiet caller comes last, and picks a key that the busy caller has used.
-    const once =
+    const idempotencyKey =
       i === keyed.length - 1 ? scopeToCaller(QUIET_CALLER, '0') : scopeToCaller(BUSY_CALLER, `${i}`);
-    const first = { ...write, once, ...(write.do === 'set' && random.float() < 0.4 && { ifAbsent: true }) };
+    const first = {
+      ...write,
+      idempotencyKey,
+      ...(write.do === 'set' && random.float() < 0.4 && { ifAbsent: true }),
+    };
     const retries = Array.from({ length: random.integer(1, MAX_RETRIES) }, () => ({
       ...first,
       at: write.at + random.integer(0, random.pick([50, 2_000, 15_000]) ?? 0),

@@ -66,8 +66,8 @@ async function fill(): Promise<Filled[]> {
       await Promise.all(numbers.slice(from, from + STEP).map((n) => at(n).set(`k${n}`, valueOf(n, round))));
   await Promise.all(
     running().flatMap((peer, index) => [
-      ...counters.map((n) => peer.increment(`c${n}`, n + 1, { bucket: 'sums' })),
-      ...few.map((n) => peer.add(`s${n}`, [`of ${index}`, 'of all'], { bucket: 'tags' })),
+      ...counters.map((n) => peer.incr(`c${n}`, n + 1, { bucket: 'sums' })),
+      ...few.map((n) => peer.sadd(`s${n}`, [`of ${index}`, 'of all'], { bucket: 'tags' })),
       ...few.map((n) => peer.set(`b${n}`, `basket ${n}`, { bucket: 'carts' })),
     ]),
   );

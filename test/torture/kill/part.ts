@@ -86,7 +86,9 @@ async function strike(id: string, world: World, random: Random): Promise<CaseRes
 /** What the dead peer left, without the help of the others. */
 async function problemsOf(world: World, { number, peer }: Place): Promise<Problem[]> {
   const { covers, problems } = await readStore(peer.dataDir);
-  const lost = (world.acknowledged.get(number) ?? []).filter(({ bucket, dot }) => !covers(bucket, dot));
+  const lost = (world.acknowledged.get(number) ?? []).filter(
+    ({ bucket, version }) => !covers(bucket, version),
+  );
   return [
     ...[...problems, ...(await faultsIn(peer.dataDir))].map((text) => ({ kind: 'corrupt', text })),
     ...(lost.length > 0 ? [{ kind: 'lost', text: `${peer.name}: ${JSON.stringify(lost)}` }] : []),

@@ -23,7 +23,7 @@ const PORT_ATTEMPTS = 3;
 /** An acknowledged write, as the peer that acknowledged it must have it on its disk. */
 export interface Acknowledged {
   readonly bucket: string;
-  readonly dot: string;
+  readonly version: string;
 }
 
 /** Notes which dots each peer has acknowledged in its present life. */
@@ -32,11 +32,11 @@ class NotingClient extends Client {
 
   override async call(event: string, ...args: unknown[]): Promise<Attempt> {
     const attempt = await super.call(event, ...args);
-    const { dot } = (attempt.ack?.ok === true && event !== 'get' ? attempt.ack.value : {}) as {
-      dot?: string;
+    const { version } = (attempt.ack?.ok === true && event !== 'get' ? attempt.ack.value : {}) as {
+      version?: string;
     };
     const { bucket = 'default' } = (args.at(-1) ?? {}) as { bucket?: string };
-    if (dot !== undefined) this.note(attempt.place, { bucket, dot });
+    if (version !== undefined) this.note(attempt.place, { bucket, version });
     return attempt;
   }
 }

@@ -17,13 +17,13 @@ const CLIENTS_PER_PEER = 3;
 /** For spells of this length those of a peer only read: at a deposed leader one write that hangs would hold up all stale reads. */
 const SPELL_MS = 3000;
 const SILENCE = 'no answer';
-const NOT_DONE = ['NOT_LEADER', 'BUSY', 'TIMEOUT'];
+const NOT_DONE = ['NOT_LEADER', 'OVERLOADED', 'TIMEOUT'];
 /** All that a call may come to. */
-export const OUTCOMES = ['ok', 'CHANGED', ...NOT_DONE, 'UNKNOWN', 'CATCHING_UP', SILENCE];
+export const OUTCOMES = ['ok', 'PRECONDITION_FAILED', ...NOT_DONE, 'OUTCOME_UNKNOWN', 'CATCHING_UP', SILENCE];
 
 interface Row {
   readonly value?: number;
-  readonly dot?: string;
+  readonly version?: string;
   readonly found?: boolean;
 }
 
@@ -98,7 +98,8 @@ export class Clients {
     const ack = await asked.catch(() => undefined);
     const outcome = ack ? (ack.error?.code ?? 'ok') : SILENCE;
     const row = (ack?.value ?? {}) as Row;
-    const answer = outcome === 'ok' ? answerIn(row, op) : outcome === 'CHANGED' ? false : undefined;
+    const answer =
+      outcome === 'ok' ? answerIn(row, op) : outcome === 'PRECONDITION_FAILED' ? false : undefined;
     const call = { op, begin, end: performance.now(), ...(answer !== undefined && { answer }) };
     const staysOpen = isWrite && answer === undefined && !NOT_DONE.includes(outcome);
     if (answer !== undefined || staysOpen) key.calls.push(call);
@@ -106,14 +107,14 @@ export class Clients {
     if (outcome === 'ok') key.seen = kind === 'delete' ? {} : { ...op, ...row };
     this.kinds.add(kind);
     this.outcomes.add(outcome);
-    this.#record({ key: key.name, peer, ...call, outcome, dot: row.dot });
+    this.#record({ key: key.name, peer, ...call, outcome, version: row.version });
     return outcome;
   }
 }
 
 function eventOf({ name, seen }: Key, op: Op): [event: string, ...args: unknown[]] {
-  if (op.do === 'read') return ['entry', name, { at: 'leader' }];
-  if (op.do === 'swap') return ['set', name, op.value, { ifDot: seen.dot ?? null }];
+  if (op.do === 'read') return ['entry', name, { consistency: 'linearizable' }];
+  if (op.do === 'swap') return ['set', name, op.value, { ifVersion: seen.version ?? null }];
   return 'value' in op ? [op.do, name, op.value] : [op.do, name];
 }
 

@@ -92,7 +92,7 @@ export class Voters {
     for (const { peer } of this.all) await peer.connected(COUNT - 1);
     for (const { peer } of this.all)
       await eventually(`${peer.name} reads at the leader`, () =>
-        peer.value('keys', { at: 'leader', limit: 1 }),
+        peer.value('keys', { consistency: 'linearizable', limit: 1 }),
       );
   }
 

@@ -23,8 +23,8 @@ export async function judge(recording: Recording, image: Image): Promise<Problem
   const isAside = (await begun.salvage()) !== undefined;
   await begun.close();
   const happened = recording.events.slice(0, image.moment);
-  const acked = happened.flatMap((event) => (event.kind === 'acked' && event.dot !== '' ? [event] : []));
-  const uncovered = acked.filter(({ dot }) => !covers('default', dot));
+  const acked = happened.flatMap((event) => (event.kind === 'acked' && event.version !== '' ? [event] : []));
+  const uncovered = acked.filter(({ version }) => !covers('default', version));
   const texts = new Map(rows.map(({ key, text }) => [key, text]));
   const asked = happened.findLast((event) => event.kind === 'asked')?.n ?? recording.first - 1;
   const wrong = [...floorAt(recording, image.moment)].flatMap(([key, n]) => {

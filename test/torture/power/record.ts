@@ -87,6 +87,6 @@ const openPeer = (config: Omit<ConfigInput, 'port'>): Promise<Peer> =>
 
 async function write(peer: Peer, n: number, events: DiskEvent[]): Promise<void> {
   events.push({ kind: 'asked', n });
-  const { dot = '' } = await (isDelete(n) ? peer.delete(keyOf(n)) : peer.set(keyOf(n), valueOf(n)));
-  events.push({ kind: 'acked', n, dot });
+  const { version = '' } = await (isDelete(n) ? peer.delete(keyOf(n)) : peer.set(keyOf(n), valueOf(n)));
+  events.push({ kind: 'acked', n, version });
 }

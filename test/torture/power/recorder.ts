@@ -12,7 +12,7 @@ export type DiskEvent =
   | { readonly kind: 'flushing names' | 'flushed names'; readonly flush: number }
   | { readonly kind: 'remove'; readonly names: readonly string[] }
   | { readonly kind: 'asked'; readonly n: number }
-  | { readonly kind: 'acked'; readonly n: number; readonly dot: string };
+  | { readonly kind: 'acked'; readonly n: number; readonly version: string };
 
 /** What tells a file from others, and from itself before it was written to. */
 export interface Mark {

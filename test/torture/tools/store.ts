@@ -12,7 +12,7 @@ export const copyStore = (from: string, to: string): void =>
 export interface StoredRow {
   readonly bucket: string;
   readonly key: string;
-  readonly dot: string;
+  readonly version: string;
   /** The JSON text; `null` of a delete. */
   readonly text: string | null;
 }
@@ -21,7 +21,7 @@ export interface StoredRow {
 export interface StoreReading {
   readonly rows: readonly StoredRow[];
   /** Whether an acknowledged write, `origin.number`, is among what it says that it has. */
-  readonly covers: (bucket: string, dot: string) => boolean;
+  readonly covers: (bucket: string, version: string) => boolean;
   readonly problems: readonly string[];
 }
 
@@ -48,7 +48,7 @@ export function contentOf({ view, stored }: ReadableStore): Omit<StoreReading, '
         rows.push({
           bucket,
           key: entry.key,
-          dot: `${entry.origin}.${entry.seq}`,
+          version: `${entry.origin}.${entry.seq}`,
           text: entry.value,
         });
   const vectors = new Map(
@@ -57,9 +57,9 @@ export function contentOf({ view, stored }: ReadableStore): Omit<StoreReading, '
       new Map(vector.entries()),
     ]),
   );
-  const covers = (bucket: string, dot: string): boolean => {
-    const at = dot.lastIndexOf('.');
-    return has(vectors.get(bucket)?.get(dot.slice(0, at)) ?? [], Number(dot.slice(at + 1)));
+  const covers = (bucket: string, version: string): boolean => {
+    const at = version.lastIndexOf('.');
+    return has(vectors.get(bucket)?.get(version.slice(0, at)) ?? [], Number(version.slice(at + 1)));
   };
   return { rows, covers };
 }

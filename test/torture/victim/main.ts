@@ -49,11 +49,11 @@ async function inTime<T>(promise: Promise<T>): Promise<T | undefined> {
   }
 }
 
-async function write(peer: Peer, n: number): Promise<{ dot: string } | { code: string }> {
+async function write(peer: Peer, n: number): Promise<{ version: string } | { code: string }> {
   try {
-    const { dot } = await peer.set(keyOf(n), valueOf(n));
-    if (acks !== undefined) writeSync(acks, `ack ${n} ${dot}\n`);
-    return { dot };
+    const { version } = await peer.set(keyOf(n), valueOf(n));
+    if (acks !== undefined) writeSync(acks, `ack ${n} ${version}\n`);
+    return { version };
   } catch (error) {
     if (acks !== undefined) writeSync(acks, `no ${n}\n`);
     return { code: codeOf(error) };

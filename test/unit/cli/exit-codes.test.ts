@@ -19,17 +19,17 @@ test('every error code has its exit code', () => {
       'BUCKET_UNKNOWN',
       'CONFIG_INVALID',
     ],
-    3: ['PEER_UNREACHABLE'],
+    3: ['PEER_UNREACHABLE', 'CLOSED'],
     4: expect.arrayContaining([
       'EXISTS',
-      'POLICY',
+      'UNSUPPORTED_BY_POLICY',
       'KEY_TOO_LONG',
       'VALUE_TOO_LARGE',
       'READ_ONLY',
       'OVERLOADED',
       'IN_USE',
     ]),
-    5: ['QUORUM_NOT_REACHED', 'UNKNOWN', 'TIMEOUT'],
+    5: ['QUORUM_NOT_REACHED', 'OUTCOME_UNKNOWN', 'TIMEOUT'],
   });
 });
 

@@ -101,10 +101,26 @@ describe('the arguments of a command', () => {
 });
 
 describe('a change', () => {
-  const several = { id: 'w', bucket: 'b', key: 'k', value: '1', siblings: 3, dot: 'o.1', stamp: '00' };
-  const member = { id: 'w', bucket: 'b', key: 'k', member: 'a\nb', added: true, dot: 'o.1', stamp: '00' };
-  const change = { id: 'w', bucket: 'default', key: 'a"b', value: '1.10', dot: 'o.1', stamp: '00' };
-  const deleted = { id: 'w', bucket: 'default', key: 'a"b', deleted: true, dot: 'o.1', stamp: '00' };
+  const several = {
+    id: 'w',
+    bucket: 'b',
+    key: 'k',
+    value: '1',
+    siblings: 3,
+    version: 'o.1',
+    timestamp: '00',
+  };
+  const member = {
+    id: 'w',
+    bucket: 'b',
+    key: 'k',
+    member: 'a\nb',
+    added: true,
+    version: 'o.1',
+    timestamp: '00',
+  };
+  const change = { id: 'w', bucket: 'default', key: 'a"b', value: '1.10', version: 'o.1', timestamp: '00' };
+  const deleted = { id: 'w', bucket: 'default', key: 'a"b', deleted: true, version: 'o.1', timestamp: '00' };
 
   test('as a line', () => {
     expect(changeLine(change)).toBe('set a"b 1.10');
@@ -116,17 +132,17 @@ describe('a change', () => {
 
   test('as JSON, digit by digit', () => {
     expect(changeJson(change)).toBe(
-      '{"bucket":"default","key":"a\\"b","value":1.10,"dot":"o.1","stamp":"00"}',
+      '{"bucket":"default","key":"a\\"b","value":1.10,"version":"o.1","timestamp":"00"}',
     );
-    const about = { bucket: 'b', key: 'k', dot: 'o.1', stamp: '00' };
+    const about = { bucket: 'b', key: 'k', version: 'o.1', timestamp: '00' };
     expect(JSON.parse(changeJson(several))).toEqual({ ...about, value: 1, siblings: 3 });
     expect(JSON.parse(changeJson(member))).toEqual({ ...about, member: 'a\nb', added: true });
     expect(JSON.parse(changeJson(deleted))).toEqual({
       bucket: 'default',
       key: 'a"b',
       deleted: true,
-      dot: 'o.1',
-      stamp: '00',
+      version: 'o.1',
+      timestamp: '00',
     });
   });
 });
@@ -228,8 +244,8 @@ grafts: 3 sent, 0 received; prunes: 12 sent, 0 received
 
 describe('an explanation', () => {
   const write = {
-    dot: 'o.2',
-    stamp: '0f',
+    version: 'o.2',
+    timestamp: '0f',
     time: 0,
     origin: 'o',
     peer: { id: 'me' as PeerId, name: 'one' },
@@ -254,7 +270,7 @@ describe('an explanation', () => {
       '1.10',
       '  written    1970-01-01T00:00:00.000Z by one (me)',
       '  came       1970-01-01T00:00:01.000Z in catching up, from you',
-      '  dot        o.2',
+      '  version    o.2',
       'replaced since this peer was started:',
       '"abc...',
       '  written    1970-01-01T00:00:00.000Z by a peer that nobody has named (origin o)',

@@ -35,10 +35,10 @@ describe('comparisons for people', () => {
   test('that found something say what', () => {
     const examples = Array.from({ length: 25 }, (_, i) => ({
       key: `k${i}`,
-      dot: `o.${i}`,
+      version: `o.${i}`,
       where: 'only-there' as const,
     }));
-    const member = { key: 'k\n', member: 'm', dot: 'o.1', where: 'replaced-there' } as const;
+    const member = { key: 'k\n', member: 'm', version: 'o.1', where: 'replaced-there' } as const;
     const text = comparisonsText([
       EQUAL,
       { ...EQUAL, result: 'different', differences: 1100, examples },

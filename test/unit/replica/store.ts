@@ -3,7 +3,7 @@ import type { BucketName, OriginId, PeerId } from '../../../src/model/base/ids.j
 import type { Cell } from '../../../src/model/cell.js';
 import type { Entry } from '../../../src/model/entry.js';
 import type { Batch, StoredState } from '../../../src/replica/state/batch.js';
-import type { KeyRange } from '../../../src/replica/state/key-range.js';
+import type { IndexRange } from '../../../src/replica/state/key-range.js';
 import type { DotOrder, View } from '../../../src/replica/core/store-view.js';
 import { Index } from '../../../src/storage/index/index.js';
 import { apply, toFrames } from '../../../src/storage/log/changes.js';
@@ -59,7 +59,7 @@ export class TestStore implements View {
     return this.#index.get(bucket, key);
   }
 
-  cells(bucket: BucketName, range: KeyRange): Iterable<Cell> {
+  cells(bucket: BucketName, range: IndexRange): Iterable<Cell> {
     return this.#index.cells(bucket, range);
   }
 

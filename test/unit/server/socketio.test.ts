@@ -173,7 +173,7 @@ describe('bounds', () => {
       code: 'WATCH_OVERFLOW',
       message: expect.any(String),
       hint: expect.any(String),
-      about: { position: 'start' },
+      details: { cursor: 'start' },
     };
     expect(await failures).toEqual(ids.map((watch) => ({ event: 'watch', ...(watch as object), error })));
     expect(await call(slow, 'watch')).toMatchObject({ ok: true });

@@ -54,7 +54,7 @@ export class Locks {
     return this.#locks.size;
   }
 
-  /** Answers when he has it, or has waited as long as he would. @throws RumeurError `BUSY`, `ARGUMENT_INVALID` */
+  /** Answers when he has it, or has waited as long as he would. @throws RumeurError `OVERLOADED`, `ARGUMENT_INVALID` */
   request(turn: Turn, wish: LockWish, petition: Petition): void {
     const { name, id, by, waitMs, waitedMs, requestId = '', caller = '' } = wish;
     if (
@@ -77,7 +77,7 @@ export class Locks {
       });
     this.#dismiss(lock, id);
     if (lock.waiters.length >= MOST_WAITING)
-      throw new RumeurError('BUSY', `${MOST_WAITING} wait for this lock, which is the limit`, {
+      throw new RumeurError('OVERLOADED', `${MOST_WAITING} wait for this lock, which is the limit`, {
         hint: 'try again later',
       });
     lock.waiters.push({ wish, petition, since: turn.now - waitedMs, until: turn.now + waitMs });
@@ -87,18 +87,18 @@ export class Locks {
 
   /**
    * Applies the rule of `FairShare` to locks. It counts on demand, because a new leader inherits the holders.
-   * @throws RumeurError `BUSY`
+   * @throws RumeurError `OVERLOADED`
    */
   #checkCapacity({ caller }: LockWish): void {
     const [free, hint] = [MOST_LOCKS - this.#locks.size, 'wait until some are released'];
     if (free <= 0)
-      throw new RumeurError('BUSY', `${MOST_LOCKS} locks are held, which is the limit`, { hint });
+      throw new RumeurError('OVERLOADED', `${MOST_LOCKS} locks are held, which is the limit`, { hint });
     if (caller === undefined || this.#locks.size < free) return;
     let held = 0;
     for (const { holders } of this.#locks.values())
       if (holders.keys().next().value?.caller === caller) held++;
     if (held >= free)
-      throw new RumeurError('BUSY', `this token holds ${held} locks, which is its share`, { hint });
+      throw new RumeurError('OVERLOADED', `this token holds ${held} locks, which is its share`, { hint });
   }
 
   renew({ now }: Turn, name: string, id: string): Verdict {

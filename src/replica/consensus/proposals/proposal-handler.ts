@@ -105,13 +105,13 @@ export class Office {
     }
   }
 
-  /** @throws RumeurError `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `BUSY` */
+  /** @throws RumeurError `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `CONFIG_CHANGE_IN_PROGRESS`, `CATCHING_UP` */
   #votersOf(peers: readonly PeerId[]): Voter[] {
     const [listed = [], coming] = this.#leader.lists;
     if (peers.length === 0 || new Set(peers).size < peers.length)
       throw new RumeurError('ARGUMENT_INVALID', 'a bucket has one voter at least, and none of them twice');
     if (coming)
-      throw new RumeurError('BUSY', 'another change of the voters is under way', {
+      throw new RumeurError('CONFIG_CHANGE_IN_PROGRESS', 'another change of the voters is under way', {
         hint: 'try again when it is decided',
       });
     const voters = peers.map((peer) => {
@@ -126,7 +126,7 @@ export class Office {
       );
     });
     if (isMajority([voters], (voter) => this.#isUpToDate(voter))) return voters;
-    throw new RumeurError('BUSY', 'no majority of the new voters is there and up to date', {
+    throw new RumeurError('CATCHING_UP', 'no majority of the new voters is there and up to date', {
       hint: 'try again when they are in sync',
     });
   }

@@ -175,12 +175,12 @@ const mayHaveChanged = ({ deed }: Open): boolean =>
   deed.do !== 'read' && deed.do !== 'locks' && deed.do !== 'renew';
 
 const unknown = (why: string): RumeurError =>
-  new RumeurError('UNKNOWN', `nobody knows yet whether this was done: ${why}`, {
-    hint: 'the next leader may still decide it: ask again with the same `once`, or with a condition',
+  new RumeurError('OUTCOME_UNKNOWN', `nobody knows yet whether this was done: ${why}`, {
+    hint: 'the next leader may still decide it: ask again with the same `idempotencyKey`, or with a condition',
   });
 
 const busy = (): RumeurError =>
-  new RumeurError('BUSY', 'too much waits for a majority of the voters; nothing was done', {
+  new RumeurError('OVERLOADED', 'too much waits for a majority of the voters; nothing was done', {
     hint: 'wait for answers, and try again',
   });
 

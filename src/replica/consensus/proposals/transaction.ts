@@ -32,7 +32,7 @@ interface Effect extends Partial<Pick<Entry, 'value' | 'meta'>> {
 /**
  * Drafts all of the ops, or with an error none. With an idempotency key, the outcome is recorded in the same
  * transaction, even if it is a no-op or a rejection. So every later leader returns the same outcome.
- * @throws RumeurError `CHANGED`, `KEY_INVALID`, `VALUE_INVALID`, `VALUE_TOO_LARGE`, `ARGUMENT_INVALID`,
+ * @throws RumeurError `PRECONDITION_FAILED`, `KEY_INVALID`, `VALUE_INVALID`, `VALUE_TOO_LARGE`, `ARGUMENT_INVALID`,
  * `IDEMPOTENCY_LIMIT`
  */
 export function transact(
@@ -42,13 +42,13 @@ export function transact(
   ops: readonly LeaderOp[],
   now: Clock,
 ): readonly AnswerRow[] {
-  const once = ops[0]?.once;
-  if (once === undefined) {
+  const idempotencyKey = ops[0]?.idempotencyKey;
+  if (idempotencyKey === undefined) {
     const { entries, rowsUpTo } = rehearse(turn, draft, ops, now);
     draft.commit(entries);
     return rowsUpTo(draft.last);
   }
-  const [key, fingerprint] = [toRecordId(once), fingerprintRequest(ops)];
+  const [key, fingerprint] = [toRecordId(idempotencyKey), fingerprintRequest(ops)];
   const known = decodeRecord(draft.get(turn, key)[0]);
   if (known && known.fingerprint !== fingerprint) throw createKeyReusedError();
   if (known?.outcome instanceof RumeurError) throw known.outcome;
@@ -87,7 +87,7 @@ function rehearse(turn: Turn, draft: Draft, ops: readonly LeaderOp[], now: Clock
     const own = written.get(op.key);
     const cell = own ? [own] : draft.get(turn, op.key);
     const shown = shownIn(cell, now);
-    if ('ifDot' in op) checkUnchanged(shown, op);
+    if ('ifVersion' in op) checkUnchanged(shown, op);
     // A few short ops must not have large values read and written again without end.
     if (!('value' in op)) read += shown[0]?.value?.length ?? 0;
     if (read > MOST_TAIL_BYTES) throw tooLarge('transaction', read, MOST_TAIL_BYTES);
@@ -103,7 +103,11 @@ function rehearse(turn: Turn, draft: Draft, ops: readonly LeaderOp[], now: Clock
   const rowsUpTo = (last: number): AnswerRow[] =>
     outcomes.map(({ found, entry, sum }) => {
       const row = entry
-        ? { found, dot: dotToText(entry), stamp: stampToText(stampOfWrite(entry.seq, entry.seq === last)) }
+        ? {
+            found,
+            version: dotToText(entry),
+            timestamp: stampToText(stampOfWrite(entry.seq, entry.seq === last)),
+          }
         : { found };
       return sum === undefined ? row : { ...row, sum };
     });

@@ -16,7 +16,7 @@ const MOST = 8;
 /** An object of so few members shows what is in them. */
 const FEW = 3;
 
-/** The shape of a value in a few words: `[{ key, value, dot, stamp, expiresAt? }]`. */
+/** The shape of a value in a few words: `[{ key, value, version, timestamp, expiresAt? }]`. */
 export function shapeOf(schema: Shaped, components: Components): string {
   const { $ref, type, anyOf, items, properties, required = [], additionalProperties } = schema;
   const of = (inner: Shaped): string => shapeOf(inner, components);

@@ -58,8 +58,8 @@ export class Reader {
   }
 
   /** Returns the idempotency records of a key. */
-  readRecords({ name }: Bucket, once: string): Entry[] {
-    return [...this.#checked().cells(name, { prefix: toRecordId(once) })].flat();
+  readRecords({ name }: Bucket, idempotencyKey: string): Entry[] {
+    return [...this.#checked().cells(name, { prefix: toRecordId(idempotencyKey) })].flat();
   }
 
   read(bucket: Bucket, key: string): Soon<string | undefined> {
@@ -71,7 +71,7 @@ export class Reader {
     return Promise.all(keys.map(async (key) => this.read(bucket, key)));
   }
 
-  /** A value with its dot and stamp. */
+  /** A value with its version and timestamp. */
   entry(bucket: Bucket, key: string): Soon<Row | undefined> {
     if (bucket.policy.name === 'set') return this.#set(bucket, key);
     const visible = this.#visible(bucket, key);

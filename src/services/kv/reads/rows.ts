@@ -14,10 +14,12 @@ export function addTags<T extends object>(row: T, { meta }: Entry): T & Pick<Row
 /** Approximate size of a row's tags, for the size limit of a page. */
 export const measureTags = ({ tags }: Pick<Row, 'tags'>): number => tags?.join().length ?? 0;
 
-/** Dot and stamp of a write as text. */
-export const namesOf = (entry: Pick<Entry, 'origin' | 'seq' | 'stamp'>): { dot: string; stamp: string } => ({
-  dot: dotToText(entry),
-  stamp: stampToText(entry.stamp),
+/** The version and timestamp of a write as text. */
+export const namesOf = (
+  entry: Pick<Entry, 'origin' | 'seq' | 'stamp'>,
+): { version: string; timestamp: string } => ({
+  version: dotToText(entry),
+  timestamp: stampToText(entry.stamp),
 });
 
 const resultOf = ({ found, entry }: OpResult): WriteResult =>

@@ -4,7 +4,7 @@ import { type Cell, isLive, keyOf } from '../../../model/cell.js';
 import { compareEntries, type Entry } from '../../../model/entry.js';
 import { memberKey, splitMemberKey } from '../../../model/policies/set.js';
 import type { Bucket } from '../../../replica/core/bucket.js';
-import type { KeyRange } from '../../../replica/state/key-range.js';
+import type { IndexRange } from '../../../replica/state/key-range.js';
 import { PageBuilder } from './page.js';
 import { rowOf } from './rows.js';
 import type { MemberRange, Page, Row, ScanRange } from '../../service.js';
@@ -18,7 +18,7 @@ const NUL = '\u0000';
 const PAST_MEMBERS = '\u0001';
 
 /** The cells of a range, dead ones too. */
-type Cells = (bucket: Bucket, range: KeyRange) => Iterable<Cell>;
+type Cells = (bucket: Bucket, range: IndexRange) => Iterable<Cell>;
 
 interface FoundMember {
   readonly member: string;
@@ -135,7 +135,7 @@ class Pace {
 }
 
 /** What of a range comes after all members of the set `after`; with a member of it, after that one. */
-function pastSet(range: KeyRange, after: string | undefined): KeyRange {
+function pastSet(range: IndexRange, after: string | undefined): IndexRange {
   if (after === undefined || after.includes(NUL)) return after === undefined ? range : { ...range, after };
   return { ...range, after: after + (range.reverse === true ? NUL : PAST_MEMBERS) };
 }

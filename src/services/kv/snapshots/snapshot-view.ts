@@ -3,7 +3,7 @@ import { compareUtf8, copyOf } from '../../../model/base/bytes.js';
 import type { BucketName } from '../../../model/base/ids.js';
 import { type Cell, keyOf } from '../../../model/cell.js';
 import { type Entry, sealEntry } from '../../../model/entry.js';
-import type { KeyRange } from '../../../replica/state/key-range.js';
+import type { IndexRange } from '../../../replica/state/key-range.js';
 import type { Change } from '../../../replica/core/step.js';
 import type { View } from '../../../replica/core/store-view.js';
 import { KeyOrder } from '../../../replica/state/key-order.js';
@@ -62,7 +62,7 @@ export class FormerView implements View {
     return this.#formerOf(bucket)?.cells.get(key) ?? this.#present().get(bucket, key);
   }
 
-  *cells(bucket: BucketName, range: KeyRange): Iterable<Cell> {
+  *cells(bucket: BucketName, range: IndexRange): Iterable<Cell> {
     const former = this.#formerOf(bucket);
     const rest = [...(former?.order.within(range) ?? [])].reverse();
     const sign = range.reverse === true ? -1 : 1;

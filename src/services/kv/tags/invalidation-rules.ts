@@ -5,7 +5,7 @@ import type { BucketName } from '../../../model/base/ids.js';
 import type { Stamp } from '../../../model/timestamp.js';
 import { processHeap } from '../../../runtime/heap.js';
 import { ByPrefix } from '../../watch/prefix-index.js';
-import { type Invalid, matcherOf, prefixIn } from '../../../contract/pattern.js';
+import { type InvalidateFilter, matcherOf, prefixIn } from '../../../contract/pattern.js';
 
 /** How long a rule applies to arriving writes, in milliseconds. */
 export const RULE_LIFETIME_MS = 60_000;
@@ -22,7 +22,7 @@ const MATCHING_FACTOR = 50;
 /** Whether an invalidation selects the value with this key and these tags. */
 export type Selector = (key: string, tags: readonly string[]) => boolean;
 
-export function buildSelector({ tag, prefix = '', pattern = '*' }: Invalid): Selector {
+export function buildSelector({ tag, prefix = '', pattern = '*' }: InvalidateFilter): Selector {
   const matches = matcherOf(pattern);
   return (key, tags) => key.startsWith(prefix) && matches(key) && (tag === undefined || tags.includes(tag));
 }
@@ -74,7 +74,7 @@ export class InvalidationRules {
    * Adds a rule, or renews the same rule of the same caller.
    * @throws RumeurError `RATE_LIMITED` if the caller has used up its share
    */
-  add(caller: string, bucket: BucketName, invalid: Invalid, before: Stamp): void {
+  add(caller: string, bucket: BucketName, invalid: InvalidateFilter, before: Stamp): void {
     this.#dropExpired();
     const id = JSON.stringify([caller, bucket, invalid.tag, invalid.prefix, invalid.pattern]);
     const bytes = (RULE_OVERHEAD_BYTES + id.length) * (needsMatching(invalid) ? MATCHING_FACTOR : 1);
@@ -126,7 +126,7 @@ export class InvalidationRules {
 }
 
 /** Whether the rule has more conditions than one tag, one prefix or one exact key. */
-function needsMatching({ tag, prefix, pattern }: Invalid): boolean {
+function needsMatching({ tag, prefix, pattern }: InvalidateFilter): boolean {
   const conditions = [tag, prefix, pattern].filter((condition) => condition !== undefined);
   return conditions.length > 1 || (pattern?.slice(0, -1).includes('*') ?? false);
 }

@@ -7,7 +7,7 @@ import { type Clock, endOf, hasValue } from '../../../model/ttl.js';
 import { stampAt } from '../../../model/timestamp.js';
 import type { Change } from '../../../replica/core/step.js';
 import type { View } from '../../../replica/core/store-view.js';
-import { type Invalid, prefixIn } from '../../../contract/pattern.js';
+import { type InvalidateFilter, prefixIn } from '../../../contract/pattern.js';
 import type { DataService, WriteOp, WriteResult } from '../../service.js';
 import { writeInParts } from '../writes/write-in-parts.js';
 import { buildSelector, InvalidationRules, MAX_RULE_BYTES } from './invalidation-rules.js';
@@ -34,7 +34,7 @@ export interface Place {
 
 export interface InvalidationRequest {
   readonly bucket: BucketName;
-  readonly invalid: Invalid;
+  readonly invalid: InvalidateFilter;
   /** The client's `callerId`, for its share of the rules. Empty for a caller without limits. */
   readonly caller: string;
   /** A leader orders all writes, so no earlier write can arrive later. */
@@ -86,13 +86,13 @@ export class Invalidations {
       const ops = this.#select(bucket, keys, invalid).map(toOp);
       const results =
         ops.length === 0 ? [] : await writeInParts(ops, (part) => this.#place.write(bucket, part));
-      count += results.filter(({ found, dot }) => found && dot !== undefined).length;
+      count += results.filter(({ found, version }) => found && version !== undefined).length;
     }
     return count;
   }
 
   /** Returns how many unexpired values `invalidate` would delete at this peer. */
-  async count(bucket: BucketName, invalid: Invalid): Promise<number> {
+  async count(bucket: BucketName, invalid: InvalidateFilter): Promise<number> {
     let count = 0;
     for await (const keys of this.#findCandidates(bucket, invalid))
       count += this.#select(bucket, keys, invalid).filter((entry) => endOf(entry) > this.#place.now()).length;
@@ -100,7 +100,7 @@ export class Invalidations {
   }
 
   /** Returns the matching values. Expired ones are included, because another peer may have renewed them. */
-  #select(bucket: BucketName, keys: readonly string[], invalid: Invalid): Entry[] {
+  #select(bucket: BucketName, keys: readonly string[], invalid: InvalidateFilter): Entry[] {
     const [view, selects] = [this.#place.view(), buildSelector(invalid)];
     return keys.flatMap((key) => {
       const cell = view.get(bucket, key);
@@ -114,7 +114,7 @@ export class Invalidations {
   }
 
   /** Yields pages of candidate keys: a superset of the keys that the invalidation selects. */
-  async *#findCandidates(bucket: BucketName, invalid: Invalid): AsyncGenerator<string[]> {
+  async *#findCandidates(bucket: BucketName, invalid: InvalidateFilter): AsyncGenerator<string[]> {
     const tagged = invalid.tag === undefined ? undefined : await this.#findTagged(bucket, invalid.tag);
     if (tagged) {
       for (let i = 0; i < tagged.length; i += KEYS_PER_COMMIT) yield tagged.slice(i, i + KEYS_PER_COMMIT);

@@ -6,7 +6,7 @@
  */
 import { RumeurError } from '../../../model/base/errors.js';
 import type { Given } from '../../../contract/arguments.js';
-import type { Invalid } from '../../../contract/pattern.js';
+import type { InvalidateFilter } from '../../../contract/pattern.js';
 import type { PeerService } from '../../service.js';
 import { checkKeyPart } from '../../../contract/values.js';
 
@@ -51,7 +51,7 @@ function findProblem(selectors: Readonly<Record<string, string | undefined>>): s
  *
  * @throws RumeurError `ARGUMENT_INVALID`, `KEY_INVALID`, `KEY_TOO_LONG`
  */
-function parseInvalidateFilter(options: Given<Invalid> & BulkDeleteOptions): Invalid {
+function parseInvalidateFilter(options: Given<InvalidateFilter> & BulkDeleteOptions): InvalidateFilter {
   const { tag, prefix, pattern } = options;
   checkSelectors('invalidate', { tag, prefix, pattern }, options);
   // The peer stores the filter and matches it against incoming keys, so its size needs a limit.
@@ -70,7 +70,7 @@ function parseInvalidateFilter(options: Given<Invalid> & BulkDeleteOptions): Inv
 export function runInvalidate(
   service: PeerService,
   bucket: string,
-  options: Given<Invalid> & BulkDeleteOptions,
+  options: Given<InvalidateFilter> & BulkDeleteOptions,
   caller?: string,
 ): Promise<number> {
   const filter = parseInvalidateFilter(options);

@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { KeyRange } from '../../../replica/state/key-range.js';
+import type { IndexRange } from '../../../replica/state/key-range.js';
 import type { AbortOption } from '../../../client/abort.js';
 import { type BulkDeleteOptions, checkSelectors } from './bulk-delete.js';
 import type { DataService, WriteOp, WriteResult } from '../../service.js';
@@ -19,7 +19,7 @@ const KEYS_A_COMMIT = 1000;
 export async function clearRange(
   service: DataService,
   bucket: string,
-  range: KeyRange,
+  range: IndexRange,
   options: BulkDeleteOptions & AbortOption,
 ): Promise<number> {
   const { prefix, from, to } = range;

@@ -82,16 +82,20 @@ export class Deletions {
   }
 }
 
-/** @throws `POLICY` for what sets do not take */
+/** @throws `UNSUPPORTED_BY_POLICY` for what sets do not take */
 export function checkDeletes(bucket: string, ops: readonly WriteOp[]): void {
   for (const op of ops) {
-    if (!('value' in op) || op.value !== null || op.context !== undefined || op.ifDot !== undefined) {
+    if (!('value' in op) || op.value !== null || op.context !== undefined || op.ifVersion !== undefined) {
       const message = `the bucket '${bucket}' has the policy "set": its keys hold members, not values`;
-      throw new RumeurError('POLICY', message, { hint: 'use sadd and srem' });
+      throw new RumeurError('UNSUPPORTED_BY_POLICY', message, { hint: 'use sadd and srem' });
     }
-    if (op.once !== undefined) {
+    if (op.idempotencyKey !== undefined) {
       const hint = 'name its members with srem, which is one commit';
-      throw new RumeurError('POLICY', 'a set is deleted in several commits, so not once', { hint });
+      throw new RumeurError(
+        'UNSUPPORTED_BY_POLICY',
+        'an idempotency key cannot be used to delete a set, because the delete spans several commits',
+        { hint },
+      );
     }
   }
 }

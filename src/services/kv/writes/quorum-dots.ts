@@ -18,7 +18,7 @@ export async function collectDots(
   const dots = new VersionVector();
   const add = ({ origin, seq }: Dot): void => dots.add(origin, seq, seq);
   for (const dot of target.dots) add(dotFromText(dot));
-  if (target.once !== undefined) reader.readRecords(bucket, target.once).forEach(add);
+  if (target.idempotencyKey !== undefined) reader.readRecords(bucket, target.idempotencyKey).forEach(add);
   for (const key of target.keys) {
     if (bucket.policy.name === 'set') dots.merge(await collectSetDots(reader, bucket, key));
     else reader.cell(bucket, key).forEach(add);

@@ -28,13 +28,13 @@ export interface QuorumTarget {
   /** Keys whose stored entries count as well, because the call relied on them. */
   readonly keys: readonly string[];
   /** The call's idempotency key. Its record counts as well, even if the call wrote nothing else. */
-  readonly once?: string | undefined;
+  readonly idempotencyKey?: string | undefined;
 }
 
 /** How long a write is waited for, and by how many. */
 export interface QuorumTerms {
-  readonly once?: string;
-  readonly waitFor?: Quorum;
+  readonly idempotencyKey?: string;
+  readonly acks?: Quorum;
   readonly timeoutMs?: number;
 }
 
@@ -46,11 +46,11 @@ interface Witness {
 }
 
 interface Dotted {
-  readonly dot?: string;
-  readonly stamp?: string;
+  readonly version?: string;
+  readonly timestamp?: string;
 }
 
-type Confirmed<W> = W & { readonly heldBy?: readonly PeerName[] };
+type Confirmed<W> = W & { readonly ackedBy?: readonly PeerName[] };
 
 /** The same as `allWithQuorum` for one write. */
 export async function withQuorum<W extends Dotted>(
@@ -60,16 +60,16 @@ export async function withQuorum<W extends Dotted>(
   written: W,
   terms: Given<QuorumTerms>,
 ): Promise<Confirmed<W>> {
-  if (terms.waitFor === undefined) return written;
+  if (terms.acks === undefined) return written;
   const [confirmed = written] = await allWithQuorum(witness, bucket, [{ key }], [written], terms);
   return confirmed;
 }
 
 /**
- * Waits until `waitFor` peers have the whole commit on disk, and adds their names to each result.
+ * Waits until `acks` peers have the whole commit on disk, and adds their names to each result.
  *
  * An op that wrote nothing, such as a repeated delete, waits for every entry that its key holds. If there is
- * no entry either, the quorum must still respond. Without `waitFor` this returns `written` at once.
+ * no entry either, the quorum must still respond. Without `acks` this returns `written` at once.
  * @param written one result for each of `ops`, in order
  * @throws RumeurError `QUORUM_NOT_REACHED`; the write is not undone
  */
@@ -78,24 +78,26 @@ export async function allWithQuorum<W extends Dotted>(
   bucket: string,
   ops: readonly { readonly key: string }[],
   written: W[],
-  { once, waitFor, timeoutMs = QUORUM_WITHIN_MS }: Given<QuorumTerms>,
+  { idempotencyKey, acks, timeoutMs = QUORUM_WITHIN_MS }: Given<QuorumTerms>,
 ): Promise<Confirmed<W>[]> {
-  if (waitFor === undefined) return written;
+  if (acks === undefined) return written;
   const policy = witness.policyOf(bucket);
   // The leader's reply already proves these two quorums.
-  if ((waitFor === 1 || waitFor === 'majority') && policy === 'leader') {
+  if ((acks === 1 || acks === 'majority') && policy === 'leader') {
     if (ops.length === 0) await witness.freshen(bucket);
     return written;
   }
-  const dots = written.flatMap(({ dot }) => dot ?? []);
+  const dots = written.flatMap(({ version }) => version ?? []);
   // Deleting a set writes one entry for each member, and the result names only the last.
-  const keys = ops.flatMap(({ key }, i) => (policy === 'set' || written[i]?.dot === undefined ? key : []));
-  const confirmation = await witness.confirm(bucket, { dots, keys, once }, waitFor, timeoutMs);
-  if (confirmation.isReached) return written.map((one) => ({ ...one, heldBy: confirmation.holders }));
+  const keys = ops.flatMap(({ key }, i) =>
+    policy === 'set' || written[i]?.version === undefined ? key : [],
+  );
+  const confirmation = await witness.confirm(bucket, { dots, keys, idempotencyKey }, acks, timeoutMs);
+  if (confirmation.isReached) return written.map((one) => ({ ...one, ackedBy: confirmation.holders }));
   throw buildQuorumError(
     confirmation,
     timeoutMs,
-    written.find(({ dot }) => dot !== undefined),
+    written.find(({ version }) => version !== undefined),
   );
 }
 
@@ -116,7 +118,7 @@ function buildQuorumError(
     `after ${timeoutMs} ms ${holders.length} of ${members} peers have it on their disks: ${names || 'none'}`,
     {
       hint: `the write is applied at this peer and keeps replicating: do not repeat it. ${advice}`,
-      about: { ...(first && { dot: first.dot, stamp: first.stamp }), heldBy: holders },
+      details: { ...(first && { version: first.version, timestamp: first.timestamp }), ackedBy: holders },
     },
   );
 }

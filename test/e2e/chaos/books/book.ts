@@ -13,27 +13,27 @@ export const isRefused = ({ ack }: Attempt): boolean => ack?.ok === false;
 
 /** What names a write and orders it. */
 export interface Written {
-  readonly dot: string;
-  readonly stamp: string;
+  readonly version: string;
+  readonly timestamp: string;
 }
 
 /** The order of all writes: stamp, origin, seq. Two peers may give the same stamp. */
 export function isLater(a: Written, b: Written): boolean {
-  if (a.stamp !== b.stamp) return a.stamp > b.stamp;
-  const [[origin = '', seq], [other = '', otherSeq]] = [a.dot.split('.'), b.dot.split('.')];
+  if (a.timestamp !== b.timestamp) return a.timestamp > b.timestamp;
+  const [[origin = '', seq], [other = '', otherSeq]] = [a.version.split('.'), b.version.split('.')];
   return origin === other ? Number(seq) > Number(otherSeq) : origin > other;
 }
 
 /** What the acknowledgement of a write says of it; `undefined` when nothing was written, or it is not known. */
 export function writtenBy({ ack }: Attempt): Written | undefined {
-  const value = ack?.ok === true ? (ack.value as { dot?: string; stamp?: string }) : {};
-  return value.dot === undefined || value.stamp === undefined
+  const value = ack?.ok === true ? (ack.value as { version?: string; timestamp?: string }) : {};
+  return value.version === undefined || value.timestamp === undefined
     ? undefined
-    : { dot: value.dot, stamp: value.stamp };
+    : { version: value.version, timestamp: value.timestamp };
 }
 
 /** The physical part of a stamp, milliseconds since 1970. */
-export const millisOf = (stamp: string): number => Number.parseInt(stamp.slice(0, 12), 16);
+export const millisOf = (timestamp: string): number => Number.parseInt(timestamp.slice(0, 12), 16);
 
 /** The value under `key`, made when there is none. */
 export function upsert<K, V>(map: Map<K, V>, key: K, make: () => V): V {

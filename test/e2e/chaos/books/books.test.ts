@@ -30,7 +30,7 @@ class Model implements Caller {
     const { bucket = 'default', siblings } = (rest.at(-1) ?? {}) as Options;
     const row = this.rows[bucket].get(String(key));
     const ack = siblings
-      ? { ok: true, value: row ? [row.value] : [], context: row?.dot ?? null }
+      ? { ok: true, value: row ? [row.value] : [], context: row?.version ?? null }
       : this.#do(event, bucket, String(key), row, rest[0]);
     return Promise.resolve({ place: 0, life: 0, start, end: start, ack });
   }
@@ -47,7 +47,7 @@ class Model implements Caller {
       srem: () => members.filter((member) => member !== arg),
     };
     if (event === 'delete' && !row) return { ok: true, value: { found: false } };
-    const written = { dot: `origin.${this.#seq}`, stamp: stampOf(this.#seq) };
+    const written = { version: `origin.${this.#seq}`, timestamp: stampOf(this.#seq) };
     const value = values[event]?.();
     if (value === undefined) this.rows[bucket].delete(key);
     else this.rows[bucket].set(key, { key, value, ...written });
@@ -109,10 +109,10 @@ describe('the books of the chaos test', () => {
     const book = new LwwBook();
     const random = { integer: () => 1, float: () => 1 } as unknown as Random;
     const write = async (origin: string): Promise<Row> => {
-      const dot = `${origin}.1`;
+      const version = `${origin}.1`;
       let row: Row | undefined;
       const call = (_event: string, key: unknown, value: unknown): Promise<Attempt> => {
-        row = { key: String(key), value, dot, stamp: stampOf(5) };
+        row = { key: String(key), value, version, timestamp: stampOf(5) };
         return Promise.resolve({ place: 0, life: 0, start: 1, end: 1, ack: { ok: true, value: row } });
       };
       await book.act({ name: origin, call } as unknown as Caller, random);

@@ -9,7 +9,7 @@ const KEYS = 2000;
 const CONTENDED = 6;
 
 interface History {
-  readonly acked: { readonly stamp: string; readonly value: string }[];
+  readonly acked: { readonly timestamp: string; readonly value: string }[];
   readonly unsure: Set<string>;
 }
 
@@ -35,7 +35,7 @@ export class FwwBook implements Book {
     for (const [key, { acked, unsure }] of this.#keys) {
       const row = rows.first.get(key);
       const first = acked.reduce<string | undefined>(
-        (least, { stamp }) => (least !== undefined && least < stamp ? least : stamp),
+        (least, { timestamp }) => (least !== undefined && least < timestamp ? least : timestamp),
         undefined,
       );
       if (!row) {
@@ -44,8 +44,8 @@ export class FwwBook implements Book {
       }
       const isOneOfOurs =
         unsure.has(String(row.value)) ||
-        acked.some(({ stamp, value }) => stamp === row.stamp && value === row.value);
-      if (!isOneOfOurs || (first !== undefined && row.stamp > first))
+        acked.some(({ timestamp, value }) => timestamp === row.timestamp && value === row.value);
+      if (!isOneOfOurs || (first !== undefined && row.timestamp > first))
         faults.push(`fww ${key}: not the first of ${JSON.stringify(acked)} but ${JSON.stringify(row)}`);
     }
     return faults;

@@ -45,16 +45,16 @@ export class LwwBook implements Book {
       .map((key) => `${key}: from nowhere`);
     for (const [key, { last, unsure, unsureDeletes }] of this.#keys) {
       const row = rows.default.get(key);
-      const known = last ? `${last.stamp} ${String(last.value)}` : 'nothing';
+      const known = last ? `${last.timestamp} ${String(last.value)}` : 'nothing';
       if (!row) {
         const isDeleted =
           typeof last?.value !== 'string' ||
-          unsureDeletes.some(({ end }) => end + AHEAD_MS >= millisOf(last.stamp));
+          unsureDeletes.some(({ end }) => end + AHEAD_MS >= millisOf(last.timestamp));
         if (!isDeleted) faults.push(`lww ${key}: lost ${known}`);
       } else if (unsure.has(String(row.value))) {
-        if (last && row.stamp < last.stamp)
+        if (last && row.timestamp < last.timestamp)
           faults.push(`lww ${key}: older than ${known}: ${JSON.stringify(row)}`);
-      } else if (row.stamp !== last?.stamp || row.value !== last.value) {
+      } else if (row.timestamp !== last?.timestamp || row.value !== last.value) {
         faults.push(`lww ${key}: not ${known} but ${JSON.stringify(row)}`);
       }
     }

@@ -25,7 +25,7 @@ describe('errors', () => {
       'RATE_LIMITED',
       'IDEMPOTENCY_LIMIT',
       'NOT_LEADER',
-      'BUSY',
+      'CONFIG_CHANGE_IN_PROGRESS',
       'CATCHING_UP',
       'IN_USE',
     ]);

@@ -87,10 +87,12 @@ describe('a counter', () => {
 
   test('takes no values, no contexts and nothing beyond the safe integers', () => {
     const most = total(`[${Number.MAX_SAFE_INTEGER},0]`, OTHER);
-    expect(() => counter.prepare([], { key: 'k', value: '1' }, STATE)).toThrow(refused('POLICY'));
+    expect(() => counter.prepare([], { key: 'k', value: '1' }, STATE)).toThrow(
+      refused('UNSUPPORTED_BY_POLICY'),
+    );
     const context = { dots: new VersionVector(), stamp: 0n as Stamp };
     expect(() => counter.prepare([most], { key: 'k', value: null, context }, STATE)).toThrow(
-      refused('POLICY'),
+      refused('UNSUPPORTED_BY_POLICY'),
     );
     expect(() => counter.prepare([most], by(1), STATE)).toThrow(refused('VALUE_INVALID'));
     expect(() => counter.prepare([], by(0.5), STATE)).toThrow(refused('VALUE_INVALID'));

@@ -82,7 +82,7 @@ describe('the context of a read', () => {
 
   test('of many siblings is rejected if an older one has arrived since, or one is missing', () => {
     const cell = concurrent(50);
-    expect(() => prepare(cell, buildReadContext(cell.slice(1)))).toThrow(rejected('CHANGED'));
-    expect(() => prepare(cell.slice(1), buildReadContext(cell))).toThrow(rejected('CHANGED'));
+    expect(() => prepare(cell, buildReadContext(cell.slice(1)))).toThrow(rejected('PRECONDITION_FAILED'));
+    expect(() => prepare(cell.slice(1), buildReadContext(cell))).toThrow(rejected('PRECONDITION_FAILED'));
   });
 });

@@ -33,9 +33,11 @@ describe('a set', () => {
       { key: 'k', value: null },
       { key: KEY, value: '1' },
     ]) {
-      expect(() => set.prepare([], op, state)).toThrow(refused('POLICY'));
+      expect(() => set.prepare([], op, state)).toThrow(refused('UNSUPPORTED_BY_POLICY'));
     }
-    expect(() => set.prepare([], { key: KEY, increment: 1 }, state)).toThrow(refused('POLICY'));
+    expect(() => set.prepare([], { key: KEY, increment: 1 }, state)).toThrow(
+      refused('UNSUPPORTED_BY_POLICY'),
+    );
   });
 
   test('keys of members say set and member', () => {

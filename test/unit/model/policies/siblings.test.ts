@@ -77,7 +77,7 @@ describe('siblings', () => {
   test('counts nothing', () => {
     const { a } = three();
     expect(() => siblings.prepare([], { key: 'k', increment: 1 }, a)).toThrow(
-      expect.objectContaining({ code: 'POLICY' }),
+      expect.objectContaining({ code: 'UNSUPPORTED_BY_POLICY' }),
     );
   });
 

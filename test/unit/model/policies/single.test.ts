@@ -37,8 +37,10 @@ describe('fww', () => {
     expect(() => fww.prepare([write(1n, PUT.value)], PUT, state)).toThrow(refused('EXISTS'));
     // It would be acknowledged and lose.
     expect(() => fww.prepare([write(1n, null)], PUT, state)).toThrow(refused('EXISTS'));
-    expect(() => fww.prepare([write(1n, PUT.value)], REMOVE, state)).toThrow(refused('POLICY'));
-    expect(() => fww.prepare([], REMOVE, state)).toThrow(refused('POLICY'));
+    expect(() => fww.prepare([write(1n, PUT.value)], REMOVE, state)).toThrow(
+      refused('UNSUPPORTED_BY_POLICY'),
+    );
+    expect(() => fww.prepare([], REMOVE, state)).toThrow(refused('UNSUPPORTED_BY_POLICY'));
   });
 
   test('an earlier write that comes later stands', () => {
@@ -50,6 +52,8 @@ describe('fww', () => {
 });
 
 test.each([lww, fww])('$name counts nothing and has no use for contexts', (policy) => {
-  expect(() => policy.prepare([], { key: 'k', increment: 1 }, state)).toThrow(refused('POLICY'));
-  expect(() => policy.prepare([], { ...PUT, context }, state)).toThrow(refused('POLICY'));
+  expect(() => policy.prepare([], { key: 'k', increment: 1 }, state)).toThrow(
+    refused('UNSUPPORTED_BY_POLICY'),
+  );
+  expect(() => policy.prepare([], { ...PUT, context }, state)).toThrow(refused('UNSUPPORTED_BY_POLICY'));
 });

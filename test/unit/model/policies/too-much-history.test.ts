@@ -54,7 +54,7 @@ const put: PutOp = { key: 'k', value: '"new"' };
 const remove: PutOp = { key: 'k', value: null };
 const textOf = (value: string | null): unknown => (value === null ? null : JSON.parse(value));
 const textsOf = (cell: Cell): unknown[] => cell.map(({ value }) => textOf(value));
-const refused = expect.objectContaining({ code: 'POLICY' }) as object;
+const refused = expect.objectContaining({ code: 'INVALID_STATE' }) as object;
 
 describe('a key under which somebody has made up more history than a context holds', () => {
   test('takes writes, which replace all but what was made up, and supersede nothing unseen', () => {

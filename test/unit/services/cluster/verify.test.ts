@@ -61,9 +61,9 @@ describe('what a comparison has come to', () => {
     const examples = kinds.map((kind, i) => ({ origin: ORIGIN, seq: i + 1, key: 'k', kind }));
     const { examples: named } = shown('done', reported({ differences: 4, examples }));
     expect(named.map(({ where }) => where)).toEqual(['only-here', 'replaced-there', 'only-there', 'content']);
-    expect(named[0]).toEqual({ key: 'k', dot: `${ORIGIN}.1`, where: 'only-here' });
+    expect(named[0]).toEqual({ key: 'k', version: `${ORIGIN}.1`, where: 'only-here' });
     const member = { origin: ORIGIN, seq: 1, key: memberKey('k', 'm'), kind: 'missing' } as const;
     const ofSet = shown('done', reported({ differences: 1, examples: [member] }), 'set');
-    expect(ofSet.examples).toEqual([{ key: 'k', member: 'm', dot: `${ORIGIN}.1`, where: 'only-there' }]);
+    expect(ofSet.examples).toEqual([{ key: 'k', member: 'm', version: `${ORIGIN}.1`, where: 'only-there' }]);
   });
 });

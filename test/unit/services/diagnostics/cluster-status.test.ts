@@ -7,7 +7,7 @@ import { Sample } from '../../../../src/services/diagnostics/trace-sampler.js';
 import { Trail } from '../../../../src/services/diagnostics/trace-builder.js';
 
 const idOf = (name: string): string => name.repeat(21);
-const write = (seq: number) => ({ bucket: 'b', dot: `${idOf('o')}.${seq}`, key: `k${seq}`, at: seq });
+const write = (seq: number) => ({ bucket: 'b', version: `${idOf('o')}.${seq}`, key: `k${seq}`, at: seq });
 const from = (name: string, at: number): Sighting => ({ at, from: { peer: idOf(name), how: 'push' } });
 
 /** Of a peer that has the writes up to `last`; it was asked at 0, and has answered by 10. */

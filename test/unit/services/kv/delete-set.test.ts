@@ -43,13 +43,13 @@ function setOf(size: number, { rowsAPage, failAt }: { rowsAPage: number; failAt?
 describe('deleting a set', () => {
   test.each([1000, 7])('of up to 1,000 members is one commit, with pages of %i', async (rowsAPage) => {
     const { commits, run } = setOf(1000, { rowsAPage });
-    expect(await run()).toMatchObject({ found: true, dot: 'origin-00000000000000.1000' });
+    expect(await run()).toMatchObject({ found: true, version: 'origin-00000000000000.1000' });
     expect(commits).toEqual([1000]);
   });
 
   test('of more is a commit for each 1,000', async () => {
     const { commits, run } = setOf(2500, { rowsAPage: 700 });
-    expect(await run()).toMatchObject({ found: true, dot: 'origin-00000000000000.2500' });
+    expect(await run()).toMatchObject({ found: true, version: 'origin-00000000000000.2500' });
     expect(commits).toEqual([1000, 1000, 500]);
   });
 

@@ -211,6 +211,6 @@ describe('a set with very many removed members', () => {
     const { reader, bucket, close } = open('set', content);
     const value = reader.read(bucket, 'k');
     close();
-    await expect(value).rejects.toMatchObject({ code: 'PEER_UNREACHABLE' });
+    await expect(value).rejects.toMatchObject({ code: 'CLOSED' });
   });
 });

@@ -8,7 +8,7 @@ import { memberKey } from '../../../../src/model/policies/set.js';
 import type { PolicyName } from '../../../../src/model/policies/policy.js';
 import { stampAt } from '../../../../src/model/timestamp.js';
 import { type Bucket, openBucket } from '../../../../src/replica/core/bucket.js';
-import type { KeyRange } from '../../../../src/replica/state/key-range.js';
+import type { IndexRange } from '../../../../src/replica/state/key-range.js';
 import type { View } from '../../../../src/replica/core/store-view.js';
 
 const ORIGIN = 'origin-00000000000000' as OriginId;
@@ -18,7 +18,7 @@ const write = (key: string, value: string): Entry =>
 
 /** The part of a view that readers use, over these cells in the order of their keys. */
 function viewOf(cells: readonly Cell[]): View {
-  const isWithin = ({ prefix = '', after = '' }: KeyRange, key = ''): boolean =>
+  const isWithin = ({ prefix = '', after = '' }: IndexRange, key = ''): boolean =>
     key.startsWith(prefix) && key > after;
   return {
     get: (_bucket, key) => cells.find(([first]) => first?.key === key) ?? [],

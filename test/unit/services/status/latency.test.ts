@@ -56,7 +56,9 @@ describe('service levels', () => {
     await expect(book.write(fail('DISK_FULL'))).rejects.toMatchObject({ code: 'DISK_FULL' });
     const failed = { count: 1, successRate: 0, p50Ms: null, p95Ms: null, p99Ms: null };
     expect(book.read()).toEqual({ writes: failed });
-    await expect(book.write(fail('CHANGED'))).rejects.toMatchObject({ code: 'CHANGED' });
+    await expect(book.write(fail('PRECONDITION_FAILED'))).rejects.toMatchObject({
+      code: 'PRECONDITION_FAILED',
+    });
     expect(await book.write(() => Promise.resolve('done'))).toBe('done');
     // Where nothing can be written there is not even a promise.
     const refuse = (): never => {

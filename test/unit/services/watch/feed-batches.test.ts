@@ -13,18 +13,18 @@ const presentOf = ({ storage, bucket }: Subject): Present => ({
   now: () => 0,
 });
 
-/** Returns the keys of each page. Every page is read from the position of the one before, or by one reader. */
+/** Returns the keys of each page. Every page is read from the cursor of the one before, or by one reader. */
 function readPages(subject: Subject, since: string, isResumed: boolean): string[][] {
   const pages: string[][] = [];
   for (let reading = new Reading(subject.bucket, '', since); ;) {
     const { rows, isLast } = reading.read(presentOf(subject));
     pages.push(rows.map(({ key }) => key));
     if (isLast) return pages;
-    if (isResumed) reading = new Reading(subject.bucket, '', reading.position);
+    if (isResumed) reading = new Reading(subject.bucket, '', reading.cursor);
   }
 }
 
-test('a page of the feed, and so a position, never ends inside a batch', () => {
+test('a page of the feed, and so a cursor, never ends inside a batch', () => {
   const subject = new Subject();
   for (const name of ['a', 'b', 'c']) subject.write(...batchOf(name, 900));
   subject.write(['b0', 'overwritten']);
@@ -36,10 +36,10 @@ test('a page of the feed, and so a position, never ends inside a batch', () => {
 test('a delete whose tombstone is gone comes in the page of its batch', () => {
   const subject = new Subject({ durable: true });
   subject.write(['old', 'v']);
-  const { position } = new Reading(subject.bucket, '', 'now');
+  const { cursor } = new Reading(subject.bucket, '', 'now');
   subject.write(['old', null], ['new', 'v']);
   subject.write(...batchOf('later', 900));
   subject.pass(60_000);
   expect(subject.storage.get(BUCKET, 'old')).toEqual([]);
-  expect(readPages(subject, position, false).at(-1)).toEqual(['old', 'new']);
+  expect(readPages(subject, cursor, false).at(-1)).toEqual(['old', 'new']);
 });

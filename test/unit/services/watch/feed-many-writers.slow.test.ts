@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { positionToText } from '../../../../src/services/watch/cursor-codec.js';
+import { cursorToText } from '../../../../src/services/watch/cursor-codec.js';
 import { type Present, Reading } from '../../../../src/services/watch/feed-reader.js';
 import { type TableStore, WriterTables } from '../../../../src/services/watch/writer-tables.js';
 import type { OriginId } from '../../../../src/model/base/ids.js';
@@ -59,31 +59,31 @@ class Data implements TableStore {
 
   /** Reads to the end, and resumes at another peer after each page. */
   follow(since: string, between = (): void => undefined) {
-    const [values, positions] = [new Map<string, string | null>(), [since]];
+    const [values, cursors] = [new Map<string, string | null>(), [since]];
     let rows = 0;
     for (let isLast = false; !isLast;) {
-      const reading = this.open(positions.at(-1) as string);
+      const reading = this.open(cursors.at(-1) as string);
       expect(reading.isAheadOf(this.bucket)).toBe(false);
-      expect(positions.length).toBeLessThan(50);
+      expect(cursors.length).toBeLessThan(50);
       const page = reading.read(this.present);
       for (const { key, value } of page.rows) values.set(key, value);
       rows += page.rows.length;
       isLast = page.isLast;
-      positions.push(reading.position);
+      cursors.push(reading.cursor);
       if (!isLast) between();
     }
-    expect(Math.max(...positions.map(({ length }) => length))).toBeLessThan(2000);
-    return { values, rows, position: positions.at(-1) as string };
+    expect(Math.max(...cursors.map(({ length }) => length))).toBeLessThan(2000);
+    return { values, rows, cursor: cursors.at(-1) as string };
   }
 }
 
-describe('a feed position of a bucket with many past writers', () => {
+describe('a feed cursor of a bucket with many past writers', () => {
   test.each(['lww', 'fww'] as const)('under %s stays under 2 KB and repeats nothing', (policy) => {
     const data = new Data(2000, policy);
-    const { values, rows, position } = data.follow('start');
+    const { values, rows, cursor } = data.follow('start');
     expect([values.size, rows]).toEqual([2000, 2000]);
-    expect(encodeURIComponent(position)).toBe(position);
-    expect(data.follow(position).rows).toBe(0);
+    expect(encodeURIComponent(cursor)).toBe(cursor);
+    expect(data.follow(cursor).rows).toBe(0);
   });
 
   test('skips nothing while retired writers return and old writes arrive during the scan', () => {
@@ -120,23 +120,23 @@ describe('a feed position of a bucket with many past writers', () => {
     const first = data.open('start');
     first.read(data.present);
     data.put(5000, 'k1999', '1', 1_001_990);
-    expect(data.follow(first.position).values.has('k1999')).toBe(true);
+    expect(data.follow(first.cursor).values.has('k1999')).toBe(true);
   });
 
   test('remains valid while thousands of writers come and go', () => {
     const data = new Data(100);
     const tables = new WriterTables(data);
-    const { position } = data.open('now', tables);
+    const { cursor } = data.open('now', tables);
     for (let n = 100; n < 1500; n++) {
       data.put(n, `k${n}`, '0');
-      if (n % 10 === 0) expect(data.open('now', tables).position.length).toBeLessThan(1000);
+      if (n % 10 === 0) expect(data.open('now', tables).cursor.length).toBeLessThan(1000);
     }
-    expect(data.follow(position).rows).toBe(1400);
+    expect(data.follow(cursor).rows).toBe(1400);
   });
 
   test('waits at a peer that lacks its writer table, or has a wrong one', () => {
     const [issuer, other] = [new Data(100), new Data(100)];
-    const reading = other.open(issuer.open('now').position);
+    const reading = other.open(issuer.open('now').cursor);
     expect(reading.isAheadOf(other.bucket)).toBe(true);
     const [{ key, value } = { key: '', value: '' }] = [...issuer.store.cells(WRITERS_BUCKET, {})].flat();
     const wrong = JSON.parse(String(value)) as { rows: unknown[] };
@@ -151,7 +151,7 @@ describe('a feed position of a bucket with many past writers', () => {
     data.isDiskFull = true;
     const reading = data.open('now');
     await reading.storing;
-    expect(data.open(reading.position).isAheadOf(data.bucket)).toBe(false);
+    expect(data.open(reading.cursor).isAheadOf(data.bucket)).toBe(false);
   });
 });
 
@@ -165,13 +165,13 @@ describe('writer tables', () => {
     expect(many.system.keys).toBe(1);
   });
 
-  test('are never created from the position of a client', () => {
+  test('are never created from the cursor of a client', () => {
     const data = new Data(0);
     const forged = new VersionVector(Array.from({ length: 500 }, (_, n) => [writer(n), [1, 2 ** 50]]));
-    const position = { covered: forged, floor: forged, former: forged };
-    const reading = data.open(positionToText({ bucket: BUCKET, prefix: '' }, position));
+    const cursor = { covered: forged, floor: forged, former: forged };
+    const reading = data.open(cursorToText({ bucket: BUCKET, prefix: '' }, cursor));
     expect(reading.isAheadOf(data.bucket)).toBe(true);
-    expect(reading.position).not.toContain('*');
+    expect(reading.cursor).not.toContain('*');
     expect([data.system.keys, data.bucket.vector.size]).toEqual([0, 0]);
   });
 

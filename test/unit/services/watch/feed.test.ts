@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { feed } from '../../../../src/services/watch/feed.js';
-import { positionFromText, positionToText } from '../../../../src/services/watch/cursor-codec.js';
+import { cursorFromText, cursorToText } from '../../../../src/services/watch/cursor-codec.js';
 import { type Present, Reading } from '../../../../src/services/watch/feed-reader.js';
 import type { RowChange } from '../../../../src/contract/types/events.js';
 import type { BucketName, OriginId } from '../../../../src/model/base/ids.js';
@@ -32,30 +32,30 @@ const after = (covered: VersionVector, floor = NONE): Reading =>
   new Reading(
     presentOf(NONE).bucket,
     SUBJECT.prefix,
-    positionToText(SUBJECT, { covered, floor, former: NONE }),
+    cursorToText(SUBJECT, { covered, floor, former: NONE }),
   );
 
-describe('a position', () => {
+describe('a cursor', () => {
   test('is short, and what it was made of', () => {
     const covered = new VersionVector([
       [A, [1, 5, 9, 2 ** 40]],
       [B, [3, 3]],
     ]);
-    const text = positionToText(SUBJECT, {
+    const text = cursorToText(SUBJECT, {
       covered,
       floor: new VersionVector([[B, [1, 3]]]),
       former: upTo(7),
     });
-    const read = positionFromText(SUBJECT, text);
+    const read = cursorFromText(SUBJECT, text);
     expect(read?.covered.toText()).toBe(covered.toText());
     expect(read?.floor.toText()).toBe(`${B}:1-2;`);
     expect(read?.former.toText()).toBe(`${A}:6-7;`);
     expect(text.length).toBeLessThan(150);
     expect(encodeURIComponent(text)).toBe(text);
     for (const wrong of [text.slice(1), `${text}a`, text.replace('~', ''), text.replaceAll('!', '')])
-      expect(() => positionFromText(SUBJECT, wrong)).toThrow('no position');
-    expect(() => positionFromText({ ...SUBJECT, bucket: 'c' }, text)).toThrow('of the bucket "b"');
-    expect(() => positionFromText({ ...SUBJECT, prefix: '' }, text)).toThrow('of another prefix');
+      expect(() => cursorFromText(SUBJECT, wrong)).toThrow('no cursor');
+    expect(() => cursorFromText({ ...SUBJECT, bucket: 'c' }, text)).toThrow('of the bucket "b"');
+    expect(() => cursorFromText({ ...SUBJECT, prefix: '' }, text)).toThrow('of another prefix');
   });
 });
 
@@ -63,7 +63,7 @@ describe('a reading', () => {
   test('goes on while nothing is forgotten that it does not know of', () => {
     expect(after(upTo(5)).read(presentOf(upTo(9), upTo(5)))).toEqual({ rows: [], isLast: true });
     expect(() => after(upTo(5)).read(presentOf(upTo(9), upTo(6)))).toThrow(
-      expect.objectContaining({ code: 'POSITION_GONE' }),
+      expect.objectContaining({ code: 'CURSOR_EXPIRED' }),
     );
     // Dots that nobody has any more, but that its last peer had forgotten too.
     after(upTo(5), upTo(6)).read(presentOf(upTo(9), upTo(6)));
@@ -82,7 +82,7 @@ describe('a reading', () => {
     expect(after(upTo(7)).read(present).rows).toMatchObject([{ key: 'p8', value: null }]);
     const late = after(upTo(7));
     for (let seq = 9; seq < 10_009; seq++) drop(seq);
-    expect(() => late.read(present)).toThrow(expect.objectContaining({ code: 'POSITION_GONE' }));
+    expect(() => late.read(present)).toThrow(expect.objectContaining({ code: 'CURSOR_EXPIRED' }));
     expect(after(upTo(10_007)).read(present).rows).toMatchObject([{ key: 'p10008' }]);
   });
 
@@ -103,10 +103,10 @@ describe('a reading', () => {
     await told.next();
     present.bucket.vector.add(A, 5, 1000);
     for (const listener of listeners)
-      listener({ bucket: 'b', key: 'p1', value: null, dot: `${A}.500`, stamp: '' });
+      listener({ bucket: 'b', key: 'p1', value: null, version: `${A}.500`, timestamp: '' });
     const { value } = (await told.next()) as { value: unknown };
     expect(scans).toBe(0);
-    expect(value).toMatchObject({ rows: [{ key: 'p1' }], position: after(upTo(1000)).position });
+    expect(value).toMatchObject({ rows: [{ key: 'p1' }], cursor: after(upTo(1000)).cursor });
   });
 
   test('waits for a peer that has heard less, but not for ever', async () => {
@@ -117,7 +117,7 @@ describe('a reading', () => {
     present.bucket.vector.add(A, 5, 5);
     expect((await first).value).toMatchObject({ rows: [], isUpToDate: true });
     await expect(feed(source, after(upTo(6)), signal, 60).next()).rejects.toMatchObject({
-      code: 'POSITION_GONE',
+      code: 'CURSOR_EXPIRED',
     });
   });
 });

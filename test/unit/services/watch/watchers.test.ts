@@ -15,7 +15,7 @@ test('a change is told to those whose prefix fits, and costs nothing for all oth
       ended: () => undefined,
     });
   const tell = (key: string): string[] => {
-    watchers.tellRow(bucket, { bucket, key, value: '1', dot: '', stamp: '' });
+    watchers.tellRow(bucket, { bucket, key, value: '1', version: '', timestamp: '' });
     return heard.splice(0).sort();
   };
   const stops = ['', 'a', 'ab', 'ab', 'b'].map(add);
