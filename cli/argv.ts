@@ -78,7 +78,7 @@ function checkInvitation(argv: readonly string[], positions: readonly number[]):
     resolveCommand(argv[positions[positions.indexOf(at) - words] ?? -1] ?? '');
   if (before(1) === 'join' || before(2) === 'set' || before(2) === 'publish') return;
   throw new RumeurError('ARGUMENT_INVALID', 'an invitation goes after join', {
-    hint: `${SELF} [config] join <line>: it is still good`,
+    hint: `${SELF} [config] join <invitation>: it is still good`,
   });
 }
 

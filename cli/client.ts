@@ -176,14 +176,18 @@ function connectError(url: string, failure: ConnectFailure): RumeurError {
   const code = cause?.code;
   if (code === 'ERR_SSL_WRONG_VERSION_NUMBER' || code === 'ERR_SSL_PACKET_LENGTH_TOO_LONG')
     return unreachable(url, 'what answers there does not speak TLS', {
-      hint: 'check the port; an open peer takes neither tokens nor invitations, and one whose config was closed has to be restarted',
+      hint: 'check the port; a peer with security off accepts neither tokens nor invitations, and a change of security.mode needs a restart',
     });
   if (context?.status === 403 && context.responseText?.includes('is not encrypted'))
-    return new RumeurError('FORBIDDEN', `${url} is closed, and answers other machines only within TLS`, {
-      hint: url.startsWith('https:')
-        ? 'name its proxy in "proxies", and have that send X-Forwarded-Proto and X-Forwarded-For'
-        : FROM_AFAR,
-    });
+    return new RumeurError(
+      'FORBIDDEN',
+      `${url} requires security, and answers other machines only within TLS`,
+      {
+        hint: url.startsWith('https:')
+          ? 'name its proxy in "trustedProxies", and have that send X-Forwarded-Proto and X-Forwarded-For'
+          : FROM_AFAR,
+      },
+    );
   if (context?.status === 429)
     return new RumeurError('RATE_LIMITED', `${url} has had too many attempts from this address`, {
       hint: 'wait a few seconds',

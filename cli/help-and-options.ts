@@ -7,7 +7,7 @@ import { SELF } from './program-name.js';
 
 const GLOBAL_OPTIONS: NonNullable<CommandUsage['options']> = [
   ['--url <peer>', 'reach the peer at this URL, host:port or port instead of that of a config'],
-  ['--token-file <file>', 'with the token for a closed peer; on its own machine none is needed'],
+  ['--token-file <file>', 'with the token for a secure peer; on its own machine none is needed'],
   ['--fingerprint <key>', 'what the peer at --url has to prove before anything is sent'],
   ['--ca-file <file>', 'or the CA of its certificate (default: the public ones)'],
   ['--bucket <name>'],

@@ -5,6 +5,7 @@ import { isLoopbackHost } from '../src/model/base/addresses.js';
 import type { Config } from '../src/config/config.js';
 import { RumeurError } from '../src/model/base/errors.js';
 import type { ValueLimits } from '../src/contract/values.js';
+import { isSecure } from '../src/config/security-mode.js';
 
 /** The peer that a command talks to. */
 export interface Target {
@@ -13,8 +14,8 @@ export interface Target {
   readonly limits: ValueLimits;
   /** Whether a config has named it, and not a URL. */
   readonly isOwn: boolean;
-  /** That config, where it is a closed peer's. */
-  readonly closed?: Config;
+  /** That config, where it is a secure peer's. */
+  readonly secureConfig?: Config;
 }
 
 /** The folder of `cli.js`: this code runs from `cli/` or, compiled, from `dist/cli/` and `dist/bin/`. */
@@ -62,7 +63,7 @@ export async function targetOfUrl(url: string): Promise<Target> {
 
 /**
  * The peer of a config. Only the fields that matter here are looked at, as checking everything takes longer than
- * a whole `get`; when one of them is off, the full check says what is wrong. So it does where the keys of a closed peer are.
+ * a whole `get`; when one of them is off, the full check says what is wrong. So it does where the keys of a secure peer are.
  * @throws RumeurError `CONFIG_INVALID`
  */
 export async function targetOfConfig(configPath: string): Promise<Target> {
@@ -73,7 +74,7 @@ export async function targetOfConfig(configPath: string): Promise<Target> {
 /** @param source how messages call the config. @throws RumeurError `CONFIG_INVALID` */
 export const targetOfChecked = (config: Config, source: string): Target => ({
   ...targetAt(config, source),
-  ...(config.closed && { closed: config }),
+  ...(isSecure(config) && { secureConfig: config }),
 });
 
 function targetAt({ host, port, limits }: Place, source: string): Target {
@@ -96,13 +97,12 @@ interface Place {
 }
 
 /** These count more than the file. */
-const OVERRIDING = /^RUMEUR_(PORT$|HOST|CLOSED|INSECURE|TRUST|PROXIES|PUBLIC|TLS_|CLUSTER_)/;
+const OVERRIDING = /^RUMEUR_(PORT$|HOST|SECURITY_|TRUSTED_PROXIES|TLS_|CLUSTER_)/;
 
-function mayBeClosed(host: string, fields: Readonly<Record<string, unknown>>): boolean {
-  const { closed, trust, proxies, tls, cluster, insecure } = fields;
-  const hasSign =
-    [closed, trust, proxies, tls, fields['public']].some(Boolean) || typeof cluster === 'object';
-  return hasSign || (!isLoopbackHost(host) && insecure !== true);
+function mayBeSecure(host: string, fields: Readonly<Record<string, unknown>>): boolean {
+  const { security, trustedProxies, tls, cluster } = fields;
+  if ([trustedProxies, tls].some(Boolean) || typeof cluster === 'object') return true;
+  return security === undefined ? !isLoopbackHost(host) : JSON.stringify(security) !== '{"mode":"off"}';
 }
 
 function quickLook(path: string): Place | undefined {
@@ -117,7 +117,7 @@ function quickLook(path: string): Place | undefined {
   const { host = '127.0.0.1', port, limits = {} } = config as Record<string, unknown>;
   if (typeof host !== 'string' || typeof port !== 'number' || !Number.isInteger(port)) return undefined;
   if (port < 0 || port > 65_535 || typeof limits !== 'object' || limits === null) return undefined;
-  if (mayBeClosed(host, config as Record<string, unknown>)) return undefined;
+  if (mayBeSecure(host, config as Record<string, unknown>)) return undefined;
   const known = { ...USUAL, ...(limits as Partial<ValueLimits>) };
   return Object.values(known).every(Number.isInteger) ? { host, port, limits: known } : undefined;
 }

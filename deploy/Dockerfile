@@ -15,7 +15,7 @@ COPY cli.js package.json LICENSE ./
 RUN mkdir /data && chown node:node /data
 USER node
 VOLUME /data
-# Off loopback a peer is closed: members and tokens only.
+# Off loopback a peer is secure: members and tokens only.
 ENV PORT=4001 \
     RUMEUR_HOST=0.0.0.0 \
     RUMEUR_DATA_DIR=/data \

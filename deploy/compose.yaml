@@ -5,7 +5,7 @@ x-node: &node
   restart: unless-stopped
 
 x-common: &common # For the exercise: whoever reaches a port may read and write.
-  RUMEUR_INSECURE: 'true'
+  RUMEUR_SECURITY_MODE: 'off'
   # Without a value they come from the shell, if it has them.
   HEARTBEAT_MS:
   ELECTION_TIMEOUT_MS:

@@ -44,7 +44,7 @@ export class Network {
   /** Connections between these and all others break. */
   #half: ReadonlySet<SimPeer> | undefined;
   tamper: Tamper | undefined;
-  /** What comes before a link of a closed cluster. @returns what each has proven; `undefined` where one has refused the other */
+  /** What comes before a link of a secure cluster. @returns what each has proven; `undefined` where one has refused the other */
   gate: ((from: SimPeer, to: SimPeer) => ((peer: SimPeer) => Proven) | undefined) | undefined;
   /** Messages sent so far, by type. */
   readonly sent = new Map<string, number>();

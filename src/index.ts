@@ -10,7 +10,7 @@ export type { AbortOption } from './client/abort.js';
 export type { AsyncStream } from './client/async-stream.js';
 export type { PeerBucket, WithoutBucket } from './client/peer-bucket.js';
 export type { InputOf, OutputOf, SchemaIssue, SchemaResult, StandardSchema } from './client/bucket-schema.js';
-export type { HttpServer, SharedConfig } from './node/shared-config.js';
+export type { HttpServer, AttachedServerConfig } from './node/shared-config.js';
 export type {
   AsJson,
   AsValue,
@@ -51,7 +51,7 @@ export type { ServiceLevels, ServiceTimes } from './contract/types/latency.js';
 export type {
   ExplainedArrival,
   ExplainedWrite,
-  PeerName,
+  PeerRef,
   ReplacedWrite,
 } from './contract/types/explanation.js';
 export type { BucketComparison, DifferentWrite, VerifyOptions } from './contract/types/comparison.js';
@@ -64,12 +64,12 @@ export type { ReplacedMember, WriteError } from './contract/types/health.js';
 export type {
   LeaderInfo,
   Leadership,
-  Remains,
+  QuorumRecoveryResult,
   Role,
   VoterInfo,
   VoterState,
 } from './model/consensus/leadership.js';
-export type { LockMode, LockRow } from './model/consensus/proposal.js';
+export type { LockMode, LockInfo } from './model/consensus/proposal.js';
 export type { LeaderOption, Lock, LockOptions, LockState } from './contract/types/locks.js';
 export type { PeerLocks } from './client/locks/locks.js';
 export { VERSION } from './runtime/version.js';
@@ -79,6 +79,6 @@ export type { Direction } from './net/transport.js';
 export type { AddressSource } from './protocol/address-book.js';
 export type { ConfigInput } from './config/config.js';
 
-export type { Invitation, InviteOptions, JoinResult } from './contract/types/admission.js';
+export type { InviteResult, InviteOptions, JoinResult } from './contract/types/admission.js';
 export type { NewToken, TokenInfo, TokenOptions } from './contract/types/tokens.js';
 export type { MemoryState, MemoryStatus } from './model/memory-state.js';

@@ -16,7 +16,7 @@ export interface ChurnOptions {
   readonly valueBytes?: number;
   readonly peers: number;
   /** Between two announcements of what is on the disk: so long, at least, tombstones stand. */
-  readonly announceMs: number;
+  readonly durableWatermarkIntervalMs: number;
   /** An empty directory. */
   readonly folder: string;
   readonly progress: (text: string) => void;
@@ -76,12 +76,16 @@ async function phase(options: ChurnOptions, from: number, to: number): Promise<F
   return Promise.all(dirs.map(fileUseOf));
 }
 
-function openPeer(dataDir: string, others: readonly Peer[], { announceMs }: ChurnOptions): Promise<Peer> {
+function openPeer(
+  dataDir: string,
+  others: readonly Peer[],
+  { durableWatermarkIntervalMs }: ChurnOptions,
+): Promise<Peer> {
   return Peer.open({
     port: 0,
     peers: others.map(({ url }) => url),
     dataDir,
-    gossip: { announceMs, antiEntropyMs: [100, 1000] },
+    gossip: { durableWatermarkIntervalMs, antiEntropyMs: [100, 1000] },
     log: { level: 'warn' },
   });
 }

@@ -16,7 +16,7 @@ for (let i = 1; i <= count; i++) {
       port: 0,
       storage: 'memory',
       peers: known,
-      gossip: { meshPeers: 8, degree: 5 },
+      gossip: { fullMeshMaxPeers: 8, activeViewSize: 5 },
       log: { level: 'error' },
     }),
   );

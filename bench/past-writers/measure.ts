@@ -13,7 +13,10 @@ import { createHistory } from './create-history.js';
 /** Figures by their label. */
 export type Figures = Record<string, number>;
 
-const COMMON = { log: { level: 'fatal' }, gossip: { discovery: false, announceMs: 200 } } as const;
+const COMMON = {
+  log: { level: 'fatal' },
+  gossip: { discovery: false, durableWatermarkIntervalMs: 200 },
+} as const;
 const cpuMs = ({ user, system } = process.cpuUsage()): number => (user + system) / 1000;
 
 async function waitUntil(isDone: () => boolean | Promise<boolean>): Promise<void> {

@@ -2,7 +2,7 @@ import type { ConfigInput } from '../../src/index.js';
 import type { BenchValue } from '../test-data.js';
 
 /** How a peer keeps its data: `plain` is the yardstick, the others are Rumeur. */
-export type Variant = 'plain' | 'flushed' | 'committed' | 'memory';
+export type Variant = 'plain' | 'fsync' | 'buffered' | 'memory';
 
 export interface PeerSettings {
   readonly variant: Variant;

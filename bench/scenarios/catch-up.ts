@@ -6,7 +6,7 @@ import { inTurns, WARM_UP } from './scenario.js';
 const SETTLE_MS = 500;
 
 /** Memory of a peer that replicates many keys; then a peer that missed some comes back, and an empty one joins. */
-export const catchUp = inTurns('catch-up', ['plain', 'flushed'], (options, { keys, missed }) =>
+export const catchUp = inTurns('catch-up', ['plain', 'fsync'], (options, { keys, missed }) =>
   Cluster.with(options, 3, async (cluster) => {
     const [writer, replica] = cluster.peers;
     if (writer === undefined || replica === undefined) throw new Error('a cluster without peers');

@@ -19,7 +19,7 @@ export const churn: Scenario = {
       keys: Math.min(1000, sizes.churn / 100),
       lasting: Math.min(10_000, sizes.churn / 100),
       peers: 3,
-      announceMs: 1000,
+      durableWatermarkIntervalMs: 1000,
       folder: await freshDir(),
       progress: (text) => progress(`churn: ${text}`),
     });
@@ -34,10 +34,10 @@ export const churn: Scenario = {
       liveInTheEnd: most(end, 'live'),
       liveGrowth: growth,
     };
-    return [{ flushed: figures }];
+    return [{ fsync: figures }];
   },
   judge([round]) {
-    const figures = round?.flushed ?? {};
+    const figures = round?.fsync ?? {};
     const {
       rounds = 0,
       seconds = 0,

@@ -14,7 +14,7 @@ export const cliGet: Scenario = {
   name: 'cli-get',
   run: async ({ sizes, freshDir, progress }) => {
     const dataDir = await freshDir();
-    return Cluster.with({ variant: 'flushed', dataDir }, 1, async (cluster) => {
+    return Cluster.with({ variant: 'fsync', dataDir }, 1, async (cluster) => {
       const [peer] = cluster.peers;
       if (peer === undefined) throw new Error('a cluster without peers');
       await peer.call('load', { prefix: 'w', from: 0, count: 1 });
@@ -31,7 +31,7 @@ export const cliGet: Scenario = {
         const first = await wallTime(pair % 2 === 0 ? get : nothing);
         const second = await wallTime(pair % 2 === 0 ? nothing : get);
         const [ours, plain] = pair % 2 === 0 ? [first, second] : [second, first];
-        rounds.push({ flushed: { wall: ours }, plain: { wall: plain } });
+        rounds.push({ fsync: { wall: ours }, plain: { wall: plain } });
       }
       return rounds;
     });

@@ -27,4 +27,4 @@ export const measureLatency = (
     };
   });
 
-export const latency = inTurns('latency', ['plain', 'flushed'], measureLatency);
+export const latency = inTurns('latency', ['plain', 'fsync'], measureLatency);

@@ -20,13 +20,13 @@ export const limits: Scenario = {
     for (let round = 1; round <= rounds; round++) {
       progress(`limits, round ${round} of ${rounds}`);
       const flushes = await flushesIn(join(await freshDir(), 'file'));
-      results.push({ flushed: { flushes, messages: await messagesTo() } });
+      results.push({ fsync: { flushes, messages: await messagesTo() } });
     }
     return results;
   },
   judge(rounds) {
     const best = (figure: string): string =>
-      shown(Math.max(...rounds.map(({ flushed }) => flushed?.[figure] ?? 0)));
+      shown(Math.max(...rounds.map(({ fsync }) => fsync?.[figure] ?? 0)));
     const text = `The machine itself: ${best('messages')} small messages/s over one link of Socket.IO, ${best('flushes')} flushes/s of a file.`;
     return { lines: [text], isWell: true };
   },

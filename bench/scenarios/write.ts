@@ -25,4 +25,4 @@ export const measureWrites = (options: ClusterOptions, { writes }: Pick<Sizes, '
     };
   });
 
-export const write = inTurns('write', ['plain', 'flushed', 'committed', 'memory'], measureWrites);
+export const write = inTurns('write', ['plain', 'fsync', 'buffered', 'memory'], measureWrites);

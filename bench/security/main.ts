@@ -16,8 +16,8 @@ const SCENARIOS = { write: measureWrites, latency: measureLatency, star: measure
 type Name = keyof typeof SCENARIOS;
 const NAMES = Object.keys(SCENARIOS);
 
-const { only, data, rounds, profile, ...sizes } = new Command('npm run bench:closed --')
-  .description('Measures a closed cluster beside an open one, and prints a table in Markdown.')
+const { only, data, rounds, profile, ...sizes } = new Command('npm run bench:security --')
+  .description('Measures a secure cluster beside one with security off, and prints a table in Markdown.')
   .addOption(new Option('--only <names...>', 'scenarios').choices(NAMES).default(NAMES))
   .option('--rounds <n>', 'turns of each; star and mesh have a third of them', positive, 3)
   .option('--writes <n>', 'sets in a turn of write', positive, 50_000)
@@ -34,11 +34,11 @@ const { only, data, rounds, profile, ...sizes } = new Command('npm run bench:clo
     >
   >();
 
-type Goal = readonly [text: string, isMet: (medians: { closed: number; ratio: number }) => boolean];
+type Goal = readonly [text: string, isMet: (medians: { secure: number; ratio: number }) => boolean];
 type Row = readonly [figure: string, label: string, goal?: Goal | undefined];
-type Round = Record<'closed' | 'open', Figures>;
+type Round = Record<'secure' | 'off', Figures>;
 
-const SOON: Goal = ['under 2000', ({ closed }) => closed < 2000];
+const SOON: Goal = ['under 2000', ({ secure }) => secure < 2000];
 const ROWS: Readonly<Record<Name, readonly Row[]>> = {
   write: [
     ['replicated', 'replicated sets/s', ['at least 0.9 x', ({ ratio }) => ratio >= 0.9]],
@@ -64,18 +64,18 @@ const ROWS: Readonly<Record<Name, readonly Row[]>> = {
 async function inTurns(name: Name, folder: string): Promise<Round[]> {
   const secretFile = join(folder, 'secret');
   await writeFile(secretFile, randomBytes(32).toString('base64'));
-  const configs = { open: {}, closed: { cluster: { secretFile } } };
-  const order: (keyof Round)[] = ['open', 'closed'];
+  const configs = { off: {}, secure: { cluster: { secretFile } } };
+  const order: (keyof Round)[] = ['off', 'secure'];
   const count = name === 'star' || name === 'mesh' ? Math.ceil(rounds / 3) : rounds;
   const results: Round[] = [];
   for (let round = 1; round <= count; round++, order.reverse()) {
-    const figures: Round = { open: {}, closed: {} };
+    const figures: Round = { off: {}, secure: {} };
     for (const kind of order) {
       console.error(`${name}, round ${round} of ${count}: ${kind}`);
       const dataDir = await mkdtemp(join(folder, kind));
       const profileDir = profile && join(profile, `${name}-${kind}`);
       figures[kind] = await SCENARIOS[name](
-        { variant: 'flushed', config: configs[kind], dataDir, profileDir },
+        { variant: 'fsync', config: configs[kind], dataDir, profileDir },
         sizes,
       );
     }
@@ -86,12 +86,12 @@ async function inTurns(name: Name, folder: string): Promise<Round[]> {
 
 function cellsOf([figure, label, goal]: Row, results: readonly Round[]): string[] {
   const of = (figures: Figures): number => figures[figure] ?? NaN;
-  const closed = results.map((round) => of(round.closed));
-  const open = results.map((round) => of(round.open));
-  const ratios = results.map((round) => of(round.closed) / of(round.open));
+  const secure = results.map((round) => of(round.secure));
+  const off = results.map((round) => of(round.off));
+  const ratios = results.map((round) => of(round.secure) / of(round.off));
   const [text, isMet] = goal ?? [];
-  const verdict = isMet?.({ closed: median(closed), ratio: median(ratios) }) ? 'met' : 'MISSED';
-  return [label, ...[closed, open, ratios].map(summary).map(shownSummary), text ? `${text}: ${verdict}` : ''];
+  const verdict = isMet?.({ secure: median(secure), ratio: median(ratios) }) ? 'met' : 'MISSED';
+  return [label, ...[secure, off, ratios].map(summary).map(shownSummary), text ? `${text}: ${verdict}` : ''];
 }
 
 const folder = await mkdtemp(join(data, 'rumeur-bench-'));
@@ -104,10 +104,10 @@ try {
   }
   const { cpu, cores, system, node } = describeMachine();
   console.log(`${cores} cores of ${cpu}, ${system}, Node ${node}\n`);
-  console.log(aligned(['figure', 'closed', 'open', 'closed / open', 'goal'], cells));
+  console.log(aligned(['figure', 'secure', 'security off', 'secure / off', 'goal'], cells));
   others.warn();
 } catch (error) {
-  console.error(`bench:closed: ${(error as Error).message}`);
+  console.error(`bench:security: ${(error as Error).message}`);
   process.exitCode = 1;
 } finally {
   await rm(folder, { recursive: true, force: true });

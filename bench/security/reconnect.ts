@@ -28,7 +28,7 @@ export function measureStar(options: ClusterOptions, { peers: links }: { peers: 
 
 /** So many peers find each other through the first one, and then lose all links at once. */
 export function measureMesh(options: ClusterOptions, { mesh }: { mesh: number }): Promise<Figures> {
-  const config = { ...options.config, log, gossip: { meshPeers: mesh } };
+  const config = { ...options.config, log, gossip: { fullMeshMaxPeers: mesh } };
   return Cluster.with({ ...options, config }, 0, async (cluster) => {
     const meet = await costOf(cluster, async () => {
       await fill(cluster, mesh, () => cluster.urls.slice(0, 1));

@@ -1,5 +1,5 @@
 import { RumeurError } from '../../src/model/base/errors.js';
-import type { ExplainedWrite, PeerName, ReplacedWrite } from '../../src/contract/types/explanation.js';
+import type { ExplainedWrite, PeerRef, ReplacedWrite } from '../../src/contract/types/explanation.js';
 import { CONSISTENCY, required, type CommandModule } from '../command.js';
 import { print, shownName } from '../output.js';
 
@@ -103,6 +103,6 @@ const CAME = {
   repair: 'when differences were repaired, from ',
 } as const;
 
-const peerText = ({ id, name }: PeerName): string => (name === null ? id : `${shownName(name)} (${id})`);
+const peerText = ({ id, name }: PeerRef): string => (name === null ? id : `${shownName(name)} (${id})`);
 
 const timeText = (ms: number): string => new Date(ms).toISOString();

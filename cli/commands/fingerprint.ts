@@ -4,6 +4,7 @@ import { note, print } from '../output.js';
 import { pinOf } from '../security/server-verifiers.js';
 import { certificateOf } from '../security/credential-files.js';
 import { withKeyring } from '../security/keyring.js';
+import { isSecure } from '../../src/config/security-mode.js';
 
 export const command: CommandModule = {
   usage: {
@@ -12,7 +13,7 @@ export const command: CommandModule = {
       ['--pem', 'print its certificate instead, for clients that take a CA file'],
       ['--curl', 'print what curl takes after --insecure --pinnedpubkey instead'],
     ],
-    details: `For "trust" in the configs of other peers, and for --fingerprint of commands from afar. It is read from the data directory,
+    details: `For security.trustedPeers in the configs of other peers, and for --fingerprint of commands from afar. It is read from the data directory,
 not asked of whoever has the port; before a first start the key is made. Nothing of this is secret.`,
     examples: [
       'config1 fingerprint',
@@ -34,8 +35,8 @@ not asked of whoever has the port; before a first start the key is made. Nothing
       curl: `sha256//${Buffer.from(pin, 'base64url').toString('base64')}`,
     };
     await print(`${session.json ? JSON.stringify(forms) : forms[form]}\n`);
-    if (!config.closed)
-      note(`${config.name} is open: it uses this key once its config has "closed": true, or "trust"`);
+    if (!isSecure(config))
+      note(`security is off at ${config.name}: it uses this key once security.mode is "required"`);
     if (form === 'fingerprint' && pin !== fingerprint)
       note(`clients are shown tls.certFile: they go by its CA, or by --fingerprint ${pin}`);
     return undefined;

@@ -1,4 +1,4 @@
-import type { LockRow } from '../../src/model/consensus/proposal.js';
+import type { LockInfo } from '../../src/model/consensus/proposal.js';
 import { type CommandModule, required } from '../command.js';
 import { EXIT } from '../exit-codes.js';
 import { note, print, shownName } from '../output.js';
@@ -8,7 +8,7 @@ export const command: CommandModule = {
     arguments: [['<name>', 'the name of the lock']],
     details: `The next waiter gets the lock at once, with a higher fencing token. A former holder that is still
 running notices at its next renewal, within a third of its TTL. Until then both may act, and only the token
-protects the resource. Needs the grant administer. The exit code is 1 if the lock was not held.`,
+protects the resource. Needs the grant admin. The exit code is 1 if the lock was not held.`,
     examples: ['config1 forceUnlock backup'],
   },
 
@@ -17,8 +17,10 @@ protects the resource. Needs the grant administer. The exit code is 1 if the loc
     const name = required(context, 0);
     const client = await session.connect();
     const { value } = await client.call('forceUnlock', name, session.eventOptions());
-    const { holders } = value as { holders: readonly LockRow[] };
-    const lines = holders.map(({ by, token }) => `released: token ${token}, held through ${shownName(by)}\n`);
+    const { holders } = value as { holders: readonly LockInfo[] };
+    const lines = holders.map(
+      ({ by, fencingToken }) => `released: token ${fencingToken}, held through ${shownName(by)}\n`,
+    );
     await print(session.json ? `${JSON.stringify(value)}\n` : lines.join(''));
     if (holders.length > 0) return EXIT.done;
     note(`the lock ${shownName(name)} is not held`);

@@ -9,7 +9,7 @@ export const command: CommandModule = {
     arguments: [],
     details: `A table: address, id, name, state and round trip. The state is connected, connecting, suspect
 (does not answer, or has lost its link), down (so for long, and others have not heard it either) or alive (in
-a cluster too large for links to all: there is none to it, and nobody says that it is down). In a closed cluster also the
+a cluster too large for links to all: there is none to it, and nobody says that it is down). In a secure cluster also the
 fingerprint of each member, or that the link is not encrypted.`,
     examples: ['config1 getPeers', 'config1 members --json'],
   },

@@ -1,4 +1,4 @@
-import type { Invitation } from '../../src/contract/types/admission.js';
+import type { InviteResult } from '../../src/contract/types/admission.js';
 import { type CommandModule, textOption } from '../command.js';
 import { duration } from '../format/units.js';
 import { note, print } from '../output.js';
@@ -15,7 +15,7 @@ export const command: CommandModule = {
         'where the new one reaches this peer (default: advertise, else an address of this machine)',
       ],
     ],
-    details: `Prints a line for join: the address and the fingerprint of this peer, and a secret. Whoever uses it first may read and
+    details: `Prints an invitation for join: the address and the fingerprint of this peer, and a secret. Whoever uses it first may read and
 write everything, so pass it on as you would a password. A restart of this peer ends it.`,
     examples: [
       'config1 invite',
@@ -29,10 +29,10 @@ write everything, so pass it on as you would a password. A restart of this peer 
     const { ttlMs } = ttlOption(context, 'expires');
     const client = await session.connect();
     const { value } = await client.call('invite', { ttlMs, url: textOption(context, 'address') });
-    const { line } = value as Invitation;
-    await print(`${session.json ? JSON.stringify(value) : line}\n`);
+    const { invitation } = value as InviteResult;
+    await print(`${session.json ? JSON.stringify(value) : invitation}\n`);
     note(`(once, ${ttlMs === undefined ? '10 minutes' : duration(ttlMs)})`);
-    if (isOnLoopback(line))
+    if (isOnLoopback(invitation))
       note('only this machine reaches that address: for others set "host": "0.0.0.0", or give --address');
     return undefined;
   },

@@ -23,7 +23,7 @@ export const command: CommandModule = {
 forwarded. The program and its descendants get SIGTERM, and SIGKILL at most 2 s later, before the lock can
 expire: when renewal fails (exit code 4), when this command is killed, and when the program exits and leaves
 processes behind. A request that is already on its way can still arrive later. To be safe from that, pass the
-fencing token in RUMEUR_LOCK_TOKEN to the resource, and let it reject tokens lower than the highest it has seen.`,
+fencing token in RUMEUR_FENCING_TOKEN to the resource, and let it reject tokens lower than the highest it has seen.`,
     examples: [
       'config1 lock backup -- ./backup.sh',
       'config1 lock deploy --wait 5m -- ./deploy.sh',

@@ -15,11 +15,11 @@ export const command: CommandModule = {
     const client = await session.connect();
     const { value } = await client.call('locks', session.eventOptions());
     const { held, pending } = value as LockState;
-    const rows = [...held, ...pending].map(({ name, mode, by, token }) => [
+    const rows = [...held, ...pending].map(({ name, mode, by, fencingToken }) => [
       name,
       mode,
       by,
-      String(token ?? 'waits'),
+      String(fencingToken ?? 'waits'),
     ]);
     await print(session.json ? `${JSON.stringify(value)}\n` : table(['lock', 'mode', 'peer', 'token'], rows));
     return undefined;

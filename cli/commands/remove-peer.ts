@@ -10,7 +10,7 @@ export const command: CommandModule = {
 when other peers or a dial bring them back, until addPeer. Deletes are remembered until every peer has
 them on its disk; --evict says that nobody need wait for this one. That holds at all peers: they keep
 its id out until somebody adds it again. A new peer at its address, with an id of its own, may come.
-In a closed cluster only --evict ends a membership: all peers cut that key, and it never comes back.`,
+In a secure cluster only --evict ends a membership: all peers cut that key, and it never comes back.`,
     examples: ['config1 removePeer localhost:3004', 'config1 removePeer V1StGXR8_Z5jdHi6B-myT --evict'],
   },
 
@@ -22,7 +22,7 @@ In a closed cluster only --evict ends a membership: all peers cut that key, and 
     await client.call('removePeer', peer, evict ? { evict } : {});
     const json = { removed: peer, ...(evict ? { evicted: true } : {}) };
     await print(session.json ? `${JSON.stringify(json)}\n` : 'OK\n');
-    if (client.url.startsWith('https:')) remind(evict, (await session.target()).closed);
+    if (client.url.startsWith('https:')) remind(evict, (await session.target()).secureConfig);
     return undefined;
   },
 };
@@ -39,5 +39,6 @@ function remind(isEvicted: boolean, config: Config | undefined): void {
     note(
       'if it has a certificate of a tls.caFile, it can come again with a new key: change the CA at all peers',
     );
-  if (config?.insecure) note('while "insecure" is true, it can come again without a key');
+  if (config?.security.mode === 'permissive')
+    note('while security.mode is "permissive", it can come again without a key');
 }

@@ -1,6 +1,7 @@
 import type { CommandModule } from '../command.js';
 import { untilStopped } from '../shutdown.js';
 import { note, print } from '../output.js';
+import { isSecure } from '../../src/config/security-mode.js';
 
 export const command: CommandModule = {
   usage: {
@@ -22,7 +23,7 @@ rumeur.json in the working directory need not be named.`,
     const { Peer } = await import('../../src/index.js');
     const peer = await Peer.open(config);
     const { name, url, id } = peer;
-    if (config.closed)
+    if (isSecure(config))
       await (await import('../security/startup-banner.js')).welcome(config, peer.port, session.self);
     await print(
       session.json ? `${JSON.stringify({ ready: true, name, url, id })}\n` : `ready ${name} ${url} ${id}\n`,

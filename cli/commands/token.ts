@@ -20,11 +20,11 @@ export const command: CommandModule = {
       ['--expires <time>', 'how long it holds: 2h, 30d (default: until it is revoked)'],
       ['--out <file>', 'write it to a new file that only you can read, instead of printing it'],
     ],
-    details: `A token is shown once, and is good at all peers, which keep only its hash. A grant is read, write or administer, and a
+    details: `A token is shown once, and is good at all peers, which keep only its hash. A grant is read, write or admin, and a
 bucket with a key, or with a prefix and *. To revoke a name ends all tokens of that name, and their sessions.`,
     examples: [
       "config1 token create web --grant 'read,write carts:*' --grant 'read catalog:*' --expires 30d",
-      "config1 token create ada --grant 'administer *:*' --out ada.token",
+      "config1 token create ada --grant 'admin *:*' --out ada.token",
       'config1 token list',
       'config1 token revoke web',
     ],

@@ -1,4 +1,4 @@
-import type { Leadership, Remains, VoterInfo } from '../../src/model/consensus/leadership.js';
+import type { Leadership, QuorumRecoveryResult, VoterInfo } from '../../src/model/consensus/leadership.js';
 import { pc } from './colors.js';
 import { shownName } from '../output.js';
 import { table } from './table.js';
@@ -36,25 +36,25 @@ export function votersText(leadership: Leadership): string {
   return `${leaderText(leadership)}\n${rows.length === 0 ? '' : `\n${table(['voter', 'url', 'id', 'state'], rows)}`}`;
 }
 
-const balanceOf = ({ decided, undecided, missing }: Omit<Remains, 'isWhole'>): string => `\
+const balanceOf = ({ decided, undecided, missing }: Omit<QuorumRecoveryResult, 'complete'>): string => `\
   kept            all writes up to number ${decided}, and ${undecided} behind them that were not known to be decided
   may be missing  whatever ${namesOf(missing) || 'others'} acknowledged after these, locks too
 `;
 
-/** What a founding would come to. */
+/** Describes what a quorum recovery would keep and lose. */
 export function planText(bucket: string, leadership: Leadership): string {
   const missing = leadership.voters.filter(({ linked }) => !linked).map(({ name }) => name);
   if (2 * missing.length < leadership.voters.length && leadership.decided > 0)
     return `Nothing was done. A majority of the voters of ${bucket} is there: change the voters instead, which loses no write.\n`;
-  return `Nothing was done. With --accept-data-loss ${bucket} is founded anew, with this peer as its only voter:
+  return `Nothing was done. With --accept-data-loss this peer becomes the only voter of ${bucket}:
 ${balanceOf({ ...leadership, missing })}Do that at one peer alone, and only if the others are gone for good: if they are merely cut off, there will be two leaders.
 `;
 }
 
-export function remainsText(bucket: string, remains: Remains): string {
+export function recoveryText(bucket: string, result: QuorumRecoveryResult): string {
   const gaps = '  and some earlier writes, or parts of transactions: this peer was still catching up\n';
-  return `${bucket} is founded anew, with this peer as its only voter:
-${balanceOf(remains)}${remains.isWhole ? '' : gaps}One voter survives no failure. Start two peers with empty data directories, wait until they are in sync, and then:
+  return `The quorum of ${bucket} is recovered, with this peer as its only voter:
+${balanceOf(result)}${result.complete ? '' : gaps}One voter survives no failure. Start two peers with empty data directories, wait until they are in sync, and then:
   voters ${bucket} <this peer> <second> <third>
 `;
 }

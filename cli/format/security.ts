@@ -9,7 +9,7 @@ const NEAR_END_MS = 14 * 86_400_000;
 export const isUnencrypted = ({ state, fingerprint }: PeerInfo): boolean =>
   state === 'connected' && fingerprint === undefined;
 
-/** What a status says of keys, and of the lack of them. @param members as `getPeers` of a closed peer has them */
+/** What a status says of keys, and of the lack of them. @param members as `getPeers` of a secure peer has them */
 export function trustLines(status: Status, members: readonly PeerInfo[], now: number): string[] {
   const { fingerprint, insecure, certificateExpiresAt = Infinity } = status;
   const lines = fingerprint === undefined ? [] : [`fingerprint ${fingerprint}`];

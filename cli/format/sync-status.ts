@@ -20,8 +20,8 @@ export function syncLine({ inSync, peers, unmet = [], linksWanted }: Status): st
 function wantedText(connected: number, wanted: Status['linksWanted']): string {
   if (!wanted) return '';
   const { least, most } = wanted;
-  if (connected >= least) return ', and no more links are wanted (gossip.degree)';
-  return `; ${least === most ? least : `${least} to ${most}`} links are wanted (gossip.degree)`;
+  if (connected >= least) return ', and no more links are wanted (gossip.activeViewSize)';
+  return `; ${least === most ? least : `${least} to ${most}`} links are wanted (gossip.activeViewSize)`;
 }
 
 /** A table of the others; empty when nobody is known. */

@@ -44,7 +44,7 @@ export async function runGuarded(
     lock.signal.throwIfAborted();
     extend();
     const { pid, exited } = startProgram(program, args, {
-      RUMEUR_LOCK_TOKEN: String(lock.token),
+      RUMEUR_FENCING_TOKEN: String(lock.fencingToken),
       // The markers of enclosing `lock` commands stay in the list.
       RUMEUR_LOCK_MARKERS: `${process.env['RUMEUR_LOCK_MARKERS'] ?? ''} ${marker}`.trim(),
     });

@@ -51,7 +51,7 @@ function readOwn({ name }: Config, path: string): string {
     if (codeOf(cause) === 'ENOENT')
       throw new RumeurError(
         'PEER_UNREACHABLE',
-        `${name} has not run here as a closed peer: there is no ${path}`,
+        `${name} has not run here as a secure peer: there is no ${path}`,
         {
           cause,
           details: { absent: true },

@@ -15,6 +15,7 @@ import type { Session } from '../session.js';
 import { isOnLoopback } from '../target-peer.js';
 import { USUAL_CONFIG } from '../default-config.js';
 import { withKeyring } from './keyring.js';
+import { isSecure } from '../../src/config/security-mode.js';
 
 const [ANYWHERE, USUAL_PORT] = ['0.0.0.0', 3001];
 
@@ -25,38 +26,40 @@ export interface Arrival {
 }
 
 /** By the peer where it runs, else in its place, else for one that is yet to be. @throws RumeurError */
-export async function spend(session: Session, line: string): Promise<Arrival> {
+export async function spend(session: Session, invitation: string): Promise<Arrival> {
   // A mistake in copying is told before anything is made or asked.
-  readInvitation(line);
-  if (!session.hasPeer) return fromNothing(line);
-  const { isOwn, closed } = await session.target();
-  if (isOwn && !closed) throw notClosed();
+  readInvitation(invitation);
+  if (!session.hasPeer) return fromNothing(invitation);
+  const { isOwn, secureConfig } = await session.target();
+  if (isOwn && !secureConfig) throw securityOffError();
   try {
-    return await atRunning(session, line);
+    return await atRunning(session, invitation);
   } catch (error) {
-    if (!closed || toRumeurError(error).details?.['absent'] !== true) throw error;
+    if (!secureConfig || toRumeurError(error).details?.['absent'] !== true) throw error;
   }
-  const joined = await withKeyring(closed, (keyring) => join(keyring, line, closed.cluster.name));
+  const joined = await withKeyring(secureConfig, (keyring) =>
+    join(keyring, invitation, secureConfig.cluster.name),
+  );
   return {
     joined,
-    remarks: [...differences(closed.buckets, joined), `start it with: ${session.self} start`],
+    remarks: [...differences(secureConfig.buckets, joined), `start it with: ${session.self} start`],
   };
 }
 
-async function atRunning(session: Session, line: string): Promise<Arrival> {
+async function atRunning(session: Session, invitation: string): Promise<Arrival> {
   const client = await session.connect({ hasSecret: true });
   const buckets = (await client.call('buckets', {})).value as Config['buckets'];
   // The peer waits for the other one in its turn, and has more to say than that the time is up.
-  const joined = (await client.callWithin(2 * session.options.timeoutMs, 'join', line, {}))
+  const joined = (await client.callWithin(2 * session.options.timeoutMs, 'join', invitation, {}))
     .value as JoinResult;
   return { joined, remarks: differences(buckets, joined) };
 }
 
-async function fromNothing(line: string): Promise<Arrival> {
-  const { url, key } = readInvitation(line);
+async function fromNothing(invitation: string): Promise<Arrival> {
+  const { url, key } = readInvitation(invitation);
   const draft = await draftBeside(url);
   const config = await loadConfig(draft);
-  if (!config.closed) throw notClosed();
+  if (!isSecure(config)) throw securityOffError();
   const joined = await withKeyring(config, (keyring) => {
     const { standing } = keyring.register;
     if (standing.members.size > 0 && !standing.isMember(key))
@@ -64,10 +67,10 @@ async function fromNothing(line: string): Promise<Arrival> {
         'IN_USE',
         `${config.dataDir} is left of a member of other peers, who would come along`,
         {
-          hint: 'delete it, or join in another folder: the line is still good',
+          hint: 'delete it, or join in another folder: the invitation is still good',
         },
       );
-    return join(keyring, line, draft.cluster === undefined ? null : config.cluster.name);
+    return join(keyring, invitation, draft.cluster === undefined ? null : config.cluster.name);
   });
   const whole = { cluster: joined.cluster, buckets: bucketsOf(joined), ...draft };
   await writeFile(USUAL_CONFIG, `${JSON.stringify(whole, null, 2)}\n`, { flag: 'wx', flush: true }).catch(
@@ -123,7 +126,11 @@ function differences(ours: Config['buckets'], joined: JoinResult): string[] {
   });
 }
 
-const notClosed = (): RumeurError =>
-  new RumeurError('CONFIG_INVALID', 'this peer is open: it has no key to be a member by', {
-    hint: `add "host": "0.0.0.0" without "insecure", or "closed": true, to its config (RUMEUR_HOST, RUMEUR_CLOSED), and restart it if it runs; or, for a new ${USUAL_CONFIG}, name no config and unset PORT and RUMEUR_PORT: the line is still good`,
-  });
+const securityOffError = (): RumeurError =>
+  new RumeurError(
+    'CONFIG_INVALID',
+    'security is off at this peer: it has no key, so it cannot become a member',
+    {
+      hint: `add "host": "0.0.0.0" to its config, or set security.mode to "required" (RUMEUR_HOST, RUMEUR_SECURITY_MODE), and restart it if it runs; or, for a new ${USUAL_CONFIG}, name no config and unset PORT and RUMEUR_PORT: the invitation is still good`,
+    },
+  );

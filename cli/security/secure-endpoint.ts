@@ -14,7 +14,7 @@ export interface SafeWay {
 
 /** Always by `https`: peers are listed by `http://`, and speak both at one port. @throws RumeurError */
 export function safeWayTo(
-  { url: listed, closed }: Target,
+  { url: listed, secureConfig }: Target,
   { tokenFile, fingerprint, caFile }: Proofs,
 ): SafeWay {
   const url = listed.replace(/^http:/, 'https:');
@@ -26,5 +26,7 @@ export function safeWayTo(
     });
   if (fingerprint !== undefined) return way(byFingerprint(url, fingerprint));
   if (caFile !== undefined) return way(byAuthority(url, authoritiesIn(caFile)));
-  return closed ? way(byOwnCertificate(url, closed), given ?? adminTokenOf(closed)) : way(byAuthority(url));
+  return secureConfig
+    ? way(byOwnCertificate(url, secureConfig), given ?? adminTokenOf(secureConfig))
+    : way(byAuthority(url));
 }

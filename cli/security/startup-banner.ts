@@ -4,18 +4,19 @@ import { createLogger, logNote } from '../../src/runtime/logger.js';
 import { ownAddresses } from '../../src/security/own-certificate.js';
 import { urlOf } from '../target-peer.js';
 
-/** Tells the log of a closed peer how anybody gets in. @param self how commands for that peer begin */
+/** Tells the log of a secure peer how anybody gets in. @param self how commands for that peer begin */
 export async function welcome(
-  { name, log, host, advertise, insecure }: Config,
+  { name, log, host, advertise, security }: Config,
   port: number,
   self: string,
 ): Promise<void> {
   const listed = advertise ?? urlOf(isAnywhere(host) ? (ownAddresses()[0] ?? host) : host, port);
   const url = listed.replace(/^http:/, 'https:');
-  const butOpen = insecure ? '; while "insecure" is true, anybody comes in without either' : '';
+  const warning =
+    security.mode === 'permissive' ? '; while security.mode is "permissive", callers need neither' : '';
   logNote(await createLogger(name, log), {
     level: 'info',
     event: 'ways-in',
-    message: `clients and the console come to ${url}, with a token (${self} token create); peers by invitation (${self} invite)${butOpen}`,
+    message: `clients and the console come to ${url}, with a token (${self} token create); peers by invitation (${self} invite)${warning}`,
   });
 }

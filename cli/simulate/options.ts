@@ -12,7 +12,7 @@ const LONGEST_PARTITION_MS = 3_600_000;
 const LONGEST_DELAY_MS = 2000;
 /** Peers times writes: each arrival is remembered, 5 bytes. */
 const MOST_ARRIVALS = 10_000_000;
-/** With the usual `gossip.meshPeers`, 50 other peers, all are linked to all up to here. */
+/** With the usual `gossip.fullMeshMaxPeers`, 50 other peers, all are linked to all up to here. */
 export const MOST_IN_MESH = 51;
 /** Links of a peer in a random graph, on average. */
 const USUAL_DEGREE = 5;

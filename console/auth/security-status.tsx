@@ -15,7 +15,7 @@ export function InsecureWarning({ client }: { readonly client: Client }): VNode 
   ) : null;
 }
 
-/** As the peer that is asked knows it, and not as the other says. Nothing among open peers. */
+/** As the peer that is asked knows it, and not as the other says. Nothing among peers with security off. */
 export function useFingerprint(client: Client, peer: string): string | undefined {
   const ask = async (): Promise<string | undefined> => {
     const own = await client.call<Status>('status');

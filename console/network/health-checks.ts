@@ -303,7 +303,7 @@ function allIsWell(cluster: Cluster): Finding {
     return {
       state: 'idle',
       sentence: `${up[0]?.name} is running alone`,
-      detail: `${held} Name its address in the config of another peer, or invite one if it is closed, and they will share them.`,
+      detail: `${held} Name its address in the config of another peer, or invite one if it is secure, and they will share them.`,
     };
   if (keys === 0 && !isMoving && survey.writes.length === 0)
     return {

@@ -54,7 +54,7 @@ export function PeerActions({
         <Dialog title={`Evict ${name}?`} onClose={() => setEvicting(false)}>
           <p class="soft">
             Deleted keys are remembered until every peer has heard of it: they will no longer wait for {name}.
-            No peer lets it in again until somebody adds it with addPeer; in a closed cluster its key never
+            No peer lets it in again until somebody adds it with addPeer; in a secure cluster its key never
             comes back.
           </p>
           <div class="actions">

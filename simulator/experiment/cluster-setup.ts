@@ -55,7 +55,7 @@ export function addGraph(
   }
 }
 
-/** A mesh: up to `gossip.meshPeers` and one more find each other. */
+/** A mesh: up to `gossip.fullMeshMaxPeers` and one more find each other. */
 export function addMesh(world: World, peers: number, optionsOf: OptionsOf): void {
   for (let i = 0; i < peers; i++) {
     world.addPeer({ ...optionsOf(i), peers: Array.from({ length: i }, (_, earlier) => urlOf(earlier)) });

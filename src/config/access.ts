@@ -3,14 +3,15 @@ import { parseGrant } from '../model/security/grant.js';
 import { choice, section, whole } from './fields.js';
 
 const GRANT = 'a grant of read or write, such as "read catalog:*"';
-const isForAnybody = (text: string): boolean => parseGrant(text)?.accesses.includes('administer') === false;
+const isForAnybody = (text: string): boolean => parseGrant(text)?.accesses.includes('admin') === false;
 
-/** The fields of a config that are about the clients of a closed peer. */
+export const anonymousGrants = z
+  .array(z.string({ error: GRANT }).refine(isForAnybody, { error: GRANT }), { error: 'a list of grants' })
+  .default([])
+  .describe('The grants of clients without a token, such as "read catalog:*".');
+
+/** The fields of a config that are about the clients of a secure peer. */
 export const accessFields = {
-  public: z
-    .array(z.string({ error: GRANT }).refine(isForAnybody, { error: GRANT }), { error: 'a list of grants' })
-    .default([])
-    .describe('What anybody may do without a token, such as "read catalog:*". It makes the peer closed.'),
   audit: section(
     {
       level: choice(
@@ -20,7 +21,7 @@ export const accessFields = {
       fileBytes: whole(1024, 2 ** 32, 'At this size a file is rotated, in bytes.').default(2 ** 24),
       files: whole(1, 1000, 'Rotated files that are kept of each kind.').default(8),
     },
-    'The audit log of a closed peer, in the folder audit of dataDir.',
+    'The audit log of a secure peer, in the folder audit of dataDir.',
   ).prefault({}),
 };
 
@@ -63,10 +64,10 @@ export const callerLimits = {
       connections: 512,
       pendingRequests: 2500,
     },
-    'Of a closed peer: what all who have the same token may use.',
+    'Of a secure peer: what all who have the same token may use.',
   ),
   anonymous: bounds(
     { operationsPerSecond: 100, bytesPerSecond: 2 ** 20, watches: 32, connections: 32, pendingRequests: 100 },
-    'Of a closed peer: what one address may use without a token.',
+    'Of a secure peer: what one address may use without a token.',
   ),
 };

@@ -4,7 +4,7 @@ import { SYSTEM_BUCKETS } from '../model/system-buckets.js';
 import { Environment } from './environment.js';
 import { configError, problemsOf, show, type Problem } from './problems.js';
 import { configSchema } from './schema.js';
-import { type Cluster, clusterOf, isClosed, trustProblems } from './trust.js';
+import { type Cluster, clusterOf, resolveSecurityMode, trustProblems } from './trust.js';
 
 /** What a config file or an embedding program may write; everything but `port` has a default. */
 export type ConfigInput = ReadonlyDeep<z.input<typeof configSchema>>;
@@ -20,7 +20,6 @@ export type LogConfig = Fields['log'];
 /** A checked config with every default filled in; `docs/CONFIG.md` tells what each field is. */
 export interface Config extends Omit<Fields, '$schema' | 'peers' | 'buckets' | 'cluster'> {
   readonly cluster: Cluster;
-  readonly closed: boolean;
   /** Voters are canonical URLs. */
   readonly buckets: Readonly<
     Record<string, Omit<Fields['buckets'][string], 'voters'> & { readonly voters?: readonly string[] }>
@@ -72,11 +71,11 @@ export function parseConfig(
     ...fields,
     name,
     cluster: clusterOf(fields),
-    closed: isClosed(fields),
+    security: { ...fields.security, mode: resolveSecurityMode(fields) },
     advertise: fields.advertise === undefined ? undefined : parsePeerUrl(fields.advertise),
     peers: [...new Set(fields.peers.map(parsePeerUrl))],
     dataDir: fields.dataDir ?? `.rumeur/${name}`,
-    durability: fields.durability ?? (fields.storage === 'memory' ? 'memory' : 'flushed'),
+    durability: fields.durability ?? (fields.storage === 'memory' ? 'memory' : 'fsync'),
     buckets: { default: { policy: 'lww' }, ...Object.fromEntries(buckets) },
   };
 }
@@ -110,7 +109,7 @@ function crossProblems(input: unknown): Problem[] {
   if (!isRecord(input)) return [];
   const { storage, durability, gossip, buckets } = input;
   const problems: Problem[] = [];
-  if (storage === 'memory' && (durability === 'flushed' || durability === 'committed')) {
+  if (storage === 'memory' && (durability === 'fsync' || durability === 'buffered')) {
     problems.push({
       path: ['durability'],
       text: `found ${show(durability)}, expected "memory" with storage "memory"`,
@@ -118,7 +117,7 @@ function crossProblems(input: unknown): Problem[] {
   }
   if (isRecord(gossip)) {
     problems.push(...atLeast(gossip, 'pingTimeoutMs', 15_000, 'pingMs', 5000));
-    problems.push(...atLeast(gossip, 'evictAfterMs', 604_800_000, 'announceMs', 5000));
+    problems.push(...atLeast(gossip, 'evictAfterMs', 604_800_000, 'durableWatermarkIntervalMs', 5000));
   }
   // zod passes over the first in records.
   for (const name of ['__proto__', ...SYSTEM_BUCKETS])

@@ -19,14 +19,14 @@ const COMMON: Readonly<Record<string, string>> = {
 };
 const PREFIX = 'RUMEUR_';
 /** The variables that commands read. They are not config fields, but a typo in one deserves a warning too. */
-const CLI_VARIABLES = ['URL', 'TOKEN_FILE', 'FINGERPRINT', 'CA_FILE', 'LOCK_TOKEN'].map(
+const CLI_VARIABLES = ['URL', 'TOKEN_FILE', 'FINGERPRINT', 'CA_FILE', 'FENCING_TOKEN'].map(
   (name) => PREFIX + name,
 );
 /** Kubernetes tells every container of a service called `rumeur` in these, and in a `RUMEUR_PORT` that is a URL. */
 const OF_SERVICE = /_SERVICE_(HOST|PORT)|_PORT_\d+_(TCP|UDP|SCTP)/;
 const SERVICE_URL = /^(tcp|udp|sctp):\/\//;
 
-/** `gossip.lazyMs` is `RUMEUR_GOSSIP_LAZY_MS`. Here as in a file, `cluster` alone stands for `cluster.name`. */
+/** `gossip.lazyPushIntervalMs` is `RUMEUR_GOSSIP_LAZY_PUSH_INTERVAL_MS`. Here as in a file, `cluster` alone stands for `cluster.name`. */
 const variableOf = (path: Path): string =>
   `RUMEUR_${path
     .join('_')
@@ -78,8 +78,7 @@ export class Environment {
     const path = given
       ? [given.variable, ...problem.path.slice(given.path.length)]
       : [variableOf(problem.path)];
-    const hint = problem.hint?.replace(/"(\w+)": /g, (_, field: string) => `${variableOf([field])}=`);
-    return { path, text: problem.text, ...(hint === undefined ? {} : { hint }) };
+    return { ...problem, path };
   }
 }
 

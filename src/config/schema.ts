@@ -7,7 +7,7 @@ import { trustFields } from './trust.js';
 import { callerLimits } from './access.js';
 
 const STORAGES = ['disk', 'memory'] as const;
-const DURABILITIES = ['flushed', 'committed', 'memory'] as const;
+const DURABILITIES = ['fsync', 'buffered', 'memory'] as const;
 /** The same names as in `model/policies/policy.ts`, which lies behind this room; a test keeps them equal. */
 export const BUCKET_POLICIES = ['lww', 'fww', 'siblings', 'counter', 'set', 'leader'] as const;
 const LOG_LEVELS = ['silent', 'fatal', 'error', 'warn', 'info', 'debug', 'trace'] as const;
@@ -79,20 +79,20 @@ const gossip = section(
     discovery: flag(
       'Whether peers tell each other the addresses they know and link to them. Without it a peer links only to what it or an addPeer names, and to who dials it.',
     ).default(true),
-    lazyMs: whole(
+    lazyPushIntervalMs: whole(
       1,
       60_000,
       'How long news is collected before a neighbour is told of it, in milliseconds; then the next one is told, and so on. Whoever lacks something gets it a little later.',
     ).default(100),
-    meshPeers: whole(
+    fullMeshMaxPeers: whole(
       1,
       1024,
       'While no more peers are known, each is linked to every other one; beyond, each keeps a few links and a sample of addresses.',
     ).default(50),
-    degree: whole(
+    activeViewSize: whole(
       2,
       64,
-      'Beyond meshPeers, how many links a peer keeps: it dials while it has less than three quarters, and takes half as many more.',
+      'Beyond fullMeshMaxPeers, how many links a peer keeps: it dials while it has less than three quarters, and takes half as many more.',
     ).default(8),
     antiEntropyMs: range(
       10,
@@ -126,7 +126,7 @@ const gossip = section(
       HOUR_MS,
       'A dial that has not become a link after so long is given up, in milliseconds.',
     ).default(5000),
-    announceMs: whole(
+    durableWatermarkIntervalMs: whole(
       10,
       HOUR_MS,
       'How often a peer with a durable store tells the others what is on its disk, when that has changed, in milliseconds: tombstones are dropped when all have told that they hold them.',
@@ -134,7 +134,7 @@ const gossip = section(
     evictAfterMs: whole(
       1000,
       365 * DAY_MS,
-      'A peer that has announced nothing for so long holds back no tombstones any more, in milliseconds; not below announceMs.',
+      'A peer that has announced nothing for so long holds back no tombstones any more, in milliseconds; not below durableWatermarkIntervalMs.',
     ).default(7 * DAY_MS),
   },
   'How peers find and follow each other.',
@@ -171,17 +171,17 @@ const limits = section(
     connectionsPerAddress: whole(
       1,
       1_000_000,
-      'Of a closed peer: most connections from one address at a time; a named proxy has no such bound.',
+      'Of a secure peer: most connections from one address at a time; a named proxy has no such bound.',
     ).default(256),
     connectsPerSecond: whole(
       1,
       1_000_000,
-      'Of a closed peer: new connections from one address in a second, twice as many at once; further ones wait.',
+      'Of a secure peer: new connections from one address in a second, twice as many at once; further ones wait.',
     ).default(100),
     failuresPerSecond: whole(
       1,
       1_000_000,
-      'Of a closed peer: failed proofs and wrong tokens from one address in a second, 20 times as many at once; beyond it that address is slowed down.',
+      'Of a secure peer: failed proofs and wrong tokens from one address in a second, 20 times as many at once; beyond it that address is slowed down.',
     ).default(5),
     ...callerLimits,
     addresses: whole(1, 1024, 'Most peer addresses remembered.').default(512),
@@ -238,7 +238,7 @@ export const configSchema = z
       port: whole(0, 65_535, 'The TCP port to listen on; 0 lets the system choose.'),
       host: host
         .default('127.0.0.1')
-        .describe('The name or address to listen on; off loopback the peer is closed, unless insecure.'),
+        .describe('The name or address to listen on; off loopback, security.mode defaults to required.'),
       advertise: advertise
         .optional()
         .describe('The URL under which others reach this peer; default: http:// with host and port.'),
@@ -266,7 +266,7 @@ export const configSchema = z
       ).default('disk'),
       durability: choice(
         DURABILITIES,
-        'When a write is acknowledged: on disk, handed to the operating system, or in memory; default: flushed, with storage memory: memory.',
+        'When a write is acknowledged: on disk, handed to the operating system, or in memory; default: fsync, with storage memory: memory.',
       ).optional(),
       buckets: buckets.default({ default: { policy: 'lww' } }),
       gossip: gossip.prefault({}),

@@ -1,10 +1,11 @@
 import * as z from 'zod';
 import { isLoopbackHost } from '../model/base/addresses.js';
 import { DIGEST } from '../model/security/names.js';
-import { accessFields } from './access.js';
-import { flag, path, section, text } from './fields.js';
+import { accessFields, anonymousGrants } from './access.js';
+import { choice, path, section, text } from './fields.js';
 import type { Problem } from './problems.js';
 import { isIP } from 'node:net';
+import { SECURITY_MODES, type SecurityMode } from './security-mode.js';
 
 const NAME = '1 to 64 characters, none of them a control character';
 const name = text(/^[^\p{Cc}]{1,64}$/u, NAME, 'Peers of different clusters refuse each other.');
@@ -36,19 +37,23 @@ export const trustFields = {
     )
     .default('rumeur')
     .describe('The name of the cluster, or an object with the name and the file of its secret.'),
-  closed: flag(
-    'Whether this peer has a key, links to members only and asks clients for a token. Default: with a host off loopback unless insecure, and with any of cluster.secretFile, trust, proxies, public and tls.',
-  ).optional(),
-  insecure: flag(
-    'Lets in whoever reaches the port, unencrypted. With closed it is the step between an open cluster and a closed one.',
-  ).default(false),
-  trust: z
-    .array(text(DIGEST, 'a fingerprint of 43 characters', 'As status shows it.'), {
-      error: 'a list of fingerprints',
-    })
-    .default([])
-    .describe('Fingerprints of peers that become members without an invitation.'),
-  proxies: z
+  security: section(
+    {
+      mode: choice(
+        SECURITY_MODES,
+        'required: the peer links only to members, over TLS, and asks clients for a token. off: any caller that reaches the port may read and write, unencrypted. permissive: the migration step between them. Default: required with a host off loopback or with any of cluster.secretFile, security.trustedPeers, security.anonymousGrants, trustedProxies and tls; otherwise off, for this machine only.',
+      ).optional(),
+      trustedPeers: z
+        .array(text(DIGEST, 'a fingerprint of 43 characters', 'As status shows it.'), {
+          error: 'a list of fingerprints',
+        })
+        .default([])
+        .describe('Fingerprints of peers that become members without an invitation.'),
+      anonymousGrants,
+    },
+    'Authentication of peers and clients.',
+  ).prefault({}),
+  trustedProxies: z
     .array(z.string({ error: RANGE }).refine(isRange, { error: RANGE }), { error: 'a list of IP addresses' })
     .default([])
     .describe('Addresses or ranges of the proxies whose X-Forwarded-For and X-Forwarded-Proto are believed.'),
@@ -77,27 +82,33 @@ export interface Cluster {
 export const clusterOf = ({ cluster }: Fields): Cluster =>
   typeof cluster === 'string' ? { name: cluster } : cluster;
 
-/** What in a config makes sense only with a key. */
-function needOf(fields: Fields): string | undefined {
-  const { host, insecure, trust, proxies, tls } = fields;
+/** Returns the name of a field that is set and works only if the peer has a key. */
+function findFieldNeedingKey(fields: Fields): string | undefined {
+  const { security, trustedProxies, tls } = fields;
   if (clusterOf(fields).secretFile !== undefined) return 'cluster.secretFile';
-  if (trust.length > 0) return 'trust';
-  if (fields.public.length > 0) return 'public';
-  if (proxies.length > 0) return 'proxies';
-  if ((tls.certFile ?? tls.caFile) !== undefined) return 'tls';
-  return isLoopbackHost(host) || insecure ? undefined : 'a host that others can reach, and without insecure';
+  if (security.trustedPeers.length > 0) return 'security.trustedPeers';
+  if (security.anonymousGrants.length > 0) return 'security.anonymousGrants';
+  if (trustedProxies.length > 0) return 'trustedProxies';
+  return (tls.certFile ?? tls.caFile) === undefined ? undefined : 'tls';
 }
 
-export const isClosed = (fields: Fields): boolean => fields.closed ?? needOf(fields) !== undefined;
+/**
+ * Returns `undefined` for the default on loopback. That differs from an explicit `off`, which also admits
+ * other machines to an attached server, so a config that is parsed twice must not turn one into the other.
+ */
+export function resolveSecurityMode(fields: Fields): SecurityMode | undefined {
+  const isLocal = isLoopbackHost(fields.host) && findFieldNeedingKey(fields) === undefined;
+  return fields.security.mode ?? (isLocal ? undefined : 'required');
+}
 
 export function trustProblems(fields: Fields): Problem[] {
   const problems: Problem[] = [];
-  const need = needOf(fields);
-  if (fields.closed === false && need !== undefined)
+  const field = findFieldNeedingKey(fields);
+  if (fields.security.mode === 'off' && field !== undefined)
     problems.push({
-      path: ['closed'],
-      text: `found false, expected true with ${need}`,
-      hint: 'leave it out; set "insecure": true if everyone who reaches the port may read and write',
+      path: ['security', 'mode'],
+      text: `found "off", expected "required" or "permissive" with ${field}`,
+      hint: `change the mode, or remove ${field}`,
     });
   if ((fields.tls.certFile === undefined) !== (fields.tls.keyFile === undefined))
     problems.push({ path: ['tls'], text: 'found one of certFile and keyFile, expected both' });

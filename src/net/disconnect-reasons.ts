@@ -18,7 +18,8 @@ export const DIAL_FAILED = {
   hungUp: 'closed before it answered',
   forbidden:
     'forbidden: its guard refused us (403); add the name by which we call it to its allowedHosts, or set its advertise to that address',
-  closed: 'its cluster is closed (426): set "closed": true here, and join by an invitation',
+  securityRequired:
+    'its cluster requires security (426): set security.mode to "required" here, and join by an invitation',
   notReady: 'not ready: it starts, stops or waits for its disk (503)',
   notAPeer: 'not a Rumeur peer',
   tooManyLinks: 'too many links',
@@ -53,7 +54,7 @@ export function dialFailureOf(reported: unknown): string {
   if (message === DIAL_FAILED.tooManyLinks) return message;
   // Ws tells the status of a refused upgrade in the message only.
   if (message.endsWith('server response: 403')) return DIAL_FAILED.forbidden;
-  if (message.endsWith('server response: 426')) return DIAL_FAILED.closed;
+  if (message.endsWith('server response: 426')) return DIAL_FAILED.securityRequired;
   if (message.endsWith('server response: 503')) return DIAL_FAILED.notReady;
   return DIAL_FAILED.notAPeer;
 }

@@ -22,7 +22,7 @@ export interface LinkServer {
 export interface SocketIoTransportOptions {
   /** Where others reach us; without it we only dial. */
   server?: LinkServer;
-  /** In a closed cluster. */
+  /** In a secure cluster. */
   seals?: Seals | undefined;
   /** A longer message closes its link on the receiving side. Default 17 MiB. */
   maxMessageBytes?: number;

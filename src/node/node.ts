@@ -20,6 +20,7 @@ import { enter } from './instance-registry.js';
 import type { Steward } from '../services/diagnostics/fault-injector.js';
 import type { Enclosure } from './security-module.js';
 import type { Note } from '../replica/core/step.js';
+import { allowsUnauthenticated, isSecure } from '../config/security-mode.js';
 
 /** Connections beside those of peers and clients: page loads, polling, a doorstep for those who are refused. */
 const SPARE_CONNECTIONS = 200;
@@ -139,13 +140,14 @@ export class PeerNode {
     const onNote = (note: Note): void => logNote(logger, note);
     const opener = new ConfiguredStore(config, onNote);
     const place: Place = new Place(config.advertise, () => http.address);
-    const enclosure = config.closed
+    const enclosure = isSecure(config)
       ? await (await import('./security-module.js')).openEnclosure(config, place, { clock, onNote })
       : undefined;
     const complaints = new Complaints();
     const options: GuardedHttpServerOptions & SharedHttpServerOptions = {
       ...config,
       seals: enclosure?.seals,
+      allowsUnauthenticated: allowsUnauthenticated(config),
       fence: enclosure?.perimeter,
       maxConnections: config.limits.links * 2 + config.limits.clients + SPARE_CONNECTIONS,
       onError: (error) => logger.error({ err: error }, error.message),

@@ -1,6 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { PeerId } from '../model/base/ids.js';
-import type { Leadership, Remains } from '../model/consensus/leadership.js';
+import type { Leadership, QuorumRecoveryResult } from '../model/consensus/leadership.js';
 import type { ConfigInput } from '../config/config.js';
 import { loadConfig } from '../config/load-config.js';
 import { type AbortOption, signalIn } from '../client/abort.js';
@@ -9,7 +9,7 @@ import { Gate } from '../client/call-guard.js';
 import { type AsyncStream, itemsOf } from '../client/async-stream.js';
 import type { LeaderOption } from '../contract/types/locks.js';
 import { PeerLocks } from '../client/locks/locks.js';
-import { refound, setVoters } from '../services/consensus/voters.js';
+import { recoverQuorum, setVoters } from '../services/consensus/voters.js';
 import { PeerNode } from './node.js';
 import { Snapshot } from '../client/snapshot.js';
 import { PeerBucket } from '../client/peer-bucket.js';
@@ -17,7 +17,7 @@ import { PeerData } from '../client/peer-data.js';
 import { checkOptions, NO_OPTIONS } from '../client/peer-input.js';
 import type { AsValue, BucketOption, Json, Message, OpenOptions } from '../contract/types/options.js';
 import { checkSchema, type InputOf, type OutputOf, type StandardSchema } from '../client/bucket-schema.js';
-import type { SharedConfig } from './shared-config.js';
+import type { AttachedServerConfig } from './shared-config.js';
 import { splitShared } from './split-shared.js';
 import type { PeerInfo, Status, SyncCheck } from '../services/service.js';
 import { traceAt } from '../services/diagnostics/operations.js';
@@ -25,7 +25,7 @@ import type { RecentHistory, Survey, Trace } from '../contract/types/diagnostics
 import type { TopicMessage } from '../contract/types/events.js';
 import { checkKey, checkString, decodeValue, encodeValue } from '../contract/values.js';
 import { WatchStream } from '../client/watch-stream.js';
-import type { Invitation, InviteOptions, JoinResult } from '../contract/types/admission.js';
+import type { InviteResult, InviteOptions, JoinResult } from '../contract/types/admission.js';
 import type { NewToken, TokenInfo, TokenOptions } from '../contract/types/tokens.js';
 
 /**
@@ -62,7 +62,10 @@ export class Peer extends PeerData {
    * @param config the path of a config file, or its content (then paths are relative to the working directory)
    * @throws RumeurError `CONFIG_INVALID`, `IN_USE` (port or data directory), `DISK_FAILED`
    */
-  static async open(config: string | ConfigInput | SharedConfig, options: OpenOptions = {}): Promise<Peer> {
+  static async open(
+    config: string | ConfigInput | AttachedServerConfig,
+    options: OpenOptions = {},
+  ): Promise<Peer> {
     const { config: own, server } = splitShared(config);
     return new Peer(await PeerNode.open(await loadConfig(own), options.clock ?? Date.now, { server }));
   }
@@ -112,8 +115,8 @@ export class Peer extends PeerData {
     });
   }
 
-  /** Makes a line by which one peer can become a member of this closed cluster. @throws `SECURITY_DISABLED` at an open peer, `ARGUMENT_INVALID` */
-  invite(options: AbortOption & InviteOptions = NO_OPTIONS): Promise<Invitation> {
+  /** Creates an invitation that admits one peer to this secure cluster. @throws `SECURITY_DISABLED` at a peer with security off, `ARGUMENT_INVALID` */
+  invite(options: AbortOption & InviteOptions = NO_OPTIONS): Promise<InviteResult> {
     return this.#gate.attempt(options, () => {
       checkOptions(options, ['ttlMs', 'url']);
       return this.#node.service.invite(options);
@@ -121,18 +124,18 @@ export class Peer extends PeerData {
   }
 
   /**
-   * Becomes a member by a line of `invite`, for good; members that this peer has already come along.
-   * @throws `SECURITY_DISABLED` at an open peer, `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `PEER_REFUSED`, `CLOCK_DRIFT`, `CLUSTER_MISMATCH`
+   * Becomes a member by an invitation, for good; members that this peer has already come along.
+   * @throws `SECURITY_DISABLED` at a peer with security off, `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `PEER_REFUSED`, `CLOCK_DRIFT`, `CLUSTER_MISMATCH`
    */
-  join(line: string, options: AbortOption = NO_OPTIONS): Promise<JoinResult> {
+  join(invitation: string, options: AbortOption = NO_OPTIONS): Promise<JoinResult> {
     return this.#gate.attempt(options, () => {
-      checkString(line, 'an invitation');
+      checkString(invitation, 'an invitation');
       checkOptions(options, []);
-      return this.#node.service.join(line);
+      return this.#node.service.join(invitation);
     });
   }
 
-  /** Makes a token for clients, good at all members; several may have one name. @throws `SECURITY_DISABLED` at an open peer, `ARGUMENT_INVALID` */
+  /** Makes a token for clients, good at all members; several may have one name. @throws `SECURITY_DISABLED` at a peer with security off, `ARGUMENT_INVALID` */
   createToken(name: string, options: AbortOption & TokenOptions): Promise<NewToken> {
     return this.#gate.attempt(options, () => {
       checkString(name, 'the name of a token');
@@ -141,12 +144,12 @@ export class Peer extends PeerData {
     });
   }
 
-  /** Those that are not revoked, expired ones too, the oldest first. @throws `SECURITY_DISABLED` at an open peer */
+  /** Those that are not revoked, expired ones too, the oldest first. @throws `SECURITY_DISABLED` at a peer with security off */
   tokens(): Promise<TokenInfo[]> {
     return this.#gate.attempt(null, () => this.#node.service.tokens().list());
   }
 
-  /** Revokes all tokens of a name, or the one with this id, and ends their sessions. @throws `SECURITY_DISABLED` at an open peer, `NOT_FOUND` */
+  /** Revokes all tokens of a name, or the one with this id, and ends their sessions. @throws `SECURITY_DISABLED` at a peer with security off, `NOT_FOUND` */
   revokeToken(nameOrId: string, options: AbortOption = NO_OPTIONS): Promise<{ count: number }> {
     return this.#gate.attempt(options, () => {
       checkString(nameOrId, 'the name or id of a token');
@@ -190,15 +193,16 @@ export class Peer extends PeerData {
   }
 
   /**
-   * Founds a bucket anew from what is here, with this peer as its only voter, when most of its voters are lost for good. Acknowledged
-   * writes that only they had are lost. @throws `ARGUMENT_INVALID`, `INVALID_STATE` while a majority is there, `CATCHING_UP`
+   * Makes this peer the only voter of a bucket whose majority is permanently lost. Acknowledged writes that
+   * only the lost voters had are lost.
+   * @throws `ARGUMENT_INVALID`, `INVALID_STATE` while a majority is there, `CATCHING_UP`
    */
-  refound(
+  recoverQuorum(
     options: AbortOption & { readonly bucket: string; readonly acceptDataLoss: true },
-  ): Promise<Remains> {
+  ): Promise<QuorumRecoveryResult> {
     return this.#gate.attempt(options, () => {
       checkOptions(options, ['bucket', 'acceptDataLoss']);
-      return refound(this.#node.service, options);
+      return recoverQuorum(this.#node.service, options);
     });
   }
 

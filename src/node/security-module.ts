@@ -13,7 +13,7 @@ import { Tokens } from '../services/auth/tokens.js';
 import { Warden } from '../services/auth/authenticator.js';
 import type { TableRegistry } from '../model/base/table-registry.js';
 
-/** What only a closed peer has. Others do not load it. */
+/** What only a secure peer has. Others do not load it. */
 export interface Enclosure {
   readonly keyring: Keyring;
   readonly perimeter: Perimeter;

@@ -8,4 +8,4 @@ export interface HttpServer {
 }
 
 /** The config of a peer that shares the server of a program, and with it host and port. */
-export type SharedConfig = Omit<ConfigInput, 'port' | 'host'> & { readonly server: HttpServer };
+export type AttachedServerConfig = Omit<ConfigInput, 'port' | 'host'> & { readonly server: HttpServer };

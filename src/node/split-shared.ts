@@ -2,10 +2,10 @@ import type { Server } from 'node:http';
 import type { ConfigInput } from '../config/config.js';
 import { configError } from '../config/problems.js';
 import { describe } from '../contract/json.js';
-import type { SharedConfig } from './shared-config.js';
+import type { AttachedServerConfig } from './shared-config.js';
 
 /** What `Peer.open` is given, as a config that any peer may have, and the server if there is one. @throws RumeurError `CONFIG_INVALID` */
-export function splitShared(given: string | ConfigInput | SharedConfig): {
+export function splitShared(given: string | ConfigInput | AttachedServerConfig): {
   readonly config: string | ConfigInput;
   readonly server?: Server;
 } {
@@ -25,7 +25,7 @@ export function splitShared(given: string | ConfigInput | SharedConfig): {
   throw configError('the config', problems);
 }
 
-const isShared = (given: string | ConfigInput | SharedConfig): given is SharedConfig =>
+const isShared = (given: string | ConfigInput | AttachedServerConfig): given is AttachedServerConfig =>
   'server' in (Object(given) as object);
 
 const isServer = (given: unknown): given is Server => {

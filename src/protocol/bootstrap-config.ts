@@ -18,7 +18,7 @@ export interface Founding {
   readonly origin: OriginId;
   /** Until a write names others. */
   readonly voters: readonly Voter[];
-  /** Each time that a person has founded it anew, and up to which write the history before was kept. */
+  /** Each quorum recovery, and up to which write the history before was kept. */
   readonly renewals: readonly { readonly id: string; readonly upTo: number }[];
 }
 

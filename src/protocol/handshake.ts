@@ -43,7 +43,7 @@ const REFUSALS = {
   impostor: [
     'PEER_REFUSED',
     'another key answers there than the one that has invited',
-    'check host and port in the line; nothing was given away, and it is still good',
+    'check host and port in the invitation; nothing was given away, and it is still good',
   ],
   uninvited: ['PEER_REFUSED', 'the invitation is unknown: a restart ends them', 'run invite again'],
   expired: ['PEER_REFUSED', 'the invitation has expired', 'run invite again'],
@@ -205,5 +205,7 @@ const drifted = (leadMs: number): RumeurError =>
   new RumeurError(
     'CLOCK_DRIFT',
     `the clock here is ${Math.round(Math.abs(leadMs) / 1000)} s ${leadMs > 0 ? 'ahead of' : 'behind'} that of who has invited`,
-    { hint: 'set the wrong one right (timedatectl set-ntp true), and join again: the line is still good' },
+    {
+      hint: 'set the wrong one right (timedatectl set-ntp true), and join again: the invitation is still good',
+    },
   );

@@ -3,8 +3,8 @@ import { RumeurError } from '../model/base/errors.js';
 import { parsePeerUrl } from '../model/base/url.js';
 import { digestOf } from '../model/security/names.js';
 
-/** What the line of an invitation holds. */
-export interface InvitationLine {
+/** The parts of an invitation. */
+export interface ParsedInvitation {
   /** Canonical. People may correct it: the check leaves it out. */
   readonly url: string;
   /** The fingerprint of who invites. */
@@ -22,11 +22,11 @@ const checkOf = (body: string): string => digestOf(body).slice(0, CHECK);
 export const isInvitation = (text: string): boolean => /^\s*rumeurs?:\/\//.test(text);
 
 /** Whether more of it has to come. */
-export const isCut = (line: string): boolean =>
-  (line.replace(/\s/g, '').split('#')[1] ?? '').length < BODY + CHECK;
+export const isCut = (invitation: string): boolean =>
+  (invitation.replace(/\s/g, '').split('#')[1] ?? '').length < BODY + CHECK;
 
 /** `rumeur://host:port/#...`; `rumeurs://` stands for `https://`. */
-export function writeInvitation({ url, key, secret }: InvitationLine): string {
+export function writeInvitation({ url, key, secret }: ParsedInvitation): string {
   const body = Buffer.concat([secret, key].map((part) => Buffer.from(part, 'base64url'))).toString(
     'base64url',
   );
@@ -34,8 +34,8 @@ export function writeInvitation({ url, key, secret }: InvitationLine): string {
 }
 
 /** White space, as where a terminal has folded it, does not matter. @throws RumeurError `ARGUMENT_INVALID`, never with the secret in it */
-export function readInvitation(line: string): InvitationLine {
-  const [, place, code = ''] = /^rumeur(s?:\/\/[^/#]*)\/?#([\w-]*)/.exec(line.replace(/\s/g, '')) ?? [];
+export function readInvitation(invitation: string): ParsedInvitation {
+  const [, place, code = ''] = /^rumeur(s?:\/\/[^/#]*)\/?#([\w-]*)/.exec(invitation.replace(/\s/g, '')) ?? [];
   const body = code.slice(0, BODY);
   if (code.length < BODY + CHECK || place === undefined)
     throw damaged(`is cut: ${code.length} of the ${BODY + CHECK} characters after # are there`);
@@ -50,5 +50,5 @@ export function readInvitation(line: string): InvitationLine {
 
 const damaged = (how: string): RumeurError =>
   new RumeurError('ARGUMENT_INVALID', `the invitation ${how}`, {
-    hint: 'copy the whole line again, and put it in quotes: it is still good',
+    hint: 'copy the whole invitation again, and put it in quotes: it is still good',
   });

@@ -65,7 +65,7 @@ export const MAX_EXACT_INTERVALS = 4096;
 /** Origins in one version vector; a store begins a new one after each crash. */
 export const MAX_ORIGINS = 2 ** 16;
 
-/** Voters of a bucket with a leader, and how often it may be founded anew. */
+/** Voters of a bucket with a leader, and how often its quorum may be recovered. */
 export const MAX_VOTERS = 15;
 export const MAX_RENEWALS = 1024;
 /** Holders and waiters of locks in one answer. */

@@ -16,7 +16,7 @@ export interface Link {
   /** The other side's network address, for logs. */
   readonly remote: string;
   readonly openedAt: number;
-  /** Absent between open peers. */
+  /** Absent between peers with security off. */
   proven: Proven | undefined;
   /** The other side's HELLO, once it has come. */
   hello: Hello | undefined;

@@ -98,12 +98,12 @@ function rulingSchema(): z.ZodType<Ruling> {
     name: z.string(),
     mode: lockMode(),
     by: z.string(),
-    token: number,
+    fencingToken: number,
   });
   const details = z.record(z.string(), z.unknown()).exactOptional();
   return z.object({
     rows: answerRows().exactOptional(),
-    held: z.object({ token: z.number(), ttlMs: z.number() }).exactOptional(),
+    held: z.object({ fencingToken: z.number(), ttlMs: z.number() }).exactOptional(),
     locks: boundedList(lock, MAX_LOCK_ROWS).exactOptional(),
     error: z.object({ code: z.enum(ERROR_CODES), message: z.string(), hint: text, details }).exactOptional(),
   });

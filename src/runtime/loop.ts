@@ -279,7 +279,7 @@ export class Loop {
     if (!group) return;
     const { durability } = this.#options;
     if (durability === 'memory') return this.#requests.settle(group);
-    const durable = durability === 'flushed' ? this.#storage.flushed() : this.#storage.committed();
+    const durable = durability === 'fsync' ? this.#storage.flushed() : this.#storage.committed();
     durable.then(
       () => this.#requests.settle(group),
       (thrown: unknown) => this.fail(toRumeurError(thrown)),

@@ -16,7 +16,7 @@ interface Answers {
   verify: 'verified';
   confirm: 'confirmed';
   restore: 'restored';
-  refound: 'refounded';
+  recoverQuorum: 'quorumRecovered';
   deed: 'ruled';
 }
 

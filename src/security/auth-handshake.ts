@@ -49,7 +49,8 @@ function sideOf({ register, credentials, config, around }: Keyring, socket: TLSS
     clock: Math.floor(around.clock()),
     macs: (text) =>
       credentials.secrets.map((secret) => createHmac('sha256', secret).update(text).digest('base64url')),
-    trusts: (key) => config.trust.includes(key) || (config.tls.caFile !== undefined && isCertified(socket)),
+    trusts: (key) =>
+      config.security.trustedPeers.includes(key) || (config.tls.caFile !== undefined && isCertified(socket)),
   };
 }
 

@@ -10,9 +10,13 @@ import type { JoinResult } from './joined.js';
  * @param cluster `null`: whichever has invited
  * @throws RumeurError `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `PEER_REFUSED`, `CLOCK_DRIFT`, `CLUSTER_MISMATCH`
  */
-export async function join(keyring: Keyring, line: string, cluster: Card['cluster']): Promise<JoinResult> {
+export async function join(
+  keyring: Keyring,
+  invitation: string,
+  cluster: Card['cluster'],
+): Promise<JoinResult> {
   const { name, gossip } = keyring.config;
-  const invited = { ...readInvitation(line), maxClockDriftMs: gossip.maxClockDriftMs };
+  const invited = { ...readInvitation(invitation), maxClockDriftMs: gossip.maxClockDriftMs };
   const { url } = invited;
   if (invited.key === keyring.register.self)
     throw new RumeurError('ARGUMENT_INVALID', 'this peer has made that invitation itself', {
@@ -36,4 +40,4 @@ export async function join(keyring: Keyring, line: string, cluster: Card['cluste
 }
 
 const NO_WAY =
-  'is it running, and its port open to this machine? If it is reached at another host or port, write that into the line: it is still good';
+  'is it running, and its port open to this machine? If it is reached at another host or port, write that into the invitation: it is still good';

@@ -17,7 +17,7 @@ interface Parts {
   readonly adminToken: string;
 }
 
-/** All that a peer of a closed cluster proves itself with, and knows others by. It outlives the lives of the store. */
+/** All that a peer of a secure cluster proves itself with, and knows others by. It outlives the lives of the store. */
 export class Keyring {
   readonly config: Config;
   readonly around: Surroundings;

@@ -14,6 +14,7 @@ import { converse, unlessEnded } from './auth-handshake.js';
 import type { Keyring } from './keyring.js';
 import type { Perimeter } from './secure-listener.js';
 import { RecentMap } from '../model/base/lru-map.js';
+import { allowsUnauthenticated } from '../config/security-mode.js';
 
 /** From the upgrade until a link is asked for, milliseconds. */
 const WITHIN_MS = 10_000;
@@ -36,7 +37,7 @@ export class Porch implements Seals {
     this.#keyring = keyring;
     this.#perimeter = perimeter;
     this.#port = port;
-    this.isOptional = keyring.config.insecure;
+    this.isOptional = allowsUnauthenticated(keyring.config);
     this.inside.on('upgrade', (_request, socket) => clearTimeout(this.#deadlines.get(socket)));
   }
 

@@ -82,8 +82,8 @@ const DECLINED: Readonly<Record<number, readonly [message: string, hint: string]
 
 function declined(status: number): RumeurError {
   const [message, hint] = DECLINED[status] ?? [
-    `no peer of a closed cluster answers there (HTTP ${status})`,
-    `check the port; a proxy has to pass ${PEERS_PATH} on; an open peer has to be closed first (docs/MEMBERS.md)`,
+    `no peer of a secure cluster answers there (HTTP ${status})`,
+    `check the port; a proxy has to pass ${PEERS_PATH} on; if security is off at that peer, turn it on first (docs/MEMBERS.md)`,
   ];
   const isPassing = status === 429 || status >= 500;
   return new RumeurError('PEER_UNREACHABLE', message, {

@@ -10,6 +10,7 @@ import type { Credentials } from './credentials.js';
 import { byFirstByte } from './tls-sniff.js';
 import { Manners } from './ip-rate-limiter.js';
 import type { SecureContext } from 'node:tls';
+import { allowsUnauthenticated } from '../config/security-mode.js';
 
 /** Where a request comes from, as far as that can be believed. */
 export interface Visitor {
@@ -26,11 +27,11 @@ interface User {
 
 const plainly = (address = '?'): string => address.replace(/^::ffff:/i, '');
 
-/** The port of a closed peer, before anybody has shown who he is: TLS, proxies, the guard, and what an address may cost. */
+/** The port of a secure peer, before anybody has shown who he is: TLS, proxies, the guard, and what an address may cost. */
 export class Perimeter implements Fence {
   readonly manners: Manners;
   readonly #credentials: Credentials;
-  readonly #insecure: boolean;
+  readonly #allowsUnauthenticated: boolean;
   /** Connections on which a request has come. */
   readonly #used = new WeakSet<Socket>();
   readonly #isProxy: (address: string, hop: number) => boolean;
@@ -40,8 +41,8 @@ export class Perimeter implements Fence {
   constructor(config: Config, credentials: Credentials) {
     this.manners = new Manners(config.limits);
     this.#credentials = credentials;
-    this.#insecure = config.insecure;
-    this.#isProxy = proxyAddress.compile([...config.proxies]);
+    this.#allowsUnauthenticated = allowsUnauthenticated(config);
+    this.#isProxy = proxyAddress.compile([...config.trustedProxies]);
     // No browser takes our certificate for a name that was re-bound to us.
     this.#guards = {
       http: createGuard(config),
@@ -70,7 +71,7 @@ export class Perimeter implements Fence {
   judge(request: IncomingMessage): Verdict {
     const { address, scheme } = this.visitorOf(request);
     const isFromHere = isLoopbackHost(address) || address === plainly(request.socket.localAddress);
-    return scheme === 'https' || isFromHere || this.#insecure || isAnonymousProbe(request)
+    return scheme === 'https' || isFromHere || this.#allowsUnauthenticated || isAnonymousProbe(request)
       ? this.#guards[scheme](request.rawHeaders)
       : IN_THE_CLEAR;
   }
@@ -81,7 +82,7 @@ export class Perimeter implements Fence {
 
   isKnown(socket: Socket): boolean {
     const user = this.#users.get(socket);
-    return user !== undefined && (this.#insecure || !user.isAnonymous);
+    return user !== undefined && (this.#allowsUnauthenticated || !user.isAnonymous);
   }
 
   wasted(request: IncomingMessage): void {
@@ -119,5 +120,5 @@ export class Perimeter implements Fence {
 const IN_THE_CLEAR: Verdict = {
   ok: false,
   reason: 'it comes from another machine, and is not encrypted',
-  hint: 'use https://, at the same port; a proxy has to be named in "proxies", and to send X-Forwarded-Proto and X-Forwarded-For',
+  hint: 'use https://, at the same port; a proxy has to be named in "trustedProxies", and to send X-Forwarded-Proto and X-Forwarded-For',
 };

@@ -17,7 +17,7 @@ import type { Held, Reads, Siblings, Soon } from './kv/reads.js';
 import type { ServiceLevels } from '../contract/types/latency.js';
 import type { Overview } from './diagnostics/overview.js';
 import type { RowChange, Told, TopicMessage } from '../contract/types/events.js';
-import type { Invitation, InviteOptions, JoinResult } from '../contract/types/admission.js';
+import type { InviteResult, InviteOptions, JoinResult } from '../contract/types/admission.js';
 import type { TokenService } from '../contract/types/tokens.js';
 import type { MemoryStatus } from '../model/memory-state.js';
 
@@ -69,9 +69,9 @@ export interface PeerInfo {
   direction: Direction | null;
   /** How its address came to us; `dialed-us` when only by its own dial. */
   known: AddressSource | 'dialed-us';
-  /** Of its key, where it is a member of a closed cluster. A link without one is not encrypted. */
+  /** Of its key, where it is a member of a secure cluster. A link without one is not encrypted. */
   fingerprint?: string;
-  /** At a closed peer, without a link: why the last dial was refused, as that a key is evicted or no member. */
+  /** At a secure peer, without a link: why the last dial was refused, as that a key is evicted or no member. */
   refusal?: string;
 }
 
@@ -198,7 +198,7 @@ export interface Status {
   url: string;
   version: string;
   cluster: string;
-  /** Of a closed peer: that of its key, and when its certificate ends, in milliseconds since 1970. */
+  /** Of a secure peer: that of its key, and when its certificate ends, in milliseconds since 1970. */
   fingerprint?: string;
   certificateExpiresAt?: number;
   /** Present where the config lets in whoever reaches the port. */
@@ -299,11 +299,11 @@ export interface PeerService extends DataService {
   readonly overview: Overview;
   /** @throws `ARGUMENT_INVALID` for what is no peer's url */
   addPeer(url: string): Promise<void>;
-  /** @throws `SECURITY_DISABLED` at a peer that is not closed, `ARGUMENT_INVALID` */
-  invite(options: InviteOptions): Invitation;
+  /** @throws `SECURITY_DISABLED` at a peer with security off, `ARGUMENT_INVALID` */
+  invite(options: InviteOptions): InviteResult;
   /** Spends an invitation, and links to who has made it. @throws `SECURITY_DISABLED`, `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `PEER_REFUSED`, `CLOCK_DRIFT`, `CLUSTER_MISMATCH` */
-  join(line: string): Promise<JoinResult>;
-  /** @throws `SECURITY_DISABLED` at a peer that is not closed */
+  join(invitation: string): Promise<JoinResult>;
+  /** @throws `SECURITY_DISABLED` at a peer with security off */
   tokens(): TokenService;
   /**
    * Keeps a peer out, here or, where it is evicted, everywhere. @param peer its id, name or url

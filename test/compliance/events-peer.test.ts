@@ -20,7 +20,7 @@ async function openPeer(config: Partial<ConfigInput> = {}): Promise<EventsUnderT
 
 eventsContract('a peer on disk', openPeer);
 // Removed members are to stay for as long as a test takes, on a busy machine too.
-const KEPT = { gossip: { announceMs: 600_000 } };
+const KEPT = { gossip: { durableWatermarkIntervalMs: 600_000 } };
 eventsOfPolicies('a peer on disk', (config) => openPeer({ ...KEPT, ...config }));
 if (isLong) eventsOfPolicies('a peer in memory', (config) => openPeer({ storage: 'memory', ...config }));
 eventsRefuseBadInput('a peer on disk', openPeer);

@@ -21,7 +21,7 @@ const open = (name: string, peers: string[] = []): Promise<Peer> =>
       peers,
       dataDir: join(root, name),
       log: { level: 'silent' },
-      gossip: { announceMs: 100 },
+      gossip: { durableWatermarkIntervalMs: 100 },
       buckets: { hits: { policy: 'counter' } },
     },
     { clock: () => Date.now() + elapsedMs },

@@ -36,7 +36,7 @@ const misheard: string[] = [];
 
 beforeAll(async () => {
   peer = await Peer.open({ port: 0, dataDir, buckets: BUCKETS, log: { level: 'silent' } });
-  await peer.refound({ bucket: 'locks', acceptDataLoss: true });
+  await peer.recoverQuorum({ bucket: 'locks', acceptDataLoss: true });
   await peer.whenSynced();
   [socket, description] = await Promise.all([connect(peer.url), Description.of(peer.url)]);
   socket.onAny((name: string, ...heard) => {
@@ -136,7 +136,7 @@ describe('an event', () => {
       );
       await fc.assert(refused, { numRuns: tries(60) });
       expect(await present()).toEqual(before);
-      if (event.access === 'administer') return;
+      if (event.access === 'admin') return;
       const answered = fc.asyncProperty(soundCalls(event), async (args) => {
         await isDone(name, args);
       });
@@ -259,7 +259,7 @@ describe('a request', () => {
       );
       await fc.assert(refused, { numRuns: tries(60) });
       expect(await present()).toEqual(before);
-      if (operation.access === 'administer') return;
+      if (operation.access === 'admin') return;
       const answered = fc.asyncProperty(soundRequests(operation), async (request) => {
         await isDone(operation, request);
       });

@@ -86,7 +86,11 @@ describe('addPeer and removePeer', () => {
   });
 
   test('of its own address under another name leads to no link with itself', async () => {
-    const everywhere = await cluster.start('everywhere', { port: 0, host: '0.0.0.0', insecure: true });
+    const everywhere = await cluster.start('everywhere', {
+      port: 0,
+      host: '0.0.0.0',
+      security: { mode: 'off' },
+    });
     await everywhere.value('addPeer', `http://127.0.0.2:${new URL(everywhere.url).port}`);
     await eventually('it notices', async () => (await everywhere.getPeers()).length === 0);
   });

@@ -26,7 +26,7 @@ test('keys that are set and deleted over and over leave nothing behind on the di
     lasting: 100,
     valueBytes: VALUE_BYTES,
     peers: 2,
-    announceMs: 50,
+    durableWatermarkIntervalMs: 50,
     folder,
     progress: () => undefined,
   });

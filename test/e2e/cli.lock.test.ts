@@ -51,16 +51,18 @@ afterAll(() => cluster.stop());
 );
 
 test('--wait limits the wait, and forceUnlock frees the lock', async () => {
-  const run = [NODE, '-p', 'process.env.RUMEUR_LOCK_TOKEN'];
+  const run = [NODE, '-p', 'process.env.RUMEUR_FENCING_TOKEN'];
   const lock = (): Terminal['ended'] =>
     new Terminal([NODE, CLI, peer.config, 'lock', 'stuck', '--wait', '200ms', '--', ...run], cluster.folder)
       .ended;
-  const { token } = (await peer.value('lock', 'stuck', { ttlMs: 3_600_000 })) as { token: number };
+  const { fencingToken } = (await peer.value('lock', 'stuck', { ttlMs: 3_600_000 })) as {
+    fencingToken: number;
+  };
   expect(await lock()).toMatchObject({ code: 4, stdout: '', stderr: expect.stringContaining('LOCKED') });
   expect(await peer.cli('forceUnlock', 'stuck')).toMatchObject({
     code: 0,
-    stdout: `released: token ${token}, held through leader\n`,
+    stdout: `released: token ${fencingToken}, held through leader\n`,
   });
   expect(await peer.cli('forceUnlock', 'stuck')).toMatchObject({ code: 1 });
-  expect(Number((await lock()).stdout)).toBeGreaterThan(token);
+  expect(Number((await lock()).stdout)).toBeGreaterThan(fencingToken);
 });

@@ -28,7 +28,7 @@ describe('commands in buckets of each policy', () => {
       },
       limits: { siblings: 2 },
       // So that what was deleted here is remembered while the tests run.
-      gossip: { announceMs: 60_000 },
+      gossip: { durableWatermarkIntervalMs: 60_000 },
     });
   });
   afterAll(() => cluster.stop());
@@ -206,7 +206,11 @@ describe('wait --synced', () => {
 
   test('removePeer --evict', async () => {
     const [port = 0] = await freePorts(1);
-    const one = await cluster.start('three', { port, cluster: 'evict', gossip: { announceMs: 50 } });
+    const one = await cluster.start('three', {
+      port,
+      cluster: 'evict',
+      gossip: { durableWatermarkIntervalMs: 50 },
+    });
     const two = await cluster.start('four', { port: 0, peers: [port], cluster: 'evict' });
     await two.connected(1);
     expect(await one.cli('removePeer', two.id, '--evict', '--json')).toMatchObject({

@@ -6,14 +6,14 @@ import { createRequire } from 'node:module';
 import { promisify } from 'node:util';
 import { EVENTS } from '../../src/server/socketio/table.js';
 import type { Peer } from '../../src/index.js';
-import { ClosedPeers } from '../tools/closed-peers.js';
+import { SecurePeers } from '../tools/secure-peers.js';
 import { Description } from '../tools/described.js';
 import { call, connect } from '../tools/socket-client.js';
 import { requireProgram } from '../tools/programs.js';
 
 const require = createRequire(import.meta.url);
 
-const peers = new ClosedPeers();
+const peers = new SecurePeers();
 let peer: Peer;
 let description: Description;
 let page: string;
@@ -24,9 +24,14 @@ beforeAll(async () => {
     tags: { policy: 'set' },
     locks: { policy: 'leader' },
   } as const;
-  // Only a closed one has all operations.
-  peer = await peers.open('a', { name: '<i>&', storage: 'memory', buckets, insecure: true });
-  await peer.refound({ bucket: 'locks', acceptDataLoss: true });
+  // Only a secure one has all operations.
+  peer = await peers.open('a', {
+    name: '<i>&',
+    storage: 'memory',
+    buckets,
+    security: { mode: 'permissive' },
+  });
+  await peer.recoverQuorum({ bucket: 'locks', acceptDataLoss: true });
   await peer.whenSynced();
   description = await Description.of(peer.url);
   const answer = await fetch(`${peer.url}/docs`);
@@ -86,7 +91,9 @@ describe('the page for people', () => {
       const event = /emitWithAck\((.*)\)$/.exec(example)?.[1];
       // A feed has no end, no voter is lost, this is no demo, and there is no such watch or invitation.
       if (
-        /refound|[/"](play|join)\b|\/changes|curl .*\/topics\/orders\.\*|"un(watch|subscribe)"/.test(example)
+        /recover-?[qQ]uorum|[/"](play|join)\b|\/changes|curl .*\/topics\/orders\.\*|"un(watch|subscribe)"/.test(
+          example,
+        )
       )
         continue;
       if (event === undefined) {

@@ -18,7 +18,7 @@ interface Flooded {
   readonly slowestMs: number;
 }
 
-test.each(isLong ? ['flushed', 'committed', 'memory'] : ['flushed'])(
+test.each(isLong ? ['fsync', 'buffered', 'memory'] : ['fsync'])(
   'a writer that never waits, with durability %s, is refused in time: memory is bounded and reads are answered',
   async (durability) => {
     const folder = mkdtempSync(join(tmpdir(), 'rumeur-flood-'));

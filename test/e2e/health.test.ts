@@ -33,7 +33,7 @@ async function open(index: number, more: Partial<ConfigInput> = {}): Promise<Pee
     port: ports[index] as number,
     peers: ports,
     dataDir: join(folder, name),
-    gossip: { dialBackoffMs: [10, 100], announceMs: 100 },
+    gossip: { dialBackoffMs: [10, 100], durableWatermarkIntervalMs: 100 },
     buckets: { default: { policy: 'leader', forward: true }, plain: {} },
     ...more,
   });
@@ -106,16 +106,18 @@ test('after a restore every report shows that writes fail, and names the command
     });
     expect(await peer.voters()).toMatchObject({ leader: null, failureTolerance: -2 });
     expect(await fetchText(peer, '/readyz?writes')).toMatch(
-      /^503 [^]*writes failed.*voters default --refound/,
+      /^503 [^]*writes failed.*voters default --recover-quorum/,
     );
     const metrics = await fetchText(peer, '/metrics');
     expect(metrics).toContain('rumeur_has_leader{bucket="default"} 0');
     expect(metrics).toMatch(/rumeur_writable\{bucket="default"\} 0\nrumeur_writable\{bucket="plain"\} 1/);
   }
-  const refound = expect.stringContaining('--refound');
-  await expect(peers[0].set('seat', 'Bob', { timeoutMs: 50 })).rejects.toMatchObject({ hint: refound });
-  expect(findingsOf(await peers[0].survey())[0]).toMatchObject({ hint: refound });
-  expect((await cli(['--url', peers[0].url, 'status'])).stdout).toMatch(/writes fail, NOT_LEADER.*--refound/);
+  const hint = expect.stringContaining('--recover-quorum');
+  await expect(peers[0].set('seat', 'Bob', { timeoutMs: 50 })).rejects.toMatchObject({ hint });
+  expect(findingsOf(await peers[0].survey())[0]).toMatchObject({ hint });
+  expect((await cli(['--url', peers[0].url, 'status'])).stdout).toMatch(
+    /writes fail, NOT_LEADER.*--recover-quorum/,
+  );
 });
 
 test('a bucket without a leader does not fail the readiness probe', async () => {
@@ -128,28 +130,31 @@ test('a bucket without a leader does not fail the readiness probe', async () => 
   expect(await fetchText(one, '/readyz')).toMatch(/^200 [^]*\[!\]writes would fail: NOT_LEADER.*bring back/);
 });
 
-test.each(['an open', 'a closed'])('the restore runbook brings back %s cluster', async (kind) => {
-  const secretFile = join(folder, 'secret');
-  writeFileSync(secretFile, randomBytes(32).toString('base64'), { mode: 0o600 });
-  const config = kind === 'a closed' ? { closed: true, cluster: { secretFile } } : {};
-  await restoreFiles(await openAll(config));
-  const one = await open(0, config);
-  await one.refound({ bucket: 'default', acceptDataLoss: true });
-  const others = await Promise.all([open(1, config), open(2, config)]);
-  await Promise.all(others.map((peer) => peer.whenSynced()));
-  await eventually('all vote again', () => one.setVoters([...NAMES]));
-  // A member counts as replaced only after the peer has dialled its address.
-  await eventually(
-    'all former members are reported',
-    async () => (await one.status()).replacedMembers?.length === 3,
-  );
-  const { replacedMembers = [] } = await one.status();
-  expect(replacedMembers.map(({ name }) => name).sort()).toEqual(NAMES);
-  for (const { id } of replacedMembers) await one.removePeer(id, { evict: true });
-  await waitUntilHealthy(one);
-  expect(await others[0].get('seat')).toBe('Ada');
-  expect((await others[1].set('seat', 'Bob', { acks: 'all' })).ackedBy).toHaveLength(3);
-});
+test.each(['off', 'required'] as const)(
+  'the restore runbook brings back a cluster with security %s',
+  async (mode) => {
+    const secretFile = join(folder, 'secret');
+    writeFileSync(secretFile, randomBytes(32).toString('base64'), { mode: 0o600 });
+    const config = mode === 'required' ? { security: { mode }, cluster: { secretFile } } : {};
+    await restoreFiles(await openAll(config));
+    const one = await open(0, config);
+    await one.recoverQuorum({ bucket: 'default', acceptDataLoss: true });
+    const others = await Promise.all([open(1, config), open(2, config)]);
+    await Promise.all(others.map((peer) => peer.whenSynced()));
+    await eventually('all vote again', () => one.setVoters([...NAMES]));
+    // A member counts as replaced only after the peer has dialled its address.
+    await eventually(
+      'all former members are reported',
+      async () => (await one.status()).replacedMembers?.length === 3,
+    );
+    const { replacedMembers = [] } = await one.status();
+    expect(replacedMembers.map(({ name }) => name).sort()).toEqual(NAMES);
+    for (const { id } of replacedMembers) await one.removePeer(id, { evict: true });
+    await waitUntilHealthy(one);
+    expect(await others[0].get('seat')).toBe('Ada');
+    expect((await others[1].set('seat', 'Bob', { acks: 'all' })).ackedBy).toHaveLength(3);
+  },
+);
 
 test('a peer whose links are all silent is not in sync', async () => {
   const config = { log, port: 0, storage: 'memory', gossip: { pingMs: 50, pingTimeoutMs: 60_000 } } as const;

@@ -18,7 +18,7 @@ async function startPeer(
   heapMib: number,
   config: Partial<ConfigInput> = {},
 ): Promise<PeerProcess> {
-  const peer = cluster.configure(name, { port: 0, gossip: { announceMs: 500 }, ...config });
+  const peer = cluster.configure(name, { port: 0, gossip: { durableWatermarkIntervalMs: 500 }, ...config });
   peer.flags = [`--max-old-space-size=${heapMib}`];
   await peer.start();
   return peer;

@@ -4,18 +4,18 @@ import { request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { gzipSync } from 'node:zlib';
 import { Peer } from '../../src/index.js';
-import { ClosedPeers } from '../tools/closed-peers.js';
+import { SecurePeers } from '../tools/secure-peers.js';
 import { exchange, open } from '../unit/net/raw-http.js';
 
 let peer: Peer;
-let closed: Peer;
-const closedPeers = new ClosedPeers();
+let secure: Peer;
+const securePeers = new SecurePeers();
 beforeAll(async () => {
   const config = { port: 0, storage: 'memory', log: { level: 'silent' } } as const;
   peer = await Peer.open({ ...config, allowedOrigins: ['http://app.example'] });
-  closed = await closedPeers.open('closed', { proxies: ['127.0.0.1'] });
+  secure = await securePeers.open('secure', { trustedProxies: ['127.0.0.1'] });
 });
-afterAll(() => Promise.all([peer.close(), closedPeers.close()]));
+afterAll(() => Promise.all([peer.close(), securePeers.close()]));
 
 /** Sends the request line and the header fields exactly as given, and returns the whole response. */
 const sendRaw = (target: Peer, ...lines: string[]): Promise<string> =>
@@ -36,8 +36,8 @@ describe('health checks', () => {
     expect(await sendRaw(peer, `${check} HTTP/1.0`)).toMatch(/^HTTP\/1.1 200/);
   });
 
-  test.each(CHECKS)('%s passes without TLS from another machine at a closed peer', async (check) => {
-    expect(await sendRaw(closed, `${check} HTTP/1.0`, 'x-forwarded-for: 192.0.2.1')).toMatch(
+  test.each(CHECKS)('%s passes without TLS from another machine at a secure peer', async (check) => {
+    expect(await sendRaw(secure, `${check} HTTP/1.0`, 'x-forwarded-for: 192.0.2.1')).toMatch(
       /^HTTP\/1.1 200/,
     );
   });
@@ -46,7 +46,7 @@ describe('health checks', () => {
     ['GET /status', 'accept: */*'],
     ['GET /readyz', 'authorization: Bearer secret'],
   ])('%s with "%s" still needs TLS', async (line, field) => {
-    expect(await sendRaw(closed, `${line} HTTP/1.0`, 'x-forwarded-for: 192.0.2.1', field)).toMatch(
+    expect(await sendRaw(secure, `${line} HTTP/1.0`, 'x-forwarded-for: 192.0.2.1', field)).toMatch(
       /^HTTP\/1.1 403/,
     );
   });
@@ -144,7 +144,7 @@ describe('a body', () => {
     ['TLS', 'content-length'],
   ])('that is too large can be sent to its end, and gets 413 (%s, %s)', async (transport, framing) => {
     const body = Buffer.alloc(20e6, '1');
-    const authorization = `Bearer ${closedPeers.read(closed, 'adminToken')}`;
+    const authorization = `Bearer ${securePeers.read(secure, 'adminToken')}`;
     const headers =
       framing === 'chunked' ? { 'transfer-encoding': 'chunked' } : { 'content-length': body.length };
     const options = { host: '127.0.0.1', path: '/key/big', method: 'PUT', agent: false };
@@ -152,7 +152,7 @@ describe('a body', () => {
       transport === 'TLS'
         ? requestHttps({
             ...options,
-            port: closed.port,
+            port: secure.port,
             headers: { ...headers, authorization },
             rejectUnauthorized: false,
           })
@@ -203,7 +203,7 @@ describe('conditions and caches', () => {
 });
 
 test('an idle connection stays open longer than that of a load balancer', async () => {
-  for (const { port } of [peer, closed]) {
+  for (const { port } of [peer, secure]) {
     const socket = await open(port);
     socket.write('GET /livez HTTP/1.1\r\nhost: localhost\r\n\r\n');
     expect(String(await once(socket, 'data'))).toContain('Keep-Alive: timeout=620');

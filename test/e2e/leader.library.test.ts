@@ -107,12 +107,12 @@ describe('bad input', () => {
     [
       'a founding while all are there',
       'INVALID_STATE',
-      () => first.refound({ bucket: 'default', acceptDataLoss: true }),
+      () => first.recoverQuorum({ bucket: 'default', acceptDataLoss: true }),
     ],
     [
       'a founding that is not confirmed',
       'ARGUMENT_INVALID',
-      () => first.refound({ bucket: 'default' } as never),
+      () => first.recoverQuorum({ bucket: 'default' } as never),
     ],
     [
       'a config that names a voter twice',

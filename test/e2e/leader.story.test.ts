@@ -128,7 +128,7 @@ test('commands have conditions, read at the leader, and hand a token to a progra
     '{"key":"seat","value":"Eve"}\n',
   );
   expect((await node2.cli('status')).stdout).toContain('bucket default: node1 leads');
-  expect(await lock('t', '--', 'sh', '-c', 'echo $RUMEUR_LOCK_TOKEN; exit 9')).toMatchObject({
+  expect(await lock('t', '--', 'sh', '-c', 'echo $RUMEUR_FENCING_TOKEN; exit 9')).toMatchObject({
     code: 9,
     stdout: expect.stringMatching(/^\d+\n$/),
   });
@@ -168,17 +168,17 @@ test('node1 dies: another leads a higher term; it comes back as a follower with 
   expect(await ended).toMatchObject({ code: 7 });
 });
 
-test('with two gone writes are refused and reads answered, until a person founds it anew', async () => {
+test('with two gone writes are refused and reads answered, until an operator recovers the quorum', async () => {
   await Promise.all([node2.kill(), node3.kill()]);
   await eventually('there is no leader', async () => (await statusOf(node1))['leaderId'] === null);
-  const plan = await node1.cli('voters', 'default', '--refound');
+  const plan = await node1.cli('voters', 'default', '--recover-quorum');
   expect(plan).toMatchObject({ code: 4, stdout: expect.stringMatching(/^Nothing was done.*node2, node3/s) });
   expect(await ask(node1, 'PUT', '/key/b', 3)).toMatchObject([
     503,
     { code: 'NOT_LEADER', leaderId: 'Unknown' },
   ]);
   expect(await ask(node1, 'GET', '/key/b')).toMatchObject([200, { value: 2 }]);
-  const done = await node1.cli('voters', 'default', '--refound', '--accept-data-loss');
+  const done = await node1.cli('voters', 'default', '--recover-quorum', '--accept-data-loss');
   expect(done).toMatchObject({ code: 0, stdout: expect.stringMatching(/may be missing .*node2, node3/) });
   expect(await eventually('it takes writes', () => node1.value('incr', 'b'))).toMatchObject({ value: 3 });
   expect(await ask(node1, 'PUT', '/voters', ['node1'])).toMatchObject([200, { voters: [{ name: 'node1' }] }]);

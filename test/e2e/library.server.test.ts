@@ -6,7 +6,7 @@ import { networkInterfaces } from 'node:os';
 import { Server as SocketIoServer } from 'socket.io';
 import { io } from 'socket.io-client';
 import { WebSocket, WebSocketServer } from 'ws';
-import { Peer, type SharedConfig } from '../../src/index.js';
+import { Peer, type AttachedServerConfig } from '../../src/index.js';
 import { eventually } from '../tools/eventually.js';
 import { cli } from '../tools/peer-process.js';
 
@@ -26,7 +26,7 @@ afterEach(async () => {
   server.close();
 });
 
-async function share(config: Omit<SharedConfig, 'server'> = {}): Promise<Peer> {
+async function share(config: Omit<AttachedServerConfig, 'server'> = {}): Promise<Peer> {
   const peer = await Peer.open({ storage: 'memory', log: { level: 'silent' }, ...config, server });
   open.push(peer);
   return peer;
@@ -146,7 +146,7 @@ describe('a peer that shares the server of a program', () => {
     expect(await ask(fromAfar)).toEqual([200, 'the app at /']);
     expect((await ask(`${fromAfar}/rumeur/status`))[1]).toContain('nobody has to log in');
     await peer.close();
-    await share({ insecure: true });
+    await share({ security: { mode: 'off' } });
     expect((await ask(`${fromAfar}/rumeur/status`))[0]).toBe(200);
   });
 

@@ -20,12 +20,12 @@ const run = promisify(execFile);
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const TSC = join(ROOT, 'node_modules', 'typescript-7', 'bin', 'tsc');
 
-/** Two closed peers make their keys and certificates, one invites the other, and a write gets through. */
-const CLOSED = `async function closed(folder) {
-  const open = (name) => Peer.open({ port: 0, name, closed: true, dataDir: folder + '/' + name, log: { level: 'error' } });
+/** Two secure peers make their keys and certificates, one invites the other, and a write gets through. */
+const SECURE = `async function secure(folder) {
+  const open = (name) => Peer.open({ port: 0, name, security: { mode: 'required' }, dataDir: folder + '/' + name, log: { level: 'error' } });
   const [one, two] = [await open('one'), await open('two')];
   const changes = two.watch({ prefix: 'V' });
-  await two.join((await one.invite()).line);
+  await two.join((await one.invite()).invitation);
   await one.set('Ville', 'Lyon');
   const { value: change } = await changes.next();
   await two.close();
@@ -141,8 +141,8 @@ describe('the package', () => {
          expect([await peer.get('a'), (await peer.status()).storage]).toEqual([1, 'memory']);
          await peer.close();
        });
-       ${CLOSED}
-       test('closed peers', async () => expect(await closed('required')).toBe('Lyon'), 30000);`,
+       ${SECURE}
+       test('secure peers', async () => expect(await secure('required')).toBe('Lyon'), 30000);`,
     );
     const jest = join(ROOT, 'node_modules', 'jest', 'bin', 'jest.js');
     const options = ['--rootDir', project, '--testMatch', '**/*.test.cjs'];
@@ -176,8 +176,8 @@ describe('the package', () => {
   }, 60_000);
 
   test('closes a cluster, as a library and as one file', async () => {
-    const [program, alone] = [join(project, 'closed.js'), join(folder, 'alone', 'closed.mjs')];
-    writeFileSync(program, `import { Peer } from 'rumeur'; ${CLOSED} console.log(await closed('imported'));`);
+    const [program, alone] = [join(project, 'secure.js'), join(folder, 'alone', 'secure.mjs')];
+    writeFileSync(program, `import { Peer } from 'rumeur'; ${SECURE} console.log(await secure('imported'));`);
     await bundle(program, alone);
     for (const file of [program, alone])
       expect((await run(process.execPath, [file], { cwd: dirname(file) })).stdout).toBe('Lyon\n');
@@ -186,15 +186,15 @@ describe('the package', () => {
   test('brings its types', async () => {
     writeFileSync(
       join(project, 'typed.ts'),
-      `import { Peer, type Invitation, type Joined, type Json, type PeerInfo, type Status } from 'rumeur';
+      `import { Peer, type InviteResult, type Joined, type Json, type PeerInfo, type Status } from 'rumeur';
        const peer: Peer = await Peer.open({ port: 0, peers: ['localhost:3002', 3003] });
        const value: Json | undefined = await peer.get('k');
        const peers: PeerInfo[] = await peer.getPeers();
        const status: Status = await peer.status();
        for await (const change of peer.watch({ prefix: 'V' })) if (change.deleted) break;
-       const closed = await Peer.open({ port: 0, closed: true, cluster: { secretFile: 's' }, tls: { caFile: 'c' } });
-       const invitation: Invitation = await closed.invite();
-       const joined: Joined = await peer.join(invitation.line);
+       const secure = await Peer.open({ port: 0, security: { mode: 'required' }, cluster: { secretFile: 's' }, tls: { caFile: 'c' } });
+       const invited: InviteResult = await secure.invite();
+       const joined: Joined = await peer.join(invited.invitation);
        // @ts-expect-error a port is needed
        await Peer.open({});
        export { value, peers, status, joined };`,

@@ -32,7 +32,7 @@ describe('peers with thousands of past writers', () => {
   });
 
   async function start(name: string): Promise<Peer> {
-    const gossip = { discovery: false, announceMs: 50 };
+    const gossip = { discovery: false, durableWatermarkIntervalMs: 50 };
     const peer = await Peer.open({ port: 0, dataDir: join(folder, name), log: { level: 'fatal' }, gossip });
     open.push(peer);
     return peer;

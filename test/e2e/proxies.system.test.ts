@@ -6,7 +6,7 @@ import { request } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { Peer } from '../../src/index.js';
-import { ClosedPeers } from '../tools/closed-peers.js';
+import { SecurePeers } from '../tools/secure-peers.js';
 import { eventually } from '../tools/eventually.js';
 import { blocksOf, readPage, ROOT } from '../tools/markdown.js';
 import { freePorts } from '../tools/ports.js';
@@ -15,7 +15,7 @@ import { connect, valueOf } from '../tools/socket-client.js';
 
 /** Returns the arguments that run the proxy in the foreground with a configuration from the docs. */
 const LAUNCHERS = {
-  nginx(peers: ClosedPeers, config: string): string[] {
+  nginx(peers: SecurePeers, config: string): string[] {
     const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
       (kind) => `${kind}_temp_path ${peers.folder}/${kind};`,
     );
@@ -23,7 +23,7 @@ const LAUNCHERS = {
     const file = peers.write('nginx.conf', `${main} http { access_log off; ${paths.join(' ')}\n${config} }`);
     return ['-e', 'stderr', '-c', file];
   },
-  haproxy: (peers: ClosedPeers, config: string): string[] => [
+  haproxy: (peers: SecurePeers, config: string): string[] => [
     '-db',
     '-f',
     peers.write('haproxy.cfg', `global\n  maxconn 100\n${config.trimEnd()}\n`),
@@ -31,14 +31,14 @@ const LAUNCHERS = {
 };
 
 describe.each(['nginx', 'haproxy'] as const)('%s with the configuration from docs/PROXIES.md', (name) => {
-  const peers = new ClosedPeers();
+  const peers = new SecurePeers();
   let [one, two] = [] as unknown as [Peer, Peer];
   let proxy: ChildProcess | undefined;
   let [port, token, log] = [0, '', ''];
 
   beforeAll(async () => {
-    one = await peers.open('one', { proxies: ['127.0.0.1'] });
-    two = await peers.invited('two', one, { proxies: ['127.0.0.1'] });
+    one = await peers.open('one', { trustedProxies: ['127.0.0.1'] });
+    two = await peers.invited('two', one, { trustedProxies: ['127.0.0.1'] });
     ({ token } = await one.createToken('app', { grants: ['read,write default:*', 'read @cluster:*'] }));
     [port = 0] = await freePorts(1);
     const pem = peers.write('proxy.pem', `${peers.read(one, 'certificate')}\n${peers.read(one, 'key')}\n`);

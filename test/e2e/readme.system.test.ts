@@ -30,7 +30,7 @@ const ENDLESS: readonly (readonly [command: RegExp, ready: string])[] = [
   [/^npm start -- /, 'all 3 peers are connected…'],
   [/^node cli\.js config\d(\.json)? start$/, 'ready config…'],
   [/^node cli\.js policies start$/, 'ready policies …'],
-  [/node cli\.js (host1|closed) start$|^node cli\.js start$/, 'ready …'],
+  [/node cli\.js (host1|secure) start$|^node cli\.js start$/, 'ready …'],
   [/^PORT=3006 .* node cli\.js start$/, 'ready shop …'],
 ];
 

@@ -24,7 +24,7 @@ const formsOf = (door: Door['name']): string[][] =>
   );
 
 /** What can be done, as briefly as it can be said. */
-const operations = ['read', 'write', 'administer', 'monitor'].flatMap((tag) =>
+const operations = ['read', 'write', 'admin', 'monitor'].flatMap((tag) =>
   entries
     .filter((entry) => entry.tag === tag)
     .map(({ name, about, doors }) => {

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ClosedPeers } from '../tools/closed-peers.js';
+import { SecurePeers } from '../tools/secure-peers.js';
 import { readPage, ROOT } from '../tools/markdown.js';
 
 /** The text of each row in docs/LIMITS.md that names a table. */
@@ -22,7 +22,7 @@ test('docs/LIMITS.md lists exactly the tables that the code registers', () => {
 });
 
 test('a peer reports each table with the documented limit', async () => {
-  const peers = new ClosedPeers();
+  const peers = new SecurePeers();
   try {
     const peer = await peers.open('a', { buckets: { locks: { policy: 'leader' } } });
     const stop = peer.subscribe('news');

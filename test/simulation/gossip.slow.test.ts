@@ -56,7 +56,7 @@ describe('broadcast trees', () => {
       seed: 1,
       strategy: TREES,
       peers: isLong ? 36 : 24,
-      meshPeers: 16,
+      fullMeshMaxPeers: 16,
       crash: 0.5,
       silent: false,
     };

@@ -226,7 +226,7 @@ const endOf = (n: number): { endsAt?: number } =>
 const valueOf = (n: number): string => JSON.stringify(`v${n}`);
 
 export function optionsOf(planned: PlannedPeer, setup: Setup): Partial<SimPeerOptions> {
-  const { announceMs, evictAfterMs, deltaChunkBytes, idempotencyBytes = 2 ** 27 } = setup;
+  const { durableWatermarkIntervalMs, evictAfterMs, deltaChunkBytes, idempotencyBytes = 2 ** 27 } = setup;
   const { discovery, durable, flushMs, busyMs, policies, friends } = planned;
   return {
     peers: friends.map(urlOf),
@@ -235,6 +235,6 @@ export function optionsOf(planned: PlannedPeer, setup: Setup): Partial<SimPeerOp
     flushMs,
     busyMs,
     policies,
-    settings: { announceMs, evictAfterMs, deltaChunkBytes, idempotencyBytes },
+    settings: { durableWatermarkIntervalMs, evictAfterMs, deltaChunkBytes, idempotencyBytes },
   };
 }

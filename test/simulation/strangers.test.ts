@@ -48,7 +48,7 @@ describe('sinks, to which others are linked in vain', () => {
     const world = new World(seed);
     for (let i = 0; i < 8; i++) {
       const peers = i === 0 ? [] : [urlOf(world.random.integer(0, i - 1))];
-      world.addPeer({ peers, settings: { meshPeers: 4, degree: 3 } });
+      world.addPeer({ peers, settings: { fullMeshMaxPeers: 4, activeViewSize: 3 } });
       world.run(world.now + 300);
     }
     const honest = [...world.peers];
@@ -66,7 +66,7 @@ longTest('half of a crowd may be out of reach of dials: all keep links, and get 
     const friend = urlOf(2 * world.random.integer(0, Math.max(0, Math.ceil(i / 2) - 1)));
     world.addPeer({
       peers: i === 0 ? [] : [friend],
-      settings: { meshPeers: 12, ...(isHidden ? { url: null } : {}) },
+      settings: { fullMeshMaxPeers: 12, ...(isHidden ? { url: null } : {}) },
       durable: false,
     });
     world.run(world.now + 200);

@@ -119,7 +119,7 @@ const LOOK_AGAIN_MS = 60_000;
  * Deletes do not pile up: once everybody has everything, no tombstone stands anywhere for long.
  * @returns when the last one went, milliseconds
  */
-export function dropAll(world: World, { announceMs }: Setup): number {
+export function dropAll(world: World, { durableWatermarkIntervalMs }: Setup): number {
   waitForDisks(world);
   const from = world.now;
   const ends = endsIn(world);
@@ -127,7 +127,7 @@ export function dropAll(world: World, { announceMs }: Setup): number {
   const lasting = countLasting();
   const lastEnd = ends.reduce((last, end) => (end < YEAR_2100 ? Math.max(last, end) : last), 0);
   const retainedMs = Math.max(0, lastEnd + MIN_RETENTION_MS - world.time);
-  const usualMs = isFullMesh(world) ? ANNOUNCEMENTS * announceMs + SLACK_MS : BY_HEARSAY_MS;
+  const usualMs = isFullMesh(world) ? ANNOUNCEMENTS * durableWatermarkIntervalMs + SLACK_MS : BY_HEARSAY_MS;
   // Collecting an expired value may invalidate a renewal that it shadowed, and that tombstone needs a round of its own.
   const rounds = hasShadowedRenewals(world) ? 2 : 1;
   const withinMs = rounds * usualMs + (ends.length > lasting ? retainedMs + LOOK_AGAIN_MS : 0);

@@ -29,7 +29,7 @@ function joined(size: number, seed: number): World {
   const world = new World(seed);
   for (let i = 0; i < size; i++) {
     const friend = world.random.pick(world.peers);
-    world.addPeer({ peers: friend ? [friend.url] : [], settings: { meshPeers: 16 } });
+    world.addPeer({ peers: friend ? [friend.url] : [], settings: { fullMeshMaxPeers: 16 } });
     world.run(world.now + 100);
   }
   return world;
@@ -78,7 +78,7 @@ test('a mesh that is as large as one may be forms wholly, though all dial each o
     const world = new World(seed);
     for (let i = 0; i <= 12; i++) {
       const peers = Array.from({ length: i }, (_, earlier) => urlOf(earlier));
-      world.addPeer({ peers, settings: { meshPeers: 12, degree: 4 }, durable: false });
+      world.addPeer({ peers, settings: { fullMeshMaxPeers: 12, activeViewSize: 4 }, durable: false });
     }
     const isWhole = (): boolean =>
       world.peers.every(({ replica }) => activeLinks(replica.core).length === 12);
@@ -92,7 +92,7 @@ test('in a crowd too somebody who names nobody, and starts after those who name 
   for (const late of [200, 3_000, 60_000]) {
     for (let seed = 1; seed <= (isLong ? 5 : 1); seed++) {
       const world = new World(seed);
-      const settings = { meshPeers: 2, degree: 3 };
+      const settings = { fullMeshMaxPeers: 2, activeViewSize: 3 };
       const peers = Array.from({ length: 8 }, (_, i) => urlOf(i));
       for (let i = 0; i < 7; i++) world.addPeer({ peers, settings, durable: false });
       world.run(late);

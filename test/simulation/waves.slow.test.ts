@@ -14,7 +14,7 @@ let world: World;
 let heard: Map<SimPeer, string[]>;
 let outcomes: Map<number, Outcome>;
 
-function open(seed: number, count: number, meshPeers = 50): SimPeer[] {
+function open(seed: number, count: number, fullMeshMaxPeers = 50): SimPeer[] {
   world = new World(seed);
   heard = new Map();
   outcomes = new Map();
@@ -26,7 +26,10 @@ function open(seed: number, count: number, meshPeers = 50): SimPeer[] {
     },
   };
   for (let i = 0; i < count; i++) {
-    world.addPeer({ peers: i === 0 ? [] : [urlOf(world.random.integer(0, i - 1))], settings: { meshPeers } });
+    world.addPeer({
+      peers: i === 0 ? [] : [urlOf(world.random.integer(0, i - 1))],
+      settings: { fullMeshMaxPeers },
+    });
     world.run(world.now + 100);
   }
   world.run(world.now + 20_000);
@@ -42,24 +45,27 @@ describe('topics', () => {
   test.each([
     ['a mesh', 12, 50],
     ['a crowd', isLong ? 60 : 24, 12],
-  ])('everybody in %s hears each message once, and soon over one way only', (_what, count, meshPeers) => {
-    const peers = open(1, count, meshPeers);
-    for (let i = 0; i < 30; i++) {
-      publish(peers[0], `${i}`);
-      world.run(world.now + 50);
-    }
-    const before = topicsSent();
-    for (let i = 30; i < 40; i++) publish(peers[0], `${i}`);
-    world.run(world.now + 1_000);
-    const last = Array.from({ length: 10 }, (_, i) => `${30 + i}`);
-    for (const peer of peers) {
-      expect(new Set(heardBy(peer)).size).toBe(heardBy(peer).length);
-      expect(heardBy(peer)).toEqual(expect.arrayContaining(last));
-      // While the tree grows one may be lost.
-      expect(heardBy(peer).length).toBeGreaterThanOrEqual(38);
-    }
-    expect((topicsSent() - before) / 10).toBeLessThan(1.15 * (count - 1));
-  });
+  ])(
+    'everybody in %s hears each message once, and soon over one way only',
+    (_what, count, fullMeshMaxPeers) => {
+      const peers = open(1, count, fullMeshMaxPeers);
+      for (let i = 0; i < 30; i++) {
+        publish(peers[0], `${i}`);
+        world.run(world.now + 50);
+      }
+      const before = topicsSent();
+      for (let i = 30; i < 40; i++) publish(peers[0], `${i}`);
+      world.run(world.now + 1_000);
+      const last = Array.from({ length: 10 }, (_, i) => `${30 + i}`);
+      for (const peer of peers) {
+        expect(new Set(heardBy(peer)).size).toBe(heardBy(peer).length);
+        expect(heardBy(peer)).toEqual(expect.arrayContaining(last));
+        // While the tree grows one may be lost.
+        expect(heardBy(peer).length).toBeGreaterThanOrEqual(38);
+      }
+      expect((topicsSent() - before) / 10).toBeLessThan(1.15 * (count - 1));
+    },
+  );
 
   test('who is cut off from the sender alone hears it from others within a second or two', () => {
     const [sender, , deaf] = open(2, 4) as [SimPeer, SimPeer, SimPeer];
@@ -256,8 +262,8 @@ test.each([
   ['a crowd', 20, 8],
 ])(
   'everybody in %s answers each survey once, also when the way of the last one has just gone dead',
-  (_what, count, meshPeers) => {
-    const [asker] = open(3, count, meshPeers) as [SimPeer];
+  (_what, count, fullMeshMaxPeers) => {
+    const [asker] = open(3, count, fullMeshMaxPeers) as [SimPeer];
     const answered: string[] = [];
     world.observer = {
       handled: (peer, _input, { deliveries = [] }) => {

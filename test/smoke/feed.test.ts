@@ -138,7 +138,12 @@ describe('the feed', () => {
 
   test('tells of a delete that all peers have forgotten, and of what came after one that it knows', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'rumeur-feed-'));
-    const config = { port: 0, name: 'p', dataDir: folder, gossip: { announceMs: 100 } } as const;
+    const config = {
+      port: 0,
+      name: 'p',
+      dataDir: folder,
+      gossip: { durableWatermarkIntervalMs: 100 },
+    } as const;
     const peer = await Peer.open({ ...config, log: { level: 'silent' } });
     try {
       await peer.setMany([

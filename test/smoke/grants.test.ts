@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { EVENTS } from '../../src/server/socketio/table.js';
 import { openApi } from '../../src/server/spec/openapi.js';
 import type { Peer } from '../../src/index.js';
-import { ClosedPeers } from '../tools/closed-peers.js';
+import { SecurePeers } from '../tools/secure-peers.js';
 import { eventually } from '../tools/eventually.js';
 import { freePorts } from '../tools/ports.js';
 import { call, connect } from '../tools/socket-client.js';
@@ -18,12 +18,12 @@ const CALLERS = {
   k: on('read,write', 'me/1'),
   t: ['read,write @topics:me/*'],
   c: ['read @cluster:*'],
-  l: ['administer locks:*'],
+  l: ['admin locks:*'],
   R: ['read *:*'],
   W: ['write *:*'],
-  A: ['administer *:*'],
+  A: ['admin *:*'],
   // Just beside all that is asked for.
-  n: [...on('read,write', 'me/1x*'), 'read,write cart:*', 'read,write *:me', 'administer default:*'],
+  n: [...on('read,write', 'me/1x*'), 'read,write cart:*', 'read,write *:me', 'admin default:*'],
 };
 
 const [carts, hits, sets] = [{ bucket: 'carts' }, { bucket: 'hits' }, { bucket: 'sets' }];
@@ -89,7 +89,7 @@ const MATRIX: readonly Row[] = [
   ['lR', ['locks'], 'GET /locks'],
   ['lR', ['voters'], 'GET /voters'],
   ['l', ['setVoters', ['nobody']], 'PUT /voters', ['nobody']],
-  ['l', ['refound'], 'POST /voters/refound'],
+  ['l', ['recoverQuorum'], 'POST /voters/recover-quorum'],
   ['cR', ['status'], 'GET /status?bucket=carts'],
   ['cR', ['getPeers'], 'GET /peers'],
   ['cR', ['compare'], 'GET /compare'],
@@ -115,7 +115,7 @@ const MATRIX: readonly Row[] = [
 const OPEN = ['/', '/docs', '/openapi.json', '/asyncapi.json', '/livez?verbose', '/readyz?verbose'];
 const CANARIES = ['b-canary', 'you/canary'];
 
-const peers = new ClosedPeers();
+const peers = new SecurePeers();
 let peer: Peer;
 beforeAll(async () => {
   const [port = 0] = await freePorts(1);
@@ -258,7 +258,7 @@ test.each([
   'all carts:*',
   'read carts: *',
   'read carts:\ud83d*',
-  'administer carts:a*',
+  'admin carts:a*',
   'write @cluster:*',
 ])('%j is no grant', async (grant) => {
   await expect(peer.createToken('x', { grants: [grant] })).rejects.toMatchObject({

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { RECORD_PREFIX } from '../../src/model/idempotency.js';
 import { Peer } from '../../src/index.js';
 import { compactStore } from '../../src/storage/offline.js';
-import { ClosedPeers } from '../tools/closed-peers.js';
+import { SecurePeers } from '../tools/secure-peers.js';
 import { eventually } from '../tools/eventually.js';
 import { freePorts } from '../tools/ports.js';
 import { codeOf, leaderOf, openVoters } from '../tools/voters.js';
@@ -209,12 +209,12 @@ describe('in a leader bucket', () => {
 });
 
 describe.each(['counter', 'leader'] as const)('the limit, in a %s bucket', (policy) => {
-  const closed = new ClosedPeers();
-  afterAll(() => closed.close());
+  const secure = new SecurePeers();
+  afterAll(() => secure.close());
 
   test('refuses the new keys of a token beyond its share, and evicts nothing', async () => {
     const [port = 0] = await freePorts(1);
-    const peer = await closed.open('alpha', {
+    const peer = await secure.open('alpha', {
       port,
       storage: 'memory',
       limits: { idempotencyBytes: 65_536 },
@@ -239,7 +239,7 @@ describe.each(['counter', 'leader'] as const)('the limit, in a %s bucket', (poli
     expect(await guest('0')).toEqual(answers[0]);
     expect(await bank('0')).toEqual(paid);
     expect(await bank('1')).toMatchObject({ status: 200, value: 2 });
-    const authorization = `Bearer ${closed.read(peer, 'adminToken')}`;
+    const authorization = `Bearer ${secure.read(peer, 'adminToken')}`;
     const metrics = await (await fetch(`${peer.url}/metrics`, { headers: { authorization } })).text();
     expect(metrics).toMatch(/^rumeur_table_size\{table="idempotency_bytes"\} 3\d{4}$/m);
     expect(metrics).toMatch(/^rumeur_table_limit\{table="idempotency_bytes"\} 65536$/m);

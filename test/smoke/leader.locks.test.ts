@@ -26,8 +26,8 @@ async function loss({ signal }: Lock): Promise<void> {
 test('one holds it at a time, each with a higher token', async () => {
   const tokens: number[] = [];
   const count = (peer: Peer): Promise<unknown> =>
-    peer.locks.request('n', async ({ token }) => {
-      tokens.push(token);
+    peer.locks.request('n', async ({ fencingToken }) => {
+      tokens.push(fencingToken);
       await peer.set('n', ((await peer.get<number>('n')) ?? 0) + 1);
     });
   await Promise.all([...peers, ...peers, ...peers].map(count));
@@ -37,14 +37,14 @@ test('one holds it at a time, each with a higher token', async () => {
 
 test('it is shared, not available, given up, and released by an error', async () => {
   const mistake = new TypeError('of the callback');
-  const held = two.locks.request('s', { mode: 'shared' }, async ({ token }) => {
+  const held = two.locks.request('s', { mode: 'shared' }, async ({ fencingToken }) => {
     expect(await three.locks.request('s', { mode: 'shared' }, ({ mode }) => mode)).toBe('shared');
     expect(await one.locks.request('s', { ifAvailable: true }, (lock) => lock)).toBeNull();
     const patience = new AbortController();
     const asked = three.locks.request('s', { signal: patience.signal }, () => 'held');
     await waiting(1);
     expect(await one.locks.query()).toEqual({
-      held: [{ name: 's', mode: 'shared', by: 'node2', token }],
+      held: [{ name: 's', mode: 'shared', by: 'node2', fencingToken }],
       pending: [{ name: 's', mode: 'exclusive', by: 'node3' }],
     });
     patience.abort('enough');
@@ -58,9 +58,9 @@ test('it is shared, not available, given up, and released by an error', async ()
 test('over HTTP it runs out unless it is renewed; a program renews its own, also after a long wait', async () => {
   const url = `${two.url}/locks/h`;
   await one.locks.request('kept', { ttlMs: 600 }, async (kept) => {
-    const [, { id, token }] = await http('POST', `${url}?ttl=0.8`);
+    const [, { id, fencingToken }] = await http('POST', `${url}?ttl=0.8`);
     expect(await http('POST', `${url}?timeoutMs=5`)).toMatchObject([423, { code: 'LOCKED' }]);
-    expect(await http('PUT', `${url}?id=${String(id)}`)).toMatchObject([200, { token, ttlMs: 800 }]);
+    expect(await http('PUT', `${url}?id=${String(id)}`)).toMatchObject([200, { fencingToken, ttlMs: 800 }]);
     expect(await three.locks.request('h', { ttlMs: 600 }, ({ signal }) => signal.aborted)).toBe(false);
     expect(await http('PUT', `${url}?id=${String(id)}`)).toMatchObject([410, { code: 'LOCK_LOST' }]);
     expect(await http('DELETE', `${url}?id=${String(id)}`)).toMatchObject([200, { released: false }]);
@@ -82,13 +82,13 @@ test('timeoutMs limits the wait', async () => {
 
 test('a forced release passes the lock on with a higher token, at any peer', async () => {
   for (const peer of peers) {
-    const [, { id, token }] = await http('POST', `${one.url}/locks/stuck?ttl=3600`);
-    const next = two.locks.request('stuck', (lock) => lock.token);
+    const [, { id, fencingToken }] = await http('POST', `${one.url}/locks/stuck?ttl=3600`);
+    const next = two.locks.request('stuck', (lock) => lock.fencingToken);
     await waiting(1);
     expect(await peer.locks.forceUnlock('stuck')).toEqual([
-      { name: 'stuck', mode: 'exclusive', by: 'node1', token },
+      { name: 'stuck', mode: 'exclusive', by: 'node1', fencingToken },
     ]);
-    expect(await next).toBeGreaterThan(token as number);
+    expect(await next).toBeGreaterThan(fencingToken as number);
     expect(await http('PUT', `${one.url}/locks/stuck?id=${String(id)}`)).toMatchObject([410, {}]);
   }
   expect(await http('DELETE', `${two.url}/lock-holders/stuck`)).toMatchObject([200, { holders: [] }]);
@@ -141,14 +141,14 @@ test('holders and those who wait outlast the leader, but not their peer, nor the
   const leader = await leaderOf(peers);
   [two, three] = peers.filter((peer) => peer !== leader) as [Peer, Peer];
   const closing = (peer: Peer) => (lock: Lock) => peer.close().then(() => loss(lock));
-  const { token, next } = await two.locks.request('e', async (lock) => {
-    const asked = three.locks.request('e', (later) => later.token);
+  const { fencingToken, next } = await two.locks.request('e', async (lock) => {
+    const asked = three.locks.request('e', (later) => later.fencingToken);
     await waiting(1);
     await expect(leader.locks.request('own', closing(leader))).rejects.toThrow(/has been closed/);
     await waiting(1);
     expect(lock.signal.aborted).toBe(false);
-    return { token: lock.token, next: asked };
+    return { fencingToken: lock.fencingToken, next: asked };
   });
-  expect(await next).toBeGreaterThan(token);
+  expect(await next).toBeGreaterThan(fencingToken);
   await expect(two.locks.request('e', { ttlMs: 300 }, closing(three))).rejects.toThrow(/not be renewed/);
 });

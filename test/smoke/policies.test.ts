@@ -33,7 +33,7 @@ describe('peers that write at the same time', () => {
   /** Peers whose name is later in the alphabet have clocks a little ahead: so it is known whose write is the later one. */
   async function start(name: string, config: Partial<ConfigInput> = {}): Promise<Peer> {
     const own = { port: 0, name, dataDir: join(folder, name), log: { level: 'fatal' } } as const;
-    const gossip = { announceMs: 50, antiEntropyMs: [50, 200] } as const;
+    const gossip = { durableWatermarkIntervalMs: 50, antiEntropyMs: [50, 200] } as const;
     const ahead = 50 * (name.charCodeAt(0) - 'a'.charCodeAt(0));
     const clock = (): number => Date.now() + ahead;
     const peer = await Peer.open({ ...own, buckets: BUCKETS, gossip, ...config }, { clock });
@@ -162,7 +162,7 @@ describe('peers that write at the same time', () => {
   test('status tells who is how far behind in which bucket since when, on either side', async () => {
     const before = Date.now();
     // The writes of b lie in the future of a, which takes them a moment later.
-    const gossip = { announceMs: 50, antiEntropyMs: [50, 200], maxClockDriftMs: 20 } as const;
+    const gossip = { durableWatermarkIntervalMs: 50, antiEntropyMs: [50, 200], maxClockDriftMs: 20 } as const;
     const [a, b] = [await start('a', { gossip }), await start('z', { gossip })];
     await b.addPeer(a.url);
     await synced(a, b);
@@ -214,7 +214,7 @@ describe('peers that write at the same time', () => {
   });
 
   test('what is left of a set of many removed members is listed, whole', async () => {
-    const a = await start('a', { gossip: { announceMs: 60_000 } });
+    const a = await start('a', { gossip: { durableWatermarkIntervalMs: 60_000 } });
     const bucket = 'tags';
     const many = Array.from({ length: 5000 }, (_, i) => `m${i}`);
     for (let i = 0; i < many.length; i += 1000) {

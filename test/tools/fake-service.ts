@@ -193,7 +193,7 @@ export class FakeService implements PeerService {
   }
 
   invite(): never {
-    throw new RumeurError('SECURITY_DISABLED', 'this peer is open');
+    throw new RumeurError('SECURITY_DISABLED', 'security is off at this peer');
   }
 
   tokens(): never {

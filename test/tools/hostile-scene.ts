@@ -17,7 +17,7 @@ export const HIGHEST = Number.MAX_SAFE_INTEGER;
 export const FAST_GOSSIP: ConfigInput['gossip'] = {
   antiEntropyMs: [50, 200],
   dialBackoffMs: [20, 100],
-  announceMs: 100,
+  durableWatermarkIntervalMs: 100,
 };
 
 const BUCKETS: ConfigInput['buckets'] = {

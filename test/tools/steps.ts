@@ -31,7 +31,7 @@ export class Clipboard {
   readonly #copied = new Map<string, string>();
 
   copy(command: string, printed: string): void {
-    if (command.endsWith(' invite')) this.#copied.set('<line>', printed.trim());
+    if (command.endsWith(' invite')) this.#copied.set('<invitation>', printed.trim());
     if (command.endsWith(' fingerprint')) this.#copied.set('<fingerprint>', printed.trim());
   }
 

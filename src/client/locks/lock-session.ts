@@ -14,7 +14,7 @@ const RELEASE_MS = 1_000;
 const MOST_LATE = 5;
 
 interface Granted {
-  readonly token: number;
+  readonly fencingToken: number;
   readonly age: Stopwatch;
 }
 
@@ -76,7 +76,7 @@ export class Holder {
       const age = stopwatch();
       const waitedMs = Math.floor(this.#waited());
       const wish = { ...this.#wish, waitMs: Math.max(0, Math.min(POLL_MS, timeoutMs - waitedMs)), waitedMs };
-      return { token: (await this.#door.lock(wish)).token, age };
+      return { fencingToken: (await this.#door.lock(wish)).fencingToken, age };
     };
     for (let late = 0; late < MOST_LATE;)
       try {
@@ -93,14 +93,14 @@ export class Holder {
     throw lockLost(this.#wish.name, 'its time to live is too short for an answer to come');
   }
 
-  #keep({ token, age }: Granted): Lock {
+  #keep({ fencingToken, age }: Granted): Lock {
     const { name, mode } = this.#wish;
     const lease = (this.#lease = new Lease(this.#door, this.#wish, age, this.#options.graceMs));
     if (this.#isShut) this.shut();
     return {
       name,
       mode,
-      token,
+      fencingToken,
       get signal() {
         return lease.signal;
       },

@@ -1,5 +1,5 @@
 import { RumeurError } from '../../model/base/errors.js';
-import type { LockRow } from '../../model/consensus/proposal.js';
+import type { LockInfo } from '../../model/consensus/proposal.js';
 import { signalIn } from '../abort.js';
 import type { Gate } from '../call-guard.js';
 import { describe } from '../../contract/json.js';
@@ -25,7 +25,7 @@ export class PeerLocks {
    * Whoever has waited longest is next. The callback is not stopped when the lock is lost: see `Lock` for what is promised.
    *
    * ```ts
-   * await peer.locks.request('backup', ({ token, signal }) => upload({ token, signal }));
+   * await peer.locks.request('backup', ({ fencingToken, signal }) => upload({ fencingToken, signal }));
    * ```
    * @param name 1 to 256 bytes
    * @throws `LOCKED` after `timeoutMs`; `ARGUMENT_INVALID`; `UNSUPPORTED_BY_POLICY` without a leader bucket; `LOCK_LOST` if
@@ -67,7 +67,7 @@ export class PeerLocks {
    * @returns the former holders; empty if the lock was not held
    * @throws `ARGUMENT_INVALID`, `UNSUPPORTED_BY_POLICY`, `NOT_LEADER`; after `OUTCOME_UNKNOWN`, call `query` before trying again
    */
-  forceUnlock(name: string, options: LeaderOption = NO_OPTIONS): Promise<readonly LockRow[]> {
+  forceUnlock(name: string, options: LeaderOption = NO_OPTIONS): Promise<readonly LockInfo[]> {
     return this.#gate.attempt(options, () => {
       checkOptions(options, ['bucket']);
       return this.#service.led(options.bucket).locks.forceUnlock(lockWord(name, 'name'));

@@ -77,7 +77,7 @@ export const ARGUMENTS = {
   },
   invitation: {
     type: 'string',
-    description: 'the line that `invite` has made',
+    description: 'the invitation that `invite` returned',
     examples: ['rumeur://host1:3001/#k7Qm...'],
   },
   peer: {

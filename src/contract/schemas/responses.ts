@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import type { Remains } from '../../model/consensus/leadership.js';
+import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
 import type { BucketComparison, DifferentWrite } from '../types/comparison.js';
 import type { ExplainedWrite } from '../types/explanation.js';
 import type {
@@ -266,18 +266,18 @@ const changed = {
 const ackedBy = z.array(peerName).exactOptional().describe('with `acks`: who has it on the disk');
 
 const grant = {
-  token: count.describe(
+  fencingToken: count.describe(
     'only rises: what the lock guards should refuse one that is lower than any it has seen',
   ),
   ttlMs: count.describe('how long it is held, counted from before it was asked for'),
 };
 const waiter = z.strictObject({ name: z.string(), mode: z.enum(['exclusive', 'shared']), by: z.string() });
-const remains = z.strictObject({
+const quorumRecovery = z.strictObject({
   decided: count,
   undecided: count,
-  isWhole: z.boolean(),
+  complete: z.boolean(),
   missing: z.array(z.string()),
-}) satisfies z.ZodType<Remains>;
+}) satisfies z.ZodType<QuorumRecoveryResult>;
 
 const granted = { grants: z.array(z.string()), expiresAt: z.number().nullable() };
 const tokenInfo = z.strictObject({ id: z.string(), name: z.string(), createdAt: z.number(), ...granted });
@@ -304,7 +304,7 @@ export const ANSWERS = {
   buckets: answer(z.record(z.string(), z.union([bucketInfo, z.strictObject({ policy })]))),
   explain: answer(explanation),
   addPeer: answer(z.null()),
-  invite: answer(z.strictObject({ line: z.string(), expiresAt: z.number() })),
+  invite: answer(z.strictObject({ invitation: z.string(), expiresAt: z.number() })),
   join: answer(
     z.strictObject({
       cluster: z.string(),
@@ -332,9 +332,11 @@ export const ANSWERS = {
   lock: answer(z.strictObject({ id: z.string(), ...grant })),
   renewLock: answer(z.strictObject(grant)),
   unlock: answer(z.strictObject({ released: z.boolean() })),
-  forceUnlock: answer(z.strictObject({ holders: z.array(waiter.extend({ token: count })) })),
-  locks: answer(z.strictObject({ held: z.array(waiter.extend({ token: count })), pending: z.array(waiter) })),
+  forceUnlock: answer(z.strictObject({ holders: z.array(waiter.extend({ fencingToken: count })) })),
+  locks: answer(
+    z.strictObject({ held: z.array(waiter.extend({ fencingToken: count })), pending: z.array(waiter) }),
+  ),
   voters: answer(leadership),
   setVoters: answer(leadership),
-  refound: answer(remains),
+  recoverQuorum: answer(quorumRecovery),
 } satisfies Readonly<Record<OperationName, z.ZodObject<{ value: z.ZodType }>>>;

@@ -9,9 +9,9 @@ export interface InviteOptions {
 }
 
 /** Whoever has it can become a member, once. */
-export interface Invitation {
+export interface InviteResult {
   /** `rumeur://host:port/#...`: address, fingerprint and secret. */
-  line: string;
+  invitation: string;
   /** Milliseconds since 1970. */
   expiresAt: number;
 }

@@ -1,4 +1,4 @@
-import type { PeerName } from './explanation.js';
+import type { PeerRef } from './explanation.js';
 
 /** A change of what a key holds, with the version and timestamp of the write that made it. */
 export interface RowChange {
@@ -33,5 +33,5 @@ export interface TopicMessage {
   /** As a value is stored. */
   readonly message: string;
   /** Who has published it. */
-  readonly from: PeerName;
+  readonly from: PeerRef;
 }

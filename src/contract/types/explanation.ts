@@ -2,7 +2,7 @@ import type { PeerId } from '../../model/base/ids.js';
 import type { BucketPolicy } from './bucket-policy.js';
 
 /** A peer, where it is known. */
-export interface PeerName {
+export interface PeerRef {
   readonly id: PeerId;
   /** What people call it; `null` when it was not heard. */
   readonly name: string | null;
@@ -24,7 +24,7 @@ export interface ExplainedWrite {
   readonly time: number | null;
   readonly origin: string;
   /** Which peer writes, or wrote, under that origin; `null` when nobody has told. */
-  readonly peer: PeerName | null;
+  readonly peer: PeerRef | null;
   /** How it came here; `null` when that was before this peer's start, or too long ago. */
   readonly came: ExplainedArrival | null;
 }
@@ -35,7 +35,7 @@ export interface ExplainedArrival {
   readonly at: number;
   /** `written` here, `decided` by the voters of its bucket, or sent by `peer`: at once (`push`), in catching up (`delta`) or when differences were repaired (`repair`). */
   readonly how: 'written' | 'decided' | 'push' | 'delta' | 'repair';
-  readonly peer?: PeerName;
+  readonly peer?: PeerRef;
 }
 
 /** A write that stands. */

@@ -1,4 +1,4 @@
-import type { LockMode, LockRow } from '../../model/consensus/proposal.js';
+import type { LockMode, LockInfo } from '../../model/consensus/proposal.js';
 import type { AbortOption } from '../../client/abort.js';
 
 /** Which bucket with a leader a call works on. */
@@ -25,20 +25,20 @@ export interface LockOptions extends LeaderOption {
 
 /**
  * A lock that is held. No lock can keep a process that was stopped, or a request that was long on its way, from acting after
- * another one has got it. Only `token` can: send it along, and let what is guarded refuse one that is lower than any it has seen.
+ * another one has got it. Only `fencingToken` can: send it along, and let what is guarded refuse one that is lower than any it has seen.
  */
 export interface Lock {
   readonly name: string;
   readonly mode: LockMode;
   /** Higher than that of everybody who held it before, over elections and restarts; those who share it may have the same. */
-  readonly token: number;
+  readonly fencingToken: number;
   /** Aborted, with `LOCK_LOST`, as soon as the lock may be somebody else's: stop then. */
   readonly signal: AbortSignal;
 }
 
 /** The locks of a bucket as its leader has them, 2,000 at most; `by` names the peer that was asked. */
 export interface LockState {
-  readonly held: readonly LockRow[];
+  readonly held: readonly LockInfo[];
   /** Of each lock, whoever is next comes first. */
-  readonly pending: readonly LockRow[];
+  readonly pending: readonly LockInfo[];
 }

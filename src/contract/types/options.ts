@@ -1,6 +1,6 @@
 import type { AbortOption } from '../../client/abort.js';
 import type { BucketPolicy } from './bucket-policy.js';
-import type { ExplainedWrite, PeerName, ReplacedWrite } from './explanation.js';
+import type { ExplainedWrite, PeerRef, ReplacedWrite } from './explanation.js';
 
 /** JSON: what a value may be. */
 export type Json = null | boolean | number | string | Json[] | { [member: string]: Json };
@@ -142,7 +142,7 @@ export interface SetResult {
   readonly version: string;
   readonly timestamp: string;
   /** Who has it on the disk; only with `acks`. */
-  readonly ackedBy?: readonly PeerName[];
+  readonly ackedBy?: readonly PeerRef[];
 }
 
 /** What became of a `delete`; version and timestamp are there when something was deleted. */
@@ -197,7 +197,7 @@ export type PeerChange<T = Json> = SetResult & { readonly bucket: string; readon
 export interface Message<T = Json> {
   readonly topic: string;
   readonly message: T;
-  readonly from: PeerName;
+  readonly from: PeerRef;
 }
 
 /** Which changes `changes` tells, and from where on. */

@@ -22,7 +22,7 @@ export interface NewToken extends TokenInfo {
   token: string;
 }
 
-/** The tokens of a closed cluster. */
+/** The tokens of a secure cluster. */
 export interface TokenService {
   create(name: string, options: Partial<TokenOptions>): Promise<NewToken>;
   list(): TokenInfo[];

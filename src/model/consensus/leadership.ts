@@ -53,14 +53,14 @@ export interface Leadership {
   readonly warning?: string;
 }
 
-/** What was left of a bucket when it was founded anew. Whatever was acknowledged after these writes is lost. */
-export interface Remains {
+/** The writes that a quorum recovery kept. Writes that were acknowledged after them are lost. */
+export interface QuorumRecoveryResult {
   /** The number of the write up to which all were here. */
   readonly decided: number;
   /** Writes behind it that were not known to be decided: they stand now. */
   readonly undecided: number;
   /** `false`: this peer was catching up, and holds some later writes without those before them. */
-  readonly isWhole: boolean;
+  readonly complete: boolean;
   /** The names of the voters that were not there. */
   readonly missing: readonly string[];
 }

@@ -32,7 +32,7 @@ export interface LockWish {
   readonly by: string;
   /** Names this request for `cancelWait`. A retry has the same `id`, but a new `requestId`. */
   readonly requestId?: string;
-  /** The `callerId` of a client of a closed peer. The lock counts towards that caller's share. */
+  /** The `callerId` of a client of a secure peer. The lock counts towards that caller's share. */
   readonly caller?: string;
 }
 
@@ -59,12 +59,12 @@ export interface AnswerRow {
   readonly sum?: number;
 }
 
-/** A lock that is held, or without a token waited for. */
-export interface LockRow {
+/** One holder or waiter of a lock. A waiter has no fencing token. */
+export interface LockInfo {
   readonly name: string;
   readonly mode: LockMode;
   readonly by: string;
-  readonly token?: number;
+  readonly fencingToken?: number;
 }
 
 /** What a deed has come to: each fills in its own. */
@@ -72,7 +72,7 @@ export interface Verdict {
   /** Of `write`: one for each op. */
   readonly rows?: readonly AnswerRow[];
   /** Of `lock`, `renew` and `unlock`; absent where the caller does not hold it, or did not. */
-  readonly held?: { readonly token: number; readonly ttlMs: number };
+  readonly held?: { readonly fencingToken: number; readonly ttlMs: number };
   /** For `locks`, the holders and waiters. For `forceUnlock`, the former holders. */
-  readonly locks?: readonly LockRow[];
+  readonly locks?: readonly LockInfo[];
 }

@@ -1,5 +1,5 @@
-/** `administer` includes the other two; `write` does not include `read`. */
-export type Access = 'read' | 'write' | 'administer';
+/** `admin` includes the other two; `write` does not include `read`. */
+export type Access = 'read' | 'write' | 'admin';
 
 /** What may stand in the place of a bucket: all of them and the next two; topics, named as keys are; how peers and buckets are. */
 export const [EVERYWHERE, TOPICS, CLUSTER] = ['*', '@topics', '@cluster'];
@@ -16,7 +16,7 @@ export interface Grant {
   readonly isPrefix: boolean;
 }
 
-const ACCESS = '(?:read|write|administer)';
+const ACCESS = '(?:read|write|admin)';
 const BUCKET = `\\*|${TOPICS}|${CLUSTER}|[a-z0-9][a-z0-9_-]{0,63}`;
 const GRANT = `^(${ACCESS}(?:,${ACCESS}){0,2}) (${BUCKET}):(?=\\S)([^*\\p{Cc}\\p{Cs}]*)(\\*?)$`;
 
@@ -25,7 +25,7 @@ export function parseGrant(text: string): Grant | undefined {
   const [, words, bucket = '', key = '', star] = new RegExp(GRANT, 'u').exec(text) ?? [];
   if (words === undefined) return undefined;
   const accesses = words.split(',') as Access[];
-  if (accesses.includes('administer') && (key !== '' || bucket === TOPICS)) return undefined;
+  if (accesses.includes('admin') && (key !== '' || bucket === TOPICS)) return undefined;
   if (bucket === CLUSTER && (key !== '' || words !== 'read')) return undefined;
   return { accesses, bucket, key, isPrefix: star === '*' };
 }
@@ -33,7 +33,7 @@ export function parseGrant(text: string): Grant | undefined {
 /** Whether one grant covers all that is asked for. */
 export function covers(grant: Grant, access: Access, bucket: string, keys: Keys): boolean {
   if (grant.bucket !== bucket && grant.bucket !== EVERYWHERE) return false;
-  if (!grant.accesses.includes(access) && !grant.accesses.includes('administer')) return false;
+  if (!grant.accesses.includes(access) && !grant.accesses.includes('admin')) return false;
   if (keys === SOME_KEY) return true;
   if (!grant.isPrefix) return keys === grant.key;
   return (typeof keys === 'string' ? keys : keys.prefix).startsWith(grant.key);

@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Verdict } from './origin-check.js';
 
-/** What a closed peer has in the place of the guard alone. */
+/** What a secure peer has in the place of the guard alone. */
 export interface Fence {
   judge(request: IncomingMessage): Verdict;
   /** Whether a connection keeps its place when all are taken. */

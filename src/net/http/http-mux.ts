@@ -17,7 +17,7 @@ import type { TableRegistry } from '../../model/base/table-registry.js';
 export interface DoorsOptions {
   /** Judges a request before anybody else sees it. */
   readonly judge: (request: IncomingMessage) => Verdict;
-  /** In a closed cluster. */
+  /** In a secure cluster. */
   readonly seals?: Seals | undefined;
   readonly fence?: Fence | undefined;
   /** An error that no caller waits for, as when the system runs out of file descriptors. For the log. */
@@ -177,7 +177,7 @@ function stripClientPrefix(request: IncomingMessage): void {
 }
 
 const NO_UPGRADE = forbidden(
-  `its cluster is closed, and links begin with an upgrade to ${TO_TLS}`,
+  `its cluster requires security, and links begin with an upgrade to ${TO_TLS}`,
   'a new peer needs an invitation; a proxy has to forward the headers Upgrade and Connection',
 );
 

@@ -13,7 +13,7 @@ import type { TableRegistry } from '../../model/base/table-registry.js';
 export interface GuardedHttpServerOptions extends GuardOptions, Omit<DoorsOptions, 'judge'> {
   /**
    * The limit for the connections of peers and clients together; default 1,200. At the limit, the server
-   * closes a connection that has sent no request (at a closed peer: no token), or else the longest idle one.
+   * closes a connection that has sent no request (at a secure peer: no token), or else the longest idle one.
    * If there is neither, it closes the new connection.
    */
   maxConnections?: number;

@@ -11,7 +11,7 @@ import { inTurn } from './pipelining.js';
 
 export interface SharedHttpServerOptions extends GuardOptions, Omit<DoorsOptions, 'judge'> {
   /** Whether others than this machine may come, although nobody has to log in. */
-  readonly insecure: boolean;
+  readonly allowsUnauthenticated: boolean;
 }
 
 /** How long requests may take to end by themselves in `close`, milliseconds. */
@@ -36,10 +36,10 @@ export class SharedHttpServer extends Doors {
     super({
       ...options,
       judge: ({ rawHeaders, socket }) =>
-        options.insecure || isFromHere(server, socket) ? guard(rawHeaders) : FROM_AFAR,
+        options.allowsUnauthenticated || isFromHere(server, socket) ? guard(rawHeaders) : FROM_AFAR,
     });
     this.#server = server;
-    this.#isForOthers = options.insecure || options.fence !== undefined;
+    this.#isForOthers = options.allowsUnauthenticated || options.fence !== undefined;
   }
 
   get address(): Address | undefined {
@@ -134,5 +134,5 @@ const isFromHere = (server: Server, { localAddress = '' }: Socket): boolean =>
 const FROM_AFAR: Verdict = {
   ok: false,
   reason: 'it comes from another machine, and nobody has to log in',
-  hint: 'set "closed": true in the config of the peer, or "insecure": true if everyone who reaches this server may read and write',
+  hint: 'set security.mode to "required" in the config of the peer, or to "off" if everyone who reaches this server may read and write',
 };

@@ -16,7 +16,7 @@ const REMEMBERED_MS = 2_000;
 const ALERT_MS = 2_000;
 
 /**
- * What is said of news beside the pushes: round by round, each `lazyMs` long, one neighbour after the other is told what has come of
+ * What is said of news beside the pushes: round by round, each `lazyPushIntervalMs` long, one neighbour after the other is told what has come of
  * late. Whoever hears that sees what is missing here, and sends it. (Push-pull gossip: Demers et al. 1987.) With it goes that we want
  * no more of an origin from somebody.
  */
@@ -37,9 +37,12 @@ export class Announcements {
 
   constructor(core: Core) {
     this.#core = core;
-    const { lazyMs, degree } = core.options;
+    const { lazyPushIntervalMs, activeViewSize } = core.options;
     // Until the turn of each listener has come.
-    this.#recent = new Recent(lazyMs / 5, Math.max(REMEMBERED_MS, (1.5 * degree + 2) * lazyMs));
+    this.#recent = new Recent(
+      lazyPushIntervalMs / 5,
+      Math.max(REMEMBERED_MS, (1.5 * activeViewSize + 2) * lazyPushIntervalMs),
+    );
   }
 
   /** News that came in or was written here: whoever is not known to have it when the time has come is told. */
@@ -62,8 +65,9 @@ export class Announcements {
   }
 
   #collect(now: number): void {
-    const { lazyMs } = this.#core.options;
-    if (this.#dueAt === Infinity) this.#dueAt = now + (now < this.#alertUntil ? lazyMs / 2 : lazyMs);
+    const { lazyPushIntervalMs } = this.#core.options;
+    if (this.#dueAt === Infinity)
+      this.#dueAt = now + (now < this.#alertUntil ? lazyPushIntervalMs / 2 : lazyPushIntervalMs);
   }
 
   /** Somebody has sent what we lacked. */
@@ -82,12 +86,13 @@ export class Announcements {
 
   /** What the other side lacks by what it has just told, although we have had it for as long as it says. */
   lackedBy({ now }: Turn, link: Link, patienceMs: number): News {
-    const { lazyMs } = this.#core.options;
+    const { lazyPushIntervalMs } = this.#core.options;
     // Nobody tells us more often than that, unless it wants to keep us busy.
-    if (link.rttMs === null || now - (this.#lookedAt.get(link) ?? -Infinity) < lazyMs / 4) return new Map();
+    if (link.rttMs === null || now - (this.#lookedAt.get(link) ?? -Infinity) < lazyPushIntervalMs / 4)
+      return new Map();
     this.#lookedAt.set(link, now);
     const until = now - link.rttMs / 2 - patienceMs;
-    return unknownTo(link, this.#recent.between(until - 1.5 * lazyMs, until));
+    return unknownTo(link, this.#recent.between(until - 1.5 * lazyPushIntervalMs, until));
   }
 
   wake(turn: Turn): void {
@@ -128,15 +133,15 @@ export class Announcements {
 }
 
 /**
- * Who is told. With more links than in a crowd only `degree` of them, those to the peers that follow us in the order of ids:
+ * Who is told. With more links than in a crowd only `activeViewSize` of them, those to the peers that follow us in the order of ids:
  * so in a mesh everybody is told by as many, and the bytes of announcements do not grow with it. A chance of its own would
  * leave some peers without any.
  */
 function listeners(core: Core): Link[] {
   const links = activeLinks(core);
-  const { degree } = core.options;
-  if (links.length <= 1.5 * degree) return links;
+  const { activeViewSize } = core.options;
+  if (links.length <= 1.5 * activeViewSize) return links;
   const isBefore = ({ hello }: Link): boolean => hello !== undefined && hello.peer < core.self.peer;
   const ring = links.sort((a, b) => ((a.hello?.peer ?? '') < (b.hello?.peer ?? '') ? -1 : 1));
-  return [...ring.filter((link) => !isBefore(link)), ...ring.filter(isBefore)].slice(0, degree);
+  return [...ring.filter((link) => !isBefore(link)), ...ring.filter(isBefore)].slice(0, activeViewSize);
 }

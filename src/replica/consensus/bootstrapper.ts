@@ -87,7 +87,7 @@ export class Founder {
     const { core, ledger } = this.#hall;
     // Whatever is under way on them belongs to the former history.
     if (ledger.pledge.founding)
-      for (const link of core.links.values()) turn.close(link, 'a bucket was founded anew');
+      for (const link of core.links.values()) turn.close(link, 'the quorum of a bucket was recovered');
     ledger.promise(turn, { founding, tailTerm: 0 }, tail);
     this.#onFounded(turn, false);
   }
@@ -135,7 +135,7 @@ export class Founder {
     if (ledger.bucket.vector.size > 0)
       return (
         'its founding was lost with a damaged store: unless another peer has it, ' +
-        `run \`rumeur <config> voters ${ledger.bucket.name} --refound\``
+        `run \`rumeur <config> voters ${ledger.bucket.name} --recover-quorum\``
       );
     const voters = new Map<PeerId, Voter>();
     if (!options.areNamed) voters.set(core.self.peer, company.asVoter(core.self.peer) as Voter);
@@ -159,10 +159,10 @@ const nameOf = ({ origin, renewals }: Founding): string =>
 /** Why we cannot go on under another founding. @param newest the last write that is here */
 function objectionTo(theirs: Founding, ours: Founding, newest: number): string | undefined {
   if (nameOf(ours).startsWith(nameOf(theirs)))
-    return 'it was founded anew here, and the other peer has not followed';
+    return 'its quorum was recovered here, and the other peer has not followed';
   if (!nameOf(theirs).startsWith(nameOf(ours)))
     return 'it was founded twice, and the two histories cannot be joined: export one, and empty the data directories of its peers';
   const kept = Math.min(...theirs.renewals.slice(ours.renewals.length).map(({ upTo }) => upTo));
   if (newest <= kept) return undefined;
-  return `it was founded anew without the last ${newest - kept} writes that are here: export it, and empty the data directory of this peer`;
+  return `its quorum was recovered without the last ${newest - kept} writes that are here: export it, and empty the data directory of this peer`;
 }

@@ -33,7 +33,7 @@ export class Leaders implements Part {
         this.#asked(turn, asked)?.desk.ask(turn, asked.request, asked.deed, asked.withinMs);
     },
     catchUp: (turn, asked) => this.#asked(turn, asked)?.readers.wait(turn, asked.request, asked.withinMs),
-    refound: (turn, asked) => this.#asked(turn, asked)?.refound(turn, asked.request),
+    recoverQuorum: (turn, asked) => this.#asked(turn, asked)?.recoverQuorum(turn, asked.request),
     flushed: (turn, { mark }) => this.#each(({ hall }) => hall.ledger.flushed(turn, mark)),
     leave: (turn) =>
       this.#each((assembly) => {

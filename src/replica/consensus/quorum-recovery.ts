@@ -2,7 +2,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { OriginId } from '../../model/base/ids.js';
 import { type Entry, sealEntry } from '../../model/entry.js';
 import { highest, NO_INTERVALS, prefix } from '../../model/vector/intervals.js';
-import type { Remains } from '../../model/consensus/leadership.js';
+import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
 import { stampOfWrite } from '../../model/policies/leader.js';
 import type { Founding, Voter } from '../../protocol/bootstrap-config.js';
 import { entriesIn, framesOf } from '../../protocol/frame/group.js';
@@ -22,7 +22,7 @@ import { LEADER_KEY, VOTERS_KEY } from './system-keys.js';
 const LISTEN_TIMEOUTS = 3;
 
 /** A majority is lost for good, says a person: unless it answers after all, the bucket goes on from what is here, with this peer as its only voter. */
-export class Refounding {
+export class QuorumRecovery {
   readonly dueAt: number;
   readonly #hall: Hall;
   readonly #request: number;
@@ -48,11 +48,11 @@ export class Refounding {
     const [founding, kept] = [this.#successor(), this.#undecided(turn)];
     const [{ origin }, base] = [founding, baseOf(founding)];
     const missing = votersIn(ledger.lists).flatMap((voter) => (company.isPresent(voter) ? [] : voter.name));
-    const isWhole = ledger.pledge.founding ? ledger.isWhole : base === 0;
-    const remains: Remains = {
+    const complete = ledger.pledge.founding ? ledger.isWhole : base === 0;
+    const result: QuorumRecoveryResult = {
       decided: founding.renewals.at(-1)?.upTo ?? 0,
       undecided: kept.length,
-      isWhole,
+      complete,
       missing,
     };
     const tail = kept.map(({ key, value, meta }, i) => {
@@ -61,7 +61,7 @@ export class Refounding {
     });
     if (base > 0) turn.cover(ledger.bucket, origin, [1, base]);
     founder.found(turn, founding, framesOf(ledger.bucket.name, tail));
-    ledger.whenKept(turn, (later) => later.reply(this.#request, { kind: 'refounded', remains }));
+    ledger.whenKept(turn, (later) => later.reply(this.#request, { kind: 'quorumRecovered', result }));
   }
 
   /** Its writes come after all that are here, also where damage has left nothing else of the former one. */
@@ -102,11 +102,11 @@ export class Refounding {
     if (this.#better !== undefined)
       return refused(
         `${this.#better} has later writes of '${bucket.name}'`,
-        `run \`rumeur <config> voters ${bucket.name} --refound\` at that peer`,
+        `run \`rumeur <config> voters ${bucket.name} --recover-quorum\` at that peer`,
       );
     if (pledge.founding?.renewals.length === MAX_RENEWALS)
       return refused(
-        `'${bucket.name}' was founded anew ${MAX_RENEWALS} times, which is the limit`,
+        `the quorum of '${bucket.name}' was recovered ${MAX_RENEWALS} times, which is the limit`,
         'export it, and import it into a bucket of another name',
       );
     if (core.isWhole && activeLinks(core).every((link) => lacking(link, bucket).size === 0)) return undefined;

@@ -15,7 +15,7 @@ import { type Lists, votersIn } from './majority.js';
 import { Office } from './proposals/proposal-handler.js';
 import { Readers } from './read-barrier.js';
 import type { Reign } from './system-keys.js';
-import { Refounding } from './quorum-recovery.js';
+import { QuorumRecovery } from './quorum-recovery.js';
 import { leadershipOf, notLeader } from './status.js';
 import { isStillLeader } from './voter-health.js';
 import { Bonds } from './pinned-links.js';
@@ -34,7 +34,7 @@ export class Assembly {
   #leader: Leader | undefined;
   #follower: Follower | undefined;
   #office: Office | undefined;
-  #refounding: Refounding | undefined;
+  #quorumRecovery: QuorumRecovery | undefined;
   readonly #bonds: Bonds;
   /** What the store covered when its records were last read. */
   #seen: Intervals | undefined;
@@ -98,7 +98,7 @@ export class Assembly {
   ballot(turn: Turn, link: Link, ballot: Ballot): void {
     const { company, options } = this.hall;
     const seat = company.saidOn(link)?.seat;
-    this.#refounding?.hear(link, ballot);
+    this.#quorumRecovery?.hear(link, ballot);
     // Rule 16.
     const hearsLeader =
       this.#leader !== undefined ||
@@ -188,14 +188,17 @@ export class Assembly {
     this.desk.forwarded(turn, link, forward);
   }
 
-  refound(turn: Turn, request: number): void {
+  recoverQuorum(turn: Turn, request: number): void {
     for (const { peer } of this.hall.ledger.voters) this.#bonds.use(turn, peer);
-    if (this.#refounding)
+    if (this.#quorumRecovery)
       turn.reply(
         request,
-        new RumeurError('CONFIG_CHANGE_IN_PROGRESS', 'somebody else is founding the bucket anew'),
+        new RumeurError(
+          'CONFIG_CHANGE_IN_PROGRESS',
+          'a quorum recovery of this bucket is already in progress',
+        ),
       );
-    else this.#refounding = new Refounding(this.hall, turn, request);
+    else this.#quorumRecovery = new QuorumRecovery(this.hall, turn, request);
   }
 
   /** After each input: whatever has happened, what follows from it is done here. */
@@ -208,7 +211,7 @@ export class Assembly {
     if (ledger.pledge.seat !== ledger.seat) ledger.promise(turn, {});
     if (!ledger.pledge.founding) this.founder.look(turn);
     this.#readRecords(turn);
-    if (!turn.wrote) this.#finishRefounding(turn);
+    if (!turn.wrote) this.#finishQuorumRecovery(turn);
     this.desk.wake(turn, this.#leader !== undefined);
     if (!this.#leader) this.#watchLeader(turn);
     if (this.#leader) this.#govern(turn, this.#leader);
@@ -223,15 +226,15 @@ export class Assembly {
       (this.#leader ?? this.#election).dueAt,
       this.desk.dueAt,
       this.readers.dueAt,
-      this.#refounding?.dueAt ?? Infinity,
+      this.#quorumRecovery?.dueAt ?? Infinity,
     );
   }
 
-  #finishRefounding(turn: Turn): void {
-    const refounding = this.#refounding;
-    if (!refounding || turn.now < refounding.dueAt) return;
-    this.#refounding = undefined;
-    refounding.finish(turn, this.founder, (this.#leader ?? this.#hearing) !== undefined);
+  #finishQuorumRecovery(turn: Turn): void {
+    const quorumRecovery = this.#quorumRecovery;
+    if (!quorumRecovery || turn.now < quorumRecovery.dueAt) return;
+    this.#quorumRecovery = undefined;
+    quorumRecovery.finish(turn, this.founder, (this.#leader ?? this.#hearing) !== undefined);
   }
 
   #watchLeader(turn: Turn): void {

@@ -58,7 +58,7 @@ export function describeMissingVoters(bucket: string, voters: readonly VoterInfo
   if (down.length + replaced.length === 0) return undefined;
   const quorum = countQuorum(voters);
   const command = `rumeur <config> voters ${bucket}`;
-  const recover = `run \`${command} --refound\` at the peer with the latest data`;
+  const recover = `run \`${command} --recover-quorum\` at the peer with the latest data`;
   const lost = `${replaced.join(', ')} came back with an empty or copied data directory and cannot vote`;
   if (voters.length - replaced.length < quorum) return `${lost}. No leader can be elected: ${recover}`;
   if (countFailureTolerance([voters]) < 0)

@@ -17,14 +17,14 @@ import type { MemoryState } from '../../model/memory-state.js';
 /** What the replica is configured with; every number in milliseconds or bytes as its name says. docs/CONFIG.md tells what the first of them do. */
 export interface ReplicaOptions {
   readonly discovery: boolean;
-  readonly lazyMs: number;
-  readonly meshPeers: number;
-  readonly degree: number;
+  readonly lazyPushIntervalMs: number;
+  readonly fullMeshMaxPeers: number;
+  readonly activeViewSize: number;
   readonly antiEntropyMs: readonly [least: number, most: number];
   readonly maxClockDriftMs: number;
   readonly pingMs: number;
   readonly pingTimeoutMs: number;
-  readonly announceMs: number;
+  readonly durableWatermarkIntervalMs: number;
   readonly evictAfterMs: number;
   readonly dialBackoffMs: readonly [least: number, most: number];
   readonly name: string;
@@ -37,7 +37,7 @@ export interface ReplicaOptions {
   readonly idempotencyBytes: number;
   /** Whether the store outlives the process: only such peers are members, whom tombstones wait for (rule 10). */
   readonly durable: boolean;
-  /** Of a closed cluster: who its members are. Records also come into it from outside, between two turns. */
+  /** Of a secure cluster: who its members are. Records also come into it from outside, between two turns. */
   readonly register?: Register | undefined;
   /** Opens frames, instead of `Frame.open`: a simulator opens once what comes to a thousand peers. */
   readonly open?: (message: Uint8Array) => Frame;

@@ -70,7 +70,7 @@ export type Fact =
   | { readonly kind: 'membersDiffer'; readonly link: Link }
   /** Somebody has evicted this peer, or added it again. */
   | { readonly kind: 'barred' | 'readmitted'; readonly peer: PeerId }
-  /** The register of a closed cluster has grown. */
+  /** The register of a secure cluster has grown. */
   | { readonly kind: 'standing' }
   /** The peer itself has this to write: nobody waits for it. */
   | { readonly kind: 'unwritten'; readonly write: LocalWrite }

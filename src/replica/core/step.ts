@@ -8,7 +8,7 @@ import type { Quorum } from '../../model/quorum.js';
 import type { Batch } from '../state/batch.js';
 import type { Comparison } from './repair-result.js';
 import type { Deed, Verdict } from '../../model/consensus/proposal.js';
-import type { Remains } from '../../model/consensus/leadership.js';
+import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
 import type { Sought, SurveyReport, SurveyRequest } from '../../protocol/messages.js';
 import type { Proven } from '../../protocol/peer-identity.js';
 import type { MemoryState } from '../../model/memory-state.js';
@@ -86,7 +86,7 @@ export type Input =
       readonly withinMs: number;
     }
   /** Founds a bucket with a leader anew, from what is here. */
-  | { readonly kind: 'refound'; readonly request: number; readonly bucket: BucketName }
+  | { readonly kind: 'recoverQuorum'; readonly request: number; readonly bucket: BucketName }
   /** Everything persisted up to the step with this mark is on the disk. */
   | { readonly kind: 'flushed'; readonly mark: number }
   /** The memory state of the process has changed. A replica starts with `ok`. */
@@ -121,7 +121,7 @@ export type Outcome =
   | { readonly kind: 'restored'; readonly count: number }
   | { readonly kind: 'verified'; readonly comparisons: readonly Comparison[] }
   | { readonly kind: 'ruled'; readonly verdict: Verdict }
-  | { readonly kind: 'refounded'; readonly remains: Remains }
+  | { readonly kind: 'quorumRecovered'; readonly result: QuorumRecoveryResult }
   /** `members`: of how many peers. */
   | {
       readonly kind: 'confirmed';

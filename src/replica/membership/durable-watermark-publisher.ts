@@ -61,7 +61,7 @@ export class Announcer {
 
   wake(turn: Turn): void {
     if (this.#flushing || turn.now < this.nextWakeAt()) return;
-    this.#lookAt = turn.now + this.#core.options.announceMs;
+    this.#lookAt = turn.now + this.#core.options.durableWatermarkIntervalMs;
     const isRested = turn.now - this.#begunAt >= this.pauseMs();
     const hasNews = isRested && (this.#isContradicted || this.#hasChanged());
     if (!hasNews && !this.#isUrgent(turn)) return;
@@ -95,7 +95,7 @@ export class Announcer {
     const own = this.#members.own;
     const bytes = own ? RECORD_BYTES + INTERVAL_BYTES * weightOf(own) : 0;
     const ofAll = bytes * this.#members.counted().length;
-    return Math.max(this.#core.options.announceMs, (1000 * ofAll) / HEARD_PER_SECOND);
+    return Math.max(this.#core.options.durableWatermarkIntervalMs, (1000 * ofAll) / HEARD_PER_SECOND);
   }
 
   /** Others say of us what is wrong: they are to hear from ourselves soon. */

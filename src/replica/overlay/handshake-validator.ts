@@ -28,7 +28,7 @@ const EVICTED: Refusal = {
   code: 'PEER_REFUSED',
   reason: 'its key was evicted, or that which had admitted it',
 };
-/** Of a link from when the two were open peers: with this code the other side dials again at once. */
+/** Of a link from when security was off at both peers: with this code the other side dials again at once. */
 const TO_BE_PROVEN: Refusal = {
   code: 'DUPLICATE',
   reason: 'an encrypted link is to take its place',
@@ -92,7 +92,7 @@ export class Door {
     return { code: 'PEER_REFUSED', reason };
   }
 
-  /** Why a link of a closed cluster cannot be, as the members are now. */
+  /** Why a link of a secure cluster cannot be, as the members are now. */
   objectionTo({ proven, hello }: Link): Refusal | undefined {
     const standing = this.#core.options.register?.standing;
     if (!standing) return undefined;

@@ -5,7 +5,7 @@ import { activeLinks, type Core, linkedPeers } from '../core/core.js';
 import { Places, YOUNG_MS } from './link-eviction-policy.js';
 import type { Liveness } from './suspicions.js';
 
-/** Below this part of `meshPeers` a crowd is none any more: who sits near the bound changes nothing for a while. */
+/** Below this part of `fullMeshMaxPeers` a crowd is none any more: who sits near the bound changes nothing for a while. */
 const HYSTERESIS = 0.8;
 /** About so often a link beyond the wanted number ends, milliseconds. */
 const TRIM_MS = 1_000;
@@ -35,18 +35,18 @@ export class Views {
 
   /** Up to so many other peers all are linked to all. */
   get #bound(): number {
-    return Math.min(this.#core.options.meshPeers, this.#core.options.links);
+    return Math.min(this.#core.options.fullMeshMaxPeers, this.#core.options.links);
   }
 
   /** Links at a time. */
   get most(): number {
-    const { links, degree } = this.#core.options;
-    return this.#core.isCrowded ? Math.min(links, Math.ceil(1.5 * degree)) : links;
+    const { links, activeViewSize } = this.#core.options;
+    return this.#core.isCrowded ? Math.min(links, Math.ceil(1.5 * activeViewSize)) : links;
   }
 
   /** In a crowd, how many links are kept: below `most`, so that there is room for newcomers, unless that is next to none. */
   get degree(): number {
-    return Math.min(this.#core.options.degree, Math.max(this.most - 1, Math.min(2, this.most)));
+    return Math.min(this.#core.options.activeViewSize, Math.max(this.most - 1, Math.min(2, this.most)));
   }
 
   /** In a crowd, how many links are too few. */
@@ -61,7 +61,7 @@ export class Views {
 
   /** How many addresses are kept, and which of them do not make room. */
   sample(): SampleBound {
-    const capacity = this.#core.isCrowded ? 2 * this.#core.options.meshPeers : Infinity;
+    const capacity = this.#core.isCrowded ? 2 * this.#core.options.fullMeshMaxPeers : Infinity;
     return { capacity, isLinked: linkedPeers(this.#core) };
   }
 

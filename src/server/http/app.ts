@@ -44,7 +44,7 @@ export interface HttpOptions extends MetricsOptions {
   readonly allowedOrigins: readonly string[];
   /** In a demo: the urls of all its peers, to which the console talks too. */
   readonly fellows?: readonly string[] | undefined;
-  /** Of a closed peer. */
+  /** Of a secure peer. */
   readonly reception?: Reception | undefined;
   /** Told of errors that are no caller's fault. */
   readonly report: (error: RumeurError, operation: string) => void;

@@ -20,7 +20,7 @@ export interface EventsOptions {
   readonly limits: Omit<EventLimits, keyof typeof DEFAULT_EVENT_LIMITS> & Partial<EventLimits>;
   /** Other origins whose pages may connect; none by default. The guard of the HTTP server comes before. */
   readonly allowedOrigins?: readonly string[];
-  /** Of a closed peer. */
+  /** Of a secure peer. */
   readonly usher?: Usher | undefined;
   /** Default: one that nobody reads. */
   readonly meter?: Meter;

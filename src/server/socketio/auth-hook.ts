@@ -2,7 +2,7 @@ import type { Server } from 'node:http';
 import type { Socket } from 'socket.io';
 import type { Pass } from '../../contract/operation.js';
 
-/** What stands before the events of a closed peer. */
+/** What stands before the events of a secure peer. */
 export interface Usher {
   /** @returns a server that gets what comes to this one, each request in its turn */
   behind(outer: Server): Server;

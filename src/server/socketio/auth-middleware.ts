@@ -19,7 +19,7 @@ const isOdd = (query: URLSearchParams, transport: string): boolean =>
   query.has('j') ||
   query.getAll('transport').some((named) => named !== transport);
 
-/** The Socket.IO door of a closed peer. A token comes within a session, so until then its address pays. */
+/** The Socket.IO door of a secure peer. A token comes within a session, so until then its address pays. */
 export class EventsUsher implements Usher {
   readonly #warden: Warden;
   readonly #bySession = new Map<string, Visit>();

@@ -29,6 +29,6 @@ export const securitySchemes = {
     type: 'http',
     scheme: 'bearer',
     description:
-      'Only a closed peer asks for one, and `createToken` makes it. With Socket.IO also as `auth: { token }`.',
+      'Only a secure peer asks for one, and `createToken` makes it. With Socket.IO also as `auth: { token }`.',
   },
 };

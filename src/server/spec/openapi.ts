@@ -87,7 +87,7 @@ export function openApi(url: string, bucketOf: BucketOf): OpenApi {
   paths['/changes'] = { get: FEED };
   paths['/topics/{pattern}'] = { get: SUBSCRIPTION };
   const components = { schemas: componentsOf(answers, 'draft-2020-12'), securitySchemes };
-  // None at an open peer, and for what is public.
+  // None at a peer with security off, and for what is public.
   const security = [{ token: [] }, {}];
   return { openapi: '3.1.0', info, servers: [{ url }], paths, security, components };
 }

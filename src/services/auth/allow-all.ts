@@ -2,9 +2,9 @@ import { ALL_KEYS, CLUSTER, SOME_KEY } from '../../model/security/grant.js';
 import type { BucketInfo } from '../service.js';
 import type { Caller, Pass } from '../../contract/operation.js';
 
-/** That of everybody at an open peer. */
+/** That of everybody at a peer with security off. */
 export const FREE_PASS: Pass = {
-  identity: { name: null, grants: ['administer *:*'], expiresAt: null },
+  identity: { name: null, grants: ['admin *:*'], expiresAt: null },
   may: () => true,
   count: () => undefined,
   perform: (operation, caller, args, options) => operation.run(caller, args, options),

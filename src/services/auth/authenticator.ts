@@ -28,7 +28,7 @@ interface Stay {
 const bearerOf = ({ headers }: IncomingMessage): string | undefined =>
   /^bearer\b(.*)/i.exec(headers.authorization ?? '')?.[1]?.trim();
 
-/** Hands out passes to the clients of a closed peer, and shows out whose pass has lapsed. */
+/** Hands out passes to the clients of a secure peer, and shows out whose pass has lapsed. */
 export class Warden {
   readonly perimeter: Perimeter;
   readonly logins: Logins;
@@ -91,7 +91,7 @@ export class Warden {
       if (lapse === undefined) continue;
       this.#stays.delete(stay);
       const why = unauthenticated(lapse);
-      if (pass.may('administer', EVERYWHERE, ALL_KEYS)) setTimeout(end, LAST_ANSWER_MS, why).unref();
+      if (pass.may('admin', EVERYWHERE, ALL_KEYS)) setTimeout(end, LAST_ANSWER_MS, why).unref();
       else end(why);
     }
   }

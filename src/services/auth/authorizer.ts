@@ -19,7 +19,7 @@ export const unauthenticated = (why: string): RumeurError =>
 const KINDS: Readonly<Record<Access, Kind>> = {
   read: 'reads',
   write: 'writes',
-  administer: 'administration',
+  admin: 'administration',
 };
 /** Their hints list buckets. */
 const NAMING_BUCKETS: readonly ErrorCode[] = ['BUCKET_UNKNOWN', 'UNSUPPORTED_BY_POLICY', 'INVALID_STATE'];
@@ -30,7 +30,7 @@ const NONSENSE: readonly ErrorCode[] = ['EVENT_UNKNOWN', 'ARGUMENT_INVALID'];
 /** So much of a cursor counts as one watch more: it is kept, and anybody can make up one of megabytes. */
 const CURSOR_CHARACTERS = 2048;
 
-/** The pass of a caller of a closed peer, at whichever door. */
+/** The pass of a caller of a secure peer, at whichever door. */
 export class CheckedPass implements Pass {
   readonly holder: Holder;
   readonly address: string;
@@ -101,7 +101,7 @@ export class CheckedPass implements Pass {
     return timed(run, (outcome) => {
       const deed = deedOf(wish, needs);
       // Only of what went well is it known that it is no secret in the wrong place.
-      const isTold = act.access === 'administer' && outcome === 'ok' && act.args[0] !== 'invitation';
+      const isTold = act.access === 'admin' && outcome === 'ok' && act.args[0] !== 'invitation';
       const { grants, ttlMs, evict } = options;
       this.record(
         KINDS[act.access],

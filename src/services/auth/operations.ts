@@ -8,7 +8,7 @@ export const TOKEN_OPERATIONS = [
     args: ['name'],
     options: ['grants', 'ttlMs'],
     about: 'makes a token for clients, good at all peers, and tells it this once',
-    access: 'administer',
+    access: 'admin',
     touches: 'trust',
     http: { method: 'POST', path: '/tokens/{name}' },
     run: async ({ service }, [name], options) => {
@@ -21,7 +21,7 @@ export const TOKEN_OPERATIONS = [
     args: [],
     options: [],
     about: 'lists the tokens that are not revoked, without their secrets',
-    access: 'administer',
+    access: 'admin',
     touches: 'trust',
     http: { method: 'GET', path: '/tokens' },
     run: ({ service }) => ({ value: service.tokens().list() }),
@@ -31,7 +31,7 @@ export const TOKEN_OPERATIONS = [
     args: ['name'],
     options: [],
     about: 'revokes all tokens of a name, or the one with this id, and ends their sessions',
-    access: 'administer',
+    access: 'admin',
     touches: 'trust',
     http: { method: 'DELETE', path: '/tokens/{name}' },
     run: async ({ service }, [name]) => {

@@ -112,6 +112,6 @@ export const RULES: Readonly<Record<Touched, Rule>> = {
   own: { on: 'nothing', needs: () => [] },
 };
 
-/** Whether it is about who gets in, which outlasts the closing of an insecure peer. */
+/** Whether it is about who gets in, which outlasts permissive mode. */
 export const isAboutTrust = ({ act, options }: Wish): boolean =>
   act.touches === 'trust' || options.evict === true;

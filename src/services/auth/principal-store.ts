@@ -9,6 +9,7 @@ import type { Identity } from '../../contract/operation.js';
 import { FREE_PASS } from './allow-all.js';
 import { Account } from './caller-quota.js';
 import { idOf } from './tokens.js';
+import { allowsUnauthenticated } from '../../config/security-mode.js';
 
 /** All who have shown the same token, or none at one address. */
 export interface Holder {
@@ -17,7 +18,7 @@ export interface Holder {
   readonly id?: string;
   /** Its own, and those of anybody. */
   readonly grants: readonly Grant[];
-  /** None for the local administrator, and for the guests of an insecure peer: they are served as by an open one. */
+  /** None for the local administrator, and for anonymous clients in permissive mode: they have no quota. */
   readonly account?: Account;
   /** Why it counts no longer, if so. */
   readonly lapse?: () => string | undefined;
@@ -33,14 +34,14 @@ const ADMINISTRATOR: Holder = { ...GUEST, identity: { ...GUEST.identity, name: '
 export class Holders {
   readonly #keyring: Keyring;
   readonly #adminDigest: string;
-  readonly #public: readonly Grant[];
+  readonly #anonymousGrants: readonly Grant[];
   readonly #byDigest = new Map<string, Holder>();
   readonly #byQuarter = new RecentMap<string, Holder>(16_384);
 
   constructor(keyring: Keyring) {
     this.#keyring = keyring;
     this.#adminDigest = digestOf(keyring.adminToken);
-    this.#public = parsed(keyring.config.public);
+    this.#anonymousGrants = parsed(keyring.config.security.anonymousGrants);
   }
 
   ofToken(secret: unknown): Holder | undefined {
@@ -54,11 +55,11 @@ export class Holders {
 
   ofAddress(address: string): Holder {
     const { config } = this.#keyring;
-    if (config.insecure) return GUEST;
+    if (allowsUnauthenticated(config)) return GUEST;
     const quarter = quarterOf(address);
     const holder = this.#byQuarter.get(quarter) ?? {
-      identity: { name: null, grants: config.public, expiresAt: null },
-      grants: this.#public,
+      identity: { name: null, grants: config.security.anonymousGrants, expiresAt: null },
+      grants: this.#anonymousGrants,
       account: new Account(config.limits.anonymous, 'anonymous'),
     };
     this.#byQuarter.set(quarter, holder);
@@ -71,7 +72,7 @@ export class Holders {
     return {
       identity: { name, grants, expiresAt },
       id: idOf(token),
-      grants: [...parsed(grants), ...this.#public],
+      grants: [...parsed(grants), ...this.#anonymousGrants],
       account: new Account(config.limits.token, 'token'),
       lapse: () => {
         if (!register.standing.tokens.has(subject)) return 'this token was revoked';

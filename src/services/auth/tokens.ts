@@ -13,7 +13,7 @@ const PREFIX = 'rumeur_';
 /** Too short for a token that was pasted in its place. */
 const NAME = /^[\p{L}\p{N}][\p{L}\p{N}_.@-]{0,39}$/u;
 const GRANTS =
-  'such as "read,write carts:*", "read carts:user7/*", "read default:motd", "write @topics:orders.*", "read @cluster:*" or "administer *:*"';
+  'such as "read,write carts:*", "read carts:user7/*", "read default:motd", "write @topics:orders.*", "read @cluster:*" or "admin *:*"';
 
 /** 256 bits: nobody guesses them, so a fast hash keeps them as well as a slow one. */
 export const newSecret = (): string => randomBytes(32).toString('base64url');

@@ -1,14 +1,14 @@
 import { checkString } from '../../contract/values.js';
 import type { Operation } from '../../contract/operation.js';
 
-/** The rows of the table of operations by which peers become members of a closed cluster. */
+/** The rows of the table of operations by which peers become members of a secure cluster. */
 export const ADMISSION_OPERATIONS = [
   {
     name: 'invite',
     args: [],
     options: ['ttlMs', 'url'],
-    about: 'makes a line by which one peer becomes a member: once, within ten minutes',
-    access: 'administer',
+    about: 'creates an invitation that admits one peer, within ten minutes',
+    access: 'admin',
     touches: 'trust',
     http: { method: 'POST', path: '/invitations' },
     run: ({ service }, _args, options) => ({ value: service.invite(options) }),
@@ -18,12 +18,12 @@ export const ADMISSION_OPERATIONS = [
     args: ['invitation'],
     options: [],
     about: 'becomes a member of the cluster that has invited',
-    access: 'administer',
+    access: 'admin',
     touches: 'trust',
     http: { method: 'POST', path: '/join' },
-    run: async ({ service }, [line]) => {
-      checkString(line, 'an invitation');
-      return { value: await service.join(line) };
+    run: async ({ service }, [invitation]) => {
+      checkString(invitation, 'an invitation');
+      return { value: await service.join(invitation) };
     },
   },
 ] as const satisfies readonly Operation[];

@@ -6,14 +6,15 @@ import type { Keyring } from '../../security/keyring.js';
 import { ownAddresses } from '../../security/own-certificate.js';
 import { writeInvitation } from '../../protocol/invitation.js';
 import type { Link } from '../../protocol/link.js';
-import type { Invitation, InviteOptions, JoinResult } from '../../contract/types/admission.js';
+import type { InviteResult, InviteOptions, JoinResult } from '../../contract/types/admission.js';
 import type { PeerInfo } from '../service.js';
 import { quote } from '../../contract/suggest.js';
 import type { Porch } from '../../security/peer-authenticator.js';
+import { allowsUnauthenticated } from '../../config/security-mode.js';
 
 const [USUAL_TTL_MS, LONGEST_TTL_MS] = [600_000, 86_400_000];
 
-/** Who comes into a closed cluster and who goes, as people ask for it. */
+/** Who comes into a secure cluster and who goes, as people ask for it. */
 export class Admissions {
   readonly #keyring: Keyring;
   readonly #place: Place;
@@ -25,18 +26,18 @@ export class Admissions {
     this.#porch = porch;
   }
 
-  invite({ ttlMs = USUAL_TTL_MS, url: given }: InviteOptions): Invitation {
+  invite({ ttlMs = USUAL_TTL_MS, url: given }: InviteOptions): InviteResult {
     if (!Number.isInteger(ttlMs) || ttlMs < 1 || ttlMs > LONGEST_TTL_MS)
       throw new RumeurError('ARGUMENT_INVALID', 'an invitation holds for 1 ms to a day', {
         hint: 'peers that come by themselves, at any time, are let in by cluster.secretFile',
       });
     const url = parsePeerUrl(given ?? this.#place.told ?? this.#place.urlAt(ownAddresses()[0]));
     const { secret, expiresAt } = this.#keyring.invitations.issue(ttlMs);
-    return { line: writeInvitation({ url, key: this.#keyring.register.self, secret }), expiresAt };
+    return { invitation: writeInvitation({ url, key: this.#keyring.register.self, secret }), expiresAt };
   }
 
-  join(line: string): Promise<JoinResult> {
-    return join(this.#keyring, line, this.#keyring.config.cluster.name);
+  join(invitation: string): Promise<JoinResult> {
+    return join(this.#keyring, invitation, this.#keyring.config.cluster.name);
   }
 
   /** Gives the rows their fingerprints, and each member that has none a row: whoever may come in can be seen, and evicted. */
@@ -64,8 +65,8 @@ export class Admissions {
         hint: 'evict it at another one',
       });
     if (register.standing.isMember(key)) return this.#keyring.declare(register.standing.evictionOf(key));
-    // Among open peers there is no more than an id to keep out. Else it would only seem to be done.
-    if (config.insecure && row?.id) return;
+    // Among peers with security off there is no more than an id to keep out. Else it would only seem to be done.
+    if (allowsUnauthenticated(config) && row?.id) return;
     throw new RumeurError('NOT_FOUND', `no key of a member is known for ${quote(named)}`, {
       hint: 'name it by its fingerprint, as getPeers shows it',
     });

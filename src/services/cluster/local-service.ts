@@ -37,11 +37,12 @@ import type { Present } from '../diagnostics/report.js';
 import type { Steward } from '../diagnostics/fault-injector.js';
 import { isSystemBucket } from '../../model/system-buckets.js';
 import { TRUST_BUCKET } from '../../model/security/names.js';
-import type { Invitation, InviteOptions, JoinResult } from '../../contract/types/admission.js';
+import type { InviteResult, InviteOptions, JoinResult } from '../../contract/types/admission.js';
 import type { Enclosure } from '../../node/security-module.js';
 import { isInSync } from './replication-lag.js';
 import { refusedOn, shownBuckets } from '../status/user-buckets.js';
 import type { TokenService } from '../../contract/types/tokens.js';
+import { allowsUnauthenticated } from '../../config/security-mode.js';
 
 /** So long a snapshot waits for buckets with a leader to be whole, milliseconds. */
 const SNAPSHOT_WITHIN_MS = 250;
@@ -108,12 +109,12 @@ export class LocalService extends LedData implements PeerService {
     await this.loop.ask({ kind: 'addPeer', url: canonical });
   }
 
-  invite(options: InviteOptions): Invitation {
+  invite(options: InviteOptions): InviteResult {
     return this.#enclosed.admissions.invite(options);
   }
 
-  async join(line: string): Promise<JoinResult> {
-    const joined = await this.#enclosed.admissions.join(line);
+  async join(invitation: string): Promise<JoinResult> {
+    const joined = await this.#enclosed.admissions.join(invitation);
     await this.loop.ask({ kind: 'addPeer', url: joined.url });
     return joined;
   }
@@ -127,9 +128,9 @@ export class LocalService extends LedData implements PeerService {
     if (this.#enclosure) return this.#enclosure;
     throw new RumeurError(
       'SECURITY_DISABLED',
-      'this peer is open: it has no key, and needs neither invitations nor tokens',
+      'security is off at this peer: it has no key, and needs neither invitations nor tokens',
       {
-        hint: 'set "host": "0.0.0.0" without "insecure", or "closed": true, in its config, and start it again',
+        hint: 'set security.mode to "required" in its config, and restart it',
       },
     );
   }
@@ -354,7 +355,7 @@ export class LocalService extends LedData implements PeerService {
         fingerprint: keyring.register.self,
         certificateExpiresAt: keyring.credentials.expiresAt,
       }),
-      ...(this.config.insecure && { insecure: true }),
+      ...(allowsUnauthenticated(this.config) && { insecure: true }),
       uptimeMs: Math.round(performance.now() - this.#startedAt),
       storage: this.config.storage,
       durability: this.config.durability,

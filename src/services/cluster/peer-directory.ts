@@ -2,7 +2,7 @@ import type { OriginId, PeerId } from '../../model/base/ids.js';
 import { activeLinks, type Core } from '../../replica/core/core.js';
 import type { Members } from '../../replica/membership/members.js';
 import type { PeerNames } from '../diagnostics/explain.js';
-import type { PeerName } from '../../contract/types/explanation.js';
+import type { PeerRef } from '../../contract/types/explanation.js';
 
 /** Which peer is behind an origin, by what members announced, and what peers are called. */
 export class PeerDirectory implements PeerNames {
@@ -16,7 +16,7 @@ export class PeerDirectory implements PeerNames {
     this.#members = members;
   }
 
-  ofOrigin(origin: OriginId): PeerName | null {
+  ofOrigin(origin: OriginId): PeerRef | null {
     const { self } = this.#core;
     if (origin === this.#core.origin) return { id: self.peer, name: this.#ownName };
     for (const { peer, name, origins } of this.#members.all()) {
@@ -25,7 +25,7 @@ export class PeerDirectory implements PeerNames {
     return null;
   }
 
-  ofPeer(peer: PeerId): PeerName {
+  ofPeer(peer: PeerId): PeerRef {
     if (peer === this.#core.self.peer) return { id: peer, name: this.#ownName };
     const link = activeLinks(this.#core).find(({ hello }) => hello?.peer === peer);
     const known = [...this.#core.addresses.active()].find(({ record }) => record.id === peer);

@@ -3,14 +3,14 @@ import { splitMemberKey } from '../../model/policies/set.js';
 import type { PolicyName } from '../../model/policies/policy.js';
 import type { Comparison, Difference, ReconcileReport } from '../../replica/core/repair-result.js';
 import type { BucketComparison, DifferentWrite } from '../../contract/types/comparison.js';
-import type { PeerName } from '../../contract/types/explanation.js';
+import type { PeerRef } from '../../contract/types/explanation.js';
 import type { PeerInfo } from '../service.js';
 
 /** A comparison for people and programs. @param peers the rows of `getPeers` */
 export function comparisonOf(
   compared: Comparison,
   policy: PolicyName | undefined,
-  { name }: PeerName,
+  { name }: PeerRef,
   peers: readonly PeerInfo[],
 ): BucketComparison {
   const { peer, bucket, outcome, report } = compared;

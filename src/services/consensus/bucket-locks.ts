@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { RumeurError } from '../../model/base/errors.js';
 import {
   type Deed,
-  type LockRow,
+  type LockInfo,
   MAX_LOCK_NAME_BYTES,
   type Verdict,
 } from '../../model/consensus/proposal.js';
@@ -80,15 +80,15 @@ export class BucketLocks implements LockDoor {
   }
 
   /** Releases the lock for all holders, and returns them. */
-  async forceUnlock(name: string): Promise<readonly LockRow[]> {
+  async forceUnlock(name: string): Promise<readonly LockInfo[]> {
     return (await this.#way.ask({ do: 'forceUnlock', name })).locks ?? [];
   }
 
   async query(): Promise<LockState> {
     const { locks = [] } = await this.#way.ask({ do: 'locks' });
     return {
-      held: locks.filter(({ token }) => token !== undefined),
-      pending: locks.filter(({ token }) => token === undefined),
+      held: locks.filter(({ fencingToken }) => fencingToken !== undefined),
+      pending: locks.filter(({ fencingToken }) => fencingToken === undefined),
     };
   }
 }

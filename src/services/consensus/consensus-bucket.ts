@@ -1,7 +1,7 @@
 import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { Deed, Verdict } from '../../model/consensus/proposal.js';
-import type { Leadership, Remains, Role } from '../../model/consensus/leadership.js';
+import type { Leadership, QuorumRecoveryResult, Role } from '../../model/consensus/leadership.js';
 import type { Loop } from '../../runtime/loop.js';
 import type { Assembly } from '../../replica/consensus/raft-group.js';
 import { countFailureTolerance } from '../../replica/consensus/voter-health.js';
@@ -67,8 +67,8 @@ export class LedBucket implements Led {
     return (await this.#host.loop().deed(this.name, deed, withinMs)).verdict;
   }
 
-  async refound(): Promise<Remains> {
-    return (await this.#host.loop().ask({ kind: 'refound', bucket: this.name })).remains;
+  async recoverQuorum(): Promise<QuorumRecoveryResult> {
+    return (await this.#host.loop().ask({ kind: 'recoverQuorum', bucket: this.name })).result;
   }
 
   /** Why it must not be read in this turn (rule 12). */

@@ -1,5 +1,5 @@
 import type { Deed, Verdict } from '../../model/consensus/proposal.js';
-import type { Leadership, Remains, Role } from '../../model/consensus/leadership.js';
+import type { Leadership, QuorumRecoveryResult, Role } from '../../model/consensus/leadership.js';
 import type { Soon } from '../kv/reads.js';
 import type { BucketLocks } from './bucket-locks.js';
 
@@ -17,6 +17,6 @@ export interface Led {
   ask(deed: Deed, withinMs?: number): Promise<Verdict>;
   /** Reads when it is whole, and has all that its leader has told anybody here: mostly at once. @throws `CATCHING_UP` */
   whenReady<T>(read: () => Soon<T>): Soon<T>;
-  /** Founds it anew, with this peer as its only voter. @throws `INVALID_STATE` while a majority is there, `CATCHING_UP` */
-  refound(): Promise<Remains>;
+  /** Makes this peer the only voter. @throws `INVALID_STATE` while a majority is there, `CATCHING_UP` */
+  recoverQuorum(): Promise<QuorumRecoveryResult>;
 }

@@ -3,7 +3,7 @@ import type { Handler, Operation } from '../../contract/operation.js';
 import { lockWord } from './bucket-locks.js';
 import { LOCK_TTL_MS } from '../../client/locks/lock-client.js';
 import { readAt } from './linearizable-read.js';
-import { refound, setVoters } from './voters.js';
+import { recoverQuorum, setVoters } from './voters.js';
 
 /** A read that heeds the option `consistency`. */
 export const reading =
@@ -56,7 +56,8 @@ export const LEADER_OPERATIONS = [
     name: 'lock',
     args: ['name'],
     options: ['bucket', 'id', 'mode', 'ttlMs', 'timeoutMs', 'waitedMs'],
-    about: 'takes a lock, for 10 s unless it is renewed, and tells its token; it waits only with `timeoutMs`',
+    about:
+      'takes a lock, for 10 s unless it is renewed, and returns its fencing token; it waits only with `timeoutMs`',
     access: 'write',
     touches: 'lock',
     policy: 'leader',
@@ -90,7 +91,7 @@ export const LEADER_OPERATIONS = [
     args: ['name'],
     options: ['bucket'],
     about: 'releases a lock for all of its holders, without their ids',
-    access: 'administer',
+    access: 'admin',
     touches: 'lock',
     policy: 'leader',
     http: { method: 'DELETE', path: '/lock-holders/{name}' },
@@ -123,21 +124,21 @@ export const LEADER_OPERATIONS = [
     args: ['[peers]'],
     options: ['bucket'],
     about: 'makes these peers the voters of a bucket',
-    access: 'administer',
+    access: 'admin',
     touches: 'ledBucket',
     policy: 'leader',
     http: { method: 'PUT', path: '/voters' },
     run: async ({ service }, [peers], options) => ({ value: await setVoters(service, peers, options) }),
   },
   {
-    name: 'refound',
+    name: 'recoverQuorum',
     args: [],
     options: ['bucket', 'acceptDataLoss'],
-    about: 'founds a bucket anew from what this peer has, when most of its voters are lost for good',
-    access: 'administer',
+    about: 'makes this peer the only voter of a bucket whose majority is permanently lost; may lose writes',
+    access: 'admin',
     touches: 'ledBucket',
     policy: 'leader',
-    http: { method: 'POST', path: '/voters/refound' },
-    run: async ({ service }, _args, options) => ({ value: await refound(service, options) }),
+    http: { method: 'POST', path: '/voters/recover-quorum' },
+    run: async ({ service }, _args, options) => ({ value: await recoverQuorum(service, options) }),
   },
 ] as const satisfies readonly Operation[];

@@ -1,6 +1,6 @@
 import { RumeurError } from '../../model/base/errors.js';
 import { isId, type PeerId } from '../../model/base/ids.js';
-import type { Leadership, Remains } from '../../model/consensus/leadership.js';
+import type { Leadership, QuorumRecoveryResult } from '../../model/consensus/leadership.js';
 import { MAX_VOTERS } from '../../protocol/limits.js';
 import { type Given, listOf } from '../../contract/arguments.js';
 import { textOf } from '../cluster/operations.js';
@@ -34,9 +34,12 @@ export async function setVoters(
 }
 
 /** Nothing is guessed here: neither the bucket, nor that it is meant. */
-export function refound(service: PeerService, { bucket, acceptDataLoss }: Given<Options>): Promise<Remains> {
-  if (bucket !== undefined && acceptDataLoss === true) return service.led(bucket).refound();
-  throw new RumeurError('ARGUMENT_INVALID', 'to found a bucket anew may lose acknowledged writes', {
+export function recoverQuorum(
+  service: PeerService,
+  { bucket, acceptDataLoss }: Given<Options>,
+): Promise<QuorumRecoveryResult> {
+  if (bucket !== undefined && acceptDataLoss === true) return service.led(bucket).recoverQuorum();
+  throw new RumeurError('ARGUMENT_INVALID', 'quorum recovery may lose acknowledged writes', {
     hint: 'if a majority of its voters is gone for good, say so with the options bucket and acceptDataLoss',
   });
 }

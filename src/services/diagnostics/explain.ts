@@ -12,7 +12,7 @@ import type {
   ExplainedArrival,
   ExplainedWrite,
   Explanation,
-  PeerName,
+  PeerRef,
   ReplacedWrite,
   StandingWrite,
 } from '../../contract/types/explanation.js';
@@ -25,8 +25,8 @@ const MAX_MEMBERS = 100;
 
 /** Who is who, as far as this peer knows. */
 export interface PeerNames {
-  ofOrigin(origin: OriginId): PeerName | null;
-  ofPeer(peer: PeerId): PeerName;
+  ofOrigin(origin: OriginId): PeerRef | null;
+  ofPeer(peer: PeerId): PeerRef;
 }
 
 /** Puts together what the store, the history and the member records know of a key. */

@@ -72,7 +72,7 @@ export const SURVEY_OPERATIONS = [
     args: ['move'],
     options: [],
     about: 'cuts, slows or heals links of a demo, or stops, kills or starts one of its peers',
-    access: 'administer',
+    access: 'admin',
     touches: 'everything',
     http: { method: 'POST', path: '/play' },
     run: async ({ service }, [move]) => ({ value: await service.overview.play(await moveOf(move)) }),

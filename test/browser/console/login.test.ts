@@ -1,13 +1,13 @@
 import { expect, test } from '@jest/globals';
 import { once } from 'node:events';
 import { createServer } from 'node:https';
-import { ClosedPeers } from '../../tools/closed-peers.js';
+import { SecurePeers } from '../../tools/secure-peers.js';
 import { freePorts } from '../../tools/ports.js';
 import { expectAccessible, inBrowser } from './visit.js';
 
-inBrowser('the console of a closed peer', (visit) => {
+inBrowser('the console of a secure peer', (visit) => {
   test('asks for a token, and lends its login to no other page of the host, even one that is allowed', async () => {
-    const peers = new ClosedPeers();
+    const peers = new SecurePeers();
     const [port] = await freePorts(1);
     const foreignUrl = `https://127.0.0.1:${port}`;
     const peer = await peers.open('shop', { allowedOrigins: [foreignUrl] });
@@ -51,7 +51,7 @@ inBrowser('the console of a closed peer', (visit) => {
       expect(await page.context().cookies()).toEqual([]);
       await page.close();
 
-      const insecure = await visit((await peers.open('ajar', { insecure: true })).url);
+      const insecure = await visit((await peers.open('ajar', { security: { mode: 'permissive' } })).url);
       await insecure.getByText('This peer is insecure').waitFor();
       await insecure.evaluate('location.hash = "#/login"');
       await insecure.getByLabel('Token').waitFor();

@@ -26,7 +26,7 @@ const GOSSIP: ConfigInput['gossip'] = {
   pingTimeoutMs: 2000,
   dialBackoffMs: [50, 1000],
   dialTimeoutMs: 1500,
-  announceMs: 300,
+  durableWatermarkIntervalMs: 300,
 };
 const STATUS_MS = 5000;
 

@@ -55,9 +55,9 @@ export class NamespaceNetwork implements Network {
     await ip(this.launcherOf(place), ...args);
   }
 
-  configOf(place: number): { port: number; host: string; insecure: boolean; peers: string[] } {
+  configOf(place: number): { port: number; host: string; security: { mode: 'off' }; peers: string[] } {
     const lower = Array.from({ length: place }, (_, low) => `${hostOf(low)}:${PORT}`);
-    return { port: PORT, host: hostOf(place), insecure: true, peers: lower };
+    return { port: PORT, host: hostOf(place), security: { mode: 'off' }, peers: lower };
   }
 
   launcherOf(place: number): readonly string[] {

@@ -13,7 +13,12 @@ export interface Network {
   /** The ways of cutting that this network knows. */
   readonly cuts: readonly Cut[];
   /** The part of a peer's config that this network decides. */
-  configOf(place: number): { port: number; host?: string; insecure?: boolean; peers: (number | string)[] };
+  configOf(place: number): {
+    port: number;
+    host?: string;
+    security?: { mode: 'off' };
+    peers: (number | string)[];
+  };
   /** The words that a peer's command line begins with, so that it runs in this network. */
   launcherOf(place: number): readonly string[];
   /** Cuts these two peers from each other. What was cut before in another way is healed first. */

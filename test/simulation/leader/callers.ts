@@ -167,7 +167,7 @@ export class Callers {
     const [{ name, id }, until] = [deed, world.now + TTL_MS];
     this.#stage.ask(peer, deed, (outcome) => {
       if (outcome instanceof Error || !outcome.held || world.now >= until) return;
-      const lease = { mode, token: outcome.held.token, until };
+      const lease = { mode, token: outcome.held.fencingToken, until };
       for (const [other, held] of this.#leases) {
         if (other === id || (mode === 'shared' && held.mode === 'shared')) continue;
         if (held.until > world.now || held.token >= lease.token)

@@ -25,7 +25,10 @@ test('every peer reports how many more voters may fail', () => {
     expect(view(peer)).toMatchObject({ failureTolerance: 0, warning: expect.stringContaining(third.url) });
   second.crash();
   stage.within(2_000);
-  expect(view(leader)).toMatchObject({ failureTolerance: -1, warning: expect.stringContaining('--refound') });
+  expect(view(leader)).toMatchObject({
+    failureTolerance: -1,
+    warning: expect.stringContaining('--recover-quorum'),
+  });
 });
 
 test('a non-voter reports no leader when the voters cannot reach each other', () => {
@@ -54,7 +57,9 @@ test('a non-voter does not report the stored leader after a restart', () => {
 
 test('a non-voter in a large cluster reports the leader without a link to it', () => {
   stage = new Stage(1);
-  const peers = Array.from({ length: 20 }, () => stage.add([0], { settings: { meshPeers: 6, degree: 4 } }));
+  const peers = Array.from({ length: 20 }, () =>
+    stage.add([0], { settings: { fullMeshMaxPeers: 6, activeViewSize: 4 } }),
+  );
   stage.within(30_000);
   const [voter, ...others] = peers as [SimPeer, ...SimPeer[]];
   expect(others.some((peer) => view(peer).voters[0]?.linked === false)).toBe(true);

@@ -83,7 +83,9 @@ function populate(stage: Stage): number {
   const flushMs = [1, random.pick([5, 5, 60]) ?? 5] as const;
   // Deletes are forgotten within the time of a world, also while somebody is away.
   const floors =
-    random.float() < 0.15 ? { announceMs: 100, evictAfterMs: random.pick([500, 1e9]) ?? 500 } : {};
+    random.float() < 0.15
+      ? { durableWatermarkIntervalMs: 100, evictAfterMs: random.pick([500, 1e9]) ?? 500 }
+      : {};
   const settings = { ...floors, maxClockDriftMs: 10_000, antiEntropyMs: [500, 2_000] as const };
   const all = count + (count > 4 ? 0 : (random.pick([0, 0, 1, 1, 2]) ?? 0));
   for (let i = 0; i < all; i++)

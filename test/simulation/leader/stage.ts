@@ -86,11 +86,11 @@ export class Stage {
     return answer;
   }
 
-  refound(peer: SimPeer): Reply['outcome'] | undefined {
+  recoverQuorum(peer: SimPeer): Reply['outcome'] | undefined {
     let answer: Reply['outcome'] | undefined;
     this.request(
       peer,
-      (request) => ({ kind: 'refound', request, bucket: BUCKET }),
+      (request) => ({ kind: 'recoverQuorum', request, bucket: BUCKET }),
       (outcome) => (answer = outcome),
     );
     this.world.run(this.world.now + WITHIN_MS, () => answer !== undefined);

@@ -29,7 +29,7 @@ const lock = (id: string, more: Partial<LockWish> = {}): Deed => ({
   by: id,
   ...more,
 });
-const tokenOf = (answer: unknown): number => (answer as Verdict).held?.token ?? NaN;
+const tokenOf = (answer: unknown): number => (answer as Verdict).held?.fencingToken ?? NaN;
 const idsOf = (...peers: SimPeer[]): PeerId[] => peers.map(({ replica }) => replica.peerId);
 const DONE = { rows: [expect.objectContaining({ version: expect.any(String) })] };
 
@@ -81,7 +81,7 @@ describe('a founding', () => {
       code: 'NOT_LEADER',
       hint: expect.stringContaining('founding was lost'),
     });
-    expect(stage.refound(one)).toMatchObject({ remains: { isWhole: false } });
+    expect(stage.recoverQuorum(one)).toMatchObject({ result: { complete: false } });
     expect(set(one, 'k', '"new"')).toEqual(DONE);
     expect(valueAt(one, 'k')).toBe('"new"');
   });
@@ -137,7 +137,7 @@ describe('a voter', () => {
   });
 
   test('stays linked to the others in a crowd, and anybody there reaches the leader', () => {
-    const settings = { meshPeers: 6, degree: 4 };
+    const settings = { fullMeshMaxPeers: 6, activeViewSize: 4 };
     for (let i = 0; i < 20; i++) stage.add([0], { settings });
     const [one, ...others] = stage.world.peers as Peers;
     stage.within(30_000);
@@ -153,15 +153,15 @@ describe('a voter', () => {
   });
 });
 
-describe('founded anew', () => {
+describe('quorum recovery', () => {
   test('it keeps what was acknowledged last, others follow, and tokens rise', () => {
     const [one, two, three, four] = open(3, 4);
     const before = tokenOf(stage.answerTo(one, lock('a', { ttlMs: 100 })));
     two.crash();
     set(one, 'last');
     one.crash();
-    expect(stage.refound(three)).toMatchObject({
-      remains: { isWhole: true, undecided: 1, missing: [one.url, two.url] },
+    expect(stage.recoverQuorum(three)).toMatchObject({
+      result: { complete: true, undecided: 1, missing: [one.url, two.url] },
     });
     stage.within(2_000);
     expect(valueAt(four, 'last')).toBe('1');
@@ -174,7 +174,7 @@ describe('founded anew', () => {
     set(one, 'lost');
     for (const peer of [one, two]) peer.leave();
     three.start();
-    stage.refound(three);
+    stage.recoverQuorum(three);
     one.start();
     stage.within(20_000);
     expect([valueAt(one, 'lost'), valueAt(three, 'lost')]).toEqual(['1', undefined]);
@@ -187,7 +187,7 @@ describe('founded anew', () => {
     const [, two] = open(3);
     two.crash();
     two.start();
-    expect(stage.refound(two)).toMatchObject({ code: 'INVALID_STATE' });
+    expect(stage.recoverQuorum(two)).toMatchObject({ code: 'INVALID_STATE' });
   });
 
   test('it is not by one who has less than another that is left', () => {
@@ -196,7 +196,7 @@ describe('founded anew', () => {
     set(one, 'k');
     for (const peer of [one, two]) peer.crash();
     five.start();
-    expect(stage.refound(five)).toMatchObject({
+    expect(stage.recoverQuorum(five)).toMatchObject({
       code: 'INVALID_STATE',
       message: expect.stringContaining(three.url),
     });
@@ -211,7 +211,7 @@ describe('founded anew', () => {
     stage.within(30_000, () => valueAt(one, 'k') !== undefined);
     for (const peer of [two, three]) peer.crash();
     stage.within(2_000);
-    expect(stage.refound(one)).toMatchObject({ remains: { undecided: 0 } });
+    expect(stage.recoverQuorum(one)).toMatchObject({ result: { undecided: 0 } });
     stage.within(1_000);
     expect(valueAt(one, 'k')).toBe('"kept"');
   });
@@ -258,7 +258,7 @@ describe('at the bounds', () => {
       stage.answerTo(one, { do: 'cancelWait', name: 'door', requestId });
       return stage.answerTo(one, { do: 'locks' });
     };
-    const holder = { token: expect.any(Number) };
+    const holder = { fencingToken: expect.any(Number) };
     expect(cancel('lost')).toMatchObject({ locks: [holder, {}] });
     expect(cancel('held')).toMatchObject({ locks: [holder, {}] });
     expect(cancel('retry')).toMatchObject({ locks: [holder] });

@@ -149,7 +149,7 @@ export const BATCH_MUTANTS: readonly Mutant[] = [
   {
     name: 'batches: reconciliation takes single writes of a batch',
     faults: ['evict', 'cut', 'heal', 'breakLink', 'join', 'restore', 'backUp'],
-    draw: { ...draw, setup: { announceMs: 100, membersOnly: false } },
+    draw: { ...draw, setup: { durableWatermarkIntervalMs: 100, membersOnly: false } },
     sabotage: messages((message, from) => {
       if (message.type !== 'answer') return message;
       const entries = entriesIn(message.frames).map((entry) => withBatch(entry, undefined));

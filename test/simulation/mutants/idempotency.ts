@@ -66,7 +66,7 @@ const LATE_RETRIES = story(
     ...[0, 1].map((peer) => setOnce(601_000, peer, 1)),
     setOnce(680_000, 1, 1),
   ],
-  { announceMs: 5_000 },
+  { durableWatermarkIntervalMs: 5_000 },
 );
 
 /** The busy caller fills its share on both sides of a partition. Then the quiet caller writes. */

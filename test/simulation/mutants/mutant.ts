@@ -156,7 +156,7 @@ export const story =
       duplicates: 0,
       lostPushes: 0,
       policies: { a: 'lww' },
-      announceMs: 100,
+      durableWatermarkIntervalMs: 100,
       evictAfterMs: 7 * 86_400_000,
       deltaChunkBytes: 40,
       peers: planned(3),

@@ -74,7 +74,7 @@ function oncePerSession(world: World): void {
 
 /** Old copies, evicted peers and newcomers fall below the floors of others, and have writes that these lack. */
 const BELOW = ['evict', 'cut', 'heal', 'breakLink', 'join', 'restore', 'backUp'];
-const SETUP = { announceMs: 100, membersOnly: false, delayMs: [50, 400] as const };
+const SETUP = { durableWatermarkIntervalMs: 100, membersOnly: false, delayMs: [50, 400] as const };
 
 /** Peer 2 is cut off while `k1` is on its way to it; the others delete it, and the tombstone goes. */
 const LATE_PUSH: readonly Action[] = [

@@ -46,7 +46,7 @@ const floors = (
   });
 
 const FADING = ['evict', 'cut', 'heal', 'crash', 'start', 'restore', 'backUp', 'join'];
-const SOON = { announceMs: 100, membersOnly: false, evictAfterMs: 7 * 86_400_000 };
+const SOON = { durableWatermarkIntervalMs: 100, membersOnly: false, evictAfterMs: 7 * 86_400_000 };
 
 /** Peer 2 is cut off with `k0`, and evicted; the others delete it, and the tombstone goes. */
 const STRAGGLER = [
@@ -155,7 +155,7 @@ export const TOMBSTONE_MUTANTS: readonly Mutant[] = [
   {
     name: 'rule 10: announcements are not flushed',
     faults: ['crash', 'start', 'cut', 'heal'],
-    draw: { setup: { announceMs: 100 } },
+    draw: { setup: { durableWatermarkIntervalMs: 100 } },
     sabotage: peers(() => ({ flushesInWords: true })),
     found: /^announcement: /,
   },

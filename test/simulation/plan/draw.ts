@@ -76,7 +76,7 @@ function drawSetup(
     duplicates: 0.05,
     lostPushes: random.float() < 0.3 ? 0.2 : 0,
     policies,
-    announceMs: random.pick([100, 500, 3000]) ?? 500,
+    durableWatermarkIntervalMs: random.pick([100, 500, 3000]) ?? 500,
     evictAfterMs: drawEviction(random, faults),
     deltaChunkBytes: random.float() < 0.7 ? 40 : 400,
     peers,

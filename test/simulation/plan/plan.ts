@@ -21,7 +21,7 @@ export interface Setup {
   readonly duplicates: number;
   readonly lostPushes: number;
   readonly policies: Readonly<Record<string, PolicyName>>;
-  readonly announceMs: number;
+  readonly durableWatermarkIntervalMs: number;
   readonly evictAfterMs: number;
   readonly deltaChunkBytes: number;
   readonly idempotencyBytes?: number;

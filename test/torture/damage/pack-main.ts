@@ -38,7 +38,7 @@ async function open({ directories, cluster }: PackOrder & { do: 'open' }): Promi
           dataDir,
           cluster,
           buckets: PACK_BUCKETS,
-          gossip: { antiEntropyMs: [20, 200], announceMs: 100, dialBackoffMs: [20, 200] },
+          gossip: { antiEntropyMs: [20, 200], durableWatermarkIntervalMs: 100, dialBackoffMs: [20, 200] },
           log: { level: 'warn', format: 'json' },
         }),
       );

@@ -9,7 +9,7 @@ const rowOf = (better: Row['better'], ...ratios: [number, number, number]): Row 
   const [min, median, max] = ratios;
   const some = { min, median, max };
   return {
-    ...{ scenario: 's', figure: 'f', variant: 'flushed', label: 'sets', better, rounds: 3 },
+    ...{ scenario: 's', figure: 'f', variant: 'fsync', label: 'sets', better, rounds: 3 },
     ...{ ours: some, plain: some, ratio: some },
   };
 };

@@ -4,7 +4,7 @@ import { evaluate, type RowSpec, tableOf } from '../../../bench/result-table.js'
 const spec: RowSpec = {
   scenario: 'write',
   figure: 'replicated',
-  variant: 'flushed',
+  variant: 'fsync',
   label: 'sets/s',
   better: 'more',
 };
@@ -12,9 +12,9 @@ const spec: RowSpec = {
 describe('the table of the bench', () => {
   test('ratios are formed round by round, not of the medians', () => {
     const row = evaluate(spec, [
-      { flushed: { replicated: 10 }, plain: { replicated: 10 } },
-      { flushed: { replicated: 60 }, plain: { replicated: 20 } },
-      { flushed: { replicated: 40 }, plain: { replicated: 80 } },
+      { fsync: { replicated: 10 }, plain: { replicated: 10 } },
+      { fsync: { replicated: 60 }, plain: { replicated: 20 } },
+      { fsync: { replicated: 40 }, plain: { replicated: 80 } },
     ]);
     expect(row).toMatchObject({
       ours: { median: 40, min: 10, max: 60 },
@@ -27,12 +27,12 @@ describe('the table of the bench', () => {
   test('a figure that was not measured has no row', () => {
     expect(evaluate(spec, undefined)).toBeUndefined();
     expect(
-      evaluate(spec, [{ plain: { replicated: 1 } }, { flushed: { other: 1 }, plain: {} }]),
+      evaluate(spec, [{ plain: { replicated: 1 } }, { fsync: { other: 1 }, plain: {} }]),
     ).toBeUndefined();
   });
 
   test('the columns are aligned', () => {
-    const row = evaluate(spec, [{ flushed: { replicated: 44_800 }, plain: { replicated: 39_300 } }]);
+    const row = evaluate(spec, [{ fsync: { replicated: 44_800 }, plain: { replicated: 39_300 } }]);
     const lines = tableOf(row ? [row] : [])
       .trimEnd()
       .split('\n');

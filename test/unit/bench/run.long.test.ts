@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { ROWS, type Row } from '../../../bench/result-table.js';
 
 const BENCH = fileURLToPath(new URL('../../../scripts/bench.mjs', import.meta.url));
-const CLOSED = fileURLToPath(new URL('../../../dist/bench/security/main.js', import.meta.url));
+const SECURE = fileURLToPath(new URL('../../../dist/bench/security/main.js', import.meta.url));
 const run = promisify(execFile);
 
 describe('npm run bench', () => {
@@ -34,9 +34,9 @@ describe('npm run bench', () => {
     expect(await readdir(folder)).toEqual([]);
   }, 120_000);
 
-  test('measures a closed cluster beside an open one', async () => {
+  test('measures a secure cluster beside one with security off', async () => {
     const sizes = '--rounds 1 --writes 200 --latencies 20 --peers 3 --mesh 3'.split(' ');
-    const { stdout } = await run(process.execPath, [CLOSED, ...sizes, '--data', folder]);
+    const { stdout } = await run(process.execPath, [SECURE, ...sizes, '--data', folder]);
     expect(stdout.match(/^\|[^|]+(\| [\d.]+k? +){3}\|/gm)).toHaveLength(10);
     expect(await readdir(folder)).toEqual([]);
   }, 120_000);

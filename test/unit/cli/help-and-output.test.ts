@@ -156,7 +156,7 @@ test('a status for people', () => {
     cluster: 'c',
     uptimeMs: 61_000,
     storage: 'disk',
-    durability: 'flushed',
+    durability: 'fsync',
     readOnly: true,
     failure: { code: 'DISK_FULL', message: 'no room', since: 940_000 },
     disk: {

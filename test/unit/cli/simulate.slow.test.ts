@@ -18,7 +18,7 @@ describe('the cluster that is played', () => {
     expect(reportText(result)).toMatch(/^8 peers in a mesh of 28 links, 16 writes;/);
   });
 
-  test('is a mesh up to gossip.meshPeers and one more peers, unless --degree is given', () => {
+  test('is a mesh up to gossip.fullMeshMaxPeers and one more peers, unless --degree is given', () => {
     const degreeOf = (written: Record<string, string>) => experimentOptions(written).degree;
     expect(degreeOf({ peers: '51' })).toBe('mesh');
     expect(degreeOf({ peers: '52' })).toBe(5);

@@ -23,7 +23,7 @@ const STATUS: Status = {
   cluster: 'c',
   uptimeMs: 1,
   storage: 'disk',
-  durability: 'flushed',
+  durability: 'fsync',
   readOnly: false,
   buckets: { default: BUCKET },
   peers: [],
@@ -75,7 +75,7 @@ describe('the first lines of a status', () => {
         peers: [peerOf('p', { traffic }), peerOf('q', { state: 'alive' })],
         linksWanted: { least: 1, most: 1 },
       },
-      'in sync, 1 of 2 other peers connected, and no more links are wanted (gossip.degree)',
+      'in sync, 1 of 2 other peers connected, and no more links are wanted (gossip.activeViewSize)',
     ],
     [
       'not as many are linked as wanted',
@@ -83,7 +83,7 @@ describe('the first lines of a status', () => {
         peers: [peerOf('p', { traffic }), peerOf('q', { state: 'alive' })],
         linksWanted: { least: 6, most: 8 },
       },
-      'in sync, 1 of 2 other peers connected; 6 to 8 links are wanted (gossip.degree)',
+      'in sync, 1 of 2 other peers connected; 6 to 8 links are wanted (gossip.activeViewSize)',
     ],
   ] as const)('when %s', (_, change, line) => {
     expect(shown(change as Partial<Status>).split('\n')[2]).toBe(line);

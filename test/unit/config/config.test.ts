@@ -26,30 +26,27 @@ describe('defaults', () => {
       peers: [],
       allowedHosts: [],
       allowedOrigins: [],
-      insecure: false,
       dataDir: '.rumeur/peer-3001',
       storage: 'disk',
-      durability: 'flushed',
+      durability: 'fsync',
       cluster: { name: 'rumeur' },
-      closed: false,
-      trust: [],
-      proxies: [],
-      public: [],
+      security: { mode: undefined, trustedPeers: [], anonymousGrants: [] },
+      trustedProxies: [],
       audit: { level: 'writes', fileBytes: 2 ** 24, files: 8 },
       tls: {},
       buckets: { default: { policy: 'lww' } },
       gossip: {
         discovery: true,
-        meshPeers: 50,
-        degree: 8,
+        fullMeshMaxPeers: 50,
+        activeViewSize: 8,
         antiEntropyMs: [1000, 15000],
         maxClockDriftMs: 60000,
         pingMs: 5000,
         pingTimeoutMs: 15000,
-        lazyMs: 100,
+        lazyPushIntervalMs: 100,
         dialBackoffMs: [200, 15000],
         dialTimeoutMs: 5000,
-        announceMs: 5000,
+        durableWatermarkIntervalMs: 5000,
         evictAfterMs: 604_800_000,
       },
       leader: { heartbeatMs: 100, electionTimeoutMs: 500 },
@@ -115,21 +112,25 @@ describe('defaults', () => {
   });
 
   test.each([
-    [{ host: '0.0.0.0' }, true],
-    [{ host: 'shop.example' }, true],
-    [{ host: '::', insecure: true }, false],
-    [{ insecure: true, cluster: { secretFile: 's' } }, true],
-    [{ proxies: ['::1'] }, true],
-    [{ tls: { caFile: 'ca' } }, true],
-  ])('with %j a peer is closed: %s', (fields, closed) => {
+    [{}, undefined],
+    [{ host: '0.0.0.0' }, 'required'],
+    [{ host: 'shop.example' }, 'required'],
+    [{ host: '::', security: { mode: 'off' } }, 'off'],
+    [{ security: { mode: 'permissive' }, cluster: { secretFile: 's' } }, 'permissive'],
+    [{ cluster: { secretFile: 's' } }, 'required'],
+    [{ security: { trustedPeers: ['a'.repeat(43)] } }, 'required'],
+    [{ security: { anonymousGrants: ['read *:*'] } }, 'required'],
+    [{ trustedProxies: ['::1'] }, 'required'],
+    [{ tls: { caFile: 'ca' } }, 'required'],
+  ])('with %j the security mode is %s, also when the config is parsed again', (fields, mode) => {
     const config = parseConfig({ port: 1, ...fields });
-    expect([config.closed, parseConfig(config)]).toEqual([closed, config]);
+    expect([config.security.mode, parseConfig(config)]).toEqual([mode, config]);
   });
 
-  test('$schema is allowed, and a host off loopback with insecure', () => {
-    expect(parseConfig({ $schema: './s.json', port: 1, host: '0.0.0.0', insecure: true }).host).toBe(
-      '0.0.0.0',
-    );
+  test('$schema is allowed, and a host off loopback with security off', () => {
+    expect(
+      parseConfig({ $schema: './s.json', port: 1, host: '0.0.0.0', security: { mode: 'off' } }).host,
+    ).toBe('0.0.0.0');
     for (const host of ['127.0.0.1', '127.3.2.1', 'localhost', '::1'])
       expect(parseConfig({ port: 1, host }).host).toBe(host);
   });
@@ -148,8 +149,8 @@ const WRONG: readonly [string, unknown, string, RegExp][] = [
   ['port', null, 'port', /found null/],
   ['host', 7, 'host', /a host name/],
   ['host', 'http://localhost', 'host', /without scheme/],
-  ['trust', ['abc'], 'trust[0]', /a fingerprint/],
-  ['proxies', ['0.0.0.0/0'], 'proxies[0]', /an IP address, or a range/],
+  ['security', { trustedPeers: ['abc'] }, 'security.trustedPeers[0]', /a fingerprint/],
+  ['trustedProxies', ['0.0.0.0/0'], 'trustedProxies[0]', /an IP address, or a range/],
   ['tls', { certFile: 'a' }, 'tls', /expected both/],
   ['cluster', { secretfile: 'a' }, 'cluster.secretfile', /did you mean secretFile/],
   ['buckets', { 'rumeur-trust': {} }, 'buckets.rumeur-trust', /no bucket can have/],
@@ -162,10 +163,10 @@ const WRONG: readonly [string, unknown, string, RegExp][] = [
   ['allowedHosts', ['a b'], 'allowedHosts[0]', /a host name/],
   ['allowedOrigins', ['app.example'], 'allowedOrigins[0]', /an origin/],
   ['allowedOrigins', ['https://app.example/'], 'allowedOrigins[0]', /without a path/],
-  ['insecure', 'yes', 'insecure', /true or false/],
+  ['security', { mode: 'on' }, 'security.mode', /one of "off", "permissive", "required"/],
   ['dataDir', '', 'dataDir', /a path/],
   ['storage', 'sqlite', 'storage', /found "sqlite", expected one of "disk", "memory"/],
-  ['durability', 'disk', 'durability', /one of "flushed", "committed", "memory"/],
+  ['durability', 'disk', 'durability', /one of "fsync", "buffered", "memory"/],
   ['cluster', '', 'cluster', /1 to 64/],
   ['cluster', 'x'.repeat(65), 'cluster', /1 to 64/],
   ['buckets', [], 'buckets', /an object of bucket names/],
@@ -190,8 +191,18 @@ const WRONG: readonly [string, unknown, string, RegExp][] = [
   ['gossip', { pingTimeoutMs: '1' }, 'gossip.pingTimeoutMs', /whole number/],
   ['gossip', { dialBackoffMs: [0, 1] }, 'gossip.dialBackoffMs[0]', /whole number from 1 to/],
   ['gossip', { dialTimeoutMs: 1e12 }, 'gossip.dialTimeoutMs', /found 1000000000000/],
-  ['gossip', { announceMs: 0 }, 'gossip.announceMs', /whole number from 10 to/],
-  ['gossip', { evictAfterMs: 4000 }, 'gossip.evictAfterMs', /at least announceMs, which is 5000/],
+  [
+    'gossip',
+    { durableWatermarkIntervalMs: 0 },
+    'gossip.durableWatermarkIntervalMs',
+    /whole number from 10 to/,
+  ],
+  [
+    'gossip',
+    { evictAfterMs: 4000 },
+    'gossip.evictAfterMs',
+    /at least durableWatermarkIntervalMs, which is 5000/,
+  ],
   ['gossip', { evictAfterMs: 32e9 }, 'gossip.evictAfterMs', /from 1,000 to 31,536,000,000/],
   ['gossip', { discover: true }, 'gossip.discover', /did you mean discovery\?/],
   ['limits', { keyBytes: 2000 }, 'limits.keyBytes', /from 1 to 1,024/],
@@ -230,16 +241,34 @@ describe('each field wrong', () => {
     );
   });
 
+  test.each([
+    [{ closed: true }, 'closed: unknown field'],
+    [{ insecure: true }, 'insecure: unknown field'],
+    [{ trust: [] }, 'trust: unknown field'],
+    [{ public: [] }, 'public: unknown field'],
+    [{ proxies: [] }, 'proxies: unknown field'],
+    [{ gossip: { lazyMs: 100 } }, 'gossip.lazyMs: unknown field'],
+    [{ gossip: { announceMs: 5000 } }, 'gossip.announceMs: unknown field'],
+    [{ gossip: { meshPeers: 50 } }, 'gossip.meshPeers: unknown field'],
+    [{ gossip: { degree: 8 } }, 'gossip.degree: unknown field'],
+    [{ durability: 'flushed' }, 'durability: found "flushed", expected one of'],
+    [{ durability: 'committed' }, 'durability: found "committed", expected one of'],
+  ])('the former name in %j is rejected', (fields, text) => {
+    expect(problemWith({ port: 1, ...fields }).message).toContain(`c.json: ${text}`);
+  });
+
   test('a missing port', () => {
     expect(problemWith({}).message).toBe('c.json: port: missing, expected a whole number from 0 to 65,535');
   });
 
-  test('memory storage refuses another durability, host off loopback says what to do', () => {
-    const storage = problemWith({ port: 1, storage: 'memory', durability: 'flushed' });
+  test('memory storage refuses another durability, security off refuses a field that needs a key', () => {
+    const storage = problemWith({ port: 1, storage: 'memory', durability: 'fsync' });
     expect(storage.message).toBe(
-      'c.json: durability: found "flushed", expected "memory" with storage "memory"',
+      'c.json: durability: found "fsync", expected "memory" with storage "memory"',
     );
-    expect(problemWith({ port: 1, host: '0.0.0.0', closed: false }).hint).toMatch(/"insecure": true/);
+    expect(problemWith({ port: 1, security: { mode: 'off' }, tls: { caFile: 'ca' } }).hint).toMatch(
+      /remove tls/,
+    );
   });
 
   test('all problems at once, one a line', () => {

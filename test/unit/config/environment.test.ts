@@ -22,10 +22,10 @@ describe('a config from the environment alone', () => {
       RUMEUR_PORT: '3001',
       RUMEUR_NAME: '42',
       RUMEUR_DATA_DIR: '/data',
-      RUMEUR_INSECURE: 'true',
+      RUMEUR_SECURITY_MODE: 'off',
       RUMEUR_PEERS: 'shop2:3001, 3002,',
       RUMEUR_GOSSIP_ANTI_ENTROPY_MS: '500,2000',
-      RUMEUR_GOSSIP_LAZY_MS: '50',
+      RUMEUR_GOSSIP_LAZY_PUSH_INTERVAL_MS: '50',
       RUMEUR_LOG_LEVEL: 'warn',
       RUMEUR_BUCKETS: '{"carts":{"policy":"siblings"}}',
       RUMEUR_ADVERTISE: '',
@@ -35,9 +35,9 @@ describe('a config from the environment alone', () => {
       port: 3001,
       name: '42',
       dataDir: '/data',
-      insecure: true,
+      security: { mode: 'off' },
       peers: ['shop2:3001', 3002],
-      gossip: { antiEntropyMs: [500, 2000], lazyMs: 50 },
+      gossip: { antiEntropyMs: [500, 2000], lazyPushIntervalMs: 50 },
       log: { level: 'warn' },
       buckets: { carts: { policy: 'siblings' } },
     });
@@ -58,18 +58,18 @@ describe('a config from the environment alone', () => {
       configFromEnv({
         NODE_ID: 'a b',
         RUMEUR_PEERS: 'shop:3001,shop',
-        RUMEUR_GOSSIP_LAZY_MS: '5s',
+        RUMEUR_GOSSIP_LAZY_PUSH_INTERVAL_MS: '5s',
       }),
     );
     expect(told).toContain('CONFIG_INVALID the environment: 4 problems');
     expect(told).toContain('RUMEUR_PORT: missing, expected a whole number');
     expect(told).toContain('NODE_ID: found "a b"');
     expect(told).toContain('RUMEUR_PEERS[1]: "shop" is no address');
-    expect(told).toContain('RUMEUR_GOSSIP_LAZY_MS: found "5s"');
-    const open = refusalOf(() =>
-      configFromEnv({ PORT: '1', RUMEUR_HOST: '0.0.0.0', RUMEUR_CLOSED: 'false' }),
+    expect(told).toContain('RUMEUR_GOSSIP_LAZY_PUSH_INTERVAL_MS: found "5s"');
+    const conflict = refusalOf(() =>
+      configFromEnv({ PORT: '1', RUMEUR_TRUSTED_PROXIES: '::1', RUMEUR_SECURITY_MODE: 'off' }),
     );
-    expect(open).toMatch(/RUMEUR_CLOSED: found false.* others can reach.* set RUMEUR_INSECURE=true/);
+    expect(conflict).toMatch(/RUMEUR_SECURITY_MODE: found "off".* with trustedProxies; change the mode/);
   });
 
   function warningsFor(name: string): string[] {
@@ -89,9 +89,9 @@ describe('a config from the environment alone', () => {
     ['PROT', 'PORT'],
     ['PEER', 'PEERS'],
     ['DATADIR', 'DATA_DIR'],
-    ['CLOSE', 'CLOSED'],
+    ['SECURITY_MOD', 'SECURITY_MODE'],
     ['log_level', 'LOG_LEVEL'],
-    ['GOSSIP_LAZY', 'GOSSIP_LAZY_MS'],
+    ['GOSSIP_LAZY_PUSH_INTERVAL', 'GOSSIP_LAZY_PUSH_INTERVAL_MS'],
     ['CLUSTER_SECRET', 'CLUSTER_SECRET_FILE'],
     ['TOKENFILE', 'TOKEN_FILE'],
   ])('warns that RUMEUR_%s is probably RUMEUR_%s', (typo, intended) => {
@@ -123,10 +123,14 @@ describe('a config from the environment alone', () => {
 test('of a file it replaces single fields, but what other programs read does not count', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'rumeur-env-'));
   const file = join(folder, 'shop.json');
-  writeFileSync(file, JSON.stringify({ port: 3001, gossip: { degree: 4, lazyMs: 10 } }));
-  const variables = { RUMEUR_GOSSIP_LAZY_MS: '20', PORT: '8080', NODE_ID: 'other' };
+  writeFileSync(file, JSON.stringify({ port: 3001, gossip: { activeViewSize: 4, lazyPushIntervalMs: 10 } }));
+  const variables = { RUMEUR_GOSSIP_LAZY_PUSH_INTERVAL_MS: '20', PORT: '8080', NODE_ID: 'other' };
   const config = await loadConfig(file, undefined, variables);
-  expect(config).toMatchObject({ port: 3001, name: 'shop', gossip: { degree: 4, lazyMs: 20 } });
+  expect(config).toMatchObject({
+    port: 3001,
+    name: 'shop',
+    gossip: { activeViewSize: 4, lazyPushIntervalMs: 20 },
+  });
   await expect(loadConfig(file, undefined, { RUMEUR_PORT: 'x' })).rejects.toThrow(
     /shop\.json: RUMEUR_PORT: found "x"/,
   );

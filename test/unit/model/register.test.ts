@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from '@jest/globals';
 import { digestOf } from '../../../src/model/security/names.js';
 import type { Register } from '../../../src/model/security/trust-store.js';
-import { registerOf } from '../../simulation/closed/meeting.js';
+import { registerOf } from '../../simulation/security/meeting.js';
 
 let a: Register, b: Register, c: Register, d: Register;
 

@@ -258,7 +258,7 @@ export const MESSAGES: Readonly<Record<Message['type'], fc.Arbitrary<Message>>> 
     bucket,
     request: count,
     upTo: count,
-    ruling: fc.record({ held: fc.record({ token: count, ttlMs: count }) }),
+    ruling: fc.record({ held: fc.record({ fencingToken: count, ttlMs: count }) }),
   }),
   heard: of('heard', {
     senders: fc.uniqueArray(fc.tuple(session, seq), { selector: ([name]) => name, maxLength: 3 }),

@@ -31,7 +31,7 @@ describe('announcements', () => {
     expect(subject.replica.members.size).toBe(0);
   });
 
-  test('what changed is announced, at most once in announceMs, with a greater number', () => {
+  test('what changed is announced, at most once in durableWatermarkIntervalMs, with a greater number', () => {
     const subject = new Subject({ durable: true });
     const link = subject.meet('A');
     subject.pass(0);

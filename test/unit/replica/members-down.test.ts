@@ -90,7 +90,7 @@ describe('who hears that it is down itself', () => {
       }
       return times;
     };
-    // Three more, and from then on every 5 s, which is `announceMs`.
+    // Three more, and from then on every 5 s, which is `durableWatermarkIntervalMs`.
     expect(slander()).toEqual([0.05, 0.1, 0.15, 5.1, 10.1, 15.1]);
   });
 

@@ -16,7 +16,7 @@ const rethrow = (error: RumeurError): void => {
   throw error;
 };
 
-async function start(pendingWrites: number, durability: Durability = 'flushed', onFailure = rethrow) {
+async function start(pendingWrites: number, durability: Durability = 'fsync', onFailure = rethrow) {
   const { gossip, buckets, cluster, leader } = parseConfig({ port: 0 });
   const disk = new HeldDisk();
   const store = await (await openMemory(nanoid, disk)).begin();
@@ -119,7 +119,7 @@ describe('a disk that fails', () => {
 
   test('rejects in the same tick whoever waits for it, and whoever waits for the replica', async () => {
     const failures: RumeurError[] = [];
-    const { loop, disk } = await start(10, 'flushed', (error) => void failures.push(error));
+    const { loop, disk } = await start(10, 'fsync', (error) => void failures.push(error));
     const answered = loop.write(DEFAULT_BUCKET, ops('a', 1));
     for (let i = 0; i < 5; i++) await turn();
     const queued = loop.write(DEFAULT_BUCKET, ops('b', 1));

@@ -31,7 +31,7 @@ async function live(disk: HeldDisk) {
   };
   const replica = new Replica(settings, store.initial, store.view, [1, 2, 3, 4]);
   const loop = new Loop(replica, store, {
-    ...{ durability: 'flushed', pendingWrites: 100, wallClock: Date.now },
+    ...{ durability: 'fsync', pendingWrites: 100, wallClock: Date.now },
     ...{ onChange: ignore, onDelivery: ignore, onNote: ignore },
     onFailure(error) {
       throw error;

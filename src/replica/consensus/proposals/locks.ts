@@ -2,7 +2,7 @@ import { RumeurError } from '../../../model/base/errors.js';
 import { getOrMake } from '../../../model/base/get-or-make.js';
 import { Buffer } from 'node:buffer';
 import {
-  type LockRow,
+  type LockInfo,
   type LockWish,
   MAX_LOCK_NAME_BYTES,
   type Verdict,
@@ -129,21 +129,21 @@ export class Locks {
   }
 
   /** Expires all holders now, and returns them. The waiters keep their places. */
-  forceRelease(turn: Turn, name: string): LockRow[] {
+  forceRelease(turn: Turn, name: string): LockInfo[] {
     const lock = this.#locks.get(name);
     if (!lock) return [];
     const holders = [...lock.holders.keys()];
     for (const holder of holders) lock.holders.set(holder, turn.now);
     this.#settle(turn, name, lock);
-    return holders.map(({ mode, by, token }) => ({ name, mode, by, token }));
+    return holders.map(({ mode, by, token }) => ({ name, mode, by, fencingToken: token }));
   }
 
   /** The first 2,000. */
-  rows(): LockRow[] {
-    const rows: LockRow[] = [];
+  rows(): LockInfo[] {
+    const rows: LockInfo[] = [];
     for (const [name, { holders, waiters }] of this.#locks) {
       if (rows.length >= MAX_LOCK_ROWS) break;
-      for (const { mode, by, token } of holders.keys()) rows.push({ name, mode, by, token });
+      for (const { mode, by, token } of holders.keys()) rows.push({ name, mode, by, fencingToken: token });
       for (const { wish } of waiters) rows.push({ name, mode: wish.mode, by: wish.by });
     }
     return rows.slice(0, MAX_LOCK_ROWS);
@@ -208,7 +208,7 @@ const holderOf = ({ holders }: Lock, id: string): Holder | undefined =>
   [...holders.keys()].find((holder) => holder.id === id);
 
 const verdictOf = (holder: Holder | undefined): Verdict =>
-  holder ? { held: { token: holder.token, ttlMs: holder.ttlMs } } : {};
+  holder ? { held: { fencingToken: holder.token, ttlMs: holder.ttlMs } } : {};
 
 function admits({ holders }: Lock, { mode }: LockWish): boolean {
   const [first] = holders.keys();

@@ -3,7 +3,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify';
 import type { Pass } from '../../../contract/operation.js';
 import type { PeerService } from '../../../services/service.js';
 
-/** What stands before the HTTP API of a closed peer. */
+/** What stands before the HTTP API of a secure peer. */
 export interface Reception {
   /** Sees each request first. @param next is called in its turn; one that is not admitted is for the app to refuse */
   receive(request: IncomingMessage, response: ServerResponse, next: (isAdmitted: boolean) => void): void;

@@ -18,7 +18,7 @@ interface Received {
   refusal?: RumeurError;
 }
 
-/** The HTTP door of a closed peer: who asks, whether he may, and what it costs him. */
+/** The HTTP door of a secure peer: who asks, whether he may, and what it costs him. */
 export class HttpReception implements Reception {
   readonly #warden: Warden;
   readonly #received = new WeakMap<IncomingMessage, Received>();

@@ -21,7 +21,7 @@ const forAnybody: WishOf = () => undefined;
 
 export const DESCRIPTIONS: readonly string[] = ['GET /docs', 'GET /openapi.json', 'GET /asyncapi.json'];
 
-/** All routes of a closed peer. With one that is missing here it does not speak HTTP at all. */
+/** All routes of a secure peer. With one that is missing here it does not speak HTTP at all. */
 export const WISHES: Readonly<Record<string, WishOf>> = {
   ...Object.fromEntries(PATHS.map(({ method, url }) => [`${method} ${url}`, ofTable])),
   'GET /changes': (request) => ({

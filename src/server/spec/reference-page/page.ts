@@ -10,7 +10,7 @@ import { COPY, STYLE } from './style.js';
 export const POLICY = `default-src 'none'; style-src 'unsafe-inline'; script-src 'sha256-${hash('sha256', COPY, 'base64')}'`;
 
 /** The parts of the page, by the tags of what is in them. */
-const PARTS = { read: 'Reading', write: 'Writing', administer: 'The cluster', monitor: 'Health' };
+const PARTS = { read: 'Reading', write: 'Writing', admin: 'The cluster', monitor: 'Health' };
 
 /** The reference of a peer for people: one page, with nothing from elsewhere. @param name what people call the peer */
 export function docsPage(name: string, url: string, bucketOf: BucketOf): string {

@@ -2,7 +2,7 @@ import { RumeurError } from '../../../model/base/errors.js';
 import type { Quorum } from '../../../model/quorum.js';
 import type { Given } from '../../../contract/arguments.js';
 import type { BucketPolicy } from '../../../contract/types/bucket-policy.js';
-import type { PeerName } from '../../../contract/types/explanation.js';
+import type { PeerRef } from '../../../contract/types/explanation.js';
 
 /** How long is waited for a quorum, milliseconds, unless told otherwise. */
 export const QUORUM_WITHIN_MS = 5_000;
@@ -14,11 +14,11 @@ const MAX_NAMED_MEMBERS = 8;
 export interface Confirmation {
   /** As many as were wanted. */
   readonly isReached: boolean;
-  readonly holders: readonly PeerName[];
+  readonly holders: readonly PeerRef[];
   /** Of how many peers, those that are away too. */
   readonly members: number;
   /** Members that have not confirmed. Empty when the quorum was reached. */
-  readonly missing: readonly PeerName[];
+  readonly missing: readonly PeerRef[];
 }
 
 /** What a quorum must have on disk. */
@@ -50,7 +50,7 @@ interface Dotted {
   readonly timestamp?: string;
 }
 
-type Confirmed<W> = W & { readonly ackedBy?: readonly PeerName[] };
+type Confirmed<W> = W & { readonly ackedBy?: readonly PeerRef[] };
 
 /** The same as `allWithQuorum` for one write. */
 export async function withQuorum<W extends Dotted>(

@@ -28,7 +28,13 @@ export function crowded(
   settings: ConstructorParameters<typeof Subject>[0] = {},
   isDialable: (letter: string) => boolean = () => true,
 ): Subject {
-  const subject = new Subject({ links: 64, addresses: 512, meshPeers: 10, ...RARE_PINGS, ...settings });
+  const subject = new Subject({
+    links: 64,
+    addresses: 512,
+    fullMeshMaxPeers: 10,
+    ...RARE_PINGS,
+    ...settings,
+  });
   for (const letter of LETTERS.slice(0, count)) {
     const url = isDialable(letter) ? addressOf(letter).url : null;
     subject.meet(letter, { hello: { ...addressOf(letter), url, crowd: 100, links: 5 } });

@@ -4,7 +4,7 @@ import { activeLinks } from '../../../../src/replica/core/core.js';
 import { goodbyes, peerId, Subject } from '../builders.js';
 import { addressOf, crowded, LETTERS, madeUp, names, RARE_PINGS } from './crowd.js';
 
-const settingsOfMesh = { links: 64, addresses: 512, meshPeers: 10, ...RARE_PINGS };
+const settingsOfMesh = { links: 64, addresses: 512, fullMeshMaxPeers: 10, ...RARE_PINGS };
 
 /** Somebody new, whom nobody can dial, and who says that it has no other link. */
 function join(subject: Subject, i: number, url: string | null = null): LinkId {

@@ -8,10 +8,10 @@ import { addressOf, crowded, known, LETTERS, madeUp, names } from './crowd.js';
 
 describe('a crowd', () => {
   test('is what more than half of the neighbours say; more peers than links alone are none', () => {
-    const subject = new Subject({ links: 64, addresses: 512, meshPeers: 10 });
+    const subject = new Subject({ links: 64, addresses: 512, fullMeshMaxPeers: 10 });
     subject.meet('A', { direction: 'out', url: 'http://a:1', hello: { crowd: 100 } });
     expect(subject.replica.core.isCrowded).toBe(true);
-    const other = new Subject({ links: 64, addresses: 512, meshPeers: 10 });
+    const other = new Subject({ links: 64, addresses: 512, fullMeshMaxPeers: 10 });
     for (const letter of ['A', 'B', 'C'])
       other.meet(letter, {
         direction: 'out',
@@ -24,7 +24,7 @@ describe('a crowd', () => {
   });
 
   test('is a mesh again when fewer than four fifths of the bound are left, not before', () => {
-    const subject = new Subject({ links: 64, addresses: 512, meshPeers: 10 });
+    const subject = new Subject({ links: 64, addresses: 512, fullMeshMaxPeers: 10 });
     const links = LETTERS.slice(0, 11).map((letter) => subject.meet(letter, { hello: addressOf(letter) }));
     subject.pass(5_001);
     expect(subject.replica.core.isCrowded).toBe(true);
@@ -78,7 +78,7 @@ describe('the active view', () => {
   });
 
   test('and there is room for others beside dials to very many that were lost', () => {
-    const subject = crowded(20, { degree: 16 });
+    const subject = crowded(20, { activeViewSize: 16 });
     for (const { id } of activeLinks(subject.replica.core).slice(1)) {
       subject.take({ kind: 'linkClosed', link: id, reason: 'broken' });
     }

@@ -16,7 +16,7 @@ async function findChargedCaller(callerId: string | undefined): Promise<unknown>
   return charged;
 }
 
-test('anonymous clients of a closed peer have their own share of the invalidation rules', async () => {
+test('anonymous clients of a secure peer have their own share of the invalidation rules', async () => {
   expect(await findChargedCaller('anybody')).toBe('anybody');
   expect(await findChargedCaller(undefined)).toBeUndefined();
 });

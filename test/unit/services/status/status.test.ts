@@ -36,7 +36,7 @@ class Crowded extends Subject {
   readonly x = this.meet('X', { hello: { url: 'http://x:1' } });
 
   constructor() {
-    super({ meshPeers: 2, degree: 2, links: 16 });
+    super({ fullMeshMaxPeers: 2, activeViewSize: 2, links: 16 });
     for (const letter of ['A', 'B', 'C'])
       this.meet(letter, { hello: { url: `http://${letter}:1`, crowd: 8 } });
     // Who has only just come makes no crowd.

@@ -4,24 +4,27 @@ import { mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { Peer } from '../../../src/index.js';
-import { ClosedPeers, isLinked, linked } from '../../tools/closed-peers.js';
+import { SecurePeers, isLinked, linked } from '../../tools/secure-peers.js';
 import { eventually } from '../../tools/eventually.js';
 import { statusText } from '../../../cli/commands/status.js';
 
-let peers: ClosedPeers;
-beforeEach(() => void (peers = new ClosedPeers()));
+let peers: SecurePeers;
+beforeEach(() => void (peers = new SecurePeers()));
 afterEach(() => peers.close());
 
 const fingerprintOf = async (peer: Peer): Promise<string> => (await peer.status()).fingerprint ?? '';
 const refused = (why: string): Record<string, unknown> => ({ details: { refused: why } });
 
 test('who is invited by one member meets all, with nothing but a host in the configs', async () => {
-  const config = { host: '0.0.0.0', closed: undefined };
+  const config = { host: '0.0.0.0', security: {} };
   const a = await peers.open('a', config);
   await a.set('Ville', 'Lyon');
   const b = await peers.invited('b', a, config);
   const c = await peers.open('c', config);
-  expect(await c.join((await a.invite()).line)).toMatchObject({ cluster: 'rumeur', members: ['a', 'b'] });
+  expect(await c.join((await a.invite()).invitation)).toMatchObject({
+    cluster: 'rumeur',
+    members: ['a', 'b'],
+  });
   await linked(a, b, c);
   expect(await c.get('Ville')).toBe('Lyon');
   expect((await c.getPeers()).map(({ fingerprint }) => fingerprint).sort()).toEqual(
@@ -37,17 +40,19 @@ test('an invitation is good once, for its time, at who has made it; a mistake do
   let lead = 0;
   const a = await peers.open('a', {}, { clock: () => Date.now() + lead });
   const [b, c] = await Promise.all([peers.open('b'), peers.open('c')]);
-  const { line } = await a.invite();
-  await expect(b.join(line.slice(0, -9))).rejects.toThrow('is cut: 59 of the 68');
-  await expect(b.join(line.replace(`:${a.port}`, `:${c.port}`))).rejects.toMatchObject(refused('impostor'));
+  const { invitation } = await a.invite();
+  await expect(b.join(invitation.slice(0, -9))).rejects.toThrow('is cut: 59 of the 68');
+  await expect(b.join(invitation.replace(`:${a.port}`, `:${c.port}`))).rejects.toMatchObject(
+    refused('impostor'),
+  );
   lead = 120_000;
-  await expect(b.join(line)).rejects.toMatchObject({ code: 'CLOCK_DRIFT' });
+  await expect(b.join(invitation)).rejects.toMatchObject({ code: 'CLOCK_DRIFT' });
   lead = 0;
-  const both = await Promise.allSettled([b, c].map((peer) => peer.join(line.replace('#', '#\n'))));
+  const both = await Promise.allSettled([b, c].map((peer) => peer.join(invitation.replace('#', '#\n'))));
   expect(both.filter(({ status }) => status === 'rejected')).toMatchObject([{ reason: refused('used') }]);
   const brief = await a.invite({ ttlMs: 20_000 });
   lead = 21_000;
-  await expect(c.join(brief.line)).rejects.toMatchObject(refused('expired'));
+  await expect(c.join(brief.invitation)).rejects.toMatchObject(refused('expired'));
 });
 
 test.each(['a', 'b'])(
@@ -58,11 +63,11 @@ test.each(['a', 'b'])(
     const file = join(peers.folder, name, 'keys', 'register.ndjson');
     rmSync(file);
     mkdirSync(file);
-    const { line } = await a.invite();
-    await expect(b.join(line)).rejects.toThrow('cannot join');
-    await expect(b.join(line)).rejects.toThrow('cannot join');
+    const { invitation } = await a.invite();
+    await expect(b.join(invitation)).rejects.toThrow('cannot join');
+    await expect(b.join(invitation)).rejects.toThrow('cannot join');
     rmSync(file, { recursive: true });
-    await b.join(line);
+    await b.join(invitation);
     expect(peers.read({ name }, 'register')).toContain(await fingerprintOf(name === 'a' ? b : a));
   },
 );
@@ -82,14 +87,14 @@ test('an evicted key is cut everywhere and never comes back; whom it has invited
     async () => statusText(await b.status(), Date.now(), await b.getPeers()).includes('the key was evicted'),
     { withinMs: 5000 },
   );
-  await expect(b.join((await c.invite()).line)).rejects.toMatchObject(refused('evicted'));
+  await expect(b.join((await c.invite()).invitation)).rejects.toMatchObject(refused('evicted'));
   expect((await c.getPeers()).map(({ name }) => name)).toEqual(['a']);
 });
 
 test('a member that was off for three years gets in, where it knows nobody any more', async () => {
   const then = { clock: () => Date.now() - 3 * 365 * 86_400_000 };
   const [first, sleeper] = await Promise.all([peers.open('a', {}, then), peers.open('old', {}, then)]);
-  await sleeper.join((await first.invite()).line);
+  await sleeper.join((await first.invite()).invitation);
   await linked(first, sleeper);
   await Promise.all([first.close(), sleeper.close()]);
   const a = await peers.open('a');
@@ -117,8 +122,11 @@ test('fingerprints in the configs admit, also at an address with https', async (
   const made = await Promise.all([peers.open('a'), peers.open('b')]);
   const trust = await Promise.all(made.map(fingerprintOf));
   await Promise.all(made.map((peer) => peer.close()));
-  const a = await peers.open('a', { trust });
-  await linked(a, await peers.open('b', { trust, peers: [a.url.replace('http', 'https')] }));
+  const a = await peers.open('a', { security: { trustedPeers: trust } });
+  await linked(
+    a,
+    await peers.open('b', { security: { trustedPeers: trust }, peers: [a.url.replace('http', 'https')] }),
+  );
 });
 
 test('a peer at the plain server of a program invites as any other', async () => {
@@ -126,7 +134,7 @@ test('a peer at the plain server of a program invites as any other', async () =>
   await once(server, 'listening');
   const a = await Peer.open({
     server,
-    closed: true,
+    security: { mode: 'required' },
     dataDir: join(peers.folder, 'a'),
     log: { level: 'silent' },
   });

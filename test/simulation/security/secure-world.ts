@@ -8,14 +8,14 @@ import { dial, listen } from '../../../src/protocol/handshake.js';
 import { meet, RECEPTION, registerOf, sideOf } from './meeting.js';
 
 export function registerAt({ options }: SimPeer): Register {
-  assert(options.settings.register !== undefined, 'all peers here are closed');
+  assert(options.settings.register !== undefined, 'all peers here are secure');
   return options.settings.register;
 }
 
 export const keyOf = (peer: SimPeer): string => registerAt(peer).self;
 
 /** Every link begins with the real handshake; and after no step of any peer there is one to who is no member in its eyes. */
-export class ClosedWorld extends World {
+export class SecureWorld extends World {
   constructor(seed: number) {
     super(seed, { network: { duplicates: 0.05, lost: { push: 0.05 } } });
     this.network.gate = (from, to) => {

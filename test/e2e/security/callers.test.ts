@@ -6,12 +6,12 @@ import { join } from 'node:path';
 import type { Socket } from 'socket.io-client';
 import { WebSocket } from 'ws';
 import type { Peer } from '../../../src/index.js';
-import { ClosedPeers } from '../../tools/closed-peers.js';
+import { SecurePeers } from '../../tools/secure-peers.js';
 import { eventually } from '../../tools/eventually.js';
 import { call, connect, disconnected, errorOf, next, valueOf } from '../../tools/socket-client.js';
 
-let peers: ClosedPeers;
-beforeEach(() => void (peers = new ClosedPeers()));
+let peers: SecurePeers;
+beforeEach(() => void (peers = new SecurePeers()));
 afterEach(() => peers.close());
 
 const grants = ['read,write default:*', 'read @topics:*'];
@@ -69,19 +69,21 @@ describe('sessions', () => {
 });
 
 describe('without a token', () => {
-  test('one may what is public, which closes a peer and is never to administer', async () => {
-    const peer = await peers.open('a', { closed: undefined, public: ['read default:shop/*'] });
+  test('one has the anonymous grants, which turn security on and never include admin', async () => {
+    const peer = await peers.open('a', { security: { anonymousGrants: ['read default:shop/*'] } });
     const socket = await enter(peer);
     await valueOf(socket, 'keys', { prefix: 'shop/' });
     expect((await errorOf(socket, 'keys')).code).toBe('UNAUTHENTICATED');
     expect(await statusOf(peer, 'wrong', '/keys?prefix=shop/')).toBe(401);
-    await expect(peers.open('b', { public: ['read,administer *:*'] })).rejects.toMatchObject({
+    await expect(
+      peers.open('b', { security: { anonymousGrants: ['read,admin *:*'] } }),
+    ).rejects.toMatchObject({
       code: 'CONFIG_INVALID',
     });
   });
 
-  test('one may nothing at an insecure peer that outlasts its closing', async () => {
-    const socket = await enter(await peers.open('a', { insecure: true }));
+  test('one may do nothing in permissive mode that outlasts that mode', async () => {
+    const socket = await enter(await peers.open('a', { security: { mode: 'permissive' } }));
     await valueOf(socket, 'set', 'k', 1);
     const calls: [string, ...unknown[]][] = [
       ['createToken', 'x', { grants }],
@@ -106,7 +108,10 @@ describe('without a token', () => {
   });
 
   test('one sends little, and takes no place of others', async () => {
-    const peer = await peers.open('a', { limits: { clients: 2 }, public: ['read default:*'] });
+    const peer = await peers.open('a', {
+      limits: { clients: 2 },
+      security: { anonymousGrants: ['read default:*'] },
+    });
     const polling = '/socket.io/?EIO=4&transport=polling';
     let sid: string | undefined;
     for (let i = 0; i < 105; i++)
@@ -142,7 +147,7 @@ describe('bounds', () => {
 
   test('of operations cover pages too, and each address behind a proxy by itself', async () => {
     const peer = await peers.open('a', {
-      proxies: ['127.0.0.1'],
+      trustedProxies: ['127.0.0.1'],
       limits: { anonymous: { operationsPerSecond: 1 } },
     });
     const from = (address: string): Promise<number> =>

@@ -9,7 +9,7 @@ import { KeyPair } from '../../../src/security/key-pair.js';
 import { encodeMessage } from '../../../src/protocol/codec.js';
 import { dial, listen, type Talk } from '../../../src/protocol/handshake.js';
 import { RawPeer } from '../../tools/raw-peer.js';
-import { ClosedWorld, keyOf, registerAt } from './closed-world.js';
+import { SecureWorld, keyOf, registerAt } from './secure-world.js';
 import { RECEPTION, sideOf } from './meeting.js';
 
 /** How often what came of it. */
@@ -110,11 +110,11 @@ const A_WORLD = 500;
 export function fuzzLinks(seed: number, messages: number): Tally {
   let ended = 0;
   for (let sent = 0; sent < messages; sent += A_WORLD)
-    ended += fuzzWorld(new ClosedWorld(seed * 2 ** 32 + sent));
+    ended += fuzzWorld(new SecureWorld(seed * 2 ** 32 + sent));
   return { 'links ended': ended, 'put up with': messages - ended };
 }
 
-function fuzzWorld(world: ClosedWorld): number {
+function fuzzWorld(world: SecureWorld): number {
   const { random } = world;
   const said: Uint8Array[] = [];
   world.observer.delivered = (_from, _to, _kind, bytes) => void said.push(bytes);

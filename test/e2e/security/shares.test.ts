@@ -1,15 +1,15 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import type { Socket } from 'socket.io-client';
 import type { Peer } from '../../../src/index.js';
-import { ClosedPeers } from '../../tools/closed-peers.js';
+import { SecurePeers } from '../../tools/secure-peers.js';
 import { eventually } from '../../tools/eventually.js';
 import { longTest } from '../../tools/long.js';
 import { freePorts } from '../../tools/ports.js';
 import { call, connect } from '../../tools/socket-client.js';
 import { open } from '../../unit/net/raw-http.js';
 
-let peers: ClosedPeers;
-beforeEach(() => void (peers = new ClosedPeers()));
+let peers: SecurePeers;
+beforeEach(() => void (peers = new SecurePeers()));
 afterEach(() => peers.close());
 
 const createToken = async (peer: Peer, name: string): Promise<string> =>

@@ -23,7 +23,10 @@ async function readsPerMs(socket: Socket, forMs: number): Promise<number> {
 }
 
 async function start(name: string) {
-  const { url, dataDir } = await cluster.start(name, { port: 0, public: ['read default:motd'] });
+  const { url, dataDir } = await cluster.start(name, {
+    port: 0,
+    security: { anonymousGrants: ['read default:motd'] },
+  });
   const enter = (token: string): Promise<Socket> =>
     connect(url, { auth: { token }, transports: ['websocket'] });
   const admin = await enter(readFileSync(keyFilesIn(dataDir).adminToken, 'utf8').trim());

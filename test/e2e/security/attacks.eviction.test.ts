@@ -3,15 +3,15 @@ import type { Socket } from 'node:net';
 import { Register } from '../../../src/model/security/trust-store.js';
 import type { Peer } from '../../../src/index.js';
 import { KeyPair } from '../../../src/security/key-pair.js';
-import { ClosedPeers, isLinked, linked } from '../../tools/closed-peers.js';
+import { SecurePeers, isLinked, linked } from '../../tools/secure-peers.js';
 import { eventually } from '../../tools/eventually.js';
 import { Intruder, newcomer, requestOf, statusOf } from '../../tools/intruder.js';
 import { freePorts } from '../../tools/ports.js';
 import { RawPeer } from '../../tools/raw-peer.js';
 
-let peers: ClosedPeers;
+let peers: SecurePeers;
 const intruder = new Intruder();
-beforeEach(() => void (peers = new ClosedPeers()));
+beforeEach(() => void (peers = new SecurePeers()));
 afterEach(() => {
   intruder.leave();
   return peers.close();
@@ -119,8 +119,8 @@ test('an eviction outlasts a file that is torn within it', async () => {
   }
 });
 
-test('while a cluster is being closed, a link without proofs is not offered the records', async () => {
-  const a = await peers.open('a', { insecure: true });
+test('in permissive mode, a link without proofs is not offered the records', async () => {
+  const a = await peers.open('a', { security: { mode: 'permissive' } });
   const raw = await RawPeer.dial(a.url, undefined, intruder.connect(a));
   expect((await raw.hears('hello')).buckets.map(({ bucket }) => bucket)).toEqual([
     'default',

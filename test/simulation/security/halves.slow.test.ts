@@ -3,14 +3,14 @@ import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { BUCKET } from '../../../simulator/world.js';
 import { digestOf } from '../../../src/model/security/names.js';
 import { isLong } from '../../tools/long.js';
-import { ClosedWorld, keyOf, registerAt } from './closed-world.js';
+import { SecureWorld, keyOf, registerAt } from './secure-world.js';
 
 const FIRST = Number(process.env['RUMEUR_SEED'] ?? 1);
 const SEEDS = Number(process.env['RUMEUR_SEEDS'] ?? (isLong ? 500 : 6));
 
 /** One cut, what was done on both sides of it, and what must follow from that, worked out without any register. */
 class Cut {
-  readonly #world: ClosedWorld;
+  readonly #world: SecureWorld;
   readonly #old: readonly SimPeer[];
   readonly #all: SimPeer[];
   readonly #half: Set<SimPeer>;
@@ -18,7 +18,7 @@ class Cut {
   readonly #granted = new Map<string, SimPeer>();
   readonly #evictions: (readonly [by: SimPeer, whom: SimPeer])[] = [];
 
-  constructor(world: ClosedWorld, members: readonly SimPeer[]) {
+  constructor(world: SecureWorld, members: readonly SimPeer[]) {
     this.#world = world;
     this.#old = members;
     this.#all = [...members];
@@ -119,7 +119,7 @@ function insideFor(peer: SimPeer): string[] {
 test.each(Array.from({ length: SEEDS }, (_, i) => FIRST + i))(
   'halves that admit, evict and renew at once agree after healing, and eviction wins: seed %i',
   (seed) => {
-    const world = new ClosedWorld(seed);
+    const world = new SecureWorld(seed);
     for (let left = world.random.integer(4, 6); left > 0; left--) world.admit(world.random.pick(world.peers));
     world.pass(20_000);
     let members = [...world.peers];

@@ -5,15 +5,15 @@ import { type ConfigInput, type OpenOptions, Peer } from '../../src/index.js';
 import { keyFilesIn } from '../../src/security/key-files.js';
 import { eventually } from './eventually.js';
 
-/** Closed peers in this process, with real sockets and disks. One that is opened again under its name finds its key and data. */
-export class ClosedPeers {
-  readonly folder = mkdtempSync(join(tmpdir(), 'rumeur-closed-'));
+/** Secure peers in this process, with real sockets and disks. One that is opened again under its name finds its key and data. */
+export class SecurePeers {
+  readonly folder = mkdtempSync(join(tmpdir(), 'rumeur-secure-'));
   readonly #peers: Peer[] = [];
 
   async open(name: string, config: Partial<ConfigInput> = {}, options?: OpenOptions): Promise<Peer> {
     const usual = {
       port: 0,
-      closed: true,
+      security: { mode: 'required' },
       log: { level: 'silent' },
       gossip: { dialBackoffMs: [20, 200] },
     } as const;
@@ -25,7 +25,7 @@ export class ClosedPeers {
   /** Resolves when the two are linked and in sync. */
   async invited(name: string, by: Peer, config?: Partial<ConfigInput>): Promise<Peer> {
     const peer = await this.open(name, config);
-    await peer.join((await by.invite()).line);
+    await peer.join((await by.invite()).invitation);
     await linked(peer, by);
     return peer;
   }

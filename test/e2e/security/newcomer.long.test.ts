@@ -81,7 +81,7 @@ jest.setTimeout(180_000);
     process.stderr.write(transcript.join(''));
   });
 
-  test('has a closed cluster of three within two minutes, by the README', async () => {
+  test('has a secure cluster of three within two minutes, by the README', async () => {
     const begun = performance.now();
     await follow(host1, FIRST);
     await follow(host2, FURTHER);
@@ -101,7 +101,7 @@ jest.setTimeout(180_000);
     chmodSync(join(host4.home, 'web.token'), 0o644);
     await follow(host4, CLIENTS.slice(2, 3));
     expect(await answer(host4, `node cli.js --url ${host1.address}:3031 get Ville`)).toMatch(
-      /is closed.*--token-file/,
+      /requires security.*--token-file/,
     );
     expect(await answer(host1, 'node cli.js host1 get Ville', host4.user)).toContain(
       'only the user of host1',
@@ -112,19 +112,21 @@ jest.setTimeout(180_000);
     );
   });
 
-  test('makes five mistakes, is told the way out of each, and gets in by the same line', async () => {
+  test('makes five mistakes, is told the way out of each, and gets in by the same invitation', async () => {
     writeFileSync(join(host1.home, 'nginx.conf'), NGINX);
     await host1.type('nginx -e stderr -p . -c nginx.conf').shows('start worker process');
-    await host1.type('PORT=3001 RUMEUR_HOST=0.0.0.0 RUMEUR_INSECURE=true node cli.js start').shows('ready ');
+    await host1
+      .type('PORT=3001 RUMEUR_HOST=0.0.0.0 RUMEUR_SECURITY_MODE=off node cli.js start')
+      .shows('ready ');
     const [line, expired] = [await invite(), await invite('--expires 1ms')];
     const joinAt = (port: number): string => `node cli.js join '${line.replace(':3031', `:${port}`)}'`;
     const mistakes = [
       [`faketime -f +2h ${joinAt(3031)}`, /clock here is 7\d{3} s ahead.*still good/],
-      [`node cli.js join '${line.slice(0, 80)}'`, /is cut.*copy the whole line/],
+      [`node cli.js join '${line.slice(0, 80)}'`, /is cut.*copy the whole invitation/],
       [`node cli.js join '${expired}'`, /has expired.*run invite again/],
-      [joinAt(3032), /another host or port, write that into the line/],
-      [joinAt(8000), /no peer of a closed cluster.*check the port/],
-      [joinAt(3001), /no peer of a closed cluster.*check the port/],
+      [joinAt(3032), /another host or port, write that into the invitation/],
+      [joinAt(8000), /no peer of a secure cluster.*check the port/],
+      [joinAt(3001), /no peer of a secure cluster.*check the port/],
       [joinAt(8001), /does not forward upgrades.*proxy_set_header Upgrade/],
     ] as const;
     for (const [command, told] of mistakes) expect(await answer(host4, command)).toMatch(told);

@@ -2,18 +2,18 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import type { Peer } from '../../../src/index.js';
-import { ClosedPeers } from '../../tools/closed-peers.js';
+import { SecurePeers } from '../../tools/secure-peers.js';
 import { eventually } from '../../tools/eventually.js';
 import { Intruder, newcomer } from '../../tools/intruder.js';
 import { Cluster } from '../../tools/peer-process.js';
 import type { Flood } from './flooder.js';
 
-const FLOODER = new URL('../../../dist/test/e2e/closed/flooder.js', import.meta.url);
+const FLOODER = new URL('../../../dist/test/e2e/security/flooder.js', import.meta.url);
 
 let cluster: Cluster;
-let peers: ClosedPeers;
+let peers: SecurePeers;
 const intruder = new Intruder();
-beforeEach(() => void ([cluster, peers] = [new Cluster(), new ClosedPeers()]));
+beforeEach(() => void ([cluster, peers] = [new Cluster(), new SecurePeers()]));
 afterEach(() => {
   intruder.leave();
   return Promise.all([cluster.stop(), peers.close()]);

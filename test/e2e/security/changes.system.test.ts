@@ -8,12 +8,12 @@ import { loadConfig } from '../../../src/config/load-config.js';
 import { call } from '../../../src/security/secure-dial.js';
 import { Keyring } from '../../../src/security/keyring.js';
 import { Authority } from '../../tools/authority.js';
-import { ClosedPeers, linked } from '../../tools/closed-peers.js';
+import { SecurePeers, linked } from '../../tools/secure-peers.js';
 import { eventually } from '../../tools/eventually.js';
 import { RawPeer } from '../../tools/raw-peer.js';
 
-let peers: ClosedPeers;
-beforeEach(() => void (peers = new ClosedPeers()));
+let peers: SecurePeers;
+beforeEach(() => void (peers = new SecurePeers()));
 afterEach(() => peers.close());
 
 const newSecret = (): string => randomBytes(32).toString('base64');
@@ -121,24 +121,24 @@ test.each([
   await expect(peers.open('a', config())).rejects.toThrow(text);
 });
 
-test('an open cluster is closed peer by peer, and each write reaches all that run', async () => {
-  const open = { closed: undefined, insecure: true };
-  const first = await peers.open('a', open);
+test('security is turned on peer by peer, and each write reaches all that run', async () => {
+  const off = { security: { mode: 'off' } } as const;
+  const first = await peers.open('a', off);
   let three = [
     first,
-    ...(await Promise.all(['b', 'c'].map((name) => peers.open(name, { ...open, peers: [first.url] })))),
+    ...(await Promise.all(['b', 'c'].map((name) => peers.open(name, { ...off, peers: [first.url] })))),
   ];
   await linked(...three);
   const [urls, secret] = [three.map(({ url }) => url), withSecret('all', newSecret())];
   let count = 0;
-  for (const insecure of [true, false]) {
+  for (const mode of ['permissive', 'required'] as const) {
     for (const peer of [...three]) {
       const others = three.filter((other) => other !== peer);
       count += await underLoad(others, 2, async () => {
         await peer.close();
         three = [
           ...others,
-          await peers.open(peer.name, { ...secret, insecure, port: peer.port, peers: urls }),
+          await peers.open(peer.name, { ...secret, security: { mode }, port: peer.port, peers: urls }),
         ];
       });
       await linked(...three);
@@ -159,11 +159,11 @@ test('an open cluster is closed peer by peer, and each write reaches all that ru
   await expect(RawPeer.dial(first.url)).rejects.toThrow('426');
 }, 60_000);
 
-test('a link from when two were open gives way to an encrypted one when one invites the other', async () => {
-  const a = await peers.open('a', { insecure: true });
-  const b = await peers.open('b', { insecure: true, peers: [a.url] });
+test('a link from when security was off gives way to an encrypted one when one invites the other', async () => {
+  const a = await peers.open('a', { security: { mode: 'permissive' } });
+  const b = await peers.open('b', { security: { mode: 'permissive' }, peers: [a.url] });
   await linked(a, b);
-  await b.join((await a.invite()).line);
+  await b.join((await a.invite()).invitation);
   await eventually(
     'it is encrypted',
     async () => (await a.getPeers()).some(({ state, fingerprint }) => state === 'connected' && fingerprint),

@@ -3,13 +3,13 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { Socket } from 'node:net';
 import { Peer } from '../../../src/index.js';
-import { ClosedPeers } from '../../tools/closed-peers.js';
+import { SecurePeers } from '../../tools/secure-peers.js';
 import { eventually } from '../../tools/eventually.js';
 import { Intruder, newcomer, requestOf, statusOf, swallows, upgradeOf } from '../../tools/intruder.js';
 
-let peers: ClosedPeers;
+let peers: SecurePeers;
 const intruder = new Intruder();
-beforeEach(() => void (peers = new ClosedPeers()));
+beforeEach(() => void (peers = new SecurePeers()));
 afterEach(() => {
   intruder.leave();
   return peers.close();
@@ -49,7 +49,12 @@ test('no path leads to a link without proofs: not in the clear, not within the T
 test('nor does one at the server of a program, which a handshake that hangs does not keep open', async () => {
   const server = createServer().listen(0, '127.0.0.1').unref();
   await once(server, 'listening');
-  const a = await Peer.open({ server, closed: true, dataDir: peers.folder, log: { level: 'silent' } });
+  const a = await Peer.open({
+    server,
+    security: { mode: 'required' },
+    dataDir: peers.folder,
+    log: { level: 'silent' },
+  });
   expect(await waysIn(() => intruder.connect(a))).toEqual([]);
   await Promise.all([intruder.upgrade(a), intruder.dial(a)]);
   await a.close();
@@ -64,7 +69,7 @@ test('TLS 1.2 is spoken neither to peers nor to clients', async () => {
 
 test('forwarded headers neither shake off failures nor put them on another', async () => {
   const [proxy, hostile, victim] = ['127.0.0.9', '127.0.0.66', '192.0.2.200'];
-  const a = await peers.open('a', { proxies: [proxy], limits: { failuresPerSecond: 1 } });
+  const a = await peers.open('a', { trustedProxies: [proxy], limits: { failuresPerSecond: 1 } });
   const attempts = async (count: number, from: string, told: (i: number) => string): Promise<number[]> => {
     const sockets = Array.from({ length: count }, () => intruder.connect(a, from));
     await Promise.all(sockets.map((socket) => once(socket, 'connect')));
@@ -78,7 +83,7 @@ test('forwarded headers neither shake off failures nor put them on another', asy
 });
 
 test('what a client writes before the words of a proxy makes it neither local nor encrypted', async () => {
-  const a = await peers.open('a', { proxies: ['127.0.0.66'] });
+  const a = await peers.open('a', { trustedProxies: ['127.0.0.66'] });
   const ask = (proto: string): Promise<number> => {
     const told = { 'x-forwarded-for': '127.0.0.1, 192.0.2.1', 'x-forwarded-proto': proto };
     return statusOf(

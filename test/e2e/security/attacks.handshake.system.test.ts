@@ -3,13 +3,13 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { label, listOf } from '../../../src/model/security/signed-record.js';
 import { Authority } from '../../tools/authority.js';
-import { ClosedPeers, linked } from '../../tools/closed-peers.js';
+import { SecurePeers, linked } from '../../tools/secure-peers.js';
 import { eventually } from '../../tools/eventually.js';
 import { Intruder, newcomer } from '../../tools/intruder.js';
 
-let peers: ClosedPeers;
+let peers: SecurePeers;
 const intruder = new Intruder();
-beforeEach(() => void (peers = new ClosedPeers()));
+beforeEach(() => void (peers = new SecurePeers()));
 afterEach(() => {
   intruder.leave();
   return peers.close();
@@ -69,7 +69,7 @@ describe('a man in the middle', () => {
 
   test('is not shown an invitation', async () => {
     const [a, b] = [await peers.open('a'), await peers.open('b')];
-    const toB = await intruder.waylay(async (url) => b.join((await a.invite({ url })).line));
+    const toB = await intruder.waylay(async (url) => b.join((await a.invite({ url })).invitation));
     await toB.say(toB.proofOf(newcomer()));
     expect([await toB.hear(), await toB.hear()]).toEqual([{ refused: 'impostor' }, null]);
   });

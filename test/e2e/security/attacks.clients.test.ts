@@ -4,13 +4,13 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import type { Socket } from 'socket.io-client';
 import { Peer } from '../../../src/index.js';
-import { ClosedPeers } from '../../tools/closed-peers.js';
+import { SecurePeers } from '../../tools/secure-peers.js';
 import { eventually } from '../../tools/eventually.js';
 import { connect, disconnected, errorOf, valueOf } from '../../tools/socket-client.js';
 import { closing, exchange, open, request } from '../../unit/net/raw-http.js';
 
-let peers: ClosedPeers;
-beforeEach(() => void (peers = new ClosedPeers()));
+let peers: SecurePeers;
+beforeEach(() => void (peers = new SecurePeers()));
 afterEach(() => peers.close());
 
 const POLLING = '/socket.io/?EIO=4&transport=polling';
@@ -156,7 +156,13 @@ test('a shared server asks for tokens at both doors, and keeps nothing that wait
   await once(server.listen(0, '127.0.0.1').unref(), 'listening');
   const limits = { anonymous: { connections: 1 } };
   const dataDir = join(peers.folder, 'a');
-  const peer = await Peer.open({ server, dataDir, limits, closed: true, log: { level: 'silent' } });
+  const peer = await Peer.open({
+    server,
+    dataDir,
+    limits,
+    security: { mode: 'required' },
+    log: { level: 'silent' },
+  });
   try {
     await closing((await open(peer.port)).end(get('/slow') + get('/rumeur/livez')));
     expect(await statusOf(peer, '/keys')).toBe(200);

@@ -56,7 +56,7 @@ async function listening(server: Server, on = 0): Promise<number> {
 
 async function configure(name: string, config: Partial<ConfigInput> = {}): Promise<PeerProcess> {
   const [free = 0] = await freePorts(1);
-  return cluster.configure(name, { port: free, closed: true, cluster: 'shop', ...config });
+  return cluster.configure(name, { port: free, security: { mode: 'required' }, cluster: 'shop', ...config });
 }
 
 async function invite(): Promise<string> {
@@ -94,12 +94,16 @@ describe('on its own machine', () => {
   test('the config is enough, or the environment; what that says of peers afar is not in the way', async () => {
     expect(await said(first.cli('status'))).toContain(`fingerprint ${fingerprint}`);
     expect(first.log).toContain(`the console come to https://127.0.0.1:${port}`);
-    const env = { RUMEUR_CLOSED: 'true', RUMEUR_DATA_DIR: first.dataDir, RUMEUR_FINGERPRINT: 'x'.repeat(43) };
+    const env = {
+      RUMEUR_SECURITY_MODE: 'required',
+      RUMEUR_DATA_DIR: first.dataDir,
+      RUMEUR_FINGERPRINT: 'x'.repeat(43),
+    };
     expect(await said(cli(['get', 'Ville'], { env: { ...env, PORT: String(port) } }))).toBe('Lyon');
     expect(await said(cli([file('bare.json', `{"port":${port}}`), 'get', 'Ville'], { env }))).toBe('Lyon');
   });
 
-  test('a line for this machine alone, and a grant for no bucket, are remarked on', async () => {
+  test('an invitation for this machine alone, and a grant for no bucket, are remarked on', async () => {
     expect((await first.cli('invite')).stderr).toContain('only this machine');
     const grants = ['cart', 'carts', '@topics'].flatMap((place) => ['--grant', `read ${place}:*`]);
     const { stderr } = await first.cli('token', 'create', 'typo', ...grants);
@@ -169,13 +173,13 @@ describe('from afar', () => {
 });
 
 describe('join', () => {
-  test('before a first start, by a folded line that no mistake has spent', async () => {
+  test('before a first start, by a folded invitation that no mistake has spent', async () => {
     const [line, second] = [
       await invite(),
       await configure('second', { buckets: { carts: { policy: 'set' } } }),
     ];
-    const open = await configure('open', { closed: false });
-    expect(await refusal(open.cli('join', line))).toContain('add "host": "0.0.0.0"');
+    const off = await configure('off', { security: {} });
+    expect(await refusal(off.cli('join', line))).toContain('add "host": "0.0.0.0"');
     for (const args of [[line], [line, 'join'], ['join', '--url', line], [second.config, 'addPeer', line]])
       expect(await refusal(cli(args))).toContain('an invitation goes after join');
     for (const cut of [line.slice(0, -9), line.slice(3), line.slice(-68)])
@@ -191,7 +195,11 @@ describe('join', () => {
     const { cert, key } = authority.issue(40);
     const tls = { certFile: file('old.crt', cert), keyFile: file('old.key', key) };
     const secretFile = file('secret', 's'.repeat(32));
-    const third = await configure('third', { tls, insecure: true, cluster: { name: 'shop', secretFile } });
+    const third = await configure('third', {
+      tls,
+      security: { mode: 'permissive' },
+      cluster: { name: 'shop', secretFile },
+    });
     const [plain] = await Promise.all([cluster.start('plain', { port: 0, cluster: 'shop' }), third.start()]);
     expect(await said(third.cli('join', plain.url))).toBe('OK');
     await eventually('they are linked', async () =>
@@ -227,7 +235,7 @@ describe('join', () => {
     expect(readFileSync(at('rumeur.json'), 'utf8')).toBe(`${text} `);
   }, 30_000);
 
-  test('takes the line out of the list of processes', async () => {
+  test('takes the invitation out of the list of processes', async () => {
     const silent = createServer((socket) => socket.resume());
     const line = (await invite()).replace(`:${port}`, `:${await listening(silent)}`);
     const { child } = begin('join', line);

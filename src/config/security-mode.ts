@@ -1,0 +1,20 @@
+/**
+ * - `off`: no key, no TLS, no tokens.
+ * - `permissive`: the peer has a key and accepts tokens, but also serves peers and clients without them.
+ * - `required`: the peer links only to members, over TLS, and authenticates clients.
+ */
+export const SECURITY_MODES = ['off', 'permissive', 'required'] as const;
+export type SecurityMode = (typeof SECURITY_MODES)[number];
+
+/** A parsed config. Without a mode, security is off and the peer serves only its own machine. */
+interface WithSecurityMode {
+  readonly security: { readonly mode?: SecurityMode | undefined };
+}
+
+/** Returns whether the peer has a key, members and tokens. */
+export const isSecure = ({ security: { mode } }: WithSecurityMode): boolean =>
+  mode === 'permissive' || mode === 'required';
+
+/** Returns whether the config explicitly grants full access to any caller that reaches the port. */
+export const allowsUnauthenticated = ({ security: { mode } }: WithSecurityMode): boolean =>
+  mode === 'off' || mode === 'permissive';
