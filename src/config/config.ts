@@ -5,6 +5,7 @@ import { Environment } from './environment.js';
 import { configError, problemsOf, show, type Problem } from './problems.js';
 import { configSchema } from './schema.js';
 import { type Cluster, clusterOf, resolveSecurityMode, trustProblems } from './trust.js';
+import { policyOf } from '../model/policies/registry.js';
 
 /** What a config file or an embedding program may write; everything but `port` has a default. */
 export type ConfigInput = ReadonlyDeep<z.input<typeof configSchema>>;
@@ -88,7 +89,7 @@ function leaderProblems({ buckets, leader: { heartbeatMs, electionTimeoutMs } }:
     problems.push({ path: ['leader', 'electionTimeoutMs'], text });
   }
   for (const [name, { policy, voters, forward }] of Object.entries(buckets)) {
-    if (policy !== 'leader' && (voters ?? forward) !== undefined)
+    if (!policyOf(policy).usesConsensus && (voters ?? forward) !== undefined)
       problems.push({
         path: ['buckets', name, 'policy'],
         text: `found ${show(policy)}, expected "leader" with voters or forward`,

@@ -21,6 +21,7 @@ import type { Steward } from '../services/diagnostics/fault-injector.js';
 import type { Enclosure } from './security-module.js';
 import type { Note } from '../replica/core/step.js';
 import { allowsUnauthenticated, isSecure } from '../config/security-mode.js';
+import { policyOf } from '../model/policies/registry.js';
 
 /** Connections beside those of peers and clients: page loads, polling, a doorstep for those who are refused. */
 const SPARE_CONNECTIONS = 200;
@@ -134,7 +135,7 @@ export class PeerNode {
   static async #open(config: Config, clock: () => number, surroundings: Surroundings): Promise<PeerNode> {
     const { server } = surroundings;
     // Set up by the first request HTTP would keep a leader silent, on a busy machine for long enough to be deposed.
-    const mayLead = Object.values(config.buckets).some(({ policy }) => policy === 'leader');
+    const mayLead = Object.values(config.buckets).some(({ policy }) => policyOf(policy).usesConsensus);
     if (mayLead) await import('../server/http/app.js');
     const logger = await createLogger(config.name, config.log);
     const onNote = (note: Note): void => logNote(logger, note);

@@ -6,7 +6,7 @@ import { highest } from '../vector/intervals.js';
 import { buildMeta } from '../entry-metadata.js';
 import { findLastExpiry, hasValue } from '../ttl.js';
 import type { IncrementOp, PutOp } from '../write-op.js';
-import type { Content, Policy, WriterState } from './policy.js';
+import { BASIC_CAPABILITIES, type Content, type Policy, type WriterState } from './policy.js';
 import { VersionVector } from '../vector/version-vector.js';
 import { admitBy, contentOf, contextWithoutOwn, hasSeenAllOf, renewSeen } from './causal.js';
 import { exactSum, formatTotal, type OriginTotal, parseTotal, totalIn } from './counter-total.js';
@@ -20,7 +20,14 @@ import { asPut, refuseContext } from './errors.js';
  * A total may have a TTL. It then counts until it expires, and the origin's next increment starts from zero.
  */
 export const counter: Policy = {
+  ...BASIC_CAPABILITIES,
   name: 'counter',
+  features: new Set(['counters']),
+  canExpire: true,
+  aggregate: {
+    combine: (current) => String(counterValue(current)),
+    decodeWrite: (value) => String(totalOf(value)),
+  },
   superseder: 'newer',
   admit: admitBy(supersedes),
   prepare: (cell, op, writer, shown = cell) =>

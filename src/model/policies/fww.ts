@@ -1,10 +1,11 @@
 import { RumeurError } from '../base/errors.js';
 import { compareEntries } from '../entry.js';
-import type { Policy } from './policy.js';
+import { BASIC_CAPABILITIES, type Policy } from './policy.js';
 import { asPut, refuseContext } from './errors.js';
 
 /** First writer wins: the least write stands, and nothing is written over or deleted. */
 export const fww: Policy = {
+  ...BASIC_CAPABILITIES,
   name: 'fww',
   superseder: 'older',
 

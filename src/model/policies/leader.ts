@@ -9,7 +9,15 @@ export const RESERVED = '\u0000';
 export const FIRST_KEY = '\u0001';
 
 /** A leader has put all writes into one order, so the later one stands. How it does that: docs/LEADER.md. */
-export const leader: Policy = { ...lww, name: 'leader', isReserved: (key) => key < FIRST_KEY };
+export const leader: Policy = {
+  ...lww,
+  name: 'leader',
+  features: new Set(['metadata', 'counters', 'sets']),
+  usesConsensus: true,
+  hasAmendments: false,
+  firstKey: FIRST_KEY,
+  isReserved: (key) => key < FIRST_KEY,
+};
 
 /**
  * The stamp of the n-th write: a number, not a time, so that no clock holds it back (rule 11). It is odd while the transaction goes on:

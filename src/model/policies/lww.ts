@@ -5,7 +5,7 @@ import { compareEntries, compareWrites, type Entry } from '../entry.js';
 import { buildMeta } from '../entry-metadata.js';
 import { hasValue } from '../ttl.js';
 import type { InvalidateOp, TouchOp } from '../write-op.js';
-import type { Content, Policy, WriterState } from './policy.js';
+import { BASIC_CAPABILITIES, type Content, type Policy, type WriterState } from './policy.js';
 import { admitBy } from './causal.js';
 import { asPut, refuseContext } from './errors.js';
 
@@ -13,7 +13,11 @@ const admitByPrecedence = admitBy(supersedesByPrecedence);
 
 /** Last writer wins: readers see the greatest set or delete, with its amendments applied (`amendment.ts`). */
 export const lww: Policy = {
+  ...BASIC_CAPABILITIES,
   name: 'lww',
+  features: new Set(['metadata']),
+  canExpire: true,
+  hasAmendments: true,
   superseder: 'newer',
 
   admit(cell, next) {

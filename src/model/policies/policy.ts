@@ -10,11 +10,45 @@ import type { VersionVector } from '../vector/version-vector.js';
 export const POLICIES = ['lww', 'fww', 'siblings', 'counter', 'set', 'leader'] as const;
 export type PolicyName = (typeof POLICIES)[number];
 
+/** Groups of operations that only some policies accept. `metadata` stands for TTLs and tags. */
+export type PolicyFeature = 'metadata' | 'counters' | 'sets' | 'siblings';
+
+/** What code outside the policies may test. It must not compare policy names. */
+export interface PolicyCapabilities {
+  readonly features: ReadonlySet<PolicyFeature>;
+  /** Whether a leader orders the writes. Timestamps are then log positions, not times. */
+  readonly usesConsensus: boolean;
+  /** Whether each member of a set is stored under a key of its own. See `memberKey`. */
+  readonly storesMembers: boolean;
+  /** Whether readers see concurrent values side by side. */
+  readonly keepsSiblings: boolean;
+  /** Whether a value can have a TTL. */
+  readonly canExpire: boolean;
+  /** Whether the first entry of a cell can shadow a later write. See `amendment.ts`. */
+  readonly hasAmendments: boolean;
+  /** The lowest key that users can write. Lower keys are reserved. */
+  readonly firstKey: string;
+  /** Set if readers see one value that is computed from all current writes. Both methods return JSON text. */
+  readonly aggregate: { combine(current: Cell): string; decodeWrite(value: string): string } | undefined;
+}
+
+/** The capabilities of a policy that stores plain values. Each policy overrides what differs. */
+export const BASIC_CAPABILITIES: PolicyCapabilities = {
+  features: new Set(),
+  usesConsensus: false,
+  storesMembers: false,
+  keepsSiblings: false,
+  canExpire: false,
+  hasAmendments: false,
+  firstKey: '',
+  aggregate: undefined,
+};
+
 /**
  * A key holds a set of writes, and its bucket's policy says which of them stand. Pure; and whatever order writes come
  * in, however often, the same ones stand in the end.
  */
-export interface Policy {
+export interface Policy extends PolicyCapabilities {
   readonly name: PolicyName;
   /** Which of two writes supersedes the other, if one does: always the newer or always the older, by the order of writes. */
   readonly superseder: 'newer' | 'older';

@@ -1,5 +1,5 @@
 import { RumeurError } from '../base/errors.js';
-import type { Policy } from './policy.js';
+import { BASIC_CAPABILITIES, type Policy } from './policy.js';
 import { admitBy, areTooManyBeside, prepareSeen, renewSeen, supersedesSeen } from './causal.js';
 import { asPut } from './errors.js';
 
@@ -14,7 +14,10 @@ export const PRESENT = 'true';
  * A member is written again when it is added again, so that concurrent removals do not take it out.
  */
 export const set: Policy = {
+  ...BASIC_CAPABILITIES,
   name: 'set',
+  features: new Set(['sets']),
+  storesMembers: true,
   superseder: 'newer',
   areTooMany: areTooManyBeside,
   admit: admitBy(supersedesSeen),

@@ -1,4 +1,4 @@
-import type { Policy } from './policy.js';
+import { BASIC_CAPABILITIES, type Policy } from './policy.js';
 import { admitBy, areTooManyBeside, prepareSeen, renewSeen, supersedesSeen } from './causal.js';
 import { asPut } from './errors.js';
 
@@ -7,7 +7,10 @@ import { asPut } from './errors.js';
  * context of its client a write has seen what this replica holds.
  */
 export const siblings: Policy = {
+  ...BASIC_CAPABILITIES,
   name: 'siblings',
+  features: new Set(['siblings']),
+  keepsSiblings: true,
   superseder: 'newer',
   areTooMany: areTooManyBeside,
   admit: admitBy(supersedesSeen),

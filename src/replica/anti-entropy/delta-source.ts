@@ -57,7 +57,7 @@ export class DeltaSource {
     if (request.vector.intervalCount() > MOST_KNOWN) throw new MalformedMessage('a vector without end');
     learn(link, bucket.name, request.vector);
     // What stands here may have been deleted by what it has been told is forgotten. Elsewhere a repair may follow; a leader's truth cannot wait for one.
-    if (bucket.policy.name === 'leader' && !request.floor.minus(request.vector).within(bucket.vector))
+    if (bucket.policy.usesConsensus && !request.floor.minus(request.vector).within(bucket.vector))
       return turn.send(link, {
         type: 'cancel',
         request: request.request,

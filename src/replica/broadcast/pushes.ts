@@ -104,10 +104,9 @@ export class Pushes {
     const uncovered = isAllNew ? told : told.filter((entry) => !bucket.vector.covers(entry));
     this.#count(link, entries.length, told.length - uncovered.length);
     // A leader decides a transaction frame by frame, and its readers wait for the end of the transaction.
-    const fresh =
-      bucket.policy.name === 'leader'
-        ? uncovered
-        : omitIncompleteBatches(uncovered, () => union(bucket.vector.get(origin), acceptedSeqs));
+    const fresh = bucket.policy.usesConsensus
+      ? uncovered
+      : omitIncompleteBatches(uncovered, () => union(bucket.vector.get(origin), acceptedSeqs));
     if (bucket.policy.areTooMany?.(fresh) === true) throw new MalformedMessage('too many values of one key');
     const seqs = fresh === entries ? received.seqs : seqsOf(fresh);
     const news = new VersionVector([[origin, seqs]]);

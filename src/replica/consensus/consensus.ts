@@ -55,7 +55,7 @@ export class Leaders implements Part {
     isSuspect: Hall['isSuspect'],
   ) {
     for (const [name, bucket] of core.buckets) {
-      if (bucket.policy.name !== 'leader') continue;
+      if (!bucket.policy.usesConsensus) continue;
       const ledger = new Ledger(core, bucket, stored.buckets.get(name)?.ledger);
       this.assemblies.set(
         name,

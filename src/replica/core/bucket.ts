@@ -71,7 +71,7 @@ export function openBucket(name: BucketName, policy: PolicyName, stored: StoredB
     fingerprint: sums.total,
     sums,
     keys: stored?.keys ?? 0,
-    conflicts: policy === 'siblings' ? new Conflicts(stored?.crowded?.()) : undefined,
+    conflicts: policyOf(policy).keepsSiblings ? new Conflicts(stored?.crowded?.()) : undefined,
     tombstones: stored?.tombstones ?? 0,
     droppedUpTo: stored?.droppedUpTo ?? STAMP_ZERO,
     ownSeq: 0,

@@ -58,7 +58,7 @@ export function takeAnswer(
 
 /** A reconciliation answer contains single entries, so it cannot deliver a whole atomic batch. */
 const belongsToMissingBatch = ({ vector, policy }: Bucket, entry: Entry): boolean =>
-  entry.batch !== undefined && policy.name !== 'leader' && !vector.covers(entry);
+  entry.batch !== undefined && !policy.usesConsensus && !vector.covers(entry);
 
 /**
  * A write of a missing batch is left to the delta that follows the session. Returns whether the entries that

@@ -175,7 +175,7 @@ export class LocalService extends LedData implements PeerService {
     const { comparisons } = await this.loop.ask({ kind: 'verify', ...target, ...bucket });
     const peers = this.getPeers();
     return comparisons.map((one) => {
-      const policy = this.replica.core.buckets.get(one.bucket)?.policy.name;
+      const policy = this.replica.core.buckets.get(one.bucket)?.policy;
       return comparisonOf(one, policy, this.surface.names.ofPeer(one.peer), peers);
     });
   }

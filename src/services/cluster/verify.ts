@@ -1,15 +1,15 @@
 import { dotToText } from '../../model/vector/dot.js';
 import { splitMemberKey } from '../../model/policies/set.js';
-import type { PolicyName } from '../../model/policies/policy.js';
 import type { Comparison, Difference, ReconcileReport } from '../../replica/core/repair-result.js';
 import type { BucketComparison, DifferentWrite } from '../../contract/types/comparison.js';
 import type { PeerRef } from '../../contract/types/explanation.js';
 import type { PeerInfo } from '../service.js';
+import type { Policy } from '../../model/policies/policy.js';
 
 /** A comparison for people and programs. @param peers the rows of `getPeers` */
 export function comparisonOf(
   compared: Comparison,
-  policy: PolicyName | undefined,
+  policy: Policy | undefined,
   { name }: PeerRef,
   peers: readonly PeerInfo[],
 ): BucketComparison {
@@ -68,7 +68,7 @@ const WHERE = {
   content: 'content',
 } as const satisfies Record<Difference['kind'], DifferentWrite['where']>;
 
-function exampleOf(policy: PolicyName | undefined, { key, origin, seq, kind }: Difference): DifferentWrite {
-  const named = policy === 'set' ? splitMemberKey(key) : { key };
+function exampleOf(policy: Policy | undefined, { key, origin, seq, kind }: Difference): DifferentWrite {
+  const named = policy?.storesMembers ? splitMemberKey(key) : { key };
   return { ...named, version: dotToText({ origin, seq }), where: WHERE[kind] };
 }

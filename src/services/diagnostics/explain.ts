@@ -45,7 +45,7 @@ export class Explainer {
 
   explain(bucket: Bucket, key: string, maxValueBytes?: number): Explanation {
     const about = { bucket: bucket.name, key, policy: bucket.policy.name };
-    if (bucket.policy.name === 'set') return { ...about, ...this.#set(bucket, key) };
+    if (bucket.policy.storesMembers) return { ...about, ...this.#set(bucket, key) };
     const cell = this.#reader.cell(bucket, key);
     const context = contextTextOf(bucket, cell);
     return {
@@ -71,7 +71,7 @@ export class Explainer {
   }
 
   #standing(bucket: Bucket, cell: Cell, maxValueBytes?: number): StandingWrite[] {
-    const policy = bucket.policy.name;
+    const { policy } = bucket;
     const visible = shownIn(cell, this.#now);
     // A renewal that lost against another write has no effect, and must not look like a delete.
     return withoutShadowed(cell).map((entry) => {
@@ -94,7 +94,7 @@ export class Explainer {
   #replaced(bucket: Bucket, loser: Loser): ReplacedWrite {
     const { preview, bytes, replacedAt, arrival } = loser;
     const isWhole = preview && Buffer.byteLength(preview) === bytes;
-    const shown = isWhole ? contentOf(bucket.policy.name, { value: preview }) : preview;
+    const shown = isWhole ? contentOf(bucket.policy, { value: preview }) : preview;
     return {
       preview: shown === undefined ? '' : shown,
       bytes,
@@ -108,7 +108,7 @@ export class Explainer {
     entry: Pick<Entry, 'origin' | 'seq' | 'stamp'>,
     arrival: Arrival | undefined,
   ): ExplainedWrite {
-    const isLed = policy.name === 'leader';
+    const isLed = policy.usesConsensus;
     return {
       ...namesOf(entry),
       time: isLed ? null : stampMillis(entry.stamp),

@@ -118,7 +118,7 @@ const ownWrites = (present: Present): OwnWrite[] =>
 /** Of a member, that of its set. */
 function keyOf({ view, replica }: Present, { bucket, origin, seq }: Sought): string | undefined {
   const [entry] = view?.dots(bucket, origin, seq, seq, 'rising') ?? [];
-  return entry && replica.core.buckets.get(bucket)?.policy.name === 'set'
+  return entry && replica.core.buckets.get(bucket)?.policy.storesMembers
     ? splitMemberKey(entry.key).key
     : entry?.key;
 }

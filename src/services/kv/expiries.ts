@@ -7,7 +7,6 @@ import { copyOf } from '../../model/base/bytes.js';
 import type { Cell } from '../../model/cell.js';
 import { isIdempotencyRecordKey } from '../../model/idempotency.js';
 import { type Clock, findLastExpiry, hasValue } from '../../model/ttl.js';
-import type { PolicyName } from '../../model/policies/policy.js';
 import type { Bucket } from '../../replica/core/bucket.js';
 import type { View } from '../../replica/core/store-view.js';
 
@@ -26,9 +25,6 @@ interface End {
   /** Milliseconds since 1970. */
   readonly at: number;
 }
-
-export const canExpire = (policy: PolicyName): boolean =>
-  policy === 'lww' || policy === 'leader' || policy === 'counter';
 
 /**
  * Returns when a key disappears, in milliseconds since 1970: 0 if it has no value, infinite if it is
@@ -104,7 +100,7 @@ export class Expiries {
       this.#tidy();
     }
     for (const { name, policy, tombstones, vector } of [...buckets]) {
-      if (!canExpire(policy.name) || tombstones === 0) continue;
+      if (!policy.canExpire || tombstones === 0) continue;
       for (const [origin] of vector.clone().entries())
         for (let next = 1; next > 0;) {
           await nextTurn();

@@ -19,7 +19,7 @@ import type { Change, OpResult } from '../../replica/core/step.js';
 import { resolveExpiry, withIdempotencyKey } from '../../contract/arguments.js';
 import { waitForContexts } from './writes/context-wait.js';
 import { checkDeletes, Deletions, deleteSet } from './writes/delete-set.js';
-import { canExpire, Expiries } from './expiries.js';
+import { Expiries } from './expiries.js';
 import type { Explanation } from '../../contract/types/explanation.js';
 import { feed } from '../watch/feed.js';
 import { type Present, Reading } from '../watch/feed-reader.js';
@@ -366,8 +366,8 @@ export class LocalData {
   changed(change: Change, now: number): void {
     this.#present?.reader.recordChange(change);
     this.history.add(change, now);
-    const policy = this.bucket(change.bucket).policy.name;
-    if (canExpire(policy)) this.#expiries.note(change.bucket, change.entry.key, change.cell);
+    const policy = this.bucket(change.bucket).policy;
+    if (policy.canExpire) this.#expiries.note(change.bucket, change.entry.key, change.cell);
     this.#watchers.tell(policy, change, () => this.now());
   }
 

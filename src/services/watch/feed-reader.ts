@@ -167,7 +167,7 @@ export class Reading {
     return deletes
       .filter(isDue)
       .flatMap(
-        (entry) => rowChange(policy.name, { bucket: name, entry, cell: [] }, now, this.#subject.prefix) ?? [],
+        (entry) => rowChange(policy, { bucket: name, entry, cell: [] }, now, this.#subject.prefix) ?? [],
       );
   }
 
@@ -175,12 +175,7 @@ export class Reading {
   #rowOf({ view, bucket, now }: Present, entry: Entry): RowChange | undefined {
     const cell = view.get(bucket.name, entry.key);
     if (!isSame(this.#greatestNewIn(cell), entry)) return undefined;
-    const row = rowChange(
-      bucket.policy.name,
-      { bucket: bucket.name, entry, cell },
-      now,
-      this.#subject.prefix,
-    );
+    const row = rowChange(bucket.policy, { bucket: bucket.name, entry, cell }, now, this.#subject.prefix);
     if (!row) return undefined;
     const isGone = row.member ? !row.member.added : row.value === null;
     return isGone && this.#at.former.covers(entry) ? undefined : row;

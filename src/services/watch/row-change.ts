@@ -1,35 +1,34 @@
 import { hasLive } from '../../model/cell.js';
 import { isIdempotencyRecordKey } from '../../model/idempotency.js';
 import type { Clock } from '../../model/ttl.js';
-import { FIRST_KEY } from '../../model/policies/leader.js';
 import { splitMemberKey } from '../../model/policies/set.js';
-import type { PolicyName } from '../../model/policies/policy.js';
 import type { Change } from '../../replica/core/step.js';
 import { visibleOf } from '../kv/reads/cells.js';
 import { addTags, namesOf } from '../kv/reads/rows.js';
 import type { RowChange } from '../../contract/types/events.js';
+import type { Policy } from '../../model/policies/policy.js';
 
 /**
  * How a key stands after a write, in the words of its policy: `value` is null where there is none now.
  * @returns `undefined` for keys that do not start with `prefix`
  */
 export function rowChange(
-  policy: PolicyName,
+  policy: Policy,
   { bucket, entry, cell }: Pick<Change, 'bucket' | 'entry' | 'cell'>,
   now: Clock,
   prefix = '',
 ): RowChange | undefined {
   if (isIdempotencyRecordKey(entry.key)) return undefined;
-  if (policy === 'set') {
+  if (policy.storesMembers) {
     const { key, member } = splitMemberKey(entry.key);
     if (!key.startsWith(prefix)) return undefined;
     return { bucket, key, value: null, ...namesOf(entry), member: { name: member, added: hasLive(cell) } };
   }
   const { key } = entry;
-  if (!key.startsWith(prefix) || (policy === 'leader' && key < FIRST_KEY)) return undefined;
+  if (!key.startsWith(prefix) || key < policy.firstKey) return undefined;
   // Written out: a spread costs more than all the rest.
-  // Under `lww` the write may be shadowed by the first entry of its cell.
-  const { version, timestamp } = namesOf(policy === 'lww' ? (cell[0] ?? entry) : entry);
+  // The write may be shadowed by the first entry of its cell.
+  const { version, timestamp } = namesOf(policy.hasAmendments ? (cell[0] ?? entry) : entry);
   const visible = visibleOf(policy, cell, now);
   if (!visible) return { bucket, key, value: null, version, timestamp };
   const { value, siblings, endsAt } = visible;

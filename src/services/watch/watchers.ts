@@ -2,13 +2,13 @@ import { RumeurError } from '../../model/base/errors.js';
 import { getOrMake } from '../../model/base/get-or-make.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { Clock } from '../../model/ttl.js';
-import type { PolicyName } from '../../model/policies/policy.js';
 import type { Change } from '../../replica/core/step.js';
 import { ByPrefix } from './prefix-index.js';
 import { visibleOf } from '../kv/reads/cells.js';
 import { rowChange } from './row-change.js';
 import type { RowChange } from '../../contract/types/events.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
+import type { Policy } from '../../model/policies/policy.js';
 
 export interface Watcher {
   readonly prefix: string;
@@ -64,7 +64,7 @@ export class Watchers {
     for (const { ended } of all) ended(error);
   }
 
-  tell(policy: PolicyName, change: Change, now: Clock): void {
+  tell(policy: Policy, change: Change, now: Clock): void {
     if (this.#byBucket.get(change.bucket)?.isEmpty !== false) return;
     const row = rowChange(policy, change, now);
     // Of a value that had ended before it goes that was told.

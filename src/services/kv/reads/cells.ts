@@ -2,9 +2,8 @@ import { Buffer } from 'node:buffer';
 import type { Cell } from '../../../model/cell.js';
 import type { Entry } from '../../../model/entry.js';
 import { type Clock, endOf, findLastExpiry, shownIn } from '../../../model/ttl.js';
-import { counterValue, totalOf } from '../../../model/policies/counter.js';
-import type { PolicyName } from '../../../model/policies/policy.js';
 import { FrameEntry } from '../../../protocol/frame/frame.js';
+import type { Policy } from '../../../model/policies/policy.js';
 
 /** What a cell shows to who reads its key, and the greatest write that it is made of. */
 export interface Visible {
@@ -18,22 +17,22 @@ export interface Visible {
 }
 
 /** `undefined` when there is no value now. Not for sets, of which a cell holds but one member. */
-export function visibleOf(policy: PolicyName, cell: Cell, now: Clock): Visible | undefined {
+export function visibleOf(policy: Policy, cell: Cell, now: Clock): Visible | undefined {
   const shown = shownIn(cell, now);
   const entry = shown.at(-1);
   if (!entry) return undefined;
-  if (policy === 'counter')
-    return { value: String(counterValue(shown)), entry, siblings: 1, endsAt: findLastExpiry(shown) };
+  if (policy.aggregate)
+    return { value: policy.aggregate.combine(shown), entry, siblings: 1, endsAt: findLastExpiry(shown) };
   return { value: entry.value as string, entry, siblings: shown.length, endsAt: endOf(entry) };
 }
 
 /** The bytes of a value that has more than `most`; it stays on the disk. What a counter stores is not what it shows. */
-export function omittedOf(policy: PolicyName, entry: Entry, most: number | undefined): number | undefined {
-  if (most === undefined || policy === 'counter') return undefined;
+export function omittedOf(policy: Policy, entry: Entry, most: number | undefined): number | undefined {
+  if (most === undefined || policy.aggregate) return undefined;
   const bytes = entry instanceof FrameEntry ? entry.valueBytes : Buffer.byteLength(entry.value ?? '');
   return bytes > most ? bytes : undefined;
 }
 
 /** What one write says, in words of its policy: of a counter the total of its origin. */
-export const contentOf = (policy: PolicyName, { value }: Pick<Entry, 'value'>): string | null =>
-  policy === 'counter' && value ? String(totalOf(value)) : value;
+export const contentOf = (policy: Policy, { value }: Pick<Entry, 'value'>): string | null =>
+  policy.aggregate && value ? policy.aggregate.decodeWrite(value) : value;

@@ -6,9 +6,8 @@ import type { Entry } from '../../../model/entry.js';
 import { excludeIdempotencyRecords, toRecordId } from '../../../model/idempotency.js';
 import { type Clock, findLastExpiry, shownIn } from '../../../model/ttl.js';
 import { contextToText } from '../../../model/policies/context-text.js';
-import { FIRST_KEY, membersIn } from '../../../model/policies/leader.js';
+import { membersIn } from '../../../model/policies/leader.js';
 import { buildReadContext } from '../../../model/policies/read-context.js';
-import type { PolicyName } from '../../../model/policies/policy.js';
 import type { Bucket } from '../../../replica/core/bucket.js';
 import type { Change } from '../../../replica/core/step.js';
 import type { View } from '../../../replica/core/store-view.js';
@@ -20,6 +19,7 @@ import { type InTurns, SetReader } from './set-reader.js';
 import { SlowReads } from './slow-reads.js';
 import { FormerView } from '../snapshots/snapshot-view.js';
 import { soon } from '../../../contract/maybe-promise.js';
+import type { Policy } from '../../../model/policies/policy.js';
 
 type Refusal = () => RumeurError | undefined;
 
@@ -63,7 +63,7 @@ export class Reader {
   }
 
   read(bucket: Bucket, key: string): Soon<string | undefined> {
-    if (bucket.policy.name === 'set') return soon(this.#set(bucket, key), (row) => row?.value);
+    if (bucket.policy.storesMembers) return soon(this.#set(bucket, key), (row) => row?.value);
     return this.#visible(bucket, key)?.value;
   }
 
@@ -73,7 +73,7 @@ export class Reader {
 
   /** A value with its version and timestamp. */
   entry(bucket: Bucket, key: string): Soon<Row | undefined> {
-    if (bucket.policy.name === 'set') return this.#set(bucket, key);
+    if (bucket.policy.storesMembers) return this.#set(bucket, key);
     const visible = this.#visible(bucket, key);
     return visible && addTags(shownRow(key, visible), visible.entry);
   }
@@ -109,9 +109,9 @@ export class Reader {
 
   #visible(bucket: Bucket, key: string): Visible | undefined {
     const { policy } = bucket;
-    const visible = visibleOf(policy.name, this.cell(bucket, key), this.#now);
+    const visible = visibleOf(policy, this.cell(bucket, key), this.#now);
     // Whoever is told that there is nothing may write a default, over what is back a moment later.
-    if (!visible || policy.name === 'counter') this.#whole();
+    if (!visible || policy.aggregate) this.#whole();
     return visible;
   }
 
@@ -131,7 +131,7 @@ export class Reader {
 
   /** Of a bucket with the policy `set` or `leader`. */
   members(bucket: Bucket, key: string, range: MemberRange): Page<string> {
-    if (bucket.policy.name !== 'leader') return this.#whole().#sets.members(bucket, key, range);
+    if (bucket.policy.storesMembers) return this.#whole().#sets.members(bucket, key, range);
     const { after, limit } = range;
     const page = new PageBuilder<string>(limit, Infinity);
     // Any array of strings may have been set there.
@@ -148,9 +148,9 @@ export class Reader {
 
   scan(bucket: Bucket, range: ScanRange): Soon<Page<Row>> {
     this.#whole();
-    if (bucket.policy.name === 'leader' && (range.from ?? '') < FIRST_KEY)
-      return this.#values(bucket, { ...range, from: FIRST_KEY });
-    if (bucket.policy.name !== 'set' || range.conflicts === true) return this.#values(bucket, range);
+    const { firstKey, storesMembers } = bucket.policy;
+    if ((range.from ?? '') < firstKey) return this.#values(bucket, { ...range, from: firstKey });
+    if (!storesMembers || range.conflicts === true) return this.#values(bucket, range);
     return range.keysOnly === true
       ? this.#sets.keys(bucket, range)
       : this.#slow.run(this.#readAtOneMoment(bucket, (sets) => sets.entries(bucket, range)));
@@ -159,7 +159,7 @@ export class Reader {
   #values(bucket: Bucket, range: ScanRange): Page<Row> {
     const page = new PageBuilder<Row>(range.limit, range.maxBytes ?? Infinity);
     for (const cell of this.#cells(bucket, range)) {
-      const [key, row] = [keyOf(cell), this.#row(bucket.policy.name, cell, range)];
+      const [key, row] = [keyOf(cell), this.#row(bucket.policy, cell, range)];
       const goesOn = row
         ? page.add(row, key, Buffer.byteLength(key) + Buffer.byteLength(row.value) + measureTags(row))
         : page.pass(key);
@@ -175,7 +175,7 @@ export class Reader {
   }
 
   /** Values lie on the disk: none is read that is not wanted. */
-  #row(policy: PolicyName, cell: Cell, range: ScanRange): Row | undefined {
+  #row(policy: Policy, cell: Cell, range: ScanRange): Row | undefined {
     const { keysOnly = false, withExpired = false, maxValueBytes } = range;
     if (keysOnly || maxValueBytes !== undefined) {
       const named = namedIn(policy, cell, keysOnly && withExpired ? () => -Infinity : this.#now);
@@ -197,13 +197,13 @@ export class Reader {
 
 /** What a write names that has seen this cell; `undefined` where there is nothing to name. */
 export const contextTextOf = ({ policy }: Bucket, cell: Cell): string | undefined =>
-  policy.name === 'siblings' && cell.length > 0 ? contextToText(buildReadContext(cell)) : undefined;
+  policy.keepsSiblings && cell.length > 0 ? contextToText(buildReadContext(cell)) : undefined;
 
 /** The same as `visibleOf`, without the value. */
-function namedIn(policy: PolicyName, cell: Cell, now: Clock): Visible | undefined {
+function namedIn(policy: Policy, cell: Cell, now: Clock): Visible | undefined {
   const shown = shownIn(cell, now);
   const entry = shown.at(-1);
-  const siblings = policy === 'siblings' ? shown.length : 1;
+  const siblings = policy.keepsSiblings ? shown.length : 1;
   return entry && { value: '', entry, siblings, endsAt: findLastExpiry(shown) };
 }
 

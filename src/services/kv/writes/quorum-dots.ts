@@ -20,7 +20,7 @@ export async function collectDots(
   for (const dot of target.dots) add(dotFromText(dot));
   if (target.idempotencyKey !== undefined) reader.readRecords(bucket, target.idempotencyKey).forEach(add);
   for (const key of target.keys) {
-    if (bucket.policy.name === 'set') dots.merge(await collectSetDots(reader, bucket, key));
+    if (bucket.policy.storesMembers) dots.merge(await collectSetDots(reader, bucket, key));
     else reader.cell(bucket, key).forEach(add);
   }
   return dots;

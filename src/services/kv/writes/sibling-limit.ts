@@ -28,7 +28,7 @@ export class SiblingBound {
     const leave = (): void => entered.forEach((id) => this.#count(id, -1));
     try {
       for (const op of ops) {
-        if (bucket.policy.name !== 'siblings' || !('value' in op) || !op.context) continue;
+        if (!bucket.policy.keepsSiblings || !('value' in op) || !op.context) continue;
         const id = `${bucket.name}/${op.key}`;
         this.#check(this.#cellOf(bucket, op.key), op.key, op.context, this.#underWay.get(id) ?? 0);
         this.#count(id, 1);
