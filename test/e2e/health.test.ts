@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
-import { cpSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { findingsOf } from '../../console/network/headline.js';
@@ -90,7 +90,9 @@ async function restoreFiles(peers: readonly Peer[]): Promise<void> {
   for (const name of NAMES)
     for (const file of readdirSync(join(folder, name)))
       if (file !== 'keys') rmSync(join(folder, name, file), { recursive: true });
-  cpSync(join(folder, 'backup'), join(folder, 'node1'), { recursive: true, force: false });
+  // A second copy could reuse the inodes that were just freed, and node1 would then keep its peer id.
+  for (const file of readdirSync(join(folder, 'backup')))
+    if (file !== 'keys') renameSync(join(folder, 'backup', file), join(folder, 'node1', file));
 }
 
 test('after a restore every report shows that writes fail, and names the command', async () => {
