@@ -45,7 +45,8 @@ function readmitPresent(world: World): void {
 
 /**
  * In a leader bucket, no peer sends a delta to a peer whose floor names writes that the sender lacks. If every disk with
- * those writes is lost, the bucket is beyond its guarantees, and the operator gives that peer an empty data directory.
+ * those writes is lost, the bucket needs a quorum recovery, which only the consensus simulator plays. Here the operator
+ * gives an empty data directory to all peers with that floor at once, because they would pass it on to each other.
  */
 function replaceStranded(world: World): void {
   const isStranded = (peer: SimPeer, name: BucketName): boolean => {
@@ -53,10 +54,10 @@ function replaceStranded(world: World): void {
     if (policy.name !== 'leader') return false;
     const vectors = world.running.map((other) => other.bucketNamed(name).vector);
     const missing = floor.minus(vector);
-    return vectors.some((other) => !other.within(vector)) && !vectors.some((other) => missing.within(other));
+    return vectors.some((other) => !other.equals(vector)) && !vectors.some((other) => missing.within(other));
   };
-  for (const peer of world.running) {
-    if (!world.buckets.some((name) => isStranded(peer, name))) continue;
+  const stranded = world.running.filter((peer) => world.buckets.some((name) => isStranded(peer, name)));
+  for (const peer of stranded) {
     peer.wipe();
     peer.start();
   }
