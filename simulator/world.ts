@@ -1,3 +1,6 @@
+import { equalBytes } from '../src/data/base/bytes.js';
+import { toCutoff } from '../src/replica/ttl-hash.js';
+import { YEAR_2100 } from './state-text.js';
 import { type BucketName, DEFAULT_BUCKET } from '../src/data/base/ids.js';
 import { Random } from '../src/data/base/random.js';
 import type { PolicyName } from '../src/data/policy.js';
@@ -164,12 +167,18 @@ export const urlOf = (index: number): string => `http://peer-${index + 1}:1`;
 
 function agree(name: BucketName, [first, ...others]: readonly SimPeer[]): boolean {
   if (!first) return true;
-  const { vector, fingerprint } = first.bucketNamed(name);
+  const { vector, fingerprint, sums } = first.bucketNamed(name);
   const hash = fingerprint.toText();
+  const cutoff = toCutoff(YEAR_2100);
   return others.every((peer) => {
     const other = peer.bucketNamed(name);
     // The data first: where somebody lacks a write that nearly always tells, and costs little.
-    return other.fingerprint.toText() === hash && other.vector.within(vector) && vector.within(other.vector);
+    return (
+      other.fingerprint.toText() === hash &&
+      other.vector.within(vector) &&
+      vector.within(other.vector) &&
+      equalBytes(other.sums.ttl.read(cutoff), sums.ttl.read(cutoff))
+    );
   });
 }
 

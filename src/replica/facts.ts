@@ -52,7 +52,12 @@ export type Fact =
     }
   /** Both sides cover the same writes of a bucket, and hold the same, or other data. */
   | { readonly kind: 'same'; readonly bucket: Bucket }
-  | { readonly kind: 'diverged'; readonly link: Link; readonly bucket: Bucket }
+  | {
+      readonly kind: 'diverged';
+      readonly link: Link;
+      readonly bucket: Bucket;
+      readonly hasTtlDifference: boolean;
+    }
   /** The other side has dropped tombstones of which we may hold what they deleted (rule 6): no delta before we have shed that. */
   | { readonly kind: 'below'; readonly link: Link; readonly bucket: Bucket }
   /** Values were taken out here whose deletes are forgotten: those lie among what the other side shows. */

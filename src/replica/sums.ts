@@ -4,6 +4,7 @@ import type { Entry } from '../data/entry.js';
 import { termOf } from '../data/entry-term.js';
 import { Fingerprint } from '../data/fingerprint.js';
 import { blockOf, RANGE_SHIFTS, type RangeLevel } from '../wire/ranges.js';
+import { TtlHash } from './ttl-hash.js';
 
 /** The sum of the live entries whose dots lie in one block. */
 export interface BlockSum {
@@ -21,6 +22,8 @@ type Blocks = Map<number, Map<number, Fingerprint>>;
  */
 export class Sums {
   readonly total = new Fingerprint();
+  /** Values with a TTL are hashed separately. */
+  readonly ttl = new TtlHash();
   readonly #origins = new Map<OriginId, Blocks>();
   /** The block that was changed last: writes mostly follow each other. */
   #last: { readonly origin: OriginId; readonly index: number; readonly sum: Fingerprint } | undefined;

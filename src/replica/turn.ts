@@ -348,9 +348,13 @@ export class Turn {
 }
 
 function count(bucket: Bucket, entry: Entry, by: 1 | -1): void {
-  if (!isLive(entry)) bucket.tombstones += isIdempotencyRecordKey(entry.key) ? 0 : by;
-  else if (by > 0) bucket.sums.add(entry);
-  else bucket.sums.remove(entry);
+  if (isLive(entry)) {
+    if (by > 0) bucket.sums.add(entry);
+    else bucket.sums.remove(entry);
+  } else if (!isIdempotencyRecordKey(entry.key)) {
+    bucket.tombstones += by;
+    bucket.sums.ttl.update(by > 0 ? 'add' : 'remove', entry);
+  }
 }
 
 function noteOrigin(changed: Map<Bucket, Set<OriginId>>, bucket: Bucket, origin: OriginId): void {

@@ -52,7 +52,10 @@ function* countsOf(
       keys++;
     for (const entry of cell)
       if (isLive(entry)) sums.add(entry);
-      else if (!isIdempotencyRecordKey(entry.key)) tombstones++;
+      else if (!isIdempotencyRecordKey(entry.key)) {
+        tombstones++;
+        sums.ttl.update('add', entry);
+      }
     if (++cells % PIECE === 0) yield;
   }
   return { keys, tombstones, sums };

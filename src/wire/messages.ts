@@ -173,7 +173,14 @@ export const TABLE = {
     ),
   ],
   goodbye: [2, record({ code: text, reason })],
-  digest: [4, record({ round: uint, buckets: eachBucket(digest), membersHash: hash })],
+  digest: [
+    4,
+    withLast(
+      record({ round: uint, buckets: eachBucket(digest), membersHash: hash }),
+      'ttl',
+      record({ cutoff: uint, hashes: eachBucket(record({ bucket, hash })) }),
+    ),
+  ],
   same: [5, record({ round: uint })],
   vectors: [
     6,

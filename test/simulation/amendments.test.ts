@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
 import type { BucketName } from '../../src/data/base/ids.js';
-import { AMENDMENT_STORIES } from './mutants/amendments.js';
+import { AMENDMENT_STORIES, TTL_DIVERGENCE_SEEDS } from './mutants/amendments.js';
 import { cutOff, story } from './mutants/mutant.js';
-import { runPlan } from './scenario.js';
+import { runPlan, runSeed } from './scenario.js';
 
 describe('a deleted or expired key leaves nothing behind at any peer', () => {
   test.each(Object.entries(AMENDMENT_STORIES))('when %s', (_, plan) => {
@@ -33,4 +33,8 @@ test('a returning peer keeps a value whose renewal is part of a batch that it la
   expect(world.peers.map(({ view }) => view.get('a' as BucketName, 'k')[0]?.value)).toEqual(
     Array(3).fill('"v1"'),
   );
+});
+
+test.each(TTL_DIVERGENCE_SEEDS)('peers repair a divergence among values with a TTL (seed %i)', (seed) => {
+  expect(runSeed(seed).tally.get('reconciliations')).toBeGreaterThan(0);
 });

@@ -9,6 +9,7 @@ import { lacking } from '../known.js';
 import type { Turn } from '../turn.js';
 import type { PullChoice } from './choice.js';
 import type { Rounds } from './rounds.js';
+import { differsInTtlValues } from './ttl-digest.js';
 import { VectorExchange } from './vector-exchange.js';
 
 /** Pushes that are under way get this long to arrive before what they carry is asked for, milliseconds. */
@@ -48,7 +49,7 @@ export class AntiEntropy {
     const names = message.buckets.map(({ bucket }) => bucket);
     const common = this.#shared(link, names);
     if (!this.#affords(turn, link, common)) return this.#sendVectors(turn, link, [], true);
-    const different = this.#compare(turn, link, message.buckets);
+    const different = this.#compare(turn, link, message.buckets, message);
     if (different.length === 0) turn.send(link, { type: 'same', round: message.round });
     else this.#sendVectors(turn, link, different, true);
   }
@@ -63,8 +64,11 @@ export class AntiEntropy {
     }
   }
 
-  /** The buckets whose vectors differ; equal ones are noted, and unequal states under equal vectors reported. */
-  #compare(turn: Turn, link: Link, digests: readonly BucketDigest[]): Bucket[] {
+  /**
+   * Returns the buckets whose vectors differ, and reports buckets with equal vectors but different data.
+   * @param message absent for a HELLO, which has no hashes of values with a TTL
+   */
+  #compare(turn: Turn, link: Link, digests: readonly BucketDigest[], message?: Digest): Bucket[] {
     const different: Bucket[] = [];
     for (const digest of digests) {
       const bucket = bucketOn(this.#core, link, digest.bucket);
@@ -76,7 +80,8 @@ export class AntiEntropy {
       }
       noteEqual(link, bucket);
       if (digest.stateHash === null || isAhead(bucket)) continue;
-      if (equalBytes(digest.stateHash, bucket.fingerprint.toBytes())) {
+      const hasTtlDifference = message !== undefined && differsInTtlValues(turn, link, bucket, message);
+      if (!hasTtlDifference && equalBytes(digest.stateHash, bucket.fingerprint.toBytes())) {
         turn.tell({ kind: 'same', bucket });
         continue;
       }
@@ -84,7 +89,7 @@ export class AntiEntropy {
       // What we hold is about to change.
       if (this.#core.burnt !== undefined) continue;
       this.#core.counters.divergences++;
-      turn.tell({ kind: 'diverged', link, bucket });
+      turn.tell({ kind: 'diverged', link, bucket, hasTtlDifference });
     }
     return different;
   }

@@ -3,6 +3,7 @@ import type { Link } from '../../wire/link.js';
 import type { BucketDigest } from '../../wire/messages.js';
 import { activeLinks, type Core, digestOf } from '../core.js';
 import type { Turn } from '../turn.js';
+import { buildTtlDigest } from './ttl-digest.js';
 
 /** Rounds with all neighbours begin at least so far apart, milliseconds: thousands of clients may ask for them, and share one. */
 const APART_MS = 20;
@@ -46,10 +47,11 @@ export class Rounds {
     this.#core.counters.rounds++;
     const asked = getOrMake(this.#asked, link, () => ({ round: 0, answered: 0, confirmed: 0, buckets: [] }));
     const { refused } = link;
-    asked.buckets = [...this.#core.buckets.values()].filter(({ name }) => !refused.has(name)).map(digestOf);
-    const { buckets } = asked;
+    const shared = [...this.#core.buckets.values()].filter(({ name }) => !refused.has(name));
+    const buckets = (asked.buckets = shared.map(digestOf));
     const round = ++asked.round;
-    turn.send(link, { type: 'digest', round, buckets, membersHash: this.#core.members.hash() });
+    const membersHash = this.#core.members.hash();
+    turn.send(link, { type: 'digest', round, buckets, membersHash, ...buildTtlDigest(turn, link, shared) });
     return round;
   }
 

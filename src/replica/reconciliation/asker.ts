@@ -32,27 +32,35 @@ export class Asker {
 
   /**
    * Begins a session, unless something is under way for this bucket. What is to mend the bucket does not wait for a session that only reports: that one ends.
+   * @param listsTtlValues whether to list all values with a TTL, which the range hashes do not cover
    * @returns whether it did
    */
-  start(turn: Turn, link: Link, bucket: Bucket, mode: ReconcileMode): boolean {
+  start(
+    turn: Turn,
+    link: Link,
+    bucket: Bucket,
+    mode: ReconcileMode,
+    listsTtlValues = mode === 'shed',
+  ): boolean {
     const isUsable = !link.closing && bucketOn(this.#core, link, bucket.name) === bucket;
     const current = this.#sessions.get(bucket);
     const isInTheWay = mode === 'verify' ? current : bucket.occupancy;
     if (!isUsable || isInTheWay) return false;
     if (current) this.#end(turn, current, 'interrupted');
-    this.#open({ link, bucket, mode, startedAt: turn.now, tally: newTally() });
+    this.#open({ link, bucket, mode, listsTtlValues, startedAt: turn.now, tally: newTally() });
     this.#core.counters.reconciliations++;
     return true;
   }
 
   /** Everything is compared from the beginning. */
-  #open(about: Pick<Session, 'link' | 'bucket' | 'mode' | 'startedAt' | 'tally'>): void {
-    const { link, bucket, mode, startedAt, tally } = about;
+  #open(about: Pick<Session, 'link' | 'bucket' | 'mode' | 'listsTtlValues' | 'startedAt' | 'tally'>): void {
+    const { link, bucket, mode, listsTtlValues, startedAt, tally } = about;
     tally.passes++;
     const session: Session = {
       link,
       bucket,
       mode,
+      listsTtlValues,
       startedAt,
       tally,
       request: ++this.#lastRequest,
@@ -84,8 +92,8 @@ export class Asker {
   }
 
   #askNext(turn: Turn, session: Session): void {
-    const { walk, mode, start } = session;
-    const next = walk.next() ?? (mode === 'shed' && start ? walk.nextMortals(start.vector) : undefined);
+    const { walk, listsTtlValues, start } = session;
+    const next = walk.next() ?? (listsTtlValues && start ? walk.nextMortals(start.vector) : undefined);
     if (next) this.#ask(turn, session, next);
     // Without anything to compare, the other side is still asked what it covers and dropped.
     else if (session.n === 0) this.#ask(turn, session, { kind: 'compare', blocks: [] });

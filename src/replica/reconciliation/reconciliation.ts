@@ -65,7 +65,8 @@ export class Reconciliation implements Part {
       below: (turn, { link, bucket }) => {
         if (!asker.start(turn, link, bucket, 'shed')) forget(link, bucket);
       },
-      diverged: (turn, { link, bucket }) => this.#diverged(turn, link, bucket),
+      diverged: (turn, { link, bucket, hasTtlDifference }) =>
+        this.#diverged(turn, link, bucket, hasTtlDifference),
       reconciled: (turn, { link, bucket, report }) => {
         this.#ended(turn, link, bucket, report);
         if (report.mode === 'verify') verification.sessionEnded(turn, report);
@@ -74,14 +75,15 @@ export class Reconciliation implements Part {
   }
 
   /** Both sides cover the same writes of the bucket and hold other data. */
-  #diverged(turn: Turn, link: Link, bucket: Bucket): void {
+  #diverged(turn: Turn, link: Link, bucket: Bucket, hasTtlDifference: boolean): void {
     const divergence = this.#divergenceOf(link, bucket);
     if (turn.now >= divergence.reportedAt + REPORT_MS) {
       divergence.reportedAt = turn.now;
       const message = `bucket '${bucket.name}' covers the same writes as a peer and holds other data; it is being repaired`;
       turn.note('error', 'divergence', message, { peer: link.hello?.peer });
     }
-    if (turn.now >= divergence.fruitlessUntil) this.#asker.start(turn, link, bucket, 'repair');
+    if (turn.now >= divergence.fruitlessUntil)
+      this.#asker.start(turn, link, bucket, 'repair', hasTtlDifference);
   }
 
   #divergenceOf(link: Link, bucket: Bucket): Divergence {

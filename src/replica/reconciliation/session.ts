@@ -9,6 +9,8 @@ import type { Start } from '../../wire/messages.js';
 export interface Session extends Occupancy {
   readonly bucket: Bucket;
   readonly mode: ReconcileMode;
+  /** Whether the session ends with a listing of all values with a TTL. */
+  readonly listsTtlValues: boolean;
   readonly tally: Tally;
   /** Its number on the wire. */
   readonly request: number;

@@ -7,6 +7,7 @@ import type { Entry } from '../../../src/data/entry.js';
 import { termOf } from '../../../src/data/entry-term.js';
 import { Fingerprint } from '../../../src/data/fingerprint.js';
 import { isIdempotencyRecordKey } from '../../../src/data/idempotency.js';
+import { endOf } from '../../../src/data/mortal.js';
 import { RANGE_SHIFTS } from '../../../src/wire/ranges.js';
 import type { RangeLevel } from '../../../src/wire/ranges.js';
 import type { Bucket } from '../../../src/replica/bucket.js';
@@ -31,6 +32,11 @@ export function checkStore(peer: SimPeer): void {
     const sum = new Fingerprint();
     for (const entry of entries) if (isLive(entry)) sum.add(termOf(entry));
     if (sum.toText() !== bucket.fingerprint.toText()) fail('its hash is not that of its entries');
+    const ttlSum = new Fingerprint();
+    for (const entry of entries)
+      if (endOf(entry) < Infinity && !isIdempotencyRecordKey(entry.key)) ttlSum.add(termOf(entry));
+    if (!equalBytes(ttlSum.toBytes(), bucket.sums.ttl.read(-1)))
+      fail('its TTL hash is not that of its entries');
     const byOrigin = new Map<OriginId, Entry[]>();
     for (const entry of entries) byOrigin.set(entry.origin, [...(byOrigin.get(entry.origin) ?? []), entry]);
     for (const [origin] of bucket.vector.entries()) {

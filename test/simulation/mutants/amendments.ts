@@ -4,6 +4,7 @@ import { admitBy } from '../../../src/data/policies/causal.js';
 import type { Policy } from '../../../src/data/policy.js';
 import type { View } from '../../../src/replica/view.js';
 import type { World } from '../../../simulator/world.js';
+import { drawPlan } from '../plan/draw.js';
 import type { Action } from '../plan/plan.js';
 import { around, buckets, cutOff, LINKS, LOST, type Mutant, peers, planned, story } from './mutant.js';
 
@@ -93,7 +94,20 @@ export const AMENDMENT_STORIES = {
   ),
 };
 
+/** In these seeds an old value with a TTL arrives after only some peers have collected its tombstone. */
+export const TTL_DIVERGENCE_SEEDS = [4456, 5088, 6965, 8624] as const;
+
 export const AMENDMENT_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'expiry: peers do not compare their values with a TTL',
+    plan: () => drawPlan(TTL_DIVERGENCE_SEEDS[0]),
+    sabotage: buckets(({ sums }) => {
+      const read = sums.ttl.read.bind(sums.ttl);
+      // The store check reads the hash of all values, with a negative cutoff.
+      sums.ttl.read = (cutoff) => (cutoff < 0 ? read(cutoff) : new Uint8Array(16));
+    }),
+    found: /^state: /,
+  },
   {
     name: 'amendments: a renewal is a plain set',
     faults: LINKS,

@@ -176,7 +176,15 @@ export const MESSAGES: Readonly<Record<Message['type'], fc.Arbitrary<Message>>> 
   have: of('have', { buckets: rows(vector), onRequest: fc.boolean(), patienceMs: fc.nat() }),
   graft: of('graft', { buckets: rows(fewDots), eager: fc.boolean() }),
   prune: of('prune', { origins: fc.uniqueArray(origin, { maxLength: 3 }) }),
-  digest: of('digest', { round: count, buckets: digests, membersHash: hash }),
+  digest: fc.oneof(
+    of('digest', { round: count, buckets: digests, membersHash: hash }),
+    of('digest', {
+      round: count,
+      buckets: digests,
+      membersHash: hash,
+      ttl: fc.record({ cutoff: count, hashes: fc.array(fc.record({ bucket, hash }), { maxLength: 1 }) }),
+    }),
+  ),
   same: of('same', { round: count }),
   vectors: of('vectors', {
     reply: fc.boolean(),

@@ -1,0 +1,34 @@
+import { equalBytes } from '../../data/base/bytes.js';
+import { MIN_RETENTION_MS } from '../../data/mortal.js';
+import type { Link } from '../../wire/link.js';
+import type { Digest } from '../../wire/messages.js';
+import type { Bucket } from '../bucket.js';
+import type { Times } from '../clock-offset.js';
+import { toCutoff } from '../ttl-hash.js';
+
+const EMPTY_HASH = new Uint8Array(16);
+
+/** Returns a cutoff that is in the future at both ends of the link. */
+const chooseCutoff = ({ now, wall }: Times, link: Link): number =>
+  toCutoff(Math.max(wall, link.clock.lead + now));
+
+/** Builds the `ttl` field of a digest. The field is absent if no bucket stores a value with a TTL. */
+export function buildTtlDigest(times: Times, link: Link, buckets: readonly Bucket[]): Pick<Digest, 'ttl'> {
+  const cutoff = chooseCutoff(times, link);
+  const hashes = buckets
+    .filter(({ sums }) => !sums.ttl.isEmpty)
+    .map(({ name, sums }) => ({ bucket: name, hash: sums.ttl.read(cutoff) }));
+  return hashes.length > 0 ? { ttl: { cutoff, hashes } } : {};
+}
+
+/**
+ * Returns whether the sender of a digest stores other unexpired values with a TTL than this peer.
+ * The caller must have checked that the version vectors are equal.
+ */
+export function differsInTtlValues(times: Times, link: Link, bucket: Bucket, { ttl }: Digest): boolean {
+  const cutoff = ttl?.cutoff ?? chooseCutoff(times, link);
+  // After a long delay or a clock jump, this peer may have collected values that the sender has counted.
+  if (cutoff < toCutoff(times.wall - MIN_RETENTION_MS)) return false;
+  const theirs = ttl?.hashes.find((row) => row.bucket === bucket.name)?.hash ?? EMPTY_HASH;
+  return !equalBytes(theirs, bucket.sums.ttl.read(cutoff));
+}

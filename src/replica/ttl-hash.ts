@@ -1,0 +1,62 @@
+import { getOrMake } from '../data/base/get-or-make.js';
+import type { Entry } from '../data/entry.js';
+import { termOf } from '../data/entry-term.js';
+import { Fingerprint } from '../data/fingerprint.js';
+import { endOf } from '../data/mortal.js';
+
+const MINUTE_MS = 60_000;
+
+/** Returns the first full minute since 1970 that is not before `wallMs`. */
+export const toCutoff = (wallMs: number): number => Math.ceil(wallMs / MINUTE_MS);
+
+/**
+ * The order-independent hash of the values with a TTL that expire after a cutoff.
+ *
+ * The state hash cannot include these values, because peers collect expired values at different times. No
+ * peer has collected a value that expires in the future, so peers with equal version vectors must have equal
+ * hashes for a cutoff in the future.
+ */
+export class TtlHash {
+  /** The hash of the values that expire within each minute. */
+  readonly #byMinute = new Map<number, Fingerprint>();
+  /** The last cutoff that was read, and the hash for it. Successive cutoffs are close together. */
+  #cutoff = 0;
+  readonly #afterCutoff = new Fingerprint();
+
+  /** Whether the bucket stores no value with a TTL, expired or not. */
+  get isEmpty(): boolean {
+    return this.#byMinute.size === 0;
+  }
+
+  /** Adds or removes an entry. Entries without a TTL are ignored. */
+  update(change: 'add' | 'remove', entry: Entry): void {
+    const minute = toCutoff(endOf(entry));
+    if (minute === Infinity) return;
+    const term = termOf(entry);
+    const hash = getOrMake(this.#byMinute, minute, createHash);
+    hash[change](term);
+    if (hash.isZero) this.#byMinute.delete(minute);
+    if (minute > this.#cutoff) this.#afterCutoff[change](term);
+  }
+
+  /**
+   * Returns the 16 bytes of the hash.
+   * @param cutoff minutes since 1970
+   */
+  read(cutoff: number): Uint8Array {
+    const [low, high] = [Math.min(cutoff, this.#cutoff), Math.max(cutoff, this.#cutoff)];
+    const change = cutoff > this.#cutoff ? 'remove' : 'add';
+    const minutes =
+      high - low < this.#byMinute.size
+        ? Array.from({ length: high - low }, (_, i) => low + 1 + i)
+        : [...this.#byMinute.keys()].filter((minute) => minute > low && minute <= high);
+    for (const minute of minutes) {
+      const hash = this.#byMinute.get(minute);
+      if (hash) this.#afterCutoff[change](hash.term);
+    }
+    this.#cutoff = cutoff;
+    return this.#afterCutoff.toBytes();
+  }
+}
+
+const createHash = (): Fingerprint => new Fingerprint();
