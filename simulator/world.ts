@@ -4,6 +4,9 @@ import type { PolicyName } from '../src/model/policies/policy.js';
 import type { Input, Step } from '../src/replica/core/step.js';
 import { Agenda } from './event-queue.js';
 import { Announcements } from './announcement-cache.js';
+import { equalBytes } from '../src/model/base/bytes.js';
+import { toCutoff } from '../src/replica/state/ttl-hash.js';
+import { YEAR_2100 } from './state-text.js';
 import type { Damage } from './disk/disk.js';
 import { Frames } from './frame-cache.js';
 import { Network, type NetworkOptions } from './network.js';
@@ -164,12 +167,18 @@ export const urlOf = (index: number): string => `http://peer-${index + 1}:1`;
 
 function agree(name: BucketName, [first, ...others]: readonly SimPeer[]): boolean {
   if (!first) return true;
-  const { vector, fingerprint } = first.bucketNamed(name);
+  const { vector, fingerprint, sums } = first.bucketNamed(name);
   const hash = fingerprint.toText();
+  const cutoff = toCutoff(YEAR_2100);
   return others.every((peer) => {
     const other = peer.bucketNamed(name);
     // The data first: where somebody lacks a write that nearly always tells, and costs little.
-    return other.fingerprint.toText() === hash && other.vector.within(vector) && vector.within(other.vector);
+    return (
+      other.fingerprint.toText() === hash &&
+      other.vector.within(vector) &&
+      vector.within(other.vector) &&
+      equalBytes(other.sums.ttl.read(cutoff), sums.ttl.read(cutoff))
+    );
   });
 }
 

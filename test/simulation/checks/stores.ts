@@ -10,6 +10,7 @@ import { isIdempotencyRecordKey } from '../../../src/model/idempotency.js';
 import { RANGE_SHIFTS } from '../../../src/protocol/ranges.js';
 import type { RangeLevel } from '../../../src/protocol/ranges.js';
 import type { Bucket } from '../../../src/replica/core/bucket.js';
+import { endOf } from '../../../src/model/ttl.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
 
@@ -31,6 +32,11 @@ export function checkStore(peer: SimPeer): void {
     const sum = new Fingerprint();
     for (const entry of entries) if (isLive(entry)) sum.add(termOf(entry));
     if (sum.toText() !== bucket.fingerprint.toText()) fail('its hash is not that of its entries');
+    const ttlSum = new Fingerprint();
+    for (const entry of entries)
+      if (endOf(entry) < Infinity && !isIdempotencyRecordKey(entry.key)) ttlSum.add(termOf(entry));
+    if (!equalBytes(ttlSum.toBytes(), bucket.sums.ttl.read(-1)))
+      fail('its TTL hash is not that of its entries');
     const byOrigin = new Map<OriginId, Entry[]>();
     for (const entry of entries) byOrigin.set(entry.origin, [...(byOrigin.get(entry.origin) ?? []), entry]);
     for (const [origin] of bucket.vector.entries()) {
