@@ -75,7 +75,6 @@ export const COMMANDS = {
     load: () => import('./commands/voters.js'),
   },
   status: { aliases: [], load: () => import('./commands/status.js') },
-  survey: { aliases: [], load: () => import('./commands/survey.js') },
   trace: { aliases: [], load: () => import('./commands/trace.js') },
   wait: {
     aliases: [],
@@ -89,7 +88,7 @@ export const COMMANDS = {
     load: () => import('./commands/compact.js'),
   },
   demo: { aliases: [], summary: 'runs a cluster to play with', load: () => import('./commands/demo.js') },
-  play: { aliases: [], load: () => import('./commands/play.js') },
+  fault: { aliases: [], load: () => import('./commands/fault.js') },
   simulate: {
     aliases: [],
     summary: 'plays a cluster through in virtual time',

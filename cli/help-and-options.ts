@@ -45,7 +45,7 @@ const WITHOUT_BUCKET: ReadonlySet<CommandName> = new Set([
   'publish',
   'subscribe',
   'voters',
-  'play',
+  'fault',
   'wait',
 ]);
 
@@ -191,7 +191,7 @@ const WITHOUT_WORDS: ReadonlySet<CommandName> = new Set([
   'status',
   'wait',
   'demo',
-  'play',
+  'fault',
   'simulate',
 ]);
 

@@ -100,7 +100,7 @@ function shownResult(result: BucketComparison['result']): Cell {
 }
 
 function remarksOn(comparison: BucketComparison): string[] {
-  const { bucket, reason, differences, examples, unsettled } = comparison;
+  const { bucket, reason, differences, examples, inconclusive } = comparison;
   const subject = `${shownName(peerText(comparison))}, bucket ${bucket}`;
   const lines = reason === null ? [] : [`${subject}: ${shownName(reason)}`];
   if (differences > 0) {
@@ -110,8 +110,8 @@ function remarksOn(comparison: BucketComparison): string[] {
     if (differences > named.length)
       lines.push(`  and ${(differences - named.length).toLocaleString('en-US')} more`);
   }
-  if (unsettled > 0) {
-    lines.push(`${subject}: ${writes(unsettled)}, perhaps because of writes that are on their way`);
+  if (inconclusive > 0) {
+    lines.push(`${subject}: ${writes(inconclusive)}, perhaps because of writes that are on their way`);
   }
   return lines;
 }

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
-import type { Survey } from '../src/contract/types/diagnostics.js';
+import type { ClusterStatus } from '../src/contract/types/diagnostics.js';
 import { LoginPage, LogOut } from './auth/login.js';
 import { InsecureWarning } from './auth/security-status.js';
 import { Refusal } from './base/client.js';
@@ -71,7 +71,7 @@ function Pages({ onRefused }: { readonly onRefused: (refusal: Refusal) => void }
           ))}
         </nav>
         <div class="here">
-          {seen && <Whom survey={seen.survey} />}
+          {seen && <Whom clusterStatus={seen.clusterStatus} />}
           <LogOut />
           <Theme chosen={route.query['theme']} />
           <button class="icon" aria-label="Keys" onClick={() => setHelping(true)}>
@@ -80,7 +80,7 @@ function Pages({ onRefused }: { readonly onRefused: (refusal: Refusal) => void }
         </div>
       </header>
       <main>
-        {seen && !seen.survey.scene && <InsecureWarning client={seen.client} />}
+        {seen && !seen.clusterStatus.demo && <InsecureWarning client={seen.client} />}
         {isLost && <Lost why={error.message} />}
         {/* What was typed there is kept. */}
         <div hidden={isLost}>{seen && <Page route={route} {...seen} />}</div>
@@ -129,9 +129,9 @@ function useShortcuts(page: string, help: () => void): void {
   });
 }
 
-function Whom({ survey: { self, peers, scene } }: { readonly survey: Survey }): VNode {
+function Whom({ clusterStatus: { self, peers, demo } }: { readonly clusterStatus: ClusterStatus }): VNode {
   const own = peers.find(({ id }) => id === self)?.name;
-  if (!scene)
+  if (!demo)
     return (
       <span>
         at <b>{own}</b>
@@ -143,7 +143,7 @@ function Whom({ survey: { self, peers, scene } }: { readonly survey: Survey }): 
       value={own}
       onChange={({ currentTarget }) => amend({ at: currentTarget.value })}
     >
-      {scene.peers.map(({ name, state }) => (
+      {demo.peers.map(({ name, state }) => (
         <option key={name} value={name} disabled={state !== 'running'}>
           at {name}
         </option>

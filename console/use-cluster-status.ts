@@ -1,17 +1,17 @@
 import { useRef, useState } from 'preact/hooks';
-import type { Survey } from '../src/contract/types/diagnostics.js';
+import type { ClusterStatus } from '../src/contract/types/diagnostics.js';
 import { Client } from './base/client.js';
 import { type Polled, usePoll } from './base/hooks.js';
 
 const PAUSE_MS = 400;
-/** A survey takes a second where a peer is silent. After so long what is shown is old, milliseconds. */
+/** A status query takes a second where a peer is silent. After so long what is shown is old, milliseconds. */
 const OLD_MS = 4_000;
 /** Where there is another peer to ask. */
 const PATIENCE_MS = 3_000;
 
 interface Seen {
   readonly client: Client;
-  readonly survey: Survey;
+  readonly clusterStatus: ClusterStatus;
 }
 
 /**
@@ -23,9 +23,9 @@ export function useCluster(at: string | undefined): Polled<Seen> {
   const home = useRef<string | undefined>(undefined);
   const [isOld, setOld] = useState(false);
   const look = async (): Promise<Seen> => {
-    const { scene, peers } = last.current?.survey ?? {};
+    const { demo, peers } = last.current?.clusterStatus ?? {};
     const running =
-      scene?.peers.filter(
+      demo?.peers.filter(
         ({ name, state }) => state === 'running' && peers?.some((peer) => peer.name === name && peer.status),
       ) ?? [];
     const wanted = running.filter(({ name }) => name === (at ?? home.current));
@@ -33,15 +33,15 @@ export function useCluster(at: string | undefined): Polled<Seen> {
       name === home.current ? location.origin : url,
     );
     const isFirst = !last.current;
-    const { survey } = (last.current = await firstToAnswer([...new Set([...urls, location.origin])]));
-    home.current ??= survey.peers.find(({ id }) => id === survey.self)?.name;
+    const { clusterStatus } = (last.current = await firstToAnswer([...new Set([...urls, location.origin])]));
+    home.current ??= clusterStatus.peers.find(({ id }) => id === clusterStatus.self)?.name;
     return isFirst && at !== undefined ? look() : last.current;
   };
   const polled = usePoll(
     (superseded) => {
       const timer = setTimeout(
         () => superseded.aborted || setOld(true),
-        OLD_MS + 40 * (last.current?.survey.peers.length ?? 0),
+        OLD_MS + 40 * (last.current?.clusterStatus.peers.length ?? 0),
       );
       return look().finally(() => {
         clearTimeout(timer);
@@ -57,8 +57,11 @@ export function useCluster(at: string | undefined): Polled<Seen> {
 async function firstToAnswer([url, ...others]: readonly string[]): Promise<Seen> {
   const client = Client.at(url as string);
   try {
-    const { value } = await client.askWithin<Survey>(others.length > 0 ? PATIENCE_MS : undefined, 'survey');
-    return { client, survey: value };
+    const { value } = await client.askWithin<ClusterStatus>(
+      others.length > 0 ? PATIENCE_MS : undefined,
+      'clusterStatus',
+    );
+    return { client, clusterStatus: value };
   } catch (error) {
     if (others.length === 0) throw error;
     return firstToAnswer(others);

@@ -18,7 +18,7 @@ const clients = await Promise.all(peers.map(({ url }) => PeerClient.connect(url,
 const page = await browser.newPage({ viewport: { width: 1280, height: 892 }, reducedMotion: 'reduce' });
 
 const call = async (n, ...args) => (await clients[n - 1].call(...args)).value;
-const play = (move) => call(1, 'play', move, {});
+const injectFault = (fault) => call(1, 'fault', fault, {});
 
 async function open(address, ...awaited) {
   await page.goto(`${peers[0].url}/#/${address}`);
@@ -32,8 +32,8 @@ async function take(name, options = {}) {
 }
 
 async function cutOff(...side) {
-  const links = (await play({ do: 'heal' })).links.map(({ ends }) => ends);
-  await play({ do: 'cut', links: links.filter(([a, b]) => side.includes(a) !== side.includes(b)) });
+  const links = (await injectFault({ do: 'heal' })).links.map(({ ends }) => ends);
+  await injectFault({ do: 'cut', links: links.filter(([a, b]) => side.includes(a) !== side.includes(b)) });
 }
 
 /** Writes that come in waves. */
@@ -49,10 +49,10 @@ try {
   await live(18);
   await cutOff('peer7');
   await live(6);
-  await play({ do: 'heal' });
-  await play({ do: 'kill', peer: 'peer8' });
+  await injectFault({ do: 'heal' });
+  await injectFault({ do: 'kill', peer: 'peer8' });
   await live(6);
-  await play({ do: 'start', peer: 'peer8' });
+  await injectFault({ do: 'start', peer: 'peer8' });
   await open('measures');
   await live(18);
   await take('measures', { fullPage: true });
@@ -70,7 +70,7 @@ try {
   await open('network', 'cut in two', /panier:219 written at peer1, 4 of 8/);
   await take('cut');
 
-  await play({ do: 'heal' });
+  await injectFault({ do: 'heal' });
   await open('data/carts/panier:219', 'Save for everybody');
   await take('conflict', { clip: { x: 0, y: 0, width: 1280, height: 680 } });
   await page.getByText('Save for everybody').click();

@@ -40,14 +40,14 @@ export type {
   BucketStatus,
   IncrementResult,
   DiskStatus,
-  HeldBy,
+  GcBlocker,
   PeerInfo,
   PeerState,
   PeerSync,
   Status,
   SyncCheck,
 } from './services/service.js';
-export type { ServiceLevels, ServiceTimes } from './contract/types/latency.js';
+export type { LatencyStats, Percentiles } from './contract/types/latency.js';
 export type {
   ExplainedArrival,
   ExplainedWrite,
@@ -56,7 +56,6 @@ export type {
 } from './contract/types/explanation.js';
 export type { BucketComparison, DifferentWrite, VerifyOptions } from './contract/types/comparison.js';
 export type * from './contract/types/diagnostics.js';
-export type { Actor, Scene, SceneLink } from './contract/types/demo-topology.js';
 export type { BulkDeleteOptions } from './services/kv/writes/bulk-delete.js';
 export type { InvalidateFilter } from './contract/pattern.js';
 export type { BucketPolicy } from './contract/types/bucket-policy.js';

@@ -49,8 +49,8 @@ function redundancy(quick: boolean): Table {
       const { stretch, traffic } = steady;
       return {
         redundancy: stretch.redundancy,
-        'bytes of pushes / least': traffic.pushBytes / stretch.leastBytes,
-        'all bytes / least': traffic.bytes / stretch.leastBytes,
+        'bytes of pushes / least': traffic.pushBytes / stretch.minBytes,
+        'all bytes / least': traffic.bytes / stretch.minBytes,
       };
     },
   });
@@ -82,7 +82,7 @@ function hops(quick: boolean): Table {
       const writers = peers > 1000 ? 5 : 10;
       const warmUp = warmUpOf(run.strategy, 5);
       const { steady } = runSteady({ ...run, peers, degree, writers, warmUp, writes: 4 });
-      const { last, most: longest, mean: average } = steady.stretch.hops;
+      const { last, max: longest, mean: average } = steady.stretch.hops;
       return { 'last delivery': last, 'longest way': longest, 'on average': average };
     },
   });
@@ -213,7 +213,7 @@ function prune(quick: boolean): Table {
         'prunes then': steady.traffic.messages['prune'] ?? 0,
         'grafts then': steady.traffic.messages['graft'] ?? 0,
         'last delivery': steady.stretch.hops.last,
-        'bytes / least': warmUp.traffic.bytes / warmUp.stretch.leastBytes,
+        'bytes / least': warmUp.traffic.bytes / warmUp.stretch.minBytes,
       };
     },
   });

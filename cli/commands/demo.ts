@@ -23,7 +23,7 @@ export const command: CommandModule = {
       ],
     ],
     details: `Runs peer1, peer2 and so on, each in a process of its own and with a bucket of each policy, and prints the
-address of the console. There, or with the command play, links are cut, slowed and healed, and peers stopped and started.
+address of the console. There, or with the command fault, links are cut, slowed and healed, and peers stopped and started.
 Up to five peers are all linked to each other, more to three or four each. Peers of other clusters are refused. Ctrl-C ends all.`,
     examples: ['demo', 'demo 8', 'demo --port 0 --json'],
   },
@@ -80,7 +80,7 @@ or type in another terminal:
 
   ${SELF} --url ${ports[0]} set Ville Lyon
   ${SELF} --url ${ports.at(-1)} get Ville
-  ${SELF} help play
+  ${SELF} help fault
 
 Ctrl-C ends the demo${kept === undefined ? ', and removes its data' : `; its data stay in ${kept}`}.
 `;

@@ -77,11 +77,11 @@ const subject = (member: string | undefined): string =>
 
 const origins = ({
   peer,
-  origin,
+  writerId,
   time,
   version,
   timestamp,
-  came,
+  received,
   expiresAt = Infinity,
 }: ExplainedWrite): string[] => [
   ...(expiresAt < Infinity
@@ -89,15 +89,15 @@ const origins = ({
     : []),
   time === null
     ? '  written    by the leader, which numbers writes and keeps no time'
-    : `  written    ${timeText(time)} by ${peer ? peerText(peer) : `a peer that nobody has named (origin ${origin})`}`,
-  `  came       ${came ? `${timeText(came.at)} ${CAME[came.how]}${came.peer ? peerText(came.peer) : ''}` : 'before this peer was started, or too long ago'}`,
+    : `  written    ${timeText(time)} by ${peer ? peerText(peer) : `a peer that nobody has named (writer id ${writerId})`}`,
+  `  came       ${received ? `${timeText(received.at)} ${CAME[received.via]}${received.peer ? peerText(received.peer) : ''}` : 'before this peer was started, or too long ago'}`,
   `  version    ${version}`,
   `  timestamp  ${timestamp}`,
 ];
 
 const CAME = {
   written: 'written here',
-  decided: 'when a majority had it',
+  committed: 'when a majority had it',
   push: 'at once from ',
   delta: 'in catching up, from ',
   repair: 'when differences were repaired, from ',

@@ -2,7 +2,7 @@ import { pc } from '../format/colors.js';
 import type { PeerInfo, Status } from '../../src/services/service.js';
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/memory-state.js';
 import { describeReplacedMember, formatWriteError } from '../../src/contract/types/health.js';
-import type { CommandModule } from '../command.js';
+import { type CommandModule, misuse } from '../command.js';
 import { duration } from '../format/units.js';
 import { gossipLines } from '../format/gossip-stats.js';
 import { keysText } from '../keys-text.js';
@@ -17,16 +17,31 @@ import { trustLines } from '../format/security.js';
 export const command: CommandModule = {
   usage: {
     arguments: [],
+    options: [['--cluster', 'query all peers; print the problems, the worst first, and a row for each peer']],
     details: `This peer, its buckets, and the others: whether all are in sync, or who is how many writes behind
 whom, in which bucket and since when; how many writes of the last minutes went well, and how long they took; who has to
 hear of deletes before they can be forgotten; and how writes came and went: over how many links, how often in vain, and
 how many bytes it took. Of a peer without a link it tells how far it was when that ended, or when it last announced what
 it has. Two peers with the same hash of a bucket hold the same data. --bucket leaves out what is about others.`,
-    examples: ['config1 status', 'config1 status --bucket orders', 'config1 status --json'],
+    examples: [
+      'config1 status',
+      'config1 status --bucket orders',
+      'config1 status --cluster',
+      'config1 status --json',
+    ],
   },
 
-  async run({ session }) {
+  async run({ session, options }) {
+    const isCluster = options['cluster'] === true;
+    if (isCluster && session.options.bucket !== undefined)
+      throw misuse('status', '--cluster covers all buckets and does not take --bucket');
     const client = await session.connect();
+    if (isCluster) {
+      const { fetchClusterStatus, formatClusterStatus } = await import('../cluster-status.js');
+      const cluster = await fetchClusterStatus(client);
+      await print(session.json ? `${JSON.stringify(cluster)}\n` : formatClusterStatus(cluster));
+      return undefined;
+    }
     const status = (await client.call('status', session.eventOptions())).value as Status;
     const hasMembers = status.fingerprint !== undefined && !session.json;
     const members = hasMembers ? ((await client.call('getPeers', {})).value as PeerInfo[]) : [];
@@ -57,7 +72,7 @@ export function statusText(status: Status, now = Date.now(), members: readonly P
   const parts = [lines.join('\n'), table(['bucket', 'policy', 'keys', 'hash', 'state'], buckets).trimEnd()];
   const peers = peersTable(status);
   if (peers !== '') parts.push(peers);
-  const levels = levelsTable(status.serviceLevels);
+  const levels = levelsTable(status.latency);
   if (levels !== '') parts.push(levels);
   const leaders = Object.entries(status.buckets).flatMap(([bucket, { leadership }]) =>
     leadership ? [`bucket ${bucket}: ${leaderText(leadership)}`] : [],
@@ -111,10 +126,10 @@ function formatMemory({ memory }: Status): string[] {
 
 /** Deletes that are remembered, and for whom. */
 function bucketLines({ buckets }: Status, now: number): string[] {
-  return Object.entries(buckets).flatMap(([bucket, { tombstones, heldBy }]) => {
+  return Object.entries(buckets).flatMap(([bucket, { tombstones, gcBlockedBy }]) => {
     if (tombstones === 0) return [];
     const deleted = `bucket ${bucket}: ${tombstones.toLocaleString('en-US')} deleted ${tombstones === 1 ? 'key is' : 'keys are'} remembered`;
-    const waiting = heldBy.map(
+    const waiting = gcBlockedBy.map(
       ({ peer, name, since }) =>
         ` until ${shownName(name)} (${peer}) has ${tombstones === 1 ? 'it' : 'them'}, last heard of ${duration(now - since)} ago`,
     );

@@ -1,6 +1,6 @@
 import { namesById } from '../../console/network/peer-conditions.js';
 import type { Explanation } from '../../src/contract/types/explanation.js';
-import type { Survey, Trace } from '../../src/contract/types/diagnostics.js';
+import type { ClusterStatus, Trace } from '../../src/contract/types/diagnostics.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { type CommandModule, required } from '../command.js';
 import { print } from '../output.js';
@@ -21,31 +21,31 @@ least, as long as it runs.`,
       .value as Explanation;
     const last = writes.toSorted((a, b) => (a.timestamp < b.timestamp ? -1 : 1)).at(-1);
     if (!last) throw new RumeurError('NOT_FOUND', `this peer has no write of ${JSON.stringify(key)}`);
-    const [trace, survey] = await Promise.all([
+    const [trace, clusterStatus] = await Promise.all([
       client.call('trace', last.version, { bucket }),
-      client.call('survey', {}),
+      client.call('clusterStatus', {}),
     ]);
     await print(
       session.json
         ? `${JSON.stringify(trace.value)}\n`
-        : textOf(trace.value as Trace, survey.value as Survey),
+        : textOf(trace.value as Trace, clusterStatus.value as ClusterStatus),
     );
     return undefined;
   },
 };
 
-function textOf({ arrivals }: Trace, survey: Survey): string {
-  const names = namesById(survey);
+function textOf({ arrivals }: Trace, clusterStatus: ClusterStatus): string {
+  const names = namesById(clusterStatus);
   const nameOf = (id: string | null): string => (id === null ? '-' : (names.get(id) ?? id));
-  const rows = arrivals.map(({ peer, ms, how, from, hops }) => [
+  const rows = arrivals.map(({ peer, ms, via, from, hops }) => [
     nameOf(peer),
     ms === null ? '-' : `${ms} ms`,
-    how ?? 'has it',
+    via ?? 'has it',
     nameOf(from),
     String(hops ?? '-'),
   ]);
-  const others = survey.peers
+  const others = clusterStatus.peers
     .filter(({ id }) => !arrivals.some(({ peer }) => peer === id))
     .map(({ name, status }) => [name, '-', status ? 'not yet' : 'silent', '-', '-']);
-  return table(['peer', 'after', 'how', 'from', 'hops'], [...rows, ...others]);
+  return table(['peer', 'after', 'via', 'from', 'hops'], [...rows, ...others]);
 }

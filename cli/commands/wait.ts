@@ -55,10 +55,10 @@ async function reached(session: Session, until: number): Promise<PeerClient> {
 async function checked(client: PeerClient, until: number): Promise<SyncCheck> {
   try {
     const leftMs = Math.max(1, Math.ceil(until - performance.now()));
-    const { value } = await client.callWithin(leftMs, 'compare', {});
+    const { value } = await client.callWithin(leftMs, 'checkSync', {});
     return value as SyncCheck;
   } catch (error) {
-    if (error instanceof RumeurError && error.code === 'TIMEOUT') return { inSync: false, silent: 1 };
+    if (error instanceof RumeurError && error.code === 'TIMEOUT') return { inSync: false, timedOut: 1 };
     throw error;
   }
 }
@@ -66,7 +66,11 @@ async function checked(client: PeerClient, until: number): Promise<SyncCheck> {
 const statusOf = async (client: PeerClient): Promise<Status> =>
   (await client.call('status', {})).value as Status;
 
-async function late(client: PeerClient, timeoutMs: number, { silent = 0 }: SyncCheck): Promise<RumeurError> {
+async function late(
+  client: PeerClient,
+  timeoutMs: number,
+  { timedOut = 0 }: SyncCheck,
+): Promise<RumeurError> {
   const { peers } = await statusOf(client);
   const linked = peers.filter(({ state }) => state === 'connected');
   const apart = linked.filter(({ behind, ahead }) => behind + ahead > 0);
@@ -74,7 +78,7 @@ async function late(client: PeerClient, timeoutMs: number, { silent = 0 }: SyncC
   const isApart = linked.some(({ refused }) => refused !== undefined);
   const what = [
     ...(linked.length === 0 ? ['no other peer is connected'] : []),
-    ...(silent > 0 ? ['a connected peer does not answer'] : []),
+    ...(timedOut > 0 ? ['a connected peer does not answer'] : []),
     ...linked.flatMap(({ name, url, refused = {} }) =>
       Object.entries(refused).map(
         ([bucket, why]) => `bucket '${bucket}' is not replicated with ${name ?? url ?? '?'}, ${why}`,

@@ -14,7 +14,7 @@ export function gossipLines(counters: Readonly<Record<string, number>>): string[
   const of = (name: string): number => counters[name] ?? 0;
   const lines = [...receivedLines(of), ...sentLines(of)];
   if (lines.length === 0) return [];
-  const least = of('newsBytesReceived') + of('deltaBytesReceived');
+  const least = of('usefulBytesReceived') + of('deltaBytesReceived');
   return [
     ...lines,
     `grafts: ${count(of('graftsSent'))} sent, ${count(of('graftsReceived'))} received; ` +
@@ -34,7 +34,7 @@ function receivedLines(of: Counter): string[] {
   const hops = of('hops') / of('hopsCounted');
   return [
     `received ${writes(needed)} by push and ${count(byDeltas)} by comparison; ${copies}, redundancy ${redundancy}`,
-    ...(Number.isNaN(hops) ? [] : [`${hops.toFixed(1)} hops on average, ${count(of('hopsMost'))} at most`]),
+    ...(Number.isNaN(hops) ? [] : [`${hops.toFixed(1)} hops on average, ${count(of('hopsMax'))} at most`]),
   ];
 }
 

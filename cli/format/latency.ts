@@ -1,10 +1,10 @@
-import type { ServiceLevels, ServiceTimes } from '../../src/contract/types/latency.js';
+import type { LatencyStats, Percentiles } from '../../src/contract/types/latency.js';
 import { pc } from './colors.js';
 import { duration } from './units.js';
 import { type Cell, table } from './table.js';
 
 /** How writes have gone of late; empty when there were none. */
-export function levelsTable({ writes, replication }: ServiceLevels): string {
+export function levelsTable({ writes, replication }: LatencyStats): string {
   const rows: Cell[][] = [
     ...(writes ? [['writes here', count(writes), shownRate(writes.successRate), ...shownTimes(writes)]] : []),
     ...(replication ? [['writes from others', count(replication), '', ...shownTimes(replication)]] : []),
@@ -13,7 +13,7 @@ export function levelsTable({ writes, replication }: ServiceLevels): string {
   return table(['last 5 minutes', 'count', 'went well', 'p50', 'p95', 'p99'], rows).trimEnd();
 }
 
-const count = (times: ServiceTimes): string => times.count.toLocaleString('en-US');
+const count = (times: Percentiles): string => times.count.toLocaleString('en-US');
 
 /** Rounded down: with a failure it is never all. */
 function shownRate(rate: number): Cell {
@@ -21,7 +21,7 @@ function shownRate(rate: number): Cell {
   return { styled: rate === 1 ? pc.green(text) : pc.yellow(text) };
 }
 
-const shownTimes = ({ p50Ms, p95Ms, p99Ms }: ServiceTimes): string[] => [p50Ms, p95Ms, p99Ms].map(shownTime);
+const shownTimes = ({ p50Ms, p95Ms, p99Ms }: Percentiles): string[] => [p50Ms, p95Ms, p99Ms].map(shownTime);
 
 function shownTime(ms: number | null): string {
   if (ms === null) return '-';

@@ -12,7 +12,7 @@ export function leaderText({
   leader,
   voters,
   nextVoters,
-  undecided,
+  uncommitted,
   failureTolerance,
   warning,
 }: Leadership): string {
@@ -20,7 +20,7 @@ export function leaderText({
   const linked = `${voters.filter((voter) => voter.linked).length} of ${voters.length} voters are linked`;
   const tolerance = failureTolerance < 0 ? pc.red('no quorum') : `${failureTolerance || 'no'} more may fail`;
   return [
-    `${who} in term ${term}; this peer is ${role}, ${linked}, ${tolerance}${undecided > 0 ? `; undecided writes: ${undecided}` : ''}`,
+    `${who} in term ${term}; this peer is ${role}, ${linked}, ${tolerance}${uncommitted > 0 ? `; uncommitted writes: ${uncommitted}` : ''}`,
     ...(nextVoters ? [`the voters are about to be ${namesOf(nextVoters.map(({ name }) => name))}`] : []),
     ...(warning === undefined ? [] : [pc.yellow(shownName(warning))]),
   ].join('\n  ');
@@ -36,15 +36,19 @@ export function votersText(leadership: Leadership): string {
   return `${leaderText(leadership)}\n${rows.length === 0 ? '' : `\n${table(['voter', 'url', 'id', 'state'], rows)}`}`;
 }
 
-const balanceOf = ({ decided, undecided, missing }: Omit<QuorumRecoveryResult, 'complete'>): string => `\
-  kept            all writes up to number ${decided}, and ${undecided} behind them that were not known to be decided
+const balanceOf = ({
+  commitIndex,
+  uncommitted,
+  missing,
+}: Omit<QuorumRecoveryResult, 'complete'>): string => `\
+  kept            all writes up to number ${commitIndex}, and ${uncommitted} behind them that were not known to be committed
   may be missing  whatever ${namesOf(missing) || 'others'} acknowledged after these, locks too
 `;
 
 /** Describes what a quorum recovery would keep and lose. */
 export function planText(bucket: string, leadership: Leadership): string {
   const missing = leadership.voters.filter(({ linked }) => !linked).map(({ name }) => name);
-  if (2 * missing.length < leadership.voters.length && leadership.decided > 0)
+  if (2 * missing.length < leadership.voters.length && leadership.commitIndex > 0)
     return `Nothing was done. A majority of the voters of ${bucket} is there: change the voters instead, which loses no write.\n`;
   return `Nothing was done. With --accept-data-loss this peer becomes the only voter of ${bucket}:
 ${balanceOf({ ...leadership, missing })}Do that at one peer alone, and only if the others are gone for good: if they are merely cut off, there will be two leaders.

@@ -17,9 +17,9 @@ export function trustLines(status: Status, members: readonly PeerInfo[], now: nu
     lines.push(pc.red('insecure: whoever reaches the port may read and write everything, unencrypted'));
   const plain = members.filter(isUnencrypted).map(({ name, id }) => shownName(name ?? id ?? '-'));
   if (plain.length > 0) lines.push(pc.yellow(`links not encrypted: ${plain.join(', ')}`));
-  for (const { name, url, refusal } of members)
-    if (refusal !== undefined)
-      lines.push(pc.red(`no link with ${shownName(name ?? url ?? '-')}: ${refusal}`));
+  for (const { name, url, lastError } of members)
+    if (lastError !== undefined)
+      lines.push(pc.red(`no link with ${shownName(name ?? url ?? '-')}: ${lastError}`));
   const leftMs = certificateExpiresAt - now;
   if (leftMs < NEAR_END_MS) {
     const when = leftMs > 0 ? `ends in ${duration(leftMs)}` : `ended ${duration(-leftMs)} ago`;

@@ -6,27 +6,27 @@ import { duration } from './units.js';
 import { type Cell, shownState, table } from './table.js';
 
 /** Whether all are in sync, and how many of the others are connected. */
-export function syncLine({ inSync, peers, unmet = [], linksWanted }: Status): string {
-  const known = peers.length + unmet.length;
+export function syncLine({ inSync, peers, unreachedSeeds = [], activeView }: Status): string {
+  const known = peers.length + unreachedSeeds.length;
   if (known === 0) return 'alone: no other peer is known';
   const connected = peers.filter(({ state }) => state === 'connected').length;
   const verdict = inSync ? pc.green('in sync') : pc.yellow('not in sync');
   const others = known === 1 ? 'peer' : 'peers';
   if (connected === 0) return `${verdict}, none of ${known} known ${others} connected`;
-  return `${verdict}, ${connected} of ${known} other ${others} connected${wantedText(connected, linksWanted)}`;
+  return `${verdict}, ${connected} of ${known} other ${others} connected${wantedText(connected, activeView)}`;
 }
 
 /** In a large cluster, why not all are connected. */
-function wantedText(connected: number, wanted: Status['linksWanted']): string {
+function wantedText(connected: number, wanted: Status['activeView']): string {
   if (!wanted) return '';
-  const { least, most } = wanted;
-  if (connected >= least) return ', and no more links are wanted (gossip.activeViewSize)';
-  return `; ${least === most ? least : `${least} to ${most}`} links are wanted (gossip.activeViewSize)`;
+  const { min, max } = wanted;
+  if (connected >= min) return ', and no more links are wanted (gossip.activeViewSize)';
+  return `; ${min === max ? min : `${min} to ${max}`} links are wanted (gossip.activeViewSize)`;
 }
 
 /** A table of the others; empty when nobody is known. */
-export function peersTable({ peers, unmet = [] }: Status): string {
-  if (peers.length + unmet.length === 0) return '';
+export function peersTable({ peers, unreachedSeeds = [] }: Status): string {
+  if (peers.length + unreachedSeeds.length === 0) return '';
   const rows: Cell[][] = peers.map((peer) => [
     peer.url ?? '-',
     peer.name ?? '-',
@@ -34,7 +34,14 @@ export function peersTable({ peers, unmet = [] }: Status): string {
     shownState(peer.state),
     ...lacksOf(peer),
   ]);
-  const strangers: Cell[][] = unmet.map(({ url, state }) => [url, '-', '-', shownState(state), '', '']);
+  const strangers: Cell[][] = unreachedSeeds.map(({ url, state }) => [
+    url,
+    '-',
+    '-',
+    shownState(state),
+    '',
+    '',
+  ]);
   return table(['peer', 'name', 'id', 'state', 'we lack', 'it lacks'], [...rows, ...strangers]).trimEnd();
 }
 

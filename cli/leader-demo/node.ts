@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { logLine, PeerChild } from '../demo/peer-process.js';
 
 /** Of a log: who leads, errors, and what is no entry at all, such as why the peer cannot start. */
-const WORTH_TELLING = /"(elected|stepped-down|leader-found)"|"level":[56]0|^[^{]/;
+const WORTH_TELLING = /"(elected|stepped-down|leader-discovered)"|"level":[56]0|^[^{]/;
 
 export interface Listener {
   readonly onElected: () => void;

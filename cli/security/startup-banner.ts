@@ -16,7 +16,7 @@ export async function welcome(
     security.mode === 'permissive' ? '; while security.mode is "permissive", callers need neither' : '';
   logNote(await createLogger(name, log), {
     level: 'info',
-    event: 'ways-in',
+    event: 'listening',
     message: `clients and the console come to ${url}, with a token (${self} token create); peers by invitation (${self} invite)${warning}`,
   });
 }

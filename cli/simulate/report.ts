@@ -9,14 +9,14 @@ const WIDTH = 40;
 /** A result for people. */
 export function reportText(result: ExperimentResult): string {
   const { options, convergenceMs, writes, hops, redundancy, duplicates, byDeltas } = result;
-  const { grafts, prunes, bytes, leastBytes, bytesPerPeer, spread } = result;
+  const { grafts, prunes, bytes, minBytes, bytesPerPeer, spread } = result;
   const { loss, crash, partitionMs, seed } = options;
   const faults = [
     `${loss}% of broadcast messages lost`,
     `${crash}% of peers crash`,
     partitionMs > 0 ? `split in two for ${time(partitionMs)}` : 'never split',
   ];
-  const { medianMs, p99Ms, mostMs } = result.lastPeer;
+  const { medianMs, p99Ms, maxMs } = result.lastPeer;
   const rows = [
     [
       'converged',
@@ -24,11 +24,11 @@ export function reportText(result: ExperimentResult): string {
     ],
     [
       'last peer',
-      `had a write after ${time(medianMs)} (median), ${time(p99Ms)} (p99), ${time(mostMs)} (most)`,
+      `had a write after ${time(medianMs)} (median), ${time(p99Ms)} (p99), ${time(maxMs)} (most)`,
     ],
     [
       'hops',
-      `${hops.mean.toFixed(1)} on average, ${hops.last.toFixed(1)} to the last peer, ${hops.most} at most`,
+      `${hops.mean.toFixed(1)} on average, ${hops.last.toFixed(1)} to the last peer, ${hops.max} at most`,
     ],
     [
       'redundancy',
@@ -37,8 +37,8 @@ export function reportText(result: ExperimentResult): string {
     ...grownRows(result),
     ['messages', messagesText(result)],
     ['tree', `${grafts} grafts, ${prunes} prunes`],
-    ['sent', `${kibibytes(bytes)}, ${ratio(bytes, leastBytes)} the least possible`],
-    ['sent per peer', `${kibibytes(bytesPerPeer.mean)} on average, ${kibibytes(bytesPerPeer.most)} at most`],
+    ['sent', `${kibibytes(bytes)}, ${ratio(bytes, minBytes)} the least possible`],
+    ['sent per peer', `${kibibytes(bytesPerPeer.mean)} on average, ${kibibytes(bytesPerPeer.max)} at most`],
   ];
   return [
     `${graphText(result)}, ${writes} writes; ${faults.join(', ')}; seed ${seed}\n`,

@@ -4,7 +4,7 @@ import { Problem, useAction } from '../base/use-action.js';
 import type { Refusal } from '../base/client.js';
 import { logIn, logOut, proofOf } from '../base/login-session.js';
 
-/** In the place of all pages: each is made of a survey, which names keys of all buckets. */
+/** In the place of all pages: each is made of a status query, which names keys of all buckets. */
 export function LoginPage({ refusal }: { readonly refusal: Refusal | undefined }): VNode {
   const action = useAction();
   const field = useRef<HTMLInputElement>(null);

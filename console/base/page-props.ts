@@ -1,4 +1,4 @@
-import type { Survey } from '../../src/contract/types/diagnostics.js';
+import type { ClusterStatus } from '../../src/contract/types/diagnostics.js';
 import type { Client } from './client.js';
 import type { Route } from './route.js';
 
@@ -7,5 +7,5 @@ export interface PageProps {
   readonly route: Route;
   /** The peer that the console talks to, and what it has last told of all. */
   readonly client: Client;
-  readonly survey: Survey;
+  readonly clusterStatus: ClusterStatus;
 }

@@ -71,23 +71,23 @@ function Contents(place: Place): VNode {
 
 /** Where only the leader would have taken it, with the way to who leads now. */
 function Refused({ place, error }: { readonly place: Place; readonly error: Error | undefined }): VNode {
-  const { survey, brief, name } = place;
+  const { clusterStatus, brief, name } = place;
   const leader = brief.leadership?.leader;
   if (!(error instanceof Refusal) || error.code !== 'NOT_LEADER' || !leader) return <Problem error={error} />;
   // Its url is what another peer says.
-  const there = survey.scene
+  const there = clusterStatus.demo
     ? linkTo(place, name, { at: leader.name })
     : leader.url?.startsWith('http') && `${leader.url}/${linkTo(place, name)}`;
   return (
     <p class="problem" role="alert">
       Nothing was written: only the leader takes writes, and that is{' '}
-      {leader.id === survey.self ? (
+      {leader.id === clusterStatus.self ? (
         'this peer now. Try again.'
       ) : (
         <>
           {leader.name}.{' '}
           {there && (
-            <a class="link" href={there} target={survey.scene ? undefined : '_blank'}>
+            <a class="link" href={there} target={clusterStatus.demo ? undefined : '_blank'}>
               Open this key at {leader.name}
             </a>
           )}

@@ -13,7 +13,7 @@ const WAYS = { push: '', delta: ' in catching up', repair: ' in a repair' };
 export function Story({ seen }: { readonly seen: Seen }): VNode | null {
   const { bucket, policy, writes, replaced, values, more } = seen;
   const steps = [...writes, ...replaced.map(asWrite)].sort(
-    (a, b) => (b.came?.at ?? 0) - (a.came?.at ?? 0) || (a.timestamp < b.timestamp ? 1 : -1),
+    (a, b) => (b.received?.at ?? 0) - (a.received?.at ?? 0) || (a.timestamp < b.timestamp ? 1 : -1),
   );
   const standing = policy === 'siblings' && values.length > 1 ? 'undecided' : 'stands';
   if (steps.length === 0) return null;
@@ -22,8 +22,8 @@ export function Story({ seen }: { readonly seen: Seen }): VNode | null {
       <h3>How it came to be</h3>
       <ol>
         {steps.slice(0, MOST_STEPS).map((step) => {
-          const { version, member, deleted, came, time, ttlMs } = step;
-          const at = came?.at ?? time;
+          const { version, member, deleted, received, time, ttlMs } = step;
+          const at = received?.at ?? time;
           return (
             <li key={version} class={values.includes(step) ? standing : undefined}>
               <small>{at !== null && moment(at)}</small>
@@ -61,11 +61,11 @@ function asWrite({ preview, bytes, ...write }: ReplacedWrite): Write {
 }
 
 function wayOf(write: Write): string {
-  const { came, time } = write;
+  const { received, time } = write;
   const written = `Written at ${writerOf(write)}`;
-  if (came?.how === 'decided') return 'Decided by the voters';
-  if (!came || came.how === 'written') return written;
-  const over = came.peer?.id === write.peer?.id ? '' : ` from ${came.peer?.name ?? 'another peer'}`;
-  const later = time !== null && came.at >= time ? ` ${duration(came.at - time)} later` : '';
-  return `${written}, came here${later}${over}${WAYS[came.how]}`;
+  if (received?.via === 'committed') return 'Decided by the voters';
+  if (!received || received.via === 'written') return written;
+  const over = received.peer?.id === write.peer?.id ? '' : ` from ${received.peer?.name ?? 'another peer'}`;
+  const later = time !== null && received.at >= time ? ` ${duration(received.at - time)} later` : '';
+  return `${written}, came here${later}${over}${WAYS[received.via]}`;
 }

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import type { BucketPolicy } from '../../src/contract/types/bucket-policy.js';
-import type { BucketBrief } from '../../src/contract/types/diagnostics.js';
+import type { BucketSummary } from '../../src/contract/types/diagnostics.js';
 import type { PageProps } from '../base/page-props.js';
 import { href } from '../base/route.js';
 import { Sign } from '../base/status-icon.js';
@@ -20,9 +20,9 @@ const RULES: Readonly<Record<BucketPolicy, string>> = {
 };
 
 export function DataPage(props: PageProps): VNode {
-  const { survey, route } = props;
+  const { clusterStatus, route } = props;
   const buckets = new Map(
-    Object.entries(survey.peers.find(({ id }) => id === survey.self)?.status?.buckets ?? {}),
+    Object.entries(clusterStatus.peers.find(({ id }) => id === clusterStatus.self)?.status?.buckets ?? {}),
   );
   // In an address that was typed, the slashes of a key stand bare.
   const [, named = '', ...key] = route.path;
@@ -76,7 +76,7 @@ function Title({ bucket, route, brief: { policy, keys, conflicts } }: Place): VN
 
 interface BucketProps {
   readonly name: string;
-  readonly brief: BucketBrief;
+  readonly brief: BucketSummary;
   readonly isCurrent: boolean;
 }
 

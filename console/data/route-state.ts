@@ -1,4 +1,4 @@
-import type { BucketBrief } from '../../src/contract/types/diagnostics.js';
+import type { BucketSummary } from '../../src/contract/types/diagnostics.js';
 import type { PageProps } from '../base/page-props.js';
 import { href, type Route } from '../base/route.js';
 
@@ -8,7 +8,7 @@ export const LIVE_MS = 700;
 /** Where the page is. */
 export interface Place extends PageProps {
   readonly bucket: string;
-  readonly brief: BucketBrief;
+  readonly brief: BucketSummary;
   /** The key that is open; empty where none is. */
   readonly name: string;
 }

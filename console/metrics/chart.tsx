@@ -1,12 +1,12 @@
 import type { VNode } from 'preact';
-import type { HistoryPoint } from '../../src/contract/types/diagnostics.js';
+import type { MetricsSample } from '../../src/contract/types/diagnostics.js';
 
 const HEIGHT = 84;
 const LANE = 16;
 
 /** What all charts share: the points, and where each lies. */
 export interface Frame {
-  readonly points: readonly HistoryPoint[];
+  readonly points: readonly MetricsSample[];
   readonly width: number;
   readonly x: (index: number) => number;
 }
@@ -14,7 +14,7 @@ export interface Frame {
 export interface Series {
   readonly label: string;
   readonly style: 'main' | 'thin' | 'other' | 'bound';
-  readonly of: (point: HistoryPoint) => number | null | undefined;
+  readonly of: (point: MetricsSample) => number | null | undefined;
 }
 
 export interface Plot {
@@ -69,13 +69,15 @@ export function Lines({
 
 /** A lane for each peer that was behind or away at some time. */
 export function Troubles({ frame: { points, width, x } }: { readonly frame: Frame }): VNode {
-  const names = [...new Set(points.flatMap(({ behind, away }) => [...Object.keys(behind), ...away]))].sort();
-  const spans = (is: (point: HistoryPoint) => boolean): string =>
+  const names = [
+    ...new Set(points.flatMap(({ behind, unreachable }) => [...Object.keys(behind), ...unreachable])),
+  ].sort();
+  const spans = (is: (point: MetricsSample) => boolean): string =>
     points
       .map((point, i) =>
         !is(point)
           ? ''
-          : `${i > 0 && is(points[i - 1] as HistoryPoint) ? '' : `M${Math.max(0, x(i - 1))} 0`}H${x(i)}`,
+          : `${i > 0 && is(points[i - 1] as MetricsSample) ? '' : `M${Math.max(0, x(i - 1))} 0`}H${x(i)}`,
       )
       .join('');
   return (
@@ -84,7 +86,7 @@ export function Troubles({ frame: { points, width, x } }: { readonly frame: Fram
       {names.map((name, i) => (
         <g key={name} transform={`translate(0 ${(i + 0.5) * LANE})`}>
           <path class="grid" d={`M0 0H${width}`} />
-          <path class="span away" d={spans(({ away }) => away.includes(name))} />
+          <path class="span away" d={spans(({ unreachable }) => unreachable.includes(name))} />
           <path class="span" d={spans(({ behind }) => Object.hasOwn(behind, name))} />
           <text x={width + 8} dy=".35em">
             {name}

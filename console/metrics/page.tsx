@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { HistoryPoint, RecentHistory } from '../../src/contract/types/diagnostics.js';
+import type { MetricsSample, RecentMetrics } from '../../src/contract/types/diagnostics.js';
 import { useState } from 'preact/hooks';
 import { Problem } from '../base/use-action.js';
 import { usePoll, useWidth } from '../base/hooks.js';
@@ -22,15 +22,15 @@ const PLOTS: Readonly<Record<string, Plot>> = {
     format: duration,
     isLogarithmic: true,
     series: [
-      { label: 'half of the writes', style: 'main', of: (point) => point.untilAll?.p50Ms },
-      { label: '99 of 100', style: 'thin', of: (point) => point.untilAll?.p99Ms },
-      { label: '99 of 100, to this peer', style: 'other', of: (point) => point.untilHere?.p99Ms },
+      { label: 'half of the writes', style: 'main', of: (point) => point.convergenceLatency?.p50Ms },
+      { label: '99 of 100', style: 'thin', of: (point) => point.convergenceLatency?.p99Ms },
+      { label: '99 of 100, to this peer', style: 'other', of: (point) => point.replicationLatency?.p99Ms },
     ],
   },
   'Copies of each write': {
-    format: (copies) => String(copies),
+    format: (redundancy) => String(redundancy),
     series: [
-      { label: 'came to this peer', style: 'main', of: (point) => point.copies },
+      { label: 'came to this peer', style: 'main', of: (point) => point.redundancy },
       { label: 'the least that will do', style: 'bound', of: () => 1 },
       { label: 'one over each link', style: 'other', of: (point) => point.links },
     ],
@@ -42,24 +42,26 @@ const PLOTS: Readonly<Record<string, Plot>> = {
   Disk: { format: size, series: [{ label: 'of the store', style: 'main', of: (point) => point.diskBytes }] },
 };
 
-export function MeasuresPage({ client, survey, route }: PageProps): VNode {
-  const { value: history, error } = usePoll(() => client.call<RecentHistory>('history'), 2_000, [client]);
-  const own = survey.peers.find(({ id }) => id === survey.self)?.name;
+export function MeasuresPage({ client, clusterStatus, route }: PageProps): VNode {
+  const { value: history, error } = usePoll(() => client.call<RecentMetrics>('recentMetrics'), 2_000, [
+    client,
+  ]);
+  const own = clusterStatus.peers.find(({ id }) => id === clusterStatus.self)?.name;
   if (!history) return <Problem error={error} />;
-  const { untilAll, points, everyMs } = history;
+  const { convergenceLatency, points, intervalMs } = history;
   return (
     <>
       <div class="headline">
         <div>
           <h1>
-            {untilAll
-              ? `Half of the writes were everywhere within ${duration(untilAll.p50Ms)}, and 99 of 100 within ${duration(untilAll.p99Ms)}`
+            {convergenceLatency
+              ? `Half of the writes were everywhere within ${duration(convergenceLatency.p50Ms)}, and 99 of 100 within ${duration(convergenceLatency.p99Ms)}`
               : 'No write has been timed yet'}
           </h1>
           <p>
-            The last {duration(Math.max(1, points.length) * everyMs)}, as {own} saw them. Writes are followed
-            to the last peer that answers, and only while somebody looks
-            {untilAll && `: ${many(untilAll.count, 'write')} so far`}.
+            The last {duration(Math.max(1, points.length) * intervalMs)}, as {own} saw them. Writes are
+            followed to the last peer that answers, and only while somebody looks
+            {convergenceLatency && `: ${many(convergenceLatency.count, 'write')} so far`}.
           </p>
         </div>
       </div>
@@ -70,12 +72,12 @@ export function MeasuresPage({ client, survey, route }: PageProps): VNode {
 }
 
 interface ChartsProps {
-  readonly history: RecentHistory;
+  readonly history: RecentMetrics;
   /** The end of the point that the address names. */
   readonly chosenAt: number;
 }
 
-function Charts({ history: { points, everyMs }, chosenAt }: ChartsProps): VNode {
+function Charts({ history: { points, intervalMs }, chosenAt }: ChartsProps): VNode {
   const [box, whole] = useWidth();
   const [pointed, setPointed] = useState<number | undefined>(undefined);
   const [width, last] = [whole - GUTTER, points.length - 1];
@@ -83,7 +85,7 @@ function Charts({ history: { points, everyMs }, chosenAt }: ChartsProps): VNode 
   const frame: Frame = { points, width, x: (index) => width * (1 - (last - index) / window) };
   const chosen = points.findIndex(({ at }) => at === chosenAt);
   const index = Math.max(0, Math.min(last, pointed ?? (chosen < 0 ? last : chosen)));
-  const point = points[index] as HistoryPoint;
+  const point = points[index] as MetricsSample;
   const when = index === last ? 'now' : `at ${new Date(point.at).toLocaleTimeString('en-GB')}`;
   const cursor = index < last && <i class="cursor" style={{ left: `${frame.x(index)}px` }} />;
   const follow = ({ clientX }: PointerEvent): void => {
@@ -110,7 +112,7 @@ function Charts({ history: { points, everyMs }, chosenAt }: ChartsProps): VNode 
           {when}
         </p>
         <div ref={box}>
-          <small>{duration(window * everyMs)} ago</small>
+          <small>{duration(window * intervalMs)} ago</small>
           <input
             type="range"
             min={last - window}
@@ -144,12 +146,12 @@ function Charts({ history: { points, everyMs }, chosenAt }: ChartsProps): VNode 
   );
 }
 
-const troublesAt = (point: HistoryPoint): string[] => [
-  ...point.away.map((name) => `${name} away`),
+const troublesAt = (point: MetricsSample): string[] => [
+  ...point.unreachable.map((name) => `${name} away`),
   ...Object.entries(point.behind).map(([name, count]) => `${name} lacks ${figure(count)}`),
 ];
 
-const Legend = ({ plot, point }: { readonly plot: Plot; readonly point: HistoryPoint }): VNode => (
+const Legend = ({ plot, point }: { readonly plot: Plot; readonly point: MetricsSample }): VNode => (
   <ul class="legend">
     {plot.series.map(({ label, style, of }) => {
       const value = of(point) ?? undefined;

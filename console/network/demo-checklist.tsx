@@ -1,27 +1,27 @@
 import type { VNode } from 'preact';
-import type { Scene } from '../../src/contract/types/demo-topology.js';
-import type { Survey } from '../../src/contract/types/diagnostics.js';
+import type { DemoTopology } from '../../src/contract/types/demo-topology.js';
+import type { ClusterStatus } from '../../src/contract/types/diagnostics.js';
 
 interface Props {
-  readonly survey: Survey;
-  readonly scene: Scene;
+  readonly clusterStatus: ClusterStatus;
+  readonly demo: DemoTopology;
 }
 
 const STEPS: readonly (readonly [title: string, how: string, isSeen: (props: Props) => boolean])[] = [
   [
     'Write',
     'Press Write, and watch it travel. Each peer has a copy of its own.',
-    ({ survey }) => survey.writes.length > 0,
+    ({ clusterStatus }) => clusterStatus.writes.length > 0,
   ],
   [
     'Cut the network',
     'Draw a line across links, or open a peer. Write the same key in carts on both sides, and heal.',
-    ({ scene }) => scene.links.some(({ cut }) => cut),
+    ({ demo }) => demo.links.some(({ cut }) => cut),
   ],
   [
     'Stop a peer',
     'Open it, and kill it. Write on, start it, and see it catch up.',
-    ({ scene }) => scene.peers.some(({ state }) => state === 'stopped' || state === 'killed'),
+    ({ demo }) => demo.peers.some(({ state }) => state === 'stopped' || state === 'killed'),
   ],
 ];
 

@@ -1,5 +1,5 @@
 import { describeReplacedMember } from '../../src/contract/types/health.js';
-import type { Survey, SurveyedPeer } from '../../src/contract/types/diagnostics.js';
+import type { ClusterStatus, ClusterPeer } from '../../src/contract/types/diagnostics.js';
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/memory-state.js';
 import type { State } from '../base/state.js';
 import { duration, figure, lasting, listed, many, sum } from '../base/format.js';
@@ -34,18 +34,18 @@ export interface Finding {
 }
 
 interface Cluster {
-  readonly survey: Survey;
+  readonly clusterStatus: ClusterStatus;
   readonly up: readonly Answering[];
   readonly groups: readonly (readonly Answering[])[];
 }
 
 type Check = (cluster: Cluster) => Finding | undefined;
 
-const lookAt = ({ name }: SurveyedPeer): Remedy => ({ do: 'look', peer: name });
+const lookAt = ({ name }: ClusterPeer): Remedy => ({ do: 'look', peer: name });
 const verb = (subjects: readonly unknown[], one: string, several: string): string =>
   subjects.length === 1 ? one : several;
 
-const cut: Check = ({ survey, groups }) => {
+const cut: Check = ({ clusterStatus, groups }) => {
   const [main = [], [apart, ...beside] = []] = groups;
   if (!apart) return undefined;
   const isAlone = groups.length === 2 && beside.length === 0 && main.length > 1;
@@ -59,7 +59,7 @@ const cut: Check = ({ survey, groups }) => {
       ? `${apart.name} is cut off from the others`
       : `The network is cut in ${groups.length === 2 ? 'two' : groups.length}: ${sizes} peers`,
     detail: 'Each side goes on reading and writing, and fetches what it lacks when they meet again.',
-    remedy: survey.scene?.links.some((link) => link.cut) ? { do: 'heal' } : lookAt(apart),
+    remedy: clusterStatus.demo?.links.some((link) => link.cut) ? { do: 'heal' } : lookAt(apart),
   };
 };
 
@@ -99,11 +99,11 @@ const checkMemory: Check = ({ up }) => {
 };
 
 /** Who is silent may be down or beyond a cut: a steward knows, or its machine tells. */
-const silent: Check = ({ survey: { peers, scene } }) => {
+const silent: Check = ({ clusterStatus: { peers, demo } }) => {
   const all = peers.filter(({ status }) => !status);
   const [first] = all;
   if (!first) return undefined;
-  const played = all.map(({ name }) => scene?.peers.find((one) => one.name === name)?.state);
+  const played = all.map(({ name }) => demo?.peers.find((one) => one.name === name)?.state);
   const ended = all.find((_, i) => played[i] === 'stopped' || played[i] === 'killed');
   const isKnown = all.every((peer, i) => isDown(peer) || (played[i] ?? 'running') !== 'running');
   const what = !isKnown
@@ -120,7 +120,7 @@ const silent: Check = ({ survey: { peers, scene } }) => {
     state: 'down',
     sentence: verb(
       all,
-      `${first.name} is ${what}${what === 'starting' ? '' : `, for ${lasting(first.silentMs)}`}`,
+      `${first.name} is ${what}${what === 'starting' ? '' : `, for ${lasting(first.unresponsiveMs)}`}`,
       `${all.length} of ${peers.length} peers are ${what}: ${listed(namesOf(all))}`,
     ),
     detail: isKnown
@@ -130,8 +130,8 @@ const silent: Check = ({ survey: { peers, scene } }) => {
   };
 };
 
-const leaderless: Check = ({ survey, groups }) => {
-  const realm = realmsOf(survey, groups).find(({ leader }) => !leader);
+const leaderless: Check = ({ clusterStatus, groups }) => {
+  const realm = realmsOf(clusterStatus, groups).find(({ leader }) => !leader);
   if (!realm) return undefined;
   const { bucket, latest, needed, sides } = realm;
   const most = Math.max(0, ...sides.map(({ length }) => length));
@@ -141,15 +141,15 @@ const leaderless: Check = ({ survey, groups }) => {
       : `It takes ${needed} of its ${latest.voters.length} voters, and no more than ${most} can reach each other`;
   return {
     state: 'both',
-    sentence: `The bucket ${bucket} has no leader${survey.scene || survey.peers.every(({ status }) => status) ? '' : ' within reach'}`,
+    sentence: `The bucket ${bucket} has no leader${clusterStatus.demo || clusterStatus.peers.every(({ status }) => status) ? '' : ' within reach'}`,
     detail: `${latest.voters.length === 0 ? `As it says, ${latest.warning}` : why}. Until then it is read, and takes no writes.`,
     hint: most < needed && latest.voters.length > 0 ? latest.warning : undefined,
   };
 };
 
 /** Reports a bucket that has a leader, but survives fewer failures than its number of voters suggests. */
-const checkVoters: Check = ({ survey, groups }) => {
-  for (const { bucket, leader, views, spare } of realmsOf(survey, groups)) {
+const checkVoters: Check = ({ clusterStatus, groups }) => {
+  for (const { bucket, leader, views, spare } of realmsOf(clusterStatus, groups)) {
     const view = leader && views.get(leader.id);
     const missing = view?.voters.filter(({ state }) => state !== 'up') ?? [];
     if (!view || missing.length === 0) continue;
@@ -165,8 +165,8 @@ const checkVoters: Check = ({ survey, groups }) => {
 };
 
 /** Reports a peer that rejects writes, unless its disk, its heap or a missing leader already explains it. */
-const checkWrites: Check = ({ survey, groups, up }) => {
-  const explained = realmsOf(survey, groups).flatMap(({ bucket, leader }) => (leader ? [] : bucket));
+const checkWrites: Check = ({ clusterStatus, groups, up }) => {
+  const explained = realmsOf(clusterStatus, groups).flatMap(({ bucket, leader }) => (leader ? [] : bucket));
   for (const peer of up.filter((one) => !one.status.failure && !isStarting(one)))
     for (const [bucket, { writeError }] of Object.entries(peer.status.buckets)) {
       if (!writeError || writeError.code === 'MEMORY_FULL' || explained.includes(bucket)) continue;
@@ -240,7 +240,7 @@ const behind: Check = ({ groups }) => {
     .sort((a, b) => b.behindMs - a.behindMs);
   const [first] = all;
   if (!first) return undefined;
-  const lacks = Object.entries(first.lacks).map(([bucket, count]) => `${figure(count)} in ${bucket}`);
+  const lag = Object.entries(first.lag).map(([bucket, count]) => `${figure(count)} in ${bucket}`);
   return {
     state: 'behind',
     sentence: verb(
@@ -248,13 +248,13 @@ const behind: Check = ({ groups }) => {
       `${first.name} is ${many(lackOf(first), 'write')} behind, for ${lasting(first.behindMs)}`,
       `${listed(namesOf(all))} are behind, for up to ${lasting(first.behindMs)}`,
     ),
-    detail: `${first.name} lacks ${listed(lacks)}. It fetches them by itself, as fast as its links and its disk allow.`,
+    detail: `${first.name} lacks ${listed(lag)}. It fetches them by itself, as fast as its links and its disk allow.`,
     remedy: lookAt(first),
   };
 };
 
-const diverged: Check = ({ up, survey }) => {
-  const odd = up.map((peer) => oddBucketOf(peer, survey));
+const diverged: Check = ({ up, clusterStatus }) => {
+  const odd = up.map((peer) => oddBucketOf(peer, clusterStatus));
   const bucket = odd.find((one) => one !== undefined);
   const all = up.filter((_, i) => bucket !== undefined && odd[i] === bucket);
   return (
@@ -277,8 +277,8 @@ const starting: Check = ({ up }) => {
   };
 };
 
-const ownBuckets = ({ survey, up }: Cluster) =>
-  Object.entries(up.find(({ id }) => id === survey.self)?.status.buckets ?? {});
+const ownBuckets = ({ clusterStatus, up }: Cluster) =>
+  Object.entries(up.find(({ id }) => id === clusterStatus.self)?.status.buckets ?? {});
 
 const undecided: Check = (cluster) => {
   const all = ownBuckets(cluster).filter(([, { conflicts = 0 }]) => conflicts > 0);
@@ -294,7 +294,7 @@ const undecided: Check = (cluster) => {
 };
 
 function allIsWell(cluster: Cluster): Finding {
-  const { up, survey } = cluster;
+  const { up, clusterStatus } = cluster;
   const buckets = ownBuckets(cluster);
   const keys = sum(buckets.map(([, bucket]) => bucket.keys));
   const isMoving = up.some((peer) => lackOf(peer) > 0);
@@ -305,19 +305,20 @@ function allIsWell(cluster: Cluster): Finding {
       sentence: `${up[0]?.name} is running alone`,
       detail: `${held} Name its address in the config of another peer, or invite one if it is secure, and they will share them.`,
     };
-  if (keys === 0 && !isMoving && survey.writes.length === 0)
+  if (keys === 0 && !isMoving && clusterStatus.writes.length === 0)
     return {
       state: 'idle',
       sentence: `${up.length} peers are running, and hold nothing yet`,
       detail: 'Write something, and watch it reach the others.',
     };
-  const ms = survey.writes.find((write) => write.holders === up.length && write.ms !== null)?.ms ?? null;
+  const ms =
+    clusterStatus.writes.find((write) => write.replicas === up.length && write.ms !== null)?.ms ?? null;
   const all = up.length === 2 ? 'Both peers' : `All ${up.length} peers`;
   return {
     state: 'sync',
     // Under load they are equal for moments only: the sentence must not flicker.
     sentence:
-      isMoving || survey.writesPerSecond >= 2
+      isMoving || clusterStatus.writesPerSecond >= 2
         ? `${all} are linked, and keep up with the writes`
         : `${all} hold the same data`,
     detail: ms === null ? held : `${held} A recent write was everywhere after ${duration(ms)}.`,
@@ -343,8 +344,8 @@ const CHECKS: readonly Check[] = [
 ];
 
 /** All that is wrong with a cluster, or that nothing is. The first is the headline. */
-export function findingsOf(survey: Survey): [Finding, ...Finding[]] {
-  const cluster = { survey, up: answering(survey), groups: groupsOf(survey) };
+export function findingsOf(clusterStatus: ClusterStatus): [Finding, ...Finding[]] {
+  const cluster = { clusterStatus, up: answering(clusterStatus), groups: groupsOf(clusterStatus) };
   const [worst = allIsWell(cluster), ...others] = CHECKS.flatMap((check) => check(cluster) ?? []);
   return [worst, ...others];
 }

@@ -45,8 +45,8 @@ export function Leaders({ realm }: { readonly realm: Realm }): VNode {
                 </td>
                 <td>{view?.term}</td>
                 <td>{view && votesOf(view, needed)}</td>
-                <td>{view && figure(view.decided)}</td>
-                <td class={view?.undecided ? 'both' : 'soft'}>{view && figure(view.undecided)}</td>
+                <td>{view && figure(view.commitIndex)}</td>
+                <td class={view?.uncommitted ? 'both' : 'soft'}>{view && figure(view.uncommitted)}</td>
               </tr>
             );
           })}
@@ -56,8 +56,8 @@ export function Leaders({ realm }: { readonly realm: Realm }): VNode {
   );
 }
 
-function votesOf({ ballot, votedFor }: Leadership, needed: number): string {
-  if (ballot)
-    return `has ${ballot.yes.length} of ${needed}${ballot.trial ? ' on trial' : ''}: ${ballot.yes.join(', ')}`;
+function votesOf({ election, votedFor }: Leadership, needed: number): string {
+  if (election)
+    return `has ${election.votes.length} of ${needed}${election.preVote ? ' in the pre-vote' : ''}: ${election.votes.join(', ')}`;
   return votedFor === undefined ? '' : `voted for ${votedFor}`;
 }

@@ -1,4 +1,4 @@
-import type { Survey } from '../../src/contract/types/diagnostics.js';
+import type { ClusterStatus } from '../../src/contract/types/diagnostics.js';
 import { duration, figure } from '../base/format.js';
 import type { MapLink } from '../visualization/model.js';
 import { answering, namesById } from './peer-conditions.js';
@@ -10,8 +10,8 @@ export interface NamedLink extends MapLink {
 }
 
 /** Each once: those that peers tell of, and in a demo also those that are cut or lack an end. */
-export function linksOf(survey: Survey): NamedLink[] {
-  const names = namesById(survey);
+export function linksOf(clusterStatus: ClusterStatus): NamedLink[] {
+  const names = namesById(clusterStatus);
   const links = new Map<string, NamedLink>();
   const keyOf = (a: string, b: string): string => (a < b ? `${a} ${b}` : `${b} ${a}`);
   const put = (a: string, b: string, state: MapLink['state'], note: string): void => {
@@ -25,12 +25,12 @@ export function linksOf(survey: Survey): NamedLink[] {
       title: `${one} – ${other}: ${note}`,
     });
   };
-  for (const { id, status } of answering(survey))
+  for (const { id, status } of answering(clusterStatus))
     for (const { peer, rttMs } of status.links)
       if (!links.has(keyOf(id, peer)))
         put(id, peer, 'up', rttMs === null ? 'linked' : `${figure(rttMs)} ms round trip`);
-  for (const { ends, cut, delayMs } of survey.scene?.links ?? []) {
-    const [a = '', b = ''] = ends.map((end) => survey.peers.find(({ name }) => name === end)?.id);
+  for (const { ends, cut, delayMs } of clusterStatus.demo?.links ?? []) {
+    const [a = '', b = ''] = ends.map((end) => clusterStatus.peers.find(({ name }) => name === end)?.id);
     if (cut) put(a, b, 'cut', 'cut');
     else if (delayMs > 0) put(a, b, 'slow', `slowed by ${duration(delayMs)}`);
     else if (!links.has(keyOf(a, b))) put(a, b, 'gone', 'not linked');

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
-import type { Move } from '../../src/contract/types/demo-topology.js';
-import type { Survey } from '../../src/contract/types/diagnostics.js';
+import type { Fault } from '../../src/contract/types/demo-topology.js';
+import type { ClusterStatus } from '../../src/contract/types/diagnostics.js';
 import { Problem, useAction } from '../base/use-action.js';
 import { Client } from '../base/client.js';
 import { useKeys } from '../base/hooks.js';
@@ -24,33 +24,33 @@ import { Writes } from './recent-writes.js';
 const PLAYS_MS = 2_600;
 
 export function NetworkPage(props: PageProps): VNode {
-  const { survey, route } = props;
+  const { clusterStatus, route } = props;
   const head = usePlayhead(PLAYS_MS);
   const { trace, arrivals, error, show } = useShown(props, head);
   const action = useAction();
-  const { findings, peers, links, realms } = useMemo(() => viewOf(survey), [survey]);
+  const { findings, peers, links, realms } = useMemo(() => viewOf(clusterStatus), [clusterStatus]);
   const open = peers.find(({ name }) => name === route.query['peer']);
-  const writer = namesById(survey).get(trace?.by ?? '');
-  const play = (move: Move): void => action.run(() => carrierOf(move, props).call('play', move));
+  const writer = namesById(clusterStatus).get(trace?.by ?? '');
+  const injectFault = (fault: Fault): void => action.run(() => carrierOf(fault, props).call('fault', fault));
   const touch = (touched: readonly MapLink[], by: 'click' | 'line'): void => {
     const heals = by === 'click' && touched.some(({ state }) => state === 'cut' || state === 'slow');
     const named = links.filter((link) => touched.includes(link)).map(({ names }) => names);
-    if (named.length > 0) play({ do: heals ? 'heal' : 'cut', links: named });
+    if (named.length > 0) injectFault({ do: heals ? 'heal' : 'cut', links: named });
   };
   useKeys({ Escape: () => amend({ peer: undefined, write: undefined }) });
   return (
     <>
-      <Headline findings={findings} play={play} />
+      <Headline findings={findings} injectFault={injectFault} />
       <Problem error={action.error ?? error} />
       <div class="columns">
         <div>
-          {survey.scene && (
+          {clusterStatus.demo && (
             <div class="tools">
               <small>A demo: draw a line across links to cut them</small>
-              <button class="btn small" onClick={() => play({ do: 'slow', delayMs: 100 })}>
+              <button class="btn small" onClick={() => injectFault({ do: 'slow', delayMs: 100 })}>
                 Slow all by 100 ms
               </button>
-              <button class="btn small" onClick={() => play({ do: 'heal' })}>
+              <button class="btn small" onClick={() => injectFault({ do: 'heal' })}>
                 Heal all
               </button>
             </div>
@@ -59,7 +59,7 @@ export function NetworkPage(props: PageProps): VNode {
             {...{ peers, links, arrivals, head }}
             open={open?.id}
             onPeer={({ name }) => amend({ peer: name === open?.name ? undefined : name })}
-            onLinks={survey.scene && touch}
+            onLinks={clusterStatus.demo && touch}
           />
           {trace ? (
             <TimeLine {...{ peers, arrivals, head }}>
@@ -75,41 +75,43 @@ export function NetworkPage(props: PageProps): VNode {
         </div>
         <div class="side">
           <Writes {...props} shown={trace} onWritten={show} />
-          <Peers {...props} {...{ peers, links, arrivals, play }} open={open?.id} />
-          {survey.scene && <FirstSteps survey={survey} scene={survey.scene} />}
+          <Peers {...props} {...{ peers, links, arrivals, injectFault }} open={open?.id} />
+          {clusterStatus.demo && <FirstSteps clusterStatus={clusterStatus} demo={clusterStatus.demo} />}
         </div>
       </div>
     </>
   );
 }
 
-function viewOf(survey: Survey) {
-  const groups = groupsOf(survey);
-  const realms = realmsOf(survey, groups);
-  const peers = survey.peers.map((peer) => {
+function viewOf(clusterStatus: ClusterStatus) {
+  const groups = groupsOf(clusterStatus);
+  const realms = realmsOf(clusterStatus, groups);
+  const peers = clusterStatus.peers.map((peer) => {
     const led = realms.filter(({ leader }) => leader === peer).map(({ bucket }) => bucket);
     return {
       ...peer,
       note: led.length > 0 ? `leads ${led.join(', ')}` : undefined,
-      ...conditionOf(peer, survey, groups),
+      ...conditionOf(peer, clusterStatus, groups),
     };
   });
-  return { findings: findingsOf(survey), peers, links: linksOf(survey), realms };
+  return { findings: findingsOf(clusterStatus), peers, links: linksOf(clusterStatus), realms };
 }
 
 /** A peer cannot tell that it has been stopped. */
-function carrierOf(move: Move, { client, survey }: PageProps): Client {
-  if (!('peer' in move) || move.peer !== namesById(survey).get(survey.self)) return client;
-  const other = survey.scene?.peers.find(({ name, state }) => name !== move.peer && state === 'running');
+function carrierOf(fault: Fault, { client, clusterStatus }: PageProps): Client {
+  if (!('peer' in fault) || fault.peer !== namesById(clusterStatus).get(clusterStatus.self)) return client;
+  const other = clusterStatus.demo?.peers.find(
+    ({ name, state }) => name !== fault.peer && state === 'running',
+  );
   return other ? Client.at(other.url) : client;
 }
 
 function Headline({
   findings,
-  play,
+  injectFault,
 }: {
   readonly findings: readonly [Finding, ...Finding[]];
-  readonly play: (move: Move) => void;
+  readonly injectFault: (fault: Fault) => void;
 }): VNode {
   const [worst, ...others] = findings;
   return (
@@ -129,7 +131,7 @@ function Headline({
             ))}
           </ul>
         </div>
-        {worst.remedy && <Help remedy={worst.remedy} play={play} />}
+        {worst.remedy && <Help remedy={worst.remedy} injectFault={injectFault} />}
       </div>
       {/* Without the seconds, which would be read out each time. */}
       <p class="unseen" role="status">
@@ -139,17 +141,23 @@ function Headline({
   );
 }
 
-function Help({ remedy, play }: { readonly remedy: Remedy; readonly play: (move: Move) => void }): VNode {
+function Help({
+  remedy,
+  injectFault,
+}: {
+  readonly remedy: Remedy;
+  readonly injectFault: (fault: Fault) => void;
+}): VNode {
   switch (remedy.do) {
     case 'heal':
       return (
-        <button class="btn main" onClick={() => play(remedy)}>
+        <button class="btn main" onClick={() => injectFault(remedy)}>
           Heal all links
         </button>
       );
     case 'start':
       return (
-        <button class="btn main" onClick={() => play({ do: 'start', peer: remedy.peer })}>
+        <button class="btn main" onClick={() => injectFault({ do: 'start', peer: remedy.peer })}>
           Start {remedy.peer}
         </button>
       );

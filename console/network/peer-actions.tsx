@@ -1,8 +1,8 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { BucketComparison } from '../../src/contract/types/comparison.js';
-import type { Move } from '../../src/contract/types/demo-topology.js';
-import type { SurveyedPeer } from '../../src/contract/types/diagnostics.js';
+import type { Fault } from '../../src/contract/types/demo-topology.js';
+import type { ClusterPeer } from '../../src/contract/types/diagnostics.js';
 import { Problem, useAction } from '../base/use-action.js';
 import { Client } from '../base/client.js';
 import { Dialog } from '../base/dialog.js';
@@ -13,27 +13,27 @@ const LABELS = { start: 'Start', stop: 'Stop', kill: 'kill -9' };
 
 export function PeerActions({
   peer,
-  survey,
+  clusterStatus,
   client,
-  play,
-}: PageProps & { readonly peer: SurveyedPeer; readonly play: (move: Move) => void }): VNode {
+  injectFault,
+}: PageProps & { readonly peer: ClusterPeer; readonly injectFault: (fault: Fault) => void }): VNode {
   const { id, name, status } = peer;
   const action = useAction();
   const [compared, setCompared] = useState<readonly BucketComparison[] | undefined>(undefined);
   const [isEvicting, setEvicting] = useState(false);
-  const actor = survey.scene?.peers.find((one) => one.name === name);
-  const moves = !actor ? [] : actor.state === 'running' ? (['stop', 'kill'] as const) : (['start'] as const);
+  const actor = clusterStatus.demo?.peers.find((one) => one.name === name);
+  const faults = !actor ? [] : actor.state === 'running' ? (['stop', 'kill'] as const) : (['start'] as const);
   // Data are compared over a link. Where the page can talk to the peer itself, over all of its links.
-  const itself = id === survey.self ? client : actor && Client.at(actor.url);
-  const canCompare = status && (itself ?? status.links.some((link) => link.peer === survey.self));
+  const itself = id === clusterStatus.self ? client : actor && Client.at(actor.url);
+  const canCompare = status && (itself ?? status.links.some((link) => link.peer === clusterStatus.self));
   const compare = async (): Promise<void> =>
     setCompared(await (itself ?? client).call<BucketComparison[]>('verify', itself ? {} : { peer: id }));
   return (
     <>
       <div class="actions">
-        {moves.map((move, i) => (
-          <button key={i} class="btn small" onClick={() => play({ do: move, peer: name })}>
-            {LABELS[move]}
+        {faults.map((fault, i) => (
+          <button key={i} class="btn small" onClick={() => injectFault({ do: fault, peer: name })}>
+            {LABELS[fault]}
           </button>
         ))}
         {canCompare && (

@@ -1,12 +1,12 @@
 import { BEHIND_MS } from '../../src/services/diagnostics/metrics-recorder.js';
 import { DIAL_FAILED } from '../../src/net/disconnect-reasons.js';
-import type { Brief, Survey, SurveyedPeer } from '../../src/contract/types/diagnostics.js';
+import type { PeerSummary, ClusterStatus, ClusterPeer } from '../../src/contract/types/diagnostics.js';
 import { getOrMake } from '../../src/model/base/get-or-make.js';
 import type { Leadership } from '../../src/model/consensus/leadership.js';
 import type { State } from '../base/state.js';
 import { duration, figure, lasting, sum } from '../base/format.js';
 
-/* What follows from a survey. The headline, the map and the lists all go by these, and so agree. */
+/* What follows from a status query. The headline, the map and the lists all go by these, and so agree. */
 
 /** From here on a clock decides which of two writes is taken for the later one, milliseconds. */
 const CLOCK_OFF_MS = 2_000;
@@ -14,29 +14,29 @@ const CLOCK_OFF_MS = 2_000;
 /** So long after its start a peer may be without a link, milliseconds. */
 const STARTS_MS = 3_000;
 
-export type Answering = SurveyedPeer & { readonly status: Brief };
+export type Answering = ClusterPeer & { readonly status: PeerSummary };
 
-export const answering = ({ peers }: Survey): Answering[] =>
+export const answering = ({ peers }: ClusterStatus): Answering[] =>
   peers.filter((peer): peer is Answering => peer.status !== null);
 export const namesOf = (peers: readonly { readonly name: string }[]): string[] =>
   peers.map(({ name }) => name);
-export const namesById = ({ peers }: Survey): Map<string, string> =>
+export const namesById = ({ peers }: ClusterStatus): Map<string, string> =>
   new Map(peers.map(({ id, name }) => [id, name]));
-export const lackOf = ({ lacks }: SurveyedPeer): number => sum(Object.values(lacks));
+export const lackOf = ({ lag }: ClusterPeer): number => sum(Object.values(lag));
 /** Its machine says so. */
-export const isDown = ({ silence }: SurveyedPeer): boolean => silence === DIAL_FAILED.refused;
-export const isBehind = (peer: SurveyedPeer): boolean => peer.behindMs >= BEHIND_MS && lackOf(peer) > 0;
-export const hasWrongClock = ({ clockAheadMs }: SurveyedPeer): boolean =>
+export const isDown = ({ lastError }: ClusterPeer): boolean => lastError === DIAL_FAILED.refused;
+export const isBehind = (peer: ClusterPeer): boolean => peer.behindMs >= BEHIND_MS && lackOf(peer) > 0;
+export const hasWrongClock = ({ clockAheadMs }: ClusterPeer): boolean =>
   Math.abs(clockAheadMs) >= CLOCK_OFF_MS;
-export const clockOf = ({ clockAheadMs: ms }: SurveyedPeer): string =>
+export const clockOf = ({ clockAheadMs: ms }: ClusterPeer): string =>
   `${duration(1_000 * Math.round(Math.abs(ms) / 1_000))} ${ms > 0 ? 'ahead' : 'behind'}`;
 
-export const isStarting = ({ status }: SurveyedPeer): boolean =>
+export const isStarting = ({ status }: ClusterPeer): boolean =>
   status !== null && !status.failure && status.links.length === 0 && status.uptimeMs < STARTS_MS;
 
 /** Those that links join, also by way of one that has not answered; the largest group first. Who starts or has failed has no links, and that is no cut. */
-export function groupsOf(survey: Survey): Answering[][] {
-  const all = answering(survey).filter(
+export function groupsOf(clusterStatus: ClusterStatus): Answering[][] {
+  const all = answering(clusterStatus).filter(
     (peer) => peer.status.links.length > 0 || !(peer.status.failure ?? isStarting(peer)),
   );
   const parents = new Map<string, string>();
@@ -50,10 +50,10 @@ export function groupsOf(survey: Survey): Answering[][] {
 }
 
 /** The same writes must make the same data. @returns a bucket in which this peer does not hold what most do who have all writes */
-export function oddBucketOf(peer: SurveyedPeer, { peers }: Survey): string | undefined {
-  const hashAt = ({ status, lacks }: SurveyedPeer, bucket: string): string | undefined => {
+export function oddBucketOf(peer: ClusterPeer, { peers }: ClusterStatus): string | undefined {
+  const hashAt = ({ status, lag }: ClusterPeer, bucket: string): string | undefined => {
     const { policy, hash } = status?.buckets[bucket] ?? {};
-    return policy !== peer.status?.buckets[bucket]?.policy || Object.hasOwn(lacks, bucket)
+    return policy !== peer.status?.buckets[bucket]?.policy || Object.hasOwn(lag, bucket)
       ? undefined
       : (hash ?? undefined);
   };
@@ -71,17 +71,18 @@ export interface Condition {
 
 /** @param groups as `groupsOf` makes them */
 export function conditionOf(
-  peer: SurveyedPeer,
-  survey: Survey,
-  groups: readonly (readonly SurveyedPeer[])[],
+  peer: ClusterPeer,
+  clusterStatus: ClusterStatus,
+  groups: readonly (readonly ClusterPeer[])[],
 ): Condition {
-  const { status, name, silentMs } = peer;
+  const { status, name, unresponsiveMs } = peer;
   const lack = lackOf(peer);
-  const played = survey.scene?.peers.find((one) => one.name === name)?.state ?? 'running';
+  const played = clusterStatus.demo?.peers.find((one) => one.name === name)?.state ?? 'running';
   if (!status)
     return {
       state: 'down',
-      note: played === 'running' ? `${isDown(peer) ? 'down' : 'silent'} for ${lasting(silentMs)}` : played,
+      note:
+        played === 'running' ? `${isDown(peer) ? 'down' : 'silent'} for ${lasting(unresponsiveMs)}` : played,
     };
   if (status.failure)
     return { state: 'fault', note: status.failure.code === 'DISK_FULL' ? 'disk full' : 'takes no writes' };
@@ -93,7 +94,7 @@ export function conditionOf(
   if (hasWrongClock(peer)) return { state: 'fault', note: `clock ${clockOf(peer)}` };
   if (isBehind(peer)) return { state: 'behind', note: `${figure(lack)} behind` };
   const refused = status.links.filter((link) => link.refused);
-  return 2 * refused.length > status.links.length || oddBucketOf(peer, survey) !== undefined
+  return 2 * refused.length > status.links.length || oddBucketOf(peer, clusterStatus) !== undefined
     ? { state: 'fault', note: 'a bucket differs' }
     : { state: 'sync' };
 }
@@ -112,8 +113,8 @@ export interface Realm {
   readonly spare: number;
 }
 
-export function realmsOf(survey: Survey, groups: readonly (readonly Answering[])[]): Realm[] {
-  const peers = answering(survey);
+export function realmsOf(clusterStatus: ClusterStatus, groups: readonly (readonly Answering[])[]): Realm[] {
+  const peers = answering(clusterStatus);
   const buckets = new Set(peers.flatMap(({ status }) => Object.keys(status.buckets)));
   return [...buckets].flatMap((bucket) => {
     const said = peers
@@ -121,7 +122,7 @@ export function realmsOf(survey: Survey, groups: readonly (readonly Answering[])
         const view = peer.status.buckets[bucket]?.leadership;
         return view ? { peer, view } : [];
       })
-      .sort(({ view: a }, { view: b }) => b.term - a.term || b.decided - a.decided);
+      .sort(({ view: a }, { view: b }) => b.term - a.term || b.commitIndex - a.commitIndex);
     if (!said[0]) return [];
     // A peer whose store has failed sees no voters at all.
     const latest = (said.find(({ peer }) => !peer.status.failure) ?? said[0]).view;

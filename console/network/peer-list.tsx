@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { Move } from '../../src/contract/types/demo-topology.js';
-import type { SurveyedPeer } from '../../src/contract/types/diagnostics.js';
+import type { Fault } from '../../src/contract/types/demo-topology.js';
+import type { ClusterPeer } from '../../src/contract/types/diagnostics.js';
 import { useFingerprint } from '../auth/security-status.js';
 import type { PageProps } from '../base/page-props.js';
 import { amend, href } from '../base/route.js';
@@ -16,27 +16,27 @@ import { PeerActions } from './peer-actions.js';
 import { idOf } from './use-selected-write.js';
 
 interface Props extends PageProps {
-  readonly peers: readonly (SurveyedPeer & MapPeer)[];
+  readonly peers: readonly (ClusterPeer & MapPeer)[];
   readonly links: readonly NamedLink[];
   readonly arrivals: readonly Arrival[];
   readonly open: string | undefined;
-  readonly play: (move: Move) => void;
+  readonly injectFault: (fault: Fault) => void;
 }
 
 /** All that the map has, in words. Of many peers only those that need a look, until all are asked for. */
 export function Peers(props: Props): VNode {
-  const { peers, survey, open } = props;
+  const { peers, clusterStatus, open } = props;
   const [wantsAll, setWantsAll] = useState(false);
   const shown = peers.filter(
     ({ id, note }) =>
-      wantsAll || peers.length <= FEW || note !== undefined || id === open || id === survey.self,
+      wantsAll || peers.length <= FEW || note !== undefined || id === open || id === clusterStatus.self,
   );
   return (
     <section aria-label="Peers">
       <h2>
         Peers{' '}
         <span>
-          {answering(survey).length} of {peers.length} answer
+          {answering(clusterStatus).length} of {peers.length} answer
         </span>
       </h2>
       <ul>
@@ -49,7 +49,7 @@ export function Peers(props: Props): VNode {
             >
               <Sign state={peer.state} />
               <b>
-                {peer.name} {peer.id === survey.self && <small>this one</small>}
+                {peer.name} {peer.id === clusterStatus.self && <small>this one</small>}
               </b>
               <span class={peer.state === 'sync' ? 'soft' : 'lacks'}>{peer.note ?? 'in sync'}</span>
             </button>
@@ -66,14 +66,14 @@ export function Peers(props: Props): VNode {
   );
 }
 
-function Opened(props: Props & { readonly peer: SurveyedPeer }): VNode {
-  const { peer, survey, links, arrivals, play } = props;
-  const { id, name, url, status, lacks } = peer;
+function Opened(props: Props & { readonly peer: ClusterPeer }): VNode {
+  const { peer, clusterStatus, links, arrivals, injectFault } = props;
+  const { id, name, url, status, lag } = peer;
   const box = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => {
     box.current?.scrollIntoView({ block: 'nearest' });
   }, []);
-  const lacking = Object.entries(lacks).map(([bucket, count]) => `${many(count, 'write')} in ${bucket}`);
+  const lacking = Object.entries(lag).map(([bucket, count]) => `${many(count, 'write')} in ${bucket}`);
   const writes = status?.writes.map((write) => (
     <a key={idOf(write)} class="link code" href={href(['network'], { peer: name, write: idOf(write) })}>
       {write.key}
@@ -89,10 +89,10 @@ function Opened(props: Props & { readonly peer: SurveyedPeer }): VNode {
     ),
     Fingerprint: fingerprint && <code class="fingerprint">{fingerprint}</code>,
     Runs: status && `for ${lasting(status.uptimeMs)}, version ${status.version}`,
-    Failure: status?.failure?.message ?? peer.silence,
+    Failure: status?.failure?.message ?? peer.lastError,
     Lacks: lacking.length > 0 ? listed(lacking, Infinity) : status && 'nothing',
     'This write': arrival
-      ? storyOf(arrival, namesById(survey))
+      ? storyOf(arrival, namesById(clusterStatus))
       : arrivals.length > 0 && absenceOf(id, props.peers),
     'Wrote last': writes?.[0] && writes,
   };
@@ -118,15 +118,15 @@ function Opened(props: Props & { readonly peer: SurveyedPeer }): VNode {
               <span>
                 {to} <small>{link.note}</small>
               </span>
-              {survey.scene &&
-                movesOn(link).map((move, i) => (
+              {clusterStatus.demo &&
+                listFaults(link).map((fault, i) => (
                   <button
                     key={i}
                     class="link"
-                    aria-label={`${move.do} the link to ${to}`}
-                    onClick={() => play(move)}
+                    aria-label={`${fault.do} the link to ${to}`}
+                    onClick={() => injectFault(fault)}
                   >
-                    {move.do}
+                    {fault.do}
                   </button>
                 ))}
             </li>
@@ -137,7 +137,7 @@ function Opened(props: Props & { readonly peer: SurveyedPeer }): VNode {
   );
 }
 
-function movesOn({ names, state }: NamedLink): Move[] {
+function listFaults({ names, state }: NamedLink): Fault[] {
   const links = [names];
   if (state === 'cut') return [{ do: 'heal', links }];
   return [

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Reach, WriteName } from '../../src/contract/types/diagnostics.js';
+import type { Propagation, WriteId } from '../../src/contract/types/diagnostics.js';
 import { isJson } from '../../src/model/base/is-json.js';
 import { Problem, useAction } from '../base/use-action.js';
 import { Client } from '../base/client.js';
@@ -14,22 +14,25 @@ const LISTED = 4;
 const VERBATIM = { spellcheck: false, autocapitalize: 'off' } as const;
 
 interface Props extends PageProps {
-  readonly shown: WriteName | undefined;
-  readonly onWritten: (write: WriteName) => void;
+  readonly shown: WriteId | undefined;
+  readonly onWritten: (write: WriteId) => void;
 }
 
 export function Writes(props: Props): VNode {
-  const { survey, route, shown } = props;
+  const { clusterStatus, route, shown } = props;
   const pinned = route.query['write'];
   // Nobody can choose from a list that runs away.
-  const [held, setHeld] = useState<readonly Reach[] | undefined>(undefined);
-  const [hold, release] = [() => setHeld(held ?? survey.writes), () => setHeld(undefined)];
-  const writes = (held && survey.writesPerSecond >= 2 ? held : survey.writes).slice(0, LISTED);
+  const [held, setHeld] = useState<readonly Propagation[] | undefined>(undefined);
+  const [hold, release] = [() => setHeld(held ?? clusterStatus.writes), () => setHeld(undefined)];
+  const writes = (held && clusterStatus.writesPerSecond >= 2 ? held : clusterStatus.writes).slice(0, LISTED);
   return (
     <section aria-label="Writes">
       <h2>
         Writes{' '}
-        <span>{survey.writesPerSecond >= 2 && `${figure(Math.round(survey.writesPerSecond))} a second`}</span>
+        <span>
+          {clusterStatus.writesPerSecond >= 2 &&
+            `${figure(Math.round(clusterStatus.writesPerSecond))} a second`}
+        </span>
       </h2>
       <Compose {...props} />
       <ul onPointerEnter={hold} onPointerLeave={release} onFocusIn={hold} onFocusOut={release}>
@@ -42,8 +45,8 @@ export function Writes(props: Props): VNode {
             >
               <code>{legible(write.key ?? write.version)}</code>
               <span class="soft">
-                {write.holders} of {survey.peers.length}
-                {write.ms !== null && write.holders > 1 && ` · ${duration(write.ms)}`}
+                {write.replicas} of {clusterStatus.peers.length}
+                {write.ms !== null && write.replicas > 1 && ` · ${duration(write.ms)}`}
               </span>
             </button>
           </li>
@@ -59,10 +62,10 @@ export function Writes(props: Props): VNode {
 }
 
 /** Outside a demo it is empty, and adds keys only: a value is replaced where it is seen, on the page of the data. */
-function Compose({ survey, client, onWritten }: Props): VNode {
+function Compose({ clusterStatus, client, onWritten }: Props): VNode {
   const action = useAction();
-  const { scene } = survey;
-  const own = answering(survey).find(({ id }) => id === survey.self);
+  const { demo } = clusterStatus;
+  const own = answering(clusterStatus).find(({ id }) => id === clusterStatus.self);
   const buckets = Object.entries(own?.status.buckets ?? {}).filter(
     ([, { policy }]) => policy !== 'counter' && policy !== 'set',
   );
@@ -74,7 +77,7 @@ function Compose({ survey, client, onWritten }: Props): VNode {
       url,
     } = Object.fromEntries(new FormData(form)) as Partial<Record<string, string>>;
     const text = isJson(value) ? value : JSON.stringify(value);
-    const options = { bucket, raw: true, ...(!scene && { ifVersion: null }) };
+    const options = { bucket, raw: true, ...(!demo && { ifVersion: null }) };
     const { version } = await (url ? Client.at(url) : client).call<{ version: string }>(
       'set',
       key,
@@ -96,11 +99,11 @@ function Compose({ survey, client, onWritten }: Props): VNode {
         name="key"
         aria-label="Key"
         placeholder="a new key"
-        defaultValue={scene && 'MonChamp'}
+        defaultValue={demo && 'MonChamp'}
         required
         {...VERBATIM}
       />
-      <input name="value" aria-label="Value" placeholder="value" defaultValue={scene && '42'} {...VERBATIM} />
+      <input name="value" aria-label="Value" placeholder="value" defaultValue={demo && '42'} {...VERBATIM} />
       <select name="bucket" aria-label="Bucket">
         {buckets.map(([name]) => (
           <option key={name} value={name}>
@@ -108,10 +111,10 @@ function Compose({ survey, client, onWritten }: Props): VNode {
           </option>
         ))}
       </select>
-      {scene && (
+      {demo && (
         <select name="url" aria-label="Where">
           <option value="">here</option>
-          {scene.peers
+          {demo.peers
             .filter(({ state }) => state === 'running')
             .map(({ name, url }) => (
               <option key={name} value={url}>
@@ -120,7 +123,7 @@ function Compose({ survey, client, onWritten }: Props): VNode {
             ))}
         </select>
       )}
-      <button class={scene && survey.writes.length === 0 ? 'btn main' : 'btn'}>
+      <button class={demo && clusterStatus.writes.length === 0 ? 'btn main' : 'btn'}>
         {action.isBusy ? 'Writing…' : 'Write'}
       </button>
       <Problem error={action.error} />

@@ -1,5 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { Survey, Trace, TracedArrival, WriteName } from '../../src/contract/types/diagnostics.js';
+import type { ClusterStatus, Trace, TracedArrival, WriteId } from '../../src/contract/types/diagnostics.js';
 import { useLatest, usePoll } from '../base/hooks.js';
 import type { PageProps } from '../base/page-props.js';
 import { amend } from '../base/route.js';
@@ -10,16 +10,16 @@ import { type Playhead, usePlay } from '../visualization/playhead.js';
 const DWELL_MS = 4_000;
 
 /** As the address has it. */
-export const idOf = ({ bucket, version }: WriteName): string => `${bucket}.${version}`;
+export const idOf = ({ bucket, version }: WriteId): string => `${bucket}.${version}`;
 
-const isEverywhere = ({ bucket, arrivals }: Trace, { peers }: Survey): boolean =>
+const isEverywhere = ({ bucket, arrivals }: Trace, { peers }: ClusterStatus): boolean =>
   peers.every(({ id, status }) => !status?.buckets[bucket] || arrivals.some(({ peer }) => peer === id));
 
 /** On one machine several hops fit into a millisecond. They are drawn one after the other, within what is rounded away. */
-const drawn = ({ how, ms, ...arrival }: TracedArrival): Arrival => ({
+const drawn = ({ via, ms, ...arrival }: TracedArrival): Arrival => ({
   ...arrival,
   ms: ms === null ? null : ms + 0.49 * (1 - 0.6 ** (arrival.hops ?? 0)),
-  isLate: how === 'delta' || how === 'repair',
+  isLate: via === 'delta' || via === 'repair',
 });
 
 interface Shown {
@@ -27,25 +27,25 @@ interface Shown {
   readonly arrivals: readonly Arrival[];
   readonly error: Error | undefined;
   /** Plays this one now, and goes on with those that come later. */
-  readonly show: (write: WriteName) => void;
+  readonly show: (write: WriteId) => void;
 }
 
 /** The write that is played: the one in the address, else the latest, as soon as the one before has been played to its end. */
-export function useShown({ client, survey, route }: PageProps, head: Playhead): Shown {
-  const latest = survey.writes[0] && idOf(survey.writes[0]);
+export function useShown({ client, clusterStatus, route }: PageProps, head: Playhead): Shown {
+  const latest = clusterStatus.writes[0] && idOf(clusterStatus.writes[0]);
   const [followed, setFollowed] = useState({ id: latest, since: performance.now() });
   useEffect(() => {
     const isOver =
       followed.id === undefined || (head.place === 1 && performance.now() - followed.since > DWELL_MS);
     if (isOver && latest !== undefined && latest !== followed.id)
       setFollowed({ id: latest, since: performance.now() });
-  }, [survey]);
+  }, [clusterStatus]);
   const id = route.query['write'] ?? followed.id;
   const { value, error } = usePoll(
     async (): Promise<Trace | undefined> => {
       if (id === undefined) return undefined;
       const known = last.current;
-      if (known && idOf(known) === id && isEverywhere(known, survey)) return known;
+      if (known && idOf(known) === id && isEverywhere(known, clusterStatus)) return known;
       const parts = id.split('.');
       return client.call<Trace>('trace', parts.slice(-2).join('.'), { bucket: parts.slice(0, -2).join('.') });
     },
@@ -58,10 +58,10 @@ export function useShown({ client, survey, route }: PageProps, head: Playhead): 
   // Again when it has come further, as after a cut.
   usePlay(
     head,
-    trace && `${idOf(trace)} ${trace.holders}`,
+    trace && `${idOf(trace)} ${trace.replicas}`,
     arrivals.flatMap(({ ms }) => ms ?? []),
   );
-  const show = (write: WriteName): void => {
+  const show = (write: WriteId): void => {
     setFollowed({ id: idOf(write), since: performance.now() });
     amend({ write: undefined });
     // On a phone the form is far below it.

@@ -18,7 +18,7 @@ export function SimulatePage({ route: { query } }: PageProps): VNode {
   const isBusy = share !== undefined;
   const answer = result && !isBusy ? answerOf(result) : undefined;
   const lanes = query['lanes'] === 'flood' ? 'flood' : 'tree';
-  // Surveys and progress come all the time: they neither draw the pictures again, nor undo what is being typed.
+  // Status queries and progress come all the time: they neither draw the pictures again, nor undo what is being typed.
   const form = useMemo(() => <ScenarioForm scenario={scenario} />, [scenario]);
   const pictures = useMemo(
     () => result && <SideBySide key={JSON.stringify(result.scenario)} result={result} lanes={lanes} />,

@@ -57,7 +57,7 @@ groups:
           runbook: docs/OPERATIONS.md#status
 
       - alert: RumeurLagging
-        expr: rumeur_replication_delay_seconds{percentile="95"} > 10
+        expr: rumeur_replication_delay_seconds{quantile="0.95"} > 10
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -75,7 +75,7 @@ groups:
           runbook: docs/OPERATIONS.md#error-codes
 
       - alert: RumeurWritesSlow
-        expr: rumeur_write_duration_seconds{percentile="99"} > 1
+        expr: rumeur_write_duration_seconds{quantile="0.99"} > 1
         for: 10m
         labels: { severity: warning }
         annotations:

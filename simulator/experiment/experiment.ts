@@ -150,7 +150,7 @@ function measure(
     prunes: messages['prune'] ?? 0,
     byDeltas: needed === 0 ? 0 : stretch.deltaNews / needed,
     bytes,
-    leastBytes: Math.round(stretch.leastBytes),
+    minBytes: Math.round(stretch.minBytes),
     messages,
     lastPeer: stretch.lastPeer,
     spread: chartOf(stretch.times, stretch.writes * (world.peers.length - 1)),
@@ -158,11 +158,11 @@ function measure(
   };
 }
 
-function spreadOf(values: readonly number[]): { mean: number; most: number } {
-  if (values.length === 0) return { mean: 0, most: 0 };
+function spreadOf(values: readonly number[]): { mean: number; max: number } {
+  if (values.length === 0) return { mean: 0, max: 0 };
   return {
     mean: values.reduce((sum, value) => sum + value, 0) / values.length,
-    most: values.reduce((most, value) => Math.max(most, value), 0),
+    max: values.reduce((max, value) => Math.max(max, value), 0),
   };
 }
 

@@ -19,14 +19,14 @@ export interface Hops {
   readonly mean: number;
   /** The longest way of each write, on average over the writes. */
   readonly last: number;
-  readonly most: number;
+  readonly max: number;
 }
 
 /** How long writes took to come to the last peer that got them, milliseconds. */
 export interface LastArrivals {
   readonly medianMs: number;
   readonly p99Ms: number;
-  readonly mostMs: number;
+  readonly maxMs: number;
 }
 
 /** After so many writes of an origin it is known which links bring them first. */
@@ -45,7 +45,7 @@ export class Stretch {
   pushedNews = 0;
   deltaNews = 0;
   /** Of the messages that brought news, the bytes of just the news: the theoretical minimum of what is sent. */
-  leastBytes = 0;
+  minBytes = 0;
   /** Of writes whose trees had grown: how many there are, operations that arrived, and those of them that were news. */
   readonly grown = { writes: 0, received: 0, needed: 0 };
 
@@ -101,14 +101,14 @@ export class Stretch {
     if (hops[to.place] !== 0) return;
     hops[to.place] = Math.min(MOST_HOPS, Math.max(1, hops[from.place] ?? 0)) + 1;
     afterMs[to.place] = this.#world.now - madeAt;
-    this.leastBytes += bytes;
+    this.minBytes += bytes;
     if (isGrown) this.grown.needed++;
     if (kind === 'push') this.pushedNews++;
     else this.deltaNews++;
   }
 
   get hops(): Hops {
-    let [count, sum, most, lasts] = [0, 0, 0, 0];
+    let [count, sum, max, lasts] = [0, 0, 0, 0];
     for (const { hops } of this.#writes) {
       let last = 0;
       for (const n of hops) {
@@ -118,16 +118,16 @@ export class Stretch {
         last = Math.max(last, n - 1);
       }
       lasts += last;
-      most = Math.max(most, last);
+      max = Math.max(max, last);
     }
-    return { mean: sum / Math.max(1, count), last: lasts / Math.max(1, this.writes), most };
+    return { mean: sum / Math.max(1, count), last: lasts / Math.max(1, this.writes), max };
   }
 
   get lastPeer(): LastArrivals {
     const lasts = this.#writes.map(({ afterMs }) => afterMs.reduce((last, ms) => Math.max(last, ms), 0));
     lasts.sort((a, b) => a - b);
     const at = (share: number): number => Math.round(lasts[Math.ceil(share * lasts.length) - 1] ?? 0);
-    return { medianMs: at(0.5), p99Ms: at(0.99), mostMs: at(1) };
+    return { medianMs: at(0.5), p99Ms: at(0.99), maxMs: at(1) };
   }
 
   /** How long each arrival but the writers' own took, milliseconds, ascending. */

@@ -52,8 +52,8 @@ export interface ExperimentResult {
   readonly byDeltas: number;
   /** Sent in all from the first write on; and what would have been sent had each write come to each peer just once. */
   readonly bytes: number;
-  readonly leastBytes: number;
-  readonly bytesPerPeer: { readonly mean: number; readonly most: number };
+  readonly minBytes: number;
+  readonly bytesPerPeer: { readonly mean: number; readonly max: number };
   /** From each write until the last peer had it. */
   readonly lastPeer: LastArrivals;
   /** Sent from the first write on, by type. */

@@ -90,7 +90,7 @@ export class PeerNode {
     // All that a member can ask without a link.
     enclosure?.seals.inside.on('request', ({ socket }, response) => {
       response.setHeader('connection', 'close');
-      if (enclosure.seals.isOfMember(socket)) response.end(this.service.overview.report());
+      if (enclosure.seals.isOfMember(socket)) response.end(this.service.overview.nodeSummary());
       else response.writeHead(403).end();
     });
     const report = (error: RumeurError, event: string): void =>

@@ -21,7 +21,7 @@ import type { AttachedServerConfig } from './shared-config.js';
 import { splitShared } from './split-shared.js';
 import type { PeerInfo, Status, SyncCheck } from '../services/service.js';
 import { traceAt } from '../services/diagnostics/operations.js';
-import type { RecentHistory, Survey, Trace } from '../contract/types/diagnostics.js';
+import type { RecentMetrics, ClusterStatus, Trace } from '../contract/types/diagnostics.js';
 import type { TopicMessage } from '../contract/types/events.js';
 import { checkKey, checkString, decodeValue, encodeValue } from '../contract/values.js';
 import { WatchStream } from '../client/watch-stream.js';
@@ -207,10 +207,10 @@ export class Peer extends PeerData {
   }
 
   /** Compares with every linked peer now, and tells whether all are in sync; `status` then says who is how far behind. */
-  compare(options: AbortOption = NO_OPTIONS): Promise<SyncCheck> {
+  checkSync(options: AbortOption = NO_OPTIONS): Promise<SyncCheck> {
     return this.#gate.attempt(options, () => {
       checkOptions(options, []);
-      return this.#node.service.compare();
+      return this.#node.service.checkSync();
     });
   }
 
@@ -296,10 +296,10 @@ export class Peer extends PeerData {
   }
 
   /** Asks all peers how they are, over the links that there are. It takes a round trip to the farthest, and a second where one does not answer. */
-  survey(options: AbortOption = NO_OPTIONS): Promise<Survey> {
+  clusterStatus(options: AbortOption = NO_OPTIONS): Promise<ClusterStatus> {
     return this.#gate.attempt(options, () => {
       checkOptions(options, []);
-      return this.#node.service.overview.survey();
+      return this.#node.service.overview.clusterStatus();
     });
   }
 
@@ -315,8 +315,8 @@ export class Peer extends PeerData {
   }
 
   /** The last ten minutes of this peer, a point for every two seconds. */
-  history(): Promise<RecentHistory> {
-    return this.#gate.attempt(null, () => this.#node.service.overview.history());
+  recentMetrics(): Promise<RecentMetrics> {
+    return this.#gate.attempt(null, () => this.#node.service.overview.recentMetrics());
   }
 
   /** Flushes, says goodbye to the others and releases port and store. May be called again. */

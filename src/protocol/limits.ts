@@ -71,6 +71,6 @@ export const MAX_RENEWALS = 1024;
 /** Holders and waiters of locks in one answer. */
 export const MAX_LOCK_ROWS = 2000;
 
-/** Writes that one survey asks about, and the bytes of one answer. */
-export const MAX_SOUGHT = 64;
-export const MAX_REPORT_BYTES = 2 ** 20;
+/** Writes that one status query asks about, and the bytes of one answer. */
+export const MAX_TRACED_WRITES = 64;
+export const MAX_SUMMARY_BYTES = 2 ** 20;

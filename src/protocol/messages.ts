@@ -44,10 +44,10 @@ import {
   MAX_MEMBER_ORIGINS,
   MAX_MEMBERS,
   MAX_ORIGINS,
-  MAX_REPORT_BYTES,
+  MAX_SUMMARY_BYTES,
   MAX_SENDERS,
   MAX_SHUFFLED,
-  MAX_SOUGHT,
+  MAX_TRACED_WRITES,
   MAX_VOTERS,
 } from './limits.js';
 import { MalformedMessage } from './malformed.js';
@@ -141,9 +141,9 @@ const wanted = checked(vectors, (buckets) => {
       if (count(set) > MAX_GRAFT_DOTS) throw new MalformedMessage('a graft of too many writes');
 });
 
-const sought = record({ bucket, origin, seq });
+const traced = record({ bucket, origin, seq });
 const reported = checked(content, (json) => {
-  if (Buffer.byteLength(json) > MAX_REPORT_BYTES) throw new MalformedMessage('a report without end');
+  if (Buffer.byteLength(json) > MAX_SUMMARY_BYTES) throw new MalformedMessage('a report without end');
 });
 
 /**
@@ -198,13 +198,13 @@ export const TABLE = {
       claims: vector,
       exact: flag,
       last: flag,
-      heldUntil: uint,
+      deferredUntil: uint,
       seenUpTo: stamp,
     }),
   ],
   credit: [9, record({ request: uint, chunks: uint })],
   cancel: [10, record({ request: uint, reason })],
-  below: [11, record({ request: uint })],
+  repairRequired: [11, record({ request: uint })],
   ping: [12, record({ id: uint, clock: uint })],
   pong: [13, record({ id: uint, clock: uint })],
   peers: [14, record({ addresses: listOf(address, MAX_ADDRESSES) })],
@@ -245,11 +245,14 @@ export const TABLE = {
   shuffle: [27, record({ id: uint, hops: uint, crowd: uint, addresses: listOf(address, MAX_SHUFFLED) })],
   shuffled: [28, record({ id: uint, crowd: uint, addresses: listOf(address, MAX_SHUFFLED) })],
   topic: [29, record({ ...wave, topic: key, message: content })],
-  ask: [30, record({ ...wave, writes: asked, patienceMs: uint })],
-  holds: [31, record({ to: session, peer, buckets: vectors })],
-  heard: [32, record({ senders: setOf(pair(session, seq), MAX_SENDERS, 'a sender', ([name]) => name) })],
-  follow: [33, record({ senders: setOf(session, MAX_SENDERS, 'a sender', (name) => name), wanted: flag })],
-  seat: [
+  ackRequest: [30, record({ ...wave, writes: asked, patienceMs: uint })],
+  ackResponse: [31, record({ to: session, peer, buckets: vectors })],
+  seenSeqs: [32, record({ senders: setOf(pair(session, seq), MAX_SENDERS, 'a sender', ([name]) => name) })],
+  subscribeSender: [
+    33,
+    record({ senders: setOf(session, MAX_SENDERS, 'a sender', (name) => name), wanted: flag }),
+  ],
+  voterHello: [
     34,
     record({
       bucket,
@@ -259,15 +262,18 @@ export const TABLE = {
       isLeader: flag,
     }),
   ],
-  ballot: [35, record({ bucket, term: uint, trial: flag, tailTerm: uint, last: uint })],
-  vote: [36, record({ bucket, term: uint, trial: flag, yes: flag })],
-  propose: [37, record({ bucket, term: uint, round: uint, decided: uint, base: uint, frames })],
-  accepted: [38, record({ bucket, term: uint, round: uint, last: uint })],
+  requestVote: [35, record({ bucket, term: uint, preVote: flag, tailTerm: uint, last: uint })],
+  vote: [36, record({ bucket, term: uint, preVote: flag, granted: flag })],
+  append: [37, record({ bucket, term: uint, round: uint, decided: uint, base: uint, frames })],
+  appendAck: [38, record({ bucket, term: uint, round: uint, last: uint })],
   forward: [39, record({ bucket, request: uint, withinMs: uint, deed })],
-  ruled: [40, record({ bucket, request: uint, upTo: uint, ruling })],
-  survey: [41, record({ sender: session, round: uint, hops: uint, sought: listOf(sought, MAX_SOUGHT) })],
-  report: [42, record({ to: session, round: uint, text: reported })],
-  retired: [43, record({ bucket, hash: orNull(hash), except: eachOrigin(origin, MAX_ORIGINS) })],
+  forwardResult: [40, record({ bucket, request: uint, upTo: uint, ruling })],
+  statusRequest: [
+    41,
+    record({ sender: session, round: uint, hops: uint, traced: listOf(traced, MAX_TRACED_WRITES) }),
+  ],
+  statusResponse: [42, record({ to: session, round: uint, text: reported })],
+  pastWriters: [43, record({ bucket, hash: orNull(hash), except: eachOrigin(origin, MAX_ORIGINS) })],
 } satisfies Record<string, [number, unknown]>;
 
 type Table = typeof TABLE;
@@ -315,17 +321,17 @@ export type Probed = Of<'probed'>;
 export type Address = In<typeof address>;
 export type Shuffle = Of<'shuffle'>;
 export type Shuffled = Of<'shuffled'>;
-export type Ask = Of<'ask'>;
-export type Holds = Of<'holds'>;
-export type Seat = Of<'seat'>;
-export type Ballot = Of<'ballot'>;
+export type AckRequest = Of<'ackRequest'>;
+export type AckResponse = Of<'ackResponse'>;
+export type VoterHello = Of<'voterHello'>;
+export type RequestVote = Of<'requestVote'>;
 export type Vote = Of<'vote'>;
-export type Propose = Of<'propose'>;
-export type Accepted = Of<'accepted'>;
+export type Append = Of<'append'>;
+export type AppendAck = Of<'appendAck'>;
 export type Forward = Of<'forward'>;
-export type Ruled = Of<'ruled'>;
-export type Sought = In<typeof sought>;
-export type SurveyRequest = Of<'survey'>;
-export type SurveyReport = Of<'report'>;
-export type Retired = Of<'retired'>;
-export type Wave = Pick<Ask, keyof typeof wave>;
+export type ForwardResult = Of<'forwardResult'>;
+export type TracedWrite = In<typeof traced>;
+export type StatusRequest = Of<'statusRequest'>;
+export type StatusResponse = Of<'statusResponse'>;
+export type PastWritersMessage = Of<'pastWriters'>;
+export type Wave = Pick<AckRequest, keyof typeof wave>;

@@ -148,9 +148,9 @@ export class Replica {
   }
 
   /** How many links are wanted, if not one to each. */
-  get linksWanted(): { readonly least: number; readonly most: number } | undefined {
+  get activeView(): { readonly min: number; readonly max: number } | undefined {
     const { least, degree } = this.#links.views;
-    return this.core.isCrowded ? { least, most: degree } : undefined;
+    return this.core.isCrowded ? { min: least, max: degree } : undefined;
   }
 
   get peerId(): PeerId {

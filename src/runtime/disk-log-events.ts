@@ -17,7 +17,7 @@ export function failureNote(error: RumeurError): Note {
     : 'writes are refused while the store is opened anew';
   return {
     level: 'error',
-    event: EVENTS[error.code] ?? 'peer-broken',
+    event: EVENTS[error.code] ?? 'replica-crashed',
     message: `this peer can only be read: ${error.message}; ${next}`,
     fields: fieldsOf(error),
   };
@@ -26,7 +26,7 @@ export function failureNote(error: RumeurError): Note {
 /** @param ms how long nothing could be written */
 export const resumedNote = (error: RumeurError, ms: number): Note => ({
   level: 'warn',
-  event: isOfDisk(error) ? 'disk-resumed' : 'peer-resumed',
+  event: isOfDisk(error) ? 'disk-resumed' : 'replica-restarted',
   message: `this peer can be written again, after ${Math.round(ms / 1000)} seconds`,
   fields: { after: error.code, ms: Math.round(ms) },
 });
@@ -57,7 +57,7 @@ export interface PutBack {
 
 export const putBackNote = ({ restored, unreadable }: PutBack): Note => ({
   level: 'warn',
-  event: 'store-restored',
+  event: 'store-salvaged',
   message: `what nobody else had of the damaged store is back, writes: ${restored}; pieces of it that could not be read: ${unreadable}`,
   fields: { restored, unreadable },
 });

@@ -35,7 +35,12 @@ function noted({ around }: Keyring, met: Met, { remoteAddress: from }: TLSSocket
   const { key: fingerprint, by, card } = met;
   const fields = { fingerprint, by, from };
   if (by !== 'record')
-    around.onNote({ level: 'info', event: 'admitted', message: `admitted ${card.name} by ${by}`, fields });
+    around.onNote({
+      level: 'info',
+      event: 'member-added',
+      message: `admitted ${card.name} by ${by}`,
+      fields,
+    });
   return met;
 }
 

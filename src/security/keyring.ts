@@ -87,7 +87,7 @@ export class Keyring {
     return this.save().catch((thrown: unknown) =>
       this.around.onNote({
         level: 'error',
-        event: 'register-unsaved',
+        event: 'trust-store-write-failed',
         message: toRumeurError(thrown).message,
       }),
     );

@@ -98,7 +98,7 @@ export class Porch implements Seals {
       const level = this.#complaints.level(from, message, performance.now());
       around.onNote({
         level,
-        event: 'proof-failed',
+        event: 'peer-auth-failed',
         message: `no link with ${from}: ${message}`,
         fields: { from, hint },
       });

@@ -1,6 +1,6 @@
 import { LEADER_OPERATIONS, reading } from './consensus/operations.js';
 import { ofBucket } from './status/status-bucket.js';
-import { SURVEY_OPERATIONS } from './diagnostics/operations.js';
+import { DIAGNOSTICS_OPERATIONS } from './diagnostics/operations.js';
 import { addPeer, removePeer, verify } from './cluster/operations.js';
 import * as data from './kv/handlers.js';
 import { explain } from './diagnostics/explain-operation.js';
@@ -246,14 +246,14 @@ const TABLE = [
     run: ({ service }) => ({ value: service.getPeers() }),
   },
   {
-    name: 'compare',
+    name: 'checkSync',
     args: [],
     options: [],
     about: 'compares with every linked peer now, and tells whether all are in sync',
     access: 'read',
     touches: 'cluster',
-    http: { method: 'GET', path: '/compare' },
-    run: async ({ service }) => ({ value: await service.compare() }),
+    http: { method: 'GET', path: '/check-sync' },
+    run: async ({ service }) => ({ value: await service.checkSync() }),
   },
   {
     name: 'verify',
@@ -277,7 +277,7 @@ const TABLE = [
   },
   ...ADMISSION_OPERATIONS,
   ...TOKEN_OPERATIONS,
-  ...SURVEY_OPERATIONS,
+  ...DIAGNOSTICS_OPERATIONS,
   ...LEADER_OPERATIONS,
 ] as const satisfies readonly Operation[];
 

@@ -14,7 +14,7 @@ import type { IncrementOptions, CommitOptions } from '../contract/types/options.
 import type { Confirmation, QuorumTarget } from './kv/writes/quorum.js';
 import type { InvalidateFilter } from '../contract/pattern.js';
 import type { Held, Reads, Siblings, Soon } from './kv/reads.js';
-import type { ServiceLevels } from '../contract/types/latency.js';
+import type { LatencyStats } from '../contract/types/latency.js';
 import type { Overview } from './diagnostics/overview.js';
 import type { RowChange, Told, TopicMessage } from '../contract/types/events.js';
 import type { InviteResult, InviteOptions, JoinResult } from '../contract/types/admission.js';
@@ -67,12 +67,12 @@ export interface PeerInfo {
   /** Milliseconds, `null` before the first measurement. */
   rttMs: number | null;
   direction: Direction | null;
-  /** How its address came to us; `dialed-us` when only by its own dial. */
-  known: AddressSource | 'dialed-us';
+  /** How its address came to us; `inbound` when only by its own dial. */
+  discoveredVia: AddressSource | 'inbound';
   /** Of its key, where it is a member of a secure cluster. A link without one is not encrypted. */
   fingerprint?: string;
   /** At a secure peer, without a link: why the last dial was refused, as that a key is evicted or no member. */
-  refusal?: string;
+  lastError?: string;
 }
 
 /** A bucket of this peer. */
@@ -85,7 +85,7 @@ export interface BucketInfo {
 }
 
 /** A member, perhaps this peer itself, that has not announced to have some of the tombstones that stand here. */
-export interface HeldBy {
+export interface GcBlocker {
   peer: PeerId;
   name: string;
   /** When it last announced what it has, milliseconds since 1970. */
@@ -97,16 +97,16 @@ export interface BucketStatus extends BucketInfo {
   /** Standing tombstones. */
   tombstones: number;
   /** Who keeps tombstones from being dropped, the longest silent first, 8 at most. */
-  heldBy: readonly HeldBy[];
+  gcBlockedBy: readonly GcBlocker[];
   /** For each origin the intervals up to which tombstones were dropped here; absent when none ever was. */
-  floor?: Record<string, string>;
+  gcWatermark?: Record<string, string>;
   /** The order-independent hash of the live entries, 32 hex digits. */
   hash: string;
   /** For each origin the covered intervals, `1-5,7-9`. */
   vector: Record<string, string>;
   /**
    * Only if more than 256 writers have ever written to the bucket: their number, and 32 hex digits over the
-   * whole version vector. `vector` and `floor` then show only the 10 most recent writers.
+   * whole version vector. `vector` and `gcWatermark` then show only the 10 most recent writers.
    */
   writers?: { count: number; hash: string };
   /** Only with the policy `leader`. */
@@ -141,7 +141,7 @@ export interface PeerSync {
    */
   asOf?: { at: number; by: 'link' | 'announcement' };
   /** Changes of what keys hold that came from it since this peer was started, by how they came; absent when there were none. */
-  brought?: { push: number; delta: number; repair: number };
+  received?: { push: number; delta: number; repair: number };
   /** Operations that crossed the present link, pushes and deltas apart; absent without a link. */
   traffic?: {
     pushesSent: number;
@@ -169,7 +169,7 @@ export interface SyncCheck {
   /** All of them have answered, and cover the same writes. */
   inSync: boolean;
   /** How many of them did not answer within 5 seconds; absent when all did. */
-  silent?: number;
+  timedOut?: number;
 }
 
 /** How the disk is, and what the store takes on it. */
@@ -219,13 +219,13 @@ export interface Status {
   /** Former identities of peers that should be evicted; absent when there are none. */
   replacedMembers?: readonly ReplacedMember[];
   /** Addresses at which no peer was met yet; absent when there are none. */
-  unmet?: { url: string; state: PeerState }[];
-  /** In a cluster too large for links to all: below `least` more are dialled, beyond `most` some end. Absent in others. */
-  linksWanted?: { least: number; most: number };
+  unreachedSeeds?: { url: string; state: PeerState }[];
+  /** In a cluster too large for links to all: below `min` more are dialled, beyond `max` some end. Absent in others. */
+  activeView?: { min: number; max: number };
   inSync: boolean;
   /** Until when writes from the future are held back (milliseconds since 1970), by bucket; only where some are. */
-  heldUntil?: Record<string, number>;
-  serviceLevels: ServiceLevels;
+  deferredUntil?: Record<string, number>;
+  latency: LatencyStats;
   /** Counters since the start. */
   counters: Record<string, number>;
 }
@@ -311,7 +311,7 @@ export interface PeerService extends DataService {
    */
   removePeer(peer: string, isEvicted: boolean): Promise<void>;
   /** Compares with every neighbour; resolves when all have answered or are late, so that `status` tells how things stand. */
-  compare(): Promise<SyncCheck>;
+  checkSync(): Promise<SyncCheck>;
   /**
    * Compares data with linked peers entry by entry, bucket by bucket and one after the other, and changes nothing.
    * @throws `NOT_FOUND` for a peer that is not known, `PEER_UNREACHABLE` for one without a link, `OVERLOADED`

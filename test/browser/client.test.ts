@@ -123,7 +123,7 @@ describe('a client in a browser', () => {
     expect(await call('addPeer', url)).toEqual({ ok: true, value: null });
     expect((await call('getPeers')).value).toEqual(
       expect.arrayContaining([
-        expect.objectContaining({ url, known: 'added' }),
+        expect.objectContaining({ url, discoveredVia: 'added' }),
         expect.objectContaining({ id: other.id, state: 'connected' }),
       ]),
     );

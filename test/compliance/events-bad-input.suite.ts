@@ -93,7 +93,7 @@ export function eventsRefuseBadInput(title: string, open: () => Promise<EventsUn
         ['smembers', ['a', { prefix: 'b' }], 'there is no option "prefix"'],
         ['buckets', [1], 'buckets(options?)'],
         ['explain', [], 'explain(key, options?)'],
-        ['compare', [{ bucket: 'default' }], 'it takes none'],
+        ['checkSync', [{ bucket: 'default' }], 'it takes none'],
         ['verify', ['http://127.0.0.1:1'], 'verify(options?)'],
         ['verify', [{ peer: 3001 }], 'option peer is 3001, not a string'],
         ['verify', [{ prefix: 'a' }], 'it takes peer, bucket'],

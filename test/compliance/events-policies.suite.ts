@@ -361,9 +361,9 @@ export function eventsOfPolicies(title: string, open: Open): void {
       const mine = {
         ...written,
         time: expect.any(Number),
-        origin: expect.stringMatching(/^[\w-]{21}$/),
+        writerId: expect.stringMatching(/^[\w-]{21}$/),
         peer: self,
-        came: { at: expect.any(Number), how: 'written' },
+        received: { at: expect.any(Number), via: 'written' },
       };
 
       test('tells who wrote what stands, and what it replaced, the last first', async () => {
@@ -413,8 +413,8 @@ export function eventsOfPolicies(title: string, open: Open): void {
       });
     });
 
-    test('compare answers whether all are in sync', async () => {
-      expect(await value('compare')).toEqual({ inSync: true });
+    test('checkSync answers whether all are in sync', async () => {
+      expect(await value('checkSync')).toEqual({ inSync: true });
     });
 
     test('verify of a peer without links compares nothing, and knows nobody', async () => {
@@ -428,7 +428,7 @@ export function eventsOfPolicies(title: string, open: Open): void {
     test('status names policy, tombstones and who holds them', async () => {
       const { buckets } = (await value('status')) as { buckets: Record<string, unknown> };
       expect(buckets['tags']).toMatchObject({ policy: 'set', tombstones: expect.any(Number) });
-      expect(buckets['orders']).toMatchObject({ policy: 'fww', tombstones: 0, heldBy: [] });
+      expect(buckets['orders']).toMatchObject({ policy: 'fww', tombstones: 0, gcBlockedBy: [] });
     });
 
     test('removePeer with evict: NOT_FOUND for who was never met, though its address is known', async () => {

@@ -256,7 +256,7 @@ export function eventsContract(title: string, open: () => Promise<EventsUnderTes
         state: expect.stringMatching(/^(connecting|down)$/),
         rttMs: null,
         direction: null,
-        known: 'added',
+        discoveredVia: 'added',
       });
       expect(await value('removePeer', 'http://127.0.0.1:9')).toBeNull();
       expect(JSON.stringify(await value('getPeers'))).not.toContain('127.0.0.1:9"');

@@ -34,7 +34,7 @@ const sync = (): Promise<unknown> =>
         [a, b].map(async (peer) => (await peer.getPeers()).some(({ state }) => state === 'connected')),
       )
     ).every(Boolean);
-    return isLinked && (await a.compare()).inSync && (await b.compare()).inSync;
+    return isLinked && (await a.checkSync()).inSync && (await b.checkSync()).inSync;
   });
 
 /** Runs each function while the other peer is stopped, and then restarts both. `second` has the later stamps. */

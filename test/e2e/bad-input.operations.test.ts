@@ -55,8 +55,8 @@ afterAll(async () => {
 
 /** What nobody may change by mistake. */
 const present = async (): Promise<unknown> => {
-  const { buckets, peers, unmet } = await peer.status();
-  return [peers, unmet, Object.values(buckets).map(({ hash, vector }) => [hash, vector])];
+  const { buckets, peers, unreachedSeeds } = await peer.status();
+  return [peers, unreachedSeeds, Object.values(buckets).map(({ hash, vector }) => [hash, vector])];
 };
 
 type Event = (typeof EVENTS)[number];

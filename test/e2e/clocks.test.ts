@@ -87,7 +87,7 @@ describe('wrong clocks', () => {
     await connected(right, 1);
     // Held back at the right one: neither applied nor covered, and its own write stands for now.
     await right.set('both', 'from now');
-    await eventually('it is held back', async () => (await right.status()).heldUntil !== undefined);
+    await eventually('it is held back', async () => (await right.status()).deferredUntil !== undefined);
     expect(await right.get('both')).toBe('from now');
     expect(await right.get('only there')).toBeUndefined();
     expect(await wrong.get('both')).toBe('from the future');

@@ -17,8 +17,8 @@ test.each([1, 2, 3, 4, 5, 6])('a new link is in sync only when the data has arri
   try {
     await source.setMany(ROWS);
     const counts = Promise.all([
-      countWhen(source, async () => (await source.compare()).inSync),
-      countWhen(target, async () => (await target.compare()).inSync),
+      countWhen(source, async () => (await source.checkSync()).inSync),
+      countWhen(target, async () => (await target.checkSync()).inSync),
       countWhen(target, async () => (await target.status()).inSync),
     ]);
     await (run % 2 === 0 ? source.addPeer(target.url) : target.addPeer(source.url));

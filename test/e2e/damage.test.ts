@@ -44,7 +44,7 @@ describe('files that do not hold what was written, of a peer alone', () => {
       { key: 'Ville', value: 'Lyon' },
     ]);
     expect(alone.log).toContain('"event":"store-damaged"');
-    expect(alone.log).toContain('"event":"store-restored"');
+    expect(alone.log).toContain('"event":"store-salvaged"');
     expect((await alone.cli('status')).stdout).toContain(
       'the store was damaged: 2 writes that nobody else had are back, 1 piece could not be read\n',
     );

@@ -91,7 +91,7 @@ describe('the page for people', () => {
       const event = /emitWithAck\((.*)\)$/.exec(example)?.[1];
       // A feed has no end, no voter is lost, this is no demo, and there is no such watch or invitation.
       if (
-        /recover-?[qQ]uorum|[/"](play|join)\b|\/changes|curl .*\/topics\/orders\.\*|"un(watch|subscribe)"/.test(
+        /recover-?[qQ]uorum|[/"](fault|join)\b|\/changes|curl .*\/topics\/orders\.\*|"un(watch|subscribe)"/.test(
           example,
         )
       )

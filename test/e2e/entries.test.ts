@@ -39,7 +39,7 @@ beforeAll(async () => {
   await one.connected(1);
   await eventually(
     'all buckets are in sync',
-    async () => ANSWERS.compare.shape.value.parse(await one.value('compare')).inSync,
+    async () => ANSWERS.checkSync.shape.value.parse(await one.value('checkSync')).inSync,
   );
 }, 60_000);
 afterAll(() => cluster.stop());

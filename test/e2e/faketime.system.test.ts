@@ -49,8 +49,8 @@ describe('a process whose clock is one hour off', () => {
       } else {
         // An hour must pass before the others take what came from the future; until then they say so.
         await eventually('two says so', async () => {
-          const heldUntil = (await two.status()).heldUntil?.['default'] ?? 0;
-          return heldUntil > Date.now() + 3_000_000;
+          const deferredUntil = (await two.status()).deferredUntil?.['default'] ?? 0;
+          return deferredUntil > Date.now() + 3_000_000;
         });
         expect(await two.get('both')).toBe('from the right clock');
       }

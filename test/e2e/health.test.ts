@@ -58,7 +58,10 @@ async function runAdvice(peer: Peer, message: string, ...more: string[]): Promis
 }
 
 const waitUntilHealthy = (peer: Peer): Promise<boolean> =>
-  eventually('the survey finds nothing', async () => findingsOf(await peer.survey())[0].state === 'sync');
+  eventually(
+    'the status query finds nothing',
+    async () => findingsOf(await peer.clusterStatus())[0].state === 'sync',
+  );
 
 test('a voter that lost its disk is reported, and the recommended commands repair it', async () => {
   const [one, , three] = await openAll();
@@ -77,7 +80,7 @@ test('a voter that lost its disk is reported, and the recommended commands repai
   expect(metrics).toContain('rumeur_voter_failure_tolerance{bucket="default"} 0');
   expect(metrics).toContain('rumeur_voters_missing{bucket="default"} 1');
   expect(metrics).toContain('rumeur_replaced_members 1');
-  const { stdout } = await cli(['--url', one.url, 'survey']);
+  const { stdout } = await cli(['--url', one.url, 'status', '--cluster']);
   expect(stdout).toContain('The bucket default lacks the voter node3: no more may fail');
   for (const line of stdout.split('\n').filter((text) => text.includes('`rumeur')))
     await runAdvice(one, line);
@@ -114,7 +117,7 @@ test('after a restore every report shows that writes fail, and names the command
   }
   const hint = expect.stringContaining('--recover-quorum');
   await expect(peers[0].set('seat', 'Bob', { timeoutMs: 50 })).rejects.toMatchObject({ hint });
-  expect(findingsOf(await peers[0].survey())[0]).toMatchObject({ hint });
+  expect(findingsOf(await peers[0].clusterStatus())[0]).toMatchObject({ hint });
   expect((await cli(['--url', peers[0].url, 'status'])).stdout).toMatch(
     /writes fail, NOT_LEADER.*--recover-quorum/,
   );

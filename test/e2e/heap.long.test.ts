@@ -149,7 +149,9 @@ test(
     expect([memory?.state, inSync]).toEqual(['critical', false]);
     expect(await small.get('user:0:0')).toBe(1);
     expect(await call(large, 'set', 'k', 1, { acks: 'all', timeoutMs: 2000 })).toBe('QUORUM_NOT_REACHED');
-    expect((await cli(['--url', large.url, 'survey'])).stdout).toContain('small is out of memory');
+    expect((await cli(['--url', large.url, 'status', '--cluster'])).stdout).toContain(
+      'small is out of memory',
+    );
 
     await small.kill();
     await small.start();

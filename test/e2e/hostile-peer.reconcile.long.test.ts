@@ -38,7 +38,7 @@ describe('a hostile peer that compares', () => {
 
   /** The victim asks what differs, as we claim that it is below our floor. */
   async function compared(): Promise<Compare> {
-    scene.raw.send({ type: 'below', request: await asked() });
+    scene.raw.send({ type: 'repairRequired', request: await asked() });
     return scene.raw.hears('compare');
   }
 
@@ -52,7 +52,7 @@ describe('a hostile peer that compares', () => {
   });
 
   test.each([
-    ['below', (i: number): Message => ({ type: 'below', request: i })],
+    ['repairRequired', (i: number): Message => ({ type: 'repairRequired', request: i })],
     ['differ', (i: number): Message => ({ type: 'differ', request: i, n: 0, blocks: [], start: null })],
     [
       'answer',
@@ -68,7 +68,7 @@ describe('a hostile peer that compares', () => {
         claims: vector([nanoid<OriginId>(), 1, HIGHEST]),
         exact: false,
         last: true,
-        heldUntil: 0,
+        deferredUntil: 0,
         seenUpTo: STAMP_ZERO,
       }),
     ],
@@ -84,7 +84,7 @@ describe('a hostile peer that compares', () => {
     while (performance.now() - from < 1500 && !scene.raw.closed) {
       for (const message of scene.raw.heard.splice(0)) {
         if (message.type === 'deltaRequest') {
-          scene.raw.send({ type: 'below', request: message.request });
+          scene.raw.send({ type: 'repairRequired', request: message.request });
         } else if (message.type === 'compare') {
           rounds++;
           scene.raw.send({ type: 'cancel', request: message.request, reason: 'no' });

@@ -101,7 +101,7 @@ describe('a hostile peer', () => {
       items: [op(nanoid<OriginId>(), 1, 'listed')],
     },
     { type: 'answer', request: 1, n: 1, drop: [0], frames: [], answered: 1 },
-    { type: 'below', request: 1 },
+    { type: 'repairRequired', request: 1 },
     { type: 'roster', full: false, members: [mark()] },
     {
       type: 'members',
@@ -253,14 +253,14 @@ describe('a hostile peer', () => {
       claims: vector([stranger, 1, HIGHEST]),
       exact: false,
       last: true,
-      heldUntil: 0,
+      deferredUntil: 0,
       seenUpTo: STAMP_ZERO,
     });
     raw.send({ type: 'same', round: 99 });
     raw.send({ type: 'pong', id: 99, clock: 0 });
     raw.send({ type: 'credit', request: 99, chunks: 5 });
     raw.send({ type: 'cancel', request: 99, reason: 'never' });
-    raw.send({ type: 'below', request: 99 });
+    raw.send({ type: 'repairRequired', request: 99 });
     raw.send({ type: 'differ', request: 99, n: 0, blocks: [], start: null });
     raw.send({ type: 'answer', request: 99, n: 0, drop: [0], frames, answered: 1 });
     await scene.read();
@@ -281,7 +281,7 @@ describe('a hostile peer', () => {
       claims: vector([stranger, 1, 9]),
       exact: false,
       last: false,
-      heldUntil: 0,
+      deferredUntil: 0,
       seenUpTo: STAMP_ZERO,
     });
     await raw.ends();
@@ -364,7 +364,7 @@ describe('a hostile peer', () => {
           claims: claimed,
           exact: false,
           last: true,
-          heldUntil: 0,
+          deferredUntil: 0,
           seenUpTo: STAMP_ZERO,
         });
       },

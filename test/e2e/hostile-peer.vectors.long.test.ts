@@ -50,7 +50,7 @@ describe('a hostile peer that covers what it likes', () => {
         claims: gaps(MANY),
         exact: false,
         last: true,
-        heldUntil: 0,
+        deferredUntil: 0,
         seenUpTo: STAMP_ZERO,
       });
       await scene.read();
@@ -68,7 +68,7 @@ describe('a hostile peer that covers what it likes', () => {
         buckets: [[BUCKET, vector([nanoid<OriginId>(), 1, HIGHEST])]],
       });
       const delta = await scene.raw.hears('deltaRequest');
-      scene.raw.send({ type: 'below', request: delta.request });
+      scene.raw.send({ type: 'repairRequired', request: delta.request });
       const { request } = await scene.raw.hears('compare');
       const start = { vector: new VersionVector(), floor: gaps(MANY) };
       scene.raw.send({ type: 'differ', request, n: 0, blocks: [], start });

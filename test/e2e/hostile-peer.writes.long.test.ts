@@ -25,7 +25,7 @@ describe('a hostile peer that writes', () => {
   afterAll(() => scene.cluster.stop());
   beforeEach(() => scene.begin());
   /** A dot with two contents is told as the error that it is, and so is what followed from it. */
-  afterEach(() => scene.end(['dot-used-twice', 'divergence']));
+  afterEach(() => scene.end(['duplicate-write-id', 'divergence']));
 
   const siblingsOf = async (key: string): Promise<unknown> =>
     scene.victim.value('get', key, { bucket: CARTS, siblings: true });

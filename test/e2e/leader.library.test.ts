@@ -32,7 +32,7 @@ test('what the bucket keeps for itself is shown nowhere', async () => {
     expect(key).toBe('a');
   }
   expect((await first.explain('\0leader')).writes).toEqual([]);
-  expect((await first.explain('a')).writes).toMatchObject([{ time: null, came: { how: 'decided' } }]);
+  expect((await first.explain('a')).writes).toMatchObject([{ time: null, received: { via: 'committed' } }]);
   expect((await first.buckets())['default']?.keys).toBe(1);
 });
 

@@ -20,7 +20,7 @@ const CALLS: readonly [string, Call][] = [
   ['clear', (signal) => peer.clear({ prefix: 'none', signal })],
   ['incr', (signal) => peer.incr('k', 1, { bucket: 'visits', signal })],
   ['addPeer', (signal) => peer.addPeer('localhost:1', { signal })],
-  ['compare', (signal) => peer.compare({ signal })],
+  ['checkSync', (signal) => peer.checkSync({ signal })],
   ['verify', (signal) => peer.verify({ signal })],
 ];
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Socket } from 'socket.io-client';
 import type { PeerInfo } from '../../src/services/service.js';
-import type { Survey } from '../../src/contract/types/diagnostics.js';
+import type { ClusterStatus } from '../../src/contract/types/diagnostics.js';
 import { type Demo, startDemo } from '../tools/demo.js';
 import { eventually } from '../tools/eventually.js';
 import { cli, Cluster } from '../tools/peer-process.js';
@@ -23,9 +23,10 @@ describe('a demo of six, the least that is no mesh', () => {
   let first: Socket;
   const urlOf = (peer: number): string => demo.urls[peer - 1] ?? '';
   const at = (peer: number, line: string) => cli(['--url', urlOf(peer), ...line.split(' ')]);
-  const survey = async (): Promise<Survey> => (await call(first, 'survey')).value as Survey;
+  const clusterStatus = async (): Promise<ClusterStatus> =>
+    (await call(first, 'clusterStatus')).value as ClusterStatus;
   const linkCounts = async (): Promise<string> =>
-    (await survey()).peers.map(({ status }) => status?.links.length ?? '-').join('');
+    (await clusterStatus()).peers.map(({ status }) => status?.links.length ?? '-').join('');
   const untilLinks = (counts: string) => eventually(counts, async () => (await linkCounts()) === counts);
 
   beforeAll(async () => {
@@ -63,23 +64,23 @@ describe('a demo of six, the least that is no mesh', () => {
     await eventually('it is silent', async () => (await linkCounts())[4] === '-');
     process.kill(pid, 'SIGKILL');
     await untilLinks('3232-2');
-    expect((await at(1, 'play heal')).stdout).toBe('killed: peer5\n');
+    expect((await at(1, 'fault heal')).stdout).toBe('killed: peer5\n');
   });
 
   test('keeps a cut over a start, shows both sides, and heals', async () => {
-    await at(1, 'play cut peer5');
-    expect((await at(1, 'play start peer5')).stdout).toBe('cut: peer2-peer5, peer4-peer5, peer5-peer6\n');
-    await at(1, 'play cut peer4 peer3');
+    await at(1, 'fault cut peer5');
+    expect((await at(1, 'fault start peer5')).stdout).toBe('cut: peer2-peer5, peer4-peer5, peer5-peer6\n');
+    await at(1, 'fault cut peer4 peer3');
     await at(5, 'set Ville Lyon');
     await untilLinks('322102');
     expect((await at(1, 'get Ville')).code).toBe(1);
-    await at(5, 'play heal');
+    await at(5, 'fault heal');
     await untilLinks('333333');
     await eventually('the write comes', async () => (await at(1, 'get Ville')).stdout === 'Lyon\n');
   });
 
   test('delays messages either way', async () => {
-    await at(1, 'play slow peer1 --by 150ms');
+    await at(1, 'fault slow peer1 --by 150ms');
     const before = performance.now();
     expect(await call(first, 'set', 'far', 1, { acks: 2 })).toMatchObject({ ok: true });
     expect(performance.now() - before).toBeGreaterThanOrEqual(300);
@@ -92,21 +93,21 @@ describe('a demo of six, the least that is no mesh', () => {
     ['stop', 2, 'stop takes one peer'],
     ['slow --by 3s', 2, 'up to 2000ms'],
     ['burn', 2, 'none of cut, slow'],
-  ])('refuses play %s', async (move, code, text) => {
-    expect(await at(1, `play ${move}`)).toMatchObject({ code, stderr: expect.stringContaining(text) });
+  ])('refuses fault %s', async (fault, code, text) => {
+    expect(await at(1, `fault ${fault}`)).toMatchObject({ code, stderr: expect.stringContaining(text) });
   });
 
   test('takes no slip of the pen for all links', async () => {
-    const { error } = await call(first, 'play', { do: 'cut', link: [['peer1', 'peer2']] });
+    const { error } = await call(first, 'fault', { do: 'cut', link: [['peer1', 'peer2']] });
     expect(error?.code).toBe('ARGUMENT_INVALID');
   });
 
-  test('keeps a real peer out, which does not play', async () => {
+  test('keeps a real peer out, which accepts no faults', async () => {
     const cluster = new Cluster();
     try {
       const real = await cluster.start('real', { port: 0, peers: [urlOf(1)] });
       await eventually('it is refused', () => real.log.includes('CLUSTER_MISMATCH'));
-      expect((await cli(['--url', real.url, 'play', 'cut'])).stderr).toContain('FORBIDDEN');
+      expect((await cli(['--url', real.url, 'fault', 'cut'])).stderr).toContain('FORBIDDEN');
     } finally {
       await cluster.stop();
     }
@@ -118,11 +119,11 @@ describe('a demo of six, the least that is no mesh', () => {
   });
 
   test('answers a peer that asks for its own end, but for the last', async () => {
-    expect((await at(6, 'play kill peer6')).stdout).toContain('killed: peer6');
-    const answer = await fetch(`${urlOf(5)}/play`, { method: 'POST', body: '{"do":"stop","peer":"peer5"}' });
+    expect((await at(6, 'fault kill peer6')).stdout).toContain('killed: peer6');
+    const answer = await fetch(`${urlOf(5)}/fault`, { method: 'POST', body: '{"do":"stop","peer":"peer5"}' });
     expect(await answer.text()).toContain('"stopped"');
-    const moves = [4, 3, 2, 1].map((peer) => call(first, 'play', { do: 'kill', peer: `peer${peer}` }));
-    expect((await Promise.all(moves)).map(({ ok }) => ok)).toEqual([true, true, true, false]);
+    const faults = [4, 3, 2, 1].map((peer) => call(first, 'fault', { do: 'kill', peer: `peer${peer}` }));
+    expect((await Promise.all(faults)).map(({ ok }) => ok)).toEqual([true, true, true, false]);
     expect(await Promise.all(demo.urls.map(isGone))).toEqual([false, true, true, true, true, true]);
   });
 

@@ -104,7 +104,7 @@ describe('docs/OPERATIONS.md', () => {
 
   test('lists every event of the log', () => {
     const events = logEvents();
-    expect(events).toEqual(expect.arrayContaining(['connected', 'divergence', 'goodbye']));
+    expect(events).toEqual(expect.arrayContaining(['connected', 'divergence', 'remote-close']));
     expect(events.filter((event) => !isNamed(event))).toEqual([]);
   });
 
@@ -113,7 +113,7 @@ describe('docs/OPERATIONS.md', () => {
       ...['Status', 'BucketStatus', 'PeerSync', 'PeerInfo'].flatMap((name) =>
         membersOf('services/service.ts', name),
       ),
-      ...['ServiceLevels', 'ServiceTimes'].flatMap((name) => membersOf('contract/types/latency.ts', name)),
+      ...['LatencyStats', 'Percentiles'].flatMap((name) => membersOf('contract/types/latency.ts', name)),
     ];
     expect(fields).toEqual(expect.arrayContaining(['inSync', 'rttMs', 'behind', 'successRate']));
     expect([...fields, ...Object.keys(newCounters())].filter((name) => !isNamed(name))).toEqual([]);

@@ -13,7 +13,7 @@ const REDUCE_MS = 15_000;
 /** Message types that some seeds cannot all need, and the whole suite must. */
 const KINDS = [
   ...['hello', 'goodbye', 'push', 'digest', 'same', 'vectors', 'deltaRequest', 'chunk', 'credit', 'peers'],
-  ...['below', 'compare', 'differ', 'listing', 'answer', 'roster', 'members'],
+  ...['repairRequired', 'compare', 'differ', 'listing', 'answer', 'roster', 'members'],
 ];
 /** Actions are called otherwise than the faults that plan them, and these are none. */
 const ACTIONS: Readonly<Record<string, string>> = {

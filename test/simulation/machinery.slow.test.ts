@@ -87,8 +87,8 @@ describe('rumeur simulate', () => {
     expect(result.grafts).toBeGreaterThan(0);
     expect(result.prunes).toBeGreaterThan(0);
     expect(result.hops.last).toBeGreaterThan(result.hops.mean);
-    expect(result.bytes).toBeGreaterThan(result.leastBytes);
-    expect(result.leastBytes).toBeGreaterThan(440 * 20);
+    expect(result.bytes).toBeGreaterThan(result.minBytes);
+    expect(result.minBytes).toBeGreaterThan(440 * 20);
     expect(result.spread.at(-1)?.share).toBe(1);
     const text = reportText(result);
     expect(text).toMatch(

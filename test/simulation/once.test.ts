@@ -62,7 +62,7 @@ test('a write that a neighbour fetched before its flush does not look like a res
   one.write(VISITS, { key: 'k', increment: 1 });
   other.start();
   world.run(world.now + 30_000);
-  expect(one.hasNoted('origin-changed')).toBe(false);
+  expect(one.hasNoted('writer-id-changed')).toBe(false);
 });
 
 test('a full heap accepts idempotent overwrites, and a critical heap still replays recorded ones', () => {

@@ -9,6 +9,6 @@ const SEEDS = Array.from({ length: 6 }, (_, i) => i + 1);
 describe('a cluster with many past writers', () => {
   test.each(POLICIES)('keeps all invariants under faults while vectors travel as patches: %s', (policy) => {
     const runs = SEEDS.map((seed) => runPlan(withPastWriters(drawPlan(seed, { policies: [policy] }))));
-    expect(runs.some(({ tally }) => tally.has('retired'))).toBe(true);
+    expect(runs.some(({ tally }) => tally.has('pastWriters'))).toBe(true);
   });
 });

@@ -96,7 +96,7 @@ describe('of eight peers', () => {
     world.network.cutWay(a, b, 'lose');
     world.run(world.now + 30_000);
     // The link was closed before it was silent for `pingTimeoutMs`.
-    expect([b.hasNoted('link-broken'), b.hasNoted('link-silent')]).toEqual([true, false]);
+    expect([b.hasNoted('link-broken'), b.hasNoted('heartbeat-timeout')]).toEqual([true, false]);
     world.run(world.now + 60_000);
     expect([...world.announced]).toEqual([]);
     expect(a.replica.liveness.isSuspect(b.replica.peerId)).toBe(true);

@@ -158,8 +158,8 @@ describe('who has a write on the disk', () => {
   test('one question a second serves all who wait', () => {
     const peers = open(9, 5);
     (peers[4] as SimPeer).crash();
-    const asked = (): number => world.network.sent.get('ask') ?? 0;
-    const told = (): number => world.network.sent.get('holds') ?? 0;
+    const asked = (): number => world.network.sent.get('ackRequest') ?? 0;
+    const told = (): number => world.network.sent.get('ackResponse') ?? 0;
     const waits: (() => Outcome | undefined)[] = [];
     const before = { asked: asked(), told: told() };
     for (let i = 0; i < 1_000; i++) {
@@ -261,17 +261,17 @@ test.each([
   ['a mesh', 6, 50],
   ['a crowd', 20, 8],
 ])(
-  'everybody in %s answers each survey once, also when the way of the last one has just gone dead',
+  'everybody in %s answers each status query once, also when the way of the last one has just gone dead',
   (_what, count, fullMeshMaxPeers) => {
     const [asker] = open(3, count, fullMeshMaxPeers) as [SimPeer];
     const answered: string[] = [];
     world.observer = {
       handled: (peer, _input, { deliveries = [] }) => {
         for (const one of deliveries.filter((any) => 'type' in any)) {
-          if (one.type === 'report') answered.push(one.text);
+          if (one.type === 'statusResponse') answered.push(one.text);
           else
             world.after(1, () =>
-              peer.take({ kind: 'report', to: one.sender, round: one.round, text: peer.url }),
+              peer.take({ kind: 'statusResponse', to: one.sender, round: one.round, text: peer.url }),
             );
         }
       },
@@ -280,7 +280,7 @@ test.each([
     const other = world.peers.find(({ replica }) => replica.peerId === link?.hello?.peer) as SimPeer;
     for (let round = 1; round <= 4; round++) {
       if (round === 3) world.network.cut(asker, other, 'lose');
-      asker.take({ kind: 'survey', round, sought: [] });
+      asker.take({ kind: 'statusRequest', round, traced: [] });
       world.run(world.now + 500);
       expect(answered.splice(0).sort()).toEqual(
         world.peers

@@ -268,7 +268,7 @@ describe('Peer', () => {
     await eventually('it has reached the others', async () => (await one.get('k')) === 3);
   });
 
-  test('a leader whose replica has failed reports no leader, also in a survey', async () => {
+  test('a leader whose replica has failed reports no leader, also in the cluster status', async () => {
     const [port = 0] = await freePorts(1);
     const buckets = { default: { policy: 'leader', voters: [port] } } as const;
     const peer = await start('one', { port, buckets, log: { level: 'silent' } });
@@ -279,9 +279,9 @@ describe('Peer', () => {
       leadership: { role: 'follower', leader: null, failureTolerance: -1 },
       writeError: { code: 'INTERNAL' },
     };
-    const [{ buckets: status }, survey] = [await peer.status(), peer.survey()];
+    const [{ buckets: status }, clusterStatus] = [await peer.status(), peer.clusterStatus()];
     expect(status['default']).toMatchObject(failed);
-    expect((await survey).peers[0]?.status?.buckets['default']).toMatchObject(failed);
+    expect((await clusterStatus).peers[0]?.status?.buckets['default']).toMatchObject(failed);
     mend();
   });
 

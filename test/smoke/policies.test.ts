@@ -43,7 +43,7 @@ describe('peers that write at the same time', () => {
 
   async function synced(...peers: Peer[]): Promise<void> {
     await eventually('all peers are in sync', async () => {
-      await Promise.all(peers.map((peer) => peer.compare()));
+      await Promise.all(peers.map((peer) => peer.checkSync()));
       const buckets = await Promise.all(peers.map(async (peer) => (await peer.status()).buckets));
       const hashes = buckets.map((one) => JSON.stringify(Object.values(one).map(({ hash }) => hash)));
       return (
@@ -135,17 +135,17 @@ describe('peers that write at the same time', () => {
         version,
         timestamp,
         time: expect.any(Number),
-        origin: version.split('.')[0],
+        writerId: version.split('.')[0],
         peer: { id: b.id, name: 'b' },
-        came: { at: expect.any(Number), how: 'delta', peer: { id: b.id, name: 'b' } },
+        received: { at: expect.any(Number), via: 'delta', peer: { id: b.id, name: 'b' } },
       },
     ]);
     expect(replaced).toMatchObject([
-      { preview: '"Lyon"', peer: { id: a.id, name: 'a' }, came: { how: 'written' } },
+      { preview: '"Lyon"', peer: { id: a.id, name: 'a' }, received: { via: 'written' } },
     ]);
     await b.set('Ville', 'Nice');
     await eventually('it has come to a', async () => (await a.get('Ville')) === 'Nice');
-    expect((await a.explain('Ville')).writes[0]?.came).toMatchObject({ how: 'push', peer: { id: b.id } });
+    expect((await a.explain('Ville')).writes[0]?.received).toMatchObject({ via: 'push', peer: { id: b.id } });
   });
 
   test('explain names what a write replaced that was here before the start', async () => {
@@ -155,7 +155,7 @@ describe('peers that write at the same time', () => {
     const a = await start('a');
     await a.set('Ville', 'Paris');
     expect((await a.explain('Ville')).replaced).toMatchObject([
-      { preview: '"Lyon"', peer: { id: a.id, name: 'a' }, came: null, replacedAt: expect.any(Number) },
+      { preview: '"Lyon"', peer: { id: a.id, name: 'a' }, received: null, replacedAt: expect.any(Number) },
     ]);
   });
 
@@ -238,7 +238,7 @@ describe('peers that write at the same time', () => {
     await a.set('k', 1);
     await a.incr('page', 1, { bucket: 'visits' });
     await eventually('what they agree about has come', async () => (await b.get('k')) === 1);
-    await Promise.all([a.compare(), b.compare()]);
+    await Promise.all([a.checkSync(), b.checkSync()]);
     const reasons = [
       [a, 'its policy is lww there, and counter here'],
       [b, 'its policy is counter there, and lww here'],
@@ -258,12 +258,15 @@ describe('peers that write at the same time', () => {
     await a.set('k', 1);
     await synced(a, b);
     const gone = { id: b.id, url: b.url };
-    await eventually('b is a member', async () => (await a.status()).buckets['default']?.heldBy.length === 0);
+    await eventually(
+      'b is a member',
+      async () => (await a.status()).buckets['default']?.gcBlockedBy.length === 0,
+    );
     await b.close();
     await a.delete('k');
     const held = await eventually('b holds the tombstone back', async () => {
-      const { heldBy = [] } = (await a.status()).buckets['default'] ?? {};
-      return heldBy.find(({ peer }) => peer === gone.id);
+      const { gcBlockedBy = [] } = (await a.status()).buckets['default'] ?? {};
+      return gcBlockedBy.find(({ peer }) => peer === gone.id);
     });
     expect(held).toEqual({ peer: gone.id, name: 'b', since: expect.any(Number) });
     expect((await a.status()).buckets['default']).toMatchObject({ tombstones: 1, keys: 0 });
@@ -272,7 +275,10 @@ describe('peers that write at the same time', () => {
       'the tombstone is gone',
       async () => (await a.status()).buckets['default']?.tombstones === 0,
     );
-    expect((await a.status()).buckets['default']).toMatchObject({ heldBy: [], floor: expect.any(Object) });
+    expect((await a.status()).buckets['default']).toMatchObject({
+      gcBlockedBy: [],
+      gcWatermark: expect.any(Object),
+    });
     await expect(a.removePeer('no-such-peer-00000000', { evict: true })).rejects.toMatchObject({
       code: 'NOT_FOUND',
     });

@@ -29,7 +29,13 @@ const ORIGIN = 'fake-origin-000000000';
 
 /** A peer without disk, network and other peers: what the Socket.IO events stand on, for their own tests. */
 export class FakeService implements PeerService {
-  readonly overview = { survey: none, trace: none, report: none, history: none, play: none };
+  readonly overview = {
+    clusterStatus: none,
+    trace: none,
+    nodeSummary: none,
+    recentMetrics: none,
+    injectFault: none,
+  };
   readonly watches = new Set<Watch>();
   readonly #buckets: Map<string, Map<string, Row>>;
   readonly #peers: PeerInfo[] = [];
@@ -157,7 +163,7 @@ export class FakeService implements PeerService {
     return Promise.reject(new RumeurError('NOT_FOUND', `no member ${target}`));
   }
 
-  compare(): Promise<SyncCheck> {
+  checkSync(): Promise<SyncCheck> {
     return Promise.resolve({ inSync: true });
   }
 
@@ -214,7 +220,7 @@ export class FakeService implements PeerService {
       state: 'connecting',
       rttMs: null,
       direction: null,
-      known: 'added',
+      discoveredVia: 'added',
     };
     this.#peers.push(row);
     return Promise.resolve();
@@ -250,13 +256,13 @@ export class FakeService implements PeerService {
           tombstones: 0,
           hash: '0'.repeat(32),
           vector: {},
-          heldBy: [],
+          gcBlockedBy: [],
           inSync: true,
         },
       },
       peers: [],
       inSync: true,
-      serviceLevels: {},
+      latency: {},
       counters: {},
     };
   }

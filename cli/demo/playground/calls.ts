@@ -1,6 +1,6 @@
 import type { Steward } from '../../../src/services/diagnostics/fault-injector.js';
 import type { ConfigInput } from '../../../src/config/config.js';
-import type { Sought } from '../../../src/protocol/messages.js';
+import type { TracedWrite } from '../../../src/protocol/messages.js';
 import type { Wires } from './faulty-transport.js';
 
 /** Twelve peers at once on a small machine take their time, milliseconds. */
@@ -10,8 +10,8 @@ export const START_WITHIN_MS = 60_000;
 export interface ActorCalls {
   open(part: { config: ConfigInput; urls: readonly string[]; wires: Wires }): Promise<void>;
   rewire(wires: Wires): void;
-  report(sought: readonly Sought[]): string | undefined;
+  report(traced: readonly TracedWrite[]): string | undefined;
 }
 
 /** What he does for it. */
-export type StewardCalls = Pick<Steward, 'play' | 'gather'>;
+export type StewardCalls = Pick<Steward, 'injectFault' | 'gather'>;

@@ -1,8 +1,8 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Report } from '../../../src/services/diagnostics/report.js';
-import type { Move, Scene, SceneLink } from '../../../src/contract/types/demo-topology.js';
+import type { NodeSummary } from '../../../src/services/diagnostics/report.js';
+import type { Fault, DemoTopology, DemoLink } from '../../../src/contract/types/demo-topology.js';
 import { RumeurError } from '../../../src/model/base/errors.js';
-import type { Sought } from '../../../src/protocol/messages.js';
+import type { TracedWrite } from '../../../src/protocol/messages.js';
 import { START_WITHIN_MS, type StewardCalls } from './calls.js';
 import { joins, type Pair, type Plan, SEATS } from './topology.js';
 import { Ward } from './managed-peer.js';
@@ -16,8 +16,8 @@ const WHOLE = { cut: false, delayMs: 0 };
 /** Keeps the peers of a demo, and does to them what any of them is asked for, one move at a time. */
 export class DemoSteward {
   readonly wards: readonly Ward[];
-  #links: readonly SceneLink[];
-  #moves: Promise<unknown> = Promise.resolve();
+  #links: readonly DemoLink[];
+  #faults: Promise<unknown> = Promise.resolve();
   #isOver = false;
 
   /** @param onDeserted no peer is left that could be asked to start another */
@@ -25,8 +25,8 @@ export class DemoSteward {
     this.#links = pairs.map((ends) => ({ ends, ...WHOLE }));
     this.wards = roles.map((role) => {
       const calls: StewardCalls = {
-        play: (move) => this.#play(move, role.name),
-        gather: (sought) => this.#gather(sought),
+        injectFault: (fault) => this.#injectFault(fault, role.name),
+        gather: (traced) => this.#gather(traced),
       };
       return new Ward(role, calls, () => {
         if (this.wards.every(({ state }) => state === 'stopped' || state === 'killed')) onDeserted();
@@ -37,7 +37,7 @@ export class DemoSteward {
   /** Resolves when all are linked, and know a leader. @throws RumeurError why a peer cannot be opened, `TIMEOUT` */
   open(): Promise<void> {
     // A page that is still open from the last demo may ask for a move already.
-    return (this.#moves = this.#open());
+    return (this.#faults = this.#open());
   }
 
   async #open(): Promise<void> {
@@ -53,13 +53,13 @@ export class DemoSteward {
   }
 
   async #isReady(): Promise<boolean> {
-    const all = (await this.#gather([])).reports.map((text) => (JSON.parse(text) as Report).status);
+    const all = (await this.#gather([])).reports.map((text) => (JSON.parse(text) as NodeSummary).status);
     const views = all.map(({ buckets }) => buckets[SEATS]?.leadership);
     const ends = all.flatMap(({ links }) => [...new Set(links.map(({ peer }) => peer))]);
     return (
       ends.length === 2 * this.#links.length &&
       views.some((view) => view?.role === 'leader') &&
-      views.every((view) => view !== undefined && view.decided > 0)
+      views.every((view) => view !== undefined && view.commitIndex > 0)
     );
   }
 
@@ -68,7 +68,7 @@ export class DemoSteward {
     await Promise.all(this.wards.map((ward) => ward.end(how)));
   }
 
-  get #scene(): Scene {
+  get #scene(): DemoTopology {
     return { peers: this.wards.map(({ name, url, state }) => ({ name, url, state })), links: this.#links };
   }
 
@@ -76,27 +76,27 @@ export class DemoSteward {
     return this.wards.filter(({ state }) => state === 'running');
   }
 
-  async #gather(sought: readonly Sought[]): ReturnType<StewardCalls['gather']> {
-    const scene = this.#scene;
-    const reports = await Promise.all(this.#running.map((ward) => ward.report(sought)));
-    return { scene, reports: reports.filter((report) => report !== undefined) };
+  async #gather(traced: readonly TracedWrite[]): ReturnType<StewardCalls['gather']> {
+    const demo = this.#scene;
+    const reports = await Promise.all(this.#running.map((ward) => ward.report(traced)));
+    return { demo, reports: reports.filter((report) => report !== undefined) };
   }
 
-  #play(move: Move, asked: string): Promise<Scene> {
+  #injectFault(fault: Fault, asked: string): Promise<DemoTopology> {
     return new Promise((resolve, reject) => {
       const answer = (): void => resolve(this.#scene);
-      this.#moves = this.#moves.then(() => this.#make(move, asked, answer)).then(answer, reject);
+      this.#faults = this.#faults.then(() => this.#make(fault, asked, answer)).then(answer, reject);
     });
   }
 
-  async #make(move: Move, asked: string, answerEarly: () => void): Promise<void> {
+  async #make(fault: Fault, asked: string, answerEarly: () => void): Promise<void> {
     if (this.#isOver) throw new RumeurError('PEER_UNREACHABLE', 'the demo is ending');
-    if (move.do === 'slow') return this.#rewire(move.links, { delayMs: move.delayMs });
-    if (!('peer' in move)) return this.#rewire(move.links, move.do === 'cut' ? { cut: true } : WHOLE);
-    const ward = this.#wardOf(move.peer);
-    const isSoAlready = (move.do === 'start') === (ward.state === 'running');
+    if (fault.do === 'slow') return this.#rewire(fault.links, { delayMs: fault.delayMs });
+    if (!('peer' in fault)) return this.#rewire(fault.links, fault.do === 'cut' ? { cut: true } : WHOLE);
+    const ward = this.#wardOf(fault.peer);
+    const isSoAlready = (fault.do === 'start') === (ward.state === 'running');
     if (isSoAlready) return;
-    if (move.do === 'start') return this.#start(ward);
+    if (fault.do === 'start') return this.#start(ward);
     if (this.#running.length === 1)
       throw new RumeurError(
         'ARGUMENT_INVALID',
@@ -105,7 +105,7 @@ export class DemoSteward {
           hint: 'start another one first, or end the demo with Ctrl-C',
         },
       );
-    const state = move.do === 'kill' ? 'killed' : 'stopped';
+    const state = fault.do === 'kill' ? 'killed' : 'stopped';
     if (ward.name === asked) {
       ward.state = state;
       answerEarly();
@@ -119,7 +119,7 @@ export class DemoSteward {
     return ward.start(urls, this.#wiresOf(ward));
   }
 
-  async #rewire(pairs: readonly Pair[] | undefined, change: Partial<SceneLink>): Promise<void> {
+  async #rewire(pairs: readonly Pair[] | undefined, change: Partial<DemoLink>): Promise<void> {
     const meant = pairs?.map((pair) => this.#linkOf(pair)) ?? this.#links;
     this.#links = this.#links.map((link) => (meant.includes(link) ? { ...link, ...change } : link));
     await Promise.all(this.#running.map((ward) => ward.rewire(this.#wiresOf(ward))));
@@ -140,7 +140,7 @@ export class DemoSteward {
     });
   }
 
-  #linkOf(pair: Pair): SceneLink {
+  #linkOf(pair: Pair): DemoLink {
     const [one, other] = [this.#wardOf(pair[0]).name, this.#wardOf(pair[1]).name];
     const own = this.#links.filter(({ ends }) => ends.includes(one));
     const link = own.find(({ ends }) => joins(ends, pair));

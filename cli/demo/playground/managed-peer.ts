@@ -1,6 +1,6 @@
-import type { Actor } from '../../../src/contract/types/demo-topology.js';
+import type { DemoPeer } from '../../../src/contract/types/demo-topology.js';
 import { toRumeurError } from '../../../src/model/base/errors.js';
-import type { Sought } from '../../../src/protocol/messages.js';
+import type { TracedWrite } from '../../../src/protocol/messages.js';
 import { note } from '../../output.js';
 import { logLine, PeerChild } from '../peer-process.js';
 import { type ActorCalls, START_WITHIN_MS, type StewardCalls } from './calls.js';
@@ -11,10 +11,10 @@ import type { Wires } from './faulty-transport.js';
 const ANSWER_WITHIN_MS = 1000;
 
 /** A peer of a demo as the steward keeps it: one process after the other, with the same port and data. */
-export class Ward implements Actor {
+export class Ward implements DemoPeer {
   readonly name: string;
   readonly url: string;
-  state: Actor['state'] = 'stopped';
+  state: DemoPeer['state'] = 'stopped';
   readonly #config: Role['config'];
   readonly #steward: StewardCalls;
   readonly #onLost: () => void;
@@ -69,8 +69,8 @@ export class Ward implements Actor {
   }
 
   /** `undefined` of one that hangs, or ends. */
-  async report(sought: readonly Sought[]): Promise<string | undefined> {
-    return this.#channel?.call('report', sought, ANSWER_WITHIN_MS).catch(asSilence);
+  async report(traced: readonly TracedWrite[]): Promise<string | undefined> {
+    return this.#channel?.call('report', traced, ANSWER_WITHIN_MS).catch(asSilence);
   }
 }
 

@@ -20,13 +20,13 @@ const channel: Channel<ActorCalls, StewardCalls> = new Channel<ActorCalls, Stewa
         around: (open, events) => wiring.around(open, events),
         steward: {
           urls,
-          play: (move) => channel.call('play', move, START_WITHIN_MS),
-          gather: (sought) => channel.call('gather', sought, START_WITHIN_MS),
+          injectFault: (fault) => channel.call('injectFault', fault, START_WITHIN_MS),
+          gather: (traced) => channel.call('gather', traced, START_WITHIN_MS),
         },
       });
     },
     rewire: (wires) => wiring.set(wires),
-    report: (sought) => node?.service.overview.report(sought),
+    report: (traced) => node?.service.overview.nodeSummary(traced),
   },
 );
 

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import type { Actor, SceneLink } from '../../../src/contract/types/demo-topology.js';
+import type { DemoPeer, DemoLink } from '../../../src/contract/types/demo-topology.js';
 import type { ConfigInput } from '../../../src/config/config.js';
 
 export const MOST_PEERS = 12;
@@ -8,9 +8,9 @@ export const SEATS = 'seats';
 const MOST_IN_MESH = 5;
 const VOTERS = 3;
 
-export type Pair = SceneLink['ends'];
+export type Pair = DemoLink['ends'];
 
-export interface Role extends Pick<Actor, 'name' | 'url'> {
+export interface Role extends Pick<DemoPeer, 'name' | 'url'> {
   readonly config: ConfigInput;
 }
 

@@ -112,7 +112,7 @@ export const ARGUMENTS = {
     description: 'the identity of a write, as `set`, `entries` and `explain` tell it',
     examples: ['V1StGXR8_Z5jdHi6B-myT.1'],
   },
-  move: {
+  fault: {
     type: 'object',
     properties: {
       do: { type: 'string', pattern: '^(cut|slow|heal|stop|kill|start)$' },

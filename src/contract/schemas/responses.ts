@@ -13,8 +13,8 @@ import type {
 } from '../../services/service.js';
 import type { RowChange } from '../types/events.js';
 import type { OperationName } from '../../services/operation-table.js';
-import type { ServiceLevels } from '../types/latency.js';
-import { history, report, scene, survey, trace } from './diagnostics.js';
+import type { LatencyStats } from '../types/latency.js';
+import { recentMetrics, nodeSummary, demo, clusterStatus, trace } from './diagnostics.js';
 import { code, count, id, leadership, policy, replacedMembers, writeError } from './shared.js';
 import { MEMORY_STATES } from '../../model/memory-state.js';
 
@@ -58,16 +58,16 @@ const peerInfo = z.strictObject({
   state,
   rttMs: z.number().nullable(),
   direction: z.enum(['in', 'out']).nullable(),
-  known: z.enum(['config', 'added', 'gossip', 'dialed-us']),
-  refusal: z.string().exactOptional(),
+  discoveredVia: z.enum(['config', 'added', 'gossip', 'inbound']),
+  lastError: z.string().exactOptional(),
   fingerprint: z.string().exactOptional(),
 }) satisfies z.ZodType<PeerInfo>;
 
 const bucketStatus = z.strictObject({
   ...bucketInfo.shape,
   tombstones: count,
-  heldBy: z.array(z.strictObject({ peer: id, name: z.string(), since: z.number() })),
-  floor: z.record(z.string(), z.string()).exactOptional(),
+  gcBlockedBy: z.array(z.strictObject({ peer: id, name: z.string(), since: z.number() })),
+  gcWatermark: z.record(z.string(), z.string()).exactOptional(),
   leadership: leadership.exactOptional(),
   writeError: writeError.exactOptional(),
   hash: z.string(),
@@ -89,7 +89,7 @@ const peerSync = z.strictObject({
   refused: z.record(z.string(), z.string()).exactOptional(),
   unconfirmed: count.exactOptional(),
   asOf: z.strictObject({ at: z.number(), by: z.enum(['link', 'announcement']) }).exactOptional(),
-  brought: z.strictObject({ push: count, delta: count, repair: count }).exactOptional(),
+  received: z.strictObject({ push: count, delta: count, repair: count }).exactOptional(),
   traffic: z
     .strictObject({
       pushesSent: count,
@@ -119,10 +119,10 @@ const times = {
   p99Ms: z.number().nullable(),
 };
 
-const serviceLevels = z.strictObject({
+const latency = z.strictObject({
   writes: z.strictObject({ ...times, successRate: z.number().min(0).max(1) }).exactOptional(),
   replication: z.strictObject(times).exactOptional(),
-}) satisfies z.ZodType<ServiceLevels>;
+}) satisfies z.ZodType<LatencyStats>;
 
 export const status = z.strictObject({
   id,
@@ -150,11 +150,11 @@ export const status = z.strictObject({
   buckets: z.record(z.string(), bucketStatus),
   peers: z.array(peerSync),
   replacedMembers: replacedMembers.exactOptional(),
-  unmet: z.array(z.strictObject({ url: z.string(), state })).exactOptional(),
-  linksWanted: z.strictObject({ least: count, most: count }).exactOptional(),
+  unreachedSeeds: z.array(z.strictObject({ url: z.string(), state })).exactOptional(),
+  activeView: z.strictObject({ min: count, max: count }).exactOptional(),
   inSync: z.boolean(),
-  heldUntil: z.record(z.string(), z.number()).exactOptional(),
-  serviceLevels,
+  deferredUntil: z.record(z.string(), z.number()).exactOptional(),
+  latency,
   counters: z.record(z.string(), z.number()),
 }) satisfies z.ZodType<Status>;
 
@@ -177,7 +177,7 @@ const comparison = z.strictObject({
   blocks: count,
   differences: count,
   examples: z.array(different),
-  unsettled: count,
+  inconclusive: count,
   roundTrips: count,
   bytes: count,
   ms: z.number(),
@@ -191,12 +191,12 @@ const explained = {
   ttlMs: count.exactOptional(),
   tags: count.exactOptional(),
   time: z.number().nullable(),
-  origin: z.string(),
+  writerId: z.string(),
   peer: peerName.nullable(),
-  came: z
+  received: z
     .strictObject({
       at: z.number(),
-      how: z.enum(['written', 'decided', 'push', 'delta', 'repair']),
+      via: z.enum(['written', 'committed', 'push', 'delta', 'repair']),
       peer: peerName.exactOptional(),
     })
     .nullable(),
@@ -273,8 +273,8 @@ const grant = {
 };
 const waiter = z.strictObject({ name: z.string(), mode: z.enum(['exclusive', 'shared']), by: z.string() });
 const quorumRecovery = z.strictObject({
-  decided: count,
-  undecided: count,
+  commitIndex: count,
+  uncommitted: count,
   complete: z.boolean(),
   missing: z.array(z.string()),
 }) satisfies z.ZodType<QuorumRecoveryResult>;
@@ -319,20 +319,20 @@ export const ANSWERS = {
   whoami: answer(z.strictObject({ name: z.string().nullable(), ...granted })),
   removePeer: answer(z.null()),
   getPeers: answer(z.array(peerInfo)),
-  compare: answer(
-    z.strictObject({ inSync: z.boolean(), silent: count.exactOptional() }) satisfies z.ZodType<SyncCheck>,
+  checkSync: answer(
+    z.strictObject({ inSync: z.boolean(), timedOut: count.exactOptional() }) satisfies z.ZodType<SyncCheck>,
   ),
   verify: answer(z.array(comparison)),
   status: answer(status),
-  survey: answer(survey),
-  report: answer(report),
-  play: answer(scene),
+  clusterStatus: answer(clusterStatus),
+  nodeSummary: answer(nodeSummary),
+  fault: answer(demo),
   trace: answer(trace),
-  history: answer(history),
+  recentMetrics: answer(recentMetrics),
   lock: answer(z.strictObject({ id: z.string(), ...grant })),
   renewLock: answer(z.strictObject(grant)),
   unlock: answer(z.strictObject({ released: z.boolean() })),
-  forceUnlock: answer(z.strictObject({ holders: z.array(waiter.extend({ fencingToken: count })) })),
+  forceUnlock: answer(z.strictObject({ replicas: z.array(waiter.extend({ fencingToken: count })) })),
   locks: answer(
     z.strictObject({ held: z.array(waiter.extend({ fencingToken: count })), pending: z.array(waiter) }),
   ),

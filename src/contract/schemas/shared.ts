@@ -25,8 +25,8 @@ export const leadership = z.strictObject({
   failureTolerance: z.int().describe('how many more voters may fail; negative without a quorum'),
   nextVoters: voters.exactOptional(),
   votedFor: z.string().exactOptional(),
-  ballot: z.strictObject({ trial: z.boolean(), yes: z.array(z.string()) }).exactOptional(),
-  decided: count,
-  undecided: count,
+  election: z.strictObject({ preVote: z.boolean(), votes: z.array(z.string()) }).exactOptional(),
+  commitIndex: count,
+  uncommitted: count,
   warning: z.string().exactOptional(),
 }) satisfies z.ZodType<Leadership>;

@@ -34,7 +34,7 @@ export interface BucketComparison {
   /** The first 100 of them; at most 1,000 in one answer. */
   readonly examples: readonly DifferentWrite[];
   /** Further ones that differ only, perhaps, because of writes that are on their way. */
-  readonly unsettled: number;
+  readonly inconclusive: number;
   /** Questions asked, bytes both ways, and milliseconds. */
   readonly roundTrips: number;
   readonly bytes: number;

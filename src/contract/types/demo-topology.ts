@@ -2,7 +2,7 @@
 export const MAX_DELAY_MS = 2000;
 
 /** A process of a demo. */
-export interface Actor {
+export interface DemoPeer {
   readonly name: string;
   readonly url: string;
   /** `stopped` in order, or `killed`: by `kill -9`, or by whatever else has ended it. */
@@ -10,7 +10,7 @@ export interface Actor {
 }
 
 /** Two peers of a demo that may be linked; no others can. */
-export interface SceneLink {
+export interface DemoLink {
   /** Their names. */
   readonly ends: readonly [string, string];
   readonly cut: boolean;
@@ -19,13 +19,13 @@ export interface SceneLink {
 }
 
 /** What has been done to a demo. */
-export interface Scene {
-  readonly peers: readonly Actor[];
-  readonly links: readonly SceneLink[];
+export interface DemoTopology {
+  readonly peers: readonly DemoPeer[];
+  readonly links: readonly DemoLink[];
 }
 
 /** What can be done to a demo. Peers go by their names; without `links`, all are meant. To heal ends both cut and delay. */
-export type Move =
-  | { readonly do: 'cut' | 'heal'; readonly links?: readonly SceneLink['ends'][] }
-  | { readonly do: 'slow'; readonly links?: readonly SceneLink['ends'][]; readonly delayMs: number }
+export type Fault =
+  | { readonly do: 'cut' | 'heal'; readonly links?: readonly DemoLink['ends'][] }
+  | { readonly do: 'slow'; readonly links?: readonly DemoLink['ends'][]; readonly delayMs: number }
   | { readonly do: 'stop' | 'kill' | 'start'; readonly peer: string };

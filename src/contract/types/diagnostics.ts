@@ -3,10 +3,10 @@ import type { Leadership } from '../../model/consensus/leadership.js';
 import type { MemoryState } from '../../model/memory-state.js';
 import type { BucketPolicy } from './bucket-policy.js';
 import type { ReplacedMember, WriteError } from './health.js';
-import type { Scene } from './demo-topology.js';
+import type { DemoTopology } from './demo-topology.js';
 
 /** A bucket, as one peer holds it. */
-export interface BucketBrief {
+export interface BucketSummary {
   readonly policy: BucketPolicy;
   readonly keys: number;
   /** Keys with several values; absent when there are none. */
@@ -19,7 +19,7 @@ export interface BucketBrief {
 }
 
 /** A link, as one of its ends sees it. */
-export interface LinkBrief {
+export interface LinkSummary {
   /** The id of the other end. */
   readonly peer: string;
   readonly rttMs: number | null;
@@ -28,64 +28,64 @@ export interface LinkBrief {
 }
 
 /** Names a write: versions repeat between buckets. */
-export interface WriteName {
+export interface WriteId {
   readonly bucket: string;
   readonly version: string;
 }
 
 /** A write, as the peer that made it tells of it. */
-export interface OwnWrite extends WriteName {
+export interface RecentWrite extends WriteId {
   readonly key: string;
   /** Milliseconds since 1970, by that peer's clock. */
   readonly at: number;
 }
 
-/** What a peer says of itself in a survey: the part of its `status` that does not grow with the cluster. */
-export interface Brief {
+/** What a peer says of itself in a status query: the part of its `status` that does not grow with the cluster. */
+export interface PeerSummary {
   readonly version: string;
   readonly uptimeMs: number;
   /** Why nothing can be written there; absent when all is well. */
   readonly failure?: { readonly code: ErrorCode; readonly message: string };
   /** How full its heap is; absent in the state `ok`. */
   readonly memory?: MemoryState;
-  readonly buckets: Readonly<Record<string, BucketBrief>>;
+  readonly buckets: Readonly<Record<string, BucketSummary>>;
   /** As in `status`. */
   readonly replacedMembers?: readonly ReplacedMember[];
   /** Those whose other end answers. */
-  readonly links: readonly LinkBrief[];
+  readonly links: readonly LinkSummary[];
   /** The last few that were made there and still stand, the last first. */
-  readonly writes: readonly OwnWrite[];
+  readonly writes: readonly RecentWrite[];
 }
 
-/** One peer in a survey. */
-export interface SurveyedPeer {
+/** One peer in a status query. */
+export interface ClusterPeer {
   /** Of a peer that was never met: its url. */
   readonly id: string;
   /** With the beginning of its id where two have the same. */
   readonly name: string;
   readonly url: string | null;
   /** `null`: it has not answered. */
-  readonly status: Brief | null;
+  readonly status: PeerSummary | null;
   /** What came of calling it at its address instead, as the log tells of a dial; absent where that was not tried. */
-  readonly silence?: string;
+  readonly lastError?: string;
   /** For how long at least it has not, milliseconds. */
-  readonly silentMs: number;
+  readonly unresponsiveMs: number;
   /** Writes that another peer has and this one has not, by bucket; of a silent one, going by its last answer. */
-  readonly lacks: Readonly<Record<string, number>>;
-  /** How long ago a survey first saw a write that it still lacks: 0 where all of them may just be on their way. */
+  readonly lag: Readonly<Record<string, number>>;
+  /** How long ago a status query first saw a write that it still lacks: 0 where all of them may just be on their way. */
   readonly behindMs: number;
   /** By how much at least its clock is ahead of the median of all, milliseconds; below 0: behind. */
   readonly clockAheadMs: number;
 }
 
 /** How far a write has come. */
-export interface Reach extends WriteName {
+export interface Propagation extends WriteId {
   /** `null` where it has been replaced, and nobody remembers. */
   readonly key: string | null;
   /** The id of the peer that made it, if that remembers. */
   readonly by: string | null;
   /** How many peers have it, and after how many milliseconds the last of them had; `null` while that is not known. */
-  readonly holders: number;
+  readonly replicas: number;
   readonly ms: number | null;
 }
 
@@ -94,7 +94,7 @@ export interface TracedArrival {
   readonly peer: string;
   /** The id of who brought it; `null` at its writer. */
   readonly from: string | null;
-  readonly how: 'written' | 'push' | 'delta' | 'repair' | null;
+  readonly via: 'written' | 'push' | 'delta' | 'repair' | null;
   /** Links that it has crossed. */
   readonly hops: number | null;
   /** Whole milliseconds since it was written, when it could be read there: before the disk had it. */
@@ -102,57 +102,57 @@ export interface TracedArrival {
 }
 
 /** The way of one write through the cluster. */
-export interface Trace extends Reach {
+export interface Trace extends Propagation {
   /** In the order of time. */
   readonly arrivals: readonly TracedArrival[];
 }
 
 /** All peers at about one moment. */
-export interface Survey {
+export interface ClusterStatus {
   /** The id of the peer that has asked the others. */
   readonly self: string;
   /** By name. */
-  readonly peers: readonly SurveyedPeer[];
-  /** The latest writes, the last first; a sample of them where there are more than 8 between two surveys. */
-  readonly writes: readonly Reach[];
+  readonly peers: readonly ClusterPeer[];
+  /** The latest writes, the last first; a sample of them where there are more than 8 between two status queries. */
+  readonly writes: readonly Propagation[];
   readonly writesPerSecond: number;
   /** Only in a demo. */
-  readonly scene?: Scene;
+  readonly demo?: DemoTopology;
 }
 
 /** Of so many writes that were timed, half took no longer than `p50Ms`, and 99 of 100 no longer than `p99Ms`. */
-export interface Delays {
+export interface LatencySummary {
   readonly count: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
 }
 
 /** Two seconds in the life of a peer. */
-export interface HistoryPoint {
+export interface MetricsSample {
   /** Their end, milliseconds since 1970. */
   readonly at: number;
   /** Those that were made here or came here, and changed something. */
   readonly writesPerSecond: number;
   /** From their writers to this peer; `null` where none came. */
-  readonly untilHere: Delays | null;
-  /** To the last of the peers that answer; `null` where no write was followed, which takes surveys. */
-  readonly untilAll: Delays | null;
+  readonly replicationLatency: LatencySummary | null;
+  /** To the last of the peers that answer; `null` where no write was followed, which takes status queries. */
+  readonly convergenceLatency: LatencySummary | null;
   /** How often each write came here: 1 is the least that will do. `null` where none came. */
-  readonly copies: number | null;
+  readonly redundancy: number | null;
   readonly links: number;
-  /** Writes that peers lack, by name, and the names of those out of reach; 16 of each at most. Without surveys, what this peer can tell alone. */
+  /** Writes that peers lack, by name, and the names of those out of reach; 16 of each at most. Without status queries, what this peer can tell alone. */
   readonly behind: Readonly<Record<string, number>>;
-  readonly away: readonly string[];
+  readonly unreachable: readonly string[];
   /** The resident memory of the process, and the files of the store (`null`: it has none). */
   readonly memoryBytes: number;
   readonly diskBytes: number | null;
 }
 
 /** The last ten minutes, or as much of them as a peer has run. */
-export interface RecentHistory {
-  readonly everyMs: number;
+export interface RecentMetrics {
+  readonly intervalMs: number;
   /** The oldest first. */
-  readonly points: readonly HistoryPoint[];
+  readonly points: readonly MetricsSample[];
   /** Over all of that time. */
-  readonly untilAll: Delays | null;
+  readonly convergenceLatency: LatencySummary | null;
 }

@@ -22,24 +22,24 @@ export interface ExplainedWrite {
   readonly tags?: number;
   /** The time in the timestamp, milliseconds since 1970; `null` in a bucket with a leader, whose timestamps are numbers. */
   readonly time: number | null;
-  readonly origin: string;
-  /** Which peer writes, or wrote, under that origin; `null` when nobody has told. */
+  readonly writerId: string;
+  /** Which peer writes, or wrote, under that writer id; `null` when nobody has told. */
   readonly peer: PeerRef | null;
   /** How it came here; `null` when that was before this peer's start, or too long ago. */
-  readonly came: ExplainedArrival | null;
+  readonly received: ExplainedArrival | null;
 }
 
 /** When and how a write came to this peer. */
 export interface ExplainedArrival {
   /** Milliseconds since 1970. */
   readonly at: number;
-  /** `written` here, `decided` by the voters of its bucket, or sent by `peer`: at once (`push`), in catching up (`delta`) or when differences were repaired (`repair`). */
-  readonly how: 'written' | 'decided' | 'push' | 'delta' | 'repair';
+  /** `written` here, `committed` by the voters of its bucket, or sent by `peer`: at once (`push`), in catching up (`delta`) or when differences were repaired (`repair`). */
+  readonly via: 'written' | 'committed' | 'push' | 'delta' | 'repair';
   readonly peer?: PeerRef;
 }
 
 /** A write that stands. */
-export interface StandingWrite extends ExplainedWrite {
+export interface CurrentWrite extends ExplainedWrite {
   /** JSON text; `null` for a delete or an expired value. For a counter, the total of its origin. */
   readonly value: string | null;
   /** The bytes of a value beyond `maxValueBytes`, which is empty then. */
@@ -65,7 +65,7 @@ export interface Explanation {
   readonly key: string;
   readonly policy: BucketPolicy;
   /** Ascending by timestamp, deletes too; of a set by member, 100 members at most. Empty when nothing is known of the key. */
-  readonly writes: readonly StandingWrite[];
+  readonly writes: readonly CurrentWrite[];
   /** The last few since this peer's start, the last first; not of sets as a whole. */
   readonly replaced: readonly ReplacedWrite[];
   /** Under `siblings`: what a write names that replaces just these. */

@@ -1,5 +1,5 @@
 /** How long things took in the last 5 minutes. */
-export interface ServiceTimes {
+export interface Percentiles {
   /** How many there were. */
   readonly count: number;
   /** Half of them took no longer, in milliseconds; `null` where all have failed. */
@@ -10,12 +10,12 @@ export interface ServiceTimes {
 }
 
 /** What a peer was worth to those who use it in the last 5 minutes. */
-export interface ServiceLevels {
+export interface LatencyStats {
   /**
    * Writes of its own clients and programs, those of one commit as one, and the share of them, up to 1, that did not fail
    * for a reason of the peer's, such as its disk. Absent when there were none.
    */
-  writes?: ServiceTimes & { readonly successRate: number };
+  writes?: Percentiles & { readonly successRate: number };
   /** Writes of other peers: how long each was on its way here, as far as the clocks agree. Absent when there were none. */
-  replication?: ServiceTimes;
+  replication?: Percentiles;
 }

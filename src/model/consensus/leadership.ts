@@ -44,11 +44,11 @@ export interface Leadership {
   readonly nextVoters?: readonly VoterInfo[];
   /** The name of who has got its vote in this term; absent while nobody has. */
   readonly votedFor?: string;
-  /** Of a candidate: the names of those who have said yes so far. A `trial` comes first, and changes nothing. */
-  readonly ballot?: { readonly trial: boolean; readonly yes: readonly string[] };
-  /** The number of the write up to which all are here and final, and how many wait for a majority behind it. */
-  readonly decided: number;
-  readonly undecided: number;
+  /** Only of a candidate: the voters that have granted their vote. A pre-vote changes no state. */
+  readonly election?: { readonly preVote: boolean; readonly votes: readonly string[] };
+  /** The index of the last committed write, and the number of writes that wait for a majority. */
+  readonly commitIndex: number;
+  readonly uncommitted: number;
   /** What a person should look at; absent when there is nothing. */
   readonly warning?: string;
 }
@@ -56,9 +56,9 @@ export interface Leadership {
 /** The writes that a quorum recovery kept. Writes that were acknowledged after them are lost. */
 export interface QuorumRecoveryResult {
   /** The number of the write up to which all were here. */
-  readonly decided: number;
+  readonly commitIndex: number;
   /** Writes behind it that were not known to be decided: they stand now. */
-  readonly undecided: number;
+  readonly uncommitted: number;
   /** `false`: this peer was catching up, and holds some later writes without those before them. */
   readonly complete: boolean;
   /** The names of the voters that were not there. */

@@ -33,7 +33,7 @@ interface Serving {
   credit: number;
   n: number;
   exact: boolean;
-  heldUntil: number;
+  deferredUntil: number;
 }
 
 /** Answers delta requests: chunk by chunk, superseders first, each chunk a fresh scan (rules 1 to 6 and 8). */
@@ -73,7 +73,7 @@ export class DeltaSource {
       credit: Math.min(request.credit, DELTA_WINDOW_CHUNKS),
       n: 0,
       exact: false,
-      heldUntil: 0,
+      deferredUntil: 0,
     });
   }
 
@@ -104,7 +104,7 @@ export class DeltaSource {
     const { link, request } = serving;
     // Rule 6, in each chunk's turn: tombstones may go while a delta is under way.
     if (isBelow(serving)) {
-      turn.send(link, { type: 'below', request: request.request });
+      turn.send(link, { type: 'repairRequired', request: request.request });
       return false;
     }
     const chunk = this.#chunk(serving);
@@ -135,7 +135,7 @@ export class DeltaSource {
       claims,
       exact: serving.exact,
       last: exhausted,
-      heldUntil: serving.heldUntil,
+      deferredUntil: serving.deferredUntil,
       seenUpTo: this.#core.clock.last,
     };
   }
@@ -156,7 +156,8 @@ export class DeltaSource {
       if (millis > request.horizon) {
         beyond.set(entry.origin, Math.min(beyond.get(entry.origin) ?? Infinity, entry.seq));
         serving.exact = true;
-        serving.heldUntil = serving.heldUntil === 0 ? millis : Math.min(serving.heldUntil, millis);
+        serving.deferredUntil =
+          serving.deferredUntil === 0 ? millis : Math.min(serving.deferredUntil, millis);
         room.pass();
       } else {
         entries.push(entry);

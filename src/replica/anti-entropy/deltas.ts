@@ -35,7 +35,7 @@ export class Deltas implements Part {
       deltaRequest: (turn, link, message) => source.request(turn, link, message),
       chunk: (turn, link, message, size) =>
         pull.hasAsked(message.request) ? pull.receive(turn, link, message, size) : 'unasked',
-      below: (turn, link, { request }) =>
+      repairRequired: (turn, link, { request }) =>
         pull.hasAsked(request) ? pull.below(turn, link, request) : 'unasked',
       credit: (_turn, link, { request, chunks }) => source.credit(link, request, chunks),
       cancel: (turn, link, { request }) => {

@@ -34,7 +34,7 @@ interface Pull extends Occupancy {
   /** Only the dots of the entries are covered from here on (rule 8). */
   exact: boolean;
   /** The physical time of the least stamp left out, milliseconds; infinite when none was. */
-  heldUntil: number;
+  deferredUntil: number;
   entries: number;
   /** Something was covered that had not been, be it only that it is superseded. */
   hasNews: boolean;
@@ -68,7 +68,7 @@ export class DeltaPull {
       link,
       nextChunk: 0,
       exact: false,
-      heldUntil: Infinity,
+      deferredUntil: Infinity,
       entries: 0,
       hasNews: false,
       startedAt: turn.now,
@@ -115,7 +115,7 @@ export class DeltaPull {
     this.#count(link, chunk, size);
     pull.heardAt = turn.now;
     pull.hasNews ||= !news.within(bucket.vector);
-    if (chunk.exact) leaveOut(pull, chunk.heldUntil > 0 ? chunk.heldUntil : Infinity);
+    if (chunk.exact) leaveOut(pull, chunk.deferredUntil > 0 ? chunk.deferredUntil : Infinity);
     const aside = leaveAside(turn, link, bucket, news);
     turn.coverAll(bucket, this.#applyFrames(turn, pull, chunk, aside));
     if (!pull.exact) {
@@ -184,17 +184,17 @@ export class DeltaPull {
   }
 
   /** What the other side covers and did not give us lies in the future, or is superseded by what does. */
-  #holdBack(turn: Turn, { bucket, link, heldUntil }: Pull): void {
+  #holdBack(turn: Turn, { bucket, link, deferredUntil }: Pull): void {
     const dots = link.vectors.get(bucket.name)?.minus(bucket.vector);
     if (!dots || dots.size === 0) return;
-    const isFuture = Number.isFinite(heldUntil);
+    const isFuture = Number.isFinite(deferredUntil);
     const until = isFuture
-      ? Math.max(this.#core.clock.dueAt(heldUntil) + 1, turn.wall + RETRY_HELD_MS)
+      ? Math.max(this.#core.clock.dueAt(deferredUntil) + 1, turn.wall + RETRY_HELD_MS)
       : turn.wall + RETRY_CROWDED_MS;
     bucket.held.set(link.id, { dots, until });
     if (!isFuture) return;
     const level = bucket.held.size > 1 ? 'debug' : 'warn';
-    turn.note(level, 'held-back', `writes of bucket '${bucket.name}' from the future are held back`, {
+    turn.note(level, 'writes-deferred', `writes of bucket '${bucket.name}' from the future are held back`, {
       operations: dots.count(),
       seconds: Math.round((until - turn.wall) / 1000),
     });
@@ -264,7 +264,7 @@ export class DeltaPull {
 /** Something was left out, which may supersede what is claimed. */
 function leaveOut(pull: Pull, until: number): void {
   pull.exact = true;
-  pull.heldUntil = Math.min(pull.heldUntil, until);
+  pull.deferredUntil = Math.min(pull.deferredUntil, until);
 }
 
 /** It has not delivered: nothing is asked of that link again until it says anew what it covers. */

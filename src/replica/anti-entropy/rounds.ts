@@ -82,14 +82,14 @@ export class Rounds {
   /** Replies to those whose round is over. */
   settle(turn: Turn): void {
     this.#running = this.#running.filter(({ requests, awaited, dueAt }) => {
-      const silent = [...awaited].filter(
+      const timedOut = [...awaited].filter(
         ([link, round]) => !link.closing && (this.#asked.get(link)?.answered ?? 0) < round,
       ).length;
-      if (silent > 0 && turn.now < dueAt) return true;
+      if (timedOut > 0 && turn.now < dueAt) return true;
       const isUnconfirmed = activeLinks(this.#core).some(
         (link) => (this.#asked.get(link)?.confirmed ?? 0) < (awaited.get(link) ?? Infinity),
       );
-      const details = silent > 0 ? { silent } : isUnconfirmed && { isUnconfirmed };
+      const details = timedOut > 0 ? { timedOut } : isUnconfirmed && { isUnconfirmed };
       for (const request of requests) turn.reply(request, { kind: 'done', ...details });
       return false;
     });

@@ -145,11 +145,11 @@ export class Pushes {
   #arrived(turn: Turn, link: Link, bucket: Bucket, { frames, seqs, hops }: News): void {
     const { counters } = this.#core;
     const [{ origin }] = frames;
-    counters.newsBytesReceived += countBytes(frames);
+    counters.usefulBytesReceived += countBytes(frames);
     if (hops > 0) {
       counters.hopsCounted++;
       counters.hops += hops;
-      counters.hopsMost = Math.max(counters.hopsMost, hops);
+      counters.hopsMax = Math.max(counters.hopsMax, hops);
       // What was asked for says nothing about the way that writes take by themselves.
       this.#broadcast.news(origin, link.id);
     } else this.#announcements.helped(turn, bucket, origin, seqs);

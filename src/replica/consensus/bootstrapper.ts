@@ -3,7 +3,7 @@ import { highest } from '../../model/vector/intervals.js';
 import type { Founding, Voter } from '../../protocol/bootstrap-config.js';
 import type { Frame } from '../../protocol/frame/frame.js';
 import type { Link } from '../../protocol/link.js';
-import type { Seat } from '../../protocol/messages.js';
+import type { VoterHello } from '../../protocol/messages.js';
 import { peerIdOf } from '../core/core.js';
 import { forget } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn.js';
@@ -39,7 +39,7 @@ export class Founder {
     if (this.#isSecret) turn.close(link, 'a bucket is being founded');
     else
       turn.send(link, {
-        type: 'seat',
+        type: 'voterHello',
         bucket: bucket.name,
         seat,
         wish: this.#wish,
@@ -61,7 +61,7 @@ export class Founder {
     for (const link of this.#hall.core.links.values()) this.introduce(turn, link);
   }
 
-  hear(turn: Turn, link: Link, said: Seat): void {
+  hear(turn: Turn, link: Link, said: VoterHello): void {
     const { ledger, company } = this.#hall;
     const [ours, theirs] = [ledger.pledge.founding, said.founding];
     // Rule 21: a vote is that of whoever sends it.
@@ -80,7 +80,7 @@ export class Founder {
     link.refused.set(bucket.name, why);
     forget(link, bucket);
     const message = `bucket '${bucket.name}' is not replicated with ${link.hello?.name}: ${why}`;
-    turn.note('warn', 'founding-mismatch', message, { peer: link.hello?.peer });
+    turn.note('warn', 'group-id-mismatch', message, { peer: link.hello?.peer });
   }
 
   #take(turn: Turn, founding: Founding, tail: readonly Frame[]): void {
@@ -100,7 +100,11 @@ export class Founder {
       this.#isSecret = false;
       this.#tellAll(later);
       const names = founding.voters.map(({ name }) => name).join(', ');
-      later.note('info', 'founded', `bucket '${ledger.bucket.name}' is founded; its voters are ${names}`);
+      later.note(
+        'info',
+        'bootstrapped',
+        `bucket '${ledger.bucket.name}' is founded; its voters are ${names}`,
+      );
       this.#onFounded(later, true);
     });
   }

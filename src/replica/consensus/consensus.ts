@@ -18,13 +18,13 @@ export class Leaders implements Part {
   readonly assemblies = new Map<BucketName, Assembly>();
 
   readonly handlers: Handlers = {
-    seat: (turn, link, said) => this.#shared(link, said)?.founder.hear(turn, link, said),
-    ballot: (turn, link, ballot) => this.#founded(link, ballot)?.ballot(turn, link, ballot),
+    voterHello: (turn, link, said) => this.#shared(link, said)?.founder.hear(turn, link, said),
+    requestVote: (turn, link, ballot) => this.#founded(link, ballot)?.ballot(turn, link, ballot),
     vote: (turn, link, vote) => this.#founded(link, vote)?.vote(turn, link, vote),
-    propose: (turn, link, proposal) => this.#founded(link, proposal)?.propose(turn, link, proposal),
-    accepted: (turn, link, accepted) => this.#founded(link, accepted)?.accepted(turn, link, accepted),
+    append: (turn, link, proposal) => this.#founded(link, proposal)?.propose(turn, link, proposal),
+    appendAck: (turn, link, accepted) => this.#founded(link, accepted)?.accepted(turn, link, accepted),
     forward: (turn, link, forward) => this.#founded(link, forward)?.forwarded(turn, link, forward),
-    ruled: (turn, link, ruled) => this.#founded(link, ruled)?.desk.ruled(turn, link, ruled),
+    forwardResult: (turn, link, ruled) => this.#founded(link, ruled)?.desk.ruled(turn, link, ruled),
   };
 
   readonly inputs: Inputs = {

@@ -1,17 +1,17 @@
 import type { Leadership } from '../../model/consensus/leadership.js';
 import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Link } from '../../protocol/link.js';
-import type { Ballot, Vote } from '../../protocol/messages.js';
+import type { RequestVote, Vote } from '../../protocol/messages.js';
 import type { Turn } from '../core/turn.js';
 import type { Hall } from './group-context.js';
 import { isMajority, type Lists, votersIn } from './majority.js';
 
 /** A ballot of ours, and who has said yes. */
 interface Poll {
-  readonly ballot: Ballot;
+  readonly ballot: RequestVote;
   /** As they were when it began: counted by a list that has come since, a few old votes could make a second leader. */
   readonly lists: Lists;
-  readonly yes: Set<string>;
+  readonly granted: Set<string>;
 }
 
 /** Stands for election when no leader is heard, and votes: as in Raft, with its pre-vote (Ongaro, "Consensus: Bridging Theory and Practice", 2014). */
@@ -32,11 +32,11 @@ export class Election {
   }
 
   /** How our ballot stands, for people. */
-  get tally(): Pick<Leadership, 'ballot'> {
+  get tally(): Pick<Leadership, 'election'> {
     if (!this.#poll) return {};
-    const { ballot, lists, yes } = this.#poll;
-    const voters = votersIn(lists).filter((voter) => yes.has(voter.seat));
-    return { ballot: { trial: ballot.trial, yes: voters.map(({ name }) => name) } };
+    const { ballot, lists, granted } = this.#poll;
+    const voters = votersIn(lists).filter((voter) => granted.has(voter.seat));
+    return { election: { preVote: ballot.preVote, votes: voters.map(({ name }) => name) } };
   }
 
   /** Gives up standing for so many time-outs, and by chance up to half of one more (rule 18). */
@@ -47,22 +47,22 @@ export class Election {
   }
 
   /** Rule 15: first on trial, which changes nothing. */
-  stand(turn: Turn, trial = true): void {
+  stand(turn: Turn, preVote = true): void {
     const { ledger, company } = this.#hall;
     const { lists, last, bucket, pledge } = ledger;
-    this.wait(turn, trial ? 1 / 8 : 1);
+    this.wait(turn, preVote ? 1 / 8 : 1);
     if (!votersIn(lists).some(company.isSelf) || ledger.isBelowFloor) return this.wait(turn);
     const term = pledge.term + 1;
-    const ballot: Ballot = {
-      type: 'ballot',
+    const ballot: RequestVote = {
+      type: 'requestVote',
       bucket: bucket.name,
       term,
-      trial,
+      preVote,
       tailTerm: pledge.tailTerm,
       last,
     };
-    const poll = (this.#poll = { ballot, lists, yes: new Set([ledger.seat]) });
-    if (!trial) ledger.promise(turn, { term, votedFor: ledger.seat });
+    const poll = (this.#poll = { ballot, lists, granted: new Set([ledger.seat]) });
+    if (!preVote) ledger.promise(turn, { term, votedFor: ledger.seat });
     ledger.whenKept(turn, (later) => {
       if (this.#poll !== poll) return;
       for (const link of votersIn(lists).flatMap((voter) => company.linkToVoter(voter) ?? []))
@@ -72,36 +72,36 @@ export class Election {
   }
 
   /** Answers a ballot; the term of a real one has been entered. @param seat of who stands */
-  vote(turn: Turn, link: Link, seat: string, ballot: Ballot): void {
+  vote(turn: Turn, link: Link, seat: string, ballot: RequestVote): void {
     const { ledger } = this.#hall;
     const { term, votedFor } = ledger.pledge;
-    const { bucket, trial } = ballot;
+    const { bucket, preVote } = ballot;
     const hasAll = ledger.rank(ballot) >= 0;
-    const isFree = trial ? ballot.term > term : ballot.term === term && (votedFor ?? seat) === seat;
-    const yes = hasAll && isFree;
-    if (yes && !trial) {
+    const isFree = preVote ? ballot.term > term : ballot.term === term && (votedFor ?? seat) === seat;
+    const granted = hasAll && isFree;
+    if (granted && !preVote) {
       if (votedFor !== seat) ledger.promise(turn, { votedFor: seat });
       this.wait(turn);
     }
     ledger.whenKept(turn, (later) =>
-      later.send(link, { type: 'vote', bucket, term: yes ? ballot.term : term, trial, yes }),
+      later.send(link, { type: 'vote', bucket, term: granted ? ballot.term : term, preVote, granted }),
     );
   }
 
   /** Somebody has said yes. */
-  voted(turn: Turn, link: Link, { term, trial }: Vote): void {
+  voted(turn: Turn, link: Link, { term, preVote }: Vote): void {
     const poll = this.#poll;
-    if (poll?.ballot.term !== term || poll.ballot.trial !== trial) return;
+    if (poll?.ballot.term !== term || poll.ballot.preVote !== preVote) return;
     for (const voter of votersIn(poll.lists))
-      if (this.#hall.company.isAt(link, voter)) poll.yes.add(voter.seat);
+      if (this.#hall.company.isAt(link, voter)) poll.granted.add(voter.seat);
     this.#count(turn, poll);
   }
 
-  #count(turn: Turn, { ballot, lists, yes }: Poll): void {
-    const hasVoted = ({ seat }: Voter): boolean => yes.has(seat);
+  #count(turn: Turn, { ballot, lists, granted }: Poll): void {
+    const hasVoted = ({ seat }: Voter): boolean => granted.has(seat);
     // The first election takes all: it shows that each has the founding on its disk.
     if (!(ballot.last === 0 ? votersIn(lists).every(hasVoted) : isMajority(lists, hasVoted))) return;
-    if (ballot.trial) return this.stand(turn, false);
+    if (ballot.preVote) return this.stand(turn, false);
     // What gossip has brought meanwhile is of a later leader.
     if (this.#hall.ledger.last !== ballot.last) return this.wait(turn);
     this.#poll = undefined;

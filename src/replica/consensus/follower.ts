@@ -3,7 +3,7 @@ import { checkBucket } from '../../protocol/frame/validate.js';
 import type { Frame } from '../../protocol/frame/frame.js';
 import type { Link } from '../../protocol/link.js';
 import { MalformedMessage } from '../../protocol/malformed.js';
-import type { Propose } from '../../protocol/messages.js';
+import type { Append } from '../../protocol/messages.js';
 import { learn } from '../sync/remote-vectors.js';
 import { isReplicationPaused } from '../core/memory-pressure.js';
 import type { Turn } from '../core/turn.js';
@@ -35,7 +35,7 @@ export class Follower {
   }
 
   /** @throws MalformedMessage */
-  take(turn: Turn, link: Link, proposal: Propose): void {
+  take(turn: Turn, link: Link, proposal: Append): void {
     const { ledger, options } = this.#hall;
     const { round, decided } = proposal;
     // Over an older link: on each new one the leader begins with its whole tail.
@@ -56,7 +56,7 @@ export class Follower {
   #answer(turn: Turn, link: Link, round: number, last: number): void {
     [this.#kept, this.#answeredAt] = [last, turn.now];
     turn.send(link, {
-      type: 'accepted',
+      type: 'appendAck',
       bucket: this.#hall.ledger.bucket.name,
       term: this.reign.term,
       round,
@@ -64,7 +64,7 @@ export class Follower {
     });
   }
 
-  #reflect({ bucket, base, frames, decided, round }: Propose): void {
+  #reflect({ bucket, base, frames, decided, round }: Append): void {
     checkBucket(frames, bucket);
     const isAnew = base === decided;
     if (!isAnew && (base !== this.#last || base < decided))

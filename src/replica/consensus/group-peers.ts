@@ -1,7 +1,7 @@
 import type { PeerId } from '../../model/base/ids.js';
 import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Link } from '../../protocol/link.js';
-import type { Seat } from '../../protocol/messages.js';
+import type { VoterHello } from '../../protocol/messages.js';
 import type { Core } from '../core/core.js';
 import type { Ledger } from './raft-log.js';
 
@@ -9,14 +9,14 @@ import type { Ledger } from './raft-log.js';
 export class Company {
   readonly #core: Core;
   readonly #ledger: Ledger;
-  readonly #said = new Map<Link, Seat>();
+  readonly #said = new Map<Link, VoterHello>();
 
   constructor(core: Core, ledger: Ledger) {
     this.#core = core;
     this.#ledger = ledger;
   }
 
-  meet(link: Link, said: Seat): void {
+  meet(link: Link, said: VoterHello): void {
     this.#said.set(link, said);
   }
 
@@ -24,7 +24,7 @@ export class Company {
     this.#said.delete(link);
   }
 
-  saidOn(link: Link | undefined): Seat | undefined {
+  saidOn(link: Link | undefined): VoterHello | undefined {
     return link && this.#said.get(link);
   }
 

@@ -2,7 +2,7 @@ import { encodeMessage } from '../../protocol/codec.js';
 import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Frame } from '../../protocol/frame/frame.js';
 import { hasPushRoom, type Link } from '../../protocol/link.js';
-import type { Accepted } from '../../protocol/messages.js';
+import type { AppendAck } from '../../protocol/messages.js';
 import type { Turn } from '../core/turn.js';
 import { weightOf, WINDOW_BYTES } from './limits.js';
 import { Draft } from './proposals/pending-state.js';
@@ -107,7 +107,7 @@ export class Leader {
     this.dueAt = 0;
   }
 
-  accepted({ now }: Turn, link: Link, { last, round }: Accepted): void {
+  accepted({ now }: Turn, link: Link, { last, round }: AppendAck): void {
     for (const progress of this.#progress.values()) {
       if (!this.#hall.company.isAt(link, progress.voter)) continue;
       progress.accepted = Math.max(progress.accepted, Math.min(last, this.draft.last));
@@ -135,7 +135,7 @@ export class Leader {
     const { ledger, company, options } = this.#hall;
     const [round, decided] = [++this.#round, this.#decided];
     const about = {
-      type: 'propose',
+      type: 'append',
       bucket: ledger.bucket.name,
       term: this.reign.term,
       decided,

@@ -8,7 +8,7 @@ import type { Founding, Voter } from '../../protocol/bootstrap-config.js';
 import { entriesIn, framesOf } from '../../protocol/frame/group.js';
 import { MAX_RENEWALS } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link.js';
-import type { Ballot } from '../../protocol/messages.js';
+import type { RequestVote } from '../../protocol/messages.js';
 import { activeLinks } from '../core/core.js';
 import { lacking } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn.js';
@@ -36,7 +36,7 @@ export class QuorumRecovery {
   }
 
   /** Whoever is left stands for election again and again, and tells by that how much it has. */
-  hear(link: Link, ballot: Ballot): void {
+  hear(link: Link, ballot: RequestVote): void {
     if (this.#hall.ledger.rank(ballot) > 0) this.#better = link.hello?.name;
   }
 
@@ -50,8 +50,8 @@ export class QuorumRecovery {
     const missing = votersIn(ledger.lists).flatMap((voter) => (company.isPresent(voter) ? [] : voter.name));
     const complete = ledger.pledge.founding ? ledger.isWhole : base === 0;
     const result: QuorumRecoveryResult = {
-      decided: founding.renewals.at(-1)?.upTo ?? 0,
-      undecided: kept.length,
+      commitIndex: founding.renewals.at(-1)?.upTo ?? 0,
+      uncommitted: kept.length,
       complete,
       missing,
     };

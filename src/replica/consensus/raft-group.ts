@@ -3,7 +3,7 @@ import type { Intervals } from '../../model/vector/intervals.js';
 import { evenVotersWarning, type Leadership, type Role } from '../../model/consensus/leadership.js';
 import type { Link } from '../../protocol/link.js';
 import { MalformedMessage } from '../../protocol/malformed.js';
-import type { Accepted, Ballot, Forward, Propose, Vote } from '../../protocol/messages.js';
+import type { AppendAck, RequestVote, Forward, Append, Vote } from '../../protocol/messages.js';
 import type { Turn } from '../core/turn.js';
 import { Desk } from './proposals/proposal-queue.js';
 import { Election } from './election.js';
@@ -95,7 +95,7 @@ export class Assembly {
     };
   }
 
-  ballot(turn: Turn, link: Link, ballot: Ballot): void {
+  ballot(turn: Turn, link: Link, ballot: RequestVote): void {
     const { company, options } = this.hall;
     const seat = company.saidOn(link)?.seat;
     this.#quorumRecovery?.hear(link, ballot);
@@ -104,34 +104,37 @@ export class Assembly {
       this.#leader !== undefined ||
       turn.now - (this.#follower?.heardAt ?? -Infinity) < options.electionTimeoutMs;
     if (seat === undefined || hearsLeader) return;
-    if (!ballot.trial) this.#enter(turn, ballot.term);
+    if (!ballot.preVote) this.#enter(turn, ballot.term);
     this.#election.vote(turn, link, seat, ballot);
   }
 
   vote(turn: Turn, link: Link, vote: Vote): void {
     this.#readRecords(turn);
-    if (vote.yes) this.#election.voted(turn, link, vote);
+    if (vote.granted) this.#election.voted(turn, link, vote);
     else if (this.#isVoterAt(link)) this.#enter(turn, vote.term);
   }
 
-  propose(turn: Turn, link: Link, proposal: Propose): void {
+  propose(turn: Turn, link: Link, proposal: Append): void {
     const { bucket, term } = proposal;
     this.#enter(turn, term);
     const own = this.hall.ledger.pledge.term;
     if (term < own || !link.hello)
-      return turn.send(link, { type: 'accepted', bucket, term: own, last: 0, round: 0 });
+      return turn.send(link, { type: 'appendAck', bucket, term: own, last: 0, round: 0 });
     const { peer, name } = link.hello;
     if (this.#follower?.reign.term !== term) this.#follower = undefined;
     if (((this.#leader ?? this.#follower)?.reign.peer ?? peer) !== peer)
       throw new MalformedMessage('a second leader of one term');
     if (!this.#follower)
-      turn.note('info', 'leader-found', `${name} leads bucket '${bucket}' in term ${term}`, { peer, term });
+      turn.note('info', 'leader-discovered', `${name} leads bucket '${bucket}' in term ${term}`, {
+        peer,
+        term,
+      });
     this.#follower ??= new Follower(this.hall, { term, peer, name });
     this.#follower.take(turn, link, proposal);
     this.#election.wait(turn);
   }
 
-  accepted(turn: Turn, link: Link, accepted: Accepted): void {
+  accepted(turn: Turn, link: Link, accepted: AppendAck): void {
     if (accepted.term === this.#leader?.reign.term) this.#leader.accepted(turn, link, accepted);
     else if (this.#isVoterAt(link)) this.#enter(turn, accepted.term);
   }

@@ -13,7 +13,7 @@ import { NO_PLEDGE, type Pledge, type StoredLedger } from '../core/hard-state.js
 import type { Turn } from '../core/turn.js';
 import type { Lists } from './majority.js';
 import { LEADER_KEY, listIn, type Reign, reignIn, VOTERS_KEY } from './system-keys.js';
-import type { Ballot, Start } from '../../protocol/messages.js';
+import type { RequestVote, Start } from '../../protocol/messages.js';
 
 /** Numbers that each founding has to itself: so none is given twice, and fencing tokens rise, whatever was lost before it. */
 export const NUMBERS_A_FOUNDING = 2 ** 40;
@@ -104,7 +104,7 @@ export class Ledger {
   }
 
   /** Above 0 where a candidate has more than we: the term of the tail counts first, and then its end (rules 2 and 3). */
-  rank({ tailTerm, last }: Ballot): number {
+  rank({ tailTerm, last }: RequestVote): number {
     return tailTerm - this.#pledge.tailTerm || last - this.last;
   }
 

@@ -39,8 +39,8 @@ export function leadershipOf(hall: Hall, role: Role, reign: Reign | undefined, o
     failureTolerance: countFailureTolerance(lists),
     ...(nextVoters ? { nextVoters } : {}),
     ...(chosen ? { votedFor: chosen.name } : {}),
-    decided: ledger.decided,
-    undecided: ledger.last - ledger.decided,
+    commitIndex: ledger.decided,
+    uncommitted: ledger.last - ledger.decided,
     ...(warning === undefined ? {} : { warning }),
   };
 }

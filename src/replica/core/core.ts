@@ -57,11 +57,11 @@ export const newCounters = () => ({
   /** Received pushed operations that were no news. */
   pushesDuplicate: 0,
   /** Bytes of pushes that held news: the least that had to come, with those of deltas. */
-  newsBytesReceived: 0,
+  usefulBytesReceived: 0,
   /** Pushes with news whose hops were counted, and their hops: all together, and the most. */
   hopsCounted: 0,
   hops: 0,
-  hopsMost: 0,
+  hopsMax: 0,
   /** Messages of the broadcast tree: announcements, questions for what was missing, and links that left a tree. */
   havesSent: 0,
   havesReceived: 0,
@@ -81,13 +81,13 @@ export const newCounters = () => ({
   divergences: 0,
   /** Sessions of range reconciliation begun, entries that they took out, and entries that they brought. */
   reconciliations: 0,
-  shed: 0,
+  repairRemoved: 0,
   repaired: 0,
   tombstonesDropped: 0,
   /** Writes that came in older than a tombstone that was dropped, to keys without an entry: kept (rule 12). */
   lateWrites: 0,
   /** How often dots were uncovered, of an origin that was used twice. */
-  uncoverings: 0,
+  vectorRollbacks: 0,
   bytesSent: 0,
   bytesReceived: 0,
 });

@@ -101,7 +101,7 @@ const MISTAKES = [TypeError, RangeError, ReferenceError];
 export function reportFailure(turn: Turn, what: string, error: unknown): void {
   const mistake = MISTAKES.some((kind) => error instanceof kind) ? (error as Error) : undefined;
   if (!mistake) throw error;
-  turn.note('error', 'part-failed', `a mistake in Rumeur, in ${what}: ${mistake.message}`, {
+  turn.note('error', 'component-error', `a mistake in Rumeur, in ${what}: ${mistake.message}`, {
     part: what,
     stack: mistake.stack,
   });

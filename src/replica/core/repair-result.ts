@@ -45,7 +45,7 @@ export const newTally = () => ({
   /** Entries that only one side holds; in `verify` nothing more comes of it. */
   differences: 0,
   /** Entries that only one side holds, perhaps because of a write that only one side covers yet; counted by `verify`. */
-  unsettled: 0,
+  inconclusive: 0,
   /** The first of the differences. */
   examples: new Array<Difference>(),
   /** Entries that were taken out here with nothing in their place. */

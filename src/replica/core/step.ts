@@ -9,7 +9,7 @@ import type { Batch } from '../state/batch.js';
 import type { Comparison } from './repair-result.js';
 import type { Deed, Verdict } from '../../model/consensus/proposal.js';
 import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
-import type { Sought, SurveyReport, SurveyRequest } from '../../protocol/messages.js';
+import type { TracedWrite, StatusResponse, StatusRequest } from '../../protocol/messages.js';
 import type { Proven } from '../../protocol/peer-identity.js';
 import type { MemoryState } from '../../model/memory-state.js';
 
@@ -74,8 +74,8 @@ export type Input =
   /** Tells whoever listens, at any peer, and leaves no trace. */
   | { readonly kind: 'publish'; readonly topic: string; readonly message: string }
   /** Asks all peers how they are, and how these writes came to them; and answers who has asked so. */
-  | { readonly kind: 'survey'; readonly round: number; readonly sought: readonly Sought[] }
-  | { readonly kind: 'report'; readonly to: SessionId; readonly round: number; readonly text: string }
+  | { readonly kind: 'statusRequest'; readonly round: number; readonly traced: readonly TracedWrite[] }
+  | { readonly kind: 'statusResponse'; readonly to: SessionId; readonly round: number; readonly text: string }
   /** For the leaders of buckets. */
   | { readonly kind: 'deeds'; readonly deeds: readonly AskedDeed[] }
   /** Waits until a bucket with a leader may be read here. */
@@ -130,10 +130,10 @@ export type Outcome =
       readonly members: number;
     }
   /**
-   * `silent`, of a comparison: how many neighbours did not answer in time; absent when all did.
+   * `timedOut`, of a comparison: how many neighbours did not answer in time; absent when all did.
    * `isUnconfirmed`: all answered, but one had other writes, or a link came up after the round began.
    */
-  | { readonly kind: 'done'; readonly silent?: number; readonly isUnconfirmed?: true };
+  | { readonly kind: 'done'; readonly timedOut?: number; readonly isUnconfirmed?: true };
 
 /** What a write has come to: one result for each op, or the reason why none of them was done. */
 export type Written = readonly OpResult[] | RumeurError;
@@ -151,7 +151,7 @@ export interface OpResult {
 /** Who a write came from, and how. */
 export interface Source {
   readonly peer: PeerId;
-  readonly how: 'push' | 'delta' | 'repair';
+  readonly via: 'push' | 'delta' | 'repair';
 }
 
 /** A key whose live content has changed. */
@@ -176,7 +176,7 @@ export interface Published {
 }
 
 /** What the replica only carries. */
-export type Delivery = Published | SurveyRequest | SurveyReport;
+export type Delivery = Published | StatusRequest | StatusResponse;
 
 /** The two times of an input. Deadlines live on the monotonic one, so that a wall clock that jumps stops nothing. */
 export interface Now {

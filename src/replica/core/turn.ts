@@ -183,7 +183,7 @@ export class Turn {
   /** For dots whose content this store does not hold although it covers them: an origin that was used twice. */
   uncover(bucket: Bucket, origin: OriginId, set: Intervals): void {
     bucket.vector.removeAll(origin, set);
-    this.#counters.uncoverings++;
+    this.#counters.vectorRollbacks++;
     this.#vectorChanged(bucket, origin);
   }
 
@@ -236,7 +236,7 @@ export class Turn {
   }
 
   send(link: Link, message: Message): void {
-    if (message.type === 'retired' || message.type === 'goodbye')
+    if (message.type === 'pastWriters' || message.type === 'goodbye')
       this.#transmit(link, encodeMessage(message));
     else if (!hasLargeVector(message)) this.sendBytes(link, encodeMessage(message));
     else {

@@ -1,7 +1,7 @@
 import type { SessionId } from '../../model/base/ids.js';
 import { atLeast, type Intervals, NO_INTERVALS, subtract, union } from '../../model/vector/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
-import type { Ask, Holds } from '../../protocol/messages.js';
+import type { AckRequest, AckResponse } from '../../protocol/messages.js';
 import type { Core } from '../core/core.js';
 import type { Turn } from '../core/turn.js';
 
@@ -14,7 +14,7 @@ const ANSWERS_PER_MS = 2;
 
 /** Writes of one origin, from one on. */
 interface Row {
-  readonly about: Ask['writes'][number];
+  readonly about: AckRequest['writes'][number];
   /** All that was covered when it was last looked at; `undefined` until the first response. */
   seen: Intervals | undefined;
   told: Intervals;
@@ -35,23 +35,27 @@ interface Finding {
 /** Tells whoever has asked which of their writes are on our disk, as they get there. */
 export class Witness {
   readonly #core: Core;
-  readonly #tell: (turn: Turn, holds: Holds) => void;
+  readonly #tell: (turn: Turn, holds: AckResponse) => void;
   readonly #askers = new Map<SessionId, Asker>();
   #asked = 0;
   /** What is told once it is on the disk. */
   #flushing:
-    { readonly mark: number; readonly uncoverings: number; readonly found: readonly Finding[] } | undefined;
+    | { readonly mark: number; readonly vectorRollbacks: number; readonly found: readonly Finding[] }
+    | undefined;
   /** When somebody who rests has news. */
   nextAt = Infinity;
 
-  constructor(core: Core, tell: (turn: Turn, holds: Holds) => void) {
+  constructor(core: Core, tell: (turn: Turn, holds: AckResponse) => void) {
     this.#core = core;
     this.#tell = tell;
     core.tables.register('quorum_questions', MOST_ASKED, () => this.#asked);
   }
 
   /** Takes the place of what the same peer has asked before. Who keeps nothing on a disk never answers. */
-  asked({ now }: Turn, { sender, writes, patienceMs }: Pick<Ask, 'sender' | 'writes' | 'patienceMs'>): void {
+  asked(
+    { now }: Turn,
+    { sender, writes, patienceMs }: Pick<AckRequest, 'sender' | 'writes' | 'patienceMs'>,
+  ): void {
     if (!this.#core.options.durable) return;
     this.#forget(sender);
     const rows = writes
@@ -80,8 +84,8 @@ export class Witness {
         this.nextAt = Math.min(this.nextAt, asker.restsUntil);
     }
     if (found.length === 0) return;
-    const { uncoverings } = this.#core.counters;
-    this.#flushing = { mark: turn.requestFlush(this.#core), uncoverings, found };
+    const { vectorRollbacks } = this.#core.counters;
+    this.#flushing = { mark: turn.requestFlush(this.#core), vectorRollbacks, found };
   }
 
   #look({ now }: Turn, to: SessionId, asker: Asker, found: Finding[]): void {
@@ -110,7 +114,7 @@ export class Witness {
     if (flushed?.mark !== mark) return;
     this.#flushing = undefined;
     // Where an origin was used twice, what is covered again by now need not be on the disk.
-    const isSound = flushed.uncoverings === this.#core.counters.uncoverings;
+    const isSound = flushed.vectorRollbacks === this.#core.counters.vectorRollbacks;
     for (const { to, row, kept } of flushed.found) {
       if (!isSound) {
         row.seen = undefined;
@@ -119,7 +123,7 @@ export class Witness {
       row.told = union(row.told, kept);
       const { bucket, origin } = row.about;
       const buckets = [[bucket, new VersionVector([[origin, kept]])]] as const;
-      this.#tell(turn, { type: 'holds', to, peer: this.#core.self.peer, buckets });
+      this.#tell(turn, { type: 'ackResponse', to, peer: this.#core.self.peer, buckets });
     }
   }
 }

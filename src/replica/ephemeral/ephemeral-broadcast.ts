@@ -71,14 +71,14 @@ export class Waves implements Part {
   constructor(core: Core) {
     this.#core = core;
     this.handlers = {
-      heard: (turn, link, { senders }) =>
+      seenSeqs: (turn, link, { senders }) =>
         this.#follow(
           turn,
           link,
           senders.filter(([id, last]) => last > (this.#senders.get(id)?.last ?? 0)).map(([id]) => id),
           true,
         ),
-      follow: (_turn, link, { senders, wanted }) => {
+      subscribeSender: (_turn, link, { senders, wanted }) => {
         for (const id of senders) this.#senders.get(id)?.wanted.set(link, wanted);
       },
     };
@@ -134,13 +134,13 @@ export class Waves implements Part {
   #refuse(turn: Turn, link: Link, id: SessionId, { refused }: Sender): void {
     if (refused.has(link)) return;
     refused.add(link);
-    turn.send(link, { type: 'follow', senders: [id], wanted: false });
+    turn.send(link, { type: 'subscribeSender', senders: [id], wanted: false });
   }
 
   #follow(turn: Turn, link: Link, senders: readonly SessionId[], wanted: true): void {
     if (senders.length === 0) return;
     for (const id of senders) this.#senders.get(id)?.refused.delete(link);
-    turn.send(link, { type: 'follow', senders, wanted });
+    turn.send(link, { type: 'subscribeSender', senders, wanted });
   }
 
   /** What came over it is to come from all others, until it is known who is nearest. */
@@ -166,7 +166,7 @@ export class Waves implements Part {
     let bytes: Uint8Array | undefined;
     for (const link of activeLinks(this.#core)) {
       if (link === from || !(wanted?.get(link) ?? isForAll) || !hasPushRoom(link)) continue;
-      if (from && message.type === 'ask' && !spend(link.quotas.relayed, turn.now, 1)) continue;
+      if (from && message.type === 'ackRequest' && !spend(link.quotas.relayed, turn.now, 1)) continue;
       turn.sendBytes(link, (bytes ??= encodeMessage({ ...message, hops })));
     }
   }
@@ -190,7 +190,7 @@ export class Waves implements Part {
       if (sender.settled > 0 && senders.length < MOST_COMPARED) senders.push([id, sender.settled]);
       sender.settled = sender.last;
     }
-    if (link && senders.length > 0) turn.send(link, { type: 'heard', senders });
+    if (link && senders.length > 0) turn.send(link, { type: 'seenSeqs', senders });
     this.#compareAt = isLoud ? turn.now + COMPARE_MS : Infinity;
   }
 

@@ -2,7 +2,7 @@ import { getOrMake } from '../../model/base/get-or-make.js';
 import type { BucketName, OriginId, PeerId } from '../../model/base/ids.js';
 import { type Intervals, NO_INTERVALS, subtract, union } from '../../model/vector/intervals.js';
 import { MAX_BUCKETS } from '../../protocol/limits.js';
-import type { Ask, Holds } from '../../protocol/messages.js';
+import type { AckRequest, AckResponse } from '../../protocol/messages.js';
 import type { Core } from '../core/core.js';
 import type { Handlers, Inputs, Part } from '../core/part.js';
 import type { Input } from '../core/step.js';
@@ -71,12 +71,12 @@ export class Quorums implements Part {
     this.#waves = waves;
     this.#witness = new Witness(core, (turn, holds) => this.#told(turn, holds));
     this.handlers = {
-      ask: (turn, link, message) => {
+      ackRequest: (turn, link, message) => {
         if (!waves.isNews(turn, link, message)) return;
         this.#witness.asked(turn, message);
         waves.spread(turn, message, link);
       },
-      holds: (turn, _link, message) => this.#told(turn, message),
+      ackResponse: (turn, _link, message) => this.#told(turn, message),
     };
     this.inputs = {
       confirm: (turn, request) => this.#open(turn, request),
@@ -121,7 +121,7 @@ export class Quorums implements Part {
   }
 
   /** Somebody has writes on its disk: ours, or those of a peer for whom it came this way. */
-  #told(turn: Turn, message: Holds): void {
+  #told(turn: Turn, message: AckResponse): void {
     const { to, peer, buckets } = message;
     if (to !== this.#core.self.session) return this.#waves.sendBack(turn, to, message);
     // Whoever is no member, or not yet, could be anybody.
@@ -198,7 +198,7 @@ export class Quorums implements Part {
       this.#rows.set(name, row);
       return { bucket: row.bucket, origin: row.origin, from: row.from };
     });
-    const ask: Ask = { type: 'ask', ...this.#waves.next(), writes, patienceMs: PATIENCE_MS };
+    const ask: AckRequest = { type: 'ackRequest', ...this.#waves.next(), writes, patienceMs: PATIENCE_MS };
     this.#witness.asked(turn, ask);
     this.#waves.spread(turn, ask);
   }

@@ -4,16 +4,16 @@ import { getOrMake } from '../../model/base/get-or-make.js';
 import type { LinkId, SessionId } from '../../model/base/ids.js';
 import { RecentMap } from '../../model/base/lru-map.js';
 import { encodeMessage } from '../../protocol/codec.js';
-import { MAX_HOPS, MAX_MEMBERS, MAX_REPORT_BYTES } from '../../protocol/limits.js';
+import { MAX_HOPS, MAX_MEMBERS, MAX_SUMMARY_BYTES } from '../../protocol/limits.js';
 import { hasPushRoom, type Link } from '../../protocol/link.js';
-import type { SurveyReport, SurveyRequest } from '../../protocol/messages.js';
+import type { StatusResponse, StatusRequest } from '../../protocol/messages.js';
 import { activeLinks, type Core } from '../core/core.js';
 import type { Handlers, Inputs, Part } from '../core/part.js';
 import { spend } from '../core/quotas.js';
 import type { Turn } from '../core/turn.js';
 
-/** New surveys that are taken from one link: more than where somebody looks at each peer of a cluster. */
-const SURVEYS = { most: 200, perMs: 0.1 };
+/** New status requests that are taken from one link: more than where somebody looks at each peer of a cluster. */
+const REQUEST_RATE = { most: 200, perMs: 0.1 };
 
 /**
  * Floods a question, and carries each answer back the way that it came first (Chang, "Echo Algorithms", 1982). A tree that is kept would cost less;
@@ -27,18 +27,19 @@ export class Surveys implements Part {
   readonly #allowances = new WeakMap<Link, Allowance>();
 
   readonly handlers: Handlers = {
-    survey: (turn, link, survey) => this.#asked(turn, link, survey),
-    report: (turn, _link, report) =>
-      report.to === this.#core.self.session ? turn.deliver(report) : this.#sendBack(turn, report),
+    statusRequest: (turn, link, request) => this.#asked(turn, link, request),
+    statusResponse: (turn, _link, response) =>
+      response.to === this.#core.self.session ? turn.deliver(response) : this.#sendBack(turn, response),
   };
 
   readonly inputs: Inputs = {
-    survey: (turn, { round, sought }) =>
-      this.#flood(turn, { type: 'survey', sender: this.#core.self.session, round, hops: 1, sought }),
-    report: (turn, { to, round, text }) => {
-      if (Buffer.byteLength(text) <= MAX_REPORT_BYTES)
-        this.#sendBack(turn, { type: 'report', to, round, text });
-      else turn.note('warn', 'report-too-large', 'this peer has too many origins to answer a survey');
+    statusRequest: (turn, { round, traced }) =>
+      this.#flood(turn, { type: 'statusRequest', sender: this.#core.self.session, round, hops: 1, traced }),
+    statusResponse: (turn, { to, round, text }) => {
+      if (Buffer.byteLength(text) <= MAX_SUMMARY_BYTES)
+        this.#sendBack(turn, { type: 'statusResponse', to, round, text });
+      else
+        turn.note('warn', 'summary-too-large', 'this peer has too many origins to answer a status request');
     },
   };
 
@@ -46,26 +47,26 @@ export class Surveys implements Part {
     this.#core = core;
   }
 
-  #asked(turn: Turn, link: Link, survey: SurveyRequest): void {
-    const { sender, round, hops } = survey;
+  #asked(turn: Turn, link: Link, request: StatusRequest): void {
+    const { sender, round, hops } = request;
     if (sender === this.#core.self.session || round <= (this.#askers.get(sender)?.round ?? 0)) return;
-    const allowance = getOrMake(this.#allowances, link, () => new Allowance(turn.now, SURVEYS));
+    const allowance = getOrMake(this.#allowances, link, () => new Allowance(turn.now, REQUEST_RATE));
     if (!spend(allowance, turn.now, 1)) return;
     this.#askers.set(sender, { round, from: link.id });
-    turn.deliver(survey);
-    if (hops < MAX_HOPS) this.#flood(turn, { ...survey, hops: hops + 1 }, link);
+    turn.deliver(request);
+    if (hops < MAX_HOPS) this.#flood(turn, { ...request, hops: hops + 1 }, link);
   }
 
-  #flood(turn: Turn, survey: SurveyRequest, from?: Link): void {
-    const bytes = encodeMessage(survey);
+  #flood(turn: Turn, request: StatusRequest, from?: Link): void {
+    const bytes = encodeMessage(request);
     for (const link of activeLinks(this.#core))
       if (link !== from && takes(link, turn)) turn.sendBytes(link, bytes);
   }
 
-  #sendBack(turn: Turn, report: SurveyReport): void {
-    const asker = this.#askers.get(report.to);
-    const way = asker?.round === report.round ? this.#core.links.get(asker.from) : undefined;
-    if (way && takes(way, turn)) turn.send(way, report);
+  #sendBack(turn: Turn, response: StatusResponse): void {
+    const asker = this.#askers.get(response.to);
+    const way = asker?.round === response.round ? this.#core.links.get(asker.from) : undefined;
+    if (way && takes(way, turn)) turn.send(way, response);
   }
 }
 

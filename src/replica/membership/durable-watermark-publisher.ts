@@ -51,7 +51,7 @@ export class Announcer {
   readonly #refutations = new Allowance(0, REFUTATIONS);
   /** What is announced once it is on the disk. */
   #flushing:
-    (Pick<MemberRecord, 'vectors'> & { readonly mark: number; readonly uncoverings: number }) | undefined;
+    (Pick<MemberRecord, 'vectors'> & { readonly mark: number; readonly vectorRollbacks: number }) | undefined;
 
   constructor(core: Core, members: Members, roster: Roster) {
     this.#core = core;
@@ -69,7 +69,7 @@ export class Announcer {
     this.#flushing = {
       mark: turn.requestFlush(this.#core),
       vectors: [...this.#core.buckets.values()].map(({ name, vector }) => [name, vector.clone()] as const),
-      uncoverings: this.#core.counters.uncoverings,
+      vectorRollbacks: this.#core.counters.vectorRollbacks,
     };
   }
 
@@ -115,7 +115,7 @@ export class Announcer {
     const flushed = this.#flushing;
     if (flushed?.mark !== mark) return;
     this.#flushing = undefined;
-    if (flushed.uncoverings !== this.#core.counters.uncoverings) {
+    if (flushed.vectorRollbacks !== this.#core.counters.vectorRollbacks) {
       // An origin was used twice: what is covered again by now need not be on the disk.
       return this.#hurry(turn.now);
     }

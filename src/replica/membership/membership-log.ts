@@ -31,7 +31,12 @@ export class MemberNews {
     const from = link.hello?.peer ?? link.remote;
     const message = `${nameOf(link)} tells an announcement that this peer has not made: this store was restored from an older copy, or somebody made it up`;
     const fields = { from, number: stampMillis(record.number) };
-    turn.note(this.#complaints.level(from, 'own record', turn.now), 'own-record', message, fields);
+    turn.note(
+      this.#complaints.level(from, 'own record', turn.now),
+      'unknown-own-announcement',
+      message,
+      fields,
+    );
   }
 
   changed(turn: Turn, former: MemberRecord | undefined, next: MemberRecord): void {

@@ -111,7 +111,10 @@ export class Door {
     const twin = isOurs ? 'this peer' : other?.hello?.name;
     if (twin === undefined) return;
     const message = `${name} and ${twin} both say that they are reached at ${url}: set advertise of one of them right, or others will not find it`;
-    turn.note(this.#complaints.level(peer, url, turn.now), 'same-advertise', message, { peer, url });
+    turn.note(this.#complaints.level(peer, url, turn.now), 'duplicate-advertised-url', message, {
+      peer,
+      url,
+    });
   }
 
   /** A bucket that only one side has, or that would end different under two policies, is not replicated over this link. */

@@ -45,7 +45,9 @@ export class Heartbeat {
     for (const link of links.values()) {
       if (!link.hello || link.closing) continue;
       if (awake - link.heardAt >= options.pingTimeoutMs) {
-        turn.note('warn', 'link-silent', `${link.hello.name} has fallen silent`, { peer: link.hello.peer });
+        turn.note('warn', 'heartbeat-timeout', `${link.hello.name} has fallen silent`, {
+          peer: link.hello.peer,
+        });
         turn.close(link, 'silent');
         continue;
       }
@@ -117,6 +119,6 @@ export class Heartbeat {
     const refused = Math.abs(offset) > maxClockDriftMs ? '; writes are refused until it is set right' : '';
     const seconds = Math.round(Math.abs(offset) / 1000);
     const way = offset > 0 ? 'behind' : 'ahead of';
-    turn.note('warn', 'clock-off', `this machine's clock is ${seconds} s ${way} the other peers'${refused}`);
+    turn.note('warn', 'clock-skew', `this machine's clock is ${seconds} s ${way} the other peers'${refused}`);
   }
 }

@@ -244,7 +244,7 @@ export class Links implements Part {
     link.goodbye = code;
     const isUsual = USUAL_GOODBYES.has(code) || (this.#core.isCrowded && CROWD_GOODBYES.has(code));
     const level = isUsual ? 'debug' : this.#complaints.level(whoIs(link), code, turn.now);
-    turn.note(level, 'goodbye', `${link.hello?.name ?? link.url ?? link.remote}: ${reason}`, { code });
+    turn.note(level, 'remote-close', `${link.hello?.name ?? link.url ?? link.remote}: ${reason}`, { code });
     turn.close(link, message.reason);
   }
 

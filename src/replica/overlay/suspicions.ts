@@ -269,7 +269,7 @@ export class Suspicions implements Liveness {
       turn.note(isMember ? 'warn' : 'info', 'peer-down', `${message}, ${why}`, fields);
     } else if (finding.kind === 'unanswered') {
       turn.note('info', 'peer-down', `${message}, nobody is there to ask`, fields);
-    } else turn.note('debug', 'peer-lost', `${message}, and nobody whom we asked knows it`, fields);
+    } else turn.note('debug', 'peer-unreachable', `${message}, and nobody whom we asked knows it`, fields);
   }
 }
 

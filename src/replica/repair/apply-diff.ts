@@ -116,7 +116,7 @@ function takeTwin(turn: Turn, session: Begun, entry: Entry, twin: Entry): void {
   if (!session.hasTwins) {
     const dot = dotToText(entry);
     const message = `the dot ${dot} was used twice and has two contents; the greater one stands`;
-    turn.note('error', 'dot-used-twice', message, { bucket: bucket.name, key: entry.key });
+    turn.note('error', 'duplicate-write-id', message, { bucket: bucket.name, key: entry.key });
     session.hasTwins = true;
   }
   if ((compareEntries(entry, twin) || compareUtf8(entry.key, twin.key)) <= 0) return;

@@ -41,7 +41,7 @@ export function noteDifferences(
     if (!listedIn(turn.get(bucket, item.key), item)) continue;
     // Without a rival, a tombstone that we have not seen yet may have been dropped there.
     const relation = relations.get(item) ?? (isSure ? 'absent' : 'underWay');
-    if (relation === 'underWay') tally.unsettled++;
+    if (relation === 'underWay') tally.inconclusive++;
     else noteDifference(tally, item, relation);
   }
   return answered;
@@ -61,6 +61,6 @@ function noteMissing(turn: Turn, { bucket, start, tally }: Begun, entry: Entry):
   // What replaced it here may be news there, be it a tombstone that is gone already.
   const isNews =
     cell.length > 0 ? cell.some((own) => !start.vector.covers(own)) : !bucket.vector.within(start.vector);
-  if (!twin && isNews) tally.unsettled++;
+  if (!twin && isNews) tally.inconclusive++;
   else noteDifference(tally, entry, twin ? 'content' : 'missing');
 }

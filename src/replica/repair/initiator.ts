@@ -173,7 +173,7 @@ export class Asker {
     const { bucket, link, mode, tally, startedAt } = session;
     this.#sessions.delete(bucket);
     if (bucket.occupancy === session) bucket.occupancy = undefined;
-    this.#core.counters.shed += tally.dropped;
+    this.#core.counters.repairRemoved += tally.dropped;
     this.#core.counters.repaired += tally.repaired;
     const report = { mode, outcome, reason, ...tally, ms: turn.now - startedAt, lag: lagOf(session) };
     turn.tell({ kind: 'reconciled', link, bucket, report });

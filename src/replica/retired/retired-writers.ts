@@ -13,7 +13,7 @@ import type { BucketName, OriginId } from '../../model/base/ids.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link.js';
 import { MalformedMessage } from '../../protocol/malformed.js';
-import type { Hello, Retired } from '../../protocol/messages.js';
+import type { Hello, PastWritersMessage } from '../../protocol/messages.js';
 import type { Core } from '../core/core.js';
 import type { Handlers, Listeners, Part } from '../core/part.js';
 import type { Turn } from '../core/turn.js';
@@ -32,7 +32,7 @@ export class RetiredWriters implements Part {
   readonly #core: Core;
   /** By the table under negotiation, which the link holds. */
   readonly #negotiations = new WeakMap<VersionVector, Negotiation>();
-  readonly handlers: Handlers = { retired: (turn, link, message) => this.#receive(turn, link, message) };
+  readonly handlers: Handlers = { pastWriters: (turn, link, message) => this.#receive(turn, link, message) };
   readonly on: Listeners = { linked: (turn, { link, hello }) => this.#begin(turn, link, hello) };
 
   constructor(core: Core) {
@@ -47,7 +47,7 @@ export class RetiredWriters implements Part {
     }
   }
 
-  #receive(turn: Turn, link: Link, { bucket, hash, except }: Retired): void {
+  #receive(turn: Turn, link: Link, { bucket, hash, except }: PastWritersMessage): void {
     const table = link.patches?.pending.get(bucket);
     const negotiation = table && this.#negotiations.get(table);
     if (!table || negotiation?.expects !== (hash ? 'hash' : 'writers'))
@@ -55,7 +55,7 @@ export class RetiredWriters implements Part {
     if (hash) return this.#compare(turn, link, bucket, table, hash);
     exclude(table, except);
     negotiation.expects = 'hash';
-    turn.send(link, { type: 'retired', bucket, hash: table.hash(), except: [] });
+    turn.send(link, { type: 'pastWriters', bucket, hash: table.hash(), except: [] });
   }
 
   /** Both sides compare the same two hashes, so both take the same decision. */
@@ -71,7 +71,7 @@ export class RetiredWriters implements Part {
     const except = recent.filter((origin) => table.get(origin).length > 0);
     exclude(table, except);
     negotiation.expects = 'writers';
-    turn.send(link, { type: 'retired', bucket, hash: null, except });
+    turn.send(link, { type: 'pastWriters', bucket, hash: null, except });
   }
 }
 

@@ -34,7 +34,7 @@ export function leaveAside(turn: Turn, link: Link, bucket: Bucket, more: Version
   if (aside.size > 0 && turn.now >= bucket.crowdedToldAt + TELL_MS) {
     bucket.crowdedToldAt = turn.now;
     const message = `bucket '${bucket.name}' has no room for writes of more origins: those of new ones are left aside`;
-    turn.note('error', 'too-many-origins', message, { peer: link.hello?.peer, origins: bucket.vector.size });
+    turn.note('error', 'too-many-writers', message, { peer: link.hello?.peer, origins: bucket.vector.size });
   }
   return aside;
 }

@@ -14,9 +14,9 @@ import type { Turn } from '../core/turn.js';
 const STUMBLE = 10;
 
 /** Messages with writes, and how these have come. */
-const BRINGS: Partial<Record<Message['type'], Source['how']>> = {
+const BRINGS: Partial<Record<Message['type'], Source['via']>> = {
   push: 'push',
-  propose: 'push',
+  append: 'push',
   chunk: 'delta',
   answer: 'repair',
 };
@@ -66,8 +66,8 @@ export class Receiver {
     else if (type === 'ack')
       link.flow.acknowledged = Math.max(link.flow.acknowledged, Math.min(message.bytes, link.flow.sent));
     else {
-      const how = BRINGS[type];
-      if (how && link.hello) turn.source = { peer: link.hello.peer, how };
+      const via = BRINGS[type];
+      if (via && link.hello) turn.source = { peer: link.hello.peer, via };
       // Answers belong to a question of ours (rule 7).
       if (!this.#parts.message(turn, link, message, size))
         turn.suspect(link, `${type} that nobody asked for`);

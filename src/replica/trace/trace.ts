@@ -8,12 +8,12 @@ import type { Turn } from '../core/turn.js';
 const REMEMBERED = 256;
 
 /** Changes of what keys hold, by how they came. */
-export type Brought = Readonly<Record<Source['how'], number>>;
+export type Brought = Readonly<Record<Source['via'], number>>;
 
 /** Counts who has brought what since the start. */
 export class Trace implements Part {
   readonly name = 'trace';
-  readonly #brought = new RecentMap<PeerId, Record<Source['how'], number>>(REMEMBERED);
+  readonly #brought = new RecentMap<PeerId, Record<Source['via'], number>>(REMEMBERED);
 
   of(peer: PeerId): Brought | undefined {
     return this.#brought.get(peer);
@@ -25,7 +25,7 @@ export class Trace implements Part {
       if (!from) continue;
       let brought = this.#brought.get(from.peer);
       if (!brought) this.#brought.set(from.peer, (brought = { push: 0, delta: 0, repair: 0 }));
-      brought[from.how]++;
+      brought[from.via]++;
     }
   }
 }

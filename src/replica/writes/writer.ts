@@ -335,7 +335,7 @@ export class Writer {
     this.#core.origin = this.#core.random.id() as OriginId;
     if (this.#core.clock.ranAhead(turn.wall)) this.#core.clock.restart(turn.wall);
     for (const bucket of this.#core.buckets.values()) bucket.ownSeq = bucket.ownSeqAtOpen = 0;
-    turn.note('warn', 'origin-changed', `writing under a new origin: ${reason}`, {
+    turn.note('warn', 'writer-id-changed', `writing under a new origin: ${reason}`, {
       former,
       origin: this.#core.origin,
     });

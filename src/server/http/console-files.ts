@@ -92,6 +92,6 @@ const PAGE = `<!doctype html>
 <link rel="icon" href="data:image/svg+xml,%3Csvg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 8 8'%3E%3Ccircle cx='4' cy='4' r='3' fill='%231f55e0'/%3E%3C/svg%3E">
 <link rel="stylesheet" href="console/style.css">
 <script type="module" src="console/main.js"></script>
-<body><noscript>The console needs JavaScript. <a href="survey">The same as JSON</a>, <a href="docs">all that a peer answers</a>.</noscript></body>
+<body><noscript>The console needs JavaScript. <a href="cluster-status">The same as JSON</a>, <a href="docs">all that a peer answers</a>.</noscript></body>
 </html>
 `;

@@ -87,9 +87,10 @@ export class Audit {
   noted({ event, fields = {} }: Note): void {
     const { fingerprint, by, from } = fields;
     const where = { who: null, from: String(from) };
-    if (event === 'admitted')
+    if (event === 'member-added')
       this.record('administration', { ...where, act: 'admit', subject: fingerprint, by, outcome: 'ok' });
-    if (event === 'proof-failed') this.record('refusals', { ...where, act: 'link', outcome: 'PEER_REFUSED' });
+    if (event === 'peer-auth-failed')
+      this.record('refusals', { ...where, act: 'link', outcome: 'PEER_REFUSED' });
   }
 
   async close(): Promise<void> {

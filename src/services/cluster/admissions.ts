@@ -45,8 +45,8 @@ export class Admissions {
     const { standing } = this.#keyring.register;
     const onLinks = new Map(links.map(({ hello, proven }) => [hello?.peer, proven?.key]));
     const known = rows.flatMap((plain): PeerInfo[] => {
-      const refusal = plain.direction === null && this.#porch.refusals.get(plain.url ?? '');
-      const row = refusal ? { ...plain, refusal } : plain;
+      const lastError = plain.direction === null && this.#porch.refusals.get(plain.url ?? '');
+      const row = lastError ? { ...plain, lastError } : plain;
       const fingerprint = row.id && (onLinks.has(row.id) ? onLinks.get(row.id) : standing.keyOf(row.id));
       if (!fingerprint) return [row];
       return standing.isMember(fingerprint) ? [{ ...row, fingerprint }] : [];
@@ -79,5 +79,5 @@ const UNSEEN = {
   state: 'connecting',
   rttMs: null,
   direction: null,
-  known: 'gossip',
+  discoveredVia: 'gossip',
 } as const;

@@ -46,7 +46,7 @@ import { allowsUnauthenticated } from '../../config/security-mode.js';
 
 /** So long a snapshot waits for buckets with a leader to be whole, milliseconds. */
 const SNAPSHOT_WITHIN_MS = 250;
-/** Rounds of one `compare`. It needs more than one only while writes are in transit. */
+/** Rounds of one `checkSync`. It needs more than one only while writes are in transit. */
 const MAX_COMPARE_ROUNDS = 3;
 
 /** The service of the peer in this process: its data, and what it knows of the others. */
@@ -158,10 +158,10 @@ export class LocalService extends LedData implements PeerService {
     return target;
   }
 
-  async compare(): Promise<SyncCheck> {
+  async checkSync(): Promise<SyncCheck> {
     for (let round = 0; round < MAX_COMPARE_ROUNDS; round++) {
-      const { silent = 0, isUnconfirmed = false } = await this.loop.ask({ kind: 'compare' });
-      if (silent > 0) return { inSync: false, silent };
+      const { timedOut = 0, isUnconfirmed = false } = await this.loop.ask({ kind: 'compare' });
+      if (timedOut > 0) return { inSync: false, timedOut };
       // The status counts writes that were sent as received. Only an answer confirms that they arrived.
       const { inSync } = this.status();
       if (!inSync || !isUnconfirmed) return { inSync };
@@ -209,7 +209,7 @@ export class LocalService extends LedData implements PeerService {
     if (isSystemBucket(change.bucket)) return;
     if (isGarbageCollection(change)) return this.#invalidations.changed(change);
     // What a repair takes out is an old write.
-    const hasTravelled = change.from !== undefined && change.from.how !== 'repair';
+    const hasTravelled = change.from !== undefined && change.from.via !== 'repair';
     this.#recorder.changed(hasTravelled ? this.levels.arrived(change.entry.stamp, at) : undefined);
     super.changed(change, at);
     this.#invalidations.changed(change);
@@ -371,8 +371,8 @@ export class LocalService extends LedData implements PeerService {
         ),
       ...listReplacedMembers(core, links),
       ...surroundingsOf(core, links, replica),
-      ...(Object.keys(held).length > 0 ? { heldUntil: held } : {}),
-      serviceLevels: this.levels.read(),
+      ...(Object.keys(held).length > 0 ? { deferredUntil: held } : {}),
+      latency: this.levels.read(),
       counters: { ...core.counters },
     };
   }

@@ -42,7 +42,7 @@ export function syncOf(core: Core, links: readonly Link[], health: Health & Memo
         behind,
         ahead,
         buckets,
-        ...(brought ? { brought: { ...brought } } : {}),
+        ...(brought ? { received: { ...brought } } : {}),
         ...more,
       },
     ];

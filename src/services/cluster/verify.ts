@@ -27,7 +27,7 @@ export function comparisonOf(
     blocks: report?.blocks ?? 0,
     differences: report?.differences ?? 0,
     examples: (report?.examples ?? []).map((difference) => exampleOf(policy, difference)),
-    unsettled: report?.unsettled ?? 0,
+    inconclusive: report?.inconclusive ?? 0,
     roundTrips: report?.roundTrips ?? 0,
     bytes: report?.bytes ?? 0,
     ms: Math.round(report?.ms ?? 0),
@@ -42,7 +42,7 @@ function resultOf(
   if (outcome !== 'done' || !report?.lag) return 'failed';
   if (report.differences > 0) return 'different';
   const { behind, ahead } = report.lag;
-  return behind + ahead + report.unsettled > 0 ? 'lagging' : 'equal';
+  return behind + ahead + report.inconclusive > 0 ? 'lagging' : 'equal';
 }
 
 function reasonOf({ outcome, report }: Comparison): string | null {

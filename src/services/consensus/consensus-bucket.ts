@@ -56,11 +56,20 @@ export class LedBucket implements Led {
     const { leadership } = this.#assembly;
     if (!this.#host.hasFailed()) return leadership;
     // The replica has stopped, so its view of the links is stale. A failed peer has no links and no vote.
-    const { term, decided, undecided } = leadership;
+    const { term, commitIndex, uncommitted } = leadership;
     const voters = leadership.voters.map((voter) => ({ ...voter, linked: false, state: 'down' as const }));
     const failureTolerance = countFailureTolerance([voters]);
     const warning = 'the store of this peer has failed: run `rumeur <config> voters` at another peer';
-    return { role: 'follower', term, leader: null, voters, failureTolerance, decided, undecided, warning };
+    return {
+      role: 'follower',
+      term,
+      leader: null,
+      voters,
+      failureTolerance,
+      commitIndex,
+      uncommitted,
+      warning,
+    };
   }
 
   async ask(deed: Deed, withinMs = this.patienceMs): Promise<Verdict> {

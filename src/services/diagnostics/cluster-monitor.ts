@@ -1,14 +1,14 @@
 import { RumeurError } from '../../model/base/errors.js';
 import type { Input } from '../../replica/core/step.js';
-import type { Sought, SurveyReport, SurveyRequest } from '../../protocol/messages.js';
+import type { TracedWrite, StatusResponse, StatusRequest } from '../../protocol/messages.js';
 import type { Overview } from './overview.js';
 import { expectedBy, readingOf } from './metrics-sample.js';
 import { EVERY_MS, type Recorder } from './metrics-recorder.js';
 import { type Present, reportOf } from './report.js';
-import type { Move, Scene } from '../../contract/types/demo-topology.js';
+import type { Fault, DemoTopology } from '../../contract/types/demo-topology.js';
 import type { Steward } from './fault-injector.js';
 import type { Surveyor } from './surveyor.js';
-import type { RecentHistory, Survey, Trace, WriteName } from '../../contract/types/diagnostics.js';
+import type { RecentMetrics, ClusterStatus, Trace, WriteId } from '../../contract/types/diagnostics.js';
 import type { Seals } from '../../net/secure-channel-provider.js';
 
 export interface Host {
@@ -21,7 +21,7 @@ export interface Host {
   enqueue(input: Input): void;
 }
 
-/** Answers the surveys of others, and makes its own. While nobody looks it takes one reading every two seconds, and that is all. */
+/** Answers the status queries of others, and makes its own. While nobody looks it takes one reading every two seconds, and that is all. */
 export class Lookout implements Overview {
   readonly #host: Host;
   readonly #timer: NodeJS.Timeout;
@@ -35,34 +35,40 @@ export class Lookout implements Overview {
     ).unref();
   }
 
-  async survey(): Promise<Survey> {
-    return (await this.#hire()).survey();
+  async clusterStatus(): Promise<ClusterStatus> {
+    return (await this.#hire()).clusterStatus();
   }
 
-  async trace(write: WriteName): Promise<Trace> {
+  async trace(write: WriteId): Promise<Trace> {
     return (await this.#hire()).trace(write);
   }
 
-  history(): RecentHistory {
+  recentMetrics(): RecentMetrics {
     return this.#host.recorder.read();
   }
 
-  async play(move: Move): Promise<Scene> {
+  async injectFault(fault: Fault): Promise<DemoTopology> {
     const { steward } = this.#host;
-    if (steward) return steward.play(move);
+    if (steward) return steward.injectFault(fault);
     throw new RumeurError('FORBIDDEN', 'this peer is not one of a demo', {
       hint: 'rumeur demo starts a cluster to play with',
     });
   }
 
-  report(sought: readonly Sought[] = []): string {
-    return JSON.stringify(reportOf(this.#host.present(), sought));
+  nodeSummary(traced: readonly TracedWrite[] = []): string {
+    return JSON.stringify(reportOf(this.#host.present(), traced));
   }
 
-  delivered(message: SurveyRequest | SurveyReport): void {
+  delivered(message: StatusRequest | StatusResponse): void {
     const { round } = message;
-    if (message.type === 'report') this.#surveyor?.reported(round, message.text);
-    else this.#host.enqueue({ kind: 'report', to: message.sender, round, text: this.report(message.sought) });
+    if (message.type === 'statusResponse') this.#surveyor?.reported(round, message.text);
+    else
+      this.#host.enqueue({
+        kind: 'statusResponse',
+        to: message.sender,
+        round,
+        text: this.nodeSummary(message.traced),
+      });
   }
 
   /** It comes with many schemas: loaded when somebody looks. */
@@ -71,8 +77,8 @@ export class Lookout implements Overview {
     const host = this.#host;
     return (this.#surveyor ??= new Made({
       ...host,
-      report: (sought) => reportOf(host.present(), sought),
-      ask: (round, sought) => host.enqueue({ kind: 'survey', round, sought }),
+      report: (traced) => reportOf(host.present(), traced),
+      ask: (round, traced) => host.enqueue({ kind: 'statusRequest', round, traced }),
       expected: () => expectedBy(host.present()),
     }));
   }

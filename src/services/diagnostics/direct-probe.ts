@@ -3,7 +3,7 @@ import http, { type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import { PEERS_PATH } from '../../net/paths.js';
 import { DIAL_FAILED, dialFailureOf } from '../../net/disconnect-reasons.js';
-import { MAX_REPORT_BYTES } from '../../protocol/limits.js';
+import { MAX_SUMMARY_BYTES } from '../../protocol/limits.js';
 import type { Socket } from 'node:net';
 import { RumeurError } from '../../model/base/errors.js';
 import type { Seals } from '../../net/secure-channel-provider.js';
@@ -11,7 +11,7 @@ import type { Seals } from '../../net/secure-channel-provider.js';
 const WITHIN_MS = 700;
 
 /** What was answered, not checked yet; or why nothing was. */
-export type Knocked = { readonly text: string } | { readonly silence: string };
+export type Knocked = { readonly text: string } | { readonly lastError: string };
 
 /** Asks a peer for its report as any client would, or as a member. One whose disk is full has no links, and is the one that people must hear of. */
 export async function knock(url: string, seals?: Seals): Promise<Knocked> {
@@ -20,12 +20,13 @@ export async function knock(url: string, seals?: Seals): Promise<Knocked> {
     const sealed = await seals?.call(url, signal);
     // First where it is at a server that is shared: the other paths there are not ours.
     const text = sealed
-      ? await read(`${url}/report`, signal, sealed)
-      : ((await read(`${url}${PEERS_PATH}report`, signal)) ?? (await read(`${url}/report`, signal)));
-    return text === undefined ? { silence: DIAL_FAILED.notAPeer } : { text };
+      ? await read(`${url}/node-summary`, signal, sealed)
+      : ((await read(`${url}${PEERS_PATH}node-summary`, signal)) ??
+        (await read(`${url}/node-summary`, signal)));
+    return text === undefined ? { lastError: DIAL_FAILED.notAPeer } : { text };
   } catch (error) {
-    if (error instanceof RumeurError) return { silence: error.message };
-    return { silence: signal.aborted ? DIAL_FAILED.timeout : dialFailureOf(error) };
+    if (error instanceof RumeurError) return { lastError: error.message };
+    return { lastError: signal.aborted ? DIAL_FAILED.timeout : dialFailureOf(error) };
   }
 }
 
@@ -41,7 +42,7 @@ async function read(url: string, signal: AbortSignal, sealed?: Socket): Promise<
     if (response.statusCode !== 200) return undefined;
     let text = '';
     for await (const part of response.setEncoding('utf8'))
-      if ((text += part as string).length > MAX_REPORT_BYTES) return undefined;
+      if ((text += part as string).length > MAX_SUMMARY_BYTES) return undefined;
     return text;
   } finally {
     request.destroy();

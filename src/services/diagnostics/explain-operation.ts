@@ -1,4 +1,4 @@
-import type { StandingWrite } from '../../contract/types/explanation.js';
+import type { CurrentWrite } from '../../contract/types/explanation.js';
 import { checkKey } from '../../contract/values.js';
 import type { Handler } from '../../contract/operation.js';
 import type { Options } from '../../contract/options.js';
@@ -13,7 +13,7 @@ export const explain: Handler = ({ service }, [key], options) => {
   }));
 };
 
-const shown = ({ value, ...about }: StandingWrite, options: Options): object =>
+const shown = ({ value, ...about }: CurrentWrite, options: Options): object =>
   value === null
     ? { deleted: true, ...about }
     : { ...(about.omitted === undefined && listedValue(value, options)), ...about };

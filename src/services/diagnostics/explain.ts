@@ -14,7 +14,7 @@ import type {
   Explanation,
   PeerRef,
   ReplacedWrite,
-  StandingWrite,
+  CurrentWrite,
 } from '../../contract/types/explanation.js';
 import type { Arrival, History, Loser } from './provenance-log.js';
 import { contextTextOf, type Reader } from '../kv/reads/reader.js';
@@ -58,7 +58,7 @@ export class Explainer {
   }
 
   #set(bucket: Bucket, key: string): Pick<Explanation, 'writes' | 'replaced' | 'more'> {
-    const writes: StandingWrite[] = [];
+    const writes: CurrentWrite[] = [];
     const replaced: ReplacedWrite[] = [];
     let members = 0;
     for (const { member, cell } of this.#reader.memberCells(bucket, key)) {
@@ -70,7 +70,7 @@ export class Explainer {
     return { writes, replaced, more: false };
   }
 
-  #standing(bucket: Bucket, cell: Cell, maxValueBytes?: number): StandingWrite[] {
+  #standing(bucket: Bucket, cell: Cell, maxValueBytes?: number): CurrentWrite[] {
     const { policy } = bucket;
     const visible = shownIn(cell, this.#now);
     // A renewal that lost against another write has no effect, and must not look like a delete.
@@ -112,13 +112,13 @@ export class Explainer {
     return {
       ...namesOf(entry),
       time: isLed ? null : stampMillis(entry.stamp),
-      origin: entry.origin,
+      writerId: entry.origin,
       peer: this.#names.ofOrigin(entry.origin),
-      came: arrival ? this.#came(arrival, isLed ? 'decided' : 'written') : null,
+      received: arrival ? this.#describeArrival(arrival, isLed ? 'committed' : 'written') : null,
     };
   }
 
-  #came({ at, from }: Arrival, how: 'written' | 'decided'): ExplainedArrival {
-    return from ? { at, how: from.how, peer: this.#names.ofPeer(from.peer) } : { at, how };
+  #describeArrival({ at, from }: Arrival, via: 'written' | 'committed'): ExplainedArrival {
+    return from ? { at, via: from.via, peer: this.#names.ofPeer(from.peer) } : { at, via };
   }
 }

@@ -3,14 +3,14 @@ import { VersionVector } from '../../model/vector/version-vector.js';
 import { ownClockOffset } from '../../replica/core/clock-offset.js';
 import { NUMBERS_A_FOUNDING } from '../../replica/consensus/raft-log.js';
 import type { Heard } from './peer-response.js';
-import type { SurveyedPeer } from '../../contract/types/diagnostics.js';
+import type { ClusterPeer } from '../../contract/types/diagnostics.js';
 
-/** Surveys that are remembered for a peer that has not caught up with them: the first, and the last ones. */
+/** Status queries that are remembered for a peer that has not caught up with them: the first, and the last ones. */
 const MOST_MARKS = 8;
-/** A survey that is older says nothing of how long somebody has been silent, milliseconds. */
+/** A status query that is older says nothing of how long somebody has been silent, milliseconds. */
 const FRESH_MS = 10_000;
 
-/** All that anybody had in one survey, by kind of bucket, and how many writes that is. */
+/** All that anybody had in one status query, by kind of bucket, and how many writes that is. */
 interface Mark {
   readonly at: number;
   readonly all: ReadonlyMap<string, { readonly dots: VersionVector; readonly count: number }>;
@@ -23,7 +23,7 @@ export interface Expected {
   readonly url: string | null;
   /** How long ago our link to it has ended, where that is known. */
   readonly goneMs: number;
-  readonly silence?: string;
+  readonly lastError?: string;
 }
 
 interface Row {
@@ -38,12 +38,12 @@ export class Roll {
   #calledAt = -Infinity;
 
   /** @param heard our own report first. @param now on the monotonic clock */
-  call(heard: readonly Heard[], expected: readonly Expected[], now: number): SurveyedPeer[] {
+  call(heard: readonly Heard[], expected: readonly Expected[], now: number): ClusterPeer[] {
     const former = now - this.#calledAt < FRESH_MS ? this.#rows : new Map<string, Row>();
     [this.#rows, this.#calledAt] = [new Map<string, Row>(), now];
     const mark = { at: now, all: unionOf(heard) };
     const median = ownClockOffset(heard.slice(1).map(({ lead }) => lead));
-    const present = heard.map((last): SurveyedPeer => {
+    const present = heard.map((last): ClusterPeer => {
       const { id, name, url, status, lead } = last;
       const marks = [...(former.get(id)?.marks ?? []), mark].filter((one) => !covers(last, one));
       this.#rows.set(id, {
@@ -51,7 +51,7 @@ export class Roll {
         silentSince: undefined,
         marks: marks.toSpliced(1, marks.length - MOST_MARKS),
       });
-      const [lacks, behindMs] = [
+      const [lag, behindMs] = [
         Object.fromEntries(lacksOf(last, mark)),
         Math.round(now - (marks[0]?.at ?? now)),
       ];
@@ -60,16 +60,16 @@ export class Roll {
         name,
         url: url || null,
         status,
-        silentMs: 0,
-        lacks,
+        unresponsiveMs: 0,
+        lag,
         behindMs,
         clockAheadMs: lead - median,
       };
     });
-    const absent = missing(heard, expected).map(({ id, name, url, goneMs, ...why }): SurveyedPeer => {
+    const absent = missing(heard, expected).map(({ id, name, url, goneMs, ...why }): ClusterPeer => {
       const { last, silentSince = now - goneMs, marks = [] } = former.get(id) ?? {};
       this.#rows.set(id, { last, silentSince, marks });
-      const [lacks, silentMs] = [
+      const [lag, unresponsiveMs] = [
         Object.fromEntries(last ? lacksOf(last, mark) : []),
         Math.round(now - silentSince),
       ];
@@ -79,8 +79,8 @@ export class Roll {
         url,
         status: null,
         ...why,
-        silentMs,
-        lacks,
+        unresponsiveMs,
+        lag,
         behindMs: 0,
         clockAheadMs: 0,
       };
@@ -104,7 +104,7 @@ export function missing(heard: readonly Heard[], expected: readonly Expected[]):
 /** Under another policy, or another founding, it is another bucket. */
 function kindOf({ status }: Heard, bucket: string): string {
   const { policy, leadership } = status.buckets[bucket] ?? {};
-  return `${bucket} ${policy} ${Math.floor((leadership?.decided ?? 0) / NUMBERS_A_FOUNDING)}`;
+  return `${bucket} ${policy} ${Math.floor((leadership?.commitIndex ?? 0) / NUMBERS_A_FOUNDING)}`;
 }
 
 function unionOf(heard: readonly Heard[]): Mark['all'] {
@@ -122,11 +122,11 @@ const covers = (peer: Heard, { all }: Mark): boolean =>
 const lacksOf = (peer: Heard, { all }: Mark): [bucket: string, writes: number][] =>
   [...peer.vectors].flatMap(([bucket, own]) => {
     const whole = all.get(kindOf(peer, bucket));
-    const lacks = whole ? whole.count - own.intersect(whole.dots).count() : 0;
-    return lacks > 0 ? [[bucket, lacks]] : [];
+    const lag = whole ? whole.count - own.intersect(whole.dots).count() : 0;
+    return lag > 0 ? [[bucket, lag]] : [];
   });
 
-function toldApart(peers: readonly SurveyedPeer[]): SurveyedPeer[] {
+function toldApart(peers: readonly ClusterPeer[]): ClusterPeer[] {
   const bearers = new Map<string, number>();
   for (const { name } of peers) bearers.set(name, (bearers.get(name) ?? 0) + 1);
   return peers.map((peer) =>

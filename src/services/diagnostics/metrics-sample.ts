@@ -26,7 +26,7 @@ export function readingOf(present: Present): Reading {
     duplicates: core.counters.pushesDuplicate,
     links: links.length,
     behind: Object.fromEntries([[name, own] as const, ...others].filter(([, writes]) => writes > 0)),
-    away: awayFrom(present).flatMap((peer) => peer.name ?? peer.url ?? []),
+    unreachable: awayFrom(present).flatMap((peer) => peer.name ?? peer.url ?? []),
     memoryBytes: residentBytes(),
     diskBytes,
   };

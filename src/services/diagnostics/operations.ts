@@ -2,7 +2,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import { isDotText } from '../../model/vector/dot.js';
 import type { Operation } from '../../contract/operation.js';
 import type { PeerService } from '../service.js';
-import { MAX_DELAY_MS, type Move } from '../../contract/types/demo-topology.js';
+import { MAX_DELAY_MS, type Fault } from '../../contract/types/demo-topology.js';
 import type { Trace } from '../../contract/types/diagnostics.js';
 
 /** @throws `ARGUMENT_INVALID`, `BUCKET_UNKNOWN`, `OVERLOADED` */
@@ -16,36 +16,36 @@ export function traceAt(service: PeerService, version: unknown, bucket = 'defaul
 }
 
 /** @throws `ARGUMENT_INVALID` */
-async function moveOf(given: unknown): Promise<Move> {
-  const { move } = await import('../../contract/schemas/diagnostics.js');
-  const { data } = move.safeParse(given);
+async function parseFault(given: unknown): Promise<Fault> {
+  const { fault } = await import('../../contract/schemas/diagnostics.js');
+  const { data } = fault.safeParse(given);
   if (data) return data;
-  throw new RumeurError('ARGUMENT_INVALID', 'that is no move', {
+  throw new RumeurError('ARGUMENT_INVALID', 'invalid fault', {
     hint: `do is cut, heal or slow, with links such as [["peer1", "peer2"]] or without, slow with delayMs up to ${MAX_DELAY_MS}; or stop, kill or start, with peer`,
   });
 }
 
 /** The rows of the table of operations that are about the whole cluster. */
-export const SURVEY_OPERATIONS = [
+export const DIAGNOSTICS_OPERATIONS = [
   {
-    name: 'survey',
+    name: 'clusterStatus',
     args: [],
     options: [],
-    about: 'asks all peers how they are: their links, what they lack, their last writes',
+    about: 'returns the links, replication lag and recent writes of every peer',
     access: 'read',
     touches: 'everything',
-    http: { method: 'GET', path: '/survey' },
-    run: async ({ service }) => ({ value: await service.overview.survey() }),
+    http: { method: 'GET', path: '/cluster-status' },
+    run: async ({ service }) => ({ value: await service.overview.clusterStatus() }),
   },
   {
-    name: 'report',
+    name: 'nodeSummary',
     args: [],
     options: [],
-    about: 'tells what this peer answers to a survey: so it is heard where no link leads to it',
+    about: 'returns the summary that this peer contributes to the cluster status',
     access: 'read',
     touches: 'everything',
-    http: { method: 'GET', path: '/report' },
-    run: ({ service }) => ({ value: JSON.parse(service.overview.report()) as unknown }),
+    http: { method: 'GET', path: '/node-summary' },
+    run: ({ service }) => ({ value: JSON.parse(service.overview.nodeSummary()) as unknown }),
   },
   {
     name: 'trace',
@@ -58,23 +58,25 @@ export const SURVEY_OPERATIONS = [
     run: async ({ service }, [version], { bucket }) => ({ value: await traceAt(service, version, bucket) }),
   },
   {
-    name: 'history',
+    name: 'recentMetrics',
     args: [],
     options: [],
-    about: 'tells the last ten minutes of this peer: writes, delays, copies, lag, memory, disk',
+    about: 'returns ten minutes of metric samples: writes, latency, redundancy, lag, memory, disk',
     access: 'read',
     touches: 'cluster',
-    http: { method: 'GET', path: '/history' },
-    run: ({ service }) => ({ value: service.overview.history() }),
+    http: { method: 'GET', path: '/recent-metrics' },
+    run: ({ service }) => ({ value: service.overview.recentMetrics() }),
   },
   {
-    name: 'play',
-    args: ['move'],
+    name: 'fault',
+    args: ['fault'],
     options: [],
     about: 'cuts, slows or heals links of a demo, or stops, kills or starts one of its peers',
     access: 'admin',
     touches: 'everything',
-    http: { method: 'POST', path: '/play' },
-    run: async ({ service }, [move]) => ({ value: await service.overview.play(await moveOf(move)) }),
+    http: { method: 'POST', path: '/fault' },
+    run: async ({ service }, [fault]) => ({
+      value: await service.overview.injectFault(await parseFault(fault)),
+    }),
   },
 ] as const satisfies readonly Operation[];

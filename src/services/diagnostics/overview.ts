@@ -1,14 +1,14 @@
-import type { Move, Scene } from '../../contract/types/demo-topology.js';
-import type { RecentHistory, Survey, Trace, WriteName } from '../../contract/types/diagnostics.js';
+import type { Fault, DemoTopology } from '../../contract/types/demo-topology.js';
+import type { RecentMetrics, ClusterStatus, Trace, WriteId } from '../../contract/types/diagnostics.js';
 
 /** What a peer tells of the whole cluster. */
 export interface Overview {
-  survey(): Promise<Survey>;
+  clusterStatus(): Promise<ClusterStatus>;
   /** @throws `OVERLOADED` */
-  trace(write: WriteName): Promise<Trace>;
-  /** What this peer answers to a survey, as JSON. */
-  report(): string;
-  history(): RecentHistory;
+  trace(write: WriteId): Promise<Trace>;
+  /** What this peer answers to a status query, as JSON. */
+  nodeSummary(): string;
+  recentMetrics(): RecentMetrics;
   /** @throws `FORBIDDEN` outside a demo */
-  play(move: Move): Promise<Scene>;
+  injectFault(fault: Fault): Promise<DemoTopology>;
 }

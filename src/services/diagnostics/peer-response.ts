@@ -1,9 +1,9 @@
 import { VersionVector } from '../../model/vector/version-vector.js';
-import type { Report } from './report.js';
-import { report } from '../../contract/schemas/diagnostics.js';
+import type { NodeSummary } from './report.js';
+import { nodeSummary } from '../../contract/schemas/diagnostics.js';
 
 /** A report that has come. */
-export interface Heard extends Omit<Report, 'vectors' | 'clock'> {
+export interface Heard extends Omit<NodeSummary, 'vectors' | 'clock'> {
   readonly vectors: ReadonlyMap<string, VersionVector>;
   /** By how much at least its clock is ahead of ours, milliseconds. */
   readonly lead: number;
@@ -13,7 +13,7 @@ export interface Heard extends Omit<Report, 'vectors' | 'clock'> {
  * A clock is off only by what the way there and back cannot explain (Cristian, 1989): so good clocks are taken at their word.
  * @param askedAt and `now`: milliseconds since 1970.
  */
-export const heardOf = ({ clock, vectors, ...rest }: Report, askedAt: number, now: number): Heard => ({
+export const heardOf = ({ clock, vectors, ...rest }: NodeSummary, askedAt: number, now: number): Heard => ({
   ...rest,
   vectors: new Map(Object.entries(vectors).map(([bucket, rows]) => [bucket, new VersionVector(rows)])),
   lead: clock - Math.min(Math.max(clock, askedAt), now),
@@ -21,6 +21,6 @@ export const heardOf = ({ clock, vectors, ...rest }: Report, askedAt: number, no
 
 /** The same of what another has said; `undefined` where that is no report. */
 export function hear(said: unknown, askedAt: number, now: number): Heard | undefined {
-  const { data } = report.safeParse(said);
+  const { data } = nodeSummary.safeParse(said);
   return data && heardOf(data, askedAt, now);
 }

@@ -7,34 +7,39 @@ import type { Replica } from '../../replica/replica.js';
 import type { Source } from '../../replica/core/step.js';
 import type { View } from '../../replica/core/store-view.js';
 import type { Link } from '../../protocol/link.js';
-import type { Sought } from '../../protocol/messages.js';
+import type { TracedWrite } from '../../protocol/messages.js';
 import type { History } from './provenance-log.js';
 import { listReplacedMembers, peersOf } from '../status/status.js';
 import { MOST_NAMED } from './metrics-recorder.js';
-import type { Brief, BucketBrief, LinkBrief, OwnWrite } from '../../contract/types/diagnostics.js';
+import type {
+  PeerSummary,
+  BucketSummary,
+  LinkSummary,
+  RecentWrite,
+} from '../../contract/types/diagnostics.js';
 import { refusedOn, shownBuckets } from '../status/user-buckets.js';
 
 /** Of its own writes a peer tells so many. */
 const OWN_WRITES = 4;
 
 /** When a write came to a peer, by its clock, and from whom; at its writer, its key instead. */
-export interface Sighting {
+export interface WriteArrival {
   readonly at: number;
-  readonly from?: { readonly peer: string; readonly how: Source['how'] } | undefined;
+  readonly from?: { readonly peer: string; readonly via: Source['via'] } | undefined;
   readonly key?: string | undefined;
 }
 
-/** What a peer answers to a survey, as JSON. */
-export interface Report {
+/** What a peer answers to a status query, as JSON. */
+export interface NodeSummary {
   readonly id: string;
   readonly name: string;
   readonly url: string;
   readonly cluster: string;
   /** Milliseconds since 1970. */
   readonly clock: number;
-  readonly status: Brief;
+  readonly status: PeerSummary;
   /** Whom it knows and does not reach: who asks may never have heard of them. */
-  readonly away: readonly {
+  readonly unreachable: readonly {
     readonly id: string;
     readonly name: string | null;
     readonly url: string | null;
@@ -42,28 +47,29 @@ export interface Report {
   /** By bucket. */
   readonly vectors: Readonly<Record<string, readonly (readonly [OriginId, Intervals])[]>>;
   /** One for each write that was sought. */
-  readonly sightings: readonly (Sighting | null)[];
+  readonly arrivals: readonly (WriteArrival | null)[];
 }
 
 /** A peer as it is now. */
-export interface Present extends Pick<Report, 'name' | 'url' | 'clock'>, Pick<Brief, 'version' | 'uptimeMs'> {
+export interface Present
+  extends Pick<NodeSummary, 'name' | 'url' | 'clock'>, Pick<PeerSummary, 'version' | 'uptimeMs'> {
   readonly replica: Replica;
   readonly links: readonly Link[];
   /** Absent while nothing can be read. */
   readonly view: View | undefined;
   readonly history: History;
-  readonly failure: Brief['failure'];
+  readonly failure: PeerSummary['failure'];
   readonly diskBytes: number | null;
-  buckets(): Record<string, Omit<BucketBrief, 'hash'>>;
+  buckets(): Record<string, Omit<BucketSummary, 'hash'>>;
 }
 
 /** Nothing is recorded for this: all is what the peer keeps anyway. */
-export function reportOf(present: Present, sought: readonly Sought[]): Report {
+export function reportOf(present: Present, traced: readonly TracedWrite[]): NodeSummary {
   const { replica, name, url, clock, version, uptimeMs, failure, history } = present;
   const [infos, all] = [present.buckets(), shownBuckets(replica.core)];
   const buckets = all.map((one) => {
     const [bucket, hash] = [one.name, isAhead(one) ? null : one.fingerprint.toText()];
-    return [bucket, { ...infos[bucket], hash } as BucketBrief] as const;
+    return [bucket, { ...infos[bucket], hash } as BucketSummary] as const;
   });
   return {
     id: replica.peerId,
@@ -81,23 +87,23 @@ export function reportOf(present: Present, sought: readonly Sought[]): Report {
       links: linksOf(present),
       writes: ownWrites(present),
     },
-    away: awayFrom(present),
+    unreachable: awayFrom(present),
     vectors: Object.fromEntries(all.map((bucket) => [bucket.name, [...bucket.vector.entries()]])),
-    sightings: sought.map((write) => {
+    arrivals: traced.map((write) => {
       const arrival = history.arrivalOf(write.bucket, write);
       return arrival && !arrival.from ? { at: arrival.at, key: keyOf(present, write) } : (arrival ?? null);
     }),
   };
 }
 
-export const awayFrom = ({ replica, links }: Present): Report['away'] =>
+export const awayFrom = ({ replica, links }: Present): NodeSummary['unreachable'] =>
   peersOf(replica.core, links, replica)
     .flatMap(({ id, name, url, state }) =>
       id !== null && (state === 'down' || state === 'suspect') ? { id, name, url } : [],
     )
     .slice(0, MOST_NAMED);
 
-const linksOf = ({ links, replica }: Present): LinkBrief[] =>
+const linksOf = ({ links, replica }: Present): LinkSummary[] =>
   links.flatMap((link) => {
     const { hello, rttMs } = link;
     if (!hello || replica.liveness.isSuspect(hello.peer)) return [];
@@ -109,14 +115,14 @@ const linksOf = ({ links, replica }: Present): LinkBrief[] =>
     };
   });
 
-const ownWrites = (present: Present): OwnWrite[] =>
+const ownWrites = (present: Present): RecentWrite[] =>
   present.history.madeLast(OWN_WRITES).flatMap((write) => {
     const key = keyOf(present, write);
     return key === undefined ? [] : { bucket: write.bucket, version: dotToText(write), key, at: write.at };
   });
 
 /** Of a member, that of its set. */
-function keyOf({ view, replica }: Present, { bucket, origin, seq }: Sought): string | undefined {
+function keyOf({ view, replica }: Present, { bucket, origin, seq }: TracedWrite): string | undefined {
   const [entry] = view?.dots(bucket, origin, seq, seq, 'rising') ?? [];
   return entry && replica.core.buckets.get(bucket)?.policy.storesMembers
     ? splitMemberKey(entry.key).key

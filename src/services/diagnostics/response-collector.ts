@@ -1,7 +1,7 @@
 import { isJson } from '../../model/base/is-json.js';
 import { MAX_MEMBERS } from '../../protocol/limits.js';
 import { hear, type Heard, heardOf } from './peer-response.js';
-import type { Report } from './report.js';
+import type { NodeSummary } from './report.js';
 
 /** Of all reports of a round together, in characters. */
 const MOST_HEARD = 2 ** 24;
@@ -11,10 +11,10 @@ export class Harvest {
   readonly #heard = new Map<string, Heard>();
   readonly #awaited = new Set<string>();
   readonly #clock: () => number;
-  readonly #own: Report;
+  readonly #own: NodeSummary;
   #size = 0;
 
-  constructor(own: Report, clock: () => number) {
+  constructor(own: NodeSummary, clock: () => number) {
     this.#clock = clock;
     this.#own = own;
     this.#keep(heardOf(own, own.clock, own.clock));

@@ -1,17 +1,17 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RumeurError } from '../../model/base/errors.js';
-import type { Sought } from '../../protocol/messages.js';
+import type { TracedWrite } from '../../protocol/messages.js';
 import { Harvest } from './response-collector.js';
 import type { Heard } from './peer-response.js';
 import { knock } from './direct-probe.js';
 import type { Recorder } from './metrics-recorder.js';
-import type { Report } from './report.js';
+import type { NodeSummary } from './report.js';
 import { type Expected, missing, Roll } from './lag-table.js';
 import { idOf, Sample } from './trace-sampler.js';
-import type { Scene } from '../../contract/types/demo-topology.js';
+import type { DemoTopology } from '../../contract/types/demo-topology.js';
 import type { Steward } from './fault-injector.js';
 import { Trail } from './trace-builder.js';
-import type { Survey, Trace, WriteName } from '../../contract/types/diagnostics.js';
+import type { ClusterStatus, Trace, WriteId } from '../../contract/types/diagnostics.js';
 import type { Seals } from '../../net/secure-channel-provider.js';
 
 /** A round is over when no report has come for so long, and at the latest, milliseconds. */
@@ -27,7 +27,7 @@ interface Gathered {
   /** Our own report first. */
   readonly heard: readonly Heard[];
   readonly expected: readonly Expected[];
-  readonly scene?: Scene;
+  readonly demo?: DemoTopology;
 }
 
 /** What a surveyor needs of its peer. */
@@ -37,9 +37,9 @@ export interface Base {
   readonly recorder: Recorder;
   /** Milliseconds since 1970. */
   clock(): number;
-  report(sought: readonly Sought[]): Report;
+  report(traced: readonly TracedWrite[]): NodeSummary;
   /** Asks all others, over the links. */
-  ask(round: number, sought: readonly Sought[]): void;
+  ask(round: number, traced: readonly TracedWrite[]): void;
   expected(): Expected[];
 }
 
@@ -51,7 +51,7 @@ export class Surveyor {
   #round = 0;
   #listen: ((text: string) => void) | undefined;
   /** The round that has not begun yet, and what callers want traced in it. */
-  #next: Promise<Survey> | undefined;
+  #next: Promise<ClusterStatus> | undefined;
   #traced = new Map<string, Trail>();
   #last: Promise<unknown> = Promise.resolve();
   #readyAt = 0;
@@ -60,7 +60,7 @@ export class Surveyor {
     this.#base = base;
   }
 
-  survey(): Promise<Survey> {
+  clusterStatus(): Promise<ClusterStatus> {
     if (this.#next) return this.#next;
     this.#next = this.#last.then(() => this.#run());
     // Its own callers are told.
@@ -69,7 +69,7 @@ export class Surveyor {
   }
 
   /** @throws RumeurError `OVERLOADED` */
-  async trace(name: WriteName): Promise<Trace> {
+  async trace(name: WriteId): Promise<Trace> {
     const id = idOf(name);
     if (!this.#traced.has(id) && this.#traced.size >= MOST_TRACED)
       throw new RumeurError('OVERLOADED', `${MOST_TRACED} writes are being traced`, {
@@ -78,7 +78,7 @@ export class Surveyor {
     const trail =
       this.#traced.get(id) ?? this.#sample.trails.find((one) => idOf(one.name) === id) ?? new Trail(name);
     this.#traced.set(id, trail);
-    await this.survey();
+    await this.clusterStatus();
     return trail.trace;
   }
 
@@ -87,12 +87,12 @@ export class Surveyor {
     if (round === this.#round) this.#listen?.(text);
   }
 
-  async #run(): Promise<Survey> {
+  async #run(): Promise<ClusterStatus> {
     await sleep(Math.max(0, this.#readyAt - performance.now()));
     const trails = [...new Set([...this.#traced.values(), ...this.#sample.trails])];
     [this.#next, this.#traced] = [undefined, new Map<string, Trail>()];
     const begunAt = performance.now();
-    const { heard, expected, scene } = await this.#gather(trails.map(({ sought }) => sought));
+    const { heard, expected, demo } = await this.#gather(trails.map(({ traced }) => traced));
     this.#readyAt = begunAt + Math.max(APART_MS, APART_MS_A_PEER * heard.length);
     for (const [place, trail] of trails.entries()) trail.follow(heard, place);
     const peers = this.#roll.call(heard, expected, begunAt);
@@ -103,38 +103,40 @@ export class Surveyor {
       peers,
       writes: this.#sample.latest.map(({ reach }) => reach),
       writesPerSecond: recorder.writesPerSecond,
-      ...(scene && { scene }),
+      ...(demo && { demo }),
     };
   }
 
-  async #gather(sought: readonly Sought[]): Promise<Gathered> {
+  async #gather(traced: readonly TracedWrite[]): Promise<Gathered> {
     const base = this.#base;
-    const harvest = new Harvest(base.report(sought), () => base.clock());
+    const harvest = new Harvest(base.report(traced), () => base.clock());
     if (base.steward) {
-      const { scene, reports } = await base.steward.gather(sought);
+      const { demo, reports } = await base.steward.gather(traced);
       for (const text of reports) harvest.add(text);
-      const cast = scene.peers.map(({ name, url }) => ({ id: url, name, url, goneMs: 0 }));
-      return { heard: harvest.heard, expected: [...base.expected(), ...cast], scene };
+      const cast = demo.peers.map(({ name, url }) => ({ id: url, name, url, goneMs: 0 }));
+      return { heard: harvest.heard, expected: [...base.expected(), ...cast], demo };
     }
-    await this.#askAll(harvest, sought);
+    await this.#askAll(harvest, traced);
     // Hearsay is named, and not called.
-    const hearsay = harvest.heard.flatMap(({ away }) => away.map((peer) => ({ ...peer, goneMs: 0 })));
+    const hearsay = harvest.heard.flatMap(({ unreachable }) =>
+      unreachable.map((peer) => ({ ...peer, goneMs: 0 })),
+    );
     const calls = missing(harvest.heard, base.expected()).map(async (peer, i): Promise<Expected[]> => {
       if (peer.url === null || i >= MOST_KNOCKED) return [peer];
       const knocked = await knock(peer.url, this.#base.seals);
-      if ('silence' in knocked) return [{ ...peer, ...knocked }];
+      if ('lastError' in knocked) return [{ ...peer, ...knocked }];
       return harvest.add(knocked.text)
         ? []
-        : [{ ...peer, silence: 'it answers, but not as a peer of this cluster' }];
+        : [{ ...peer, lastError: 'it answers, but not as a peer of this cluster' }];
     });
     const expected = [...(await Promise.all(calls)).flat(), ...hearsay];
     const unnamed = harvest.awaited.map((id) => ({ id, name: null, url: null, goneMs: 0 }));
     return { heard: harvest.heard, expected: [...expected, ...unnamed] };
   }
 
-  async #askAll(harvest: Harvest, sought: readonly Sought[]): Promise<void> {
+  async #askAll(harvest: Harvest, traced: readonly TracedWrite[]): Promise<void> {
     if (harvest.isComplete) return;
-    this.#base.ask(++this.#round, sought);
+    this.#base.ask(++this.#round, traced);
     let timer: NodeJS.Timeout | undefined;
     await new Promise<void>((resolve) => {
       // Counted in steps: while this process stands still, the others are not silent.

@@ -1,8 +1,8 @@
 import type { Heard } from './peer-response.js';
 import { Trail } from './trace-builder.js';
-import type { WriteName } from '../../contract/types/diagnostics.js';
+import type { WriteId } from '../../contract/types/diagnostics.js';
 
-/** New writes that are taken up in one survey; as many are shown. */
+/** New writes that are taken up in one status query; as many are shown. */
 const LATEST = 8;
 /** Older ones that are followed until all have them: without the slow ones delays would look too short. */
 const STRAGGLERS = 24;
@@ -10,7 +10,7 @@ const STRAGGLERS = 24;
 /** A write that is older when it is taken up is shown, and not timed: its last peer may have joined long after it. Milliseconds. */
 const RECENT_MS = 10_000;
 
-export const idOf = ({ bucket, version }: WriteName): string => `${bucket} ${version}`;
+export const idOf = ({ bucket, version }: WriteId): string => `${bucket} ${version}`;
 
 /** The writes that are followed while somebody looks: all of them where there are few. */
 export class Sample {
@@ -26,7 +26,7 @@ export class Sample {
     return [...this.latest, ...this.#stragglers];
   }
 
-  /** Takes up new writes. @param now by the wall clock. @returns how long those took that are everywhere since the last survey, milliseconds */
+  /** Takes up new writes. @param now by the wall clock. @returns how long those took that are everywhere since the last status query, milliseconds */
   renew(heard: readonly Heard[], now: number): number[] {
     const delays = this.trails.flatMap((trail) => this.#time(trail, now) ?? []);
     const all = [...this.#news(heard, now), ...this.trails];
@@ -44,8 +44,8 @@ export class Sample {
     if (watch && !trail.isComplete) watch.lackedMs = now - watch.at;
     if (!watch || !trail.isComplete) return undefined;
     this.#untimed.delete(trail);
-    const { holders, ms } = trail.reach;
-    return holders > 1 ? (ms ?? watch.lackedMs) : undefined;
+    const { replicas, ms } = trail.reach;
+    return replicas > 1 ? (ms ?? watch.lackedMs) : undefined;
   }
 
   #news(heard: readonly Heard[], now: number): Trail[] {

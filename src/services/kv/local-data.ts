@@ -351,8 +351,8 @@ export class LocalData {
     const present = (): Present => ({
       view: this.#reader.whole(),
       bucket: this.readable(name),
-      uncoverings: this.replica.core.counters.uncoverings,
-      shed: this.replica.core.counters.shed,
+      vectorRollbacks: this.replica.core.counters.vectorRollbacks,
+      shed: this.replica.core.counters.repairRemoved,
       now: () => this.now(),
     });
     return feed(

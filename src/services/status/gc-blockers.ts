@@ -4,7 +4,7 @@ import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Bucket } from '../../replica/core/bucket.js';
 import type { Members } from '../../replica/membership/members.js';
 import type { View } from '../../replica/core/store-view.js';
-import type { HeldBy } from '../service.js';
+import type { GcBlocker } from '../service.js';
 
 /** Members that are named at most. */
 const MAX_NAMED = 8;
@@ -12,7 +12,7 @@ const MAX_NAMED = 8;
 const MAX_RANGES = 10_000;
 
 /** Who has not announced some of the tombstones that stand in a bucket, the longest silent first; nobody while the store cannot be read. */
-export function heldBy(view: View, members: Members, bucket: Bucket): readonly HeldBy[] {
+export function findGcBlockers(view: View, members: Members, bucket: Bucket): readonly GcBlocker[] {
   try {
     return bucket.tombstones === 0 ? [] : holdersIn(view, members, bucket);
   } catch (error) {
@@ -21,9 +21,9 @@ export function heldBy(view: View, members: Members, bucket: Bucket): readonly H
   }
 }
 
-function holdersIn(view: View, members: Members, bucket: Bucket): HeldBy[] {
+function holdersIn(view: View, members: Members, bucket: Bucket): GcBlocker[] {
   const budget = { ranges: MAX_RANGES };
-  const holders: HeldBy[] = [];
+  const holders: GcBlocker[] = [];
   const announced = [...members.announced(bucket.name)].sort(([a], [b]) => (a.number < b.number ? -1 : 1));
   for (const [{ peer, name, number }, vector] of announced) {
     if (holders.length === MAX_NAMED) break;

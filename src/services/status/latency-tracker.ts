@@ -2,7 +2,7 @@ import { type Stamp, stampMillis } from '../../model/timestamp.js';
 import { STATUSES } from '../../server/http/errors.js';
 import { timed } from '../meter.js';
 import { RecentTimes } from './windowed-histogram.js';
-import type { ServiceLevels } from '../../contract/types/latency.js';
+import type { LatencyStats } from '../../contract/types/latency.js';
 
 /** Takes note of writes that are made here, and of those that come. */
 export class LevelBook {
@@ -38,7 +38,7 @@ export class LevelBook {
     return ms;
   }
 
-  read(): ServiceLevels {
+  read(): LatencyStats {
     const [writes, replication] = [this.#writes.read(), this.#arrivals.read()];
     return {
       ...(writes ? { writes: { ...writes.times, successRate: 1 - writes.failed / writes.times.count } } : {}),

@@ -4,19 +4,19 @@ import type { PeerSync, Status } from '../service.js';
 /** What a status says of one bucket, if one is named. @throws RumeurError `BUCKET_UNKNOWN` */
 export function ofBucket(whole: Status, bucket: string | undefined): Status {
   if (bucket === undefined) return whole;
-  const { heldUntil, ...status } = whole;
+  const { deferredUntil, ...status } = whole;
   const only = Object.hasOwn(status.buckets, bucket) ? status.buckets[bucket] : undefined;
   if (!only) {
     const hint = `it has: ${Object.keys(status.buckets).join(', ')}`;
     throw new RumeurError('BUCKET_UNKNOWN', `the peer has no bucket ${JSON.stringify(bucket)}`, { hint });
   }
-  const until = heldUntil?.[bucket];
+  const until = deferredUntil?.[bucket];
   return {
     ...status,
     buckets: { [bucket]: only },
     peers: status.peers.map((peer) => peerIn(peer, bucket)),
     inSync: only.inSync,
-    ...(until === undefined ? {} : { heldUntil: { [bucket]: until } }),
+    ...(until === undefined ? {} : { deferredUntil: { [bucket]: until } }),
   };
 }
 

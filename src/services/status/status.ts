@@ -10,7 +10,7 @@ import type { Members } from '../../replica/membership/members.js';
 import { isReplaced } from '../../replica/core/peer-replacement.js';
 import type { View } from '../../replica/core/store-view.js';
 import { isInSync } from '../cluster/replication-lag.js';
-import { heldBy } from './gc-blockers.js';
+import { findGcBlockers } from './gc-blockers.js';
 import type { BucketInfo, BucketStatus, PeerInfo, PeerState, Status } from '../service.js';
 import { shownBuckets } from './user-buckets.js';
 
@@ -74,7 +74,7 @@ function rowOf(address: KnownAddress, link: Link | undefined, health: Health): P
     state: link ? linkedState(link, health) : absentState(address, health),
     rttMs: roundTrip(link),
     direction: link?.direction ?? null,
-    known: record.source,
+    discoveredVia: record.source,
   };
 }
 
@@ -102,7 +102,7 @@ const dialedUs = (link: Link, health: Health): PeerInfo => ({
   state: linkedState(link, health),
   rttMs: roundTrip(link),
   direction: link.direction,
-  known: 'dialed-us',
+  discoveredVia: 'inbound',
 });
 
 /** Members that we have neither a link to nor the address of. */
@@ -110,7 +110,7 @@ function unlisted(core: Core, listed: ReadonlySet<PeerId>, { members, liveness }
   return members.counted().flatMap(({ peer, name, url }): PeerInfo[] => {
     if (peer === core.self.peer || listed.has(peer) || core.addresses.isRemoved(null, peer)) return [];
     const state = doubtOf(peer, liveness) ?? 'alive';
-    return [{ url, id: peer, name, state, rttMs: null, direction: null, known: 'gossip' }];
+    return [{ url, id: peer, name, state, rttMs: null, direction: null, discoveredVia: 'gossip' }];
   });
 }
 
@@ -118,13 +118,13 @@ function unlisted(core: Core, listed: ReadonlySet<PeerId>, { members, liveness }
 export function surroundingsOf(
   core: Core,
   links: readonly Link[],
-  health: Health & { readonly linksWanted: Status['linksWanted'] },
-): Pick<Status, 'unmet' | 'linksWanted'> {
-  const unmet = peersOf(core, links, health).flatMap(({ id, url, state }) =>
+  health: Health & { readonly activeView: Status['activeView'] },
+): Pick<Status, 'unreachedSeeds' | 'activeView'> {
+  const unreachedSeeds = peersOf(core, links, health).flatMap(({ id, url, state }) =>
     id !== null || url === null ? [] : [{ url, state }],
   );
-  const { linksWanted } = health;
-  return { ...(unmet.length > 0 ? { unmet } : {}), ...(linksWanted ? { linksWanted } : {}) };
+  const { activeView } = health;
+  return { ...(unreachedSeeds.length > 0 ? { unreachedSeeds } : {}), ...(activeView ? { activeView } : {}) };
 }
 
 /** Returns the members whose address now belongs to a running peer with another id. */
@@ -171,7 +171,7 @@ export function bucketsOf(
           tombstones: bucket.tombstones,
           hash: bucket.fingerprint.toText(),
           ...describeVectors(bucket),
-          heldBy: view ? heldBy(view, members, bucket) : [],
+          gcBlockedBy: view ? findGcBlockers(view, members, bucket) : [],
           inSync,
         },
       ];
@@ -191,13 +191,13 @@ function describeVectors({
   vector,
   floor,
   recentWriters,
-}: Bucket): Pick<BucketStatus, 'vector' | 'floor' | 'writers'> {
+}: Bucket): Pick<BucketStatus, 'vector' | 'gcWatermark' | 'writers'> {
   const recent = vector.isLarge ? recentWriters.newest(MAX_SHOWN_WRITERS) : undefined;
   const show = (all: VersionVector): Record<string, string> =>
     intervalsOf(recent ? new VersionVector(recent.map((origin) => [origin, all.get(origin)])) : all);
   return {
     vector: show(vector),
-    ...(floor.size > 0 && { floor: show(floor) }),
+    ...(floor.size > 0 && { gcWatermark: show(floor) }),
     ...(recent && { writers: { count: vector.size, hash: toHex(vector.hash()) } }),
   };
 }

@@ -1,4 +1,4 @@
-import type { ServiceTimes } from '../../contract/types/latency.js';
+import type { Percentiles } from '../../contract/types/latency.js';
 
 /** How far is looked back, the present minute included. */
 const MINUTES = 5;
@@ -59,7 +59,7 @@ export class RecentTimes {
   }
 
   /** @returns also how many have failed; `undefined` when there was nothing */
-  read(): { readonly times: ServiceTimes; readonly failed: number } | undefined {
+  read(): { readonly times: Percentiles; readonly failed: number } | undefined {
     const now = this.#number();
     // A clock that was set back leaves minutes that are yet to come.
     const recent = this.#minutes.filter(({ number }) => number <= now && number > now - MINUTES);

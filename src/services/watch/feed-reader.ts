@@ -29,7 +29,7 @@ export interface Present {
   readonly view: View;
   readonly bucket: Bucket;
   /** How often dots were uncovered here: they may come to name other writes. */
-  readonly uncoverings: number;
+  readonly vectorRollbacks: number;
   /** How many values were taken out here because others had forgotten their deletes. */
   readonly shed: number;
   readonly now: Clock;
@@ -53,7 +53,7 @@ export class Reading {
   readonly #tables: WriterTables | undefined;
   /** Where the last read left nothing. A store that is opened anew has other buckets. */
   #toldAllOf: Bucket | undefined;
-  #uncoverings: number | undefined;
+  #vectorRollbacks: number | undefined;
   /** Deletes whose tombstones were gone when it read last. */
   #heard: { readonly of: Forgotten; readonly count: number; readonly shed: number } | undefined;
 
@@ -90,7 +90,7 @@ export class Reading {
 
   /** @throws `CURSOR_EXPIRED` */
   read(present: Present, { ended, keys }: Meanwhile = UNKNOWN): Read {
-    const { view, bucket, uncoverings } = present;
+    const { view, bucket, vectorRollbacks } = present;
     this.#progress.resume(view, bucket);
     const { covered } = this.#at;
     // Who follows a few keys must not pay for the writes of all others.
@@ -98,7 +98,7 @@ export class Reading {
     this.#toldAllOf = undefined;
     const writes = isFew ? writesOf(present, keys, covered) : scan(view, bucket, covered, NOWHERE);
     if (!this.#hasHeardAll(present)) throw createCursorExpiredError('deletes of that time are forgotten');
-    if (uncoverings !== (this.#uncoverings ??= uncoverings))
+    if (vectorRollbacks !== (this.#vectorRollbacks ??= vectorRollbacks))
       throw createCursorExpiredError('two peers have written under one name');
     const expired = ended.filter((row) => this.#isNews(present, row));
     const forgotten = this.#forgottenSince(present);

@@ -4,7 +4,7 @@ const SAMPLE_MS = 1000;
 const SUMMED = [
   'writes',
   'reconciliations',
-  'shed',
+  'repairRemoved',
   'repaired',
   'divergences',
   'tombstonesDropped',

@@ -162,11 +162,11 @@ export class Chaos {
       'tombstones are gone',
       async () => {
         const buckets = (await this.#statuses()).flatMap(({ name, buckets }) =>
-          Object.entries(buckets).map(([bucket, { tombstones, heldBy }]) => ({
+          Object.entries(buckets).map(([bucket, { tombstones, gcBlockedBy }]) => ({
             name,
             bucket,
             tombstones,
-            heldBy,
+            gcBlockedBy,
           })),
         );
         const left = buckets.filter(({ tombstones }) => tombstones > 0);

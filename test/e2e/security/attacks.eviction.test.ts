@@ -45,13 +45,13 @@ async function proven(at: Peer, as: Register): Promise<Socket> {
 
 test('a connection that was proven before the eviction gets neither a link nor a report after it', async () => {
   const [a, stolen] = await robbed();
-  expect(await statusOf(await proven(a, stolen), requestOf('/report'))).toBe(200);
+  expect(await statusOf(await proven(a, stolen), requestOf('/node-summary'))).toBe(200);
   const [forLink, forReport] = [await proven(a, stolen), await proven(a, stolen)];
   await a.removePeer(stolen.self, { evict: true });
   const raw = await RawPeer.dial(a.url, undefined, forLink);
   await raw.ends();
   expect(raw.heard.map(({ type }) => type)).toEqual(['goodbye']);
-  expect(await statusOf(forReport, requestOf('/report'))).toBe(403);
+  expect(await statusOf(forReport, requestOf('/node-summary'))).toBe(403);
 });
 
 test('an eviction ends all links of a key, whatever ids and names they go by', async () => {

@@ -9,7 +9,7 @@ import { setOf } from './per-peer.js';
 const MOST_ROUNDS = 2;
 
 /** What ends a delta at the side that asked for it. */
-const ENDS: ReadonlySet<string> = new Set(['chunk', 'below', 'cancel']);
+const ENDS: ReadonlySet<string> = new Set(['chunk', 'repairRequired', 'cancel']);
 /** The digests with which a peer tells its neighbours of what a delta brought follow so soon, milliseconds. */
 const AFTERMATH_MS = 60;
 

@@ -92,7 +92,7 @@ export class Witness implements Observer {
   /** Notes at the level of errors that have their cause in what was done to the peers. */
   get allowedNotes(): ReadonlySet<string> {
     if (this.isIdeal && this.harmed.size === 0) return new Set();
-    return new Set(this.#world.tainted ? ['divergence', 'dot-used-twice'] : ['divergence']);
+    return new Set(this.#world.tainted ? ['divergence', 'duplicate-write-id'] : ['divergence']);
   }
 
   count(what: string, n = 1): void {
@@ -179,7 +179,7 @@ export class Witness implements Observer {
 
   #checkRevived(peer: SimPeer, input: Input, { persist, notes }: Step): void {
     // Under a new origin what was written twice is fetched anew.
-    if (notes.some(({ event }) => event === 'origin-changed')) return;
+    if (notes.some(({ event }) => event === 'writer-id-changed')) return;
     for (const put of persist?.puts ?? []) {
       checkRevived(
         peer,

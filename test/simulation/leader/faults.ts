@@ -151,7 +151,7 @@ export class Faults {
     const { pledge, voters, seat: own } = assemblyOf(liar).hall.ledger;
     const term = Math.max(...world.peers.map((peer) => assemblyOf(peer).hall.ledger.pledge.term));
     const seatOf = (seat: string): Message => ({
-      type: 'seat',
+      type: 'voterHello',
       bucket: BUCKET,
       seat,
       wish: [],
@@ -160,9 +160,9 @@ export class Faults {
     });
     const lies = voters.flatMap(({ seat }): Message[] => [
       seatOf(seat),
-      { type: 'vote', bucket: BUCKET, term: term + 1, trial: true, yes: true },
-      { type: 'vote', bucket: BUCKET, term, trial: false, yes: true },
-      { type: 'accepted', bucket: BUCKET, term, round: 1e9, last: 1e9 },
+      { type: 'vote', bucket: BUCKET, term: term + 1, preVote: true, granted: true },
+      { type: 'vote', bucket: BUCKET, term, preVote: false, granted: true },
+      { type: 'appendAck', bucket: BUCKET, term, round: 1e9, last: 1e9 },
     ]);
     const link = [...liar.replica.core.links.values()].find(({ hello }) => hello?.url === to.url);
     if (link && liar.running)

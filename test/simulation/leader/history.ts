@@ -64,7 +64,7 @@ export class History {
   #check(peer: SimPeer, { notes, persist }: Step): void {
     for (const { level, event, message, fields } of notes) {
       if (event === 'elected') this.#elected(peer, Number(fields?.['term']));
-      const isRefusal = event === 'founding-mismatch' || fields?.['code'] === 'PROTOCOL_MISMATCH';
+      const isRefusal = event === 'group-id-mismatch' || fields?.['code'] === 'PROTOCOL_MISMATCH';
       if (level === 'error' || (isRefusal && !message.includes('the seat of another')))
         throw new Violation(`note ${event}`, `${peer.url}: ${message} ${JSON.stringify(fields)}`);
     }

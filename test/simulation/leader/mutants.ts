@@ -83,7 +83,7 @@ export const MUTANTS: readonly Mutant[] = [
     ['office', 'if (coming)\n      throw', 'if (false) throw'],
     ['leader', '[...this.lists, voters]', '[this.lists.at(-1), voters]'],
   ),
-  mutant('15: no trial', /a sound leader stays/, ['election', 'trial = true', 'trial = false']),
+  mutant('15: no pre-vote', /a sound leader stays/, ['election', 'preVote = true', 'preVote = false']),
   mutant('16: votes while it hears a leader', /a sound leader stays/, ['assembly', ' || hearsLeader', '']),
   mutant('17: never steps down', /a deaf leader goes/, [
     'leader',

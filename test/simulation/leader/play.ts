@@ -107,8 +107,8 @@ function takesWrite(stage: Stage): boolean {
 function demand(stage: Stage, what: string, withinMs: number, holds: () => boolean): void {
   if (stage.within(withinMs, holds)) return;
   const standings = stage.world.peers.map((peer) => {
-    const { role, term, voters, undecided, warning = '' } = assemblyOf(peer).leadership;
-    return `${peer.url} ${role} of term ${term}, ${peer.bucket.vector.toText()} +${undecided}, ${voters.length} voters ${warning}`;
+    const { role, term, voters, uncommitted, warning = '' } = assemblyOf(peer).leadership;
+    return `${peer.url} ${role} of term ${term}, ${peer.bucket.vector.toText()} +${uncommitted}, ${voters.length} voters ${warning}`;
   });
   throw new Violation(what, standings.join('\n'));
 }

@@ -66,7 +66,7 @@ describe('a founding', () => {
     expect([set(one, 'a'), set(two, 'b')]).toEqual([DONE, DONE]);
     one.ask({ kind: 'addPeer', url: two.url });
     stage.within(20_000);
-    expect([one, two].map((peer) => peer.hasNoted('founding-mismatch'))).toEqual([true, true]);
+    expect([one, two].map((peer) => peer.hasNoted('group-id-mismatch'))).toEqual([true, true]);
     expect([valueAt(one, 'b'), valueAt(two, 'a')]).toEqual([undefined, undefined]);
   });
 
@@ -131,7 +131,9 @@ describe('a voter', () => {
     stage.within(300);
     three.start();
     stage.within(900);
-    expect(assemblyOf(one).leadership.decided - assemblyOf(three).leadership.decided).toBeLessThan(50);
+    expect(assemblyOf(one).leadership.commitIndex - assemblyOf(three).leadership.commitIndex).toBeLessThan(
+      50,
+    );
     two.crash();
     expect(set(one, 'k')).toEqual(DONE);
   });
@@ -161,7 +163,7 @@ describe('quorum recovery', () => {
     set(one, 'last');
     one.crash();
     expect(stage.recoverQuorum(three)).toMatchObject({
-      result: { complete: true, undecided: 1, missing: [one.url, two.url] },
+      result: { complete: true, uncommitted: 1, missing: [one.url, two.url] },
     });
     stage.within(2_000);
     expect(valueAt(four, 'last')).toBe('1');
@@ -178,7 +180,7 @@ describe('quorum recovery', () => {
     one.start();
     stage.within(20_000);
     expect([valueAt(one, 'lost'), valueAt(three, 'lost')]).toEqual(['1', undefined]);
-    expect(one.notes.find(({ event }) => event === 'founding-mismatch')?.message).toMatch(
+    expect(one.notes.find(({ event }) => event === 'group-id-mismatch')?.message).toMatch(
       /without the last 1 writes/,
     );
   });
@@ -211,7 +213,7 @@ describe('quorum recovery', () => {
     stage.within(30_000, () => valueAt(one, 'k') !== undefined);
     for (const peer of [two, three]) peer.crash();
     stage.within(2_000);
-    expect(stage.recoverQuorum(one)).toMatchObject({ result: { undecided: 0 } });
+    expect(stage.recoverQuorum(one)).toMatchObject({ result: { uncommitted: 0 } });
     stage.within(1_000);
     expect(valueAt(one, 'k')).toBe('"kept"');
   });
@@ -273,6 +275,6 @@ describe('at the bounds', () => {
     for (const link of two.replica.core.links.keys()) stage.world.network.send(two, link, bytes);
     stage.within(500);
     expect(set(one, 'k')).toEqual(DONE);
-    expect(one.hasNoted('part-failed')).toBe(false);
+    expect(one.hasNoted('component-error')).toBe(false);
   });
 });

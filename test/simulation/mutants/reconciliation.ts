@@ -59,7 +59,7 @@ function oncePerSession(world: World): void {
       underWay.push({ from, bytes: encodeMessage(message) });
       return undefined;
     }
-    if (message.type === 'below') passes.set(answers, 0);
+    if (message.type === 'repairRequired') passes.set(answers, 0);
     if (message.type === 'deltaRequest') passes.delete(asks);
     if (message.type === 'compare' && message.n === 0) {
       const begun = passes.get(asks);

@@ -69,7 +69,7 @@ export const REST_MUTANTS: readonly Mutant[] = [
         const pair = `${from.url} ${to.url} ${from.life} ${to.life}`;
         if (message.type !== 'chunk' || message.n > 0 || refused.has(pair)) return message;
         refused.add(pair);
-        return { type: 'below', request: message.request };
+        return { type: 'repairRequired', request: message.request };
       })(world);
     },
     found: /^reconciled: /,

@@ -230,7 +230,7 @@ async function look(
   const isTold = begun >= 0;
   scene.isTold ||= isTold;
   const isChanged = judged.some((one) => one.isChanged);
-  if (log.lastIndexOf('"store-restored"') < begun) add('not mended', 'nothing was put back');
+  if (log.lastIndexOf('"store-salvaged"') < begun) add('not mended', 'nothing was put back');
   if (isTold && !shown.some(({ hasSalvaged }) => hasSalvaged)) add('untold', 'status says nothing of it');
   if (isChanged && !scene.isTold && !areSilent) add('untold', 'something is lost, and nobody says so');
   return { outcome: `${isChanged ? 'lost some' : 'whole'}${scene.isTold ? ', told' : ''}`, problems };

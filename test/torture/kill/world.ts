@@ -116,7 +116,7 @@ export class World {
       'all peers are the same, or hold something back',
       async () => {
         const statuses = await Promise.all(this.field.places.map((place) => this.field.status(place)));
-        if (statuses.some(({ heldUntil = {} }) => Object.keys(heldUntil).length > 0)) return 'held';
+        if (statuses.some(({ deferredUntil = {} }) => Object.keys(deferredUntil).length > 0)) return 'held';
         await this.#isSame();
         return 'same';
       },
@@ -155,7 +155,7 @@ export class World {
       JSON.stringify([...BUCKET_NAMES, IMPORTED].map((name) => [buckets[name]?.hash, buckets[name]?.keys])),
     );
     if (new Set(states).size === 1) return true;
-    const held = statuses.map(({ heldUntil = {} }) => heldUntil);
+    const held = statuses.map(({ deferredUntil = {} }) => deferredUntil);
     throw new Error(`${states.join('\n')} held back: ${JSON.stringify(held)}`);
   }
 

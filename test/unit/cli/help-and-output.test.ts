@@ -175,7 +175,7 @@ test('a status for people', () => {
         tombstones: 5,
         hash: 'ab',
         vector: {},
-        heldBy: [
+        gcBlockedBy: [
           { peer: 'you' as PeerId, name: 'two', since: 1_000_000 },
           { peer: 'her' as PeerId, name: 'three', since: 1_030_000 },
         ],
@@ -196,7 +196,7 @@ test('a status for people', () => {
       },
     ],
     inSync: false,
-    serviceLevels: {
+    latency: {
       writes: { count: 1234, successRate: 0.99999, p50Ms: 0.2, p95Ms: 4500, p99Ms: 61_000 },
       replication: { count: 1, p50Ms: null, p95Ms: null, p99Ms: null },
     },
@@ -226,11 +226,11 @@ test('a status for people', () => {
     deltaEntriesReceived: 2000,
     hopsCounted: 1000,
     hops: 2500,
-    hopsMost: 7,
+    hopsMax: 7,
     graftsSent: 3,
     prunesSent: 12,
     bytesReceived: 3 * 2 ** 20,
-    newsBytesReceived: 2 ** 20,
+    usefulBytesReceived: 2 ** 20,
     deltaBytesReceived: 512,
   };
   expect(statusText({ ...status, counters })).toContain(
@@ -247,9 +247,9 @@ describe('an explanation', () => {
     version: 'o.2',
     timestamp: '0f',
     time: 0,
-    origin: 'o',
+    writerId: 'o',
     peer: { id: 'me' as PeerId, name: 'one' },
-    came: { at: 1000, how: 'delta' as const, peer: { id: 'you' as PeerId, name: null } },
+    received: { at: 1000, via: 'delta' as const, peer: { id: 'you' as PeerId, name: null } },
   };
   const explained: Explained = {
     bucket: 'default',
@@ -257,7 +257,7 @@ describe('an explanation', () => {
     policy: 'lww',
     writes: [{ value: '1.10', ...write }],
     replaced: [
-      { preview: '"abc', bytes: 900, replacedAt: 2000, ...write, peer: null, came: null },
+      { preview: '"abc', bytes: 900, replacedAt: 2000, ...write, peer: null, received: null },
       { preview: null, bytes: 0, replacedAt: 1500, ...write },
     ],
     more: false,
@@ -273,7 +273,7 @@ describe('an explanation', () => {
       '  version    o.2',
       'replaced since this peer was started:',
       '"abc...',
-      '  written    1970-01-01T00:00:00.000Z by a peer that nobody has named (origin o)',
+      '  written    1970-01-01T00:00:00.000Z by a peer that nobody has named (writer id o)',
       '  came       before this peer was started, or too long ago',
       '  replaced   1970-01-01T00:00:02.000Z',
       'deleted',

@@ -14,7 +14,7 @@ const played = (written: Record<string, string>) => runExperiment(experimentOpti
 describe('the cluster that is played', () => {
   test('is the mesh that a user would have, where nothing comes twice', () => {
     const result = played({ peers: '8', writes: '16' });
-    expect(result).toMatchObject({ links: 28, redundancy: 0, prunes: 0, hops: { mean: 1, most: 1 } });
+    expect(result).toMatchObject({ links: 28, redundancy: 0, prunes: 0, hops: { mean: 1, max: 1 } });
     expect(reportText(result)).toMatch(/^8 peers in a mesh of 28 links, 16 writes;/);
   });
 

@@ -12,7 +12,7 @@ const BUCKET: BucketStatus = {
   tombstones: 0,
   hash: 'ab',
   vector: {},
-  heldBy: [],
+  gcBlockedBy: [],
   inSync: true,
 };
 const STATUS: Status = {
@@ -28,7 +28,7 @@ const STATUS: Status = {
   buckets: { default: BUCKET },
   peers: [],
   inSync: true,
-  serviceLevels: {},
+  latency: {},
   counters: {},
 };
 const traffic = { pushesSent: 0, pushesReceived: 0, deltasSent: 0, deltasReceived: 0, rounds: 0 };
@@ -60,12 +60,12 @@ describe('the first lines of a status', () => {
     ['nobody is known', {}, 'alone: no other peer is known'],
     [
       'the one that is named was never met',
-      { inSync: false, unmet: [{ url: 'http://x', state: 'down' }] },
+      { inSync: false, unreachedSeeds: [{ url: 'http://x', state: 'down' }] },
       'not in sync, none of 1 known peer connected',
     ],
     [
       'one of two was never met',
-      { peers: [peerOf('p', { traffic })], unmet: [{ url: 'http://x', state: 'down' }] },
+      { peers: [peerOf('p', { traffic })], unreachedSeeds: [{ url: 'http://x', state: 'down' }] },
       'in sync, 1 of 2 other peers connected',
     ],
     ['all are linked', { peers: [peerOf('p', { traffic })] }, 'in sync, 1 of 1 other peer connected'],
@@ -73,7 +73,7 @@ describe('the first lines of a status', () => {
       'not all need be linked',
       {
         peers: [peerOf('p', { traffic }), peerOf('q', { state: 'alive' })],
-        linksWanted: { least: 1, most: 1 },
+        activeView: { min: 1, max: 1 },
       },
       'in sync, 1 of 2 other peers connected, and no more links are wanted (gossip.activeViewSize)',
     ],
@@ -81,7 +81,7 @@ describe('the first lines of a status', () => {
       'not as many are linked as wanted',
       {
         peers: [peerOf('p', { traffic }), peerOf('q', { state: 'alive' })],
-        linksWanted: { least: 6, most: 8 },
+        activeView: { min: 6, max: 8 },
       },
       'in sync, 1 of 2 other peers connected; 6 to 8 links are wanted (gossip.activeViewSize)',
     ],
@@ -94,7 +94,7 @@ describe('of the other peers a status tells', () => {
   test('names, and addresses where nobody was met', () => {
     const text = shown({
       peers: [peerOf('p', { traffic, ahead: 1 })],
-      unmet: [{ url: 'http://x', state: 'connecting' }],
+      unreachedSeeds: [{ url: 'http://x', state: 'connecting' }],
     });
     expect(text).toContain(
       '\npeer name id state we lack it lacks\nhttp://p p P connected - 1 write\nhttp://x - - connecting\n',
@@ -130,8 +130,8 @@ describe('of the other peers a status tells', () => {
   });
 
   test('for whom a deleted key is remembered', () => {
-    const heldBy = [{ peer: 'P' as PeerId, name: 'p', since: NOW - 1_000 }];
-    expect(shown({ buckets: { default: { ...BUCKET, tombstones: 1, heldBy } } })).toContain(
+    const gcBlockedBy = [{ peer: 'P' as PeerId, name: 'p', since: NOW - 1_000 }];
+    expect(shown({ buckets: { default: { ...BUCKET, tombstones: 1, gcBlockedBy } } })).toContain(
       '1 deleted key is remembered until p (P) has it, last heard of 1 s ago',
     );
   });
@@ -176,7 +176,7 @@ describe('a status of one bucket', () => {
         traffic,
       }),
     ],
-    heldUntil: { default: 1 },
+    deferredUntil: { default: 1 },
   };
 
   test('leaves out the others', () => {

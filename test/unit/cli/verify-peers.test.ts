@@ -15,7 +15,7 @@ const EQUAL: BucketComparison = {
   blocks: 0,
   differences: 0,
   examples: [],
-  unsettled: 0,
+  inconclusive: 0,
   roundTrips: 1,
   bytes: 1234,
   ms: 5,
@@ -43,7 +43,7 @@ describe('comparisons for people', () => {
       EQUAL,
       { ...EQUAL, result: 'different', differences: 1100, examples },
       { ...EQUAL, result: 'different', differences: 1, examples: [member], url: null },
-      { ...EQUAL, result: 'lagging', behind: 7, unsettled: 1 },
+      { ...EQUAL, result: 'lagging', behind: 7, inconclusive: 1 },
       { ...EQUAL, result: 'refused', reason: 'why', behind: null, ahead: null, url: null, name: null },
     ]);
     expect(text).toContain('bucket default: 1,100 writes differ although both have received the same\n');

@@ -1,57 +1,74 @@
 import { expect, test } from '@jest/globals';
 import { findingsOf } from '../../../console/network/health-checks.js';
-import type { Brief, BucketBrief, Survey, SurveyedPeer } from '../../../src/contract/types/diagnostics.js';
+import type {
+  PeerSummary,
+  BucketSummary,
+  ClusterStatus,
+  ClusterPeer,
+} from '../../../src/contract/types/diagnostics.js';
 import type { PeerId } from '../../../src/model/base/ids.js';
 import { DIAL_FAILED } from '../../../src/net/disconnect-reasons.js';
 
 /** Something that has happened to a cluster. Peers go by their numbers. */
-type Event = (survey: Survey) => Survey;
+type Event = (clusterStatus: ClusterStatus) => ClusterStatus;
 
-function cluster(count: number): Survey {
+function cluster(count: number): ClusterStatus {
   const ids = Array.from({ length: count }, (_, i) => String(i + 1));
-  const peers = ids.map((id): SurveyedPeer => {
+  const peers = ids.map((id): ClusterPeer => {
     const links = ids.filter((peer) => peer !== id).map((peer) => ({ peer, rttMs: 1 }));
-    const status: Brief = {
+    const status: PeerSummary = {
       version: '1',
       uptimeMs: 60_000,
       buckets: { carts: { policy: 'siblings', keys: 2, hash: 'a' } },
       links,
       writes: [],
     };
-    return { id, name: `peer${id}`, url: null, status, silentMs: 0, lacks: {}, behindMs: 0, clockAheadMs: 0 };
+    return {
+      id,
+      name: `peer${id}`,
+      url: null,
+      status,
+      unresponsiveMs: 0,
+      lag: {},
+      behindMs: 0,
+      clockAheadMs: 0,
+    };
   });
   return { self: '1', peers, writes: [], writesPerSecond: 0 };
 }
 
 const all =
   (...events: Event[]): Event =>
-  (survey) =>
-    events.reduce((now, event) => event(now), survey);
+  (clusterStatus) =>
+    events.reduce((now, event) => event(now), clusterStatus);
 const at =
-  (who: number[], change: Partial<SurveyedPeer>): Event =>
-  (survey) => ({
-    ...survey,
-    peers: survey.peers.map((peer) => (who.includes(+peer.id) ? { ...peer, ...change } : peer)),
+  (who: number[], change: Partial<ClusterPeer>): Event =>
+  (clusterStatus) => ({
+    ...clusterStatus,
+    peers: clusterStatus.peers.map((peer) => (who.includes(+peer.id) ? { ...peer, ...change } : peer)),
   });
 const each =
-  (change: (status: Brief, n: number) => Partial<Brief>): Event =>
-  (survey) => ({
-    ...survey,
-    peers: survey.peers.map((peer) => ({
+  (change: (status: PeerSummary, n: number) => Partial<PeerSummary>): Event =>
+  (clusterStatus) => ({
+    ...clusterStatus,
+    peers: clusterStatus.peers.map((peer) => ({
       ...peer,
       status: peer.status && { ...peer.status, ...change(peer.status, +peer.id) },
     })),
   });
-const carts = (who: number, change: Partial<BucketBrief>): Event =>
+const carts = (who: number, change: Partial<BucketSummary>): Event =>
   each(({ buckets }, n) =>
-    n === who ? { buckets: { ...buckets, carts: { ...(buckets['carts'] as BucketBrief), ...change } } } : {},
+    n === who
+      ? { buckets: { ...buckets, carts: { ...(buckets['carts'] as BucketSummary), ...change } } }
+      : {},
   );
 
 const cut = (...side: number[]): Event =>
   each(({ links }, n) => ({ links: links.filter(({ peer }) => side.includes(+peer) === side.includes(n)) }));
-const silent = (...who: number[]): Event => all(cut(...who), at(who, { status: null, silentMs: 120_400 }));
-const down = (...who: number[]): Event => all(silent(...who), at(who, { silence: DIAL_FAILED.refused }));
-const behind = (who: number, behindMs = 4_200): Event => at([who], { lacks: { carts: 6 }, behindMs });
+const silent = (...who: number[]): Event =>
+  all(cut(...who), at(who, { status: null, unresponsiveMs: 120_400 }));
+const down = (...who: number[]): Event => all(silent(...who), at(who, { lastError: DIAL_FAILED.refused }));
+const behind = (who: number, behindMs = 4_200): Event => at([who], { lag: { carts: 6 }, behindMs });
 const clock = (who: number, clockAheadMs: number): Event => at([who], { clockAheadMs });
 const full = (who: number): Event =>
   all(
@@ -85,8 +102,8 @@ const led: Event = each(({ buckets, links }, n) => {
     leader: null,
     voters,
     failureTolerance: voters.filter(({ linked }) => linked).length - 2,
-    decided: 1,
-    undecided: 0,
+    commitIndex: 1,
+    uncommitted: 0,
   } as const;
   return { buckets: { ...buckets, seats: { policy: 'leader', keys: 0, hash: 'a', leadership } } };
 });
@@ -178,13 +195,13 @@ test.each<[string, Event, ...string[]]>([
 });
 
 test('only a demo offers to heal and to start', () => {
-  const scene = {
+  const demo = {
     peers: [{ name: 'peer3', url: '', state: 'killed' }],
     links: [{ ends: ['peer1', 'peer2'], cut: true, delayMs: 0 }],
   } as const;
-  const survey = all(silent(3), cut(2))(cluster(4));
-  expect(findingsOf(survey).map(({ remedy }) => remedy?.do)).toEqual(['look', 'look']);
-  expect(findingsOf({ ...survey, scene }).map(({ remedy }) => remedy)).toEqual([
+  const clusterStatus = all(silent(3), cut(2))(cluster(4));
+  expect(findingsOf(clusterStatus).map(({ remedy }) => remedy?.do)).toEqual(['look', 'look']);
+  expect(findingsOf({ ...clusterStatus, demo }).map(({ remedy }) => remedy)).toEqual([
     { do: 'heal' },
     { do: 'start', peer: 'peer3' },
   ]);

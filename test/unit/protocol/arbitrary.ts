@@ -198,12 +198,12 @@ export const MESSAGES: Readonly<Record<Message['type'], fc.Arbitrary<Message>>> 
     claims: vector,
     exact: fc.boolean(),
     last: fc.boolean(),
-    heldUntil: count,
+    deferredUntil: count,
     seenUpTo: stamp,
   }),
   credit: of('credit', { request: count, chunks: count }),
   cancel: of('cancel', { request: count, reason: text }),
-  below: of('below', { request: count }),
+  repairRequired: of('repairRequired', { request: count }),
   ping: of('ping', { id: count, clock: count }),
   pong: of('pong', { id: count, clock: count }),
   peers: of('peers', { addresses }),
@@ -232,38 +232,55 @@ export const MESSAGES: Readonly<Record<Message['type'], fc.Arbitrary<Message>>> 
   shuffled: of('shuffled', { id: count, crowd: count, addresses }),
   probed: of('probed', { id: count, peer, heardMsAgo: fc.option(count) }),
   topic: of('topic', { ...wave, topic: key, message: fc.string({ unit: anyCharacter }) }),
-  ask: of('ask', { ...wave, writes: asked, patienceMs: count }),
-  holds: of('holds', { to: session, peer, buckets: rows(vector) }),
-  survey: of('survey', {
+  ackRequest: of('ackRequest', { ...wave, writes: asked, patienceMs: count }),
+  ackResponse: of('ackResponse', { to: session, peer, buckets: rows(vector) }),
+  statusRequest: of('statusRequest', {
     sender: session,
     hops: count,
     round: count,
-    sought: asked.map((all) => all.map(({ from, ...about }) => ({ ...about, seq: from }))),
+    traced: asked.map((all) => all.map(({ from, ...about }) => ({ ...about, seq: from }))),
   }),
-  report: of('report', { to: session, round: count, text: fc.string({ unit: anyCharacter }) }),
-  retired: of('retired', { bucket, hash: fc.option(hash), except: fc.uniqueArray(origin, { maxLength: 4 }) }),
-  seat: of('seat', {
+  statusResponse: of('statusResponse', {
+    to: session,
+    round: count,
+    text: fc.string({ unit: anyCharacter }),
+  }),
+  pastWriters: of('pastWriters', {
+    bucket,
+    hash: fc.option(hash),
+    except: fc.uniqueArray(origin, { maxLength: 4 }),
+  }),
+  voterHello: of('voterHello', {
     bucket,
     seat: id,
     wish: fc.array(peer, { maxLength: 3 }),
     founding: fc.option(founding),
     isLeader: fc.boolean(),
   }),
-  ballot: of('ballot', { bucket, term: count, trial: fc.boolean(), tailTerm: count, last: count }),
-  vote: of('vote', { bucket, term: count, trial: fc.boolean(), yes: fc.boolean() }),
-  propose: of('propose', { bucket, term: count, round: count, decided: count, base: count, frames }),
-  accepted: of('accepted', { bucket, term: count, round: count, last: count }),
+  requestVote: of('requestVote', {
+    bucket,
+    term: count,
+    preVote: fc.boolean(),
+    tailTerm: count,
+    last: count,
+  }),
+  vote: of('vote', { bucket, term: count, preVote: fc.boolean(), granted: fc.boolean() }),
+  append: of('append', { bucket, term: count, round: count, decided: count, base: count, frames }),
+  appendAck: of('appendAck', { bucket, term: count, round: count, last: count }),
   forward: of('forward', { bucket, request: count, withinMs: count, deed }),
-  ruled: of('ruled', {
+  forwardResult: of('forwardResult', {
     bucket,
     request: count,
     upTo: count,
     ruling: fc.record({ held: fc.record({ fencingToken: count, ttlMs: count }) }),
   }),
-  heard: of('heard', {
+  seenSeqs: of('seenSeqs', {
     senders: fc.uniqueArray(fc.tuple(session, seq), { selector: ([name]) => name, maxLength: 3 }),
   }),
-  follow: of('follow', { senders: fc.uniqueArray(session, { maxLength: 3 }), wanted: fc.boolean() }),
+  subscribeSender: of('subscribeSender', {
+    senders: fc.uniqueArray(session, { maxLength: 3 }),
+    wanted: fc.boolean(),
+  }),
 };
 
 export const message = fc.oneof(...Object.values(MESSAGES));

@@ -6,7 +6,7 @@ import { answer, BUCKET, chunk, op, origin, push, shown, Subject, vector } from 
 
 const UNASKED: readonly Message[] = [
   chunk({ request: 77 }),
-  { type: 'below', request: 77 },
+  { type: 'repairRequired', request: 77 },
   { type: 'differ', request: 77, n: 0, blocks: [], start: null },
   answer({ request: 77 }),
 ];
@@ -90,7 +90,9 @@ test('an answer that comes after its session was given up changes nothing, and a
     subject.replica.core.links.get(link)?.leniency.isFull(subject.now) === false;
   subject.say(link, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-5')]] });
   subject.pass(100);
-  const late: Message[] = [{ type: 'below', request: subject.sent('deltaRequest')[0]?.request ?? 0 }];
+  const late: Message[] = [
+    { type: 'repairRequired', request: subject.sent('deltaRequest')[0]?.request ?? 0 },
+  ];
   subject.say(link, ...late);
   subject.pass(20_000);
   const request = subject.sent('compare')[0]?.request ?? 0;
@@ -130,7 +132,7 @@ describe('a floor that another peer tells', () => {
     subject.say(link, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-5')]] });
     subject.pass(100);
     const [asked] = subject.sent('deltaRequest');
-    subject.say(link, { type: 'below', request: asked?.request ?? 0 });
+    subject.say(link, { type: 'repairRequired', request: asked?.request ?? 0 });
     subject.pass(1);
     const request = subject.sent('compare')[0]?.request ?? 0;
     const { origin: own } = subject.replica.core;

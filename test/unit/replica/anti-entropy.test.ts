@@ -53,8 +53,8 @@ describe('what one neighbour withholds', () => {
     subject.pass(200);
     const [first] = subject.sent('deltaRequest', fast);
     // It has replaced the one write that we lack by one from the future.
-    const heldUntil = EPOCH + 3_600_000;
-    subject.say(fast, chunk({ request: first?.request ?? 0, exact: true, last: true, heldUntil }));
+    const deferredUntil = EPOCH + 3_600_000;
+    subject.say(fast, chunk({ request: first?.request ?? 0, exact: true, last: true, deferredUntil }));
     subject.pass(200);
     expect(subject.sent('deltaRequest', good)).toHaveLength(1);
   });
@@ -175,8 +175,8 @@ describe('a round', () => {
     subject.say(link, vectors('a:1-1'));
     subject.pass(100);
     const [request] = subject.sent('deltaRequest');
-    const heldUntil = EPOCH + 3_600_000;
-    subject.say(link, chunk({ request: request?.request ?? 0, exact: true, last: true, heldUntil }));
+    const deferredUntil = EPOCH + 3_600_000;
+    subject.say(link, chunk({ request: request?.request ?? 0, exact: true, last: true, deferredUntil }));
     let rounds = 0;
     for (let i = 0; i < 1200; i++) {
       subject.pass(100);

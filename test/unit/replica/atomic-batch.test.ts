@@ -49,7 +49,7 @@ describe('the writer', () => {
     subject.write(['b', 'y']);
     subject.say(a, announce('m:1-9'));
     subject.pass(1);
-    expect(subject.notes).toContain('origin-changed');
+    expect(subject.notes).toContain('writer-id-changed');
     const batch = { first: 1, last: 3 };
     expect(subject.get('a')).toMatchObject({ seq: 1, batch });
     expect(subject.get('c')).toMatchObject({ seq: 3, batch, stamp: subject.get('a')?.stamp });

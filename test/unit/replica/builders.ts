@@ -100,7 +100,7 @@ export const chunk = ({ entries = [], ...change }: With<Chunk>): Chunk => ({
   claims: new VersionVector(),
   exact: false,
   last: false,
-  heldUntil: 0,
+  deferredUntil: 0,
   seenUpTo: STAMP_ZERO,
   ...change,
 });

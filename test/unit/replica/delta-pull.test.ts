@@ -162,14 +162,14 @@ describe('a delta that comes in', () => {
 
     test('is asked for no more before both have reconciled', () => {
       const { subject, link, request } = pulling('a:1-3');
-      subject.say(link, { type: 'below', request });
+      subject.say(link, { type: 'repairRequired', request });
       expect(asked(subject)).toBe('compare');
     });
 
     test('nor when what we lacked has come meanwhile', () => {
       const { subject, link, request } = pulling('a:1-1');
       subject.learn(link, op('a', 1, 1, 'x'));
-      subject.say(link, { type: 'below', request });
+      subject.say(link, { type: 'repairRequired', request });
       expect(asked(subject)).toBe('');
     });
   });
@@ -208,15 +208,18 @@ describe('rule 8: writes from the future', () => {
 
   test('after a chunk that says `exact`, only exact dots are covered', () => {
     const { subject, link, request } = pulling('a:1-3 b:1-1');
-    const heldUntil = EPOCH + FUTURE;
-    subject.say(link, chunk({ request, entries: [op('a', 3, 9, 'x')], exact: true, heldUntil }));
+    const deferredUntil = EPOCH + FUTURE;
+    subject.say(link, chunk({ request, entries: [op('a', 3, 9, 'x')], exact: true, deferredUntil }));
     // A source that claims all the same is not believed.
-    subject.say(link, chunk({ request, n: 1, claims: vector('a:1-2'), exact: true, last: true, heldUntil }));
+    subject.say(
+      link,
+      chunk({ request, n: 1, claims: vector('a:1-2'), exact: true, last: true, deferredUntil }),
+    );
     expect(subject.covered).toBe('a:3-3');
     const held = subject.bucket.held.get(link);
     expect(shown(held?.dots ?? vector(''))).toBe('a:1-2 b:1-1');
-    expect(held?.until).toBe(heldUntil - 60_000 + 1);
-    expect(subject.notes).toContain('held-back');
+    expect(held?.until).toBe(deferredUntil - 60_000 + 1);
+    expect(subject.notes).toContain('writes-deferred');
   });
 
   test('an entry that we hold back ourselves spoils the rest of the delta, claims included', () => {
@@ -241,8 +244,8 @@ describe('rule 8: writes from the future', () => {
 
   test('they are asked for when their time has come, and not before', () => {
     const { subject, link, request } = pulling('a:1-2');
-    const heldUntil = EPOCH + FUTURE;
-    subject.say(link, chunk({ request, exact: true, last: true, heldUntil }));
+    const deferredUntil = EPOCH + FUTURE;
+    subject.say(link, chunk({ request, exact: true, last: true, deferredUntil }));
     for (let i = 0; i < 5; i++) {
       subject.say(link, { type: 'vectors', reply: true, buckets: [[BUCKET, vector('a:1-2')]] });
       subject.pass(2_000);
@@ -266,7 +269,7 @@ describe('rule 8: writes from the future', () => {
 
   test('a wall clock that jumps back does not make a busy loop', () => {
     const { subject, link, request } = pulling('a:1-2');
-    subject.say(link, chunk({ request, exact: true, last: true, heldUntil: EPOCH + 60_001 }));
+    subject.say(link, chunk({ request, exact: true, last: true, deferredUntil: EPOCH + 60_001 }));
     subject.skew = -2 * FUTURE;
     subject.pass(5_000, 100);
     expect(subject.sent('deltaRequest')).toEqual([]);
@@ -274,7 +277,7 @@ describe('rule 8: writes from the future', () => {
 
   test('other writes of that origin are not blocked', () => {
     const { subject, link, request } = pulling('a:1-2');
-    subject.say(link, chunk({ request, exact: true, last: true, heldUntil: EPOCH + FUTURE }));
+    subject.say(link, chunk({ request, exact: true, last: true, deferredUntil: EPOCH + FUTURE }));
     subject.say(link, push(op('a', 3, 50, 'z')));
     expect(subject.covered).toBe('a:3-3');
     expect(lacking(linkOf(subject), subject.bucket).size).toBe(0);

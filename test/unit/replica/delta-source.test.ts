@@ -191,7 +191,7 @@ describe('rule 6: the floor', () => {
     source.say(link, request({ vector: vector('a:1-1') }));
     source.take({ kind: 'wake' });
     expect(source.sent('chunk')).toEqual([]);
-    expect(source.sent('below')).toMatchObject([{ request: 1 }]);
+    expect(source.sent('repairRequired')).toMatchObject([{ request: 1 }]);
   });
 
   test('who covers all of it, or has a floor of its own there, is served', () => {
@@ -207,7 +207,7 @@ describe('rule 6: the floor', () => {
     expect(nextChunk(source, link)).toBe('a2 | a:2-2');
     dropped(source, 'a:1-1');
     expect(nextChunk(source, link)).toBe('');
-    expect(source.sent('below')).toHaveLength(1);
+    expect(source.sent('repairRequired')).toHaveLength(1);
   });
 });
 
@@ -218,7 +218,7 @@ describe('rule 8: writes beyond the horizon of the one who asks', () => {
     source.take({ kind: 'wake' });
     const [first] = source.sent('chunk');
     expect(first && line(first)).toBe(' |  exact');
-    expect(first?.heldUntil).toBe(EPOCH + 50_000);
+    expect(first?.deferredUntil).toBe(EPOCH + 50_000);
     // a.1 is superseded here by b.1: it is never sent and must not be covered.
     expect(restOf(source, link)).toEqual(['a2 |  exact last']);
   });

@@ -118,9 +118,9 @@ describe('announcements', () => {
     subject.pass(1000);
     expect(subject.replica.members.own?.number).toBe(ahead.number + 1n);
     expect(announced(subject, link)).toEqual(['']);
-    expect([subject.notes.includes('own-record'), subject.closes]).toEqual([false, []]);
+    expect([subject.notes.includes('unknown-own-announcement'), subject.closes]).toEqual([false, []]);
     tell(subject, link, member('M', 30_000));
-    expect(subject.notes).toContain('own-record');
+    expect(subject.notes).toContain('unknown-own-announcement');
   });
 
   test('never before it is on the disk, and then as it was when the flush began', () => {
@@ -153,7 +153,7 @@ describe('announcements', () => {
     subject.learn(link, op('a', 1, 1, 'x'), op('a', 2, 2, 'y'));
     const step = subject.replica.handle({ kind: 'wake' }, { mono: 0, wall: EPOCH });
     if (step.persist) storage.commit(step.persist);
-    subject.replica.core.counters.uncoverings++;
+    subject.replica.core.counters.vectorRollbacks++;
     subject.take({ kind: 'flushed', mark: step.flushMark ?? 0 });
     expect(subject.replica.members.own).toBeUndefined();
     subject.take({ kind: 'wake' });
@@ -176,7 +176,7 @@ describe('a store that was restored from an older copy', () => {
     expect(covered(own)).toBe('');
     expect(own.origins).toEqual([origin('m'), origin('q'), origin('p')]);
     expect(announced(subject, link)).toEqual(['']);
-    expect(subject.notes).toContain('own-record');
+    expect(subject.notes).toContain('unknown-own-announcement');
   });
 
   test('names at most 8 origins, the present one first', () => {

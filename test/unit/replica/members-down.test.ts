@@ -199,7 +199,7 @@ describe('a record that somebody else has raised', () => {
       const said = subject.notes.length;
       const raised = { ...own(subject), number: stampAt(EPOCH + subject.now + 500), name: letter };
       tell(subject, liar, raised);
-      if (letter === 'p') expect(subject.notes.slice(said)).toContain('own-record');
+      if (letter === 'p') expect(subject.notes.slice(said)).toContain('unknown-own-announcement');
       subject.clear();
       subject.pass(1000);
       expect(announcements(subject, friend)).toMatchObject([

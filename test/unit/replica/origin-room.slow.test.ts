@@ -26,7 +26,7 @@ function crowded(room = 0): { subject: Subject; link: LinkId } {
 }
 
 const covers = ({ bucket }: Subject, o: string): number[] => [...bucket.vector.get(origin(o))];
-const told = ({ notes }: Subject): number => notes.filter((event) => event === 'too-many-origins').length;
+const told = ({ notes }: Subject): number => notes.filter((event) => event === 'too-many-writers').length;
 
 /** What the neighbour is asked when it says that it has this. */
 function ask(subject: Subject, link: LinkId, covered: string): number | undefined {

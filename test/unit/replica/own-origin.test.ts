@@ -38,7 +38,7 @@ describe('writes of our origin that we never made', () => {
     subject.say(link, chunk({ request: asked?.request ?? 0, entries: [mine], claims, last: true }));
     subject.say(link, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-2')]] });
     subject.pass(100);
-    subject.say(link, { type: 'below', request: subject.sent('deltaRequest')[0]?.request ?? 0 });
+    subject.say(link, { type: 'repairRequired', request: subject.sent('deltaRequest')[0]?.request ?? 0 });
     subject.pass(1);
     const start = { vector: vector('a:1-2'), floor: vector('') };
     for (let n = 0; n < 3; n++) {

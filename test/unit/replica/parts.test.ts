@@ -55,7 +55,7 @@ describe('a mistake of ours', () => {
       .spyOn(prototype as unknown as Record<string, () => unknown>, method)
       .mockImplementation(broken);
     subject.say(link, message);
-    expect([subject.notes, subject.closes]).toEqual([['part-failed'], []]);
+    expect([subject.notes, subject.closes]).toEqual([['component-error'], []]);
     for (let i = 0; i < 10; i++) subject.say(link, message);
     expect(subject.closes).toEqual([link]);
     spy.mockRestore();
@@ -72,7 +72,7 @@ describe('a mistake of ours', () => {
       jest.spyOn(prototype, 'nextWakeAt').mockReturnValue(0);
       subject.pass(2_500);
       expect(wake).toHaveBeenCalledTimes(3);
-      expect(subject.notes.filter((event) => event === 'part-failed')).toHaveLength(3);
+      expect(subject.notes.filter((event) => event === 'component-error')).toHaveLength(3);
       jest.restoreAllMocks();
       subject.pass(1_000);
       expectLife(subject);
@@ -96,6 +96,6 @@ describe('a mistake of ours', () => {
     const parts = new Parts([hears('first'), { name: 'second', on: { mayFetch: broken } }, hears('third')]);
     const notes: string[] = [];
     parts.tell({ note: (_level: string, event: string) => notes.push(event) } as never, { kind: 'mayFetch' });
-    expect([heard, notes]).toEqual([['first', 'third'], ['part-failed']]);
+    expect([heard, notes]).toEqual([['first', 'third'], ['component-error']]);
   });
 });

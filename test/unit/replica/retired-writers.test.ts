@@ -1,19 +1,24 @@
 import { describe, expect, test } from '@jest/globals';
 import type { LinkId, OriginId } from '../../../src/model/base/ids.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import type { Retired } from '../../../src/protocol/messages.js';
+import type { PastWritersMessage } from '../../../src/protocol/messages.js';
 import { BUCKET, origin, request, Subject } from './builders.js';
 import { NOTHING, TestStore } from './store.js';
 
 const WRITERS = Array.from({ length: 1000 }, (_, n) => String(n).padStart(21, 'w') as OriginId);
 const OTHER_HASH = new Uint8Array(16);
-const except = (...origins: OriginId[]): Retired => ({
-  type: 'retired',
+const except = (...origins: OriginId[]): PastWritersMessage => ({
+  type: 'pastWriters',
   bucket: BUCKET,
   hash: null,
   except: origins,
 });
-const hashed = (hash: Uint8Array): Retired => ({ type: 'retired', bucket: BUCKET, hash, except: [] });
+const hashed = (hash: Uint8Array): PastWritersMessage => ({
+  type: 'pastWriters',
+  bucket: BUCKET,
+  hash,
+  except: [],
+});
 
 /** A replica with 1,000 past writers, and a link to a peer whose large vector differs. */
 function meet(): { subject: Subject; link: LinkId } {
@@ -30,7 +35,7 @@ function meet(): { subject: Subject; link: LinkId } {
 describe('the agreement on retired writers', () => {
   test('delays the first vector, which then holds only the recent writers', () => {
     const { subject, link } = meet();
-    expect(subject.sent('retired')).toMatchObject([{ except: WRITERS.slice(-8).reverse() }]);
+    expect(subject.sent('pastWriters')).toMatchObject([{ except: WRITERS.slice(-8).reverse() }]);
     subject.say(link, except(origin('x')));
     expect(subject.sent('vectors')).toEqual([]);
     subject.say(link, hashed(new VersionVector(WRITERS.slice(0, -8).map((one) => [one, [1, 1]])).hash()));

@@ -20,7 +20,7 @@ describe('a comparison that was asked for tells', () => {
     expect(answer(subject, a).replies).toEqual([]);
     subject.now += 5000;
     expect(subject.take({ kind: 'wake' }).replies).toEqual([
-      { request: 5, outcome: { kind: 'done', silent: 1 } },
+      { request: 5, outcome: { kind: 'done', timedOut: 1 } },
     ]);
   });
 

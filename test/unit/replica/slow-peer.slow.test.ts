@@ -92,7 +92,7 @@ test('a session that hardly goes on gives way too', () => {
   const scene = new Scene();
   scene.learn(scene.g, op('x', 1, 1, 'k'));
   scene.begin();
-  scene.say(scene.a, { type: 'below', request: scene.lastRequest });
+  scene.say(scene.a, { type: 'repairRequired', request: scene.lastRequest });
   for (let i = 0; i < 3; i++) {
     scene.pass(0);
     for (const { request, n, blocks } of scene.sent('compare', scene.a)) {
@@ -115,7 +115,7 @@ describe('another neighbour is asked first', () => {
 
   test('when one cannot serve us before we have reconciled with it', () => {
     const scene = new Scene().begin();
-    scene.say(scene.a, { type: 'below', request: scene.lastRequest });
+    scene.say(scene.a, { type: 'repairRequired', request: scene.lastRequest });
     scene.pass(0);
     const [asked] = scene.sent('compare', scene.a);
     const start = { vector: vector('z:1-900000'), floor: vector('') };

@@ -5,7 +5,7 @@ import { type Entry, type Write, sealEntry } from '../../../src/model/entry.js';
 import { type Stamp, stampAt } from '../../../src/model/timestamp.js';
 import type { ReplicaSettings } from '../../../src/replica/replica.js';
 import type { Step } from '../../../src/replica/core/step.js';
-import { heldBy } from '../../../src/services/status/gc-blockers.js';
+import { findGcBlockers } from '../../../src/services/status/gc-blockers.js';
 import { Turn } from '../../../src/replica/core/turn.js';
 import { BUCKET, EPOCH, op, peerId, push, shown, Subject, vector } from './builders.js';
 import { evicted, member, tell } from './members.builders.js';
@@ -48,7 +48,8 @@ const standing = ({ subject }: Scene): string =>
 
 const floor = ({ subject }: Scene): string => shown(subject.bucket.floor);
 
-const holders = ({ subject, storage }: Scene) => heldBy(storage, subject.replica.members, subject.bucket);
+const holders = ({ subject, storage }: Scene) =>
+  findGcBlockers(storage, subject.replica.members, subject.bucket);
 
 /** The neighbour says what it covers. */
 const knows = ({ subject, link }: Scene, covered: string): void => {
@@ -80,7 +81,7 @@ describe('a write after the drop', () => {
     subject.meet('B');
     const reply = subject.write(['k', 'w']);
     expect(reply).toMatchObject([{ found: false }]);
-    expect(subject.notes).toContain('origin-changed');
+    expect(subject.notes).toContain('writer-id-changed');
     expect(subject.replica.core.clock.last).toBeGreaterThan(tombstone);
   });
 

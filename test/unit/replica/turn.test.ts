@@ -7,13 +7,13 @@ import { Turn } from '../../../src/replica/core/turn.js';
 import { EPOCH, frameOf, op, origin, Subject } from './builders.js';
 
 interface Deed {
-  readonly how: string;
+  readonly via: string;
   readonly writes: readonly [key: string, at: number][];
 }
 
 /** What happens in a turn: the writes of a frame are applied, or some by themselves, or something is taken out. */
 const deed: fc.Arbitrary<Deed> = fc.record({
-  how: fc.constantFrom('frame', 'frame', 'alone', 'out'),
+  via: fc.constantFrom('frame', 'frame', 'alone', 'out'),
   writes: fc.array(fc.tuple(fc.constantFrom('a', 'b', 'c', 'd'), fc.nat(9)), { minLength: 1, maxLength: 3 }),
 });
 
@@ -41,13 +41,13 @@ describe('the batch of a turn', () => {
       let [seq, held] = [0, new Map<string, string>()];
       for (const deeds of turns) {
         const turn = new Turn({ mono: 0, wall: EPOCH }, subject.storage, subject.replica.core.counters);
-        for (const { how, writes } of deeds) {
+        for (const { via, writes } of deeds) {
           const ops = writes.map(([key, at]) => op('a', ++seq, at, key));
           for (const one of ops) {
-            if (how !== 'out') turn.apply(subject.bucket, sealEntry(one));
+            if (via !== 'out') turn.apply(subject.bucket, sealEntry(one));
             else for (const old of turn.get(subject.bucket, one.key)) turn.remove(subject.bucket, old);
           }
-          if (how === 'frame') turn.keep(frameOf(...ops));
+          if (via === 'frame') turn.keep(frameOf(...ops));
         }
         const { persist } = turn.finish(0, undefined);
         if (!persist) continue;

@@ -96,7 +96,7 @@ describe('verify', () => {
     const [comparison] = a.comparisons;
     expect(comparison?.report).toMatchObject({
       differences: 0,
-      unsettled: 0,
+      inconclusive: 0,
       blocks: 0,
       roundTrips: 1,
       lag: { behind: 0, ahead: 0 },
@@ -221,7 +221,7 @@ describe('verify', () => {
     const interrupt = (seq: number): void => {
       a.say(link, { type: 'vectors', reply: false, buckets: [[BUCKET, vector(`b:1-${seq}`)]] });
       a.pass(100);
-      a.say(link, { type: 'below', request: a.sent('deltaRequest').at(-1)?.request ?? 0 });
+      a.say(link, { type: 'repairRequired', request: a.sent('deltaRequest').at(-1)?.request ?? 0 });
     };
     for (let seq = 1; seq <= 3; seq++) {
       interrupt(seq);

@@ -110,7 +110,7 @@ describe('clocks that are off', () => {
     expect(fresh?.entry?.origin).not.toBe(origin('m'));
     expect(fresh?.entry?.seq).toBe(1);
     expect(stampMillis(fresh?.entry?.stamp ?? stampAt(0))).toBe(EPOCH);
-    expect(subject.notes).toContain('origin-changed');
+    expect(subject.notes).toContain('writer-id-changed');
     // The store says the same, clock included: what goes on from it does not go on from the future.
     expect(subject.storage.origin).toBe(fresh?.entry?.origin);
   });
@@ -134,7 +134,7 @@ describe('clocks that are off', () => {
     subject.replica.core.clock.observe((2n ** 64n - 1n) as Stamp);
     const [written] = done(subject.write(['k', 'v']));
     expect(written?.entry?.stamp).toBe(stampAt(EPOCH, 1));
-    expect(subject.notes).toContain('origin-changed');
+    expect(subject.notes).toContain('writer-id-changed');
   });
 
   test('a wall clock at the end of the range rejects writes until it is corrected', () => {
@@ -153,7 +153,7 @@ describe('clocks that are off', () => {
     const [written] = done(subject.write(['k', 'w']));
     expect(written?.entry?.stamp).toBe(last + 1n);
     expect(subject.data).toEqual({ k: 'w' });
-    expect(subject.notes).not.toContain('origin-changed');
+    expect(subject.notes).not.toContain('writer-id-changed');
   });
 
   test('a clock that jumps ahead, as after a sleep, is measured anew at once: what was measured before proves nothing', () => {
@@ -180,7 +180,7 @@ describe('clocks that are off', () => {
     expect(codeOf(subject.write(['k', 'w']))).toBe('CLOCK_DRIFT');
     subject.skew = 0;
     expect(codeOf(subject.write(['k', 'w']))).toBe('it was written');
-    expect(subject.notes).not.toContain('origin-changed');
+    expect(subject.notes).not.toContain('writer-id-changed');
   });
 
   test('while it is our clock that is wrong, the origin stays', () => {
@@ -189,7 +189,7 @@ describe('clocks that are off', () => {
     subject.skew = -HOUR;
     for (const letter of ['A', 'B']) subject.meet(letter, { hello: { clock: EPOCH } });
     expect(codeOf(subject.write(['k', 'w']))).toBe('CLOCK_DRIFT');
-    expect(subject.notes).not.toContain('origin-changed');
+    expect(subject.notes).not.toContain('writer-id-changed');
   });
 });
 
@@ -210,7 +210,7 @@ describe('an origin that was used elsewhere', () => {
     subject.say(link, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('m:1-5')]] });
     const [own] = done(subject.write(['k', 'v']));
     expect(own?.entry?.origin).not.toBe(origin('m'));
-    expect(subject.notes).toContain('origin-changed');
+    expect(subject.notes).toContain('writer-id-changed');
   });
 
   test('also when its writes come by push or by delta', () => {

@@ -191,7 +191,7 @@ describe('a peer whose disk fails', () => {
     await eventually('it can be written again', () => keeper.life.loop !== undefined);
     await write(keeper, 'new');
     expect(keysIn(keeper)).toEqual(['durable', 'new']);
-    expect(notes.map(({ event }) => event)).toEqual(['peer-broken', 'peer-resumed']);
+    expect(notes.map(({ event }) => event)).toEqual(['replica-crashed', 'replica-restarted']);
   });
 });
 

@@ -1,7 +1,7 @@
 import { RumeurError } from '../../../model/base/errors.js';
 import type { Deed } from '../../../model/consensus/proposal.js';
 import { hasPushRoom, type Link } from '../../../protocol/link.js';
-import type { Forward, Ruled } from '../../../protocol/messages.js';
+import type { Forward, ForwardResult } from '../../../protocol/messages.js';
 import type { Turn } from '../../core/turn.js';
 import { MOST_OPEN, MOST_OPEN_BYTES, MOST_TAIL_BYTES, roughly, tooLarge, weightOfWrite } from '../limits.js';
 
@@ -56,7 +56,7 @@ export class Desk {
   forwarded(turn: Turn, from: Link, { bucket, request, deed, withinMs }: Forward): void {
     this.#open(turn, { deed, from, withinMs }, (later, outcome) => {
       const ruling = outcome instanceof RumeurError ? { error: outcome.toBody() } : outcome;
-      later.send(from, { type: 'ruled', bucket, request, upTo: this.#hall.ledger.decided, ruling });
+      later.send(from, { type: 'forwardResult', bucket, request, upTo: this.#hall.ledger.decided, ruling });
     });
   }
 
@@ -120,7 +120,7 @@ export class Desk {
   }
 
   /** The leader has answered. Whoever goes on to read here is to find what it had decided by then. */
-  ruled(turn: Turn, link: Link, { request, upTo, ruling: { error, ...verdict } }: Ruled): void {
+  ruled(turn: Turn, link: Link, { request, upTo, ruling: { error, ...verdict } }: ForwardResult): void {
     const open = link === this.#way ? this.#forwarded.get(request) : undefined;
     if (!open) return;
     this.#readers.expect(upTo);

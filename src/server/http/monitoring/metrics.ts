@@ -7,7 +7,7 @@ import { MEMORY_STATES } from '../../../model/memory-state.js';
 import type { Room } from '../../../runtime/recovery.js';
 import type { Meter } from '../../../services/meter.js';
 import type { PeerInfo, PeerService, PeerSync, Status } from '../../../services/service.js';
-import type { ServiceTimes } from '../../../contract/types/latency.js';
+import type { Percentiles } from '../../../contract/types/latency.js';
 
 /** From a read in memory to a disk that takes its time, seconds. */
 const DURATIONS = [0.0001, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 5];
@@ -23,15 +23,15 @@ interface Seen extends Status {
   readonly tables: readonly TableUsage[];
 }
 
-/** A value, and what its label says where it has one. */
-type Sample = readonly [value: number, label?: string];
+/** A value and its label values. */
+type Sample = readonly [value: number, ...labels: string[]];
 
 /** Read when somebody asks: what each is called, what it means, where it stands, and its label. */
 const GAUGES: readonly (readonly [
   name: string,
   help: string,
   read: (seen: Seen) => readonly Sample[],
-  label?: string,
+  ...labelNames: string[],
 ])[] = [
   ['ready', 'Whether it may be sent requests, as /readyz says.', ({ isReady }) => [[Number(isReady)]]],
   ['in_sync', 'Whether all linked peers have the same writes.', ({ inSync }) => [[Number(inSync)]]],
@@ -45,19 +45,19 @@ const GAUGES: readonly (readonly [
   [
     'write_success_ratio',
     'Of the writes made here in the last 5 minutes, the share that did not fail for a reason of the peer.',
-    ({ serviceLevels: { writes } }) => (writes ? [[writes.successRate]] : []),
+    ({ latency: { writes } }) => (writes ? [[writes.successRate]] : []),
   ],
   [
     'write_duration_seconds',
-    'So long the writes made here in the last 5 minutes took at most: 50, 95 and 99 in a hundred.',
-    ({ serviceLevels }) => percentiles(serviceLevels.writes),
-    'percentile',
+    'Local write latency over the last 5 minutes.',
+    ({ latency }) => percentiles(latency.writes),
+    'quantile',
   ],
   [
     'replication_delay_seconds',
-    'So long writes of other peers were on their way here at most, in the last 5 minutes.',
-    ({ serviceLevels }) => percentiles(serviceLevels.replication),
-    'percentile',
+    'Replication latency from other peers to this peer over the last 5 minutes.',
+    ({ latency }) => percentiles(latency.replication),
+    'quantile',
   ],
   ['keys', 'Live keys; of sets, members.', (seen) => byBucket(seen, ({ keys }) => keys), 'bucket'],
   [
@@ -97,9 +97,9 @@ const GAUGES: readonly (readonly [
   ],
   ['leader_term', 'Rises with each election.', (seen) => byLed(seen, ({ term }) => term), 'bucket'],
   [
-    'undecided_writes',
+    'proposals_pending',
     'Writes that wait for a majority of the voters.',
-    (seen) => byLed(seen, ({ undecided }) => undecided),
+    (seen) => byLed(seen, ({ uncommitted }) => uncommitted),
     'bucket',
   ],
   ['peers', 'Other peers, by state.', ({ known }) => countBy(STATES, known, ({ state }) => state), 'state'],
@@ -116,16 +116,11 @@ const GAUGES: readonly (readonly [
     'peer',
   ],
   [
-    'peer_behind_writes',
-    'Writes that another peer has and this one lacks.',
-    (seen) => byPeer(seen, ({ behind }) => behind),
+    'replication_lag_writes',
+    'Writes that this peer has yet to receive from another peer (in), or that peer from this one (out).',
+    ({ peers }) => peers.flatMap(sampleLag),
     'peer',
-  ],
-  [
-    'peer_ahead_writes',
-    'Writes that this peer has and another one lacks.',
-    (seen) => byPeer(seen, ({ ahead }) => ahead),
-    'peer',
+    'direction',
   ],
   ['disk_file_bytes', 'What the files with the data take.', ({ disk }) => (disk ? [[disk.fileBytes]] : [])],
   ['disk_live_bytes', 'What of that holds something.', ({ disk }) => (disk ? [[disk.liveBytes]] : [])],
@@ -190,9 +185,9 @@ const COUNTERS: Readonly<Record<string, readonly [name: string, help: string]>> 
 
 const STATES = ['connected', 'alive', 'connecting', 'suspect', 'down'];
 
-const percentiles = (times: ServiceTimes | undefined): Sample[] =>
-  [[times?.p50Ms, '50'] as const, [times?.p95Ms, '95'] as const, [times?.p99Ms, '99'] as const].flatMap(
-    ([ms, percentile]) => (typeof ms === 'number' ? [[ms / 1000, percentile]] : []),
+const percentiles = (times: Percentiles | undefined): Sample[] =>
+  [[times?.p50Ms, '0.5'] as const, [times?.p95Ms, '0.95'] as const, [times?.p99Ms, '0.99'] as const].flatMap(
+    ([ms, quantile]) => (typeof ms === 'number' ? [[ms / 1000, quantile]] : []),
   );
 
 const byBucket = ({ buckets }: Seen, read: (bucket: Status['buckets'][string]) => number): Sample[] =>
@@ -204,8 +199,13 @@ const byLed = ({ buckets }: Seen, read: (leadership: Leadership) => number | boo
   );
 
 /** Of one that is alive without a link only an old announcement is known; and there may be thousands. */
-const byPeer = ({ peers }: Seen, read: (peer: PeerSync) => number): Sample[] =>
-  peers.flatMap((peer) => (peer.state === 'alive' ? [] : [[read(peer), label(peer)]]));
+const sampleLag = (peer: PeerSync): Sample[] =>
+  peer.state === 'alive'
+    ? []
+    : [
+        [peer.behind, label(peer), 'in'],
+        [peer.ahead, label(peer), 'out'],
+      ];
 
 /** Several peers may have one name, and Prometheus knows them by their address. */
 const label = ({ url, name, id }: PeerInfo | PeerSync): string =>
@@ -278,21 +278,22 @@ function openRegistry(service: PeerService, { meter, readTables }: MetricsOption
     if (!seen) setImmediate(() => (seen = undefined));
     return (seen ??= { ...see(service, room), tables: readTables() });
   };
-  for (const [name, help, read, labelName] of GAUGES) {
-    new Gauge({
+  for (const [name, help, read, ...labelNames] of GAUGES) {
+    const gauge = new Gauge({
       name: prefix + name,
       help,
       registers,
-      labelNames: labelName === undefined ? [] : [labelName],
+      labelNames,
       collect() {
         this.reset();
         const samples = read(look());
         // Without a label it would stand at 0, as if that were so.
-        if (samples.length === 0 && labelName === undefined) this.remove();
-        for (const [value, text] of samples)
-          this.set(labelName === undefined ? {} : { [labelName]: text ?? '' }, value);
+        if (samples.length === 0 && labelNames.length === 0) this.remove();
+        for (const [value, ...labels] of samples) this.labels(...labels).set(value);
       },
     });
+    // Prometheus allows `quantile` only in summaries, and prom-client's Summary takes no computed quantiles.
+    if (labelNames.includes('quantile')) Object.assign(gauge, { type: 'summary' });
   }
   for (const [counter, [name, help]] of Object.entries(COUNTERS)) {
     new Counter({

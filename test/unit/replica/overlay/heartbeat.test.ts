@@ -65,8 +65,8 @@ describe('clocks', () => {
       subject.pass(2_000);
       for (const link of links) subject.say(link, { type: 'same', round: 1 });
     }
-    expect(subject.notes.filter((note) => note === 'clock-off')).toHaveLength(1);
+    expect(subject.notes.filter((note) => note === 'clock-skew')).toHaveLength(1);
     subject.pass(5_000);
-    expect(subject.notes.filter((note) => note === 'clock-off')).toHaveLength(2);
+    expect(subject.notes.filter((note) => note === 'clock-skew')).toHaveLength(2);
   });
 });

@@ -82,7 +82,7 @@ describe.each(Object.values(SUPERSEDING))('a divergence of $policy', ({ policy, 
       const cell = side.storage.get(side.bucket.name, 'm');
       expect(cell.map((entry) => compareEntries(entry, greater))).toEqual([0]);
     }
-    expect([...a.notes, ...b.notes]).toContain('dot-used-twice');
+    expect([...a.notes, ...b.notes]).toContain('duplicate-write-id');
   });
 
   test('one dot under two keys ends under one', () => {
@@ -159,7 +159,7 @@ test('verify reports and changes nothing', () => {
   const before = [a.held, b.held];
   bothAsk(a, b, 'verify');
   expect([a.held, b.held]).toEqual(before);
-  expect(a.last).toMatchObject({ mode: 'verify', outcome: 'done', dropped: 0, repaired: 0, unsettled: 0 });
+  expect(a.last).toMatchObject({ mode: 'verify', outcome: 'done', dropped: 0, repaired: 0, inconclusive: 0 });
   expect(namedBy(a)).toEqual(['k x1 superseded', 'k y1 missing', 'l z1 absent', 'm z2 content']);
   // That y is not held by the other side is its own affair: it has no better one.
   expect(namedBy(b)).toEqual(['k x1 missing', 'l z1 missing', 'm z2 content']);
@@ -210,7 +210,7 @@ describe('verify takes no write that is on its way for a difference', () => {
     b.learn(after);
     bothAsk(a, b, 'verify');
     expect([namedBy(a), namedBy(b)]).toEqual([[], []]);
-    expect([a.last.unsettled, b.last.unsettled]).toEqual([1, 1]);
+    expect([a.last.inconclusive, b.last.inconclusive]).toEqual([1, 1]);
     expect(a.last.lag).toEqual({ behind: 1, ahead: 0 });
     expect(b.last.lag).toEqual({ behind: 0, ahead: 1 });
   });
@@ -221,7 +221,7 @@ describe('verify takes no write that is on its way for a difference', () => {
     b.bury('k');
     bothAsk(a, b, 'verify');
     expect([namedBy(a), namedBy(b)]).toEqual([[], []]);
-    expect([a.last.unsettled, b.last.unsettled]).toEqual([1, 1]);
+    expect([a.last.inconclusive, b.last.inconclusive]).toEqual([1, 1]);
   });
 
   test('a value that nobody has seen yet is no difference at all', () => {
@@ -229,8 +229,8 @@ describe('verify takes no write that is on its way for a difference', () => {
     b.learn(op('y', 1, 2, 'l'));
     bothAsk(a, b, 'verify');
     expect([a.last, b.last]).toMatchObject([
-      { differences: 0, unsettled: 0, lag: { behind: 1 } },
-      { differences: 0, unsettled: 0, lag: { ahead: 1 } },
+      { differences: 0, inconclusive: 0, lag: { behind: 1 } },
+      { differences: 0, inconclusive: 0, lag: { ahead: 1 } },
     ]);
   });
 });

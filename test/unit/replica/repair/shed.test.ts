@@ -34,7 +34,7 @@ describe('a peer below the floor of another', () => {
     expect(a.held).toBe('m=x2');
     expect(shown(a.bucket.floor)).toBe(shown(b.bucket.floor));
     expect(a.last).toMatchObject({ mode: 'shed', outcome: 'done', passes: 1, dropped: 1, repaired: 0 });
-    expect(a.core.counters).toMatchObject({ reconciliations: 1, shed: 1 });
+    expect(a.core.counters).toMatchObject({ reconciliations: 1, repairRemoved: 1 });
     expect(a.isHashRight).toBe(true);
   });
 

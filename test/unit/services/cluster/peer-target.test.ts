@@ -14,7 +14,7 @@ const peer = (url: string | null, id: string | null = null, name: string | null 
   state: 'connected',
   rttMs: null,
   direction: null,
-  known: 'config',
+  discoveredVia: 'config',
 });
 
 describe('the peer that people name', () => {

@@ -38,7 +38,7 @@ describe('what a comparison has come to', () => {
     ['equal', 'done', reported()],
     ['lagging', 'done', reported({ lag: { behind: 1, ahead: 0 } })],
     ['lagging', 'done', reported({ lag: { behind: 0, ahead: 1 } })],
-    ['lagging', 'done', reported({ unsettled: 1 })],
+    ['lagging', 'done', reported({ inconclusive: 1 })],
     ['different', 'done', reported({ differences: 1, lag: { behind: 5, ahead: 5 } })],
     ['refused', 'refused', undefined],
     ['failed', 'busy', undefined],

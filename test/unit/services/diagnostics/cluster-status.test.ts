@@ -1,14 +1,14 @@
 import { describe, expect, test } from '@jest/globals';
 import { hear, type Heard } from '../../../../src/services/diagnostics/peer-response.js';
 import { Recorder } from '../../../../src/services/diagnostics/metrics-recorder.js';
-import type { Sighting } from '../../../../src/services/diagnostics/report.js';
+import type { WriteArrival } from '../../../../src/services/diagnostics/report.js';
 import { Roll } from '../../../../src/services/diagnostics/lag-table.js';
 import { Sample } from '../../../../src/services/diagnostics/trace-sampler.js';
 import { Trail } from '../../../../src/services/diagnostics/trace-builder.js';
 
 const idOf = (name: string): string => name.repeat(21);
 const write = (seq: number) => ({ bucket: 'b', version: `${idOf('o')}.${seq}`, key: `k${seq}`, at: seq });
-const from = (name: string, at: number): Sighting => ({ at, from: { peer: idOf(name), how: 'push' } });
+const from = (name: string, at: number): WriteArrival => ({ at, from: { peer: idOf(name), via: 'push' } });
 
 /** Of a peer that has the writes up to `last`; it was asked at 0, and has answered by 10. */
 const said = (name: string, last: number, more: object = {}, status: object = {}) => ({
@@ -17,8 +17,8 @@ const said = (name: string, last: number, more: object = {}, status: object = {}
   url: `http://${name}`,
   clock: 5,
   cluster: 'c',
-  away: [],
-  sightings: [],
+  unreachable: [],
+  arrivals: [],
   vectors: { b: [[idOf('o'), [1, last]]] },
   status: {
     version: '1',
@@ -71,7 +71,7 @@ describe('the roll', () => {
       [{ id: idOf('b'), name: null, url: null, goneMs: 300 }],
       500,
     );
-    expect(silent).toMatchObject({ name: 'b', status: null, silentMs: 300, lacks: { b: 3 } });
+    expect(silent).toMatchObject({ name: 'b', status: null, unresponsiveMs: 300, lag: { b: 3 } });
   });
 });
 
@@ -85,9 +85,9 @@ describe('a trail', () => {
   test('sets wrong clocks right, and puts no child before its parent', () => {
     expect(
       traced(
-        heard('c', 1, { sightings: [from('b', 103)] }),
-        heard('b', 1, { clock: 60_010, sightings: [from('a', 60_107)] }),
-        heard('a', 1, { sightings: [{ at: 100 }] }),
+        heard('c', 1, { arrivals: [from('b', 103)] }),
+        heard('b', 1, { clock: 60_010, arrivals: [from('a', 60_107)] }),
+        heard('a', 1, { arrivals: [{ at: 100 }] }),
       ),
     ).toEqual([
       ['a', 0, 0],
@@ -98,7 +98,7 @@ describe('a trail', () => {
 
   test('ends where two have it from each other', () => {
     expect(
-      traced(heard('a', 1, { sightings: [from('b', 1)] }), heard('b', 1, { sightings: [from('a', 1)] })),
+      traced(heard('a', 1, { arrivals: [from('b', 1)] }), heard('b', 1, { arrivals: [from('a', 1)] })),
     ).toEqual([
       ['a', null, null],
       ['b', null, null],
@@ -111,7 +111,7 @@ test('a sample stays small under load, and does not lose sight of a slow write',
   for (let last = 2; last < 200; last++)
     sample.renew([heard('a', last, {}, { writes: [write(last)] }), heard('b', 1)], last);
   expect(sample.trails).toHaveLength(32);
-  const now = [heard('a', 199), heard('b', 2, { sightings: [from('a', 5_002)] })];
+  const now = [heard('a', 199), heard('b', 2, { arrivals: [from('a', 5_002)] })];
   for (const trail of sample.trails) trail.follow(now, 0);
   expect([sample.renew(now, 0), sample.renew(now, 0)]).toEqual([[5_000], []]);
 });
@@ -120,7 +120,7 @@ test('a write that a newcomer has fetched an hour later is no delay', () => {
   const sample = new Sample();
   const now = [
     heard('a', 1, {}, { writes: [write(1)] }),
-    heard('b', 1, { sightings: [from('a', 3_600_000)] }),
+    heard('b', 1, { arrivals: [from('a', 3_600_000)] }),
   ];
   sample.renew(now, 3_600_000);
   for (const trail of sample.trails) trail.follow(now, 0);
@@ -147,20 +147,20 @@ test('a recorder keeps ten minutes of an hour', () => {
         duplicates: 50 * i,
         links: 2,
         behind: {},
-        away: [],
+        unreachable: [],
         memoryBytes: 1,
         diskBytes: null,
       },
       2_000 * i,
     );
   }
-  const { points, untilAll } = recorder.read();
+  const { points, convergenceLatency } = recorder.read();
   expect(points).toHaveLength(300);
   expect(points[0]).toMatchObject({
     at: 1_501,
     writesPerSecond: 50,
-    copies: 1.5,
-    untilHere: { p50Ms: 50, p99Ms: 99 },
+    redundancy: 1.5,
+    replicationLatency: { p50Ms: 50, p99Ms: 99 },
   });
-  expect(untilAll).toEqual({ count: 300, p50Ms: 1_650, p99Ms: 1_797 });
+  expect(convergenceLatency).toEqual({ count: 300, p50Ms: 1_650, p99Ms: 1_797 });
 });

@@ -11,7 +11,7 @@ import { FileIsGone } from '../../../../src/storage/log/file-system.js';
 
 const BUCKET = 'default' as BucketName;
 const ORIGIN = 'origin-00000000000000' as OriginId;
-const FROM: Source = { peer: 'peer-0000000000000000' as PeerId, how: 'delta' };
+const FROM: Source = { peer: 'peer-0000000000000000' as PeerId, via: 'delta' };
 
 const write = (seq: number, value: string | null = `"${seq}"`, key = 'k'): Entry =>
   sealEntry({ origin: ORIGIN, seq, stamp: stampAt(seq), key, value });
@@ -94,7 +94,7 @@ describe('the history', () => {
   test('what was taken out without another in its place counts as replaced', () => {
     const [history, change] = [new History(), changes()];
     history.add(change(write(1)), 1);
-    history.add(change(write(1), [], { ...FROM, how: 'repair' }), 2);
+    history.add(change(write(1), [], { ...FROM, via: 'repair' }), 2);
     expect(history.losersOf(BUCKET, 'k')).toMatchObject([{ seq: 1, replacedAt: 2 }]);
   });
 

@@ -161,7 +161,7 @@ describe('who is around', () => {
     const subject = new Subject({ peers: ['http://a:1', 'http://b:1'] });
     subject.pass(0);
     expect(around(subject)).toEqual({
-      unmet: [
+      unreachedSeeds: [
         { url: 'http://a:1', state: 'connecting' },
         { url: 'http://b:1', state: 'connecting' },
       ],
@@ -171,10 +171,10 @@ describe('who is around', () => {
       subject.pass(1_000);
     }
     subject.meet('B', { hello: { url: 'http://b:1' } });
-    expect(around(subject)).toEqual({ unmet: [{ url: 'http://a:1', state: 'down' }] });
+    expect(around(subject)).toEqual({ unreachedSeeds: [{ url: 'http://a:1', state: 'down' }] });
   });
 
   test('and in a crowd how many links are wanted', () => {
-    expect(around(new Crowded())).toEqual({ linksWanted: { least: 2, most: 2 } });
+    expect(around(new Crowded())).toEqual({ activeView: { min: 2, max: 2 } });
   });
 });

@@ -11,8 +11,8 @@ const healthy: Leadership = {
   leader: { id: 'one' as PeerId, name: 'one', url: null },
   voters: [],
   failureTolerance: 0,
-  decided: 1,
-  undecided: 0,
+  commitIndex: 1,
+  uncommitted: 0,
 };
 
 test.each<[string, MemoryState, Partial<Leadership>, string | undefined]>([

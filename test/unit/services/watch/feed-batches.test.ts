@@ -8,7 +8,7 @@ const batchOf = (name: string, count: number) =>
 const presentOf = ({ storage, bucket }: Subject): Present => ({
   view: storage,
   bucket,
-  uncoverings: 0,
+  vectorRollbacks: 0,
   shed: 0,
   now: () => 0,
 });

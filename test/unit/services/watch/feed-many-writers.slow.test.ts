@@ -50,7 +50,7 @@ class Data implements TableStore {
   };
 
   get present(): Present {
-    return { view: this.store, bucket: this.bucket, uncoverings: 0, shed: 0, now: () => 0 };
+    return { view: this.store, bucket: this.bucket, vectorRollbacks: 0, shed: 0, now: () => 0 };
   }
 
   open(since: string, tables = new WriterTables(this)): Reading {

@@ -19,7 +19,7 @@ function presentOf(vector: VersionVector, floor = new VersionVector()): Present 
   return {
     view: EMPTY,
     bucket: openBucket('b' as BucketName, 'lww', stored),
-    uncoverings: 0,
+    vectorRollbacks: 0,
     shed: 0,
     now: () => 0,
   };

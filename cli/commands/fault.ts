@@ -1,5 +1,5 @@
-import { MAX_DELAY_MS, type Scene, type SceneLink } from '../../src/contract/types/demo-topology.js';
-import type { Survey } from '../../src/contract/types/diagnostics.js';
+import { MAX_DELAY_MS, type DemoTopology, type DemoLink } from '../../src/contract/types/demo-topology.js';
+import type { ClusterStatus } from '../../src/contract/types/diagnostics.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { PeerClient } from '../client.js';
 import { type CommandModule, misuse, required, rest, textOption } from '../command.js';
@@ -13,7 +13,7 @@ const OF_PEERS = ['stop', 'kill', 'start'];
 export const command: CommandModule = {
   usage: {
     arguments: [
-      ['<move>', 'cut, slow or heal links; stop, kill or start a peer'],
+      ['<action>', 'cut, slow or heal links; stop, kill or start a peer'],
       ['[peer]', `its name, or leader for who leads ${SEATS} now`],
       ['[other]', 'the other end of a link'],
     ],
@@ -22,10 +22,10 @@ export const command: CommandModule = {
 cut and delay; kill is kill -9. Any peer of a demo may be asked, also behind a cut; a real peer refuses. Prints all that is
 amiss afterwards.`,
     examples: [
-      'config1 play cut peer3',
-      'config1 play slow peer1 peer2 --by 500ms',
-      'config1 play heal',
-      'config1 play kill leader',
+      'config1 fault cut peer3',
+      'config1 fault slow peer1 peer2 --by 500ms',
+      'config1 fault heal',
+      'config1 fault kill leader',
     ],
   },
 
@@ -33,35 +33,35 @@ amiss afterwards.`,
     const [verb, words] = [required(context, 0), rest(context, 1)];
     const isOfPeer = OF_PEERS.includes(verb);
     if (!isOfPeer && !OF_LINKS.includes(verb))
-      throw misuse('play', `${JSON.stringify(verb)} is none of ${[...OF_LINKS, ...OF_PEERS].join(', ')}`);
-    if (isOfPeer && words.length !== 1) throw misuse('play', `${verb} takes one peer`);
+      throw misuse('fault', `${JSON.stringify(verb)} is none of ${[...OF_LINKS, ...OF_PEERS].join(', ')}`);
+    if (isOfPeer && words.length !== 1) throw misuse('fault', `${verb} takes one peer`);
     const delay = delayOf(verb, textOption(context, 'by'));
     const client = await context.session.connect();
     const [peer, other] = await Promise.all(words.map((word) => nameOf(client, word)));
     const whom = isOfPeer ? { peer } : { links: await linksOf(client, peer, other) };
-    const scene = await play(client, { do: verb, ...whom, ...delay });
-    await print(`${context.session.json ? JSON.stringify(scene) : sceneText(scene)}\n`);
+    const demo = await injectFault(client, { do: verb, ...whom, ...delay });
+    await print(`${context.session.json ? JSON.stringify(demo) : formatTopology(demo)}\n`);
     return undefined;
   },
 };
 
-const play = async (client: PeerClient, move: object): Promise<Scene> =>
-  (await client.call('play', move, {})).value as Scene;
+const injectFault = async (client: PeerClient, fault: object): Promise<DemoTopology> =>
+  (await client.call('fault', fault, {})).value as DemoTopology;
 
 function delayOf(verb: string, by: string | undefined): { delayMs?: number } {
-  if (verb !== 'slow' && by !== undefined) throw misuse('play', '--by goes with slow');
+  if (verb !== 'slow' && by !== undefined) throw misuse('fault', '--by goes with slow');
   const delayMs = millisOf(by ?? '100ms');
   if (delayMs === undefined || delayMs > MAX_DELAY_MS)
-    throw misuse('play', `--by ${JSON.stringify(by)} is not a time up to ${MAX_DELAY_MS}ms, such as 100ms`);
+    throw misuse('fault', `--by ${JSON.stringify(by)} is not a time up to ${MAX_DELAY_MS}ms, such as 100ms`);
   return verb === 'slow' ? { delayMs } : {};
 }
 
 /** Who leads is asked of all: a follower may still name one that has fallen. */
 async function nameOf(client: PeerClient, word: string): Promise<string> {
   if (word !== 'leader') return word;
-  const { peers, scene } = (await client.call('survey', {})).value as Survey;
+  const { peers, demo } = (await client.call('clusterStatus', {})).value as ClusterStatus;
   const leader = peers.find(({ status }) => status?.buckets[SEATS]?.leadership?.role === 'leader');
-  if (leader || !scene) return leader?.name ?? word;
+  if (leader || !demo) return leader?.name ?? word;
   throw new RumeurError('NOT_FOUND', `nobody leads ${SEATS} now`, { hint: 'name a peer, or try again' });
 }
 
@@ -69,11 +69,11 @@ async function linksOf(
   client: PeerClient,
   peer?: string,
   other?: string,
-): Promise<SceneLink['ends'][] | undefined> {
+): Promise<DemoLink['ends'][] | undefined> {
   if (peer === undefined) return undefined;
   if (other !== undefined) return [[peer, other]];
-  // A move that changes nothing tells the scene.
-  const { peers, links } = await play(client, { do: 'heal', links: [] });
+  // A fault that changes nothing returns the topology.
+  const { peers, links } = await injectFault(client, { do: 'heal', links: [] });
   const names = peers.map(({ name }) => name);
   if (names.includes(peer)) return links.map(({ ends }) => ends).filter((ends) => ends.includes(peer));
   throw new RumeurError('NOT_FOUND', `this demo has no peer ${JSON.stringify(peer)}`, {
@@ -82,7 +82,7 @@ async function linksOf(
 }
 
 /** `killed: peer2; cut: peer1-peer3, peer2-peer3` */
-function sceneText({ peers, links }: Scene): string {
+function formatTopology({ peers, links }: DemoTopology): string {
   const amiss = new Map<string, string[]>();
   const add = (how: string, what: string): unknown => amiss.set(how, [...(amiss.get(how) ?? []), what]);
   for (const { name, state } of peers) if (state !== 'running') add(state, name);

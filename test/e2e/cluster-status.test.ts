@@ -45,7 +45,7 @@ async function open(
 
 const says = (peer: Peer, sentence: RegExp): Promise<boolean> =>
   eventually('the headline', async () => {
-    expect(findingsOf(await peer.survey())[0].sentence).toMatch(sentence);
+    expect(findingsOf(await peer.clusterStatus())[0].sentence).toMatch(sentence);
     return true;
   });
 
@@ -59,16 +59,18 @@ test('one end of a chain tells of all, and of a write from before anybody looked
     key: 'Ville',
     by: c.id,
     arrivals: [
-      { peer: c.id, how: 'written', hops: 0, ms: 0 },
+      { peer: c.id, via: 'written', hops: 0, ms: 0 },
       { peer: b.id, from: c.id, hops: 1 },
       { peer: a.id, from: b.id, hops: 2 },
     ],
   });
-  expect((await cli(['--url', a.url, 'survey'])).stdout).toMatch(
+  expect((await cli(['--url', a.url, 'status', '--cluster'])).stdout).toMatch(
     /^All 3 peers hold the same data\n[^]*\nb +\S+ +in sync +a c\n/,
   );
   expect((await cli(['--url', a.url, 'trace', 'Ville'])).stdout).toMatch(/\na +\d+ ms +\w+ +b +2\n/);
-  expect(await eventually('it is timed', async () => (await a.history()).untilAll)).toMatchObject({
+  expect(
+    await eventually('it is timed', async () => (await a.recentMetrics()).convergenceLatency),
+  ).toMatchObject({
     count: 1,
   });
   await expect(a.trace('Ville')).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
@@ -83,7 +85,7 @@ test('a wrong clock and another policy are named, and so is who has ended', asyn
   await says(b, /^d has another policy for the bucket default$/);
   await a.addPeer(d.url);
   await eventually('it is remembered', async () =>
-    (await a.getPeers()).some(({ id, known }) => id === d.id && known === 'added'),
+    (await a.getPeers()).some(({ id, discoveredVia }) => id === d.id && discoveredVia === 'added'),
   );
   await d.close();
   await says(a, /^d is down, for/);
@@ -105,13 +107,13 @@ test('a thousand callers share a round, and what is no report is silence', async
   const a = await open('a');
   const raw = await RawPeer.join(a.url);
   await eventually('it is linked', async () => (await a.getPeers()).length === 1);
-  const surveys = Promise.all(Array.from({ length: 1_000 }, () => a.survey()));
-  const { sender: to, round } = await raw.hears('survey');
+  const statuses = Promise.all(Array.from({ length: 1_000 }, () => a.clusterStatus()));
+  const { sender: to, round } = await raw.hears('statusRequest');
   for (const text of ['', 'null', '{"id":1}', '['.repeat(100_000)])
-    raw.send({ type: 'report', to, round, text });
-  const [survey, ...others] = new Set(await surveys);
+    raw.send({ type: 'statusResponse', to, round, text });
+  const [clusterStatus, ...others] = new Set(await statuses);
   expect(others).toEqual([]);
-  expect(survey?.peers.filter(({ status }) => !status)).toMatchObject([{ id: raw.id }]);
+  expect(clusterStatus?.peers.filter(({ status }) => !status)).toMatchObject([{ id: raw.id }]);
   raw.destroy();
 });
 
@@ -131,8 +133,8 @@ test('whatever answers at the address of a peer ends nobody who dials or asks it
   try {
     const peer = await cluster.start('peer', { port: 0, peers: [(server.address() as AddressInfo).port] });
     await eventually('it dials again', () => dials > 1);
-    expect(await peer.value('survey')).toMatchObject({
-      peers: [{ status: null, silence: expect.any(String) }, { name: 'peer' }],
+    expect(await peer.value('clusterStatus')).toMatchObject({
+      peers: [{ status: null, lastError: expect.any(String) }, { name: 'peer' }],
     });
   } finally {
     await cluster.stop();
