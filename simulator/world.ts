@@ -6,7 +6,7 @@ import { Agenda } from './event-queue.js';
 import { Announcements } from './announcement-cache.js';
 import { equalBytes } from '../src/model/base/bytes.js';
 import { toCutoff } from '../src/replica/state/ttl-hash.js';
-import { YEAR_2100 } from './state-text.js';
+import { YEAR_2100 } from './state-dump.js';
 import type { Damage } from './disk/disk.js';
 import { Frames } from './frame-cache.js';
 import { Network, type NetworkOptions } from './network.js';
