@@ -37,6 +37,8 @@ const WITH_VALUE: ReadonlySet<string> = new Set([
   '--wait',
   '--consistency',
   '--if-version',
+  '--acks',
+  '--idempotency-key',
   '--expires',
   '--address',
   '--grant',

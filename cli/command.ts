@@ -59,23 +59,21 @@ export function wholeNumber(
   throw misuse(command, `${name} ${JSON.stringify(text)} is not a whole number from ${least} to ${most}`);
 }
 
-/** How many peers are to have a write, for commands that write one key. */
-export const ACKS = [
-  '--acks <peers>',
-  'answer when so many peers have it on their disks: a number, majority or all',
+/** The flags of every command that writes one key. */
+export const COMMIT_FLAGS = [
+  ['--acks <peers>', 'wait until this many peers have stored the write: a number, majority or all'],
+  ['--idempotency-key <key>', 'for ten minutes, a retry with the same key returns the first outcome'],
 ] as const;
 
-/** The option `--acks` as the events take it: for as long as any answer is waited for. */
-export function waitOption({ options, session }: CommandContext): {
-  acks?: number | string;
-  timeoutMs?: number;
-} {
-  const { acks } = options;
-  if (typeof acks !== 'string') return {};
+/** Converts `COMMIT_FLAGS` to the options of an operation. */
+export function parseCommitFlags(context: CommandContext): object {
+  const [acks, idempotencyKey] = [textOption(context, 'acks'), textOption(context, 'idempotencyKey')];
+  if (acks === undefined) return idempotencyKey === undefined ? {} : { idempotencyKey };
   return {
+    ...(idempotencyKey !== undefined && { idempotencyKey }),
     acks: /^\d{1,4}$/.test(acks) ? Number(acks) : acks,
-    // The answer takes its time too.
-    timeoutMs: Math.ceil(0.9 * session.options.timeoutMs),
+    // Leaves time for the reply to arrive before the command times out.
+    timeoutMs: Math.ceil(0.9 * context.session.options.timeoutMs),
   };
 }
 

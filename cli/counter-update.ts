@@ -1,6 +1,6 @@
 import { RumeurError } from '../src/model/base/errors.js';
 import { isRecord } from './client.js';
-import { required, waitOption, type CommandContext } from './command.js';
+import { required, parseCommitFlags, type CommandContext } from './command.js';
 import { print } from './output.js';
 import { ttlOption } from './ttl.js';
 
@@ -14,7 +14,7 @@ export async function count(event: 'incr' | 'decr', context: CommandContext): Pr
   const { session } = context;
   const key = required(context, 0);
   const by = stepOf(context.arguments[1] ?? '1');
-  const options = session.eventOptions({ ...waitOption(context), ...ttlOption(context) });
+  const options = session.eventOptions({ ...parseCommitFlags(context), ...ttlOption(context) });
   const { value } = await session.callIdempotent(event, [key, by], options);
   const sum = isRecord(value) ? value['value'] : undefined;
   await print(session.json ? `${JSON.stringify(value)}\n` : `${String(sum)}\n`);

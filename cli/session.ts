@@ -114,7 +114,7 @@ export class Session {
     const idempotencyKey = randomUUID();
     for (let client = await this.connect(); ; client = await this.#connectAgain(until)) {
       try {
-        return await client.call(event, ...args, { ...options, idempotencyKey });
+        return await client.call(event, ...args, { idempotencyKey, ...options });
       } catch (error) {
         if (!isUnreachable(error) || performance.now() > until) throw error;
       }

@@ -5,8 +5,8 @@ import {
   contextOption,
   IF_VERSION,
   required,
-  ACKS,
-  waitOption,
+  COMMIT_FLAGS,
+  parseCommitFlags,
   type CommandModule,
 } from '../command.js';
 import { print } from '../output.js';
@@ -16,7 +16,7 @@ export const command: CommandModule = {
     arguments: [['<key>', 'the key']],
     options: [
       ['--context <text>', 'delete the values that get --siblings has shown with this context'],
-      ACKS,
+      ...COMMIT_FLAGS,
       IF_VERSION,
     ],
     details: 'Prints OK; when there was nothing to delete, a message on stderr and exit code 1.',
@@ -33,7 +33,7 @@ export const command: CommandModule = {
       session.eventOptions({
         ...contextOption(context),
         ...conditionOption(context),
-        ...waitOption(context),
+        ...parseCommitFlags(context),
       }),
     );
     if (session.json) await print(`${JSON.stringify(value)}\n`);

@@ -8,8 +8,8 @@ import {
   IF_VERSION,
   required,
   textOption,
-  ACKS,
-  waitOption,
+  COMMIT_FLAGS,
+  parseCommitFlags,
   type CommandContext,
   type CommandModule,
 } from '../command.js';
@@ -31,7 +31,7 @@ export const command: CommandModule = {
       ['--bytes', 'keep the bytes of the file or of stdin as they are, whatever they look like'],
       TTL,
       ['--tags <tags>', 'tags by which the value can be invalidated, separated by commas'],
-      ACKS,
+      ...COMMIT_FLAGS,
       IF_VERSION,
       ['--if-absent', 'only if there is no value'],
       ['--context <text>', 'replace the values that get --siblings has shown with this context'],
@@ -67,7 +67,7 @@ same rule, without its last line break and without a UTF-8 byte order mark; --by
       ...contextOption(context),
       ...conditionOption(context),
       ...ttlOption(context),
-      ...waitOption(context),
+      ...parseCommitFlags(context),
     };
     const client = await session.connect();
     const answer = await client.call('set', key, value, session.rawOptions(terms));

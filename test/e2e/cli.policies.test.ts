@@ -97,6 +97,15 @@ describe('commands in buckets of each policy', () => {
     expect(await run('set', 'page', '1', ...visits)).toMatchObject(refused('UNSUPPORTED_BY_POLICY'));
   });
 
+  test('a write that is repeated with the same --idempotency-key is applied once', async () => {
+    for (const command of ['set retried 1', 'delete retried', 'incr retried --bucket visits']) {
+      const args = [...command.split(' '), '--idempotency-key', command, '--json'];
+      const first = await run(...args);
+      expect(first.code).toBe(0);
+      expect(await run(...args)).toEqual(first);
+    }
+  });
+
   test('sadd, srem, smembers', async () => {
     const tags = ['--bucket', 'tags'];
     expect(await run('smembers', 'a', ...tags)).toEqual(prints(''));

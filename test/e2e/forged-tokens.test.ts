@@ -22,10 +22,10 @@ describe('a peer without links that receives a forged token', () => {
   test.each([
     ['a context', 'PUT', `/key/k?bucket=carts&context=${CONTEXT}`, {}, 400],
     ['an ETag that is a context', 'PUT', '/key/k?bucket=carts', { 'if-match': `"${CONTEXT}"` }, 400],
-    ['an ETag that is a dot', 'PUT', '/key/k', { 'if-match': `"${STRANGER}.9999999999999999"` }, 412],
+    ['an ETag that is a version', 'PUT', '/key/k', { 'if-match': `"${STRANGER}.9999999999999999"` }, 412],
     ['a TTL beyond the limit', 'PUT', `/key/k?ttlMs=${Number.MAX_SAFE_INTEGER}`, {}, 400],
     ['a page cursor', 'GET', '/keys?after=%F4%8F%BF%BF', {}, 200],
-    ['a dot to trace', 'GET', `/trace/${STRANGER}.999999999999999`, {}, 200],
+    ['a version to trace', 'GET', `/trace/${STRANGER}.999999999999999`, {}, 200],
   ])('keeps its clock and its version vectors: %s', async (_, method, path, headers, status) => {
     const vectors = async (): Promise<unknown> =>
       Object.values((await peer.status()).buckets).map(({ vector }) => vector);

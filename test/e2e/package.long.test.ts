@@ -186,7 +186,7 @@ describe('the package', () => {
   test('brings its types', async () => {
     writeFileSync(
       join(project, 'typed.ts'),
-      `import { Peer, type InviteResult, type Joined, type Json, type PeerInfo, type Status } from 'rumeur';
+      `import { Peer, type InviteResult, type JoinResult, type Json, type PeerInfo, type Status } from 'rumeur';
        const peer: Peer = await Peer.open({ port: 0, peers: ['localhost:3002', 3003] });
        const value: Json | undefined = await peer.get('k');
        const peers: PeerInfo[] = await peer.getPeers();
@@ -194,7 +194,7 @@ describe('the package', () => {
        for await (const change of peer.watch({ prefix: 'V' })) if (change.deleted) break;
        const secure = await Peer.open({ port: 0, security: { mode: 'required' }, cluster: { secretFile: 's' }, tls: { caFile: 'c' } });
        const invited: InviteResult = await secure.invite();
-       const joined: Joined = await peer.join(invited.invitation);
+       const joined: JoinResult = await peer.join(invited.invitation);
        // @ts-expect-error a port is needed
        await Peer.open({});
        export { value, peers, status, joined };`,

@@ -172,7 +172,7 @@ describe('in buckets without a leader', () => {
       const [method, path] = request.split(' ') as [string, string];
       const headers = { 'idempotency-key': 'x' };
       const response = await fetch(a.url + path, { method, headers });
-      expect(await response.json()).toMatchObject({ error: expect.stringContaining('once') });
+      expect(await response.json()).toMatchObject({ error: expect.stringContaining('idempotencyKey') });
     },
   );
 });

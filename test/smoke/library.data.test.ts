@@ -18,6 +18,19 @@ async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
   return list;
 }
 
+test.each([
+  ['set', 'once', 'retry-1'],
+  ['set', 'waitFor', 1],
+  ['set', 'ifDot', null],
+  ['get', 'at', 'leader'],
+] as const)('%s rejects the former option %s as unknown', async (method, name, value) => {
+  const options: object = { [name]: value };
+  await expect(method === 'set' ? peer.set('k', 1, options) : peer.get('k', options)).rejects.toMatchObject({
+    code: 'ARGUMENT_INVALID',
+    message: expect.stringMatching(new RegExp(`option .${name}.`)),
+  });
+});
+
 describe('conditions', () => {
   test('of a write hold for the value that was read, and no other', async () => {
     const { version } = await peer.set('stock', 5);
