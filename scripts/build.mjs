@@ -37,7 +37,9 @@ async function bundleCommands() {
       js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);",
     },
     external: PACKAGES.filter((name) => name !== 'zod').flatMap((name) => [name, `${name}/*`]),
+    // Enough for stack traces. The maps in dist/lib embed the sources of the library.
     sourcemap: true,
+    sourcesContent: false,
     metafile: true,
     logLevel: 'warning',
   });
@@ -46,7 +48,7 @@ async function bundleCommands() {
   return writeNotices(ROOT, 'dist/bin/LICENSES.txt', [metafile]);
 }
 
-/** Every module on its own, with its types: the library, and what the tests, the demo and the benchmark run. */
+/** Compiles each module separately, with its types. Tests and benchmarks run this output; it is not published. */
 function compileAll() {
   const tsc = createRequire(import.meta.url)
     .resolve('typescript-7/package.json')
@@ -80,10 +82,15 @@ if (existsSync(`${ROOT}tsconfig.build.json`)) {
   rmSync(`${ROOT}dist/.built`, { force: true });
   const inCommands = await bundleCommands();
   const inLibrary = await bundleLibrary();
+  const { bundleModules, copyPublicTypes } = await import('./build-package.mjs');
+  await bundleModules();
   const { inConsole } = await import('./build-console.mjs');
   writeFileSync(`${ROOT}${BUNDLED}`, JSON.stringify([...inCommands, ...inLibrary, ...inConsole]));
   process.exitCode = compileAll();
   copyFileSync(`${ROOT}${CLIENT}`, `${ROOT}dist/${CLIENT}`);
-  // setup.mjs compares the time of this file with the times of the sources.
-  if (process.exitCode === 0) writeFileSync(`${ROOT}dist/.built`, '');
+  if (process.exitCode === 0) {
+    copyPublicTypes();
+    // setup.mjs compares the time of this file with the times of the sources.
+    writeFileSync(`${ROOT}dist/.built`, '');
+  }
 }

@@ -1,15 +1,10 @@
-// Real peers under random faults: `npm run chaos`; RUMEUR_CHAOS_SECONDS (default 600) says for how long, RUMEUR_CHAOS_SEED
+// Real peers under random faults: `npm run torture -- chaos`; RUMEUR_CHAOS_SECONDS (default 600) says for how long, RUMEUR_CHAOS_SEED
 // repeats a plan. Where the machine allows it each peer gets a network namespace of its own; RUMEUR_CHAOS_NET=proxies
 // cuts by proxies instead, as it is done elsewhere.
 import { spawnSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
-if (!existsSync(new URL('../dist/bin/main.js', import.meta.url))) {
-  console.error('chaos: not built yet; run `npm ci` (or `npm run build`) first');
-  process.exit(2);
-}
 
 /** A namespace around everything, in which we are root: what is made in it goes with it. */
 const around = ['unshare', '--net', '--map-root-user', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];

@@ -1,15 +1,21 @@
-// Checks types, rules and style, side by side: each takes one core for a while.
+// npm run check: checks types, lint rules and formatting in parallel.
+// npm run check -- <name>... [options]: runs only these checks, and passes the options to them.
+// npm run check -- --fix: repairs what Prettier and ESLint can repair.
 import { spawn } from 'node:child_process';
 import { createRequire } from 'node:module';
 
 const { resolve } = createRequire(import.meta.url);
+// The native compiler takes a fifth of the time. TypeScript 6 stays for the tools that use its API.
 const TSC = resolve('typescript-7/package.json').replace('package.json', 'bin/tsc');
+const ESLINT = resolve('eslint/package.json').replace('package.json', 'bin/eslint.js');
+const PRETTIER = [resolve('prettier/bin/prettier.cjs'), '--log-level', 'warn'];
 const CHECKS = [
-  // The native compiler: a fifth of the time. The one before it stays for those who use its API, such as the rules.
   ['types', TSC, '-p', '.'],
-  ['types of the console', TSC, '-p', 'console'],
-  ['rules', resolve('eslint/package.json').replace('package.json', 'bin/eslint.js'), '.'],
-  ['style', resolve('prettier/bin/prettier.cjs'), '--check', '--log-level', 'warn', '.'],
+  ['types', TSC, '-p', 'console'],
+  ['lint', ESLINT, '.'],
+  ['format', ...PRETTIER, '--check', '.'],
+  // It queries the registry unless it gets `--local`, so it runs only when it is named.
+  ['supply-chain', 'scripts/supply-chain/main.mjs'],
 ];
 
 /** @returns {Promise<number>} the exit code */
@@ -26,5 +32,18 @@ const run = ([name, ...argv]) =>
     });
   });
 
-const codes = await Promise.all(CHECKS.map(run));
-process.exit(Math.max(...codes));
+const args = process.argv.slice(2);
+if (args.join() === '--fix')
+  process.exit(
+    (await run(['format', ...PRETTIER, '--write', '.'])) || (await run(['lint', ESLINT, '--fix', '.'])),
+  );
+
+const options = args.filter((word) => word.startsWith('-'));
+const names =
+  args.length === 0 ? ['types', 'lint', 'format'] : args.filter((word) => !options.includes(word));
+if (names.length === 0 || !names.every((wanted) => CHECKS.some(([name]) => name === wanted))) {
+  console.error('usage: npm run check -- [--fix | types | lint | format | supply-chain [--local]]');
+  process.exit(2);
+}
+const selected = CHECKS.filter(([name]) => names.includes(name));
+process.exit(Math.max(...(await Promise.all(selected.map((check) => run([...check, ...options]))))));

@@ -1,4 +1,4 @@
-// Writes docs/config.schema.json from the schema in src/config/schema.ts. Run `npm run build` first.
+// Writes docs/config.schema.json from the schema in src/config/schema.ts.
 import { writeFileSync } from 'node:fs';
 import { format, resolveConfig } from 'prettier';
 import { configJsonSchema } from '../dist/src/config/config.js';

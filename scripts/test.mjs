@@ -23,4 +23,4 @@ function run(...argv) {
 installAndBuild();
 run(...JEST, ...args);
 // The complete run before a release ends with the torture tests.
-if (group === 'long' && args.length === 0) run('scripts/torture.mjs');
+if (group === 'long' && args.length === 0) run('scripts/run.mjs', 'torture');

@@ -10,7 +10,7 @@ import { quantile, shown, shownSummary, summary } from '../stats.js';
 const LOADS = 7;
 const ROWS = 6;
 
-const { peers, rate, minutes } = new Command('npm run bench:console --')
+const { peers, rate, minutes } = new Command('npm run bench -- console')
   .description(
     'Measures the console in Chromium: how soon it is ready, its frames and its memory under load.',
   )

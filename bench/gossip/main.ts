@@ -12,7 +12,7 @@ export function main(argv: readonly string[]): number {
       tablesOf(false).map(({ name }) => name),
     );
   } catch (error) {
-    process.stderr.write(`bench:gossip: ${(error as Error).message}\n\n${HELP}`);
+    process.stderr.write(`bench gossip: ${(error as Error).message}\n\n${HELP}`);
     return 2;
   }
   if (options.help) process.stdout.write(HELP);
@@ -30,7 +30,7 @@ function play({ quick, seeds, only, json }: GossipOptions): void {
     if (!json) process.stdout.write(`${markdownOf(table, outcomes)}\n`);
   }
   if (json) process.stdout.write(`${JSON.stringify(results)}\n`);
-  process.stderr.write(`bench:gossip: ${Math.round((performance.now() - begin) / 1000)} s\n`);
+  process.stderr.write(`bench gossip: ${Math.round((performance.now() - begin) / 1000)} s\n`);
 }
 
 function outcomeOf({ name, strategies }: Table, row: Row, seeds: number): Outcome {

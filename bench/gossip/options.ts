@@ -9,7 +9,7 @@ export interface GossipOptions {
   readonly only: readonly string[];
 }
 
-export const HELP = `npm run bench:gossip -- [options]
+export const HELP = `npm run bench -- gossip [options]
 
 Measures how news travels, over broadcast trees and by flooding, in simulated clusters of up to 10,000 peers,
 and prints tables in Markdown. Except for \`speed\`, the same seeds give the same figures on any machine.

@@ -28,7 +28,7 @@ export class Progress {
 
   #write(state: string, end = process.stderr.isTTY ? '' : '\n'): void {
     process.stderr.write(
-      `${process.stderr.isTTY ? '\r\x1b[K' : ''}bench:gossip: ${this.#what}: ${state}${end}`,
+      `${process.stderr.isTTY ? '\r\x1b[K' : ''}bench gossip: ${this.#what}: ${state}${end}`,
     );
   }
 }

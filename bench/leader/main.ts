@@ -13,7 +13,7 @@ const LOADS = (['writes', 'reads'] as const).flatMap((kind) =>
 );
 const DETAILS = ['p50Ms', 'p99Ms', 'serversUs', 'clientUs'] as const;
 
-const { etcd, data, rounds, seconds, profile } = new Command('npm run bench:leader --')
+const { etcd, data, rounds, seconds, profile } = new Command('npm run bench -- leader')
   .description(
     'Measures a bucket with a leader beside etcd, three processes each, and prints tables in Markdown.',
   )
@@ -92,6 +92,6 @@ try {
   console.log(await compare(neighbours, [{ kind: 'writes', clients: 256 }]));
   others.warn();
 } catch (error) {
-  console.error(`bench:leader: ${(error as Error).message}`);
+  console.error(`bench leader: ${(error as Error).message}`);
   process.exitCode = 1;
 }

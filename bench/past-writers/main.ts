@@ -8,7 +8,7 @@ import { aligned } from '../result-table.js';
 import { shown } from '../stats.js';
 import { type Figures, measureHistory, type Sizes } from './measure.js';
 
-const { few, many, ...sizes } = new Command('npm run bench:history --')
+const { few, many, ...sizes } = new Command('npm run bench -- past-writers')
   .description('Measures the same writes by few and by many past writers, in CPU time and bytes.')
   .option('--few <n>', 'past writers', positive, 10)
   .option('--many <n>', 'past writers', positive, 10_000)

@@ -16,7 +16,7 @@ const SCENARIOS = { write: measureWrites, latency: measureLatency, star: measure
 type Name = keyof typeof SCENARIOS;
 const NAMES = Object.keys(SCENARIOS);
 
-const { only, data, rounds, profile, ...sizes } = new Command('npm run bench:security --')
+const { only, data, rounds, profile, ...sizes } = new Command('npm run bench -- security')
   .description('Measures a secure cluster beside one with security off, and prints a table in Markdown.')
   .addOption(new Option('--only <names...>', 'scenarios').choices(NAMES).default(NAMES))
   .option('--rounds <n>', 'turns of each; star and mesh have a third of them', positive, 3)
@@ -107,7 +107,7 @@ try {
   console.log(aligned(['figure', 'secure', 'security off', 'secure / off', 'goal'], cells));
   others.warn();
 } catch (error) {
-  console.error(`bench:security: ${(error as Error).message}`);
+  console.error(`bench security: ${(error as Error).message}`);
   process.exitCode = 1;
 } finally {
   await rm(folder, { recursive: true, force: true });

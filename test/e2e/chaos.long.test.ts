@@ -3,7 +3,7 @@ import { Field } from './chaos/field.js';
 import { errorsIn, keepLogs } from './chaos/logs.js';
 import { Chaos } from './chaos/run.js';
 
-/** `npm run chaos` asks for ten minutes; a seed makes the same plan again, though processes are never quite the same. */
+/** `npm run torture -- chaos` asks for ten minutes; a seed makes the same plan again, though processes are never quite the same. */
 const SECONDS = Number(process.env['RUMEUR_CHAOS_SECONDS'] ?? 12);
 const SEED = Number(process.env['RUMEUR_CHAOS_SEED'] ?? Date.now() % 2 ** 32);
 const IS_LONG = SECONDS >= 60;

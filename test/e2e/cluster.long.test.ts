@@ -6,7 +6,7 @@ import { type Counts, linksOf, minus, sumOf } from './cluster/counts.js';
 import { LogEvents } from './cluster/log-events.js';
 import { Mesh } from './cluster/mesh.js';
 
-/** `npm run cluster` takes 20. */
+/** `npm run torture -- cluster` takes 20. */
 const PEERS = 6;
 const ROUNDS = 4;
 const IDLE_MS = 1000;

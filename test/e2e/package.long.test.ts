@@ -19,6 +19,8 @@ import { build } from 'esbuild';
 const run = promisify(execFile);
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const TSC = join(ROOT, 'node_modules', 'typescript-7', 'bin', 'tsc');
+const MAX_FILES = 600;
+const MAX_UNPACKED_BYTES = 10_000_000;
 
 /** Two secure peers make their keys and certificates, one invites the other, and a write gets through. */
 const SECURE = `async function secure(folder) {
@@ -40,6 +42,7 @@ describe('the package', () => {
   const bin = join(project, 'node_modules', '.bin', 'rumeur');
   const data = join(ROOT, 'configs', '.rumeur', `packed-${process.pid}`);
   let packed: string[] = [];
+  let unpackedBytes = 0;
 
   const bundle = (entry: string, outfile: string): Promise<unknown> =>
     build({
@@ -66,7 +69,10 @@ describe('the package', () => {
       ['pack', '--ignore-scripts', '--pack-destination', folder, '--json'],
       { cwd: ROOT },
     );
-    const [{ filename, files }] = JSON.parse(stdout) as [{ filename: string; files: { path: string }[] }];
+    const [{ filename, files, unpackedSize }] = JSON.parse(stdout) as [
+      { filename: string; files: { path: string }[]; unpackedSize: number },
+    ];
+    unpackedBytes = unpackedSize;
     packed = files.map(({ path }) => path);
     mkdirSync(project);
     writeFileSync(
@@ -85,7 +91,7 @@ describe('the package', () => {
     for (const path of [folder, data]) rmSync(path, { recursive: true, force: true });
   });
 
-  test('holds what runs and what is read, and nothing else', () => {
+  test('contains only what users run, with types and source maps', () => {
     const top = (paths: readonly string[]): string[] =>
       [...new Set(paths.map((path) => path.split('/')[0] ?? ''))].sort();
     expect(top(packed)).toEqual(
@@ -104,11 +110,16 @@ describe('the package', () => {
     const inDist = packed
       .filter((path) => path.startsWith('dist/'))
       .map((path) => path.slice('dist/'.length));
-    expect(top(inDist)).toEqual(['LICENSES.txt', 'bin', 'console', 'index.cjs', 'src']);
+    expect(top(inDist)).toEqual(['LICENSES.txt', 'bin', 'console', 'index.cjs', 'lib', 'types']);
     expect(inDist).toEqual(
       expect.arrayContaining(['console/worker.js.gz', 'console/LICENSES.txt', 'bin/LICENSES.txt']),
     );
     expect(packed.filter((path) => /test|\.tsbuildinfo|bench|\.rumeur/.test(path))).toEqual([]);
+  });
+
+  test('stays within its limits of files and bytes', () => {
+    expect(packed.length).toBeLessThanOrEqual(MAX_FILES);
+    expect(unpackedBytes).toBeLessThanOrEqual(MAX_UNPACKED_BYTES);
   });
 
   test('works as a library', async () => {

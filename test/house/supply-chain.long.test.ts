@@ -32,7 +32,7 @@ test('npm itself finds an advisory for what is bundled, though it is set to be o
 });
 
 test('the SBOM has what users install and what is bundled, and no tool', () => {
-  const { components, dependencies } = JSON.parse(npm('run', '--silent', 'sbom')) as {
+  const { components, dependencies } = JSON.parse(npm('run', '--silent', 'generate', '--', 'sbom')) as {
     components: { name: string; 'bom-ref': string; hashes?: unknown; licenses?: unknown }[];
     dependencies: { dependsOn: string[] }[];
   };

@@ -44,8 +44,7 @@ export const trySeed = (seed: number, reduceMs: number, options: RunOptions & Dr
   tryPlan(drawPlan(seed, options), reduceMs, options);
 
 /** The one line that runs the seed again, exactly. */
-export const replayLine = (seed: number): string =>
-  `npm run simulate:long -- --from ${seed} --seeds 1 --again`;
+export const replayLine = (seed: number): string => `npm run simulate -- --from ${seed} --seeds 1 --again`;
 
 /** A finding for people: what, how to see it again, and the shortest way to it. */
 export const findingText = ({ seed, kind, message, plan, tries }: Finding): string =>

@@ -40,7 +40,7 @@ describe('reducing a plan', () => {
     const result = trySeed(1, 10_000, { faults, policies: ['lww'], sabotage });
     if (result.ok) throw new Error('nothing found');
     expect(result.finding.plan.actions.length).toBeLessThan(10);
-    expect(findingText(result.finding)).toContain('npm run simulate:long -- --from 1 --seeds 1');
+    expect(findingText(result.finding)).toContain('npm run simulate -- --from 1 --seeds 1');
   });
 });
 

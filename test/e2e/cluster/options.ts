@@ -37,7 +37,7 @@ export function minutesOf({ peers, phases, calm, seconds }: ClusterOptions): num
 export function parseOptions(argv: readonly string[]): ClusterOptions | { text: string; code: number } {
   let text = '';
   const write = (part: string): void => void (text += part);
-  const command = new Command('cluster')
+  const command = new Command('npm run torture -- cluster')
     .description(
       'Starts real peers that know one other each, and measures what their mesh costs: at rest, under a calm load beside the simulator, with a stalled and with a slow peer, and while half of them are killed and restarted. Takes about 8 minutes as it is.',
     )

@@ -1,4 +1,4 @@
-/* `npm run simulate:leader`: worlds whose bucket has a leader, seed after seed. */
+/* `npm run simulate -- leader`: worlds whose bucket has a leader, seed after seed. */
 import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
 import { whole } from '../long/options.js';
@@ -10,7 +10,7 @@ import { play } from './play.js';
 /** From `dist/`. */
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 
-const { seeds, from, mutants } = new Command('simulate:leader')
+const { seeds, from, mutants } = new Command('npm run simulate -- leader')
   .description(
     'Breaks simulated clusters whose bucket has a leader, on one core; the exit code is 1 where a seed fails.',
   )

@@ -17,7 +17,7 @@ export interface LongOptions {
 export function parseOptions(argv: readonly string[]): LongOptions | { text: string; code: number } {
   let text = '';
   const write = (part: string): void => void (text += part);
-  const command = new Command('simulate:long')
+  const command = new Command('npm run simulate --')
     .description(
       'Runs simulated clusters, seed after seed, in several processes; goes on where it was stopped.',
     )

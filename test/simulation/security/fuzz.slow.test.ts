@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { isLong } from '../../tools/long.js';
 import { fuzzHandshakes, fuzzLinks } from './fuzz.js';
 
-/** `npm run fuzz` takes ten million of each. */
+/** `npm run simulate -- fuzz` takes ten million of each. */
 const FRAMES = isLong ? 200_000 : 3_000;
 
 test('before the proof no line, however spoilt, lets a stranger in or tells it anything', () => {

@@ -1,4 +1,4 @@
-// npm run fuzz [-- frames seed]
+// npm run simulate -- fuzz [-- frames seed]
 import { fuzzHandshakes, fuzzLinks } from './fuzz.js';
 
 const [frames = 10_000_000, seed = 1] = process.argv.slice(2).map(Number);

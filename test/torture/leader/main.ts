@@ -2,7 +2,7 @@ import { Command } from 'commander';
 import { positive } from '../../tools/positive.js';
 import { torture } from './run.js';
 
-const { minutes, seed } = new Command('npm run torture:leader --')
+const { minutes, seed } = new Command('npm run torture -- leader')
   .description(
     'Kills, stops and cuts five voters under load, and checks every call for linearizability. Needs faketime.',
   )

@@ -6,7 +6,7 @@ const refusal = (...argv: string[]): string => {
   return 'text' in options ? options.text : '';
 };
 
-describe('the options of npm run cluster', () => {
+describe('the options of npm run torture -- cluster', () => {
   test('are refused by name', () => {
     expect(refusal('--peers', 'abc')).toContain('--peers takes a whole number from 4 to 50, not "abc"');
     expect(refusal('--kill-every', '1.5')).toContain('--kill-every takes a whole number, not "1.5"');

@@ -17,7 +17,7 @@ const TABLE: Table = {
   rows: [],
 };
 
-describe('the tables of npm run bench:gossip', () => {
+describe('the tables of npm run bench -- gossip', () => {
   test('have a column for each metric and strategy, and one figure for all seeds', () => {
     const trees = [
       { mean: 1, reached: 0.9, longest: 4 },

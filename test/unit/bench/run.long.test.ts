@@ -7,8 +7,7 @@ import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { ROWS, type Row } from '../../../bench/result-table.js';
 
-const BENCH = fileURLToPath(new URL('../../../scripts/bench.mjs', import.meta.url));
-const SECURE = fileURLToPath(new URL('../../../dist/bench/security/main.js', import.meta.url));
+const BENCH = [fileURLToPath(new URL('../../../scripts/run.mjs', import.meta.url)), 'bench'];
 const run = promisify(execFile);
 
 describe('npm run bench', () => {
@@ -20,7 +19,7 @@ describe('npm run bench', () => {
 
   test('measures the figures of a scenario on both sides, and leaves nothing behind', async () => {
     const only = 'write';
-    const argv = [BENCH, '--quick', '--only', only, '--keys', '200', '--json', '--data', folder];
+    const argv = [...BENCH, '--quick', '--only', only, '--keys', '200', '--json', '--data', folder];
     const { stdout } = await run(process.execPath, argv, { maxBuffer: 2 ** 24 });
     const { rows } = JSON.parse(stdout) as { rows: Row[] };
     const wanted = ROWS.filter(({ scenario }) => scenario === only);
@@ -36,13 +35,15 @@ describe('npm run bench', () => {
 
   test('measures a secure cluster beside one with security off', async () => {
     const sizes = '--rounds 1 --writes 200 --latencies 20 --peers 3 --mesh 3'.split(' ');
-    const { stdout } = await run(process.execPath, [SECURE, ...sizes, '--data', folder]);
+    const { stdout } = await run(process.execPath, [...BENCH, 'security', ...sizes, '--data', folder]);
     expect(stdout.match(/^\|[^|]+(\| [\d.]+k? +){3}\|/gm)).toHaveLength(10);
     expect(await readdir(folder)).toEqual([]);
   }, 120_000);
 
   test('an unknown scenario is refused with the help', async () => {
-    const failure = await run(process.execPath, [BENCH, '--only', 'speed']).catch((error: unknown) => error);
+    const failure = await run(process.execPath, [...BENCH, '--only', 'speed']).catch(
+      (error: unknown) => error,
+    );
     const { code, stderr } = failure as { code: number; stderr: string };
     expect(code).toBe(2);
     expect(stderr).toContain("there is no scenario 'speed'");

@@ -19,7 +19,7 @@ function* fields(node: Node, prefix = ''): Generator<[string, Node]> {
 }
 
 describe('the documents', () => {
-  test('docs/config.schema.json is up to date (else: npm run build && node scripts/config-schema.mjs)', async () => {
+  test('docs/config.schema.json is up to date (else: npm run generate -- config-schema)', async () => {
     expect(JSON.parse(await docs('config.schema.json'))).toEqual(configJsonSchema());
   });
 

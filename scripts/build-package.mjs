@@ -1,0 +1,62 @@
+// Builds the library that users import: dist/lib (ES modules) and dist/types (their declarations).
+// The entry points come from "exports" in package.json: ./dist/types/x.d.ts is the export of src/x.ts.
+import { copyFileSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { build } from 'esbuild';
+
+const ROOT = fileURLToPath(new URL('..', import.meta.url));
+const LIB = join(ROOT, 'dist/lib');
+const ENTRIES = Object.values(JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')).exports)
+  .filter(({ types }) => types !== undefined)
+  .map(({ types, import: output }) => ({
+    source: types.replace(/^\.\/dist\/types\/|\.d\.ts$/g, ''),
+    name: basename(output, '.js'),
+  }));
+
+/** An ES module cannot call `require`, so a CommonJS source is copied next to the bundle. */
+const copyCommonJs = {
+  name: 'copy-commonjs',
+  setup(bundler) {
+    bundler.onResolve({ filter: /^\..*\.cjs$/ }, ({ path, resolveDir }) => {
+      copyFileSync(join(resolveDir, path), join(LIB, basename(path)));
+      return { path: `./${basename(path)}`, external: true };
+    });
+  },
+};
+
+/** The entry points share chunks, so a class such as `RumeurError` exists once. Lazy imports stay lazy. */
+export async function bundleModules() {
+  mkdirSync(LIB, { recursive: true });
+  const { metafile } = await build({
+    absWorkingDir: ROOT,
+    entryPoints: ENTRIES.map(({ source, name }) => ({ in: `src/${source}.ts`, out: name })),
+    outdir: LIB,
+    bundle: true,
+    splitting: true,
+    format: 'esm',
+    platform: 'node',
+    packages: 'external',
+    plugins: [copyCommonJs],
+    sourcemap: true,
+    metafile: true,
+    logLevel: 'warning',
+  });
+  const current = new Set(Object.keys(metafile.outputs).map((path) => basename(path)));
+  for (const file of readdirSync(LIB))
+    if (!current.has(file) && !file.endsWith('.cjs')) rmSync(join(LIB, file));
+}
+
+/** Copies the declarations that the entry points import, directly or not. Call it after the compiler. */
+export function copyPublicTypes() {
+  rmSync(join(ROOT, 'dist/types'), { recursive: true, force: true });
+  const modules = new Set(ENTRIES.map(({ source }) => join(source)));
+  for (const module of modules) {
+    const file = join(ROOT, 'dist/src', `${module}.d.ts`);
+    cpSync(file, join(ROOT, 'dist/types', `${module}.d.ts`));
+    for (const [, path] of readFileSync(file, 'utf8').matchAll(
+      /(?:from |import\(?\s*)['"](\.[^'"]*)\.js['"]/g,
+    ))
+      modules.add(join(dirname(module), path));
+  }
+}

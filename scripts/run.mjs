@@ -1,0 +1,59 @@
+// Runs one of the programs behind `npm run bench`, `simulate`, `torture` and `generate`.
+// Usage: `node scripts/run.mjs <script> [program] [arguments of the program]`
+import { fileURLToPath } from 'node:url';
+import { installAndBuild } from './setup.mjs';
+
+/** By npm script and name: the file of the program, and what it does. Without a name, the first one runs. */
+const PROGRAMS = {
+  bench: {
+    core: ['dist/bench/main.js', 'writes, latency and catch-up, compared with a plain flooding peer'],
+    gossip: ['dist/bench/gossip/main.js', 'broadcast among 1,000 and 10,000 simulated peers'],
+    leader: ['dist/bench/leader/main.js', 'a leader bucket, compared with etcd'],
+    security: ['dist/bench/security/main.js', 'a cluster with security on, compared with security off'],
+    'past-writers': ['dist/bench/past-writers/main.js', '10 past writers, compared with 10,000'],
+    console: ['dist/bench/console/main.js', 'size, load time, frame rate and memory of the console'],
+  },
+  simulate: {
+    replication: ['dist/test/simulation/long/main.js', 'gossip buckets under random faults, seed after seed'],
+    leader: ['dist/test/simulation/leader/main.js', 'leader buckets under random faults, and their mutants'],
+    fuzz: ['dist/test/simulation/security/main.js', 'corrupt frames before and after authentication'],
+  },
+  torture: {
+    storage: ['dist/test/torture/main.js', 'real peers under disk, power and clock faults'],
+    leader: [
+      'dist/test/torture/leader/main.js',
+      'five real voters under faults, checked for linearizability',
+    ],
+    chaos: ['scripts/chaos.mjs', 'six real peers under random network and process faults'],
+    cluster: ['dist/test/e2e/cluster/main.js', 'a mesh of 20 real peers, idle and under kill -9'],
+  },
+  generate: {
+    'api-docs': ['node_modules/typedoc/bin/typedoc', 'the API reference, in docs/api'],
+    'config-schema': ['scripts/config-schema.mjs', 'docs/config.schema.json'],
+    pictures: ['scripts/pictures.mjs', 'the screenshots in docs/console'],
+    sbom: ['scripts/supply-chain/sbom.mjs', 'the software bill of materials, in CycloneDX on stdout'],
+  },
+};
+
+const [script, ...args] = process.argv.slice(2);
+const programs = new Map(Object.entries(PROGRAMS[script]));
+const isNamed = args[0]?.startsWith('-') === false;
+const name = isNamed ? args.shift() : [...programs.keys()][0];
+const usage = [
+  `npm run ${script} -- [program] [options]; without a name, the first program runs:\n`,
+  ...[...programs].map(([listed, [, summary]]) => `  ${listed.padEnd(14)} ${summary}`),
+  '',
+].join('\n');
+
+if (!programs.has(name)) {
+  console.error(`${script}: unknown program "${name}"\n\n${usage}`);
+  process.exit(2);
+}
+if (!isNamed && args.some((word) => word === '--help' || word === '-h')) console.log(usage);
+
+installAndBuild();
+const file = new URL(`../${programs.get(name)[0]}`, import.meta.url);
+process.argv.splice(1, Infinity, fileURLToPath(file), ...args);
+// A program either runs when it is imported, or exports a `main` that returns its exit code.
+const { main } = await import(file.href);
+if (main) process.exitCode = await main(args);
