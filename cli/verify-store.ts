@@ -1,6 +1,6 @@
 import { RumeurError } from '../src/model/base/errors.js';
 import { isSystemBucket } from '../src/model/system-buckets.js';
-import { type StoreReport, verifyStore } from '../src/storage/offline.js';
+import { type StoreReport, verifyStore } from '../src/storage/offline-maintenance.js';
 import { pc } from './format/colors.js';
 import type { Session } from './session.js';
 import { table } from './format/table.js';

@@ -1,15 +1,15 @@
 import type { Batch, StoredState } from '../src/replica/state/batch.js';
 import type { View } from '../src/replica/core/store-view.js';
-import { isPassing } from '../src/storage/errors.js';
-import { LAZY_MS } from '../src/storage/log-store.js';
-import { DamagedLog } from '../src/storage/log/corruption-error.js';
+import { isTransientError } from '../src/storage/disk-errors.js';
+import { BACKGROUND_FLUSH_MS } from '../src/storage/log-store.js';
+import { CorruptionError } from '../src/storage/log/corruption.js';
 import { Log, type LogLimits } from '../src/storage/log/log.js';
-import { type Found, Replay } from '../src/storage/log/replay.js';
+import { type ReplayResult, Replay } from '../src/storage/log/replay.js';
 import { Salvage } from '../src/storage/log/salvage.js';
-import { idsFor } from '../src/storage/provenance.js';
-import { storedState } from '../src/storage/stored-state.js';
+import { chooseIds } from '../src/storage/open-store.js';
+import { loadStoredState } from '../src/storage/load-replica-state.js';
 import type { Disk } from './disk/disk.js';
-import { type Schedule, SimPort } from './disk/sim-file-system.js';
+import { type Schedule, SimFileSystem } from './disk/sim-file-system.js';
 
 /** What a simulated peer keeps its data in. */
 export interface SimStore {
@@ -29,7 +29,7 @@ export interface SimStore {
 }
 
 /** Small, so that a world fills some of them and gives some back. */
-const LIMITS: LogLimits = { segmentBytes: 16_384, waitingBytes: 8192, slackBytes: 32_768, manySegments: 8 };
+const LIMITS: LogLimits = { segmentBytes: 16_384, waitingBytes: 8192, slackBytes: 32_768, maxSegments: 8 };
 
 export interface LogOptions {
   readonly newId: () => string;
@@ -43,26 +43,26 @@ export interface LogOptions {
 export class SimLog implements SimStore {
   readonly initial: StoredState;
   readonly log: Log;
-  readonly #port: SimPort;
+  readonly #port: SimFileSystem;
   readonly #schedule: Schedule;
   #isFlushDue = false;
 
   /** Opens what the disk holds, in no time. */
   constructor(disk: Disk, schedule: Schedule, { newId, keepsOrigin, onFailure }: LogOptions) {
-    this.#port = new SimPort(disk, schedule);
+    this.#port = new SimFileSystem(disk, schedule);
     this.#schedule = schedule;
-    const found = replay(this.#port, disk.isDoubtful);
+    const found = replay(this.#port, disk.isUnreliable);
     const isUntouched = found.isUntouched || keepsOrigin || disk.isRolledBack;
-    const ids = idsFor({ ...found, isUntouched }, newId);
-    const failed = (error: unknown, isDoubtful: boolean): Error => {
-      if (isDoubtful && !isPassing(error)) disk.isDoubtful = true;
+    const ids = chooseIds({ ...found, isUntouched }, newId);
+    const failed = (error: unknown, isUnreliable: boolean): Error => {
+      if (isUnreliable && !isTransientError(error)) disk.isUnreliable = true;
       onFailure();
       return error as Error;
     };
     disk.isRolledBack = false;
-    this.log = new Log(this.#port, found, ids, { failed }, () => (disk.isDoubtful = false), LIMITS);
+    this.log = new Log(this.#port, found, ids, { failed }, () => (disk.isUnreliable = false), LIMITS);
     this.#port.settle();
-    this.initial = finish(storedState(found, ids));
+    this.initial = finish(loadStoredState(found, ids));
   }
 
   get view(): View {
@@ -73,7 +73,7 @@ export class SimLog implements SimStore {
     this.log.commit(batch);
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;
-    this.#schedule.after(LAZY_MS, () => {
+    this.#schedule.after(BACKGROUND_FLUSH_MS, () => {
       this.#isFlushDue = false;
       this.whenFlushed(() => undefined);
     });
@@ -97,7 +97,7 @@ export class SimLog implements SimStore {
     if (aside.length === 0) return undefined;
     const salvage = new Salvage(this.#port);
     finish(salvage.read(aside));
-    this.log.heed(salvage.alarm);
+    this.log.failOnCorruption(salvage.corruptionHandler);
     return salvage;
   }
 
@@ -106,11 +106,11 @@ export class SimLog implements SimStore {
   }
 }
 
-function replay(port: SimPort, isDoubtful: boolean): Found {
+function replay(port: SimFileSystem, isUnreliable: boolean): ReplayResult {
   try {
-    return finish(new Replay(port).run(isDoubtful));
+    return finish(new Replay(port).run(isUnreliable));
   } catch (error) {
-    if (!(error instanceof DamagedLog)) throw error;
+    if (!(error instanceof CorruptionError)) throw error;
     return finish(new Replay(port).run(true));
   }
 }

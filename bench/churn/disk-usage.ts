@@ -1,5 +1,5 @@
 import { newId } from '../../src/runtime/new-id.js';
-import { openStore } from '../../src/storage/open.js';
+import { openStore } from '../../src/storage/open-store.js';
 
 /** What a store takes on the disk, bytes. */
 export interface FileUse {

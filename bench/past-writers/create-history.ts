@@ -2,7 +2,7 @@ import { nanoid } from 'nanoid';
 import { DEFAULT_BUCKET, type OriginId } from '../../src/model/base/ids.js';
 import { sealEntry } from '../../src/model/entry.js';
 import { stampAt } from '../../src/model/timestamp.js';
-import { openStore } from '../../src/storage/open.js';
+import { openStore } from '../../src/storage/open-store.js';
 import { Frame } from '../../src/protocol/frame/frame.js';
 
 /**

@@ -1,5 +1,5 @@
 import { newId } from '../../src/runtime/new-id.js';
-import { compactStore } from '../../src/storage/offline.js';
+import { compactStore } from '../../src/storage/offline-maintenance.js';
 import type { CommandModule } from '../command.js';
 import { print } from '../output.js';
 import { shownSize } from '../sizes.js';

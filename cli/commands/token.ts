@@ -2,7 +2,7 @@ import { open, rm } from 'node:fs/promises';
 import type { NewToken, TokenInfo } from '../../src/contract/types/tokens.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { CLUSTER, EVERYWHERE, parseGrant, TOPICS } from '../../src/model/security/grant.js';
-import { codeOf } from '../../src/storage/errors.js';
+import { getErrorCode } from '../../src/storage/disk-errors.js';
 import { type CommandContext, type CommandModule, misuse, textOption } from '../command.js';
 import { note, print } from '../output.js';
 import { table } from '../format/table.js';
@@ -66,7 +66,7 @@ async function create(context: CommandContext, name: string): Promise<void> {
 /** The file comes first: no token is made that nobody gets. */
 async function into(path: string, make: () => Promise<NewToken>): Promise<TokenInfo> {
   const file = await open(path, 'wx', 0o600).catch((cause: unknown) => {
-    throw new RumeurError('ARGUMENT_INVALID', `cannot make ${path} (${codeOf(cause)})`, {
+    throw new RumeurError('ARGUMENT_INVALID', `cannot make ${path} (${getErrorCode(cause)})`, {
       cause,
       hint: 'name a file that is not there yet, in a folder of yours',
     });

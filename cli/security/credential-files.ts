@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { Config } from '../../src/config/config.js';
 import { keyFilesIn } from '../../src/security/key-files.js';
-import { codeOf } from '../../src/storage/errors.js';
+import { getErrorCode } from '../../src/storage/disk-errors.js';
 
 /** @throws RumeurError `PEER_UNREACHABLE` before a first start, `FORBIDDEN` for another user */
 export const adminTokenOf = (config: Config): string =>
@@ -48,7 +48,7 @@ function readOwn({ name }: Config, path: string): string {
   try {
     return readFileSync(path, 'utf8');
   } catch (cause) {
-    if (codeOf(cause) === 'ENOENT')
+    if (getErrorCode(cause) === 'ENOENT')
       throw new RumeurError(
         'PEER_UNREACHABLE',
         `${name} has not run here as a secure peer: there is no ${path}`,
@@ -59,7 +59,7 @@ function readOwn({ name }: Config, path: string): string {
       );
     throw new RumeurError(
       'FORBIDDEN',
-      `only the user of ${name} administers it: cannot read ${path} (${codeOf(cause)})`,
+      `only the user of ${name} administers it: cannot read ${path} (${getErrorCode(cause)})`,
       {
         cause,
         hint: 'run this as that user (sudo -u), or have a token made, and give --token-file and --fingerprint',
@@ -73,7 +73,7 @@ function readGiven(option: string, path: string): string {
   try {
     return readFileSync(path, 'utf8');
   } catch (cause) {
-    throw new RumeurError('ARGUMENT_INVALID', `cannot read the file of ${option}: ${codeOf(cause)}`, {
+    throw new RumeurError('ARGUMENT_INVALID', `cannot read the file of ${option}: ${getErrorCode(cause)}`, {
       hint: 'give the path of a file that you may read, not what is in it',
     });
   }

@@ -6,7 +6,7 @@ import { Environment } from '../../src/config/environment.js';
 import { loadConfig } from '../../src/config/load-config.js';
 import { join } from '../../src/security/join.js';
 import type { JoinResult } from '../../src/security/joined.js';
-import { toDiskError } from '../../src/storage/errors.js';
+import { toDiskError } from '../../src/storage/disk-errors.js';
 import { readInvitation } from '../../src/protocol/invitation.js';
 import { note, printable, shownName } from '../output.js';
 import { freePortFrom } from '../free-ports.js';

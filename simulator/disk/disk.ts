@@ -74,7 +74,7 @@ export class Disk {
   /** There is no room: what is written is refused, or taken and never flushed. Until somebody makes room and starts the peer. */
   full: 'refuses' | 'fails' | undefined;
   /** Nobody knows what of the files is on the disk: a flush has failed. */
-  isDoubtful = false;
+  isUnreliable = false;
   /** Somebody looks on who must see what was written, damaged or not. */
   isInspected = false;
   /** An older copy was put in place in such a way that nobody can see it. */
@@ -149,7 +149,7 @@ export class Disk {
     this.#files = new Map();
     this.#kept = new Map();
     this.#changes = [];
-    this.isDoubtful = this.isRolledBack = false;
+    this.isUnreliable = this.isRolledBack = false;
   }
 
   /** What a loss of power would leave now. */

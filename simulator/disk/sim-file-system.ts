@@ -1,5 +1,5 @@
 import type { Buffer } from 'node:buffer';
-import type { Done, Port, Trace } from '../../src/storage/log/file-system.js';
+import type { IoCallback, FileSystem, FileIdentity } from '../../src/storage/log/file-system.js';
 import type { Disk, DiskFile } from './disk.js';
 
 /** When things happen. */
@@ -10,7 +10,7 @@ export interface Schedule {
 }
 
 /** What one process does with its disk, in virtual time. */
-export class SimPort implements Port {
+export class SimFileSystem implements FileSystem {
   readonly #disk: Disk;
   readonly #schedule: Schedule;
   /** What is under way, in its order. */
@@ -49,7 +49,7 @@ export class SimPort implements Port {
     return [...this.#disk.files.keys()];
   }
 
-  trace(name: string): Trace {
+  identify(name: string): FileIdentity {
     const { inode, size, changed } = this.#file(name);
     return { inode: String(inode), size, changed: String(changed) };
   }
@@ -64,7 +64,7 @@ export class SimPort implements Port {
     this.#disk.create(name);
   }
 
-  append(name: string, parts: readonly Uint8Array[], done: Done): void {
+  append(name: string, parts: readonly Uint8Array[], done: IoCallback): void {
     const file = this.#file(name);
     const isRefused = this.#disk.full === 'refuses';
     if (!isRefused) for (const part of parts) file.append(part);
@@ -72,7 +72,7 @@ export class SimPort implements Port {
     this.#later(0, () => done(isRefused ? systemError('ENOSPC') : null));
   }
 
-  flush(name: string, done: Done): void {
+  flush(name: string, done: IoCallback): void {
     const file = this.#file(name);
     const { size } = file;
     this.#later(this.#schedule.flushMs(), () => {
@@ -82,7 +82,7 @@ export class SimPort implements Port {
     });
   }
 
-  flushNames(done: Done): void {
+  flushDirectory(done: IoCallback): void {
     const count = this.#disk.unkeptNames;
     this.#later(this.#schedule.flushMs(), () => {
       this.#disk.keepNames(count);
@@ -95,7 +95,7 @@ export class SimPort implements Port {
     for (const name of names) this.#disk.remove(name);
   }
 
-  soon(run: () => void): void {
+  defer(run: () => void): void {
     this.#later(0, run);
   }
 

@@ -1,9 +1,7 @@
-import { writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import type { Config } from '../config/config.js';
 import type { Note } from '../replica/core/step.js';
-import { openMemory, openStore } from '../storage/open.js';
-import { MemoryPort } from '../storage/log/memory-file-system.js';
+import { openMemory, openStore, writeGitignore } from '../storage/open-store.js';
+import { MemoryFileSystem } from '../storage/log/memory-file-system.js';
 import type { ReadableStore } from '../storage/store.js';
 import { damageNote, missingNote } from './disk-log-events.js';
 import { processHeap } from './heap.js';
@@ -15,10 +13,10 @@ export interface StoreOpener {
   /**
    * Opens it for reading, so far, on a new handle.
    * @param formerBytes what its files took when it was open before
-   * @param isTwin whether another process was found to run from a copy of it
+   * @param hasRunningCopy whether another process was found to run from a copy of it
    * @throws RumeurError `IN_USE`, `CONFIG_INVALID`, `DISK_FULL`, `DISK_FAILED`
    */
-  open(formerBytes?: number, isTwin?: boolean): Promise<ReadableStore>;
+  open(formerBytes?: number, hasRunningCopy?: boolean): Promise<ReadableStore>;
 }
 
 /** A peer becomes a new one no more than once in this time, milliseconds. */
@@ -30,16 +28,16 @@ export class ConfiguredStore implements StoreOpener {
   readonly #onNote: (note: Note) => void;
   #renewedAt = -Infinity;
   /** Outlives the lives of a peer that keeps its data in memory. */
-  readonly #memory = new MemoryPort();
+  readonly #memory = new MemoryFileSystem();
   /** The last life has left the disk in a state that nobody knows. */
-  #isDoubtful = false;
+  #isUnreliable = false;
 
   constructor(config: Config, onNote: (note: Note) => void) {
     this.#config = config;
     this.#onNote = onNote;
   }
 
-  async open(formerBytes = 0, isTwin = false): Promise<ReadableStore> {
+  async open(formerBytes = 0, hasRunningCopy = false): Promise<ReadableStore> {
     const { storage, dataDir, cluster, buckets, limits } = this.#config;
     if (storage === 'memory') {
       await settleHeap(processHeap, limits.heapPercent);
@@ -48,17 +46,17 @@ export class ConfiguredStore implements StoreOpener {
     const store = await openStore({
       directory: dataDir,
       newId,
-      terms: { cluster: cluster.name, buckets },
-      isTwin: isTwin && this.#renews(),
-      isDoubtful: this.#isDoubtful,
-      onDamage: (error) => this.#onNote(damageNote(dataDir, error)),
-      onDoubt: () => (this.#isDoubtful = true),
-      onBegun: () => (this.#isDoubtful = false),
+      manifest: { cluster: cluster.name, buckets },
+      hasRunningCopy: hasRunningCopy && this.#renews(),
+      isUnreliable: this.#isUnreliable,
+      onCorruption: (error) => this.#onNote(damageNote(dataDir, error)),
+      onUnreliable: () => (this.#isUnreliable = true),
+      onBegun: () => (this.#isUnreliable = false),
       checkMemory: createLoadCheck(processHeap, limits.heapPercent),
     });
     await settleHeap(processHeap, limits.heapPercent);
     if (!store.stored && formerBytes > 0) this.#onNote(missingNote(dataDir));
-    await keepPrivate(dataDir);
+    await writeGitignore(dataDir);
     return store;
   }
 
@@ -69,7 +67,3 @@ export class ConfiguredStore implements StoreOpener {
     return isDue;
   }
 }
-
-/** Keeps the data out of repositories and packages (git and npm both heed it). A disk that does not take it says why when it is written. */
-export const keepPrivate = (dataDir: string): Promise<void> =>
-  writeFile(join(dataDir, '.gitignore'), '*\n', { flag: 'wx' }).catch(() => undefined);

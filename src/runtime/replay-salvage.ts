@@ -1,5 +1,5 @@
 import type { Core } from '../replica/core/core.js';
-import type { Salvaged } from '../storage/log/salvage.js';
+import type { SalvagedEntries } from '../storage/log/salvage.js';
 import type { Store } from '../storage/store.js';
 import type { PutBack } from './disk-log-events.js';
 import type { Loop } from './loop.js';
@@ -24,7 +24,7 @@ export async function putBack(
 }
 
 /** Again where the disk was only slow: what is back already is not put back twice. */
-async function restore(store: Store, loop: Loop, part: Salvaged): Promise<number> {
+async function restore(store: Store, loop: Loop, part: SalvagedEntries): Promise<number> {
   for (;;)
     try {
       return (await loop.ask({ kind: 'restore', bucket: part.bucket, entries: part.entries })).count;

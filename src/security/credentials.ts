@@ -4,7 +4,7 @@ import { createSecureContext, type SecureContext } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import type { Note } from '../replica/core/step.js';
-import { codeOf } from '../storage/errors.js';
+import { getErrorCode } from '../storage/disk-errors.js';
 import { MAX_SECRETS } from '../protocol/handshake.js';
 import type { Config } from '../config/config.js';
 import { keyFilesIn, readIfThere, writeWhole } from './key-files.js';
@@ -142,7 +142,7 @@ async function read(field: string, path: string | undefined): Promise<string | u
   try {
     return path === undefined ? undefined : await readFile(path, 'utf8');
   } catch (cause) {
-    throw new RumeurError('CONFIG_INVALID', `${field}: cannot read ${path} (${codeOf(cause)})`, {
+    throw new RumeurError('CONFIG_INVALID', `${field}: cannot read ${path} (${getErrorCode(cause)})`, {
       cause,
       hint: 'name a file that the user of this peer may read, relative to the config',
     });

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { link, mkdir, open, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import process from 'node:process';
-import { codeOf } from '../storage/errors.js';
+import { getErrorCode } from '../storage/disk-errors.js';
 
 /** What a peer with a key keeps beside its store, for its user's eyes alone. */
 export const keyFilesIn = (dataDir: string) => ({
@@ -21,7 +21,7 @@ export async function readIfThere(path: string): Promise<string | undefined> {
   try {
     return await readFile(path, 'utf8');
   } catch (error) {
-    if (codeOf(error) === 'ENOENT') return undefined;
+    if (getErrorCode(error) === 'ENOENT') return undefined;
     throw error;
   }
 }
@@ -33,7 +33,7 @@ export async function readOrMake(path: string, make: () => string): Promise<stri
   try {
     await writeWhole(path, make(), link);
   } catch (error) {
-    if (codeOf(error) !== 'EEXIST') throw error;
+    if (getErrorCode(error) !== 'EEXIST') throw error;
   }
   return readFile(path, 'utf8');
 }

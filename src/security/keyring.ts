@@ -2,9 +2,9 @@ import { randomBytes } from 'node:crypto';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import type { Register } from '../model/security/trust-store.js';
 import type { Statement } from '../model/security/signed-record.js';
-import { toDiskError } from '../storage/errors.js';
+import { toDiskError } from '../storage/disk-errors.js';
 import type { Config } from '../config/config.js';
-import { keepPrivate } from '../runtime/open-store.js';
+import { writeGitignore } from '../storage/open-store.js';
 import { Credentials, type Surroundings } from './credentials.js';
 import { Invitations } from './invitations.js';
 import { keyFilesIn, readOrMake } from './key-files.js';
@@ -45,7 +45,7 @@ export class Keyring {
     const files = keyFilesIn(config.dataDir);
     try {
       const key = await readOrMake(files.key, newKey);
-      await keepPrivate(config.dataDir);
+      await writeGitignore(config.dataDir);
       const keyring: Keyring = new Keyring(config, around, {
         adminToken: await adminTokenIn(files.adminToken),
         file: await RegisterFile.open(files.register, keyPairOf(key, files.key), () => keyring.#grown()),

@@ -2,7 +2,7 @@ import { appendFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { Register } from '../model/security/trust-store.js';
 import type { Signer } from '../model/security/signer.js';
-import { toDiskError } from '../storage/errors.js';
+import { toDiskError } from '../storage/disk-errors.js';
 import { PRIVATE, readOrMake } from './key-files.js';
 
 /**

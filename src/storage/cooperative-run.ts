@@ -4,10 +4,10 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 const SLICE_MS = 8;
 
 /**
- * Runs long work to its end, and lets others have their turn in between.
+ * Runs a generator to its end, and yields to the event loop every few milliseconds.
  * @param afterStep called after each step; the work waits for its promise, and ends if it throws
  */
-export async function inSlices<T>(
+export async function runCooperatively<T>(
   work: Generator<unknown, T>,
   afterStep?: () => Promise<void> | undefined,
 ): Promise<T> {

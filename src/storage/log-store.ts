@@ -2,21 +2,21 @@ import { assert } from '../model/base/assert.js';
 import type { RumeurError } from '../model/base/errors.js';
 import type { Batch, StoredState } from '../replica/state/batch.js';
 import type { View } from '../replica/core/store-view.js';
-import { toDiskError } from './errors.js';
+import { toDiskError } from './disk-errors.js';
 import type { Log } from './log/log.js';
-import type { Port } from './log/file-system.js';
+import type { FileSystem } from './log/file-system.js';
 import { Salvage } from './log/salvage.js';
-import { inSlices } from './cooperative-run.js';
+import { runCooperatively } from './cooperative-run.js';
 import type { Provenance, Store, StoreSizes } from './store.js';
 
 /** What nobody waits for is flushed so much later, milliseconds: until then others have it. */
-export const LAZY_MS = 200;
+export const BACKGROUND_FLUSH_MS = 200;
 /** How often it is looked whether the files are still there, milliseconds. */
-const LOOK_MS = 1_000;
+const FILE_CHECK_INTERVAL_MS = 1_000;
 /** What may wait to be written while all is written anew, in bytes. */
-const MOST_UNWRITTEN = 4 * 2 ** 20;
+const MAX_UNWRITTEN_BYTES = 4 * 2 ** 20;
 
-export interface Opened {
+export interface LogStoreOptions {
   readonly provenance: Provenance;
   readonly initial: StoredState;
   /** Where it lies on a disk; `undefined`: in memory. */
@@ -28,30 +28,30 @@ export class LogStore implements Store {
   readonly provenance: Provenance;
   readonly initial: StoredState;
   readonly #log: Log;
-  readonly #port: Port;
+  readonly #fs: FileSystem;
   readonly #directory: string | undefined;
   readonly #release: () => Promise<void>;
   readonly #listeners: ((error: RumeurError) => void)[] = [];
   readonly #rejects = new Set<(error: RumeurError) => void>();
   #timer: NodeJS.Timeout | undefined;
-  #looking: NodeJS.Timeout | undefined;
+  #fileCheckTimer: NodeJS.Timeout | undefined;
   #failure: RumeurError | undefined;
   #closing: Promise<void> | undefined;
 
   /** @param release closes the files and gives the directory up */
   constructor(
     log: Log,
-    port: Port,
-    { provenance, initial, directory }: Opened,
+    fs: FileSystem,
+    { provenance, initial, directory }: LogStoreOptions,
     release: () => Promise<void>,
   ) {
     this.#log = log;
-    this.#port = port;
+    this.#fs = fs;
     this.provenance = provenance;
     this.initial = initial;
     this.#directory = directory;
     this.#release = release;
-    this.#lookLater();
+    this.#scheduleFileCheck();
   }
 
   get view(): View {
@@ -65,7 +65,7 @@ export class LogStore implements Store {
     this.#timer ??= setTimeout(() => {
       this.#timer = undefined;
       this.#log.when('flushed', () => undefined);
-    }, LAZY_MS).unref();
+    }, BACKGROUND_FLUSH_MS).unref();
   }
 
   get backlog(): number {
@@ -81,7 +81,7 @@ export class LogStore implements Store {
   }
 
   get busySince(): number | undefined {
-    return this.#port.busySince;
+    return this.#fs.busySince;
   }
 
   committed(): Promise<void> {
@@ -107,7 +107,7 @@ export class LogStore implements Store {
   fail(error: RumeurError): void {
     if (this.#failure !== undefined) return;
     this.#failure = error;
-    this.#end();
+    this.#clearTimers();
     for (const reject of this.#rejects) reject(error);
     this.#rejects.clear();
     for (const listener of this.#listeners.splice(0)) listener(error);
@@ -120,15 +120,15 @@ export class LogStore implements Store {
 
   sizes(): StoreSizes | undefined {
     if (this.#directory === undefined) return undefined;
-    return sizesOf(this.#log.bytes, this.#log.index.standingBytes);
+    return computeSizes(this.#log.bytes, this.#log.index.liveBytes);
   }
 
   async salvage(): Promise<Salvage | undefined> {
     const { aside } = this.#log;
     if (aside.length === 0) return undefined;
-    const salvage = new Salvage(this.#port);
-    await inSlices(salvage.read(aside));
-    this.#log.heed(salvage.alarm);
+    const salvage = new Salvage(this.#fs);
+    await runCooperatively(salvage.read(aside));
+    this.#log.failOnCorruption(salvage.corruptionHandler);
     return salvage;
   }
 
@@ -139,26 +139,28 @@ export class LogStore implements Store {
   }
 
   async compact(): Promise<void> {
-    await inSlices(this.#renew(), () => (this.backlog > MOST_UNWRITTEN ? this.committed() : undefined));
+    await runCooperatively(this.#compactAll(), () =>
+      this.backlog > MAX_UNWRITTEN_BYTES ? this.committed() : undefined,
+    );
     if (this.#closing === undefined) await this.flushed();
   }
 
-  *#renew(): Generator<undefined, void> {
-    const work = this.#log.renew();
+  *#compactAll(): Generator<undefined, void> {
+    const work = this.#log.compactAll();
     while (this.#closing === undefined && this.#failure === undefined && work.next().done !== true) yield;
   }
 
   /** One look after the other: a disk that hangs must not have all threads. */
-  #lookLater(): void {
-    const look = async (): Promise<void> => {
-      if (await this.#log.checkPlace()) this.#lookLater();
+  #scheduleFileCheck(): void {
+    const check = async (): Promise<void> => {
+      if (await this.#log.checkFilesExist()) this.#scheduleFileCheck();
     };
-    this.#looking = setTimeout(() => void look(), LOOK_MS).unref();
+    this.#fileCheckTimer = setTimeout(() => void check(), FILE_CHECK_INTERVAL_MS).unref();
   }
 
-  #end(): void {
+  #clearTimers(): void {
     clearTimeout(this.#timer);
-    clearTimeout(this.#looking);
+    clearTimeout(this.#fileCheckTimer);
   }
 
   close(): Promise<void> {
@@ -166,7 +168,7 @@ export class LogStore implements Store {
   }
 
   async #close(): Promise<void> {
-    this.#end();
+    this.#clearTimers();
     try {
       if (this.#failure !== undefined) return;
       await new Promise<void>((resolve, reject) => {
@@ -183,7 +185,7 @@ export class LogStore implements Store {
   }
 }
 
-export const sizesOf = (fileBytes: number, standingBytes: number): StoreSizes => {
-  const liveBytes = Math.min(fileBytes, Math.round(standingBytes));
+export const computeSizes = (fileBytes: number, estimatedLiveBytes: number): StoreSizes => {
+  const liveBytes = Math.min(fileBytes, Math.round(estimatedLiveBytes));
   return { fileBytes, liveBytes, freeBytes: fileBytes - liveBytes };
 };

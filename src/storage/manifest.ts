@@ -1,31 +1,34 @@
 import { RumeurError } from '../model/base/errors.js';
 import type { BucketName } from '../model/base/ids.js';
-import type { Found } from './log/replay.js';
-import type { SmallState } from './state/store-metadata.js';
+import type { ReplayResult } from './log/replay.js';
+import type { StoreMetadata } from './metadata/store-metadata.js';
 
-/** What a config says of the data: to change it under a store would falsify what is there, here and at all other peers. */
-export interface Terms {
+/**
+ * The cluster name and bucket policies that the data was written under. Changing them would change the
+ * meaning of the stored data on all peers.
+ */
+export interface Manifest {
   readonly cluster: string;
   readonly buckets: Readonly<Record<string, { readonly policy: string }>>;
 }
 
 /** @throws RumeurError `CONFIG_INVALID` where a store with data in it was under others */
-export function checkTerms({ state, aside }: Found, terms: Terms, directory: string): void {
+export function checkManifest({ state, aside }: ReplayResult, manifest: Manifest, directory: string): void {
   const { cluster: former, buckets } = state;
   // What a damaged store held is to be put back: under the terms that it had.
-  const isToComeBack = aside.length > 0;
-  const hasData = isToComeBack || [...buckets.values()].some(({ vector }) => vector.size > 0);
-  if (hasData && former !== undefined && former !== terms.cluster) {
+  const hasSalvage = aside.length > 0;
+  const hasData = hasSalvage || [...buckets.values()].some(({ vector }) => vector.size > 0);
+  if (hasData && former !== undefined && former !== manifest.cluster) {
     throw new RumeurError(
       'CONFIG_INVALID',
-      `the config says cluster '${terms.cluster}', and the data in ${directory} belongs to cluster '${former}'`,
+      `the config says cluster '${manifest.cluster}', and the data in ${directory} belongs to cluster '${former}'`,
       { hint: 'set cluster back, or dataDir to another directory: the data of two clusters would be mixed' },
     );
   }
-  for (const [name, { policy }] of Object.entries(terms.buckets)) {
+  for (const [name, { policy }] of Object.entries(manifest.buckets)) {
     const known = buckets.get(name as BucketName);
     if (known?.policy === undefined || known.policy === policy) continue;
-    if (known.vector.size === 0 && !isToComeBack) continue;
+    if (known.vector.size === 0 && !hasSalvage) continue;
     throw new RumeurError(
       'CONFIG_INVALID',
       `the config gives bucket '${name}' the policy "${policy}", and its data in ${directory} has "${known.policy}"`,
@@ -37,7 +40,7 @@ export function checkTerms({ state, aside }: Found, terms: Terms, directory: str
 }
 
 /** From now on the store has been under these. */
-export function keepTerms(state: SmallState, { cluster, buckets }: Terms): void {
+export function recordManifest(state: StoreMetadata, { cluster, buckets }: Manifest): void {
   state.cluster = cluster;
   for (const [name, { policy }] of Object.entries(buckets)) state.bucket(name as BucketName).policy = policy;
 }

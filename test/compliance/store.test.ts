@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { newId } from '../../src/runtime/new-id.js';
-import { openMemory, openStore } from '../../src/storage/open.js';
+import { openMemory, openStore } from '../../src/storage/open-store.js';
 import type { Store } from '../../src/storage/store.js';
 import { storeCompliance } from './store.suite.js';
 

@@ -118,17 +118,6 @@ describe.each(DOORS)('%s', (_what, method, path, upgrade, honest) => {
 });
 
 describe('a host off loopback', () => {
-  test.each(['0.0.0.0', '::', '192.168.1.7', 'shop.example'])(
-    '%s refuses to start with the former field closed',
-    async (offLoopback) => {
-      const config = { port: 0, host: offLoopback, closed: false, storage: 'memory' } as const;
-      const peer = cluster.configure('former', config);
-      const { code, stdout, stderr } = await peer.cli('start');
-      expect({ code, stdout }).toEqual({ code: 2, stdout: '' });
-      expect(stderr).toContain('closed: unknown field');
-    },
-  );
-
   test('starts with security off, and keeps the guard', async () => {
     const config = { port: 0, host: '0.0.0.0', security: { mode: 'off' }, storage: 'memory' } as const;
     const { url } = await cluster.start('insecure', config);

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RECORD_PREFIX } from '../../src/model/idempotency.js';
 import { Peer } from '../../src/index.js';
-import { compactStore } from '../../src/storage/offline.js';
+import { compactStore } from '../../src/storage/offline-maintenance.js';
 import { SecurePeers } from '../tools/secure-peers.js';
 import { eventually } from '../tools/eventually.js';
 import { freePorts } from '../tools/ports.js';

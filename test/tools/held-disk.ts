@@ -1,8 +1,8 @@
-import { MemoryPort } from '../../src/storage/log/memory-file-system.js';
-import type { Done } from '../../src/storage/log/file-system.js';
+import { MemoryFileSystem } from '../../src/storage/log/memory-file-system.js';
+import type { IoCallback } from '../../src/storage/log/file-system.js';
 
 /** The files of a store in memory, on a disk that takes as long as the test wants, and fails when it says so. */
-export class HeldDisk extends MemoryPort {
+export class HeldDisk extends MemoryFileSystem {
   busySince: number | undefined;
   #isHeld = false;
   #failure: Error | undefined;
@@ -25,19 +25,19 @@ export class HeldDisk extends MemoryPort {
     this.release();
   }
 
-  override append(name: string, parts: readonly Uint8Array[], done: Done): void {
+  override append(name: string, parts: readonly Uint8Array[], done: IoCallback): void {
     super.append(name, parts, this.#begin(done));
   }
 
-  override flush(name: string, done: Done): void {
+  override flush(name: string, done: IoCallback): void {
     super.flush(name, this.#begin(done));
   }
 
-  override flushNames(done: Done): void {
-    super.flushNames(this.#begin(done));
+  override flushDirectory(done: IoCallback): void {
+    super.flushDirectory(this.#begin(done));
   }
 
-  #begin(done: Done): Done {
+  #begin(done: IoCallback): IoCallback {
     this.busySince = performance.now();
     return () => {
       this.#end = () => {
@@ -52,7 +52,7 @@ export class HeldDisk extends MemoryPort {
   copy(change: (name: string, bytes: Uint8Array) => void = () => undefined): HeldDisk {
     const copy = new HeldDisk();
     for (const name of this.list()) {
-      const { size } = this.trace(name);
+      const { size } = this.identify(name);
       const bytes = Buffer.alloc(size);
       for (let at = 0; at < size;) at += this.read(name, at, size - at).copy(bytes, at);
       change(name, bytes);

@@ -10,7 +10,7 @@ import { hasValue } from '../../model/ttl.js';
 import type { Stamp } from '../../model/timestamp.js';
 import { FrameEntry } from '../../protocol/frame/frame.js';
 import type { Change, Source } from '../../replica/core/step.js';
-import { FileIsGone } from '../../storage/log/file-system.js';
+import { FileRemovedError } from '../../storage/log/file-system.js';
 import { findLargest, type TableRegistry } from '../../model/base/table-registry.js';
 
 /** Runs of writes that came together: at least so many are remembered, those that came last, at most twice as many. */
@@ -163,7 +163,7 @@ function valueOf(entry: Entry): string | null | undefined {
   try {
     return entry.value;
   } catch (error) {
-    if (error instanceof FileIsGone) return undefined;
+    if (error instanceof FileRemovedError) return undefined;
     throw error;
   }
 }

@@ -1,11 +1,10 @@
 import type { OriginId } from '../../model/base/ids.js';
 import { ShardedMap } from '../../model/base/sharded-map.js';
 import { KeyOrder } from '../../replica/state/key-order.js';
-import { OriginFrames } from './origin-frames.js';
-import type { Placed } from './frame-location.js';
+import { type FrameLocation, OriginFrames } from './origin-frames.js';
 
-/** Where the writes lie that stand under a key: nearly always one. */
-export type Places = number | readonly number[];
+/** The slots of the live writes of a key. Most keys have exactly one. */
+export type Slots = number | readonly number[];
 
 /**
  * Heap bytes of a key without its characters: the string's header, the map entry and the slot in the order.
@@ -14,7 +13,7 @@ const KEY_BYTES = 72;
 
 /** What is known in memory of a bucket: of each key where its writes lie, of each origin its frames. */
 export class BucketIndex {
-  readonly places = new ShardedMap<Places>();
+  readonly slots = new ShardedMap<Slots>();
   readonly order = new KeyOrder();
   readonly #origins = new Map<OriginId, OriginFrames>();
   /** Estimated heap bytes of the keys. */
@@ -24,15 +23,15 @@ export class BucketIndex {
     return this.#origins.keys();
   }
 
-  framesOf(origin: OriginId): OriginFrames | undefined {
+  getFrames(origin: OriginId): OriginFrames | undefined {
     return this.#origins.get(origin);
   }
 
-  add(placed: Placed): void {
-    const { origin } = placed.frame;
+  add(location: FrameLocation): void {
+    const { origin } = location.frame;
     let frames = this.#origins.get(origin);
     if (frames === undefined) this.#origins.set(origin, (frames = new OriginFrames()));
-    frames.add(placed);
+    frames.add(location);
   }
 
   /** Takes the frames of a segment out, of which nothing stands. */
@@ -41,15 +40,15 @@ export class BucketIndex {
   }
 
   /** A write stands under a key under which nothing stood. */
-  insert(key: string, place: number): void {
-    this.places.set(key, place);
+  insert(key: string, slot: number): void {
+    this.slots.set(key, slot);
     this.order.add(key);
     this.keyBytes += KEY_BYTES + key.length;
   }
 
   /** Nothing stands under the key any more. */
   remove(key: string): void {
-    this.places.delete(key);
+    this.slots.delete(key);
     this.order.remove(key);
     this.keyBytes -= KEY_BYTES + key.length;
   }

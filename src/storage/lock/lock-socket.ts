@@ -2,9 +2,14 @@ import { randomBytes } from 'node:crypto';
 import { mkdir, readdir, rename, rm, rmdir, stat, unlink } from 'node:fs/promises';
 import type { Server } from 'node:net';
 import { join } from 'node:path';
-import { codeOf } from '../errors.js';
-import { inUse } from './in-use.js';
-import { askForLife, end, type Life, live } from './liveness-socket.js';
+import { getErrorCode } from '../disk-errors.js';
+import {
+  closeLivenessSocket,
+  inUseError,
+  type Liveness,
+  openLivenessSocket,
+  probeLiveness,
+} from './liveness-socket.js';
 
 /*
  * Who holds the lock has a socket in the folder `in-use`, and listens on it. The socket is made in a folder of its own,
@@ -17,11 +22,20 @@ import { askForLife, end, type Life, live } from './liveness-socket.js';
  * Somebody always gets on: who has to begin anew does so because another one's rename succeeded.
  */
 
-const SIGNS = 'in-use';
-const AGAIN = new Set(['ENOTEMPTY', 'EEXIST']);
+const LOCK_FOLDER = 'in-use';
+const RETRY_CODES = new Set(['ENOTEMPTY', 'EEXIST']);
 /** What file systems say that hold no sockets or cannot rename folders, and those that have no room. */
-const UNABLE = new Set(['EPERM', 'EACCES', 'ENOTSUP', 'EOPNOTSUPP', 'EINVAL', 'ENOSYS', 'EXDEV', 'ENXIO']);
-const FULL = new Set(['ENOSPC', 'EDQUOT']);
+const UNSUPPORTED_CODES = new Set([
+  'EPERM',
+  'EACCES',
+  'ENOTSUP',
+  'EOPNOTSUPP',
+  'EINVAL',
+  'ENOSYS',
+  'EXDEV',
+  'ENXIO',
+]);
+const DISK_FULL_CODES = new Set(['ENOSPC', 'EDQUOT']);
 
 /**
  * Puts our sign of life into the directory, where the file system is able to hold one.
@@ -30,59 +44,59 @@ const FULL = new Set(['ENOSPC', 'EDQUOT']);
  * @returns what takes it away again
  * @throws RumeurError `IN_USE` when there is that of somebody else
  */
-export async function putSign(
+export async function createLockSocket(
   named: string,
   directory: string,
   shortPath: string,
 ): Promise<() => Promise<void>> {
   for (;;) {
     const { isAlive, pid } = await findHolder(directory, shortPath);
-    if (isAlive) throw inUse(named, pid);
+    if (isAlive) throw inUseError(named, pid);
     const id = randomBytes(9).toString('base64url');
-    const outcome = await tryToPut(id, directory, shortPath);
+    const outcome = await tryCreateLockSocket(id, directory, shortPath);
     if (outcome === 'again') continue;
     if (outcome === 'unable') return () => Promise.resolve();
     // What cannot be removed does no harm.
-    await sweep(directory).catch(() => undefined);
-    return () => takeAway(id, directory, outcome);
+    await removeStaleFolders(directory).catch(() => undefined);
+    return () => removeLockSocket(id, directory, outcome);
   }
 }
 
 /** Removes the signs of the dead on its way. */
-async function findHolder(directory: string, shortPath: string): Promise<Life> {
-  for (const id of await namesIn(join(directory, SIGNS))) {
-    const life = await askForLife(join(shortPath, SIGNS, id));
-    if (life.isAlive) return life;
-    await unlessGone(unlink(join(directory, SIGNS, id)));
+async function findHolder(directory: string, shortPath: string): Promise<Liveness> {
+  for (const id of await listFolder(join(directory, LOCK_FOLDER))) {
+    const liveness = await probeLiveness(join(shortPath, LOCK_FOLDER, id));
+    if (liveness.isAlive) return liveness;
+    await ignoreMissing(unlink(join(directory, LOCK_FOLDER, id)));
   }
   return { isAlive: false };
 }
 
-async function tryToPut(
+async function tryCreateLockSocket(
   id: string,
   directory: string,
   shortPath: string,
 ): Promise<Server | 'again' | 'unable'> {
-  const name = `${SIGNS}.${id}`;
+  const name = `${LOCK_FOLDER}.${id}`;
   const own = join(directory, name);
   let server: Server | undefined;
   try {
     await mkdir(own);
   } catch (error) {
-    if (FULL.has(codeOf(error))) return 'unable';
+    if (DISK_FULL_CODES.has(getErrorCode(error))) return 'unable';
     throw error;
   }
   try {
-    server = await live(join(shortPath, name, id));
-    await rename(own, join(directory, SIGNS));
+    server = await openLivenessSocket(join(shortPath, name, id));
+    await rename(own, join(directory, LOCK_FOLDER));
     return server;
   } catch (error) {
-    if (server !== undefined) await end(server);
-    const wasSwept = (await unlessGone(stat(own))) === undefined;
+    if (server !== undefined) await closeLivenessSocket(server);
+    const wasSwept = (await ignoreMissing(stat(own))) === undefined;
     await rm(own, { recursive: true, force: true });
-    const code = codeOf(error);
-    if (wasSwept || AGAIN.has(code)) return 'again';
-    if (UNABLE.has(code) || FULL.has(code)) return 'unable';
+    const code = getErrorCode(error);
+    if (wasSwept || RETRY_CODES.has(code)) return 'again';
+    if (UNSUPPORTED_CODES.has(code) || DISK_FULL_CODES.has(code)) return 'unable';
     throw error;
   }
 }
@@ -91,32 +105,32 @@ async function tryToPut(
  * Removes what others left who were killed while they tried. Who is still trying begins anew and then finds us. Each
  * folder is renamed first: half emptied, it could still become somebody's `in-use`, with no sign in it.
  */
-async function sweep(directory: string): Promise<void> {
-  for (const name of await namesIn(directory)) {
-    if (!name.startsWith(`${SIGNS}.`)) continue;
-    const aside = join(directory, `${SIGNS}.${randomBytes(9).toString('base64url')}`);
-    await unlessGone(rename(join(directory, name), aside));
+async function removeStaleFolders(directory: string): Promise<void> {
+  for (const name of await listFolder(directory)) {
+    if (!name.startsWith(`${LOCK_FOLDER}.`)) continue;
+    const aside = join(directory, `${LOCK_FOLDER}.${randomBytes(9).toString('base64url')}`);
+    await ignoreMissing(rename(join(directory, name), aside));
     await rm(aside, { recursive: true, force: true });
   }
 }
 
 /** What cannot be removed, on a disk that has become read-only for one, is dead all the same. */
-async function takeAway(id: string, directory: string, server: Server): Promise<void> {
-  await end(server);
-  await unlink(join(directory, SIGNS, id)).catch(() => undefined);
+async function removeLockSocket(id: string, directory: string, server: Server): Promise<void> {
+  await closeLivenessSocket(server);
+  await unlink(join(directory, LOCK_FOLDER, id)).catch(() => undefined);
   // Fails where the next one has come already.
-  await rmdir(join(directory, SIGNS)).catch(() => undefined);
+  await rmdir(join(directory, LOCK_FOLDER)).catch(() => undefined);
 }
 
-async function namesIn(folder: string): Promise<string[]> {
-  return (await unlessGone(readdir(folder))) ?? [];
+async function listFolder(folder: string): Promise<string[]> {
+  return (await ignoreMissing(readdir(folder))) ?? [];
 }
 
-async function unlessGone<T>(work: Promise<T>): Promise<T | undefined> {
+async function ignoreMissing<T>(work: Promise<T>): Promise<T | undefined> {
   try {
     return await work;
   } catch (error) {
-    if (codeOf(error) !== 'ENOENT') throw error;
+    if (getErrorCode(error) !== 'ENOENT') throw error;
     return undefined;
   }
 }

@@ -14,22 +14,24 @@ import {
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
-import { codeOf } from '../errors.js';
-import { type Done, FileIsGone, type Port, type Trace } from './file-system.js';
+import { getErrorCode } from '../disk-errors.js';
+import { type IoCallback, FileRemovedError, type FileSystem, type FileIdentity } from './file-system.js';
 
 const { O_CREAT, O_EXCL, O_RDONLY, O_RDWR } = constants;
 /** Windows flushes only what is open for writing. */
-const TO_READ = process.platform === 'win32' ? O_RDWR : O_RDONLY;
+const READ_FLAGS = process.platform === 'win32' ? O_RDWR : O_RDONLY;
 /** What a disk loses at least when it cannot read a place any more, in bytes. */
-const BLOCK = 4096;
+const BLOCK_BYTES = 4096;
 
 /** From here on it is asked how much there is, in bytes. */
-const LARGE = 2 ** 20;
+const LARGE_READ_BYTES = 2 ** 20;
 
-const GONE: ReadonlySet<unknown> = new Set(['ENOENT', 'ENOTDIR']);
+const MISSING_CODES: ReadonlySet<unknown> = new Set(['ENOENT', 'ENOTDIR']);
 
-/** The files of one directory of the disk. Reads do not wait: what is read is nearly always in the page cache. */
-export class DiskPort implements Port {
+/**
+ * The files of one directory on disk. Reads are synchronous, because they nearly always hit the page cache.
+ */
+export class DiskFileSystem implements FileSystem {
   readonly #directory: string;
   readonly #open = new Map<string, number>();
   busySince: number | undefined;
@@ -46,7 +48,7 @@ export class DiskPort implements Port {
     return readdirSync(this.#directory);
   }
 
-  trace(name: string): Trace {
+  identify(name: string): FileIdentity {
     const { ino, size, ctimeNs } = fstatSync(this.#fd(name), { bigint: true });
     return { inode: String(ino), size: Number(size), changed: String(ctimeNs) };
   }
@@ -58,32 +60,33 @@ export class DiskPort implements Port {
   read(name: string, at: number, length: number): Buffer {
     const fd = this.#fd(name);
     // A length that was read from a damaged place may be anything.
-    const most = length > LARGE ? Math.max(0, Math.min(length, fstatSync(fd).size - at)) : length;
-    const bytes = Buffer.allocUnsafe(most);
+    const maxBytes =
+      length > LARGE_READ_BYTES ? Math.max(0, Math.min(length, fstatSync(fd).size - at)) : length;
+    const bytes = Buffer.allocUnsafe(maxBytes);
     let got = 0;
-    while (got < most) {
-      const more = readSome(fd, bytes, got, most - got, at + got);
+    while (got < maxBytes) {
+      const more = readSome(fd, bytes, got, maxBytes - got, at + got);
       if (more === 0) break;
       got += more;
     }
-    return got === most ? bytes : bytes.subarray(0, got);
+    return got === maxBytes ? bytes : bytes.subarray(0, got);
   }
 
-  append(name: string, parts: readonly Uint8Array[], done: Done): void {
+  append(name: string, parts: readonly Uint8Array[], done: IoCallback): void {
     const size = parts.reduce((sum, { length }) => sum + length, 0);
     const fd = this.#fd(name);
-    const end = this.#begin(done);
+    const end = this.#trackOperation(done);
     writev(fd, parts as Uint8Array[], null, (error, written) =>
-      end(error ?? (written === size ? undefined : new ShortWrite(written, size))),
+      end(error ?? (written === size ? undefined : new ShortWriteError(written, size))),
     );
   }
 
-  flush(name: string, done: Done): void {
+  flush(name: string, done: IoCallback): void {
     const fd = this.#fd(name);
-    fdatasync(fd, this.#begin(done));
+    fdatasync(fd, this.#trackOperation(done));
   }
 
-  flushNames(done: Done): void {
+  flushDirectory(done: IoCallback): void {
     // Windows cannot, and need not be asked to.
     if (process.platform === 'win32') return void setImmediate(done);
     let fd: number;
@@ -92,23 +95,23 @@ export class DiskPort implements Port {
     } catch (error) {
       return void setImmediate(() => done(error));
     }
-    const end = this.#begin(done);
+    const end = this.#trackOperation(done);
     fsync(fd, (error) => {
       closeSync(fd);
       end(error);
     });
   }
 
-  #begin(done: Done): Done {
+  #trackOperation(done: IoCallback): IoCallback {
     this.busySince = performance.now();
     return (error) => {
       this.busySince = undefined;
       done(error);
-      this.#look();
+      this.#notifyIfIdle();
     };
   }
 
-  #look(): void {
+  #notifyIfIdle(): void {
     if (this.busySince === undefined) this.#whenIdle?.();
   }
 
@@ -124,17 +127,17 @@ export class DiskPort implements Port {
     this.#open.delete(name);
   }
 
-  async isInPlace(name: string): Promise<boolean> {
+  async isStillLinked(name: string): Promise<boolean> {
     try {
       const { ino } = fstatSync(this.#fd(name), { bigint: true });
       return (await stat(join(this.#directory, name), { bigint: true })).ino === ino;
     } catch (error) {
       // Whatever else is wrong with the disk, writes will show.
-      return !GONE.has(codeOf(error));
+      return !MISSING_CODES.has(getErrorCode(error));
     }
   }
 
-  soon(run: () => void): void {
+  defer(run: () => void): void {
     setImmediate(run);
   }
 
@@ -142,7 +145,7 @@ export class DiskPort implements Port {
   async close(): Promise<void> {
     await new Promise<void>((resolve) => {
       this.#whenIdle = resolve;
-      this.#look();
+      this.#notifyIfIdle();
     });
     this.#isClosed = true;
     for (const name of [...this.#open.keys()]) this.#close(name);
@@ -152,11 +155,11 @@ export class DiskPort implements Port {
     let fd = this.#open.get(name);
     if (fd !== undefined) return fd;
     // Who remembers a replaced write may still ask: what was opened for that would never be closed.
-    if (this.#isClosed) throw new FileIsGone(name);
+    if (this.#isClosed) throw new FileRemovedError(name);
     try {
-      fd = openSync(join(this.#directory, name), TO_READ);
+      fd = openSync(join(this.#directory, name), READ_FLAGS);
     } catch (error) {
-      throw codeOf(error) === 'ENOENT' ? new FileIsGone(name) : error;
+      throw getErrorCode(error) === 'ENOENT' ? new FileRemovedError(name) : error;
     }
     this.#open.set(name, fd);
     return fd;
@@ -171,16 +174,16 @@ function readSome(fd: number, bytes: Buffer, offset: number, length: number, at:
   try {
     return readSync(fd, bytes, offset, length, at);
   } catch (error) {
-    if (codeOf(error) !== 'EIO') throw error;
-    const toNextBlock = BLOCK - (at % BLOCK);
+    if (getErrorCode(error) !== 'EIO') throw error;
+    const toNextBlock = BLOCK_BYTES - (at % BLOCK_BYTES);
     if (length > toNextBlock) return readSome(fd, bytes, offset, toNextBlock, at);
     bytes.fill(0, offset, offset + length);
     return length;
   }
 }
 
-/** The disk took a part only: it is full, as a rule. */
-export class ShortWrite extends Error {
+/** The system wrote only part of the bytes, which usually means that the disk is full. */
+export class ShortWriteError extends Error {
   readonly code = 'ENOSPC';
 
   constructor(written: number, size: number) {

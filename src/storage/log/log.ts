@@ -1,15 +1,15 @@
 import { Buffer } from 'node:buffer';
 import { type OriginId, type PeerId } from '../../model/base/ids.js';
 import type { Batch } from '../../replica/state/batch.js';
-import { FRAME_BYTES, type Index } from '../index/index.js';
-import type { SmallState } from '../state/store-metadata.js';
-import { FORMAT } from '../state/metadata-records.js';
-import type { Alarm } from './corruption-handler.js';
-import { apply, toFrames } from './changes.js';
+import { FRAME_BYTES, type LogIndex } from '../index/log-index.js';
+import type { StoreMetadata } from '../metadata/store-metadata.js';
+import { LOG_FORMAT } from '../metadata/metadata-records.js';
+import type { CorruptionHandler } from './corruption.js';
+import { applyChange, buildChange } from './change-records.js';
 import { type CompactionLimits, Compactor } from './compactor.js';
-import { type Done, FileIsGone, type Port } from './file-system.js';
-import type { Replayed } from './replayed.js';
-import { closedName, logName } from './segments.js';
+import { type IoCallback, FileRemovedError, type FileSystem } from './file-system.js';
+import type { LogContents } from './replay.js';
+import { closeMarkerFileName, segmentFileName } from './segments.js';
 import { LogWriter } from './writer.js';
 
 export interface LogLimits extends CompactionLimits {
@@ -19,20 +19,20 @@ export interface LogLimits extends CompactionLimits {
   readonly waitingBytes: number;
 }
 
-export const LIMITS: LogLimits = {
+export const DEFAULT_LOG_LIMITS: LogLimits = {
   segmentBytes: 4 * 2 ** 20,
   waitingBytes: 2 ** 20,
   slackBytes: 8 * 2 ** 20,
-  manySegments: 24,
+  maxSegments: 24,
 };
 const SEGMENT_SHARE = 1 / 8;
 
 export interface LogEvents {
   /**
-   * Nothing is written any more. @param isDoubtful what is in the log must not be built upon
+   * Nothing is written any more. @param isUnreliable what is in the log must not be built upon
    * @returns what callers get to see from now on
    */
-  failed(error: unknown, isDoubtful: boolean): Error;
+  failed(error: unknown, isUnreliable: boolean): Error;
 }
 
 /**
@@ -40,10 +40,10 @@ export interface LogEvents {
  * keeps, each with what breaks without it, are in docs/LOG.md.
  */
 export class Log {
-  readonly index: Index;
-  readonly state: SmallState;
+  readonly index: LogIndex;
+  readonly state: StoreMetadata;
   readonly peer: PeerId;
-  readonly #port: Port;
+  readonly #fs: FileSystem;
   readonly #writer: LogWriter;
   readonly #compactor: Compactor;
   readonly #events: LogEvents;
@@ -51,7 +51,7 @@ export class Log {
   /** The number of the segment into which goes what is queued now, and the bytes of it. */
   #segment: number;
   #filled = 0;
-  /** Frames that were replayed or committed since `renew` last started. */
+  /** Frames that were replayed or committed since `compactAll` last started. */
   #unmergedFrames: number;
   #isCompacting = false;
   #isClosing = false;
@@ -61,15 +61,15 @@ export class Log {
 
   /** Begins a new segment: `ready` is called when it counts, and nothing may be told to others before. */
   constructor(
-    port: Port,
-    replayed: Replayed,
+    fs: FileSystem,
+    replayed: LogContents,
     ids: { readonly peer: PeerId; readonly origin: OriginId },
     events: LogEvents,
     ready: () => void,
-    limits = LIMITS,
+    limits = DEFAULT_LOG_LIMITS,
   ) {
-    const { index, state, alarm, next } = replayed;
-    this.#port = port;
+    const { index, state, corruptionHandler, next } = replayed;
+    this.#fs = fs;
     this.index = index;
     this.#unmergedFrames = index.frameCount;
     this.state = state;
@@ -78,10 +78,10 @@ export class Log {
     this.#events = events;
     this.#segmentBytes = limits.segmentBytes;
     this.#compactor = new Compactor(index, limits);
-    this.#writer = new LogWriter(port, replayed, limits.waitingBytes, (error, isDoubtful) =>
-      this.#fail(error, isDoubtful),
+    this.#writer = new LogWriter(fs, replayed, limits.waitingBytes, (error, isUnreliable) =>
+      this.#fail(error, isUnreliable),
     );
-    this.heed(alarm);
+    this.failOnCorruption(corruptionHandler);
     this.#segments = replayed.segments.map(([segment]) => segment);
     this.#segment = next - 1;
     this.#roll();
@@ -89,11 +89,11 @@ export class Log {
   }
 
   /** Whatever cannot be read there ends this life of the store. */
-  heed(alarm: Alarm): void {
-    alarm.heed = (error) => this.#fail(error, true);
+  failOnCorruption(corruptionHandler: CorruptionHandler): void {
+    corruptionHandler.handle = (error) => this.#fail(error, true);
   }
 
-  get aside(): Replayed['aside'] {
+  get aside(): LogContents['aside'] {
     return this.#writer.aside;
   }
 
@@ -108,7 +108,7 @@ export class Log {
     return this.#writer.waitingBytes;
   }
 
-  /** Heap bytes that `renew` frees at most, by merging frames. */
+  /** Heap bytes that `compactAll` frees at most, by merging frames. */
   get reclaimableBytes(): number {
     return FRAME_BYTES * Math.min(this.#unmergedFrames, this.index.frameCount);
   }
@@ -116,11 +116,13 @@ export class Log {
   /** Takes a batch: reads see it when this returns. @throws what has made the log fail */
   commit(batch: Batch): void {
     if (this.#failure !== undefined) throw this.#failure;
-    const { frames, note } = batch.frames ? { frames: batch.frames, note: {} } : toFrames(batch.puts);
-    apply(this.index, this.#segment, frames, note, batch.areNew);
+    const { frames, metadata } = batch.frames
+      ? { frames: batch.frames, metadata: {} }
+      : buildChange(batch.puts);
+    applyChange(this.index, this.#segment, frames, metadata, batch.areNew);
     for (const frame of frames) this.state.cover(frame);
     this.#unmergedFrames += frames.length;
-    this.#write(frames, { ...note, ...this.state.take(batch) });
+    this.#write(frames, { ...metadata, ...this.state.applyBatch(batch) });
   }
 
   /** All that nobody else had of the segments that were set aside has been committed. */
@@ -130,16 +132,16 @@ export class Log {
     this.#roll();
   }
 
-  #write(...[frames, note]: Parameters<LogWriter['change']>): void {
-    const bytes = this.#append(frames, note);
-    this.#compactor.wrote(bytes, this.#segments.length, this.bytes + this.waitingBytes);
+  #write(...[frames, metadata]: Parameters<LogWriter['change']>): void {
+    const bytes = this.#append(frames, metadata);
+    this.#compactor.recordWrite(bytes, this.#segments.length, this.bytes + this.waitingBytes);
     if (this.#compactor.isDue) this.#compactSoon();
   }
 
-  #append(...[frames, note]: Parameters<LogWriter['change']>): number {
-    const bytes = this.#writer.change(frames, note);
+  #append(...[frames, metadata]: Parameters<LogWriter['change']>): number {
+    const bytes = this.#writer.change(frames, metadata);
     this.#filled += bytes;
-    if (this.#filled >= Math.max(this.#segmentBytes, SEGMENT_SHARE * this.index.standingBytes)) this.#roll();
+    if (this.#filled >= Math.max(this.#segmentBytes, SEGMENT_SHARE * this.index.liveBytes)) this.#roll();
     return bytes;
   }
 
@@ -147,13 +149,18 @@ export class Log {
     this.#segments.push(++this.#segment);
     this.#filled = 0;
     const origin = this.state.origin as OriginId;
-    this.#writer.begin(this.#segment, { format: FORMAT, peer: this.peer, origin, ...this.state.toNote() });
+    this.#writer.begin(this.#segment, {
+      format: LOG_FORMAT,
+      peer: this.peer,
+      origin,
+      ...this.state.toCheckpoint(),
+    });
   }
 
   #compactSoon(): void {
     if (this.#isCompacting) return;
     this.#isCompacting = true;
-    this.#port.soon(() => {
+    this.#fs.defer(() => {
       this.#isCompacting = false;
       if (this.#failure !== undefined || this.#isClosing) return;
       try {
@@ -170,9 +177,9 @@ export class Log {
     if (oldest === this.#segment) return false;
     const frames = this.#compactor.next(oldest);
     if (frames !== undefined) {
-      const note = { beside: frames.length, copies: true } as const;
-      apply(this.index, this.#segment, frames, note);
-      this.#append(frames, note);
+      const metadata = { beside: frames.length, copies: true } as const;
+      applyChange(this.index, this.#segment, frames, metadata);
+      this.#append(frames, metadata);
     } else {
       this.index.forget(oldest);
       this.#writer.retire(oldest);
@@ -182,7 +189,7 @@ export class Log {
   }
 
   /** Copies all that stands into new segments, and lets go of the others. Every `yield` is a moment for others to have their turn. */
-  *renew(): Generator<undefined, void> {
+  *compactAll(): Generator<undefined, void> {
     const last = this.#segment;
     this.#unmergedFrames = 0;
     this.#roll();
@@ -195,10 +202,10 @@ export class Log {
     this.#writer.when(state, done);
   }
 
-  #fail(error: unknown, isDoubtful: boolean): Error {
+  #fail(error: unknown, isUnreliable: boolean): Error {
     if (this.#failure !== undefined) return this.#failure;
     this.#writer.end();
-    this.#failure = this.#events.failed(error, isDoubtful);
+    this.#failure = this.#events.failed(error, isUnreliable);
     return this.#failure;
   }
 
@@ -206,20 +213,20 @@ export class Log {
    * Fails when somebody has taken the files away: what is written would go with them.
    * @returns whether there is anything left to look after
    */
-  async checkPlace(): Promise<boolean> {
+  async checkFilesExist(): Promise<boolean> {
     const writer = this.#writer;
     const { current, hasEnded } = writer;
     if (hasEnded) return false;
-    const isInPlace = (await this.#port.isInPlace?.(logName(current))) ?? true;
+    const isStillLinked = (await this.#fs.isStillLinked?.(segmentFileName(current))) ?? true;
     if (writer.hasEnded) return false;
     // Of one that is no longer the newest it need not mean anything.
-    if (isInPlace || current !== writer.current) return true;
-    this.#fail(new FileIsGone(logName(current)), false);
+    if (isStillLinked || current !== writer.current) return true;
+    this.#fail(new FileRemovedError(segmentFileName(current)), false);
     return false;
   }
 
   /** Nothing more is committed. Notes behind the last flush that the log is as it should be, so that its origin goes on. */
-  close(done: Done): void {
+  close(done: IoCallback): void {
     this.#isClosing = true;
     this.#writer.when('flushed', () => {
       this.#writer.end();
@@ -227,18 +234,18 @@ export class Log {
     });
   }
 
-  #markClosed(done: Done): void {
-    const name = closedName(this.#segment);
+  #markClosed(done: IoCallback): void {
+    const name = closeMarkerFileName(this.#segment);
     const then =
-      (next: () => void): Done =>
+      (next: () => void): IoCallback =>
       (error) =>
         error === undefined || error === null ? next() : done(error);
     try {
-      const note = Buffer.from(JSON.stringify(this.#port.trace(logName(this.#segment))));
-      this.#port.create(name);
-      const flushNames = then(() => this.#port.flushNames(done));
-      const flush = then(() => this.#port.flush(name, flushNames));
-      this.#port.append(name, [note], flush);
+      const metadata = Buffer.from(JSON.stringify(this.#fs.identify(segmentFileName(this.#segment))));
+      this.#fs.create(name);
+      const flushDirectory = then(() => this.#fs.flushDirectory(done));
+      const flush = then(() => this.#fs.flush(name, flushDirectory));
+      this.#fs.append(name, [metadata], flush);
     } catch (error) {
       done(error);
     }

@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { firstWhere } from '../../model/base/lower-bound.js';
-import { type Done, FileIsGone, type Port, type Trace } from './file-system.js';
+import { type IoCallback, FileRemovedError, type FileSystem, type FileIdentity } from './file-system.js';
 
 /** The parts of a file, and where each begins. */
 interface MemoryFile {
@@ -9,8 +9,8 @@ interface MemoryFile {
   size: number;
 }
 
-/** Files that last as long as the process: what is written is kept as it is, without a copy. */
-export class MemoryPort implements Port {
+/** Files in memory. Appended buffers are kept without a copy. */
+export class MemoryFileSystem implements FileSystem {
   readonly #files = new Map<string, MemoryFile>();
   #removed = new Map<string, MemoryFile>();
 
@@ -18,7 +18,7 @@ export class MemoryPort implements Port {
     return [...this.#files.keys()];
   }
 
-  trace(name: string): Trace {
+  identify(name: string): FileIdentity {
     return { inode: name, size: this.#file(name).size, changed: '0' };
   }
 
@@ -26,7 +26,7 @@ export class MemoryPort implements Port {
     this.#files.set(name, { parts: [], starts: [], size: 0 });
   }
 
-  append(name: string, parts: readonly Uint8Array[], done: Done): void {
+  append(name: string, parts: readonly Uint8Array[], done: IoCallback): void {
     const file = this.#file(name);
     for (const part of parts) {
       file.parts.push(part);
@@ -48,15 +48,15 @@ export class MemoryPort implements Port {
 
   #file(name: string): MemoryFile {
     const file = this.#files.get(name) ?? this.#removed.get(name);
-    if (file === undefined) throw new FileIsGone(name);
+    if (file === undefined) throw new FileRemovedError(name);
     return file;
   }
 
-  flush(_name: string, done: Done): void {
+  flush(_name: string, done: IoCallback): void {
     queueMicrotask(done);
   }
 
-  flushNames(done: Done): void {
+  flushDirectory(done: IoCallback): void {
     queueMicrotask(done);
   }
 
@@ -65,7 +65,7 @@ export class MemoryPort implements Port {
     for (const name of names) this.#files.delete(name);
   }
 
-  soon(run: () => void): void {
+  defer(run: () => void): void {
     setImmediate(run);
   }
 }

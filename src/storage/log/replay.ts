@@ -1,19 +1,37 @@
 import { RumeurError } from '../../model/base/errors.js';
 import type { OriginId, PeerId } from '../../model/base/ids.js';
-import { Index } from '../index/index.js';
-import { FORMAT, type HeadNote } from '../state/metadata-records.js';
-import { SmallState } from '../state/store-metadata.js';
-import { apply } from './changes.js';
-import { Alarm } from './corruption-handler.js';
-import { DamagedLog } from './corruption-error.js';
-import type { Port, Trace } from './file-system.js';
-import { type LogRecord, RecordReader } from './record.js';
-import type { Replayed } from './replayed.js';
-import { closedName, logName, numberOf, SegmentShelf, shelve } from './segments.js';
+import { LogIndex } from '../index/log-index.js';
+import { LOG_FORMAT, type Checkpoint } from '../metadata/metadata-records.js';
+import { StoreMetadata } from '../metadata/store-metadata.js';
+import { applyChange } from './change-records.js';
+import { CorruptionError, CorruptionHandler } from './corruption.js';
+import type { FileSystem, FileIdentity } from './file-system.js';
+import { type LogRecord, RecordReader } from './record-codec.js';
+import {
+  closeMarkerFileName,
+  segmentFileName,
+  parseSegmentNumber,
+  SegmentFrameSource,
+  unloadFrames,
+} from './segments.js';
 import { NO_PLEDGE } from '../../replica/core/hard-state.js';
 
-/** What is found in a directory. */
-export interface Found extends Replayed {
+/** The state that a replay loads, and that a `Log` is opened with. */
+export interface LogContents {
+  readonly index: LogIndex;
+  readonly state: StoreMetadata;
+  /** Raised when a frame cannot be read. */
+  readonly corruptionHandler: CorruptionHandler;
+  /** Those that count, oldest first, with their lengths. */
+  readonly segments: readonly (readonly [number: number, length: number])[];
+  /** Those of a former life that ended by damage, of which not all is back. */
+  readonly aside: readonly (readonly [number: number, length: number])[];
+  /** Above every number in the directory. */
+  readonly next: number;
+}
+
+/** The contents of a data directory, and how the previous run ended. */
+export interface ReplayResult extends LogContents {
   /** Those of the last run; `undefined`: there was no log. */
   readonly ids: { readonly peer: PeerId; readonly origin: OriginId } | undefined;
   /** It was closed in order, and nobody has touched it since. */
@@ -24,14 +42,14 @@ export interface Found extends Replayed {
 
 /** Puts in memory what a log says. Every `yield` is a moment for others to have their turn. */
 export class Replay {
-  readonly #port: Port;
-  readonly #index = new Index();
-  readonly #state = new SmallState();
-  readonly #alarm = new Alarm();
-  #aside: Replayed['aside'] = [];
+  readonly #fs: FileSystem;
+  readonly #index = new LogIndex();
+  readonly #state = new StoreMetadata();
+  readonly #corruptionHandler = new CorruptionHandler();
+  #aside: LogContents['aside'] = [];
 
-  constructor(port: Port) {
-    this.#port = port;
+  constructor(fs: FileSystem) {
+    this.#fs = fs;
   }
 
   /** Estimated heap bytes of what has been loaded so far. */
@@ -40,35 +58,41 @@ export class Replay {
   }
 
   /**
-   * @param renews the last life of the store ended by damage: a new one begins, and what is there is set aside
-   * @throws DamagedLog; RumeurError `CONFIG_INVALID` if another version of Rumeur wrote the log
+   * @param startsOver the last life of the store ended by damage: a new one begins, and what is there is set aside
+   * @throws CorruptionError; RumeurError `CONFIG_INVALID` if another version of Rumeur wrote the log
    */
-  *run(renews: boolean): Generator<undefined, Found, undefined> {
-    const numbers = [...new Set(this.#port.list().map(numberOf))]
+  *run(startsOver: boolean): Generator<undefined, ReplayResult, undefined> {
+    const numbers = [...new Set(this.#fs.list().map(parseSegmentNumber))]
       .filter((n) => n !== undefined)
       .sort((a, b) => a - b);
     const next = (numbers.at(-1) ?? 0) + 1;
-    const segments = numbers.filter((n) => this.#port.list().includes(logName(n)));
-    const newest = this.#newestHead(segments, renews);
-    if (newest) checkFormat(newest.head);
-    if (!renews) this.#checkClosed(numbers, newest?.segment ?? 0);
-    const found = { index: this.#index, state: this.#state, alarm: this.#alarm, next, isUntouched: false };
+    const segments = numbers.filter((n) => this.#fs.list().includes(segmentFileName(n)));
+    const newest = this.#findNewestCheckpoint(segments, startsOver);
+    if (newest) checkFormat(newest.checkpoint);
+    if (!startsOver) this.#checkClosed(numbers, newest?.segment ?? 0);
+    const found = {
+      index: this.#index,
+      state: this.#state,
+      corruptionHandler: this.#corruptionHandler,
+      next,
+      isUntouched: false,
+    };
     const isCopy = newest !== undefined && this.#isCopy(newest);
-    if (newest === undefined || renews) {
-      if (newest) yield* this.#recall(newest.segment);
-      const aside = renews ? this.#all(segments, newest) : [];
-      return { ...found, segments: [], aside, ids: newest?.head, isCopy };
+    if (newest === undefined || startsOver) {
+      if (newest) yield* this.#recoverMetadata(newest.segment);
+      const aside = startsOver ? this.#listSalvageable(segments, newest) : [];
+      return { ...found, segments: [], aside, ids: newest?.checkpoint, isCopy };
     }
-    const { head, segment } = newest;
+    const { checkpoint, segment } = newest;
     const list: [number, number][] = [];
-    for (const [n, length] of head.segments) {
+    for (const [n, length] of checkpoint.segments) {
       yield* this.#replay(n, length);
       list.push([n, length]);
     }
     const end = yield* this.#replay(segment, undefined);
     list.push([segment, end]);
     const isUntouched = this.#wasClosed(segment, end) && segment === numbers.at(-1);
-    const ids = { peer: head.peer, origin: this.#state.origin ?? head.origin };
+    const ids = { peer: checkpoint.peer, origin: this.#state.origin ?? checkpoint.origin };
     return { ...found, segments: list, aside: this.#aside, ids, isUntouched, isCopy };
   }
 
@@ -76,9 +100,9 @@ export class Replay {
    * What the former life knew of others, as far as it can be read, and the policies of its buckets. What it covered it may not hold
    * any more: that is not taken over (rule 15 of the replication).
    */
-  *#recall(segment: number): Generator<undefined, void> {
-    for (const { record } of new RecordReader(this.#port, logName(segment)).all(Infinity, false)) {
-      if (record) this.#remember(record);
+  *#recoverMetadata(segment: number): Generator<undefined, void> {
+    for (const { record } of new RecordReader(this.#fs, segmentFileName(segment)).all(Infinity, false)) {
+      if (record) this.#applyMetadata(record);
       yield;
     }
     const former = [...this.#state.buckets];
@@ -92,81 +116,85 @@ export class Replay {
   }
 
   /** All that a life that ended by damage was made of, and what it had set aside itself, as far as it is there. */
-  #all(
+  #listSalvageable(
     segments: readonly number[],
-    newest: { segment: number; head: HeadNote } | undefined,
-  ): Replayed['aside'] {
-    const former = newest?.head.segments ?? [];
+    newest: { segment: number; checkpoint: Checkpoint } | undefined,
+  ): LogContents['aside'] {
+    const former = newest?.checkpoint.segments ?? [];
     const later = segments.filter((n) => newest === undefined || n >= newest.segment);
     const all = [
       ...this.#aside,
       ...former,
-      ...later.map((n) => [n, this.#port.trace(logName(n)).size] as const),
+      ...later.map((n) => [n, this.#fs.identify(segmentFileName(n)).size] as const),
     ];
     return all.filter(([n]) => segments.includes(n));
   }
 
   /** The newest whole head tells which segments count. */
-  #newestHead(segments: readonly number[], renews: boolean): { segment: number; head: HeadNote } | undefined {
+  #findNewestCheckpoint(
+    segments: readonly number[],
+    startsOver: boolean,
+  ): { segment: number; checkpoint: Checkpoint } | undefined {
     for (const segment of [...segments].reverse()) {
-      const reader = new RecordReader(this.#port, logName(segment));
+      const reader = new RecordReader(this.#fs, segmentFileName(segment));
       const record = reader.read(0, false);
-      if (record?.kind === 'head') return { segment, head: record.note };
-      if (!renews && this.#isFlushedBeyond(reader, 0)) throw withoutHead(logName(segment));
+      if (record?.kind === 'checkpoint') return { segment, checkpoint: record.metadata };
+      if (!startsOver && this.#isFlushedBeyond(reader, 0))
+        throw missingCheckpointError(segmentFileName(segment));
     }
     return undefined;
   }
 
   /** Whoever noted that it closed a segment had brought all of that to the disk before. @param newest the newest one with a sound head */
   #checkClosed(numbers: readonly number[], newest: number): void {
-    const names = this.#port.list();
-    const lost = numbers.find((n) => n > newest && names.includes(closedName(n)));
+    const names = this.#fs.list();
+    const lost = numbers.find((n) => n > newest && names.includes(closeMarkerFileName(n)));
     if (lost === undefined) return;
-    const name = logName(lost);
-    throw names.includes(name) ? withoutHead(name) : new DamagedLog(`${name} is gone`, name);
+    const name = segmentFileName(lost);
+    throw names.includes(name) ? missingCheckpointError(name) : new CorruptionError(`${name} is gone`, name);
   }
 
   /** @param length as a later head tells it; `undefined` of the newest segment. @returns where it ends */
   *#replay(segment: number, length: number | undefined): Generator<undefined, number, undefined> {
-    const name = logName(segment);
-    const reader = new RecordReader(this.#port, name);
-    const size = this.#port.list().includes(name) ? this.#port.trace(name).size : 0;
-    if (size < (length ?? 0)) throw new DamagedLog(`${name} has lost its end`, name, size);
-    const shelf = new SegmentShelf(this.#port, segment, this.#alarm);
-    let yieldAt = PIECE;
+    const name = segmentFileName(segment);
+    const reader = new RecordReader(this.#fs, name);
+    const size = this.#fs.list().includes(name) ? this.#fs.identify(name).size : 0;
+    if (size < (length ?? 0)) throw new CorruptionError(`${name} has lost its end`, name, size);
+    const source = new SegmentFrameSource(this.#fs, segment, this.#corruptionHandler);
+    let yieldAt = BYTES_PER_YIELD;
     let at = 0;
     while (at < (length ?? size)) {
       const record = reader.read(at, length === undefined);
       if (record === undefined) {
         if (length === undefined && !this.#isFlushedBeyond(reader, at)) break;
-        throw new DamagedLog(`${name} is damaged at byte ${at}`, name, at);
+        throw new CorruptionError(`${name} is damaged at byte ${at}`, name, at);
       }
-      this.#take(record, segment, shelf);
+      this.#applyRecord(record, segment, source);
       at += record.length;
       if (at < yieldAt) continue;
-      yieldAt = at + PIECE;
+      yieldAt = at + BYTES_PER_YIELD;
       yield;
     }
     return at;
   }
 
-  #take(record: LogRecord, segment: number, shelf: SegmentShelf): void {
-    this.#remember(record);
-    if (record.kind === 'head') return;
-    apply(this.#index, segment, record.frames, record.note);
-    shelve(record, shelf);
+  #applyRecord(record: LogRecord, segment: number, source: SegmentFrameSource): void {
+    this.#applyMetadata(record);
+    if (record.kind === 'checkpoint') return;
+    applyChange(this.#index, segment, record.frames, record.metadata);
+    unloadFrames(record, source);
   }
 
   /** All of it but the writes. */
-  #remember(record: LogRecord): void {
-    if (record.kind === 'head') {
-      this.#aside = record.note.aside ?? [];
-      return this.#state.reset(record.note);
+  #applyMetadata(record: LogRecord): void {
+    if (record.kind === 'checkpoint') {
+      this.#aside = record.metadata.aside ?? [];
+      return this.#state.reset(record.metadata);
     }
-    const { note, frames } = record;
-    if (note.restored === true) this.#aside = [];
-    if (note.copies !== true) for (const frame of frames) this.#state.cover(frame);
-    this.#state.replay(note);
+    const { metadata, frames } = record;
+    if (metadata.restored === true) this.#aside = [];
+    if (metadata.copies !== true) for (const frame of frames) this.#state.cover(frame);
+    this.#state.replay(metadata);
   }
 
   /** Whether a whole record further on proves that this place was on the disk: then it is damaged, and not the torn end of the log. */
@@ -178,26 +206,27 @@ export class Replay {
     return false;
   }
 
-  #isCopy({ segment, head }: { segment: number; head: HeadNote }): boolean {
-    return this.#port.trace(logName(segment)).inode !== head.inode;
+  #isCopy({ segment, checkpoint }: { segment: number; checkpoint: Checkpoint }): boolean {
+    return this.#fs.identify(segmentFileName(segment)).inode !== checkpoint.inode;
   }
 
   #wasClosed(segment: number, end: number): boolean {
-    const closed = this.#closedTrace(segment);
+    const closed = this.#readCloseMarker(segment);
     if (closed === undefined) return false;
     // Of a copy too.
-    const name = logName(segment);
-    if (end !== closed.size) throw new DamagedLog(`${name} was closed in order and ends early`, name, end);
-    const found = this.#port.trace(name);
+    const name = segmentFileName(segment);
+    if (end !== closed.size)
+      throw new CorruptionError(`${name} was closed in order and ends early`, name, end);
+    const found = this.#fs.identify(name);
     return closed.inode === found.inode && closed.changed === found.changed;
   }
 
   /** What the log was like when it was closed in order; `undefined` when it was not, as far as one can tell. */
-  #closedTrace(segment: number): Trace | undefined {
-    const name = closedName(segment);
-    if (!this.#port.list().includes(name)) return undefined;
+  #readCloseMarker(segment: number): FileIdentity | undefined {
+    const name = closeMarkerFileName(segment);
+    if (!this.#fs.list().includes(name)) return undefined;
     try {
-      return JSON.parse(this.#port.read(name, 0, 1024).toString()) as Trace;
+      return JSON.parse(this.#fs.read(name, 0, 1024).toString()) as FileIdentity;
     } catch (error) {
       if (error instanceof SyntaxError) return undefined;
       throw error;
@@ -205,17 +234,18 @@ export class Replay {
   }
 }
 
-const withoutHead = (name: string): DamagedLog => new DamagedLog(`${name} has no sound head`, name);
+const missingCheckpointError = (name: string): CorruptionError =>
+  new CorruptionError(`${name} has no sound head`, name);
 
 /** Bytes of the log between two yields. Their keys may take four times as much heap. */
-const PIECE = 2 ** 17;
+const BYTES_PER_YIELD = 2 ** 17;
 
 /** Refuses a log in another format before any of its frames is read: their checks would look like damage. */
-function checkFormat({ format }: HeadNote): void {
-  if (format === FORMAT) return;
+function checkFormat({ format }: Checkpoint): void {
+  if (format === LOG_FORMAT) return;
   throw new RumeurError(
     'CONFIG_INVALID',
-    `the data directory has format ${format}, but this version of Rumeur reads only format ${FORMAT}`,
+    `the data directory has format ${format}, but this version of Rumeur reads only format ${LOG_FORMAT}`,
     {
       hint: 'nothing was changed: export the data with the version that wrote it, and import it into an empty data directory',
     },

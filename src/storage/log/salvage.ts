@@ -7,26 +7,25 @@ import { VersionVector } from '../../model/vector/version-vector.js';
 import { scan } from '../../replica/anti-entropy/scan.js';
 import { BatchCutter } from '../../protocol/batch-size.js';
 import { type Frame, FrameEntry } from '../../protocol/frame/frame.js';
-import { Index } from '../index/index.js';
-import { Alarm } from './corruption-handler.js';
+import { LogIndex } from '../index/log-index.js';
+import { CorruptionError, CorruptionHandler } from './corruption.js';
 import { Grouped } from '../../protocol/frame/group.js';
-import { apply } from './changes.js';
-import { DamagedLog } from './corruption-error.js';
-import type { Port } from './file-system.js';
-import { type LogRecord, RecordReader } from './record.js';
-import type { Replayed } from './replayed.js';
-import { logName, SegmentShelf, shelve } from './segments.js';
+import { applyChange } from './change-records.js';
+import type { FileSystem } from './file-system.js';
+import { type LogRecord, RecordReader } from './record-codec.js';
+import type { LogContents } from './replay.js';
+import { segmentFileName, SegmentFrameSource, unloadFrames } from './segments.js';
 
-export interface Salvaged {
+export interface SalvagedEntries {
   readonly bucket: BucketName;
   readonly entries: readonly Entry[];
 }
 
-type Change = LogRecord & { readonly kind: 'change' };
+type ChangeRecord = LogRecord & { readonly kind: 'change' };
 
 /** In one part: entries, and bytes of their frames. */
-const MOST = 1_000;
-const MOST_BYTES = 2 ** 20;
+const MAX_PART_ENTRIES = 1_000;
+const MAX_PART_BYTES = 2 ** 20;
 
 const ALL_SEQS: Intervals = [1, Number.MAX_SAFE_INTEGER];
 
@@ -35,55 +34,55 @@ const ALL_SEQS: Intervals = [1, Number.MAX_SAFE_INTEGER];
  * are found under a key, the policy of its bucket judges.
  */
 export class Salvage {
-  readonly #port: Port;
+  readonly #fs: FileSystem;
   /** Of each life of the store: what one replaced says nothing of what another one held. */
-  readonly #lives: Index[] = [];
+  readonly #indexes: LogIndex[] = [];
   /** Raised when something cannot be read any more that was found. */
-  readonly alarm = new Alarm();
+  readonly corruptionHandler = new CorruptionHandler();
   /** Places at which records are missing, and writes that cannot be read. */
   unreadable = 0;
 
-  constructor(port: Port) {
-    this.#port = port;
+  constructor(fs: FileSystem) {
+    this.#fs = fs;
   }
 
   /** Reads the segments, oldest first. Every `yield` is a moment for others to have their turn. */
-  *read(segments: Replayed['aside']): Generator<undefined, void> {
+  *read(segments: LogContents['aside']): Generator<undefined, void> {
     for (const [segment, length] of segments) {
-      if (!this.#port.list().includes(logName(segment))) {
+      if (!this.#fs.list().includes(segmentFileName(segment))) {
         this.unreadable++;
         continue;
       }
-      const reader = new RecordReader(this.#port, logName(segment));
-      const shelf = new SegmentShelf(this.#port, segment, this.alarm);
+      const reader = new RecordReader(this.#fs, segmentFileName(segment));
+      const source = new SegmentFrameSource(this.#fs, segment, this.corruptionHandler);
       for (const { at, record } of reader.all(length, false)) {
-        if (record?.kind === 'head') this.#enter(record.note.segments.length === 0);
-        else if (record) this.#take(record, segment, shelf, reader.read(at, true) !== undefined);
+        if (record?.kind === 'checkpoint') this.#selectIndex(record.metadata.segments.length === 0);
+        else if (record) this.#applyRecord(record, segment, source, reader.read(at, true) !== undefined);
         else this.unreadable++;
         yield;
       }
     }
   }
 
-  #enter(isNewLife: boolean): void {
-    if (isNewLife || this.#lives.length === 0) this.#lives.push(new Index());
+  #selectIndex(isNewIncarnation: boolean): void {
+    if (isNewIncarnation || this.#indexes.length === 0) this.#indexes.push(new LogIndex());
   }
 
-  #take(record: Change, segment: number, shelf: SegmentShelf, isWhole: boolean): void {
-    this.#enter(false);
-    shelve(record, shelf);
-    const life = this.#lives.at(-1) as Index;
-    if (isWhole) apply(life, segment, record.frames, record.note);
+  #applyRecord(record: ChangeRecord, segment: number, source: SegmentFrameSource, isWhole: boolean): void {
+    this.#selectIndex(false);
+    unloadFrames(record, source);
+    const index = this.#indexes.at(-1) as LogIndex;
+    if (isWhole) applyChange(index, segment, record.frames, record.metadata);
     else {
-      const frames = this.#readableOf(record, segment);
-      apply(life, segment, frames, { beside: frames.length });
+      const frames = this.#findReadableFrames(record, segment);
+      applyChange(index, segment, frames, { beside: frames.length });
     }
   }
 
   /** What is left of a damaged record takes nothing away: what it had replaced may be the best there is. */
-  #readableOf({ frames }: Change, segment: number): Frame[] {
-    const all = new Index();
-    apply(all, segment, frames, { beside: frames.length });
+  #findReadableFrames({ frames }: ChangeRecord, segment: number): Frame[] {
+    const all = new LogIndex();
+    applyChange(all, segment, frames, { beside: frames.length });
     const readable = new Grouped();
     for (const bucket of all.buckets)
       for (const entry of [...all.all(bucket)].flat())
@@ -97,12 +96,12 @@ export class Salvage {
    * and no part ends inside an atomic batch, so the store holds whole batches after each part.
    * @param buckets provides the policies; a bucket that is missing there counts as last-writer-wins
    */
-  *found(buckets?: ReadonlyMap<BucketName, { readonly policy: Policy }>): Generator<Salvaged, void> {
-    for (const life of this.#lives)
-      for (const bucket of life.buckets) {
+  *found(buckets?: ReadonlyMap<BucketName, { readonly policy: Policy }>): Generator<SalvagedEntries, void> {
+    for (const index of this.#indexes)
+      for (const bucket of index.buckets) {
         const policy = buckets?.get(bucket)?.policy ?? lww;
-        const vector = new VersionVector(Array.from(life.origins(bucket), (origin) => [origin, ALL_SEQS]));
-        const all = scan(life, { name: bucket, vector, policy }, new VersionVector(), new Map());
+        const vector = new VersionVector(Array.from(index.origins(bucket), (origin) => [origin, ALL_SEQS]));
+        const all = scan(index, { name: bucket, vector, policy }, new VersionVector(), new Map());
         for (const entries of splitIntoParts(all)) yield { bucket, entries };
       }
   }
@@ -111,25 +110,27 @@ export class Salvage {
 function* splitIntoParts(all: Iterable<Entry>): Generator<Entry[], void> {
   let [entries, bytes, cutter] = [[] as Entry[], 0, new BatchCutter()];
   for (const entry of all) {
-    if (cutter.endsBefore(entries.at(-1), entry, entries.length >= MOST || bytes >= MOST_BYTES)) {
+    if (
+      cutter.endsBefore(entries.at(-1), entry, entries.length >= MAX_PART_ENTRIES || bytes >= MAX_PART_BYTES)
+    ) {
       yield entries;
       [entries, bytes, cutter] = [[], 0, new BatchCutter()];
     }
     entries.push(entry);
-    bytes += sizeOf(entry);
+    bytes += estimateSize(entry);
   }
   if (entries.length > 0) yield entries;
 }
 
 /** About, without reading it. */
-const sizeOf = (entry: Entry): number =>
+const estimateSize = (entry: Entry): number =>
   entry instanceof FrameEntry ? entry.frame.length / entry.frame.count : 0;
 
 function isReadable(entry: Entry): boolean {
   try {
     return entry.value === null || entry.value.length > 0;
   } catch (error) {
-    if (error instanceof DamagedLog) return false;
+    if (error instanceof CorruptionError) return false;
     throw error;
   }
 }

@@ -1,16 +1,16 @@
 import type { Buffer } from 'node:buffer';
 import type { Frame } from '../../protocol/frame/frame.js';
-import type { ChangeNote, HeadNote } from '../state/metadata-records.js';
-import type { Alarm } from './corruption-handler.js';
-import type { Done, Port } from './file-system.js';
-import type { Replayed } from './replayed.js';
-import { encodeHeader, seal } from './record.js';
-import { closedName, logName, numberOf, SegmentShelf } from './segments.js';
+import type { ChangeMetadata, Checkpoint } from '../metadata/metadata-records.js';
+import type { CorruptionHandler } from './corruption.js';
+import type { IoCallback, FileSystem } from './file-system.js';
+import type { LogContents } from './replay.js';
+import { encodeHeader, sealHeader } from './record-codec.js';
+import { closeMarkerFileName, segmentFileName, parseSegmentNumber, SegmentFrameSource } from './segments.js';
 
 /** What a head says, but for what is only known when it is written. */
-export type DraftHead = Omit<HeadNote, 'inode' | 'segments' | 'aside'>;
+export type DraftCheckpoint = Omit<Checkpoint, 'inode' | 'segments' | 'aside'>;
 
-type Item =
+type QueueItem =
   | {
       readonly kind: 'change';
       readonly header: Buffer;
@@ -18,31 +18,31 @@ type Item =
       /** All that was found in the segments that are set aside is back. */
       readonly restores: boolean;
     }
-  | { readonly kind: 'head'; readonly segment: number; readonly head: DraftHead }
+  | { readonly kind: 'checkpoint'; readonly segment: number; readonly checkpoint: DraftCheckpoint }
   /** What stood in the segment has been written again before this place. */
   | { readonly kind: 'retired'; readonly segment: number };
 
-/** @param isDoubtful nobody knows what of the log is on the disk: it must not be built upon */
-export type OnWriteFailed = (error: unknown, isDoubtful: boolean) => void;
+/** @param isUnreliable nobody knows what of the log is on the disk: it must not be built upon */
+export type OnWriteFailed = (error: unknown, isUnreliable: boolean) => void;
 
 /**
  * The only one that writes. What is queued is written in groups, each flushed before the next begins, and in its order: so every
  * record tells how much before it is on the disk. The rules are in docs/LOG.md.
  */
 export class LogWriter {
-  readonly #port: Port;
-  readonly #alarm: Alarm;
-  readonly #mostWaiting: number;
+  readonly #fs: FileSystem;
+  readonly #corruptionHandler: CorruptionHandler;
+  readonly #maxWaitingBytes: number;
   readonly #onFailed: OnWriteFailed;
   /** Those that count, oldest first, the one being written last, with their lengths. */
   readonly segments: Map<number, number>;
-  aside: Replayed['aside'];
-  #queue: Item[] = [];
+  aside: LogContents['aside'];
+  #queue: QueueItem[] = [];
   #waitingBytes = 0;
   #busy = false;
   #ended = false;
   /** What a process that was killed has written may not be on the disk yet, nor its names, nor a new head: nothing is written behind them. */
-  #areNamesFlushed = false;
+  #isDirectoryFlushed = false;
   /** How much of the present segment has been written, and how much of that is on the disk. */
   #written = 0;
   #flushed = 0;
@@ -50,20 +50,20 @@ export class LogWriter {
   #queued = 0;
   #writtenUpTo = 0;
   #flushedUpTo = 0;
-  #wanted: { upTo: number; isFlushed: boolean; done: () => void }[] = [];
+  #waiters: { upTo: number; isFlushed: boolean; done: () => void }[] = [];
 
   constructor(
-    port: Port,
-    { segments, aside, alarm }: Pick<Replayed, 'segments' | 'aside' | 'alarm'>,
-    mostWaiting: number,
+    fs: FileSystem,
+    { segments, aside, corruptionHandler }: Pick<LogContents, 'segments' | 'aside' | 'corruptionHandler'>,
+    maxWaitingBytes: number,
     onFailed: OnWriteFailed,
   ) {
-    this.#mostWaiting = mostWaiting;
-    this.#port = port;
+    this.#maxWaitingBytes = maxWaitingBytes;
+    this.#fs = fs;
     this.segments = new Map(segments);
     this.#written = this.segments.get(this.current) ?? 0;
     this.aside = aside;
-    this.#alarm = alarm;
+    this.#corruptionHandler = corruptionHandler;
     this.#onFailed = onFailed;
   }
 
@@ -73,24 +73,24 @@ export class LogWriter {
   }
 
   /** @returns how many bytes that takes */
-  change(frames: readonly Frame[], note: ChangeNote): number {
-    const header = encodeHeader({ kind: 'change', note, frames });
+  change(frames: readonly Frame[], metadata: ChangeMetadata): number {
+    const header = encodeHeader({ kind: 'change', metadata, frames });
     const bytes = frames.reduce((sum, { length }) => sum + length, header.length);
-    this.#add({ kind: 'change', header, frames, restores: note.restored === true });
+    this.#add({ kind: 'change', header, frames, restores: metadata.restored === true });
     this.#waitingBytes += bytes;
-    if (this.#waitingBytes > this.#mostWaiting) this.#run();
+    if (this.#waitingBytes > this.#maxWaitingBytes) this.#run();
     return bytes;
   }
 
-  begin(segment: number, head: DraftHead): void {
-    this.#add({ kind: 'head', segment, head });
+  begin(segment: number, checkpoint: DraftCheckpoint): void {
+    this.#add({ kind: 'checkpoint', segment, checkpoint });
   }
 
   retire(segment: number): void {
     this.#add({ kind: 'retired', segment });
   }
 
-  #add(item: Item): void {
+  #add(item: QueueItem): void {
     this.#queue.push(item);
     this.#queued++;
   }
@@ -98,9 +98,9 @@ export class LogWriter {
   /** Calls back when all that was queued so far has been handed to the system, or is on the disk. */
   when(state: 'written' | 'flushed', done: () => void): void {
     const isFlushed = state === 'flushed';
-    this.#wanted.push({ upTo: this.#queued, isFlushed, done });
+    this.#waiters.push({ upTo: this.#queued, isFlushed, done });
     // What else comes in this turn goes with it.
-    if (!this.#busy) this.#port.soon(() => this.#run());
+    if (!this.#busy) this.#fs.defer(() => this.#run());
   }
 
   get hasEnded(): boolean {
@@ -116,37 +116,37 @@ export class LogWriter {
     if (this.#busy || this.#ended) return;
     const done = this.#takeDone();
     try {
-      this.#goOn();
+      this.#startNextOperation();
     } catch (error) {
       this.#fail(error, false);
     }
     // Behind it, as they may want more.
-    this.#tell(done);
+    this.#notify(done);
   }
 
-  #tell(done: readonly { done: () => void }[]): void {
+  #notify(done: readonly { done: () => void }[]): void {
     if (!this.#ended) for (const one of done) one.done();
   }
 
-  #goOn(): void {
-    const isWanted = this.#wanted.length > 0 || this.#waitingBytes > this.#mostWaiting;
-    if (!isWanted) return;
+  #startNextOperation(): void {
+    const isNeeded = this.#waiters.length > 0 || this.#waitingBytes > this.#maxWaitingBytes;
+    if (!isNeeded) return;
     const [first] = this.#queue;
-    const isAwaited = this.#wanted.some(({ upTo, isFlushed }) => isFlushed && upTo <= this.#writtenUpTo);
+    const isAwaited = this.#waiters.some(({ upTo, isFlushed }) => isFlushed && upTo <= this.#writtenUpTo);
     const isNew = this.#flushed === 0 && this.#written > 0;
     // A flushed record must not follow a lost one.
-    const isSealed = first?.kind !== 'head' || this.#flushed === this.#written;
-    if (!this.#areNamesFlushed) this.#flushNames();
+    const isSealed = first?.kind !== 'checkpoint' || this.#flushed === this.#written;
+    if (!this.#isDirectoryFlushed) this.#flushDirectory();
     else if (first === undefined || isAwaited || isNew || !isSealed) this.#flush();
-    else if (first.kind === 'head') this.#begin(first.segment, first.head);
+    else if (first.kind === 'checkpoint') this.#begin(first.segment, first.checkpoint);
     else this.#write();
   }
 
   #takeDone(): readonly { done: () => void }[] {
     const isDone = ({ upTo, isFlushed }: { upTo: number; isFlushed: boolean }): boolean =>
       upTo <= (isFlushed ? this.#flushedUpTo : this.#writtenUpTo);
-    const done = this.#wanted.filter(isDone);
-    if (done.length > 0) this.#wanted = this.#wanted.filter((one) => !isDone(one));
+    const done = this.#waiters.filter(isDone);
+    if (done.length > 0) this.#waiters = this.#waiters.filter((one) => !isDone(one));
     return done;
   }
 
@@ -156,37 +156,37 @@ export class LogWriter {
   }
 
   #write(): void {
-    const end = this.#queue.findIndex(({ kind }) => kind === 'head');
+    const end = this.#queue.findIndex(({ kind }) => kind === 'checkpoint');
     const items = this.#queue.splice(0, end < 0 ? this.#queue.length : end);
-    const name = logName(this.current);
+    const name = segmentFileName(this.current);
     const parts: Uint8Array[] = [];
-    const placed: { frame: Frame; at: number }[] = [];
+    const locations: { frame: Frame; at: number }[] = [];
     let at = this.#written;
     for (const item of items) {
       if (item.kind === 'retired') this.segments.delete(item.segment);
       if (item.kind !== 'change') continue;
       const { header } = item;
       if (item.restores) this.aside = [];
-      parts.push(seal(header, name, at, this.#flushed));
+      parts.push(sealHeader(header, name, at, this.#flushed));
       at += header.length;
       this.#waitingBytes -= header.length;
       for (const frame of item.frames) {
         parts.push(frame.bytes);
-        placed.push({ frame, at });
+        locations.push({ frame, at });
         at += frame.length;
         this.#waitingBytes -= frame.length;
       }
     }
     const upTo = this.#writtenUpTo + items.length;
-    const shelf = new SegmentShelf(this.#port, this.current, this.#alarm);
+    const source = new SegmentFrameSource(this.#fs, this.current, this.#corruptionHandler);
     this.#perform(
-      (done) => this.#port.append(name, parts, done),
+      (done) => this.#fs.append(name, parts, done),
       false,
       () => {
         this.#written = at;
         this.#writtenUpTo = upTo;
         this.segments.set(this.current, at);
-        for (const one of placed) one.frame.shelve(shelf, one.at);
+        for (const one of locations) one.frame.shelve(source, one.at);
       },
     );
   }
@@ -194,69 +194,70 @@ export class LogWriter {
   #flush(): void {
     const [length, upTo] = [this.#written, this.#writtenUpTo];
     this.#perform(
-      (done) => this.#port.flush(logName(this.current), done),
+      (done) => this.#fs.flush(segmentFileName(this.current), done),
       true,
       () => {
         const isFirst = this.#flushed === 0;
         this.#flushed = length;
         this.#flushedUpTo = upTo;
         // The head counts now: so older segments may go.
-        if (isFirst && upTo > 0) this.#clear();
+        if (isFirst && upTo > 0) this.#removeObsoleteFiles();
       },
     );
   }
 
-  #flushNames(): void {
+  #flushDirectory(): void {
     this.#perform(
-      (done) => this.#port.flushNames(done),
+      (done) => this.#fs.flushDirectory(done),
       true,
-      () => (this.#areNamesFlushed = true),
+      () => (this.#isDirectoryFlushed = true),
     );
   }
 
-  #begin(segment: number, draft: DraftHead): void {
-    const name = logName(segment);
-    this.#port.create(name);
-    const head: HeadNote = {
+  #begin(segment: number, draft: DraftCheckpoint): void {
+    const name = segmentFileName(segment);
+    this.#fs.create(name);
+    const checkpoint: Checkpoint = {
       ...draft,
-      inode: this.#port.trace(name).inode,
+      inode: this.#fs.identify(name).inode,
       segments: [...this.segments],
       ...(this.aside.length === 0 ? {} : { aside: this.aside }),
     };
-    const header = seal(encodeHeader({ kind: 'head', note: head }), name, 0, 0);
+    const header = sealHeader(encodeHeader({ kind: 'checkpoint', metadata: checkpoint }), name, 0, 0);
     this.#perform(
-      (done) => this.#port.append(name, [header], done),
+      (done) => this.#fs.append(name, [header], done),
       false,
       () => {
         this.#queue.shift();
         this.#writtenUpTo++;
         this.#written = header.length;
         this.#flushed = 0;
-        this.#areNamesFlushed = false;
+        this.#isDirectoryFlushed = false;
         this.segments.set(segment, header.length);
       },
     );
   }
 
   /** Removes what no head that counts lists any more. */
-  #clear(): void {
-    const isOver = (name: string): boolean => {
-      const number = numberOf(name);
+  #removeObsoleteFiles(): void {
+    const isObsolete = (name: string): boolean => {
+      const number = parseSegmentNumber(name);
       if (number === undefined) return false;
       return (
-        name === closedName(number) || !(this.segments.has(number) || this.aside.some(([n]) => n === number))
+        name === closeMarkerFileName(number) ||
+        !(this.segments.has(number) || this.aside.some(([n]) => n === number))
       );
     };
-    const over = this.#port.list().filter(isOver);
-    if (over.length > 0) this.#port.remove(over);
+    const obsolete = this.#fs.list().filter(isObsolete);
+    if (obsolete.length > 0) this.#fs.remove(obsolete);
   }
 
-  #perform(deed: (done: Done) => void, isDoubtful: boolean, then: () => unknown): void {
+  #perform(operation: (done: IoCallback) => void, isUnreliable: boolean, then: () => unknown): void {
     this.#busy = true;
-    deed((error) => {
+    operation((error) => {
       if (this.#ended) return;
       this.#busy = false;
-      if (error !== undefined && error !== null) return this.#fail(error, isDoubtful);
+      if (error !== undefined && error !== null) return this.#fail(error, isUnreliable);
       try {
         then();
       } catch (thrown) {
@@ -266,8 +267,8 @@ export class LogWriter {
     });
   }
 
-  #fail(error: unknown, isDoubtful: boolean): void {
+  #fail(error: unknown, isUnreliable: boolean): void {
     this.end();
-    this.#onFailed(error, isDoubtful);
+    this.#onFailed(error, isUnreliable);
   }
 }

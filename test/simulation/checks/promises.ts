@@ -1,7 +1,7 @@
 import type { BucketName } from '../../../src/model/base/ids.js';
 import type { Entry } from '../../../src/model/entry.js';
 import type { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { type LogRecord, RecordReader } from '../../../src/storage/log/record.js';
+import { type LogRecord, RecordReader } from '../../../src/storage/log/record-codec.js';
 import type { Damage } from '../../../simulator/disk/disk.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { World } from '../../../simulator/world.js';
@@ -71,10 +71,10 @@ export function touchedBy(peer: SimPeer, { name, from, to }: Damage): Set<string
   for (let at = 0, record: LogRecord | undefined; (record = reader.read(at, false)); at += record.length) {
     if (at + record.length <= from || (at >= to && !isNewest)) continue;
     // The first head of a life tells it from the one before.
-    if (record.kind === 'head' && record.note.segments.length === 0) return undefined;
-    if (record.kind === 'head') continue;
+    if (record.kind === 'checkpoint' && record.metadata.segments.length === 0) return undefined;
+    if (record.kind === 'checkpoint') continue;
     for (const frame of record.frames) for (const key of frame.keys()) touched.add(`${frame.bucket} ${key}`);
-    for (const [bucket, key] of record.note.gone ?? []) touched.add(`${bucket} ${key}`);
+    for (const [bucket, key] of record.metadata.gone ?? []) touched.add(`${bucket} ${key}`);
   }
   return touched;
 }

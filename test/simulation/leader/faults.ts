@@ -140,7 +140,7 @@ export class Faults {
     if (this.#random.float() < 0.3) peer.wipe();
     else {
       peer.damage(this.#random.float(), this.#random.integer(1, 2_000));
-      peer.disk.isDoubtful = true;
+      peer.disk.isUnreliable = true;
     }
     this.#restart(peer);
   }

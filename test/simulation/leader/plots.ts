@@ -46,7 +46,7 @@ const forgetfulWitness: Plot = (stage) => {
   absent.crash();
   acknowledgeAndDie(stage, first);
   witness.crash();
-  witness.disk.isDoubtful = true;
+  witness.disk.isUnreliable = true;
   for (const peer of [witness, absent]) peer.start();
   stage.within(4 * ELECTION_MS);
 };

@@ -91,7 +91,7 @@ describe('a voter', () => {
   test('whose store was damaged is listed again by itself', () => {
     const [one, two] = open(3);
     two.crash();
-    two.disk.isDoubtful = true;
+    two.disk.isUnreliable = true;
     two.start();
     stage.within(2_000);
     one.crash();

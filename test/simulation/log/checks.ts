@@ -2,7 +2,7 @@ import { compareUtf8 } from '../../../src/model/base/bytes.js';
 import type { BucketName } from '../../../src/model/base/ids.js';
 import type { Random } from '../../../src/model/base/random.js';
 import type { Entry } from '../../../src/model/entry.js';
-import type { Index } from '../../../src/storage/index/index.js';
+import type { LogIndex } from '../../../src/storage/index/log-index.js';
 import { Violation } from '../violation.js';
 import { cellText, type Ideal } from './ideal.js';
 
@@ -10,12 +10,12 @@ function same(what: string, is: string, expected: string): void {
   if (is !== expected) throw new Violation('memory', `${what} is\n${is}\nand not\n${expected}`);
 }
 
-export function checkCell(index: Index, ideal: Ideal, bucket: BucketName, key: string): void {
+export function checkCell(index: LogIndex, ideal: Ideal, bucket: BucketName, key: string): void {
   same(`${bucket}/${key}`, cellText(index.get(bucket, key)), cellText(ideal.get(bucket, key)));
 }
 
 /** The writes of an origin by their seqs, and the tombstones among them. */
-export function checkDots(index: Index, ideal: Ideal, bucket: BucketName, random: Random): void {
+export function checkDots(index: LogIndex, ideal: Ideal, bucket: BucketName, random: Random): void {
   const entries = [...ideal.bucket(bucket).cells.values()].flat();
   const origin = random.pick(entries)?.origin;
   if (origin === undefined) return;
@@ -32,7 +32,7 @@ export function checkDots(index: Index, ideal: Ideal, bucket: BucketName, random
 }
 
 /** Keys come in the order of their bytes, from anywhere on. */
-export function checkOrder(index: Index, ideal: Ideal, bucket: BucketName, random: Random): void {
+export function checkOrder(index: LogIndex, ideal: Ideal, bucket: BucketName, random: Random): void {
   const all = [...ideal.bucket(bucket).cells.keys()].sort(compareUtf8);
   const [after, start] = [random.pick(all), random.pick(all)];
   const prefix = random.float() < 0.5 ? undefined : start?.slice(0, 1);

@@ -86,7 +86,7 @@ export class Disk {
   }
 
   /** @returns what to call when it is done */
-  flushNames(): () => void {
+  flushDirectory(): () => void {
     const count = this.#pending.length;
     return () => {
       for (const change of this.#pending.splice(0, count)) this.#keep(change);
@@ -141,6 +141,6 @@ export class Disk {
       this.append(file, bytes);
       file.flushed = file.size;
     }
-    this.flushNames()();
+    this.flushDirectory()();
   }
 }

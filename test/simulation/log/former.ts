@@ -1,6 +1,6 @@
 import type { BucketName } from '../../../src/model/base/ids.js';
 import { type Cell, standing } from '../../../src/model/cell.js';
-import type { Port } from '../../../src/storage/log/file-system.js';
+import type { FileSystem } from '../../../src/storage/log/file-system.js';
 import { Salvage } from '../../../src/storage/log/salvage.js';
 import { policyIn } from './turn.js';
 import { Violation } from '../violation.js';
@@ -34,7 +34,10 @@ export class Former {
   }
 
   /** Reads what is left: every `yield` is a moment at which others go on. */
-  *read(port: Port, aside: readonly (readonly [number, number])[]): Generator<undefined, Found[], undefined> {
+  *read(
+    port: FileSystem,
+    aside: readonly (readonly [number, number])[],
+  ): Generator<undefined, Found[], undefined> {
     const salvage = new Salvage(port);
     yield* salvage.read(aside);
     const found = new Map<string, { bucket: BucketName; cell: Cell }>();

@@ -7,8 +7,8 @@ import { type Stamp, STAMP_ZERO } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import type { AddressRecord } from '../../../src/protocol/address-book.js';
 import type { MemberRecord } from '../../../src/protocol/member-records.js';
-import type { Index } from '../../../src/storage/index/index.js';
-import type { SmallState } from '../../../src/storage/state/store-metadata.js';
+import type { LogIndex } from '../../../src/storage/index/log-index.js';
+import type { StoreMetadata } from '../../../src/storage/metadata/store-metadata.js';
 
 export interface IdealBucket {
   readonly cells: Map<string, Cell>;
@@ -47,7 +47,7 @@ export class Ideal {
   }
 
   /** A new life takes over from the former one what says nothing about data. */
-  recall({ memberRecords, clock, addresses }: SmallState): void {
+  recall({ memberRecords, clock, addresses }: StoreMetadata): void {
     for (const record of memberRecords) this.members.set(record.peer, record);
     this.clock = clock;
     this.addresses = addresses;
@@ -78,7 +78,7 @@ export class Ideal {
 }
 
 /** The same of a store. */
-export const storeText = (index: Index, state: SmallState): string =>
+export const storeText = (index: LogIndex, state: StoreMetadata): string =>
   textOf({ ...rest(state), members: new Map(state.memberRecords.map((one) => [one.peer, one])) }, (name) =>
     index.cells(name, {}),
   );
@@ -87,7 +87,7 @@ const rest = ({
   buckets,
   clock,
   addresses,
-}: SmallState): Pick<SmallState, 'buckets' | 'clock' | 'addresses'> => ({
+}: StoreMetadata): Pick<StoreMetadata, 'buckets' | 'clock' | 'addresses'> => ({
   buckets,
   clock,
   addresses,

@@ -9,7 +9,7 @@ import { kindOf, messageOf } from '../violation.js';
 import { Disk } from './disk.js';
 import { Ideal } from './ideal.js';
 import { LIMITS, Play } from './play.js';
-import { SimPort } from './sim-port.js';
+import { SimFileSystem } from './sim-port.js';
 import { Turn } from './turn.js';
 import { isLong } from '../../tools/long.js';
 
@@ -42,7 +42,7 @@ describe('the room that a log takes', () => {
   function fill(seed: number, rounds: readonly (readonly [writes: number, keys: number])[]): number {
     const random = Random.fromNumber(seed);
     const disk = new Disk(random);
-    const port = new SimPort(disk, random, 0);
+    const port = new SimFileSystem(disk, random, 0);
     const { value: found, done } = new Replay(port).run(false).next();
     if (done !== true) throw new Error('there is nothing to replay');
     const ids = { peer: random.id() as PeerId, origin: random.id() as OriginId };
@@ -68,8 +68,8 @@ describe('the room that a log takes', () => {
         log.when('flushed', () => undefined);
         while (port.step());
         const used = [...disk.names.values()].reduce((sum, { size }) => sum + size, 0);
-        const segment = Math.max(LIMITS.segmentBytes, log.index.standingBytes / 8);
-        most = Math.max(most, used - 2.5 * log.index.standingBytes - LIMITS.slackBytes - 2 * segment);
+        const segment = Math.max(LIMITS.segmentBytes, log.index.liveBytes / 8);
+        most = Math.max(most, used - 2.5 * log.index.liveBytes - LIMITS.slackBytes - 2 * segment);
       }
     return most;
   }

@@ -7,7 +7,7 @@ import { checkCell, checkDots, checkOrder } from './checks.js';
 import type { Found } from './former.js';
 import { SlowCopy, WHO_KNOWS } from './harm.js';
 import { cellText, storeText } from './ideal.js';
-import type { SimPort } from './sim-port.js';
+import type { SimFileSystem } from './sim-port.js';
 import { Turn } from './turn.js';
 import type { World } from './world.js';
 
@@ -18,7 +18,7 @@ type Closed = (last: number, isInOrder: boolean) => void;
 export class Peer {
   isClosing = false;
   readonly #world: World;
-  readonly #port: SimPort;
+  readonly #port: SimFileSystem;
   readonly #log: Log;
   readonly #closed: Closed;
   #origin: OriginId;
@@ -29,7 +29,7 @@ export class Peer {
   /** All that stands is written anew. */
   #renewal: Generator<undefined, void> | undefined;
 
-  constructor(world: World, port: SimPort, log: Log, origin: OriginId, closed: Closed) {
+  constructor(world: World, port: SimFileSystem, log: Log, origin: OriginId, closed: Closed) {
     this.#closed = closed;
     this.#world = world;
     this.#port = port;
@@ -55,7 +55,7 @@ export class Peer {
       [12, () => this.#wait('flushed')],
       [6, () => this.#wait('written')],
       [6, () => this.#putBack()],
-      [1, () => (this.#renewal ??= this.#log.renew())],
+      [1, () => (this.#renewal ??= this.#log.compactAll())],
       [2, () => (this.#copy ??= new SlowCopy(this.#world.disk, random, this.#world.history.written))],
       [3 * this.#world.trouble, () => this.#close()],
     ];

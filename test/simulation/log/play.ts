@@ -1,16 +1,16 @@
 import type { OriginId, PeerId } from '../../../src/model/base/ids.js';
 import { Random } from '../../../src/model/base/random.js';
-import { isPassing } from '../../../src/storage/errors.js';
-import { DamagedLog } from '../../../src/storage/log/corruption-error.js';
+import { isTransientError } from '../../../src/storage/disk-errors.js';
+import { CorruptionError } from '../../../src/storage/log/corruption.js';
 import { Log, type LogLimits } from '../../../src/storage/log/log.js';
-import { type Found, Replay } from '../../../src/storage/log/replay.js';
+import { type ReplayResult, Replay } from '../../../src/storage/log/replay.js';
 import { Violation } from '../violation.js';
 import { Former } from './former.js';
 import { damage, NOTHING_LOST, WHO_KNOWS } from './harm.js';
 import { History } from './history.js';
 import { storeText } from './ideal.js';
 import { Peer } from './peer.js';
-import { SimPort, SystemError } from './sim-port.js';
+import { SimFileSystem, SystemError } from './sim-port.js';
 import { World } from './world.js';
 
 const STEPS = 400;
@@ -18,14 +18,14 @@ export const LIMITS: LogLimits = {
   segmentBytes: 1500,
   waitingBytes: 2500,
   slackBytes: 3000,
-  manySegments: 6,
+  maxSegments: 6,
 };
 
 /** A rule taken out, around the product or in it. */
 export interface Sabotage {
-  readonly port?: typeof SimPort;
+  readonly port?: typeof SimFileSystem;
   /** Changes what a replay has found. */
-  readonly change?: (found: Found) => Found;
+  readonly change?: (found: ReplayResult) => ReplayResult;
   readonly keepsOrigin?: boolean;
   /** Others are told of writes before the log is ready. */
   readonly isHasty?: boolean;
@@ -38,11 +38,11 @@ class Ended extends Error {}
 export class Play {
   readonly #world: World;
   readonly #sabotage: Sabotage;
-  #port: SimPort | undefined;
-  #replay: Generator<undefined, Found, undefined> | undefined;
+  #port: SimFileSystem | undefined;
+  #replay: Generator<undefined, ReplayResult, undefined> | undefined;
   #peer: Peer | undefined;
   #isReady = false;
-  #ended: { readonly isDoubtful: boolean } | undefined;
+  #ended: { readonly isUnreliable: boolean } | undefined;
   /** The last life of the store has ended in a way after which nobody knows what is on the disk. */
   #renews = false;
   #wasClosed = false;
@@ -65,7 +65,7 @@ export class Play {
       } catch (error) {
         if (!(error instanceof Ended || error instanceof SystemError)) throw error;
       }
-      if (this.#ended) this.#restart(this.#ended.isDoubtful);
+      if (this.#ended) this.#restart(this.#ended.isUnreliable);
     }
   }
 
@@ -86,7 +86,7 @@ export class Play {
   #start(): void {
     const { disk, random, trouble } = this.#world;
     this.#meddle();
-    this.#port = new (this.#sabotage.port ?? SimPort)(disk, random, 0.002 * trouble);
+    this.#port = new (this.#sabotage.port ?? SimFileSystem)(disk, random, 0.002 * trouble);
     this.#replay = new Replay(this.#port).run(this.#renews);
   }
 
@@ -122,12 +122,12 @@ export class Play {
     world.count('restored');
   }
 
-  #goOn(replay: Generator<undefined, Found, undefined>): void {
+  #goOn(replay: Generator<undefined, ReplayResult, undefined>): void {
     try {
       const { done, value } = replay.next();
       if (done === true) this.#begin(value);
     } catch (error) {
-      if (error instanceof DamagedLog) {
+      if (error instanceof CorruptionError) {
         if (!this.#world.harm) throw new Violation('alarm', error.message);
         this.#world.count('found damaged');
         return this.#restart(true);
@@ -137,9 +137,9 @@ export class Play {
     }
   }
 
-  #begin(replayed: Found): void {
+  #begin(replayed: ReplayResult): void {
     this.#replay = undefined;
-    const [world, port] = [this.#world, this.#port as SimPort];
+    const [world, port] = [this.#world, this.#port as SimFileSystem];
     const found = this.#sabotage.change?.(replayed) ?? replayed;
     if (!this.#renews) this.#compare(found);
     const keeps = found.isUntouched || (this.#sabotage.keepsOrigin === true && found.ids !== undefined);
@@ -149,22 +149,22 @@ export class Play {
     // From here on there may be a later segment.
     this.#wasClosed = false;
     this.#isCopy = undefined;
-    const events = { failed: (error: unknown, isDoubtful: boolean) => this.#failed(error, isDoubtful) };
+    const events = { failed: (error: unknown, isUnreliable: boolean) => this.#failed(error, isUnreliable) };
     const log = new Log(port, found, ids, events, () => this.#ready(log, last), LIMITS);
     this.#peer = new Peer(world, port, log, origin, (end, isInOrder) => this.#closed(end, isInOrder));
   }
 
-  #failed(error: unknown, isDoubtful: boolean): Ended {
-    this.#ended ??= { isDoubtful: isDoubtful && !isPassing(error) };
+  #failed(error: unknown, isUnreliable: boolean): Ended {
+    this.#ended ??= { isUnreliable: isUnreliable && !isTransientError(error) };
     if (error instanceof SystemError) {
       if (error.code === 'EEXIST') throw new Violation('name', error.message);
-    } else if (!(error instanceof DamagedLog)) throw error;
+    } else if (!(error instanceof CorruptionError)) throw error;
     else if (!this.#world.harm) throw new Violation('alarm', error.message);
     return new Ended();
   }
 
   /** What was found must be what was written. */
-  #compare({ index, state, isUntouched, isCopy, aside, ids }: Found): void {
+  #compare({ index, state, isUntouched, isCopy, aside, ids }: ReplayResult): void {
     const { history, harm, former } = this.#world;
     history.resume(storeText(index, state), history.written);
     if (this.#wasClosed && !isUntouched)
@@ -207,9 +207,9 @@ export class Play {
   }
 
   /** This run of the store is over. */
-  #restart(isDoubtful: boolean): void {
+  #restart(isUnreliable: boolean): void {
     this.#port?.end();
-    if (isDoubtful) {
+    if (isUnreliable) {
       this.#renews = true;
       this.#world.harm ??= NOTHING_LOST;
     }

@@ -1,6 +1,11 @@
 import { Buffer } from 'node:buffer';
 import type { Random } from '../../../src/model/base/random.js';
-import { type Done, FileIsGone, type Port, type Trace } from '../../../src/storage/log/file-system.js';
+import {
+  type IoCallback,
+  FileRemovedError,
+  type FileSystem,
+  type FileIdentity,
+} from '../../../src/storage/log/file-system.js';
 import type { Disk, DiskFile } from './disk.js';
 
 /** An error that the system would have thrown. */
@@ -20,7 +25,7 @@ interface Deed {
 }
 
 /** What one process does with the disk. What it has begun is finished when the simulation says so. */
-export class SimPort implements Port {
+export class SimFileSystem implements FileSystem {
   protected readonly disk: Disk;
   protected readonly random: Random;
   /** How often something fails, of 1. */
@@ -65,7 +70,7 @@ export class SimPort implements Port {
     return [...this.disk.names.keys()].reverse();
   }
 
-  trace(name: string): Trace {
+  identify(name: string): FileIdentity {
     this.#mayThrow('stat');
     const { inode, size, changed } = this.file(name);
     return { inode: String(inode), size, changed: String(changed) };
@@ -82,7 +87,7 @@ export class SimPort implements Port {
     this.disk.create(name);
   }
 
-  append(name: string, parts: readonly Uint8Array[], done: Done): void {
+  append(name: string, parts: readonly Uint8Array[], done: IoCallback): void {
     const [file, bytes] = [this.file(name), Buffer.concat(parts)];
     const writePart = (most: number): void =>
       this.disk.append(file, bytes.subarray(0, this.random.integer(0, most)));
@@ -99,7 +104,7 @@ export class SimPort implements Port {
     });
   }
 
-  flush(name: string, done: Done): void {
+  flush(name: string, done: IoCallback): void {
     const file = this.file(name);
     const { size } = file;
     this.#deeds.push({
@@ -112,8 +117,8 @@ export class SimPort implements Port {
     });
   }
 
-  flushNames(done: Done): void {
-    const finish = this.disk.flushNames();
+  flushDirectory(done: IoCallback): void {
+    const finish = this.disk.flushDirectory();
     this.#deeds.push({
       finish: () => {
         finish();
@@ -128,13 +133,13 @@ export class SimPort implements Port {
     for (const name of names) this.disk.remove(name);
   }
 
-  soon(run: () => void): void {
+  defer(run: () => void): void {
     this.#soon.push(run);
   }
 
   protected file(name: string): DiskFile {
     const file = this.disk.names.get(name) ?? this.#removed.get(name);
-    if (file === undefined) throw new FileIsGone(name);
+    if (file === undefined) throw new FileRemovedError(name);
     return file;
   }
 }

@@ -1,9 +1,9 @@
 import type { Buffer } from 'node:buffer';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { MemoryPort } from '../../../src/storage/log/memory-file-system.js';
-import type { LogRecord } from '../../../src/storage/log/record.js';
-import { closedName, logName } from '../../../src/storage/log/segments.js';
+import { MemoryFileSystem } from '../../../src/storage/log/memory-file-system.js';
+import type { LogRecord } from '../../../src/storage/log/record-codec.js';
+import { closeMarkerFileName, segmentFileName } from '../../../src/storage/log/segments.js';
 import { recordsOf, segmentsIn } from '../tools/segments.js';
 
 export type Contents = ReadonlyMap<string, Buffer>;
@@ -24,7 +24,7 @@ export interface Scars {
 }
 
 export function scarsOf(before: Contents, after: Contents): Scars {
-  const port = new MemoryPort();
+  const port = new MemoryFileSystem();
   for (const [name, bytes] of before) {
     port.create(name);
     port.append(name, [bytes], () => undefined);
@@ -37,12 +37,12 @@ export function scarsOf(before: Contents, after: Contents): Scars {
   const segments = segmentsIn([...before.keys()]);
   let end = Infinity;
   for (const segment of segments) {
-    const name = logName(segment);
+    const name = segmentFileName(segment);
     const records = recordsOf(port, name);
     const isWell = ({ at, length }: LogRecord): boolean => isSame(name, at, at + length);
-    if (segment === segments.at(-1) && !isSame(closedName(segment))) end = endOf(records, isWell);
+    if (segment === segments.at(-1) && !isSame(closeMarkerFileName(segment))) end = endOf(records, isWell);
     for (const record of records) {
-      if (record.kind === 'head') continue;
+      if (record.kind === 'checkpoint') continue;
       const isLost = !isWell(record) || record.at >= end;
       if (isLost) for (const key of [...writtenIn(record), ...goneIn(record)]) keys.add(key);
       // Under other policies what comes later stands beside it. That a write is gone says nothing of what it had replaced.
@@ -64,7 +64,8 @@ type Change = LogRecord & { kind: 'change' };
 const writtenIn = ({ frames }: Change): string[] =>
   frames.flatMap((frame) => frame.keys().map((key) => nameOf(frame.bucket, key)));
 
-const goneIn = ({ note }: Change): string[] => (note.gone ?? []).map(([bucket, key]) => nameOf(bucket, key));
+const goneIn = ({ metadata }: Change): string[] =>
+  (metadata.gone ?? []).map(([bucket, key]) => nameOf(bucket, key));
 
 /** Each member of a set has a key of its own, behind that of the set. */
 const nameOf = (bucket: string, key: string): string => `${bucket} ${key.split('\0', 1)[0] ?? key}`;

@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import type { Random } from '../../../src/model/base/random.js';
-import { logName } from '../../../src/storage/log/segments.js';
+import { segmentFileName } from '../../../src/storage/log/segments.js';
 import { newestIn } from '../tools/segments.js';
 
 const BLOCK = 4096;
@@ -39,13 +39,13 @@ export function spoil(directory: string, kind: Kind, random: Random): string {
       return `${name} is gone`;
     case 'doubled segment': {
       // In the place of another one, or behind all.
-      const to = other === name ? logName(newestIn(directory) + 1) : other;
+      const to = other === name ? segmentFileName(newestIn(directory) + 1) : other;
       copyFileSync(path, join(directory, to));
       return `${to} is a copy of ${name}`;
     }
     case 'swapped segments':
       if (other === name) {
-        renameSync(path, join(directory, logName(newestIn(directory) + 1)));
+        renameSync(path, join(directory, segmentFileName(newestIn(directory) + 1)));
         return `${name} has another name`;
       }
       renameSync(path, join(directory, 'x'));

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync, linkSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { closedName, logName } from '../../../src/storage/log/segments.js';
+import { closeMarkerFileName, segmentFileName } from '../../../src/storage/log/segments.js';
 import { newestIn } from '../tools/segments.js';
 import type { Expected } from './judge.js';
 import type { Pack } from './pack.js';
@@ -52,7 +52,10 @@ export class Template {
 /** Makes the note of a store that was closed that of one which nobody has touched since: bits rot without changing a file's times. */
 export function hideTouch(directory: string): void {
   const newest = newestIn(directory);
-  const [log, closed] = [join(directory, logName(newest)), join(directory, closedName(newest))];
+  const [log, closed] = [
+    join(directory, segmentFileName(newest)),
+    join(directory, closeMarkerFileName(newest)),
+  ];
   if (!existsSync(closed)) return;
   const { ctimeNs } = statSync(log, { bigint: true });
   const text = readFileSync(closed, 'utf8');

@@ -1,8 +1,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Random } from '../../../src/model/base/random.js';
-import { MemoryPort } from '../../../src/storage/log/memory-file-system.js';
-import type { Trace } from '../../../src/storage/log/file-system.js';
+import { MemoryFileSystem } from '../../../src/storage/log/memory-file-system.js';
+import type { FileIdentity } from '../../../src/storage/log/file-system.js';
 import { Disk, type DiskFile } from '../../simulation/log/disk.js';
 import type { DiskEvent, MarkedFile } from './recorder.js';
 
@@ -54,7 +54,7 @@ export function filesAfter(
     disk.append(file, bytes);
     Object.assign(file, mark, { flushed: bytes.length });
   }
-  disk.flushNames()();
+  disk.flushDirectory()();
   play(disk, isHonest ? events.slice(0, moment) : events.slice(0, moment).filter(isNoFlush));
   disk.losePower();
   const files = [...disk.names].map(
@@ -78,14 +78,14 @@ function play(disk: Disk, events: readonly DiskEvent[]): void {
       // One that was removed meanwhile needs nothing.
       const file = fileNamed(event.name);
       if (file) file.flushed = event.size;
-    } else if (event.kind === 'flushing names') flushes.set(event.flush, disk.flushNames());
+    } else if (event.kind === 'flushing names') flushes.set(event.flush, disk.flushDirectory());
     else if (event.kind === 'flushed names') flushes.get(event.flush)?.();
     else if (event.kind === 'remove') for (const name of event.names) disk.remove(name);
   }
 }
 
 /** An image as a store finds it. */
-export class ImagePort extends MemoryPort {
+export class ImagePort extends MemoryFileSystem {
   readonly #marks: Files;
 
   constructor(files: Files) {
@@ -97,9 +97,9 @@ export class ImagePort extends MemoryPort {
     }
   }
 
-  override trace(name: string): Trace {
+  override identify(name: string): FileIdentity {
     const mark = this.#marks.get(name);
-    const trace = super.trace(name);
+    const trace = super.identify(name);
     return mark ? { ...trace, inode: String(mark.inode), changed: String(mark.changed) } : trace;
   }
 }

@@ -1,5 +1,5 @@
 import { newId } from '../../../src/runtime/new-id.js';
-import { openMemory } from '../../../src/storage/open.js';
+import { openMemory } from '../../../src/storage/open-store.js';
 import type { Problem } from '../run/part.js';
 import { contentOf } from '../tools/store.js';
 import { KEYS, keyOf, numberInText } from '../victim/protocol.js';

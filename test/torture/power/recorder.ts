@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
-import { DiskPort } from '../../../src/storage/log/disk-file-system.js';
-import type { Done, Port } from '../../../src/storage/log/file-system.js';
+import { DiskFileSystem } from '../../../src/storage/log/disk-file-system.js';
+import type { IoCallback, FileSystem } from '../../../src/storage/log/file-system.js';
 
 /** What happened to the disk, or was said because of it. */
 export type DiskEvent =
@@ -39,36 +39,38 @@ export class Recorder {
 
   /** @returns what ends it */
   start(): () => void {
-    const port = DiskPort.prototype;
+    const port = DiskFileSystem.prototype;
     const names = ['trace', 'create', 'append', 'flush', 'flushNames', 'remove'] as const;
-    const real = Object.fromEntries(names.map((name) => [name, Reflect.get(port, name)])) as unknown as Port;
+    const real = Object.fromEntries(
+      names.map((name) => [name, Reflect.get(port, name)]),
+    ) as unknown as FileSystem;
     // eslint-disable-next-line @typescript-eslint/no-this-alias -- the functions below have another one
     const recorder = this;
     Object.assign(port, {
-      trace(this: Port, name) {
-        const { size } = real.trace.call(this, name);
+      identify(this: FileSystem, name) {
+        const { size } = real.identify.call(this, name);
         const { inode, changed } = recorder.#marks.get(name) as Mark;
         return { inode: String(inode), size, changed: String(changed) };
       },
-      create(this: Port, name) {
+      create(this: FileSystem, name) {
         real.create.call(this, name);
         recorder.#created(name);
       },
-      append(this: Port, name, parts, done) {
+      append(this: FileSystem, name, parts, done) {
         recorder.#appended(name, Buffer.concat(parts));
         real.append.call(this, name, parts, done);
       },
-      flush(this: Port, name, done) {
+      flush(this: FileSystem, name, done) {
         real.flush.call(this, name, recorder.#flushing(name, done));
       },
-      flushNames(this: Port, done) {
-        real.flushNames.call(this, recorder.#flushingNames(done));
+      flushDirectory(this: FileSystem, done) {
+        real.flushDirectory.call(this, recorder.#flushingNames(done));
       },
-      remove(this: Port, gone) {
+      remove(this: FileSystem, gone) {
         recorder.events.push({ kind: 'remove', names: gone });
         real.remove.call(this, gone);
       },
-    } satisfies Partial<Port>);
+    } satisfies Partial<FileSystem>);
     return () => void Object.assign(port, real);
   }
 
@@ -86,7 +88,7 @@ export class Recorder {
   }
 
   /** Notes that it is done before anybody hears of it. */
-  #flushing(name: string, done: Done): Done {
+  #flushing(name: string, done: IoCallback): IoCallback {
     const size = this.#sizes.get(name) ?? 0;
     return (error) => {
       if (!(error instanceof Error)) this.events.push({ kind: 'flushed', name, size });
@@ -94,7 +96,7 @@ export class Recorder {
     };
   }
 
-  #flushingNames(done: Done): Done {
+  #flushingNames(done: IoCallback): IoCallback {
     const flush = ++this.#flushes;
     this.events.push({ kind: 'flushing names', flush });
     return (error) => {

@@ -1,8 +1,8 @@
 import { cpSync } from 'node:fs';
 import { has, type Intervals } from '../../../src/model/vector/intervals.js';
 import { newId } from '../../../src/runtime/new-id.js';
-import { verifyStore } from '../../../src/storage/offline.js';
-import { openStore } from '../../../src/storage/open.js';
+import { verifyStore } from '../../../src/storage/offline-maintenance.js';
+import { openStore } from '../../../src/storage/open-store.js';
 import type { ReadableStore } from '../../../src/storage/store.js';
 
 /** The data of a peer without what else lies in its directory: the sockets of its lock cannot be copied. */
@@ -31,7 +31,7 @@ export async function readStore(directory: string): Promise<StoreReading> {
   const store = await openStore({
     directory,
     newId,
-    onDamage: ({ message }) => void problems.push(message),
+    onCorruption: ({ message }) => void problems.push(message),
   });
   try {
     return { ...contentOf(store), problems };

@@ -114,6 +114,8 @@ describe('defaults', () => {
   test.each([
     [{}, undefined],
     [{ host: '0.0.0.0' }, 'required'],
+    [{ host: '::' }, 'required'],
+    [{ host: '192.168.1.7' }, 'required'],
     [{ host: 'shop.example' }, 'required'],
     [{ host: '::', security: { mode: 'off' } }, 'off'],
     [{ security: { mode: 'permissive' }, cluster: { secretFile: 's' } }, 'permissive'],

@@ -5,29 +5,29 @@ import type { Entry } from '../../../src/model/entry.js';
 import type { Batch, StoredState } from '../../../src/replica/state/batch.js';
 import type { IndexRange } from '../../../src/replica/state/key-range.js';
 import type { DotOrder, View } from '../../../src/replica/core/store-view.js';
-import { Index } from '../../../src/storage/index/index.js';
-import { apply, toFrames } from '../../../src/storage/log/changes.js';
-import { SmallState } from '../../../src/storage/state/store-metadata.js';
-import { storedState } from '../../../src/storage/stored-state.js';
+import { LogIndex } from '../../../src/storage/index/log-index.js';
+import { applyChange, buildChange } from '../../../src/storage/log/change-records.js';
+import { StoreMetadata } from '../../../src/storage/metadata/store-metadata.js';
+import { loadStoredState } from '../../../src/storage/load-replica-state.js';
 
 const IDS = { peerId: 'M'.repeat(21) as PeerId, origin: 'm'.repeat(21) as OriginId };
 
 /** The store of a replica under test: what a log keeps in memory, without the log. All tests of replicas get theirs here. */
 export class TestStore implements View {
   readonly initial: StoredState;
-  readonly #index = new Index();
-  readonly #state = new SmallState();
+  readonly #index = new LogIndex();
+  readonly #state = new StoreMetadata();
 
   /** @param former the store that this one is a copy of, as that is now: it may be written to all the same */
   constructor({ peerId, origin } = IDS, former?: TestStore) {
     if (former) this.#copy(former);
     this.#state.origin = origin;
     const found = { index: this.#index, state: this.#state, aside: [] };
-    this.initial = finish(storedState(found, { peer: peerId, origin }));
+    this.initial = finish(loadStoredState(found, { peer: peerId, origin }));
   }
 
   #copy(former: TestStore): void {
-    const { clock, buckets, addresses, members } = former.#state.toNote();
+    const { clock, buckets, addresses, members } = former.#state.toCheckpoint();
     const [format, inode, segments] = [1, '', [] as const];
     const ids = { peer: former.initial.peerId, origin: former.origin };
     this.#state.reset({ format, inode, segments, ...ids, clock, buckets, addresses, members });
@@ -38,8 +38,8 @@ export class TestStore implements View {
         before: [],
         after,
       }));
-      const { frames, note } = toFrames(puts);
-      apply(this.#index, 1, frames, note);
+      const { frames, metadata } = buildChange(puts);
+      applyChange(this.#index, 1, frames, metadata);
     }
   }
 
@@ -49,10 +49,12 @@ export class TestStore implements View {
   }
 
   commit(batch: Batch): void {
-    const { frames, note } = batch.frames ? { frames: batch.frames, note: {} } : toFrames(batch.puts);
-    apply(this.#index, 1, frames, note, batch.areNew);
+    const { frames, metadata } = batch.frames
+      ? { frames: batch.frames, metadata: {} }
+      : buildChange(batch.puts);
+    applyChange(this.#index, 1, frames, metadata, batch.areNew);
     for (const frame of frames) this.#state.cover(frame);
-    this.#state.take(batch);
+    this.#state.applyBatch(batch);
   }
 
   get(bucket: BucketName, key: string): Cell {

@@ -5,7 +5,7 @@ import { sealEntry } from '../../../src/model/entry.js';
 import { stampAt } from '../../../src/model/timestamp.js';
 import type { Batch } from '../../../src/replica/state/batch.js';
 import { Backlog } from '../../../src/runtime/backlog.js';
-import { openMemory } from '../../../src/storage/open.js';
+import { openMemory } from '../../../src/storage/open-store.js';
 import { HeldDisk } from '../../tools/held-disk.js';
 
 const MEBIBYTE = 2 ** 20;

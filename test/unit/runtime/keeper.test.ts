@@ -8,7 +8,7 @@ import { openFirst } from '../../../src/runtime/initial-open.js';
 import { Keeper } from '../../../src/runtime/supervisor.js';
 import type { StoreOpener } from '../../../src/runtime/open-store.js';
 import { LogStore } from '../../../src/storage/log-store.js';
-import { openMemory } from '../../../src/storage/open.js';
+import { openMemory } from '../../../src/storage/open-store.js';
 import type { ReadableStore, Store } from '../../../src/storage/store.js';
 import { GuardedHttpServer } from '../../../src/net/http/http-server.js';
 import { eventually } from '../../tools/eventually.js';

@@ -7,7 +7,7 @@ import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
 import { Replica } from '../../../src/replica/replica.js';
 import type { Durability } from '../../../src/config/config.js';
 import { Loop } from '../../../src/runtime/loop.js';
-import { openMemory } from '../../../src/storage/open.js';
+import { openMemory } from '../../../src/storage/open-store.js';
 import { eventually } from '../../tools/eventually.js';
 import { HeldDisk } from '../../tools/held-disk.js';
 import { RawPeer } from '../../tools/raw-peer.js';

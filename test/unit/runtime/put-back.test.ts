@@ -11,7 +11,7 @@ import type { Message } from '../../../src/protocol/messages.js';
 import { Replica } from '../../../src/replica/replica.js';
 import { Loop } from '../../../src/runtime/loop.js';
 import { putBack } from '../../../src/runtime/replay-salvage.js';
-import { openMemory } from '../../../src/storage/open.js';
+import { openMemory } from '../../../src/storage/open-store.js';
 import { eventually } from '../../tools/eventually.js';
 import { HeldDisk } from '../../tools/held-disk.js';
 import { RawPeer } from '../../tools/raw-peer.js';

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
-import { openMemory } from '../../../src/storage/open.js';
+import { openMemory } from '../../../src/storage/open-store.js';
 import { HeldDisk } from '../../tools/held-disk.js';
 
 test.each([

@@ -12,8 +12,8 @@ import { appendFileSync } from 'node:fs';
 import { randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers';
 import { setImmediate } from 'node:timers/promises';
-import { lockDirectory } from '../../../dist/src/storage/lock.js';
-import { putSign } from '../../../dist/src/storage/lock/lock-socket.js';
+import { lockDirectory } from '../../../dist/src/storage/lock/directory-lock.js';
+import { createLockSocket } from '../../../dist/src/storage/lock/lock-socket.js';
 
 const [, , mode, directory, diary, ms] = process.argv;
 const say = (document) => process.stdout.write(`${JSON.stringify(document)}\n`);
@@ -52,7 +52,7 @@ async function race() {
 }
 
 async function take() {
-  if (mode === 'race-signs') return await putSign(directory, directory, directory);
+  if (mode === 'race-signs') return await createLockSocket(directory, directory, directory);
   const lock = await lockDirectory(directory);
   return () => lock.release();
 }

@@ -1,4 +1,4 @@
-import type { Found } from '../../../../src/storage/log/replay.js';
+import type { ReplayResult } from '../../../../src/storage/log/replay.js';
 import { kindOf, messageOf } from '../../violation.js';
 import { Play, type Sabotage } from '../play.js';
 import * as patches from './patches.js';
@@ -12,7 +12,7 @@ export interface LogMutant extends Sabotage {
   readonly found: RegExp;
 }
 
-const lastOf = ({ segments }: Found): number => segments.at(-1)?.[0] ?? 0;
+const lastOf = ({ segments }: ReplayResult): number => segments.at(-1)?.[0] ?? 0;
 
 const STATE = /state|salvage|memory|alarm|aside|removed/;
 

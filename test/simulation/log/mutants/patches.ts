@@ -1,10 +1,10 @@
 import { Compactor } from '../../../../src/storage/log/compactor.js';
-import { type LogRecord, RecordReader } from '../../../../src/storage/log/record.js';
+import { type LogRecord, RecordReader } from '../../../../src/storage/log/record-codec.js';
 import { Replay } from '../../../../src/storage/log/replay.js';
 import { Salvage } from '../../../../src/storage/log/salvage.js';
-import { type DraftHead, LogWriter } from '../../../../src/storage/log/writer.js';
-import type { ChangeNote } from '../../../../src/storage/state/metadata-records.js';
-import { SmallState } from '../../../../src/storage/state/store-metadata.js';
+import { type DraftCheckpoint, LogWriter } from '../../../../src/storage/log/writer.js';
+import type { ChangeMetadata } from '../../../../src/storage/metadata/metadata-records.js';
+import { StoreMetadata } from '../../../../src/storage/metadata/store-metadata.js';
 
 /** Changes the product. @returns undoes it */
 export type Patch = () => () => void;
@@ -53,28 +53,28 @@ const within =
       return wrapped as T[typeof name];
     });
 
-function without(note: ChangeNote, name: keyof ChangeNote): ChangeNote {
-  return Object.fromEntries(Object.entries(note).filter(([other]) => other !== name));
+function without(metadata: ChangeMetadata, name: keyof ChangeMetadata): ChangeMetadata {
+  return Object.fromEntries(Object.entries(metadata).filter(([other]) => other !== name));
 }
 
 type Read = RecordReader['read'];
 
 const reads =
   (
-    change: (reader: RecordReader, read: Read, at: number, isThorough: boolean) => LogRecord | undefined,
+    change: (reader: RecordReader, read: Read, at: number, checksValues: boolean) => LogRecord | undefined,
   ): Patch =>
   () =>
     patch(RecordReader.prototype, 'read', (original) => {
-      return function (this: RecordReader, at: number, isThorough: boolean) {
-        return change(this, original.bind(this), at, isThorough);
+      return function (this: RecordReader, at: number, checksValues: boolean) {
+        return change(this, original.bind(this), at, checksValues);
       };
     });
 
 /** Where there is no whole record, the next one is taken. */
-const passesHoles = (isThorough: boolean): Patch =>
+const passesHoles = (checksValues: boolean): Patch =>
   reads((reader, read, at, how) => {
     const record = read(at, how);
-    if (record || how !== isThorough || at === 0) return record;
+    if (record || how !== checksValues || at === 0) return record;
     for (let next = reader.next(at); next !== undefined; next = reader.next(next)) {
       const found = read(next, how);
       if (found) return { ...found, length: found.length + next - at, at };
@@ -88,25 +88,28 @@ export const noProof = within(Replay.prototype, 'run', () =>
   patch(RecordReader.prototype, 'next', () => () => undefined),
 );
 
-const changesHeads = (change: (head: LogRecord & { kind: 'head' }) => LogRecord): Patch =>
+const changesHeads = (change: (head: LogRecord & { kind: 'checkpoint' }) => LogRecord): Patch =>
   within(
     Replay.prototype,
     'run',
     reads((_, read, at, how) => {
       const record = read(at, how);
-      return record?.kind === 'head' ? change(record) : record;
+      return record?.kind === 'checkpoint' ? change(record) : record;
     }),
   );
 
-export const asideForgotten = changesHeads((record) => ({ ...record, note: { ...record.note, aside: [] } }));
+export const asideForgotten = changesHeads((record) => ({
+  ...record,
+  metadata: { ...record.metadata, aside: [] },
+}));
 
 /** @param others the segments that are there, with their sizes */
 export const allSegmentsRead = (others: () => readonly (readonly [number, number])[]): Patch =>
   changesHeads((record) => {
-    const { segments } = record.note;
+    const { segments } = record.metadata;
     const last = segments.at(-1)?.[0] ?? 0;
     const more = others().filter(([number]) => number < last && !segments.some(([one]) => one === number));
-    return { ...record, note: { ...record.note, segments: [...more, ...segments] } };
+    return { ...record, metadata: { ...record.metadata, segments: [...more, ...segments] } };
   });
 
 export const dropsForgottenInSalvage = within(
@@ -115,7 +118,7 @@ export const dropsForgottenInSalvage = within(
   reads((_, read, at, how) => {
     const record = read(at, how);
     if (record?.kind !== 'change') return record;
-    return { ...record, note: without(record.note, 'gone') };
+    return { ...record, metadata: without(record.metadata, 'gone') };
   }),
 );
 
@@ -132,18 +135,18 @@ const changes =
   (change: (write: Change, ...args: Parameters<Change>) => number): Patch =>
   () =>
     patch(LogWriter.prototype, 'change', (original) => {
-      return function (this: LogWriter, frames, note) {
-        return change(original.bind(this), frames, note);
+      return function (this: LogWriter, frames, metadata) {
+        return change(original.bind(this), frames, metadata);
       };
     });
 
-export const dropsNotWritten = changes((write, frames, note) => write(frames, without(note, 'gone')));
+export const dropsNotWritten = changes((write, frames, metadata) => write(frames, without(metadata, 'gone')));
 
-export const copiesAreNews = changes((write, frames, note) => write(frames, without(note, 'copies')));
+export const copiesAreNews = changes((write, frames, metadata) => write(frames, without(metadata, 'copies')));
 
-export const inTwoRecords = changes((write, frames, { beside, ...note }) => {
+export const inTwoRecords = changes((write, frames, { beside, ...metadata }) => {
   const bytes = write(frames, beside === undefined ? {} : { beside });
-  return Object.keys(note).length === 0 ? bytes : bytes + write([], note);
+  return Object.keys(metadata).length === 0 ? bytes : bytes + write([], metadata);
 });
 
 export const segmentGoesAtOnce: Patch = () =>
@@ -154,27 +157,27 @@ export const segmentGoesAtOnce: Patch = () =>
   });
 
 export const headsTellLess: Patch = () =>
-  patch(SmallState.prototype, 'toNote', (toNote) => {
-    return function (this: SmallState) {
-      return { ...toNote.call(this), members: [], addresses: [] };
+  patch(StoreMetadata.prototype, 'toCheckpoint', (toCheckpoint) => {
+    return function (this: StoreMetadata) {
+      return { ...toCheckpoint.call(this), members: [], addresses: [] };
     };
   });
 
 /** A head tells the state of the moment at which it is written, not that of its place in the log. */
 export const headsOfLater: Patch = () => {
-  const states = new WeakMap<object, SmallState>();
-  const undo = patch(SmallState.prototype, 'toNote', (toNote) => {
-    return function (this: SmallState) {
-      const note = toNote.call(this);
-      states.set(note.buckets, this);
-      return note;
+  const states = new WeakMap<object, StoreMetadata>();
+  const undo = patch(StoreMetadata.prototype, 'toCheckpoint', (toCheckpoint) => {
+    return function (this: StoreMetadata) {
+      const metadata = toCheckpoint.call(this);
+      states.set(metadata.buckets, this);
+      return metadata;
     };
   });
   const undoToo = patch(LogWriter.prototype, 'begin', (begin) => {
-    return function (this: LogWriter, segment: number, head: DraftHead) {
+    return function (this: LogWriter, segment: number, head: DraftCheckpoint) {
       const state = states.get(head.buckets);
       const late = { ...head };
-      Object.defineProperty(late, 'buckets', { enumerable: true, get: () => state?.toNote().buckets });
+      Object.defineProperty(late, 'buckets', { enumerable: true, get: () => state?.toCheckpoint().buckets });
       begin.call(this, segment, late);
     };
   });

@@ -1,12 +1,12 @@
-import type { Done, Trace } from '../../../../src/storage/log/file-system.js';
+import type { IoCallback, FileIdentity } from '../../../../src/storage/log/file-system.js';
 import type { DiskFile } from '../disk.js';
-import { SimPort } from '../sim-port.js';
+import { SimFileSystem } from '../sim-port.js';
 
 /** What is written while a flush runs is confirmed with it: so it is as if each flush took what was there at the one before. */
-export class LaggingFlush extends SimPort {
+export class LaggingFlush extends SimFileSystem {
   readonly #former = new Map<DiskFile, number>();
 
-  override flush(name: string, done: Done): void {
+  override flush(name: string, done: IoCallback): void {
     const file = this.file(name);
     const former = this.#former.get(file) ?? 0;
     this.#former.set(file, file.size);
@@ -18,10 +18,10 @@ export class LaggingFlush extends SimPort {
 }
 
 /** The last flush of a segment is left to that of the next head. */
-export class UnsealedSegments extends SimPort {
+export class UnsealedSegments extends SimFileSystem {
   #undo = (): void => undefined;
 
-  override flush(name: string, done: Done): void {
+  override flush(name: string, done: IoCallback): void {
     const file = this.file(name);
     const { flushed } = file;
     super.flush(name, (error) => {
@@ -36,34 +36,34 @@ export class UnsealedSegments extends SimPort {
     super.create(name);
   }
 
-  override append(name: string, parts: readonly Uint8Array[], done: Done): void {
+  override append(name: string, parts: readonly Uint8Array[], done: IoCallback): void {
     this.#undo = () => undefined;
     super.append(name, parts, done);
   }
 }
 
-export class NoNames extends SimPort {
-  override flushNames(done: Done): void {
-    this.soon(done);
+export class NoNames extends SimFileSystem {
+  override flushDirectory(done: IoCallback): void {
+    this.defer(done);
   }
 }
 
 /** After a write that was cut short the log goes on behind it. */
-export class ShortWritesIgnored extends SimPort {
-  override append(name: string, parts: readonly Uint8Array[], done: Done): void {
+export class ShortWritesIgnored extends SimFileSystem {
+  override append(name: string, parts: readonly Uint8Array[], done: IoCallback): void {
     super.append(name, parts, () => done());
   }
 }
 
 /** After a flush that failed the next one says that all is well. */
-export class FlushedAgain extends SimPort {
-  override flush(name: string, done: Done): void {
+export class FlushedAgain extends SimFileSystem {
+  override flush(name: string, done: IoCallback): void {
     super.flush(name, (error) => (error === null ? done() : this.flush(name, done)));
   }
 }
 
 /** What a process that was killed had written counts as flushed. */
-export class TrustsFormer extends SimPort {
+export class TrustsFormer extends SimFileSystem {
   readonly #own = new Set<string>();
 
   override create(name: string): void {
@@ -71,30 +71,30 @@ export class TrustsFormer extends SimPort {
     super.create(name);
   }
 
-  override flush(name: string, done: Done): void {
+  override flush(name: string, done: IoCallback): void {
     if (this.#own.has(name)) super.flush(name, done);
-    else this.soon(done);
+    else this.defer(done);
   }
 
-  override flushNames(done: Done): void {
-    if (this.#own.size > 0) super.flushNames(done);
-    else this.soon(done);
+  override flushDirectory(done: IoCallback): void {
+    if (this.#own.size > 0) super.flushDirectory(done);
+    else this.defer(done);
   }
 }
 
 /** Files are told by their inodes and sizes alone. */
-export class NoTimes extends SimPort {
-  override trace(name: string): Trace {
-    return { ...super.trace(name), changed: '0' };
+export class NoTimes extends SimFileSystem {
+  override identify(name: string): FileIdentity {
+    return { ...super.identify(name), changed: '0' };
   }
 }
 
 /** Knows what there is. */
-export class KnownPort extends SimPort {
+export class KnownPort extends SimFileSystem {
   /** Those of the process that runs now. */
   static logs: () => readonly (readonly [number: number, size: number])[] = () => [];
 
-  constructor(...args: ConstructorParameters<typeof SimPort>) {
+  constructor(...args: ConstructorParameters<typeof SimFileSystem>) {
     super(...args);
     KnownPort.logs = () => this.logs;
   }

@@ -7,7 +7,7 @@ import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import { stampAt } from '../../../../src/model/timestamp.js';
 import type { Change, Source } from '../../../../src/replica/core/step.js';
 import { Frame } from '../../../../src/protocol/frame/frame.js';
-import { FileIsGone } from '../../../../src/storage/log/file-system.js';
+import { FileRemovedError } from '../../../../src/storage/log/file-system.js';
 
 const BUCKET = 'default' as BucketName;
 const ORIGIN = 'origin-00000000000000' as OriginId;
@@ -132,7 +132,7 @@ describe('the history', () => {
     const entry: Entry = {
       ...{ origin, seq, stamp, key, check },
       get value(): never {
-        throw new FileIsGone('1.log');
+        throw new FileRemovedError('1.log');
       },
     };
     history.add(change(entry), 1);

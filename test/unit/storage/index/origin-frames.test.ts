@@ -1,8 +1,7 @@
 import { expect, test } from '@jest/globals';
 import fc, { tries } from '../../../tools/properties.js';
-import { OriginFrames } from '../../../../src/storage/index/origin-frames.js';
+import { type FrameLocation, OriginFrames } from '../../../../src/storage/index/origin-frames.js';
 import type { Entry } from '../../../../src/model/entry.js';
-import type { Placed } from '../../../../src/storage/index/frame-location.js';
 
 interface Drawn {
   readonly first: number;
@@ -17,8 +16,8 @@ const drawn = fc.record({
 });
 
 /** As much of a frame as is looked at. */
-const placed = ({ first, length, segment }: Drawn): Placed =>
-  ({ frame: { first, last: first + length }, segment }) as unknown as Placed;
+const location = ({ first, length, segment }: Drawn): FrameLocation =>
+  ({ frame: { first, last: first + length }, segment }) as unknown as FrameLocation;
 
 test('what the frames of a range hold is found in order', () => {
   const range = fc.tuple(fc.integer({ min: 1, max: 75 }), fc.integer({ min: 0, max: 30 }));
@@ -29,18 +28,18 @@ test('what the frames of a range hold is found in order', () => {
       range,
       (list, gone, [lo, more]) => {
         const frames = new OriginFrames();
-        const all = list.map(placed);
+        const all = list.map(location);
         for (const one of all) frames.add(one);
         const left = all.filter(({ segment }) => segment !== gone);
         expect(frames.forget(gone)).toBe(left.length > 0);
         const hi = lo + more;
-        const seqsOf = ({ frame: { first, last } }: Placed): number[] =>
+        const seqsOf = ({ frame: { first, last } }: FrameLocation): number[] =>
           Array.from({ length: last - first + 1 }, (_, i) => first + i).filter(
             (seq) => seq >= lo && seq <= hi,
           );
         const expected = left.flatMap(seqsOf).sort((a, b) => a - b);
         for (const order of ['rising', 'falling'] as const) {
-          const open = (one: Placed): Entry[] => seqsOf(one).map((seq) => ({ seq }) as Entry);
+          const open = (one: FrameLocation): Entry[] => seqsOf(one).map((seq) => ({ seq }) as Entry);
           const seqs = [...frames.entries(lo, hi, order, open)].map(({ seq }) => seq);
           expect(seqs).toEqual(order === 'rising' ? expected : expected.reverse());
         }

@@ -3,7 +3,7 @@ import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import process from 'node:process';
 import { describe, expect, test } from '@jest/globals';
-import { lockDirectory } from '../../../src/storage/lock.js';
+import { lockDirectory } from '../../../src/storage/lock/directory-lock.js';
 import { fewOf } from '../../tools/long.js';
 import { folder, hold, inUseBy, start } from './lock-holders.js';
 

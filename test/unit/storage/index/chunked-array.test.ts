@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import fc, { tries } from '../../../tools/properties.js';
-import { Column } from '../../../../src/storage/index/column.js';
+import { ChunkedArray } from '../../../../src/storage/index/chunked-array.js';
 
 test('a column gives back what was pushed, as long as it is not forgotten', () => {
   const step = fc.record({
@@ -9,7 +9,7 @@ test('a column gives back what was pushed, as long as it is not forgotten', () =
   });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 8 }), (steps) => {
-      const column = new Column();
+      const column = new ChunkedArray();
       const valueAt = (place: number): number => Math.imul(place + 1, 0x9e37_79b1) >>> 0;
       let least = 0;
       for (const { push, forget } of steps) {

@@ -3,24 +3,24 @@ import { resolve } from 'node:path';
 import { RumeurError } from '../model/base/errors.js';
 import { hasLive, isLive, keyOf } from '../model/cell.js';
 import { isIdempotencyRecordKey } from '../model/idempotency.js';
-import { toDiskError } from './errors.js';
-import { lockDirectory } from './lock.js';
-import { DamagedLog } from './log/corruption-error.js';
-import { DiskPort } from './log/disk-file-system.js';
-import type { Port } from './log/file-system.js';
-import { RecordReader } from './log/record.js';
-import { type Found, Replay } from './log/replay.js';
-import { logName } from './log/segments.js';
-import type { Index } from './index/index.js';
-import { openStore } from './open.js';
-import { inSlices } from './cooperative-run.js';
+import { toDiskError } from './disk-errors.js';
+import { lockDirectory } from './lock/directory-lock.js';
+import { CorruptionError } from './log/corruption.js';
+import { DiskFileSystem } from './log/disk-file-system.js';
+import type { FileSystem } from './log/file-system.js';
+import { RecordReader } from './log/record-codec.js';
+import { type ReplayResult, Replay } from './log/replay.js';
+import { segmentFileName } from './log/segments.js';
+import type { LogIndex } from './index/log-index.js';
+import { openStore } from './open-store.js';
+import { runCooperatively } from './cooperative-run.js';
 import type { StoreSizes } from './store.js';
 
 /*
  * What can be done with the data of a peer that does not run.
  */
 
-export interface Compaction {
+export interface CompactionResult {
   readonly before: StoreSizes;
   readonly after: StoreSizes;
 }
@@ -29,7 +29,7 @@ export interface Compaction {
  * Writes all that stands anew, and gives the rest back to the disk. The peer keeps its ids.
  * @throws RumeurError `IN_USE` while the peer runs; `CONFIG_INVALID` when there is no store; `DISK_FULL`, `DISK_FAILED`: then it is as it was
  */
-export async function compactStore(directory: string, newId: () => string): Promise<Compaction> {
+export async function compactStore(directory: string, newId: () => string): Promise<CompactionResult> {
   await checkIsStore(directory);
   const store = await openStore({ directory, newId });
   const before = store.sizes();
@@ -73,39 +73,39 @@ export async function verifyStore(
 ): Promise<StoreReport> {
   await checkIsStore(directory);
   const lock = await lockDirectory(resolve(directory));
-  const port = new DiskPort(resolve(directory));
+  const fs = new DiskFileSystem(resolve(directory));
   try {
-    const found = await inSlices(new Replay(port).run(false)).catch(orDamage);
-    const isSound = !(found instanceof DamagedLog);
-    const segments = isSound ? found.segments : (await inSlices(new Replay(port).run(true))).aside;
-    const problems = await inSlices(problemsIn(port, segments, progress));
+    const found = await runCooperatively(new Replay(fs).run(false)).catch(catchCorruption);
+    const isSound = !(found instanceof CorruptionError);
+    const segments = isSound ? found.segments : (await runCooperatively(new Replay(fs).run(true))).aside;
+    const problems = await runCooperatively(findProblems(fs, segments, progress));
     // Of a file that is gone nothing can be read.
     if (!isSound && found.place && problems.length === 0) problems.push(found.place);
-    return { buckets: isSound ? reportOf(found.index) : {}, problems };
+    return { buckets: isSound ? buildReport(found.index) : {}, problems };
   } catch (error) {
     throw toDiskError(error, directory);
   } finally {
-    await port.close();
+    await fs.close();
     await lock.release();
   }
 }
 
-function orDamage(error: unknown): DamagedLog {
-  if (error instanceof DamagedLog) return error;
+function catchCorruption(error: unknown): CorruptionError {
+  if (error instanceof CorruptionError) return error;
   throw error;
 }
 
-function* problemsIn(
-  port: Port,
-  segments: Found['segments'],
+function* findProblems(
+  fs: FileSystem,
+  segments: ReplayResult['segments'],
   progress: (done: number, total: number) => void,
 ): Generator<undefined, StoreProblem[], undefined> {
   const problems: StoreProblem[] = [];
   const total = segments.reduce((sum, [, length]) => sum + length, 0);
   let before = 0;
   for (const [segment, length] of segments) {
-    const file = logName(segment);
-    for (const { at, end, record } of new RecordReader(port, file).all(length, true)) {
+    const file = segmentFileName(segment);
+    for (const { at, end, record } of new RecordReader(fs, file).all(length, true)) {
       if (!record) problems.push({ file, at });
       progress(before + end, total);
       yield;
@@ -115,7 +115,7 @@ function* problemsIn(
   return problems;
 }
 
-function reportOf(index: Index): Record<string, BucketReport> {
+function buildReport(index: LogIndex): Record<string, BucketReport> {
   const buckets = [...index.buckets].map((name): [string, BucketReport] => {
     let [keys, entries, tombstones] = [0, 0, 0];
     for (const cell of index.all(name)) {
@@ -131,7 +131,10 @@ function reportOf(index: Index): Record<string, BucketReport> {
 
 async function checkIsStore(directory: string): Promise<void> {
   const found = await stat(directory).catch(() => undefined);
-  if (found?.isDirectory() === true && new DiskPort(directory).list().some((name) => name.endsWith('.log')))
+  if (
+    found?.isDirectory() === true &&
+    new DiskFileSystem(directory).list().some((name) => name.endsWith('.log'))
+  )
     return;
   throw new RumeurError('CONFIG_INVALID', `there is no store in ${directory}`, {
     hint: 'start the peer once, or name the config that it runs with',

@@ -4,21 +4,21 @@ import { hasLive, isLive, keyOf } from '../model/cell.js';
 import { isIdempotencyRecordKey } from '../model/idempotency.js';
 import type { StoredBucket, StoredState } from '../replica/state/batch.js';
 import { Sums } from '../replica/state/range-hash-tree.js';
-import type { Index } from './index/index.js';
-import type { Replayed } from './log/replayed.js';
+import type { LogIndex } from './index/log-index.js';
+import type { LogContents } from './log/replay.js';
 import { FIRST_KEY } from '../model/policies/leader.js';
 
 /** Keys that are counted in one go. */
-const PIECE = 1024;
+const KEYS_PER_YIELD = 1024;
 
 /** What a replica begins with. Every `yield` is a moment for others to have their turn. */
-export function* storedState(
-  { index, state, aside }: Pick<Replayed, 'index' | 'state' | 'aside'>,
+export function* loadStoredState(
+  { index, state, aside }: Pick<LogContents, 'index' | 'state' | 'aside'>,
   { peer, origin }: { readonly peer: PeerId; readonly origin: OriginId },
 ): Generator<undefined, StoredState, undefined> {
   const buckets = new Map<BucketName, StoredBucket>();
   for (const [name, { vector, floor, recentWriters, droppedUpTo, ledger }] of state.buckets) {
-    const counts = yield* countsOf(index, name, ledger ? FIRST_KEY : '');
+    const counts = yield* countEntries(index, name, ledger ? FIRST_KEY : '');
     buckets.set(name, {
       vector: vector.clone(),
       floor: floor.clone(),
@@ -40,8 +40,8 @@ export function* storedState(
   };
 }
 
-function* countsOf(
-  index: Index,
+function* countEntries(
+  index: LogIndex,
   name: BucketName,
   firstKey: string,
 ): Generator<undefined, Pick<StoredBucket, 'keys' | 'tombstones' | 'sums'>, undefined> {
@@ -56,7 +56,7 @@ function* countsOf(
         tombstones++;
         sums.ttl.update('add', entry);
       }
-    if (++cells % PIECE === 0) yield;
+    if (++cells % KEYS_PER_YIELD === 0) yield;
   }
   return { keys, tombstones, sums };
 }

@@ -1,12 +1,12 @@
 import { expect, test } from '@jest/globals';
 import type { OriginId, PeerId } from '../../../../src/model/base/ids.js';
 import { Log } from '../../../../src/storage/log/log.js';
-import { MemoryPort } from '../../../../src/storage/log/memory-file-system.js';
-import { type Found, Replay } from '../../../../src/storage/log/replay.js';
+import { MemoryFileSystem } from '../../../../src/storage/log/memory-file-system.js';
+import { type ReplayResult, Replay } from '../../../../src/storage/log/replay.js';
 
 const ids = { peer: 'p'.repeat(21) as PeerId, origin: 'o'.repeat(21) as OriginId };
 
-function replay(port: MemoryPort): Found {
+function replay(port: MemoryFileSystem): ReplayResult {
   const run = new Replay(port).run(false);
   for (;;) {
     const { done, value } = run.next();
@@ -15,7 +15,7 @@ function replay(port: MemoryPort): Found {
 }
 
 test('the mark of a clean close is void once a later segment was begun, readable or not', async () => {
-  const port = new MemoryPort();
+  const port = new MemoryFileSystem();
   const failed = (error: unknown): never => {
     throw error;
   };

@@ -1,6 +1,6 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { describe, expect, test } from '@jest/globals';
-import { lockDirectory } from '../../../src/storage/lock.js';
+import { lockDirectory } from '../../../src/storage/lock/directory-lock.js';
 import { requireProgram } from '../../tools/programs.js';
 import { SmallDisk } from '../../tools/small-disk.js';
 import { folder, hold, inUseBy } from './lock-holders.js';

@@ -13,18 +13,18 @@ import type { LedgerRow, StoredLedger } from '../../replica/core/hard-state.js';
 export type VectorRows = readonly (readonly [OriginId, Intervals])[];
 
 /** A large vector as a patch of the version vector that its bucket has at this place of the log. */
-export interface PatchNote {
+export interface VectorPatch {
   /** How many dots the vector of the bucket covers. It differs if records before this one were damaged. */
   readonly base: number;
   readonly rows: VectorRows;
   readonly removed: readonly OriginId[];
 }
 
-export type VectorNote = VectorRows | PatchNote;
+export type EncodedVector = VectorRows | VectorPatch;
 type BucketRow = readonly [bucket: BucketName, origin: OriginId, seqs: Intervals];
 
-/** Of a change. Absent fields: nothing of that kind. */
-export interface ChangeNote {
+/** The JSON part of a change record. An absent field means no change of that kind. */
+export interface ChangeMetadata {
   /** How many of the frames, the last ones, hold writes that stand beside others of their key instead of replacing them. */
   beside?: number;
   /** Writes that stand no more, with nothing in their place. */
@@ -41,7 +41,7 @@ export interface ChangeNote {
   clock?: string;
   origin?: OriginId;
   addresses?: readonly AddressRecord[];
-  members?: readonly MemberNote[];
+  members?: readonly EncodedMember[];
   forgotten?: readonly PeerId[];
   /** Votes and undecided writes of buckets with a leader. */
   ledgers?: readonly LedgerRow[];
@@ -49,21 +49,21 @@ export interface ChangeNote {
   restored?: true;
 }
 
-export interface MemberNote {
+export interface EncodedMember {
   readonly peer: PeerId;
   readonly name: string;
   readonly url: string | null;
   readonly number: string;
   readonly origins: readonly OriginId[];
-  readonly vectors: readonly (readonly [BucketName, VectorNote])[];
+  readonly vectors: readonly (readonly [BucketName, EncodedVector])[];
   /** The stamps of what others have decided about it; those that are absent are 0. */
   readonly words?: Partial<Record<keyof Words, string>>;
 }
 
-export interface BucketNote {
+export interface EncodedBucket {
   readonly name: BucketName;
   readonly vector: VectorRows;
-  readonly floor: VectorNote;
+  readonly floor: EncodedVector;
   /** Only with a large vector: the writers whose rows changed last, newest first. */
   readonly recentWriters?: readonly OriginId[];
   readonly droppedUpTo: string;
@@ -71,8 +71,11 @@ export interface BucketNote {
   readonly ledger?: StoredLedger;
 }
 
-/** Of a head: all that is known beside the writes, as of this place of the log, and which segments it is made of. */
-export interface HeadNote {
+/**
+ * The first record of a segment (its "head" in docs/LOG.md): all metadata at this position of the log, and
+ * the list of live segments.
+ */
+export interface Checkpoint {
   readonly format: number;
   readonly peer: PeerId;
   readonly origin: OriginId;
@@ -80,37 +83,41 @@ export interface HeadNote {
   readonly inode: string;
   readonly clock: string;
   readonly cluster?: string;
-  readonly buckets: readonly BucketNote[];
+  readonly buckets: readonly EncodedBucket[];
   readonly addresses: readonly AddressRecord[];
-  readonly members: readonly MemberNote[];
+  readonly members: readonly EncodedMember[];
   /** The older segments that count, and how long they are, oldest first. */
   readonly segments: readonly (readonly [number: number, length: number])[];
   /** Those of a former life of the store that ended by damage: what they hold may still have to be put back. */
   readonly aside?: readonly (readonly [number: number, length: number])[];
 }
 
-export const FORMAT = 2;
+export const LOG_FORMAT = 2;
 
-export const rowsOf = (vector: VersionVector): VectorRows => [...vector.entries()];
+export const toVectorRows = (vector: VersionVector): VectorRows => [...vector.entries()];
 
 /** Returns the version vector of a bucket, if the store has that bucket. */
 export type BaseVectors = (bucket: BucketName) => VersionVector | undefined;
 
-export function vectorToNote(vector: VersionVector, base: VersionVector | undefined): VectorNote {
+export function encodeVector(vector: VersionVector, base: VersionVector | undefined): EncodedVector {
   const patch = base && vector.compactDiff(base);
-  return patch ? { base: base.count(), rows: rowsOf(patch.rows), removed: patch.removed } : rowsOf(vector);
+  return patch
+    ? { base: base.count(), rows: toVectorRows(patch.rows), removed: patch.removed }
+    : toVectorRows(vector);
 }
 
-export const vectorFromNote = (note: VectorNote, base = new VersionVector()): VersionVector =>
-  'base' in note ? base.patched({ ...note, rows: new VersionVector(note.rows) }) : new VersionVector(note);
+export const decodeVector = (encoded: EncodedVector, base = new VersionVector()): VersionVector =>
+  'base' in encoded
+    ? base.patched({ ...encoded, rows: new VersionVector(encoded.rows) })
+    : new VersionVector(encoded);
 
-export const memberToNote = (record: MemberRecord, baseOf: BaseVectors): MemberNote => ({
+export const encodeMember = (record: MemberRecord, getBase: BaseVectors): EncodedMember => ({
   peer: record.peer,
   name: record.name,
   url: record.url,
   number: stampToText(record.number),
   origins: record.origins,
-  vectors: record.vectors.map(([bucket, vector]) => [bucket, vectorToNote(vector, baseOf(bucket))]),
+  vectors: record.vectors.map(([bucket, vector]) => [bucket, encodeVector(vector, getBase(bucket))]),
   words: Object.fromEntries(
     WORDS.filter((word) => record[word] !== STAMP_ZERO).map((word) => [word, stampToText(record[word])]),
   ),
@@ -120,18 +127,22 @@ export const memberToNote = (record: MemberRecord, baseOf: BaseVectors): MemberN
  * If damage has changed the base of a patch, the vectors of the announcement are lost. The record then has no
  * vectors, so tombstones wait for the member, and a lower number, so the next roster exchange replaces it.
  */
-export function memberFromNote(
-  { vectors, number, words = {}, ...rest }: MemberNote,
-  baseOf: BaseVectors,
+export function decodeMember(
+  { vectors, number, words = {}, ...rest }: EncodedMember,
+  getBase: BaseVectors,
 ): MemberRecord {
-  const isLost = vectors.some(([bucket, note]) => 'base' in note && note.base !== baseOf(bucket)?.count());
+  const isLost = vectors.some(
+    ([bucket, encoded]) => 'base' in encoded && encoded.base !== getBase(bucket)?.count(),
+  );
   return {
     ...rest,
-    vectors: isLost ? [] : vectors.map(([bucket, note]) => [bucket, vectorFromNote(note, baseOf(bucket))]),
-    number: (stampOf(number) - (isLost ? 1n : 0n)) as Stamp,
-    ...(Object.fromEntries(WORDS.map((word) => [word, stampOf(words[word])])) as unknown as Words),
+    vectors: isLost
+      ? []
+      : vectors.map(([bucket, encoded]) => [bucket, decodeVector(encoded, getBase(bucket))]),
+    number: (parseStamp(number) - (isLost ? 1n : 0n)) as Stamp,
+    ...(Object.fromEntries(WORDS.map((word) => [word, parseStamp(words[word])])) as unknown as Words),
   };
 }
 
-export const stampOf = (text: string | undefined): Stamp =>
+export const parseStamp = (text: string | undefined): Stamp =>
   text === undefined ? STAMP_ZERO : (stampFromText(text) ?? STAMP_ZERO);

@@ -2,7 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import type { OriginId } from '../../../src/model/base/ids.js';
 import { stampAt } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { memberFromNote, memberToNote } from '../../../src/storage/state/metadata-records.js';
+import { decodeMember, encodeMember } from '../../../src/storage/metadata/metadata-records.js';
 import { type MemberRecord, NO_WORDS } from '../../../src/protocol/member-records.js';
 import { BUCKET, peerId } from '../replica/builders.js';
 
@@ -15,15 +15,15 @@ describe('the large vector of a member in the log', () => {
   const [own, announced] = [writers(0, 1000), writers(2, 1003)];
   const about = { peer: peerId('A'), name: 'a', url: null, number: stampAt(5), origins: [], ...NO_WORDS };
   const record: MemberRecord = { ...about, vectors: [[BUCKET, announced]] };
-  const note = memberToNote(record, () => own);
+  const metadata = encodeMember(record, () => own);
 
   test('is stored as a patch of the vector of the bucket', () => {
-    expect(JSON.stringify(note).length).toBeLessThan(500);
-    expect(memberFromNote(note, () => own).vectors[0]?.[1].toText()).toBe(announced.toText());
+    expect(JSON.stringify(metadata).length).toBeLessThan(500);
+    expect(decodeMember(metadata, () => own).vectors[0]?.[1].toText()).toBe(announced.toText());
   });
 
   test('is discarded if damage has changed that vector, so that the announcement is fetched again', () => {
-    const read = memberFromNote(note, () => writers(0, 990));
+    const read = decodeMember(metadata, () => writers(0, 990));
     expect(read.vectors).toEqual([]);
     expect(read.number).toBeLessThan(record.number);
   });

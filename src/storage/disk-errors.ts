@@ -1,24 +1,24 @@
 import { RumeurError } from '../model/base/errors.js';
-import { DamagedLog } from './log/corruption-error.js';
+import { CorruptionError } from './log/corruption.js';
 
-const FULL: ReadonlySet<unknown> = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
+const DISK_FULL_CODES: ReadonlySet<unknown> = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
 
 /** What says nothing of the disk: the process, or the machine, has too much open. */
-const PASSING: ReadonlySet<unknown> = new Set(['EMFILE', 'ENFILE', 'ENOMEM', 'EAGAIN']);
+const TRANSIENT_CODES: ReadonlySet<unknown> = new Set(['EMFILE', 'ENFILE', 'ENOMEM', 'EAGAIN']);
 
-export const isPassing = (thrown: unknown): boolean => PASSING.has(codeOf(thrown));
+export const isTransientError = (thrown: unknown): boolean => TRANSIENT_CODES.has(getErrorCode(thrown));
 
 /** What went wrong with the files in `directory`, as `DISK_FULL` or `DISK_FAILED`; errors of ours pass through. */
 export function toDiskError(thrown: unknown, directory: string): RumeurError {
   if (thrown instanceof RumeurError) return thrown;
-  const reason = messageOf(thrown);
-  if (FULL.has(codeOf(thrown))) {
+  const reason = getErrorMessage(thrown);
+  if (DISK_FULL_CODES.has(getErrorCode(thrown))) {
     return new RumeurError('DISK_FULL', `no room left for the data in ${directory}: ${reason}`, {
       hint: 'free some space: a running peer goes on by itself when there is room',
       cause: thrown,
     });
   }
-  if (thrown instanceof DamagedLog) {
+  if (thrown instanceof CorruptionError) {
     return new RumeurError('DISK_FAILED', `the data in ${directory} cannot be read: ${reason}`, {
       hint: 'check the disk; a running peer begins a new store by itself, fetches what others have and puts back what they lack',
       cause: thrown,
@@ -31,22 +31,22 @@ export function toDiskError(thrown: unknown, directory: string): RumeurError {
 }
 
 /** Of a file system that has become read-only, or was mounted so. */
-export const readOnlyDisk = (directory: string): RumeurError =>
+export const readOnlyDiskError = (directory: string): RumeurError =>
   new RumeurError('DISK_FAILED', `the file system of ${directory} can only be read`, {
     hint: 'look at the log of the system, which does that to a disk that fails; the peer goes on by itself when it can be written again',
   });
 
 /** The name that Node gives to an error of the system, `ENOENT` for one. */
-export function codeOf(thrown: unknown): string {
-  const code = fieldOf(thrown, 'code');
+export function getErrorCode(thrown: unknown): string {
+  const code = getErrorField(thrown, 'code');
   return typeof code === 'string' ? code : '';
 }
 
 /** Not by `instanceof`: an error of Node's own may come from another realm. */
-export const fieldOf = (thrown: unknown, field: string): unknown =>
+export const getErrorField = (thrown: unknown, field: string): unknown =>
   typeof thrown === 'object' && thrown !== null ? Reflect.get(thrown, field) : undefined;
 
-function messageOf(thrown: unknown): string {
-  const message = fieldOf(thrown, 'message');
+function getErrorMessage(thrown: unknown): string {
+  const message = getErrorField(thrown, 'message');
   return typeof message === 'string' ? message : String(thrown);
 }

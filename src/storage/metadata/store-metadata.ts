@@ -9,21 +9,21 @@ import type { Batch } from '../../replica/state/batch.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
 import {
   type BaseVectors,
-  type ChangeNote,
-  type HeadNote,
-  memberFromNote,
-  memberToNote,
-  rowsOf,
-  stampOf,
-  vectorFromNote,
-  vectorToNote,
+  type ChangeMetadata,
+  type Checkpoint,
+  decodeMember,
+  encodeMember,
+  toVectorRows,
+  parseStamp,
+  decodeVector,
+  encodeVector,
 } from './metadata-records.js';
 import { ledgerAfter, type StoredLedger } from '../../replica/core/hard-state.js';
 
 /** How many recent writers of a bucket the head of a log segment stores. */
-const MAX_NOTED_WRITERS = 128;
+const MAX_STORED_WRITERS = 128;
 
-export interface BucketState {
+export interface BucketMetadata {
   readonly vector: VersionVector;
   readonly recentWriters: RecentWriters;
   readonly floor: VersionVector;
@@ -34,18 +34,21 @@ export interface BucketState {
   ledger?: StoredLedger | undefined;
 }
 
-/** All that a store remembers beside the writes. Every head of the log tells it anew, so it never goes with an old segment. */
-export class SmallState {
-  readonly buckets = new Map<BucketName, BucketState>();
+/**
+ * Everything that a store keeps besides the writes. Each checkpoint contains all of it, so deleting an old
+ * segment loses none.
+ */
+export class StoreMetadata {
+  readonly buckets = new Map<BucketName, BucketMetadata>();
   readonly members = new Map<PeerId, MemberRecord>();
-  readonly #baseOf: BaseVectors = (name) => this.buckets.get(name)?.vector;
+  readonly #getBase: BaseVectors = (name) => this.buckets.get(name)?.vector;
   clock: Stamp = STAMP_ZERO;
   /** To which the data belongs; `undefined` where no config has named it yet. */
   cluster: string | undefined;
   origin: OriginId | undefined;
   addresses: readonly AddressRecord[] = [];
 
-  bucket(name: BucketName): BucketState {
+  bucket(name: BucketName): BucketMetadata {
     let bucket = this.buckets.get(name);
     if (bucket === undefined) {
       bucket = {
@@ -74,97 +77,109 @@ export class SmallState {
   }
 
   /** Takes a batch whose frames are covered already. @returns what a replay could not know from the frames alone */
-  take(batch: Batch): ChangeNote {
-    const note = this.#changesOf(batch);
-    this.replay(note);
-    return note;
+  applyBatch(batch: Batch): ChangeMetadata {
+    const metadata = this.#diff(batch);
+    this.replay(metadata);
+    return metadata;
   }
 
-  #changesOf(batch: Batch): ChangeNote {
+  #diff(batch: Batch): ChangeMetadata {
     const { vectors, floors, dropped, clock, origin, addresses, members, forgotten } = batch;
-    const note: ChangeNote = {};
+    const metadata: ChangeMetadata = {};
     for (const { bucket, origin: writer, intervals } of vectors) {
       const known = this.bucket(bucket).vector.get(writer);
       if (equal(known, intervals)) continue;
-      if (subtract(known, intervals).length > 0) (note.vectors ??= []).push([bucket, writer, intervals]);
-      else (note.covers ??= []).push([bucket, writer, subtract(intervals, known)]);
+      if (subtract(known, intervals).length > 0) (metadata.vectors ??= []).push([bucket, writer, intervals]);
+      else (metadata.covers ??= []).push([bucket, writer, subtract(intervals, known)]);
     }
     for (const { bucket, origin: writer, intervals } of floors) {
       const more = subtract(intervals, this.bucket(bucket).floor.get(writer));
-      if (more.length > 0) (note.floors ??= []).push([bucket, writer, more]);
+      if (more.length > 0) (metadata.floors ??= []).push([bucket, writer, more]);
     }
-    if (dropped.length > 0) note.droppedUpTo = dropped.map(({ bucket, upTo }) => [bucket, stampToText(upTo)]);
-    if (clock !== undefined && clock !== this.clock) note.clock = stampToText(clock);
-    if (origin !== undefined) note.origin = origin;
-    if (addresses !== undefined) note.addresses = addresses;
-    if (members.length > 0) note.members = members.map((record) => memberToNote(record, this.#baseOf));
-    if (forgotten !== undefined) note.forgotten = forgotten;
-    if (batch.ledgers !== undefined) note.ledgers = batch.ledgers;
-    return note;
+    if (dropped.length > 0)
+      metadata.droppedUpTo = dropped.map(({ bucket, upTo }) => [bucket, stampToText(upTo)]);
+    if (clock !== undefined && clock !== this.clock) metadata.clock = stampToText(clock);
+    if (origin !== undefined) metadata.origin = origin;
+    if (addresses !== undefined) metadata.addresses = addresses;
+    if (members.length > 0) metadata.members = members.map((record) => encodeMember(record, this.#getBase));
+    if (forgotten !== undefined) metadata.forgotten = forgotten;
+    if (batch.ledgers !== undefined) metadata.ledgers = batch.ledgers;
+    return metadata;
   }
 
   /** What a change says is so from now on: when it is written, and when it is read again. */
-  replay(note: ChangeNote): void {
+  replay(metadata: ChangeMetadata): void {
     // Members come first, because their patches refer to the vectors as they were before this note.
-    for (const member of note.members ?? [])
-      this.members.set(member.peer, memberFromNote(member, this.#baseOf));
-    for (const [bucket, origin, seqs] of note.covers ?? []) this.#addDots(bucket, origin, seqs);
-    for (const [bucket, origin, seqs] of note.vectors ?? []) {
+    for (const member of metadata.members ?? [])
+      this.members.set(member.peer, decodeMember(member, this.#getBase));
+    for (const [bucket, origin, seqs] of metadata.covers ?? []) this.#addDots(bucket, origin, seqs);
+    for (const [bucket, origin, seqs] of metadata.vectors ?? []) {
       const { vector } = this.bucket(bucket);
       vector.removeAll(origin, vector.get(origin));
       vector.addAll(origin, seqs);
     }
-    for (const [bucket, origin, seqs] of note.floors ?? []) this.bucket(bucket).floor.addAll(origin, seqs);
-    for (const [bucket, stamp] of note.droppedUpTo ?? []) this.bucket(bucket).droppedUpTo = stampOf(stamp);
-    if (note.clock !== undefined) this.clock = stampOf(note.clock);
-    if (note.origin !== undefined) this.origin = note.origin;
-    if (note.addresses !== undefined) this.addresses = note.addresses;
-    for (const peer of note.forgotten ?? []) this.members.delete(peer);
-    for (const row of note.ledgers ?? [])
+    for (const [bucket, origin, seqs] of metadata.floors ?? [])
+      this.bucket(bucket).floor.addAll(origin, seqs);
+    for (const [bucket, stamp] of metadata.droppedUpTo ?? [])
+      this.bucket(bucket).droppedUpTo = parseStamp(stamp);
+    if (metadata.clock !== undefined) this.clock = parseStamp(metadata.clock);
+    if (metadata.origin !== undefined) this.origin = metadata.origin;
+    if (metadata.addresses !== undefined) this.addresses = metadata.addresses;
+    for (const peer of metadata.forgotten ?? []) this.members.delete(peer);
+    for (const row of metadata.ledgers ?? [])
       this.bucket(row.bucket).ledger = ledgerAfter(this.bucket(row.bucket).ledger, row);
   }
 
   /** As a head tells it. */
-  toNote(): Pick<HeadNote, 'clock' | 'cluster' | 'buckets' | 'addresses' | 'members'> {
+  toCheckpoint(): Pick<Checkpoint, 'clock' | 'cluster' | 'buckets' | 'addresses' | 'members'> {
     return {
       clock: stampToText(this.clock),
       ...(this.cluster === undefined ? {} : { cluster: this.cluster }),
       buckets: [...this.buckets].map(
         ([name, { vector, floor, recentWriters, droppedUpTo, policy, ledger }]) => ({
           name,
-          vector: rowsOf(vector),
-          floor: vectorToNote(floor, vector),
-          ...(vector.isLarge && { recentWriters: recentWriters.newest(MAX_NOTED_WRITERS) }),
+          vector: toVectorRows(vector),
+          floor: encodeVector(floor, vector),
+          ...(vector.isLarge && { recentWriters: recentWriters.newest(MAX_STORED_WRITERS) }),
           droppedUpTo: stampToText(droppedUpTo),
           ...(policy === undefined ? {} : { policy }),
           ...(ledger === undefined ? {} : { ledger }),
         }),
       ),
       addresses: this.addresses,
-      members: this.memberRecords.map((record) => memberToNote(record, this.#baseOf)),
+      members: this.memberRecords.map((record) => encodeMember(record, this.#getBase)),
     };
   }
 
   /** Takes over what a head says: nothing that was known before counts any more. */
-  reset(head: HeadNote): void {
+  reset(checkpoint: Checkpoint): void {
     this.buckets.clear();
     this.members.clear();
-    for (const { name, vector: rows, floor, recentWriters, droppedUpTo, policy, ledger } of head.buckets) {
+    for (const {
+      name,
+      vector: rows,
+      floor,
+      recentWriters,
+      droppedUpTo,
+      policy,
+      ledger,
+    } of checkpoint.buckets) {
       const vector = new VersionVector(rows);
       this.buckets.set(name, {
         ledger,
         policy,
         vector,
         recentWriters: new RecentWriters(recentWriters),
-        floor: vectorFromNote(floor, vector),
-        droppedUpTo: stampOf(droppedUpTo),
+        floor: decodeVector(floor, vector),
+        droppedUpTo: parseStamp(droppedUpTo),
       });
     }
-    for (const member of head.members) this.members.set(member.peer, memberFromNote(member, this.#baseOf));
-    this.clock = stampOf(head.clock);
-    this.cluster = head.cluster;
-    this.origin = head.origin;
-    this.addresses = head.addresses;
+    for (const member of checkpoint.members)
+      this.members.set(member.peer, decodeMember(member, this.#getBase));
+    this.clock = parseStamp(checkpoint.clock);
+    this.cluster = checkpoint.cluster;
+    this.origin = checkpoint.origin;
+    this.addresses = checkpoint.addresses;
   }
 
   get memberRecords(): MemberRecord[] {

@@ -1,0 +1,35 @@
+const CHUNK_LENGTH = 2 ** 12;
+
+/** An append-only array of 32-bit numbers. Dropping a prefix frees its memory. */
+export class ChunkedArray {
+  readonly #chunks = new Map<number, Uint32Array>();
+  #last: Uint32Array | undefined;
+  #end = 0;
+
+  /** How many numbers were ever pushed: the place of the next one. */
+  get end(): number {
+    return this.#end;
+  }
+
+  push(value: number): void {
+    const at = this.#end++ % CHUNK_LENGTH;
+    if (at === 0 || this.#last === undefined)
+      this.#chunks.set(
+        Math.floor((this.#end - 1) / CHUNK_LENGTH),
+        (this.#last = new Uint32Array(CHUNK_LENGTH)),
+      );
+    this.#last[at] = value;
+  }
+
+  get(slot: number): number {
+    return this.#chunks.get(Math.floor(slot / CHUNK_LENGTH))?.[slot % CHUNK_LENGTH] ?? 0;
+  }
+
+  /** Nothing below this place is asked for any more. */
+  forgetBelow(slot: number): void {
+    for (const number of this.#chunks.keys()) {
+      if ((number + 1) * CHUNK_LENGTH > slot) return;
+      this.#chunks.delete(number);
+    }
+  }
+}

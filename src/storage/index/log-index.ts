@@ -1,0 +1,249 @@
+import { firstWhere } from '../../model/base/lower-bound.js';
+import type { BucketName, OriginId } from '../../model/base/ids.js';
+import { type Cell, EMPTY_CELL } from '../../model/cell.js';
+import { isCheckOfValue } from '../../model/checksum.js';
+import { type Dot, isSameDot } from '../../model/vector/dot.js';
+import { compareEntries, type Entry } from '../../model/entry.js';
+import type { Frame } from '../../protocol/frame/frame.js';
+import type { IndexRange } from '../../replica/state/key-range.js';
+import type { View } from '../../replica/core/store-view.js';
+import { BucketIndex, type Slots } from './bucket-index.js';
+import { ChunkedArray } from './chunked-array.js';
+import type { FrameLocation } from './origin-frames.js';
+
+/**
+ * How the writes of a frame enter the index. `alone`: each replaces all writes of its key. `new`: the same,
+ * but the keys are distinct and not yet indexed. `beside`: each is added as a sibling.
+ */
+export type ApplyMode = 'alone' | 'new' | 'beside';
+
+/** Heap bytes that the index keeps for each frame, until compaction merges the frame with others. */
+export const FRAME_BYTES = 400;
+
+/**
+ * The in-memory index of the log: maps each key to the position of its live writes. Commits and replay apply
+ * their changes to it in log order.
+ */
+export class LogIndex implements View {
+  readonly #buckets = new Map<BucketName, BucketIndex>();
+  /** In the order of the log. */
+  #frames: FrameLocation[] = [];
+  readonly #checks = new ChunkedArray();
+  #liveBytes = 0;
+  /** The frame that was read last in the order of dots, as the next dots are mostly in it too. */
+  #lastOpened: { readonly frame: Frame; readonly whole: Frame; readonly keys: readonly string[] } | undefined;
+
+  /** About how much of the log stands. */
+  get liveBytes(): number {
+    return this.#liveBytes;
+  }
+
+  get frameCount(): number {
+    return this.#frames.length;
+  }
+
+  /** Estimated heap bytes of the whole index. */
+  get heapBytes(): number {
+    let bytes = FRAME_BYTES * this.#frames.length;
+    for (const { keyBytes } of this.#buckets.values()) bytes += keyBytes;
+    return bytes;
+  }
+
+  /** Frees the memory of a closed store, so that the store fits in the heap when it is opened again. */
+  clear(): void {
+    this.#buckets.clear();
+    this.#frames = [];
+  }
+
+  get buckets(): Iterable<BucketName> {
+    return this.#buckets.keys();
+  }
+
+  /** Returns the origins that have frames in a bucket. */
+  origins(name: BucketName): Iterable<OriginId> {
+    return this.#buckets.get(name)?.origins ?? [];
+  }
+
+  /** A frame has come to the end of the log, and its writes stand. */
+  addFrame(frame: Frame, segment: number, how: ApplyMode): FrameLocation {
+    const location = { frame, base: this.#checks.end, segment, liveCount: 0, tombstones: 0 };
+    const [checks, bucket] = [frame.checks(), this.#bucket(frame.bucket)];
+    this.#frames.push(location);
+    bucket.add(location);
+    for (const check of checks) {
+      this.#checks.push(check);
+      if (!isCheckOfValue(check)) location.tombstones++;
+    }
+    location.liveCount = frame.count;
+    this.#liveBytes += frame.length;
+    const keys = frame.keys();
+    for (let i = 0; i < keys.length; i++) {
+      const [key, slot] = [keys[i] as string, location.base + i];
+      if (how === 'new') bucket.insert(key, slot);
+      else if (how === 'alone') this.#replace(bucket, key, slot);
+      else this.#addSibling(bucket, key, slot);
+    }
+    return location;
+  }
+
+  /** The write at this place stands alone under its key. */
+  #replace(bucket: BucketIndex, key: string, slot: number): void {
+    const former = bucket.slots.get(key);
+    if (former === undefined) return bucket.insert(key, slot);
+    if (typeof former === 'number') this.#markSuperseded(former);
+    else for (const one of former) this.#markSuperseded(one);
+    bucket.slots.set(key, slot);
+  }
+
+  /** The write at this place stands beside the others of its key; a copy of one takes its place. */
+  #addSibling(bucket: BucketIndex, key: string, slot: number): void {
+    const others = toSlotList(bucket.slots.get(key)).filter(
+      (other) => !isSameDot(this.#getDot(other), this.#getDot(slot)),
+    );
+    if (others.length === 0) return this.#replace(bucket, key, slot);
+    this.#keepOnly(bucket, key, others);
+    bucket.slots.set(key, [...others, slot]);
+  }
+
+  /** The write with this dot stands no more under its key. */
+  remove(name: BucketName, key: string, dot: Dot): void {
+    const bucket = this.#bucket(name);
+    const rest = toSlotList(bucket.slots.get(key)).filter((slot) => !isSameDot(this.#getDot(slot), dot));
+    this.#keepOnly(bucket, key, rest);
+  }
+
+  /** Only these are left of what stands under the key. */
+  #keepOnly(bucket: BucketIndex, key: string, rest: readonly number[]): void {
+    const former = toSlotList(bucket.slots.get(key));
+    for (const slot of former) if (!rest.includes(slot)) this.#markSuperseded(slot);
+    if (rest.length > 0) bucket.slots.set(key, rest.length > 1 ? rest : (rest[0] as number));
+    else if (former.length > 0) bucket.remove(key);
+  }
+
+  /** The write at this place stands no more. */
+  #markSuperseded(slot: number): void {
+    const location = this.#find(slot);
+    location.liveCount--;
+    this.#liveBytes -= location.frame.length / location.frame.count;
+    if (!isCheckOfValue(this.#checks.get(slot))) location.tombstones--;
+  }
+
+  /** Whether the write at this place stands under the key. */
+  isCurrent(name: BucketName, key: string, slot: number): boolean {
+    const slots = this.#buckets.get(name)?.slots.get(key);
+    return typeof slots === 'number' ? slots === slot : (slots?.includes(slot) ?? false);
+  }
+
+  /** The frames of the oldest segment. */
+  *listFrames(segment: number): Iterable<FrameLocation> {
+    for (const location of this.#frames) {
+      if (location.segment !== segment) return;
+      yield location;
+    }
+  }
+
+  /** Nothing stands in this segment any more, the oldest one: its frames are forgotten. */
+  forget(segment: number): void {
+    const from = firstWhere(
+      this.#frames.length,
+      (i) => (this.#frames[i] as FrameLocation).segment !== segment,
+    );
+    this.#frames = this.#frames.slice(from);
+    this.#checks.forgetBelow(this.#frames[0]?.base ?? this.#checks.end);
+    for (const bucket of this.#buckets.values()) bucket.forget(segment);
+  }
+
+  get(name: BucketName, key: string): Cell {
+    const slots = this.#buckets.get(name)?.slots.get(key);
+    return slots === undefined ? EMPTY_CELL : this.#cell(key, slots);
+  }
+
+  /** All cells, in no order. */
+  *all(name: BucketName): Iterable<Cell> {
+    for (const [key, slots] of this.#buckets.get(name)?.slots ?? []) yield this.#cell(key, slots);
+  }
+
+  /** Those in which several writes stand, in no order. */
+  *crowded(name: BucketName): Iterable<Cell> {
+    for (const [key, slots] of this.#buckets.get(name)?.slots ?? [])
+      if (typeof slots !== 'number') yield this.#cell(key, slots);
+  }
+
+  *cells(name: BucketName, range: IndexRange): Iterable<Cell> {
+    const bucket = this.#buckets.get(name);
+    for (const key of bucket?.order.within(range) ?? [])
+      yield this.#cell(key, bucket?.slots.get(key) as Slots);
+  }
+
+  dots(...range: Parameters<View['dots']>): Iterable<Entry> {
+    return this.#rows(false, ...range);
+  }
+
+  tombstones(...range: Parameters<View['tombstones']>): Iterable<Entry> {
+    return this.#rows(true, ...range, 'rising');
+  }
+
+  #rows(deadOnly: boolean, ...range: Parameters<View['dots']>): Iterable<Entry> {
+    const [name, origin, lo, hi, order] = range;
+    const frames = this.#buckets.get(name)?.getFrames(origin);
+    return (
+      frames?.entries(lo, hi, order, (location) => this.#listLiveEntries(location, lo, hi, deadOnly)) ?? []
+    );
+  }
+
+  #listLiveEntries(location: FrameLocation, lo: number, hi: number, deadOnly: boolean): Entry[] {
+    if ((deadOnly ? location.tombstones : location.liveCount) === 0) return [];
+    const { frame, base } = location;
+    const [from, to] = [frame.firstFrom(lo), frame.firstFrom(hi + 1)];
+    if (from === to) return [];
+    const { whole, keys } = this.#openFrame(frame, deadOnly);
+    const entries: Entry[] = [];
+    for (let i = from; i < to; i++) {
+      const key = keys[i] as string;
+      if (!this.isCurrent(frame.bucket, key, base + i)) continue;
+      const check = this.#checks.get(base + i);
+      if (!deadOnly || !isCheckOfValue(check)) entries.push(whole.entry(i, key, check));
+    }
+    return entries;
+  }
+
+  /** Whoever goes through the writes of an origin mostly wants their values too: one read instead of one for each, or for each gap. */
+  #openFrame(frame: Frame, deadOnly: boolean): { readonly whole: Frame; readonly keys: readonly string[] } {
+    if (deadOnly) return { whole: frame, keys: frame.keys() };
+    if (this.#lastOpened?.frame !== frame) {
+      const whole = frame.atHand();
+      this.#lastOpened = { frame, whole, keys: whole.keys() };
+    }
+    return this.#lastOpened;
+  }
+
+  #cell(key: string, slots: Slots): Cell {
+    if (typeof slots === 'number') return [this.getEntry(key, slots)];
+    return slots.map((slot) => this.getEntry(key, slot)).sort(compareEntries);
+  }
+
+  getEntry(key: string, slot: number): Entry {
+    const location = this.#find(slot);
+    return location.frame.entry(slot - location.base, key, this.#checks.get(slot));
+  }
+
+  #getDot(slot: number): Dot {
+    const { frame, base } = this.#find(slot);
+    return { origin: frame.origin, seq: frame.seq(slot - base) };
+  }
+
+  #find(slot: number): FrameLocation {
+    return this.#frames[
+      firstWhere(this.#frames.length, (i) => (this.#frames[i] as FrameLocation).base > slot) - 1
+    ] as FrameLocation;
+  }
+
+  #bucket(name: BucketName): BucketIndex {
+    let bucket = this.#buckets.get(name);
+    if (bucket === undefined) this.#buckets.set(name, (bucket = new BucketIndex()));
+    return bucket;
+  }
+}
+
+const toSlotList = (slots: Slots | undefined): readonly number[] =>
+  slots === undefined ? [] : typeof slots === 'number' ? [slots] : slots;

@@ -1,0 +1,248 @@
+import { mkdir, open as openFile, writeFile } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import process from 'node:process';
+import { RumeurError } from '../model/base/errors.js';
+import type { StoredState } from '../replica/state/batch.js';
+import type { View } from '../replica/core/store-view.js';
+import {
+  getErrorCode,
+  getErrorField,
+  isTransientError,
+  readOnlyDiskError,
+  toDiskError,
+} from './disk-errors.js';
+import { lockDirectory } from './lock/directory-lock.js';
+import { CorruptionError } from './log/corruption.js';
+import { DiskFileSystem } from './log/disk-file-system.js';
+import { Log } from './log/log.js';
+import { MemoryFileSystem } from './log/memory-file-system.js';
+import type { FileSystem } from './log/file-system.js';
+import { Replay, type ReplayResult } from './log/replay.js';
+import { LogStore, computeSizes } from './log-store.js';
+import { runCooperatively } from './cooperative-run.js';
+import type { Provenance, ReadableStore, Store, StoreSizes } from './store.js';
+import { loadStoredState } from './load-replica-state.js';
+import { checkManifest, recordManifest, type Manifest } from './manifest.js';
+import { assert } from '../model/base/assert.js';
+import { isId, type OriginId, type PeerId } from '../model/base/ids.js';
+
+export interface StoreOptions {
+  /** Where the data is; made when it is missing. Nobody else may use it while the store is open. */
+  readonly directory: string;
+  /** A new random id, 21 characters of nanoid's alphabet: for the peer id and the origin. */
+  readonly newId: () => string;
+  /** Checked against what the store was under; without them nothing is. */
+  readonly manifest?: Manifest;
+  /** Whether another process runs from a copy of it: then it goes on as a new peer. */
+  readonly hasRunningCopy?: boolean;
+  /** Whether the last life of the store has ended in a way after which nobody knows what is on the disk. */
+  readonly isUnreliable?: boolean;
+  /** Told when the log is damaged, and a new life begins beside it. */
+  readonly onCorruption?: (error: CorruptionError) => void;
+  /** Told when a store that has begun fails so that the next opening must not build on it. */
+  readonly onUnreliable?: () => void;
+  /** Told when a store has begun that can be built upon. */
+  readonly onBegun?: () => void;
+  /** Called repeatedly while the log is loaded. If it rejects, the store does not open. */
+  readonly checkMemory?: (indexBytes: number) => Promise<void>;
+}
+
+/** Files of stores of version 0.1 and before. */
+const LEGACY_FILES: ReadonlySet<string> = new Set(['data.mdb', 'level']);
+
+/**
+ * Opens the store in a directory, or makes one there; for reading so far: nothing in it is written to before `begin`.
+ * @throws RumeurError `IN_USE` when another process, or this one, has it open; `CONFIG_INVALID` when the directory is none or holds the
+ * store of another version, or under other terms; `DISK_FULL`, `DISK_FAILED`
+ */
+export async function openStore(options: StoreOptions): Promise<ReadableStore> {
+  const directory = resolve(options.directory);
+  try {
+    await makeDirectory(directory);
+    const lock = await lockDirectory(directory);
+    const fs = new DiskFileSystem(directory);
+    const release = async (): Promise<void> => {
+      await fs.close();
+      await lock.release();
+    };
+    try {
+      rejectLegacyStore(fs, directory);
+      const found = await replay(fs, options);
+      if (options.manifest) checkManifest(found, options.manifest, directory);
+      const setup = { ...options, directory, isReadOnly: lock.isReadOnly, release };
+      return new ReadableLog(fs, found, await loadIfPresent(found), setup);
+    } catch (error) {
+      await release();
+      throw error;
+    }
+  } catch (error) {
+    throw directoryError(error, directory);
+  }
+}
+
+/** A store that ends with its process. @param fs its files; default: none yet */
+export async function openMemory(
+  newId: () => string,
+  fs: FileSystem = new MemoryFileSystem(),
+): Promise<ReadableStore> {
+  const found = await replay(fs, {});
+  const release = (): Promise<void> => Promise.resolve();
+  const setup = { directory: undefined, newId, isReadOnly: false, release };
+  return new ReadableLog(fs, found, await loadIfPresent(found), setup);
+}
+
+function rejectLegacyStore(fs: FileSystem, directory: string): void {
+  const found = fs.list().find((name) => LEGACY_FILES.has(name));
+  if (found === undefined) return;
+  throw new RumeurError(
+    'CONFIG_INVALID',
+    `${directory} holds the store of an earlier version of Rumeur (${found}), which this one does not read`,
+    {
+      hint: 'it was left as it is: start it once more with that version and export it, set dataDir to another directory, and import it there; or let the other peers bring everything',
+    },
+  );
+}
+
+async function replay(
+  fs: FileSystem,
+  { onCorruption, checkMemory }: Pick<StoreOptions, 'onCorruption' | 'checkMemory'>,
+): Promise<ReplayResult> {
+  try {
+    const replaying = new Replay(fs);
+    return await runCooperatively(replaying.run(false), () => checkMemory?.(replaying.indexBytes));
+  } catch (error) {
+    if (!(error instanceof CorruptionError)) throw error;
+    onCorruption?.(error);
+    return await runCooperatively(new Replay(fs).run(true));
+  }
+}
+
+const loadIfPresent = (found: ReplayResult): Promise<StoredState> | undefined =>
+  found.ids && runCooperatively(loadStoredState(found, found.ids));
+
+interface ReadableLogOptions extends Omit<StoreOptions, 'directory'> {
+  /** `undefined`: in memory. */
+  readonly directory: string | undefined;
+  readonly isReadOnly: boolean;
+  readonly release: () => Promise<void>;
+}
+
+class ReadableLog implements ReadableStore {
+  readonly view: View;
+  readonly stored: StoredState | undefined;
+  readonly #fs: FileSystem;
+  #found: ReplayResult;
+  readonly #setup: ReadableLogOptions;
+
+  constructor(
+    fs: FileSystem,
+    found: ReplayResult,
+    stored: StoredState | undefined,
+    setup: ReadableLogOptions,
+  ) {
+    this.view = found.index;
+    found.corruptionHandler.handle = (error) => toDiskError(error, setup.directory ?? 'memory');
+    this.stored = stored;
+    this.#fs = fs;
+    this.#found = found;
+    this.#setup = setup;
+  }
+
+  sizes(): StoreSizes | undefined {
+    if (this.#setup.directory === undefined) return undefined;
+    const bytes = this.#found.segments.reduce((sum, [, length]) => sum + length, 0);
+    return computeSizes(bytes, this.#found.index.liveBytes);
+  }
+
+  async begin(): Promise<Store> {
+    const { directory = 'memory', isReadOnly, release } = this.#setup;
+    try {
+      if (isReadOnly) throw readOnlyDiskError(directory);
+      // What is there can be read, and is not to be built upon.
+      const isUnreliable = this.#setup.isUnreliable === true;
+      if (isUnreliable) this.#found = await runCooperatively(new Replay(this.#fs).run(true));
+      if (this.#setup.hasRunningCopy === true)
+        this.#found = { ...this.#found, isCopy: true, isUntouched: false };
+      if (this.#setup.manifest) recordManifest(this.#found.state, this.#setup.manifest);
+      const ids = chooseIds(this.#found, this.#setup.newId);
+      const known = isUnreliable ? undefined : this.stored;
+      const stored = known ?? (await runCooperatively(loadStoredState(this.#found, ids)));
+      return await this.#begin(ids, { ...stored, peerId: ids.peer, origin: ids.origin });
+    } catch (error) {
+      await release();
+      this.#found.index.clear();
+      throw toDiskError(error, directory);
+    }
+  }
+
+  #begin(ids: ReturnType<typeof chooseIds>, initial: StoredState): Promise<Store> {
+    const { directory, release, onUnreliable, onBegun } = this.#setup;
+    const provenance = getProvenance(this.#found);
+    return new Promise((resolve, reject) => {
+      let store: LogStore | undefined;
+      const failed = (thrown: unknown, isUnreliable: boolean): RumeurError => {
+        if (isUnreliable && !isTransientError(thrown)) onUnreliable?.();
+        const error = toDiskError(thrown, directory ?? 'memory');
+        if (store) store.fail(error);
+        else reject(error);
+        return error;
+      };
+      const log = new Log(this.#fs, this.#found, ids, { failed }, () => {
+        store = new LogStore(log, this.#fs, { provenance, initial, directory }, release);
+        onBegun?.();
+        resolve(store);
+      });
+    });
+  }
+
+  close(): Promise<void> {
+    return this.#setup.release();
+  }
+}
+
+/** Makes it so that a power loss cannot take the directory away with all that is in it. */
+async function makeDirectory(directory: string): Promise<void> {
+  const topmost = await mkdir(directory, { recursive: true });
+  if (topmost === undefined || process.platform === 'win32') return;
+  for (let made = directory; made.length >= topmost.length; made = dirname(made)) {
+    const parent = await openFile(dirname(made), 'r');
+    await parent.sync().finally(() => parent.close());
+  }
+}
+
+function directoryError(thrown: unknown, directory: string): RumeurError {
+  const code = getErrorCode(thrown);
+  if (code === 'EEXIST' || code === 'ENOTDIR') {
+    const found = getErrorField(thrown, 'path');
+    const path = typeof found === 'string' ? found : directory;
+    return new RumeurError('CONFIG_INVALID', `${path} must be a directory, and is none`, {
+      hint: 'set dataDir to a directory, or to a path where one can be made; in it nothing but a peer makes files',
+      cause: thrown,
+    });
+  }
+  return toDiskError(thrown, directory);
+}
+
+function getProvenance({ ids, isCopy, isUntouched }: ReplayResult): Provenance {
+  if (ids === undefined) return 'new';
+  if (isCopy) return 'copied';
+  return isUntouched ? 'untouched' : 'unclean';
+}
+
+/** The ids under which a store goes on. @param newId makes random ones */
+export function chooseIds(found: ReplayResult, newId: () => string): { peer: PeerId; origin: OriginId } {
+  const fresh = (): string => {
+    const id = newId();
+    assert(isId(id), 'ids are 21 characters of nanoid');
+    return id;
+  };
+  const own = found.isCopy ? undefined : found.ids;
+  return {
+    peer: own?.peer ?? (fresh() as PeerId),
+    origin: (found.isUntouched ? own?.origin : undefined) ?? (fresh() as OriginId),
+  };
+}
+
+/** Keeps the data out of repositories and packages (git and npm both heed it). A disk that does not take it says why when it is written. */
+export const writeGitignore = (dataDir: string): Promise<void> =>
+  writeFile(join(dataDir, '.gitignore'), '*\n', { flag: 'wx' }).catch(() => undefined);
