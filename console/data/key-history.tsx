@@ -63,7 +63,7 @@ function asWrite({ preview, bytes, ...write }: ReplacedWrite): Write {
 function wayOf(write: Write): string {
   const { received, time } = write;
   const written = `Written at ${writerOf(write)}`;
-  if (received?.via === 'committed') return 'Decided by the voters';
+  if (received?.via === 'committed') return 'Committed by the voters';
   if (!received || received.via === 'written') return written;
   const over = received.peer?.id === write.peer?.id ? '' : ` from ${received.peer?.name ?? 'another peer'}`;
   const later = time !== null && received.at >= time ? ` ${duration(received.at - time)} later` : '';

@@ -29,7 +29,7 @@ export function Leaders({ realm }: { readonly realm: Realm }): VNode {
       <table>
         <thead>
           <tr>
-            {['Voter', 'Role', 'Term', 'Votes', 'Decided', 'Undecided'].map((title) => (
+            {['Voter', 'Role', 'Term', 'Votes', 'Commit index', 'Uncommitted'].map((title) => (
               <th key={title}>{title}</th>
             ))}
           </tr>

@@ -148,3 +148,10 @@ test('who is linked to somebody and says nothing is counted, also where nobody h
   await says(a, /is out of reach/);
   raw.destroy();
 });
+
+test('status --cluster rejects --bucket', async () => {
+  expect(await cli(['--url', '1', 'status', '--cluster', '--bucket', 'orders'])).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('does not take --bucket'),
+  });
+});

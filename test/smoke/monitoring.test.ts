@@ -110,3 +110,15 @@ test('the alerts and the dashboard ask for what peers tell', async () => {
   expect(expressions.flatMap((expression) => missing(expression, samples))).toEqual([]);
   expect(missing({ text: 'rumeur_peers{state="gone"}', shown: ['key'] }, samples)).toHaveLength(2);
 });
+
+test('exports latencies as summaries, and the replication lag in both directions', async () => {
+  const [one, two] = peers as [Peer, Peer];
+  await one.set('Pays', 'France');
+  await eventually('the write is replicated', () => two.get('Pays'));
+  const text = await (await fetch(`${one.url}/metrics`)).text();
+  expect(text).toContain('# TYPE rumeur_write_duration_seconds summary\n');
+  expect(text).toContain('# TYPE rumeur_replication_delay_seconds summary\n');
+  const labels = (pattern: RegExp): unknown[] => [...text.matchAll(pattern)].map(([, value]) => value);
+  expect(labels(/^rumeur_write_duration_seconds\{quantile="(.*)"\}/gm)).toEqual(['0.5', '0.95', '0.99']);
+  expect(labels(/^rumeur_replication_lag_writes\{peer=".+",direction="(.*)"\}/gm)).toEqual(['in', 'out']);
+});
