@@ -1,4 +1,4 @@
-import type { BucketInfo } from '../src/services/service.js';
+import type { BucketInfo } from '../src/contract/types/status.js';
 
 /** "1,200", or "1,200 (3 in conflict)". */
 export const keysText = ({ keys, conflicts }: BucketInfo): string =>

@@ -1,5 +1,5 @@
 import type { BucketComparison, DifferentWrite } from '../src/contract/types/comparison.js';
-import type { PeerInfo } from '../src/services/service.js';
+import type { PeerInfo } from '../src/contract/types/status.js';
 import { RumeurError } from '../src/model/base/errors.js';
 import type { PeerClient } from './client.js';
 import { pc } from './format/colors.js';

@@ -4,7 +4,7 @@ import { type Cell, EMPTY_CELL, isLive, without } from '../src/model/cell.js';
 import type { Entry } from '../src/model/entry.js';
 import { STAMP_ZERO } from '../src/model/timestamp.js';
 import type { Batch, StoredState } from '../src/replica/state/batch.js';
-import { boundsOf, type IndexRange } from '../src/replica/state/key-range.js';
+import { boundsOf, type IndexRange } from '../src/model/key-range.js';
 import type { DotOrder, View } from '../src/replica/core/store-view.js';
 import type { SimStore } from './sim-store.js';
 

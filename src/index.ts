@@ -38,7 +38,6 @@ export type {
   BucketInfo,
   BucketLag,
   BucketStatus,
-  IncrementResult,
   DiskStatus,
   GcBlocker,
   PeerInfo,
@@ -46,7 +45,8 @@ export type {
   PeerSync,
   Status,
   SyncCheck,
-} from './services/service.js';
+} from './contract/types/status.js';
+export type { IncrementResult } from './contract/types/rows.js';
 export type { LatencyStats, Percentiles } from './contract/types/latency.js';
 export type {
   ExplainedArrival,

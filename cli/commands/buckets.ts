@@ -1,4 +1,4 @@
-import type { BucketInfo } from '../../src/services/service.js';
+import type { BucketInfo } from '../../src/contract/types/status.js';
 import type { CommandModule } from '../command.js';
 import { keysText } from '../keys-text.js';
 import { print } from '../output.js';

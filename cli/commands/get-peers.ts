@@ -1,4 +1,4 @@
-import type { PeerInfo } from '../../src/services/service.js';
+import type { PeerInfo } from '../../src/contract/types/status.js';
 import type { CommandModule } from '../command.js';
 import { print } from '../output.js';
 import { shownState, table } from '../format/table.js';

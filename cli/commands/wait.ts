@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Status, SyncCheck } from '../../src/services/service.js';
+import type { Status, SyncCheck } from '../../src/contract/types/status.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { PeerClient } from '../client.js';
 import type { CommandModule } from '../command.js';

@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { pc } from '../format/colors.js';
 import { toRumeurError } from '../../src/model/base/errors.js';
-import type { PeerInfo } from '../../src/services/service.js';
+import type { PeerInfo } from '../../src/contract/types/status.js';
 import { PeerClient } from '../client.js';
 import { EXIT } from '../exit-codes.js';
 import { FORCED, handleInterrupts } from '../signals.js';

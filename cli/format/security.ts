@@ -1,4 +1,4 @@
-import type { PeerInfo, Status } from '../../src/services/service.js';
+import type { PeerInfo, Status } from '../../src/contract/types/status.js';
 import { pc } from './colors.js';
 import { duration } from './units.js';
 import { shownName } from '../output.js';

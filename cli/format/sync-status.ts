@@ -1,4 +1,4 @@
-import type { BucketLag, PeerSync, Status } from '../../src/services/service.js';
+import type { BucketLag, PeerSync, Status } from '../../src/contract/types/status.js';
 import { WRITERS_BUCKET } from '../../src/model/system-buckets.js';
 import { TRUST_BUCKET } from '../../src/model/security/names.js';
 import { pc } from './colors.js';

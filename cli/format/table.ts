@@ -1,6 +1,6 @@
 import Table from 'cli-table3';
 import { pc } from './colors.js';
-import type { PeerState } from '../../src/services/service.js';
+import type { PeerState } from '../../src/contract/types/status.js';
 import { shownName } from '../output.js';
 
 const BORDERLESS = Object.fromEntries(

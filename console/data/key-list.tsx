@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect } from 'preact/hooks';
-import type { Row } from '../../src/services/kv/reads.js';
+import type { Row } from '../../src/contract/types/rows.js';
 import { Problem } from '../base/use-action.js';
 import { usePoll } from '../base/hooks.js';
 import { lasting, legible } from '../base/format.js';

@@ -1,6 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import { unlessAborted, whenAborted } from './abort.js';
-import type { Soon } from '../services/service.js';
+import type { Soon } from '../contract/maybe-promise.js';
 
 /** What is read in a loop: `for await (const item of items)`. It ends when the loop is left, or the block of an `await using`. */
 export interface AsyncStream<T> extends AsyncIterableIterator<T> {

@@ -1,7 +1,6 @@
 import { RumeurError } from '../model/base/errors.js';
 import { describe, memberPath } from '../contract/json.js';
-import type { Soon } from '../services/service.js';
-import { soon } from '../contract/maybe-promise.js';
+import { type Soon, soon } from '../contract/maybe-promise.js';
 import { quote } from '../contract/suggest.js';
 
 /**

@@ -1,7 +1,7 @@
 import { toRumeurError } from '../model/base/errors.js';
 import { closedError } from '../runtime/loop.js';
 import { type AbortOption, signalIn, unlessAborted } from './abort.js';
-import type { Soon } from '../services/service.js';
+import type { Soon } from '../contract/maybe-promise.js';
 
 /** Lets the calls of a peer in until it is closed. */
 export class Gate {

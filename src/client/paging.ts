@@ -6,7 +6,8 @@ import type { OptionName } from '../contract/options.js';
 import { rangeIn } from '../services/kv/scan-handlers.js';
 import { bucketOf, READ_OPTIONS } from './peer-input.js';
 import type { ScanOptions, ReadOptions } from '../contract/types/options.js';
-import type { Page, Reads, Row, Soon } from '../services/service.js';
+import type { Page, Reads, Row } from '../contract/types/rows.js';
+import type { Soon } from '../contract/maybe-promise.js';
 import { checkKey } from '../contract/values.js';
 
 /** What is read at once for an iteration: rows, and bytes of their keys and values. */

@@ -25,8 +25,8 @@ import type {
 } from '../contract/types/options.js';
 import type { InvalidateFilter } from '../contract/pattern.js';
 import { fitted, type StandardSchema } from './bucket-schema.js';
-import type { IncrementResult, Soon } from '../services/service.js';
-import { soon } from '../contract/maybe-promise.js';
+import type { IncrementResult } from '../contract/types/rows.js';
+import { type Soon, soon } from '../contract/maybe-promise.js';
 
 /** The options of a call without the bucket, which is known. */
 export type WithoutBucket<O extends BucketOption = BucketOption> = Omit<O, 'bucket'>;

@@ -45,7 +45,9 @@ import type {
 } from '../contract/types/options.js';
 import { allWithQuorum, withQuorum } from '../services/kv/writes/quorum.js';
 import { PeerReads } from './peer-reads.js';
-import type { BucketInfo, IncrementResult, PeerService, WriteResult } from '../services/service.js';
+import type { BucketInfo } from '../contract/types/status.js';
+import type { IncrementResult, WriteResult } from '../contract/types/rows.js';
+import type { Services } from '../services/services.js';
 import type { InvalidateFilter } from '../contract/pattern.js';
 import type { RowChange } from '../contract/types/events.js';
 import { checkKey, checkKeyPart, decodeValue, encodeValue, type ValueLimits } from '../contract/values.js';
@@ -56,12 +58,12 @@ import { WatchStream } from './watch-stream.js';
 
 /** The calls of a `Peer` that read and write its data. */
 export class PeerData extends PeerReads {
-  readonly #service: PeerService;
+  readonly #service: Services;
   readonly #limits: ValueLimits;
   readonly #gate: Gate;
 
-  protected constructor(service: PeerService, limits: ValueLimits, gate: Gate) {
-    super(service, gate);
+  protected constructor(service: Services, limits: ValueLimits, gate: Gate) {
+    super(service.kv, gate);
     this.#service = service;
     this.#limits = limits;
     this.#gate = gate;
@@ -80,7 +82,7 @@ export class PeerData extends PeerReads {
         checkKey(key, this.#limits);
         const bucket = bucketOf(options, WRITE_OPTIONS);
         const op = { key, value: encodeValue(value, this.#limits), ...termsIn(options) };
-        return this.#service.write(bucket, [op], options);
+        return this.#service.kv.write(bucket, [op], options);
       },
       firstWritten,
     );
@@ -96,7 +98,7 @@ export class PeerData extends PeerReads {
     if ((options as CommitOptions | null)?.acks === undefined) return written;
     return written.then((one) =>
       this.#gate.attempt(options, () =>
-        withQuorum(this.#service, bucketOf(options, WRITE_OPTIONS), key, one, options),
+        withQuorum(this.#service.kv, bucketOf(options, WRITE_OPTIONS), key, one, options),
       ),
     );
   }
@@ -116,13 +118,13 @@ export class PeerData extends PeerReads {
         return { key, value: encodeValue(value, this.#limits) };
       });
       const bucket = bucketOf(options, COUNT_OPTIONS);
-      const results = await this.#service.write(
+      const results = await this.#service.kv.write(
         bucket,
         withIdempotencyKey(ops, options.idempotencyKey),
         options,
       );
       const written = results.map(({ version = '', timestamp = '' }) => ({ version, timestamp }));
-      return allWithQuorum(this.#service, bucket, ops, written, options);
+      return allWithQuorum(this.#service.kv, bucket, ops, written, options);
     });
   }
 
@@ -141,12 +143,12 @@ export class PeerData extends PeerReads {
         return { key, value: value === undefined ? null : encodeValue(value, this.#limits) };
       });
       const bucket = bucketOf(options, COUNT_OPTIONS);
-      const results = await this.#service.write(
+      const results = await this.#service.kv.write(
         bucket,
         withIdempotencyKey(ops, options.idempotencyKey),
         options,
       );
-      return allWithQuorum(this.#service, bucket, ops, results, options);
+      return allWithQuorum(this.#service.kv, bucket, ops, results, options);
     });
   }
 
@@ -160,7 +162,7 @@ export class PeerData extends PeerReads {
   clear(span: KeyRange & BulkDeleteOptions): Promise<number> {
     return this.#gate.attempt(span, () => {
       const bucket = bucketOf(span, [...KEY_RANGE_OPTIONS, 'all', 'dryRun']);
-      return clearRange(this.#service, bucket, rangeIn(span), span);
+      return clearRange(this.#service.kv, bucket, rangeIn(span), span);
     });
   }
 
@@ -193,7 +195,7 @@ export class PeerData extends PeerReads {
     return this.#gate.attempt(options, async () => {
       checkKey(key);
       const op = { key, touch: true, ...termsIn(options) } as const;
-      const [result] = await this.#service.write(bucketOf(options, ['bucket', 'ttlMs']), [op]);
+      const [result] = await this.#service.kv.write(bucketOf(options, ['bucket', 'ttlMs']), [op]);
       return result ?? { found: false };
     });
   }
@@ -208,7 +210,7 @@ export class PeerData extends PeerReads {
       checkKey(key);
       const bucket = bucketOf(options, DELETE_OPTIONS);
       const op = { key, value: null, ...termsIn(options) };
-      const [result = { found: false }] = await this.#service.write(bucket, [op], options);
+      const [result = { found: false }] = await this.#service.kv.write(bucket, [op], options);
       return result;
     });
     return this.#confirmed(key, deleted, options);
@@ -221,7 +223,7 @@ export class PeerData extends PeerReads {
   siblings<T = Json>(key: string, options: BucketOption = NO_OPTIONS): Promise<SiblingValues<T>> {
     return this.#gate.attempt(options, async () => {
       checkKey(key);
-      const { values, context } = await this.#service.siblings(bucketOf(options), key);
+      const { values, context } = await this.#service.kv.siblings(bucketOf(options), key);
       return { values: values.map((one) => ({ ...one, value: decodeValue(one.value) as T })), context };
     });
   }
@@ -234,7 +236,7 @@ export class PeerData extends PeerReads {
   incr(key: string, by = 1, options: BucketOption & IncrementOptions = NO_OPTIONS): Promise<IncrementResult> {
     const counted = this.#gate.attempt(options, () => {
       checkKey(key, this.#limits);
-      return this.#service.increment(bucketOf(options, COUNT_OPTIONS), key, checkStep(by), options);
+      return this.#service.kv.increment(bucketOf(options, COUNT_OPTIONS), key, checkStep(by), options);
     });
     return this.#confirmed(key, counted, options);
   }
@@ -248,7 +250,12 @@ export class PeerData extends PeerReads {
     return this.#gate.attempt(options, () => {
       checkKey(key, this.#limits);
       const bucket = bucketOf(options, IDEMPOTENCY_OPTIONS);
-      return this.#service.addMembers(bucket, key, membersOf(members, this.#limits), options.idempotencyKey);
+      return this.#service.kv.addMembers(
+        bucket,
+        key,
+        membersOf(members, this.#limits),
+        options.idempotencyKey,
+      );
     });
   }
 
@@ -260,7 +267,7 @@ export class PeerData extends PeerReads {
   ): Promise<number> {
     return this.#gate.attempt(options, () => {
       checkKey(key);
-      return this.#service.removeMembers(
+      return this.#service.kv.removeMembers(
         bucketOf(options, IDEMPOTENCY_OPTIONS),
         key,
         membersOf(members),
@@ -274,8 +281,8 @@ export class PeerData extends PeerReads {
     return this.#gate.attempt(options, async () => {
       checkKey(key);
       const bucket = bucketOf(options, READ_OPTIONS);
-      const { writes, ...about } = await readAt(this.#service, options, () =>
-        this.#service.explain(bucket, key),
+      const { writes, ...about } = await readAt(this.#service.kv, options, () =>
+        this.#service.diagnostics.explain(bucket, key),
       );
       const shown = writes.map(({ value, ...write }) =>
         value === null
@@ -288,7 +295,7 @@ export class PeerData extends PeerReads {
 
   /** The buckets by name: their policies, and how many keys they hold (of sets: members). */
   buckets(): Promise<Record<string, BucketInfo>> {
-    return this.#gate.attempt(null, () => this.#service.buckets());
+    return this.#gate.attempt(null, () => this.#service.kv.buckets());
   }
 
   /**
@@ -326,7 +333,7 @@ export class PeerData extends PeerReads {
     const bucket = bucketOf(options, ['bucket', 'prefix', 'since']);
     const { prefix = '', since = 'now' } = options;
     checkKeyPart(prefix, 'the prefix');
-    const feed = feedItems<T>((end) => this.#service.changes(bucket, prefix, since, end), this.#gate);
+    const feed = feedItems<T>((end) => this.#service.watch.changes(bucket, prefix, since, end), this.#gate);
     return itemsOf(feed, signalIn(options), (item) => item);
   }
 
@@ -340,13 +347,13 @@ export class PeerData extends PeerReads {
           stream.fail(toRumeurError(thrown));
         }
       };
-      const stop = this.#service.watch(bucket, prefix, tell, (error) => stream.fail(watchEnded(error)));
+      const stop = this.#service.watch.watch(bucket, prefix, tell, (error) => stream.fail(watchEnded(error)));
       return () => {
         forget();
         stop();
       };
     };
-    const bookmark = new Bookmark(() => this.#service.cursor(bucket, prefix));
+    const bookmark = new Bookmark(() => this.#service.watch.cursor(bucket, prefix));
     const stream = new WatchStream(start, undefined, bookmark);
     const forget = this.#gate.whenShut(() => stream.end());
     return stream;

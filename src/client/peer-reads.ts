@@ -5,7 +5,7 @@ import { readAt } from '../services/consensus/linearizable-read.js';
 import { membersIn, rowsIn } from './paging.js';
 import { bucketOf, NO_OPTIONS, READ_OPTIONS } from './peer-input.js';
 import type { ReadOptions, Json, KeyValue, ScanOptions } from '../contract/types/options.js';
-import type { Reads, Row } from '../services/service.js';
+import type { Reads, Row } from '../contract/types/rows.js';
 import { checkKey, decodeValue } from '../contract/values.js';
 
 /** The calls that read keys: of a `Peer`, and of a snapshot of it. */

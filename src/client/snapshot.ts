@@ -1,6 +1,6 @@
 import type { Gate } from './call-guard.js';
 import { PeerReads } from './peer-reads.js';
-import type { Held } from '../services/kv/reads.js';
+import type { Held } from '../contract/types/rows.js';
 
 /** All buckets as they were at one moment, whatever is written meanwhile. Close it when it is read: until then it keeps what is replaced. */
 export class Snapshot extends PeerReads {

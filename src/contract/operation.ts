@@ -2,7 +2,10 @@ import type { RumeurError } from '../model/base/errors.js';
 import type { Access, Keys } from '../model/security/grant.js';
 import type { BucketPolicy } from './types/bucket-policy.js';
 import type { ValueLimits } from './json.js';
-import type { PeerService, Soon, WriteOp, WriteResult } from '../services/service.js';
+import type { Services } from '../services/services.js';
+import type { Soon } from './maybe-promise.js';
+import type { WriteOp } from '../model/write-op.js';
+import type { WriteResult } from './types/rows.js';
 import type { ArgumentName } from './schemas/arguments.js';
 import type { OptionName, Options } from './options.js';
 
@@ -59,7 +62,7 @@ export interface Pass {
 
 /** What an operation sees of who asks for it. */
 export interface Caller {
-  readonly service: PeerService;
+  readonly service: Services;
   readonly pass: Pass;
   readonly limits: ValueLimits;
   /** One commit, within the bytes that one caller may have under way. @throws `OVERLOADED` and the service's */

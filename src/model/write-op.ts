@@ -17,6 +17,14 @@ export interface WriteContext {
 /** A local operation, as asked for; the policy of its bucket makes the content of a write of it. */
 export type LocalOp = PutOp | IncrementOp | TouchOp | InvalidateOp;
 
+/** An op as services receive it, before its TTL is converted to `endsAt`. */
+export type WriteOp = LocalOp & {
+  /** The time to live, in milliseconds. The bucket's policy must have the feature `metadata`. */
+  readonly ttlMs?: number;
+  /** An absolute alternative to `ttlMs`, in milliseconds since 1970. */
+  readonly expiresAt?: number;
+};
+
 export interface PutOp {
   readonly key: string;
   /** Valid JSON text; `null` deletes. */

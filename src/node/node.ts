@@ -2,7 +2,7 @@ import type { Server } from 'node:http';
 import type { Logger } from 'pino';
 import type { Config } from '../config/config.js';
 import { type FirstStore, openFirst } from '../runtime/initial-open.js';
-import { Keeper, roomIn } from '../runtime/supervisor.js';
+import { roomIn } from '../runtime/supervisor.js';
 import { createLogger, logNote } from '../runtime/logger.js';
 import { ConfiguredStore, type StoreOpener } from '../runtime/open-store.js';
 import { Complaints } from '../replica/core/log-throttle.js';
@@ -14,7 +14,6 @@ import type { AroundTransport } from '../net/transport.js';
 import type { RumeurError } from '../model/base/errors.js';
 import { attachHttp } from '../server/http/attach.js';
 import { attachEvents, type EventsServer } from '../server/socketio/attach.js';
-import { LocalService } from '../services/cluster/local-service.js';
 import { Meter } from '../services/meter.js';
 import { enter } from './instance-registry.js';
 import type { Steward } from '../services/diagnostics/fault-injector.js';
@@ -22,6 +21,10 @@ import type { Enclosure } from './security-module.js';
 import type { Note } from '../replica/core/step.js';
 import { allowsUnauthenticated, isSecure } from '../config/security-mode.js';
 import { policyOf } from '../model/policies/registry.js';
+import type { Services } from '../services/services.js';
+import { LocalEngine } from '../runtime/local-engine.js';
+import { TableRegistry } from '../model/base/table-registry.js';
+import { createServices } from './create-services.js';
 
 /** Connections beside those of peers and clients: page loads, polling, a doorstep for those who are refused. */
 const SPARE_CONNECTIONS = 200;
@@ -48,11 +51,11 @@ interface Opened {
 /** The parts of a running peer, opened in order and closed in the reverse. */
 export class PeerNode {
   readonly config: Config;
-  readonly service: LocalService;
+  readonly services: Services;
   readonly place: Place;
   readonly logger: Logger;
   readonly #http: Doors;
-  readonly #keeper: Keeper;
+  readonly #engine: LocalEngine;
   readonly #enclosure: Enclosure | undefined;
   readonly #events: EventsServer;
   readonly #prepareHttp: () => Promise<void>;
@@ -71,7 +74,7 @@ export class PeerNode {
     this.#http = http;
     this.place = place;
     this.#enclosure = enclosure;
-    this.#keeper = new Keeper(first, {
+    const engine = new LocalEngine(first, {
       config,
       place: this.place,
       server: http,
@@ -80,26 +83,32 @@ export class PeerNode {
       around,
       wallClock: clock,
       opener,
-      onChange: (change, at) => this.service.changed(change, at),
-      onDelivery: (delivery) => this.service.delivered(delivery),
       onNote: (note) => logNote(logger, note),
-      onLoss: (error) => this.service.lost(error),
     });
-    this.service = new LocalService(config, this.place, this.#keeper, clock, steward, enclosure);
-    enclosure?.keyring.onChange(() => this.#keeper.life.loop?.enqueue({ kind: 'wake' }));
+    this.#engine = engine;
+    const tables = new TableRegistry();
+    this.services = createServices({
+      engine,
+      config,
+      address: place,
+      wallClock: clock,
+      tables,
+      security: enclosure,
+      steward,
+    });
+    enclosure?.keyring.onChange(() => engine.enqueue({ kind: 'wake' }));
     // All that a member can ask without a link.
     enclosure?.seals.inside.on('request', ({ socket }, response) => {
       response.setHeader('connection', 'close');
-      if (enclosure.seals.isOfMember(socket)) response.end(this.service.overview.nodeSummary());
+      if (enclosure.seals.isOfMember(socket)) response.end(this.services.diagnostics.monitor.nodeSummary());
       else response.writeHead(403).end();
     });
     const report = (error: RumeurError, event: string): void =>
       logger.error({ event, err: error }, `'${event}' failed: ${error.message}`);
     const meter = new Meter();
-    const { tables } = this.service;
     http.registerTables?.(tables);
     enclosure?.registerTables(tables);
-    this.#prepareHttp = attachHttp(http.mount('/'), this.service, {
+    this.#prepareHttp = attachHttp(http.mount('/'), this.services, {
       ...config,
       meter,
       report,
@@ -107,9 +116,9 @@ export class PeerNode {
       reception: enclosure?.reception,
       fellows: steward?.urls,
       room: () => roomIn(config),
-      readTables: () => [...this.service.tables.read(), ...this.#keeper.life.replica.core.tables.read()],
+      readTables: () => [...tables.read(), ...engine.inspector.tables()],
     });
-    this.#events = attachEvents(http.mount('/socket.io/'), this.service, {
+    this.#events = attachEvents(http.mount('/socket.io/'), this.services, {
       usher: enclosure?.usher,
       limits: config.limits,
       allowedOrigins: config.allowedOrigins,
@@ -185,11 +194,12 @@ export class PeerNode {
   async #close(): Promise<void> {
     this.place.remember();
     await this.#events.close(500);
-    await this.#keeper.leave();
-    await Promise.all([this.#keeper.stop(), this.#http.close()]);
-    this.service.close();
+    const { supervisor } = this.#engine;
+    await supervisor.leave();
+    await Promise.all([supervisor.stop(), this.#http.close()]);
+    this.#engine.close();
     await this.#enclosure?.close();
-    await this.#keeper.close().finally(this.#leave);
+    await supervisor.close().finally(this.#leave);
   }
 }
 

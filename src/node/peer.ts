@@ -19,7 +19,7 @@ import type { AsValue, BucketOption, Json, Message, OpenOptions } from '../contr
 import { checkSchema, type InputOf, type OutputOf, type StandardSchema } from '../client/bucket-schema.js';
 import type { AttachedServerConfig } from './shared-config.js';
 import { splitShared } from './split-shared.js';
-import type { PeerInfo, Status, SyncCheck } from '../services/service.js';
+import type { PeerInfo, Status, SyncCheck } from '../contract/types/status.js';
 import { traceAt } from '../services/diagnostics/operations.js';
 import type { RecentMetrics, ClusterStatus, Trace } from '../contract/types/diagnostics.js';
 import type { TopicMessage } from '../contract/types/events.js';
@@ -47,10 +47,10 @@ export class Peer extends PeerData {
 
   private constructor(node: PeerNode) {
     const gate = new Gate();
-    super(node.service, node.config.limits, gate);
+    super(node.services, node.config.limits, gate);
     this.#gate = gate;
     this.#node = node;
-    this.locks = new PeerLocks(node.service, gate);
+    this.locks = new PeerLocks(node.services, gate);
   }
 
   /**
@@ -72,7 +72,7 @@ export class Peer extends PeerData {
 
   /** Names this peer across restarts: 21 characters. */
   get id(): PeerId {
-    return this.#node.service.id;
+    return this.#node.services.cluster.peerId;
   }
 
   /** What people call this peer. */
@@ -101,7 +101,7 @@ export class Peer extends PeerData {
   bucket<T = Json>(name: string, options?: { readonly schema?: StandardSchema<unknown, T> }): PeerBucket<T>;
   bucket(name: string, { schema }: { readonly schema?: StandardSchema } = {}): PeerBucket<unknown> {
     checkString(name, 'the name of a bucket');
-    this.#node.service.policyOf(name);
+    this.#node.services.kv.policy(name);
     if (schema !== undefined) checkSchema(schema);
     return new PeerBucket(this, name, schema);
   }
@@ -111,7 +111,7 @@ export class Peer extends PeerData {
     return this.#gate.attempt(options, () => {
       checkString(url, 'the url of a peer');
       checkOptions(options, []);
-      return this.#node.service.addPeer(url);
+      return this.#node.services.cluster.addPeer(url);
     });
   }
 
@@ -119,7 +119,7 @@ export class Peer extends PeerData {
   invite(options: AbortOption & InviteOptions = NO_OPTIONS): Promise<InviteResult> {
     return this.#gate.attempt(options, () => {
       checkOptions(options, ['ttlMs', 'url']);
-      return this.#node.service.invite(options);
+      return this.#node.services.cluster.invite(options);
     });
   }
 
@@ -131,7 +131,7 @@ export class Peer extends PeerData {
     return this.#gate.attempt(options, () => {
       checkString(invitation, 'an invitation');
       checkOptions(options, []);
-      return this.#node.service.join(invitation);
+      return this.#node.services.cluster.join(invitation);
     });
   }
 
@@ -140,13 +140,13 @@ export class Peer extends PeerData {
     return this.#gate.attempt(options, () => {
       checkString(name, 'the name of a token');
       checkOptions(options, ['grants', 'ttlMs']);
-      return this.#node.service.tokens().create(name, options);
+      return this.#node.services.tokens().create(name, options);
     });
   }
 
   /** Those that are not revoked, expired ones too, the oldest first. @throws `SECURITY_DISABLED` at a peer with security off */
   tokens(): Promise<TokenInfo[]> {
-    return this.#gate.attempt(null, () => this.#node.service.tokens().list());
+    return this.#gate.attempt(null, () => this.#node.services.tokens().list());
   }
 
   /** Revokes all tokens of a name, or the one with this id, and ends their sessions. @throws `SECURITY_DISABLED` at a peer with security off, `NOT_FOUND` */
@@ -154,7 +154,7 @@ export class Peer extends PeerData {
     return this.#gate.attempt(options, () => {
       checkString(nameOrId, 'the name or id of a token');
       checkOptions(options, []);
-      return this.#node.service.tokens().revoke(nameOrId);
+      return this.#node.services.tokens().revoke(nameOrId);
     });
   }
 
@@ -169,7 +169,7 @@ export class Peer extends PeerData {
     return this.#gate.attempt(options, () => {
       checkString(peer, 'the url, name or id of a peer');
       checkOptions(options, ['evict']);
-      return this.#node.service.removePeer(peer, options.evict === true);
+      return this.#node.services.cluster.removePeer(peer, options.evict === true);
     });
   }
 
@@ -177,7 +177,7 @@ export class Peer extends PeerData {
   voters(options: Pick<LeaderOption, 'bucket'> = NO_OPTIONS): Promise<Leadership> {
     return this.#gate.attempt(null, () => {
       checkOptions(options, ['bucket']);
-      return this.#node.service.led(options.bucket).leadership;
+      return this.#node.services.consensus.bucket(options.bucket).leadership;
     });
   }
 
@@ -188,7 +188,7 @@ export class Peer extends PeerData {
   setVoters(peers: Iterable<string>, options: LeaderOption = NO_OPTIONS): Promise<Leadership> {
     return this.#gate.attempt(options, () => {
       checkOptions(options, ['bucket']);
-      return setVoters(this.#node.service, peers, options);
+      return setVoters(this.#node.services, peers, options);
     });
   }
 
@@ -202,7 +202,7 @@ export class Peer extends PeerData {
   ): Promise<QuorumRecoveryResult> {
     return this.#gate.attempt(options, () => {
       checkOptions(options, ['bucket', 'acceptDataLoss']);
-      return recoverQuorum(this.#node.service, options);
+      return recoverQuorum(this.#node.services, options);
     });
   }
 
@@ -210,7 +210,7 @@ export class Peer extends PeerData {
   checkSync(options: AbortOption = NO_OPTIONS): Promise<SyncCheck> {
     return this.#gate.attempt(options, () => {
       checkOptions(options, []);
-      return this.#node.service.checkSync();
+      return this.#node.services.cluster.checkSync();
     });
   }
 
@@ -223,7 +223,7 @@ export class Peer extends PeerData {
     return this.#gate.attempt(options, () => {
       checkOptions(options, ['peer', 'bucket']);
       if (options.peer !== undefined) checkString(options.peer, 'the url, name or id of a peer');
-      return this.#node.service.verify(options);
+      return this.#node.services.cluster.verify(options);
     });
   }
 
@@ -235,7 +235,7 @@ export class Peer extends PeerData {
   whenSynced(options: AbortOption & { readonly timeoutMs?: number | undefined } = NO_OPTIONS): Promise<void> {
     return this.#gate.attempt(options, () => {
       checkOptions(options, ['timeoutMs']);
-      return this.#node.service.readiness.within(options.timeoutMs ?? Infinity);
+      return this.#node.services.status.whenReady(options.timeoutMs ?? Infinity);
     });
   }
 
@@ -247,7 +247,7 @@ export class Peer extends PeerData {
   snapshot(options: AbortOption = NO_OPTIONS): Promise<Snapshot> {
     return this.#gate.attempt(options, async () => {
       checkOptions(options, []);
-      return new Snapshot(await this.#node.service.snapshot(), this.#gate);
+      return new Snapshot(await this.#node.services.kv.snapshot(), this.#gate);
     });
   }
 
@@ -257,9 +257,9 @@ export class Peer extends PeerData {
    */
   publish<T>(topic: string, message: T & AsValue<T>): Promise<void> {
     return this.#gate.attempt(null, () => {
-      const { service, config } = this.#node;
+      const { services, config } = this.#node;
       checkKey(topic, config.limits);
-      service.publish(topic, encodeValue(message, config.limits));
+      services.pubsub.publish(topic, encodeValue(message, config.limits));
     });
   }
 
@@ -272,7 +272,7 @@ export class Peer extends PeerData {
     checkKey(pattern);
     checkOptions(options, []);
     const stream = new WatchStream<TopicMessage>((push) => {
-      const stop = this.#node.service.subscribe(pattern, (one) => push(one, one.message.length));
+      const stop = this.#node.services.pubsub.subscribe(pattern, (one) => push(one, one.message.length));
       const forget = this.#gate.whenShut(() => stream.end());
       return () => {
         forget();
@@ -287,19 +287,19 @@ export class Peer extends PeerData {
 
   /** The other peers, linked or remembered, in the order of their urls. */
   getPeers(): Promise<PeerInfo[]> {
-    return this.#gate.attempt(null, () => this.#node.service.getPeers());
+    return this.#gate.attempt(null, () => this.#node.services.cluster.getPeers());
   }
 
   /** This peer and how far it is in sync with those that it is linked to. */
   status(): Promise<Status> {
-    return this.#gate.attempt(null, () => this.#node.service.status());
+    return this.#gate.attempt(null, () => this.#node.services.status.status());
   }
 
   /** Asks all peers how they are, over the links that there are. It takes a round trip to the farthest, and a second where one does not answer. */
   clusterStatus(options: AbortOption = NO_OPTIONS): Promise<ClusterStatus> {
     return this.#gate.attempt(options, () => {
       checkOptions(options, []);
-      return this.#node.service.overview.clusterStatus();
+      return this.#node.services.diagnostics.monitor.clusterStatus();
     });
   }
 
@@ -310,13 +310,13 @@ export class Peer extends PeerData {
   trace(version: string, options: BucketOption = NO_OPTIONS): Promise<Trace> {
     return this.#gate.attempt(options, () => {
       checkOptions(options, ['bucket']);
-      return traceAt(this.#node.service, version, options.bucket);
+      return traceAt(this.#node.services, version, options.bucket);
     });
   }
 
   /** The last ten minutes of this peer, a point for every two seconds. */
   recentMetrics(): Promise<RecentMetrics> {
-    return this.#gate.attempt(null, () => this.#node.service.overview.recentMetrics());
+    return this.#gate.attempt(null, () => this.#node.services.diagnostics.monitor.recentMetrics());
   }
 
   /** Flushes, says goodbye to the others and releases port and store. May be called again. */

@@ -1,5 +1,5 @@
 import { type ErrorCode, toRumeurError } from '../model/base/errors.js';
-import type { Soon } from './service.js';
+import type { Soon } from '../contract/maybe-promise.js';
 
 type Outcome = 'ok' | ErrorCode;
 

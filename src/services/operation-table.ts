@@ -2,7 +2,6 @@ import { LEADER_OPERATIONS, reading } from './consensus/operations.js';
 import { ofBucket } from './status/status-bucket.js';
 import { DIAGNOSTICS_OPERATIONS } from './diagnostics/operations.js';
 import { addPeer, removePeer, verify } from './cluster/operations.js';
-import * as data from './kv/handlers.js';
 import { explain } from './diagnostics/explain-operation.js';
 import type { Operation } from '../contract/operation.js';
 import { invalidate, publish } from './pubsub/operations.js';
@@ -11,6 +10,7 @@ import { add, decrement, increment, members, remove } from './kv/counter-set-han
 import { ADMISSION_OPERATIONS } from './cluster/admission-operations.js';
 import { bucketsFor } from './auth/allow-all.js';
 import { TOKEN_OPERATIONS } from './auth/operations.js';
+import * as data from './kv/handlers.js';
 
 const RANGE = ['prefix', 'from', 'to'] as const;
 /** How a write is asked for again, and who is to have it. */
@@ -243,7 +243,7 @@ const TABLE = [
     access: 'read',
     touches: 'cluster',
     http: { method: 'GET', path: '/peers' },
-    run: ({ service }) => ({ value: service.getPeers() }),
+    run: ({ service }) => ({ value: service.cluster.getPeers() }),
   },
   {
     name: 'checkSync',
@@ -253,7 +253,7 @@ const TABLE = [
     access: 'read',
     touches: 'cluster',
     http: { method: 'GET', path: '/check-sync' },
-    run: async ({ service }) => ({ value: await service.checkSync() }),
+    run: async ({ service }) => ({ value: await service.cluster.checkSync() }),
   },
   {
     name: 'verify',
@@ -273,7 +273,7 @@ const TABLE = [
     access: 'read',
     touches: 'cluster',
     http: { method: 'GET', path: '/status' },
-    run: ({ service }, _args, { bucket }) => ({ value: ofBucket(service.status(), bucket) }),
+    run: ({ service }, _args, { bucket }) => ({ value: ofBucket(service.status.status(), bucket) }),
   },
   ...ADMISSION_OPERATIONS,
   ...TOKEN_OPERATIONS,

@@ -1,6 +1,6 @@
 import { expect } from '@jest/globals';
 import { type BucketName, DEFAULT_BUCKET, type OriginId } from '../../src/model/base/ids.js';
-import type { IndexRange } from '../../src/replica/state/key-range.js';
+import type { IndexRange } from '../../src/model/key-range.js';
 import type { View } from '../../src/replica/core/store-view.js';
 import { ORIGINS, plain, plainRow, type StoreModel } from './store.model.js';
 

@@ -10,7 +10,7 @@ import { RANGE_SHIFTS } from '../../src/protocol/ranges.js';
 import type { Batch, DroppedRow, Put, StoredBucket, VectorRow } from '../../src/replica/state/batch.js';
 import { type BlockSum, Sums } from '../../src/replica/state/range-hash-tree.js';
 import type { RangeLevel } from '../../src/protocol/ranges.js';
-import type { IndexRange } from '../../src/replica/state/key-range.js';
+import type { IndexRange } from '../../src/model/key-range.js';
 import type { DotOrder } from '../../src/replica/core/store-view.js';
 
 export const ORIGINS = ['A', 'B', 'C'].map((letter) => letter.repeat(21) as OriginId);

@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Socket } from 'socket.io-client';
-import type { PeerInfo } from '../../src/services/service.js';
+import type { PeerInfo } from '../../src/contract/types/status.js';
 import type { ClusterStatus } from '../../src/contract/types/diagnostics.js';
 import { type Demo, startDemo } from '../tools/demo.js';
 import { eventually } from '../tools/eventually.js';

@@ -2,7 +2,6 @@ import { describe, expect, test } from '@jest/globals';
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
-import ts from 'typescript';
 import { exitCodeOf } from '../../cli/exit-codes.js';
 import { commandEntries } from '../../cli/command-registry.js';
 import { ERROR_CODES } from '../../src/model/base/errors.js';
@@ -11,6 +10,7 @@ import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../src/protocol/limits.js';
 import { newCounters } from '../../src/replica/core/core.js';
 import { blocksOf, proseOf, readPage, readPages, ROOT, rowsOf, type Page } from '../tools/markdown.js';
 import { longTest } from '../tools/long.js';
+import ts from 'typescript';
 
 const pages = readPages();
 const operations = readPage('docs/OPERATIONS.md');
@@ -111,7 +111,7 @@ describe('docs/OPERATIONS.md', () => {
   test('lists every field of status and getPeers, and every counter', () => {
     const fields = [
       ...['Status', 'BucketStatus', 'PeerSync', 'PeerInfo'].flatMap((name) =>
-        membersOf('services/service.ts', name),
+        membersOf('contract/types/status.ts', name),
       ),
       ...['LatencyStats', 'Percentiles'].flatMap((name) => membersOf('contract/types/latency.ts', name)),
     ];

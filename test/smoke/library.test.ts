@@ -10,7 +10,7 @@ import {
   type OpenOptions,
   type PeerChange,
 } from '../../src/index.js';
-import { LocalService } from '../../src/services/cluster/local-service.js';
+import { KvService } from '../../src/services/kv/kv-service.js';
 import { Replica } from '../../src/replica/replica.js';
 import { eventually } from '../tools/eventually.js';
 import { freePorts } from '../tools/ports.js';
@@ -80,12 +80,12 @@ describe('Peer', () => {
     const value = 'x'.repeat(2 ** 18);
     for (let i = 0; i < 20; i++) await peer.set(`k${i}`, value);
     await peer.set('l', 'y'.repeat(2 ** 20 - 2));
-    const scan = jest.spyOn(LocalService.prototype, 'scan');
+    const scan = jest.spyOn(KvService.prototype, 'scan');
     const seen: string[] = [];
     for await (const { key } of peer.entries()) seen.push(key);
     const pages = await Promise.all(
       scan.mock.results.map(
-        async ({ value }) => (await (value as ReturnType<LocalService['scan']>)).rows.length,
+        async ({ value }) => (await (value as ReturnType<KvService['scan']>)).rows.length,
       ),
     );
     scan.mockRestore();

@@ -24,7 +24,7 @@ export async function startEvents(
   const service = new FakeService(['default', 'other']);
   const reports: { code: string; event: string }[] = [];
   const report = ({ code }: RumeurError, event: string): void => void reports.push({ code, event });
-  const events = attachEvents(httpServer, service, {
+  const events = attachEvents(httpServer, service.services, {
     limits: { ...TEST_LIMITS, ...limits },
     allowedOrigins,
     report,

@@ -1,23 +1,16 @@
 import { compareUtf8 } from '../../src/model/base/bytes.js';
 import { RumeurError } from '../../src/model/base/errors.js';
-import type { PutOp } from '../../src/model/write-op.js';
+import type { PutOp, WriteOp } from '../../src/model/write-op.js';
 import type { BucketComparison, VerifyOptions } from '../../src/contract/types/comparison.js';
 import type { Health } from '../../src/contract/types/health.js';
 import type { Confirmation } from '../../src/services/kv/writes/quorum.js';
 import type { Explanation } from '../../src/contract/types/explanation.js';
-import type {
-  BucketInfo,
-  Page,
-  PeerInfo,
-  PeerService,
-  Row,
-  ScanRange,
-  Status,
-  SyncCheck,
-  WriteOp,
-  WriteResult,
-} from '../../src/services/service.js';
+import type { BucketInfo, PeerInfo, Status, SyncCheck } from '../../src/contract/types/status.js';
+import type { Page, Row, ScanRange, WriteResult } from '../../src/contract/types/rows.js';
 import type { RowChange } from '../../src/contract/types/events.js';
+import type { Services } from '../../src/services/services.js';
+import type { Policy } from '../../src/model/policies/policy.js';
+import { lww } from '../../src/model/policies/lww.js';
 
 interface Watch {
   readonly bucket: string;
@@ -28,8 +21,8 @@ interface Watch {
 const ORIGIN = 'fake-origin-000000000';
 
 /** A peer without disk, network and other peers: what the Socket.IO events stand on, for their own tests. */
-export class FakeService implements PeerService {
-  readonly overview = {
+export class FakeService {
+  readonly monitor = {
     clusterStatus: none,
     trace: none,
     nodeSummary: none,
@@ -47,6 +40,13 @@ export class FakeService implements PeerService {
     this.#buckets = new Map(buckets.map((name) => [name, new Map<string, Row>()]));
   }
 
+  /** This object in the role of every service. */
+  get services(): Services {
+    const names = ['kv', 'watch', 'pubsub', 'consensus', 'cluster', 'status', 'diagnostics'] as const;
+    const services = Object.fromEntries(names.map((name) => [name, this as unknown]));
+    return { ...services, tokens: () => this.tokens() } as unknown as Services;
+  }
+
   /** Holds all later commits until the returned function is called. */
   holdDisk(): () => void {
     let release = (): void => undefined;
@@ -62,11 +62,11 @@ export class FakeService implements PeerService {
     return keys.map((key) => this.read(bucket, key));
   }
 
-  freshen(bucket: string): never {
+  readBarrier(bucket: string): never {
     throw this.#refused(bucket);
   }
 
-  led(bucket = 'default'): never {
+  bucket(bucket = 'default'): never {
     throw this.#refused(bucket);
   }
 
@@ -78,8 +78,8 @@ export class FakeService implements PeerService {
     throw new RumeurError('INTERNAL', 'this peer has no feed');
   }
 
-  policyOf(): 'lww' {
-    return 'lww';
+  policy(): Policy {
+    return lww;
   }
 
   health(): Health {

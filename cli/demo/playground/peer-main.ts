@@ -26,7 +26,7 @@ const channel: Channel<ActorCalls, StewardCalls> = new Channel<ActorCalls, Stewa
       });
     },
     rewire: (wires) => wiring.set(wires),
-    report: (traced) => node?.service.overview.nodeSummary(traced),
+    report: (traced) => node?.services.diagnostics.monitor.nodeSummary(traced),
   },
 );
 

@@ -2,7 +2,7 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import type { Status } from '../../../src/services/service.js';
+import type { Status } from '../../../src/contract/types/status.js';
 import { PeerClient } from '../../client.js';
 
 const CLI = fileURLToPath(new URL('../../../cli.js', import.meta.url));

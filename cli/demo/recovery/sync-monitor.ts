@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Status } from '../../../src/services/service.js';
+import type { Status } from '../../../src/contract/types/status.js';
 import { RumeurError } from '../../../src/model/base/errors.js';
 import type { PeerProcess } from './peer.js';
 import type { Progress } from './progress-display.js';

@@ -4,18 +4,18 @@ import { signalIn } from '../abort.js';
 import type { Gate } from '../call-guard.js';
 import { describe } from '../../contract/json.js';
 import { checkOptions, NO_OPTIONS } from '../peer-input.js';
-import type { DataService } from '../../services/service.js';
+import type { Services } from '../../services/services.js';
 import { lockWord } from '../../services/consensus/bucket-locks.js';
 import { Holder } from './lock-session.js';
 import type { LeaderOption, Lock, LockOptions, LockState } from '../../contract/types/locks.js';
 
 /** Locks over the whole cluster, in the shape of the Web Locks API. They live in a bucket with a leader, and work at any peer. */
 export class PeerLocks {
-  readonly #service: DataService;
+  readonly #service: Services;
   readonly #gate: Gate;
 
   /** @internal */
-  constructor(service: DataService, gate: Gate) {
+  constructor(service: Services, gate: Gate) {
     this.#service = service;
     this.#gate = gate;
   }
@@ -56,7 +56,11 @@ export class PeerLocks {
         'ARGUMENT_INVALID',
         `a lock is held for a function, not for ${describe(callback)}`,
       );
-    const holder = new Holder(this.#service.led(options.bucket).locks, lockWord(name, 'name'), options);
+    const holder = new Holder(
+      this.#service.consensus.bucket(options.bucket).locks,
+      lockWord(name, 'name'),
+      options,
+    );
     const forget = this.#gate.whenShut(() => holder.shut());
     return holder.hold(callback as (lock: Lock | null) => unknown).finally(forget);
   }
@@ -70,7 +74,7 @@ export class PeerLocks {
   forceUnlock(name: string, options: LeaderOption = NO_OPTIONS): Promise<readonly LockInfo[]> {
     return this.#gate.attempt(options, () => {
       checkOptions(options, ['bucket']);
-      return this.#service.led(options.bucket).locks.forceUnlock(lockWord(name, 'name'));
+      return this.#service.consensus.bucket(options.bucket).locks.forceUnlock(lockWord(name, 'name'));
     });
   }
 
@@ -78,7 +82,7 @@ export class PeerLocks {
   query(options: LeaderOption = NO_OPTIONS): Promise<LockState> {
     return this.#gate.attempt(options, () => {
       checkOptions(options, ['bucket']);
-      return this.#service.led(options.bucket).locks.query();
+      return this.#service.consensus.bucket(options.bucket).locks.query();
     });
   }
 }

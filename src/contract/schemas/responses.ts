@@ -10,7 +10,7 @@ import type {
   PeerSync,
   Status,
   SyncCheck,
-} from '../../services/service.js';
+} from '../types/status.js';
 import type { RowChange } from '../types/events.js';
 import type { OperationName } from '../../services/operation-table.js';
 import type { LatencyStats } from '../types/latency.js';

@@ -8,7 +8,7 @@ export interface TableUsage {
 /**
  * Lists the tables that grow with use, for the metrics `rumeur_table_size` and `rumeur_table_limit`.
  *
- * The owner of a table registers it once: with `core.tables` in the replica, with `service.tables` elsewhere.
+ * The owner of a table registers it once: with `core.tables` in the replica, with the node's `tables` elsewhere.
  * The owner enforces the limit; the registry only reads the size during a scrape. Every registered name needs
  * a row in docs/LIMITS.md.
  */

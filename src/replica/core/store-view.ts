@@ -1,7 +1,7 @@
 import type { BucketName, OriginId } from '../../model/base/ids.js';
 import type { Cell } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
-import type { IndexRange } from '../state/key-range.js';
+import type { IndexRange } from '../../model/key-range.js';
 
 export type DotOrder = 'falling' | 'rising';
 

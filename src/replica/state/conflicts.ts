@@ -1,7 +1,7 @@
 import { copyOf } from '../../model/base/bytes.js';
 import { type Cell, EMPTY_CELL, isLive, keyOf } from '../../model/cell.js';
 import { KeyOrder } from './key-order.js';
-import type { IndexRange } from './key-range.js';
+import type { IndexRange } from '../../model/key-range.js';
 
 const isConflict = (cell: Cell): boolean => cell.length > 1 && cell.filter(isLive).length > 1;
 

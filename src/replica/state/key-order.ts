@@ -1,6 +1,6 @@
 import { compareUtf8 } from '../../model/base/bytes.js';
 import { firstWhere } from '../../model/base/lower-bound.js';
-import { boundsOf, type KeyBounds, type IndexRange } from './key-range.js';
+import { boundsOf, type KeyBounds, type IndexRange } from '../../model/key-range.js';
 
 /** Keys in a block at most. */
 const MOST = 512;

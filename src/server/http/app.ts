@@ -1,7 +1,5 @@
 import type { RequestListener } from 'node:http';
 import { Readable } from 'node:stream';
-import cors from '@fastify/cors';
-import accepts from 'accepts';
 import {
   fastify,
   type FastifyInstance,
@@ -16,8 +14,9 @@ import { renderLine } from '../../contract/json-text.js';
 import type { Caller, Operation, Reply } from '../../contract/operation.js';
 import { listing, rangeIn } from '../../services/kv/scan-handlers.js';
 import { FREE_PASS } from '../../services/auth/allow-all.js';
-import type { Page, PeerService, Row, Soon } from '../../services/service.js';
-import { soon } from '../../contract/maybe-promise.js';
+import type { Page, Row } from '../../contract/types/rows.js';
+import type { Services } from '../../services/services.js';
+import { type Soon, soon } from '../../contract/maybe-promise.js';
 import { isStreamed, send, sendError, sendJson, type Subject } from './response.js';
 import { sendChanges } from './changes.js';
 import { NDJSON } from './streaming.js';
@@ -34,6 +33,8 @@ import { checkQueryEncoding, UnsupportedRequest } from './request-checks.js';
 import { Room } from './inflight-bytes-limiter.js';
 import { find, methodOf, pathOf, PATHS } from './routes.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
+import cors from '@fastify/cors';
+import accepts from 'accepts';
 
 export interface HttpOptions extends MetricsOptions {
   /** What people call this peer. */
@@ -54,7 +55,7 @@ export interface HttpOptions extends MetricsOptions {
 const [ROWS_AT_ONCE, BYTES_AT_ONCE] = [1000, 2 ** 16];
 
 /** The HTTP API, made of the table of operations. */
-export async function openApp(service: PeerService, options: HttpOptions): Promise<RequestListener> {
+export async function openApp(service: Services, options: HttpOptions): Promise<RequestListener> {
   const { limits, allowedOrigins, meter, report, reception } = options;
   const app: FastifyInstance = fastify({
     // A batch has some values of the greatest size.
@@ -66,7 +67,7 @@ export async function openApp(service: PeerService, options: HttpOptions): Promi
     service,
     limits,
     meter,
-    write: (bucket, ops, safety) => service.write(bucket, ops, safety),
+    write: (bucket, ops, safety) => service.kv.write(bucket, ops, safety),
     underWay: (_bytes, write) => write(),
   };
   app.decorate('room', new Room(options.tables, ({ req }) => reception?.passOf({ raw: req }).callerId));
@@ -154,7 +155,7 @@ function answer(caller: Metered, request: FastifyRequest, reply: FastifyReply): 
   const found = find(methodOf(request.method), pathOf(request));
   if (!found) return notFound(request, reply);
   const { operation } = found;
-  const call = callOf(found, request as Asked, (bucket) => caller.service.policyOf(bucket));
+  const call = callOf(found, request as Asked, (bucket) => caller.service.kv.policy(bucket));
   if (isStreamWanted(operation, request)) return stream(caller, reply, operation, call);
   if (operation.name === 'status')
     return monitorStatus(caller, call.options.bucket).then((status) => void sendJson(reply, status));
@@ -176,11 +177,11 @@ function perform(caller: Caller, operation: Operation, call: HttpCall): Soon<Rep
 }
 
 /** @throws `BUCKET_UNKNOWN` */
-function aboutOf(service: PeerService, { name }: Operation, { subject, args, options }: HttpCall): Subject {
-  const policy = subject === undefined ? 'lww' : service.policyOf(options.bucket ?? 'default');
-  const isOneWrite = policy !== 'set' && policy !== 'counter';
+function aboutOf(service: Services, { name }: Operation, { subject, args, options }: HttpCall): Subject {
+  const policy = subject === undefined ? undefined : service.kv.policy(options.bucket ?? 'default');
+  const isOneWrite = !policy?.storesMembers && !policy?.aggregate;
   const written = name === 'set' ? (args[1] as string | Uint8Array) : undefined;
-  const led = policy === 'leader' ? service.led(options.bucket ?? 'default') : undefined;
+  const led = policy?.usesConsensus ? service.consensus.bucket(options.bucket ?? 'default') : undefined;
   return { subject, isOneWrite, written, led };
 }
 
@@ -201,7 +202,7 @@ async function stream(
   // Else all would be read and dropped, long after the answer.
   let left = reply.request.method === 'HEAD' ? 1 : (options.limit ?? Infinity);
   const read = async (after = range.after): Promise<Page<Row>> =>
-    service.scan(options.bucket ?? 'default', {
+    service.kv.scan(options.bucket ?? 'default', {
       ...range,
       ...(after === undefined ? {} : { after }),
       keysOnly,
@@ -209,7 +210,7 @@ async function stream(
       maxBytes: BYTES_AT_ONCE,
     });
   // What is wrong with the question is told before anything is sent.
-  const first = await readAt(service, options, () => read());
+  const first = await readAt(service.kv, options, () => read());
   async function* lines(): AsyncGenerator<string> {
     for (let page = first; ; page = await read(page.after)) {
       left -= page.rows.length;

@@ -1,6 +1,6 @@
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http';
 import { toRumeurError } from '../../model/base/errors.js';
-import type { PeerService } from '../../services/service.js';
+import type { Services } from '../../services/services.js';
 import type { HttpOptions } from './app.js';
 import { ConsoleFiles } from './console-files.js';
 
@@ -9,7 +9,7 @@ import { ConsoleFiles } from './console-files.js';
  * peer that nobody asks over HTTP is not held up by it.
  * @returns the way to have that done now
  */
-export function attachHttp(server: Server, service: PeerService, options: HttpOptions): () => Promise<void> {
+export function attachHttp(server: Server, service: Services, options: HttpOptions): () => Promise<void> {
   let handle: RequestListener | undefined;
   let opening: Promise<void> | undefined;
   const open = async (): Promise<void> => {

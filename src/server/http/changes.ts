@@ -3,7 +3,7 @@ import { DEFAULT_BUCKET } from '../../model/base/ids.js';
 import { contentOf } from '../../services/watch/change-content.js';
 import { listedValue, renderLine } from '../../contract/json-text.js';
 import type { OptionName } from '../../contract/options.js';
-import type { PeerService } from '../../services/service.js';
+import type { Services } from '../../services/services.js';
 import type { RowChange, Told } from '../../contract/types/events.js';
 import { checkKeyPart } from '../../contract/values.js';
 import { type Asked, optionsOf } from './request.js';
@@ -15,7 +15,7 @@ export const FEED_OPTIONS: readonly OptionName[] = ['bucket', 'prefix', 'since']
 
 /** `GET /changes`: the feed, as NDJSON or as server-sent events. */
 export async function sendChanges(
-  service: PeerService,
+  service: Services,
   request: FastifyRequest,
   reply: FastifyReply,
 ): Promise<FastifyReply> {
@@ -25,7 +25,8 @@ export async function sendChanges(
   checkKeyPart(prefix, 'the prefix');
   const ending = new AbortController();
   reply.raw.once('close', () => ending.abort());
-  const from = (start: string): AsyncIterable<Told> => service.changes(bucket, prefix, start, ending.signal);
+  const from = (start: string): AsyncIterable<Told> =>
+    service.watch.changes(bucket, prefix, start, ending.signal);
   const last = headers['last-event-id'];
   const text = isEvents
     ? eventsFrom(from, typeof last === 'string' && last !== '' ? last : since)

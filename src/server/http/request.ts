@@ -1,7 +1,6 @@
 import { Buffer, isUtf8 } from 'node:buffer';
 import { RumeurError } from '../../model/base/errors.js';
 import { isDot } from '../../contract/arguments.js';
-import type { BucketPolicy } from '../../contract/types/bucket-policy.js';
 import type { ArgumentName } from '../../contract/schemas/arguments.js';
 import { memberText, partsOf } from '../../contract/json-parts.js';
 import type { Operation } from '../../contract/operation.js';
@@ -9,6 +8,7 @@ import { checkOption, OPTIONS, type OptionName, type Options } from '../../contr
 import { parseEtags } from './etag.js';
 import { checkBody } from './request-checks.js';
 import type { Found } from './routes.js';
+import type { PolicyCapabilities } from '../../model/policies/policy.js';
 
 /** A request, as far as the operations need it. */
 export interface Asked {
@@ -39,7 +39,11 @@ export const queryOptionsOf = ({ options }: Pick<Operation, 'options'>): OptionN
   options.filter((name) => !ELSEWHERE.has(name));
 
 /** @throws `ARGUMENT_INVALID`, `VALUE_INVALID`, `KEY_INVALID` */
-export function callOf(found: Found, asked: Asked, policyOf: (bucket: string) => BucketPolicy): HttpCall {
+export function callOf(
+  found: Found,
+  asked: Asked,
+  policyOf: (bucket: string) => PolicyCapabilities,
+): HttpCall {
   const { operation } = found;
   const given = optionsOf(operation, asked.query);
   if (operation.access === 'read') return buildCall(found, asked, given);
@@ -161,7 +165,7 @@ const MAX_ETAGS = 16;
 function conditionsOf(
   { options }: Operation,
   headers: Asked['headers'],
-  policyOf: () => BucketPolicy,
+  policyOf: () => PolicyCapabilities,
 ): Condition {
   const [match, noMatch] = [headers['if-match'], headers['if-none-match']];
   if (match === undefined && noMatch === undefined) return {};
@@ -176,7 +180,7 @@ function conditionsOf(
   if (tag === undefined || tags.length > MAX_ETAGS)
     throw unfit(`If-Match must be *, or 1 to ${MAX_ETAGS} ETags in quotes`);
   const [ifVersion, ...otherVersions] = tags.filter((one) => isDot(one));
-  const hasContext = !tags.every((one) => isDot(one)) && policyOf() === 'siblings';
+  const hasContext = !tags.every((one) => isDot(one)) && policyOf().keepsSiblings;
   if (tags.length > 1 && (hasContext || headers['idempotency-key'] !== undefined))
     throw unfit('If-Match must be a single ETag for siblings, and with an Idempotency-Key');
   if (hasContext) return { context: tag };

@@ -1,6 +1,6 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { listedValue, renderLine } from '../../contract/json-text.js';
-import type { PeerService } from '../../services/service.js';
+import type { Services } from '../../services/services.js';
 import { checkKey } from '../../contract/values.js';
 import { WatchStream } from '../../client/watch-stream.js';
 import { type Asked, optionsOf } from './request.js';
@@ -16,13 +16,13 @@ export const patternOf = ({ params }: FastifyRequest): string =>
   (params as Readonly<Record<string, string>>)['*'] ?? '';
 
 /** `GET /topics/{pattern}`: what is published from now on, as server-sent events or NDJSON. */
-export function sendTopics(service: PeerService, request: FastifyRequest, reply: FastifyReply): FastifyReply {
+export function sendTopics(service: Services, request: FastifyRequest, reply: FastifyReply): FastifyReply {
   const pattern = patternOf(request);
   checkKey(pattern);
   optionsOf({ name: 'topics', options: [] }, (request as Asked).query);
   const areEvents = areEventsWanted(request);
   const texts = new WatchStream<string>((push) => {
-    const stop = service.subscribe(pattern, ({ topic, message, from }) => {
+    const stop = service.pubsub.subscribe(pattern, ({ topic, message, from }) => {
       const line = renderLine({ topic, ...messageOf(message), from });
       push(areEvents ? `data: ${line}\n\n` : `${line}\n`, line.length);
     });

@@ -4,7 +4,7 @@ import { type RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { Meter } from '../../services/meter.js';
 import type { Pass } from '../../contract/operation.js';
 import { FREE_PASS } from '../../services/auth/allow-all.js';
-import type { PeerService } from '../../services/service.js';
+import type { Services } from '../../services/services.js';
 import { ClientDecoder, ClientEncoder } from './codec.js';
 import { Connection, type Shared } from './connection.js';
 import { Connections, within } from './connections.js';
@@ -45,7 +45,7 @@ export interface EventsServer {
  */
 export function attachEvents(
   httpServer: HttpServer,
-  service: PeerService,
+  service: Services,
   options: EventsOptions,
 ): EventsServer {
   const limits = { ...DEFAULT_EVENT_LIMITS, ...options.limits };

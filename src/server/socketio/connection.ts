@@ -1,9 +1,10 @@
 import type { Socket } from 'socket.io';
 import { type ErrorBody, toRumeurError, type RumeurError } from '../../model/base/errors.js';
-import { sizeOfOp } from '../../model/write-op.js';
+import { sizeOfOp, type WriteOp } from '../../model/write-op.js';
 import { MAX_WRITE_BYTES } from '../../runtime/requests.js';
 import type { Meter } from '../../services/meter.js';
-import type { PeerService, WriteOp, WriteResult } from '../../services/service.js';
+import type { Services } from '../../services/services.js';
+import type { WriteResult } from '../../contract/types/rows.js';
 import { parseCall } from './arguments.js';
 import type { Pass, Reply } from '../../contract/operation.js';
 import type { Options } from '../../contract/options.js';
@@ -15,7 +16,7 @@ import { Watches } from './watches.js';
 
 /** What the connections of one server share. */
 export interface Shared {
-  readonly service: PeerService;
+  readonly service: Services;
   readonly limits: EventLimits;
   /** Told of errors that are no client's fault. */
   report(error: RumeurError, event: string): void;
@@ -33,7 +34,7 @@ type Ack = (body: object) => void;
 
 /** One client: takes its events one by one, and answers each, by its ack or by `failed`. */
 export class Connection implements Client {
-  readonly service: PeerService;
+  readonly service: Services;
   readonly limits: EventLimits;
   readonly pass: Pass;
   readonly watches: Watches;
@@ -75,7 +76,7 @@ export class Connection implements Client {
 
   write(bucket: string, ops: readonly WriteOp[], options?: Options): Promise<WriteResult[]> {
     const bytes = ops.reduce((total, op) => total + sizeOfOp(op), 0);
-    return this.underWay(bytes, () => this.service.write(bucket, ops, options));
+    return this.underWay(bytes, () => this.service.kv.write(bucket, ops, options));
   }
 
   async underWay<T>(bytes: number, write: () => Promise<T>): Promise<T> {

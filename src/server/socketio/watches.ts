@@ -2,7 +2,7 @@ import { nanoid } from 'nanoid';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ErrorBody, RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { Bookmark } from '../../client/bookmark.js';
-import type { PeerService } from '../../services/service.js';
+import type { Services } from '../../services/services.js';
 import type { RowChange, Told } from '../../contract/types/events.js';
 import { watchEnded } from '../../services/watch/watchers.js';
 import { contentOf } from '../../services/watch/change-content.js';
@@ -26,7 +26,7 @@ export interface Listener {
 
 /** The watches of one client. Each hears of each change once, also where their prefixes overlap. */
 export class Watches {
-  readonly #service: PeerService;
+  readonly #service: Services;
   readonly #pass: Pass;
   readonly #limits: EventLimits;
   readonly #listener: Listener;
@@ -34,7 +34,7 @@ export class Watches {
   /** Of those whose changes come without a cursor. */
   readonly #bookmarks = new Map<string, Bookmark>();
 
-  constructor(service: PeerService, pass: Pass, limits: EventLimits, listener: Listener) {
+  constructor(service: Services, pass: Pass, limits: EventLimits, listener: Listener) {
     this.#service = service;
     this.#pass = pass;
     this.#limits = limits;
@@ -43,9 +43,9 @@ export class Watches {
 
   /** @throws `BUCKET_UNKNOWN`, `OVERLOADED` */
   start(bucket: string, prefix: string, raw: boolean): string {
-    const bookmark = new Bookmark(() => this.#service.cursor(bucket, prefix));
+    const bookmark = new Bookmark(() => this.#service.watch.cursor(bucket, prefix));
     const begun = this.#add((id) =>
-      this.#service.watch(
+      this.#service.watch.watch(
         bucket,
         prefix,
         (change) => this.#deliver(id, change, raw),
@@ -60,7 +60,7 @@ export class Watches {
   follow(bucket: string, prefix: string, since: string, raw: boolean): string {
     return this.#add((id) => {
       const ending = new AbortController();
-      const feed = this.#service.changes(bucket, prefix, since, ending.signal);
+      const feed = this.#service.watch.changes(bucket, prefix, since, ending.signal);
       this.#tellAll(id, feed, raw).catch((thrown: unknown) => {
         const error = toRumeurError(thrown);
         if (error.code === 'INTERNAL') this.#listener.broken(error, 'watch', id);
@@ -83,7 +83,7 @@ export class Watches {
   /** What is published to the topics that a pattern means. */
   subscribe(pattern: string, raw: boolean): string {
     return this.#add((id) =>
-      this.#service.subscribe(pattern, ({ topic, message, from }) => {
+      this.#service.pubsub.subscribe(pattern, ({ topic, message, from }) => {
         if (this.#listener.backlog > this.#limits.clientBufferBytes) return this.#overflow();
         try {
           this.#listener.message({ id, topic, message: valueFor(message, { raw }), from });

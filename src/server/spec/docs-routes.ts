@@ -1,11 +1,11 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { bucketsFor, seesCluster } from '../../services/auth/allow-all.js';
-import type { PeerService } from '../../services/service.js';
+import type { Services } from '../../services/services.js';
 import { sendJson } from '../http/response.js';
 import { formatConnectCall } from './reference-page/connect-call.js';
 
 /** What a peer tells of itself: to who comes by at `/`, to programs, and to people at `/docs`. @param name what people call it */
-export function addDocuments(app: FastifyInstance, service: PeerService, name: string): void {
+export function addDocuments(app: FastifyInstance, service: Services, name: string): void {
   const nameFor = (request: FastifyRequest): string =>
     seesCluster(app.passOf(request)) ? name : '(withheld)';
   const bucketFor =

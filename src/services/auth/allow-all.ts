@@ -1,5 +1,5 @@
 import { ALL_KEYS, CLUSTER, SOME_KEY } from '../../model/security/grant.js';
-import type { BucketInfo } from '../service.js';
+import type { BucketInfo } from '../../contract/types/status.js';
 import type { Caller, Pass } from '../../contract/operation.js';
 
 /** That of everybody at a peer with security off. */
@@ -20,10 +20,12 @@ export function bucketsFor({
   service,
   pass,
 }: Pick<Caller, 'service' | 'pass'>): Record<string, Partial<BucketInfo>> {
-  const shown = Object.entries(service.buckets()).flatMap(([name, info]): [string, Partial<BucketInfo>][] => {
-    if (seesCluster(pass) || pass.may('read', name, ALL_KEYS)) return [[name, info]];
-    const isHis = pass.may('read', name, SOME_KEY) || pass.may('write', name, SOME_KEY);
-    return isHis ? [[name, { policy: info.policy }]] : [];
-  });
+  const shown = Object.entries(service.kv.buckets()).flatMap(
+    ([name, info]): [string, Partial<BucketInfo>][] => {
+      if (seesCluster(pass) || pass.may('read', name, ALL_KEYS)) return [[name, info]];
+      const isHis = pass.may('read', name, SOME_KEY) || pass.may('write', name, SOME_KEY);
+      return isHis ? [[name, { policy: info.policy }]] : [];
+    },
+  );
   return Object.fromEntries(shown);
 }

@@ -5,7 +5,8 @@ import { timed } from '../meter.js';
 import type { Caller, Identity, Operation, Pass, Reply } from '../../contract/operation.js';
 import type { Options } from '../../contract/options.js';
 import { seesCluster } from './allow-all.js';
-import type { PeerService, Soon } from '../service.js';
+import type { Services } from '../services.js';
+import type { Soon } from '../../contract/maybe-promise.js';
 import type { Held } from './caller-quota.js';
 import type { Audit, Deed, Kind } from './audit.js';
 import type { Holder } from './principal-store.js';
@@ -66,7 +67,7 @@ export class CheckedPass implements Pass {
   }
 
   /** Looks at no data: a refusal is the same whatever exists. @throws `UNAUTHENTICATED`, `FORBIDDEN` */
-  check(wish: Wish, service: PeerService): readonly Need[] {
+  check(wish: Wish, service: Services): readonly Need[] {
     const needs = RULES[wish.act.touches].needs(wish, service);
     const lacking = needs.find((need) => !this.may(...need));
     const refusal = this.#refusalOf(wish, lacking);

@@ -13,7 +13,7 @@ import { bucketOf } from '../kv/handlers.js';
 import type { Act, Touched } from '../../contract/operation.js';
 import type { Options } from '../../contract/options.js';
 import { prefixIn } from '../../contract/pattern.js';
-import type { PeerService } from '../service.js';
+import type { Services } from '../services.js';
 
 /** What somebody asks for. */
 export interface Wish {
@@ -28,7 +28,7 @@ export type Need = readonly [access: Access, bucket: string, keys: Keys];
 interface Rule {
   /** On what the grant must be, for a refusal: in words that are the same whatever exists. */
   readonly on: string;
-  readonly needs: (wish: Wish, service: PeerService) => Need[];
+  readonly needs: (wish: Wish, service: Services) => Need[];
 }
 
 /** What is no key is refused later; until then it counts as all of them. */
@@ -48,9 +48,9 @@ function ofList(wish: Wish, ofItem: (item: Readonly<Record<string, unknown>>) =>
 }
 
 /** That none is the usual one is for him to hear who may know all of them. */
-function ledBucketOf({ bucket }: Options, service: PeerService): string {
+function ledBucketOf({ bucket }: Options, service: Services): string {
   try {
-    return bucket ?? service.led().name;
+    return bucket ?? service.consensus.bucket().name;
   } catch (error) {
     if (error instanceof RumeurError && error.code === 'UNSUPPORTED_BY_POLICY') return EVERYWHERE;
     throw error;

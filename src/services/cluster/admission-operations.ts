@@ -11,7 +11,7 @@ export const ADMISSION_OPERATIONS = [
     access: 'admin',
     touches: 'trust',
     http: { method: 'POST', path: '/invitations' },
-    run: ({ service }, _args, options) => ({ value: service.invite(options) }),
+    run: ({ service }, _args, options) => ({ value: service.cluster.invite(options) }),
   },
   {
     name: 'join',
@@ -23,7 +23,7 @@ export const ADMISSION_OPERATIONS = [
     http: { method: 'POST', path: '/join' },
     run: async ({ service }, [invitation]) => {
       checkString(invitation, 'an invitation');
-      return { value: await service.join(invitation) };
+      return { value: await service.cluster.join(invitation) };
     },
   },
 ] as const satisfies readonly Operation[];

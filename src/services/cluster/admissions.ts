@@ -5,12 +5,12 @@ import { join } from '../../security/join.js';
 import type { Keyring } from '../../security/keyring.js';
 import { ownAddresses } from '../../security/own-certificate.js';
 import { writeInvitation } from '../../protocol/invitation.js';
-import type { Link } from '../../protocol/link.js';
 import type { InviteResult, InviteOptions, JoinResult } from '../../contract/types/admission.js';
-import type { PeerInfo } from '../service.js';
+import type { PeerInfo } from '../../contract/types/status.js';
 import { quote } from '../../contract/suggest.js';
 import type { Porch } from '../../security/peer-authenticator.js';
 import { allowsUnauthenticated } from '../../config/security-mode.js';
+import type { PeerId } from '../../model/base/ids.js';
 
 const [USUAL_TTL_MS, LONGEST_TTL_MS] = [600_000, 86_400_000];
 
@@ -41,9 +41,8 @@ export class Admissions {
   }
 
   /** Gives the rows their fingerprints, and each member that has none a row: whoever may come in can be seen, and evicted. */
-  named(rows: readonly PeerInfo[], links: readonly Link[]): PeerInfo[] {
+  named(rows: readonly PeerInfo[], onLinks: ReadonlyMap<PeerId | undefined, string | undefined>): PeerInfo[] {
     const { standing } = this.#keyring.register;
-    const onLinks = new Map(links.map(({ hello, proven }) => [hello?.peer, proven?.key]));
     const known = rows.flatMap((plain): PeerInfo[] => {
       const lastError = plain.direction === null && this.#porch.refusals.get(plain.url ?? '');
       const row = lastError ? { ...plain, lastError } : plain;

@@ -4,18 +4,18 @@ import { ARGUMENTS } from '../../contract/schemas/arguments.js';
 import type { Handler } from '../../contract/operation.js';
 
 export const addPeer: Handler = async ({ service }, [url]) => {
-  await service.addPeer(textOf(url, 'url'));
+  await service.cluster.addPeer(textOf(url, 'url'));
   return { value: null };
 };
 
 export const removePeer: Handler = async ({ service }, [peer], { evict = false }) => {
-  await service.removePeer(textOf(peer, 'peer'), evict);
+  await service.cluster.removePeer(textOf(peer, 'peer'), evict);
   return { value: null };
 };
 
 export const verify: Handler = async ({ service }, _args, { peer, bucket }) => {
   const options = { ...(peer === undefined ? {} : { peer }), ...(bucket === undefined ? {} : { bucket }) };
-  return { value: await service.verify(options) };
+  return { value: await service.cluster.verify(options) };
 };
 
 /** Ports may come as numbers. */

@@ -1,7 +1,7 @@
 import { RumeurError } from '../../model/base/errors.js';
 import { isId, type PeerId } from '../../model/base/ids.js';
 import { isSamePlace, parsePeerUrl } from '../../model/base/url.js';
-import type { PeerInfo } from '../service.js';
+import type { PeerInfo } from '../../contract/types/status.js';
 import { quote } from '../../contract/suggest.js';
 
 /**

@@ -3,7 +3,7 @@ import { splitMemberKey } from '../../model/policies/set.js';
 import type { Comparison, Difference, ReconcileReport } from '../../replica/core/repair-result.js';
 import type { BucketComparison, DifferentWrite } from '../../contract/types/comparison.js';
 import type { PeerRef } from '../../contract/types/explanation.js';
-import type { PeerInfo } from '../service.js';
+import type { PeerInfo } from '../../contract/types/status.js';
 import type { Policy } from '../../model/policies/policy.js';
 
 /** A comparison for people and programs. @param peers the rows of `getPeers` */

@@ -2,59 +2,45 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { Deed, Verdict } from '../../model/consensus/proposal.js';
 import type { Leadership, QuorumRecoveryResult, Role } from '../../model/consensus/leadership.js';
-import type { Loop } from '../../runtime/loop.js';
-import type { Assembly } from '../../replica/consensus/raft-group.js';
 import { countFailureTolerance } from '../../replica/consensus/voter-health.js';
-import type { Soon } from '../kv/reads.js';
+import type { Soon } from '../../contract/maybe-promise.js';
 import { BucketLocks } from './bucket-locks.js';
-import type { Led } from './led.js';
+import type { ConsensusState, Engine } from '../../runtime/engine.js';
 
-/** The peer in its present life. */
-export interface Host {
-  readonly name: string;
-  isClosed(): boolean;
-  /** Its replica then hears of nothing any more, and may still take itself for the leader. */
-  hasFailed(): boolean;
-  /** @throws why nothing can be written */
-  loop(): Loop;
-  assembly(bucket: BucketName): Assembly;
-  /** Why nothing can be read. */
-  over(): RumeurError | undefined;
-}
+const READ: Deed = { do: 'read' };
 
 /** A bucket with a leader, over all lives of its peer. */
-export class LedBucket implements Led {
+export class LedBucket {
   readonly name: BucketName;
+  /** The default timeout of a request, in milliseconds. It covers several elections. */
   readonly patienceMs: number;
   readonly locks: BucketLocks;
-  readonly #host: Host;
+  readonly #engine: Engine;
+  readonly #state: ConsensusState;
 
-  constructor(name: BucketName, host: Host, patienceMs: number) {
+  constructor(name: BucketName, engine: Engine, peerName: string, patienceMs: number) {
     this.name = name;
-    this.#host = host;
+    this.#engine = engine;
+    this.#state = engine.consensusState(name);
     this.patienceMs = patienceMs;
-    this.locks = new BucketLocks(this, host.name);
+    this.locks = new BucketLocks(this, peerName);
   }
 
   get isClosed(): boolean {
-    return this.#host.isClosed();
-  }
-
-  get #assembly(): Assembly {
-    return this.#host.assembly(this.name);
+    return this.#engine.isClosed;
   }
 
   get role(): Role {
-    return this.#host.hasFailed() ? 'follower' : this.#assembly.role;
+    return this.#engine.failure ? 'follower' : this.#state.role;
   }
 
   get leaderName(): string | undefined {
-    return this.#host.hasFailed() ? undefined : this.#assembly.confirmedLeader?.name;
+    return this.#engine.failure ? undefined : this.#state.leaderName;
   }
 
   get leadership(): Leadership {
-    const { leadership } = this.#assembly;
-    if (!this.#host.hasFailed()) return leadership;
+    const { leadership } = this.#state;
+    if (!this.#engine.failure) return leadership;
     // The replica has stopped, so its view of the links is stale. A failed peer has no links and no vote.
     const { term, commitIndex, uncommitted } = leadership;
     const voters = leadership.voters.map((voter) => ({ ...voter, linked: false, state: 'down' as const }));
@@ -72,30 +58,36 @@ export class LedBucket implements Led {
     };
   }
 
+  /** @throws `NOT_LEADER`, `OVERLOADED`, `TIMEOUT`: nothing was done; `OUTCOME_UNKNOWN`: it may still commit */
   async ask(deed: Deed, withinMs = this.patienceMs): Promise<Verdict> {
-    return (await this.#host.loop().deed(this.name, deed, withinMs)).verdict;
+    return (await this.#engine.propose(this.name, deed, withinMs)).verdict;
   }
 
+  /** Resolves when reads at this peer include every write that the leader has acknowledged so far. */
+  readBarrier(): Promise<unknown> {
+    return this.ask(READ);
+  }
+
+  /** Makes this peer the only voter. @throws `INVALID_STATE` while a majority is reachable, `CATCHING_UP` */
   async recoverQuorum(): Promise<QuorumRecoveryResult> {
-    return (await this.#host.loop().ask({ kind: 'recoverQuorum', bucket: this.name })).result;
+    return (await this.#engine.request({ kind: 'recoverQuorum', bucket: this.name })).result;
   }
 
   /** Why it must not be read in this turn (rule 12). */
   get refusal(): RumeurError | undefined {
-    return this.#host.over() ?? (this.#assembly.hall.ledger.isWhole ? undefined : catchingUp(this.name));
+    return this.#engine.state.error ?? (this.#state.isConsistent ? undefined : catchingUp(this.name));
   }
 
+  /** Runs `read` when the bucket is consistent, which is usually at once. @throws `CATCHING_UP` */
   whenReady<T>(read: () => Soon<T>, withinMs = this.patienceMs): Soon<T> {
-    const over = this.#host.over();
+    const over = this.#engine.state.error;
     if (over) throw over;
-    return this.#assembly.readers.isReady ? read() : this.#later(read, performance.now() + withinMs);
+    return this.#state.isReadable ? read() : this.#later(read, performance.now() + withinMs);
   }
 
   async #later<T>(read: () => Soon<T>, until: number): Promise<T> {
     for (;;) {
-      await this.#host
-        .loop()
-        .ask({ kind: 'catchUp', bucket: this.name, withinMs: until - performance.now() });
+      await this.#engine.request({ kind: 'catchUp', bucket: this.name, withinMs: until - performance.now() });
       // The loop may have taken in half of the next transaction since it replied.
       const { refusal } = this;
       if (!refusal) return read();

@@ -1,5 +1,6 @@
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
-import type { Reads, Soon } from '../kv/reads.js';
+import type { Reads } from '../../contract/types/rows.js';
+import type { Soon } from '../../contract/maybe-promise.js';
 
 interface Where {
   readonly bucket?: string | undefined;
@@ -11,4 +12,4 @@ export const readAt = <T>(
   service: Reads,
   { consistency, bucket = DEFAULT_BUCKET }: Where,
   read: () => Soon<T>,
-): Soon<T> => (consistency === undefined ? read() : service.freshen(bucket).then(read));
+): Soon<T> => (consistency === undefined ? read() : service.readBarrier(bucket).then(read));

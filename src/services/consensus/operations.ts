@@ -9,7 +9,7 @@ import { recoverQuorum, setVoters } from './voters.js';
 export const reading =
   (run: Handler): Handler =>
   (caller, args, options) =>
-    readAt(caller.service, options, () => run(caller, args, options));
+    readAt(caller.service.kv, options, () => run(caller, args, options));
 
 const lock: Handler = async (caller, [name], options) => {
   const {
@@ -30,7 +30,7 @@ const lock: Handler = async (caller, [name], options) => {
     waitedMs,
     ...(callerId !== undefined && { caller: callerId }),
   };
-  const { locks } = caller.service.led(bucket);
+  const { locks } = caller.service.consensus.bucket(bucket);
   const disconnected = caller.disconnectSignal?.();
   const grant = await locks.wait(wish, disconnected);
   // The client never learned the generated id, so it can neither use the lock nor release it.
@@ -39,15 +39,17 @@ const lock: Handler = async (caller, [name], options) => {
 };
 
 const renew: Handler = async ({ service }, [name], { bucket, id }) => ({
-  value: await service.led(bucket).locks.renew(lockWord(name, 'name'), lockWord(id, 'id')),
+  value: await service.consensus.bucket(bucket).locks.renew(lockWord(name, 'name'), lockWord(id, 'id')),
 });
 
 const unlock: Handler = async ({ service }, [name], { bucket, id }) => ({
-  value: { released: await service.led(bucket).locks.unlock(lockWord(name, 'name'), lockWord(id, 'id')) },
+  value: {
+    released: await service.consensus.bucket(bucket).locks.unlock(lockWord(name, 'name'), lockWord(id, 'id')),
+  },
 });
 
 const forceUnlock: Handler = async ({ service }, [name], { bucket }) => ({
-  value: { holders: await service.led(bucket).locks.forceUnlock(lockWord(name, 'name')) },
+  value: { holders: await service.consensus.bucket(bucket).locks.forceUnlock(lockWord(name, 'name')) },
 });
 
 /** The rows of the table of operations that only a leader has. */
@@ -106,7 +108,9 @@ export const LEADER_OPERATIONS = [
     touches: 'ledBucket',
     policy: 'leader',
     http: { method: 'GET', path: '/locks' },
-    run: async ({ service }, _args, { bucket }) => ({ value: await service.led(bucket).locks.query() }),
+    run: async ({ service }, _args, { bucket }) => ({
+      value: await service.consensus.bucket(bucket).locks.query(),
+    }),
   },
   {
     name: 'voters',
@@ -117,7 +121,7 @@ export const LEADER_OPERATIONS = [
     touches: 'ledBucket',
     policy: 'leader',
     http: { method: 'GET', path: '/voters' },
-    run: ({ service }, _args, { bucket }) => ({ value: service.led(bucket).leadership }),
+    run: ({ service }, _args, { bucket }) => ({ value: service.consensus.bucket(bucket).leadership }),
   },
   {
     name: 'setVoters',

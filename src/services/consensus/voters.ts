@@ -5,22 +5,21 @@ import { MAX_VOTERS } from '../../protocol/limits.js';
 import { type Given, listOf } from '../../contract/arguments.js';
 import { textOf } from '../cluster/operations.js';
 import type { Options } from '../../contract/options.js';
-import { targetOf } from '../cluster/peer-target.js';
-import type { PeerService } from '../service.js';
+import type { Services } from '../services.js';
 import { quote } from '../../contract/suggest.js';
 
 /** @param given names, urls or ids. @returns how the bucket stands once that is decided */
 export async function setVoters(
-  service: PeerService,
+  service: Services,
   given: unknown,
   { bucket }: Given<Options>,
 ): Promise<Leadership> {
   const names = listOf(given, 'peers').map((one) => textOf(one, 'peer'));
   if (names.length === 0 || names.length > MAX_VOTERS)
     throw new RumeurError('ARGUMENT_INVALID', `a bucket has 1 to ${MAX_VOTERS} voters, not ${names.length}`);
-  const [led, self, known] = [service.led(bucket), service.status(), service.getPeers()];
+  const led = service.consensus.bucket(bucket);
   const peers = names.map((name) => {
-    const target = targetOf(name, self, known);
+    const target = service.cluster.resolvePeer(name);
     if (isId(target)) return target as PeerId;
     throw new RumeurError('NOT_FOUND', `no peer was met at ${quote(name)}`, {
       hint: 'start it, and link to it with addPeer',
@@ -35,10 +34,11 @@ export async function setVoters(
 
 /** Nothing is guessed here: neither the bucket, nor that it is meant. */
 export function recoverQuorum(
-  service: PeerService,
+  service: Services,
   { bucket, acceptDataLoss }: Given<Options>,
 ): Promise<QuorumRecoveryResult> {
-  if (bucket !== undefined && acceptDataLoss === true) return service.led(bucket).recoverQuorum();
+  if (bucket !== undefined && acceptDataLoss === true)
+    return service.consensus.bucket(bucket).recoverQuorum();
   throw new RumeurError('ARGUMENT_INVALID', 'quorum recovery may lose acknowledged writes', {
     hint: 'if a majority of its voters is gone for good, say so with the options bucket and acceptDataLoss',
   });

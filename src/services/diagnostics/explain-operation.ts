@@ -8,9 +8,12 @@ import { bucketOf } from '../kv/handlers.js';
 
 export const explain: Handler = ({ service }, [key], options) => {
   checkKey(key);
-  return soon(service.explain(bucketOf(options), key, options.maxValueBytes), ({ writes, ...about }) => ({
-    value: { ...about, writes: writes.map((write) => shown(write, options)) },
-  }));
+  return soon(
+    service.diagnostics.explain(bucketOf(options), key, options.maxValueBytes),
+    ({ writes, ...about }) => ({
+      value: { ...about, writes: writes.map((write) => shown(write, options)) },
+    }),
+  );
 };
 
 const shown = ({ value, ...about }: CurrentWrite, options: Options): object =>

@@ -1,6 +1,5 @@
 import { Buffer } from 'node:buffer';
 import { withoutShadowed } from '../../model/amendment.js';
-import type { OriginId, PeerId } from '../../model/base/ids.js';
 import type { Cell } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
 import { type Clock, endOf, shownIn } from '../../model/ttl.js';
@@ -12,22 +11,18 @@ import type {
   ExplainedArrival,
   ExplainedWrite,
   Explanation,
-  PeerRef,
   ReplacedWrite,
   CurrentWrite,
 } from '../../contract/types/explanation.js';
 import type { Arrival, History, Loser } from './provenance-log.js';
 import { contextTextOf, type Reader } from '../kv/reads/reader.js';
 import { namesOf } from '../kv/reads/rows.js';
+import type { ReplicaInspector } from '../../runtime/inspection/replica-inspector.js';
 
 /** Of a set, this many of its members are explained. */
 const MAX_MEMBERS = 100;
 
-/** Who is who, as far as this peer knows. */
-export interface PeerNames {
-  ofOrigin(origin: OriginId): PeerRef | null;
-  ofPeer(peer: PeerId): PeerRef;
-}
+type PeerNames = Pick<ReplicaInspector, 'identifyPeer' | 'identifyWriter'>;
 
 /** Puts together what the store, the history and the member records know of a key. */
 export class Explainer {
@@ -113,12 +108,12 @@ export class Explainer {
       ...namesOf(entry),
       time: isLed ? null : stampMillis(entry.stamp),
       writerId: entry.origin,
-      peer: this.#names.ofOrigin(entry.origin),
+      peer: this.#names.identifyWriter(entry.origin),
       received: arrival ? this.#describeArrival(arrival, isLed ? 'committed' : 'written') : null,
     };
   }
 
   #describeArrival({ at, from }: Arrival, via: 'written' | 'committed'): ExplainedArrival {
-    return from ? { at, via: from.via, peer: this.#names.ofPeer(from.peer) } : { at, via };
+    return from ? { at, via: from.via, peer: this.#names.identifyPeer(from.peer) } : { at, via };
   }
 }

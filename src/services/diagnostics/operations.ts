@@ -1,18 +1,18 @@
 import { RumeurError } from '../../model/base/errors.js';
 import { isDotText } from '../../model/vector/dot.js';
 import type { Operation } from '../../contract/operation.js';
-import type { PeerService } from '../service.js';
+import type { Services } from '../services.js';
 import { MAX_DELAY_MS, type Fault } from '../../contract/types/demo-topology.js';
 import type { Trace } from '../../contract/types/diagnostics.js';
 
 /** @throws `ARGUMENT_INVALID`, `BUCKET_UNKNOWN`, `OVERLOADED` */
-export function traceAt(service: PeerService, version: unknown, bucket = 'default'): Promise<Trace> {
+export function traceAt(service: Services, version: unknown, bucket = 'default'): Promise<Trace> {
   if (typeof version !== 'string' || !isDotText(version))
     throw new RumeurError('ARGUMENT_INVALID', 'invalid version id', {
       hint: 'name a write as set, entries or explain tell it',
     });
-  service.policyOf(bucket);
-  return service.overview.trace({ bucket, version });
+  service.kv.policy(bucket);
+  return service.diagnostics.monitor.trace({ bucket, version });
 }
 
 /** @throws `ARGUMENT_INVALID` */
@@ -35,7 +35,7 @@ export const DIAGNOSTICS_OPERATIONS = [
     access: 'read',
     touches: 'everything',
     http: { method: 'GET', path: '/cluster-status' },
-    run: async ({ service }) => ({ value: await service.overview.clusterStatus() }),
+    run: async ({ service }) => ({ value: await service.diagnostics.monitor.clusterStatus() }),
   },
   {
     name: 'nodeSummary',
@@ -45,7 +45,7 @@ export const DIAGNOSTICS_OPERATIONS = [
     access: 'read',
     touches: 'everything',
     http: { method: 'GET', path: '/node-summary' },
-    run: ({ service }) => ({ value: JSON.parse(service.overview.nodeSummary()) as unknown }),
+    run: ({ service }) => ({ value: JSON.parse(service.diagnostics.monitor.nodeSummary()) as unknown }),
   },
   {
     name: 'trace',
@@ -65,7 +65,7 @@ export const DIAGNOSTICS_OPERATIONS = [
     access: 'read',
     touches: 'cluster',
     http: { method: 'GET', path: '/recent-metrics' },
-    run: ({ service }) => ({ value: service.overview.recentMetrics() }),
+    run: ({ service }) => ({ value: service.diagnostics.monitor.recentMetrics() }),
   },
   {
     name: 'fault',
@@ -76,7 +76,7 @@ export const DIAGNOSTICS_OPERATIONS = [
     touches: 'everything',
     http: { method: 'POST', path: '/fault' },
     run: async ({ service }, [fault]) => ({
-      value: await service.overview.injectFault(await parseFault(fault)),
+      value: await service.diagnostics.monitor.injectFault(await parseFault(fault)),
     }),
   },
 ] as const satisfies readonly Operation[];

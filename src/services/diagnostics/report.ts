@@ -3,21 +3,12 @@ import { dotToText } from '../../model/vector/dot.js';
 import type { Intervals } from '../../model/vector/intervals.js';
 import { splitMemberKey } from '../../model/policies/set.js';
 import { isAhead } from '../../replica/core/bucket.js';
-import type { Replica } from '../../replica/replica.js';
 import type { Source } from '../../replica/core/step.js';
-import type { View } from '../../replica/core/store-view.js';
-import type { Link } from '../../protocol/link.js';
 import type { TracedWrite } from '../../protocol/messages.js';
 import type { History } from './provenance-log.js';
-import { listReplacedMembers, peersOf } from '../status/status.js';
 import { MOST_NAMED } from './metrics-recorder.js';
-import type {
-  PeerSummary,
-  BucketSummary,
-  LinkSummary,
-  RecentWrite,
-} from '../../contract/types/diagnostics.js';
-import { refusedOn, shownBuckets } from '../status/user-buckets.js';
+import type { PeerSummary, BucketSummary, RecentWrite } from '../../contract/types/diagnostics.js';
+import type { Engine } from '../../runtime/engine.js';
 
 /** Of its own writes a peer tells so many. */
 const OWN_WRITES = 4;
@@ -52,11 +43,8 @@ export interface NodeSummary {
 
 /** A peer as it is now. */
 export interface Present
-  extends Pick<NodeSummary, 'name' | 'url' | 'clock'>, Pick<PeerSummary, 'version' | 'uptimeMs'> {
-  readonly replica: Replica;
-  readonly links: readonly Link[];
-  /** Absent while nothing can be read. */
-  readonly view: View | undefined;
+  extends Pick<NodeSummary, 'name' | 'url' | 'cluster' | 'clock'>, Pick<PeerSummary, 'version' | 'uptimeMs'> {
+  readonly engine: Engine;
   readonly history: History;
   readonly failure: PeerSummary['failure'];
   readonly diskBytes: number | null;
@@ -65,15 +53,16 @@ export interface Present
 
 /** Nothing is recorded for this: all is what the peer keeps anyway. */
 export function reportOf(present: Present, traced: readonly TracedWrite[]): NodeSummary {
-  const { replica, name, url, clock, version, uptimeMs, failure, history } = present;
-  const [infos, all] = [present.buckets(), shownBuckets(replica.core)];
+  const { engine, name, url, cluster, clock, version, uptimeMs, failure, history } = present;
+  const { inspector } = engine;
+  const [infos, all] = [present.buckets(), engine.buckets()];
   const buckets = all.map((one) => {
     const [bucket, hash] = [one.name, isAhead(one) ? null : one.fingerprint.toText()];
     return [bucket, { ...infos[bucket], hash } as BucketSummary] as const;
   });
   return {
-    id: replica.peerId,
-    cluster: replica.core.self.cluster,
+    id: engine.peerId,
+    cluster,
     name,
     url,
     clock,
@@ -81,10 +70,10 @@ export function reportOf(present: Present, traced: readonly TracedWrite[]): Node
       version,
       uptimeMs,
       ...(failure && { failure: { code: failure.code, message: failure.message } }),
-      ...(replica.core.memory !== 'ok' && { memory: replica.core.memory }),
+      ...(inspector.memoryState !== 'ok' && { memory: inspector.memoryState }),
       buckets: Object.fromEntries(buckets),
-      ...listReplacedMembers(replica.core, present.links),
-      links: linksOf(present),
+      ...inspector.replacedMembers(),
+      links: inspector.responsiveLinks(),
       writes: ownWrites(present),
     },
     unreachable: awayFrom(present),
@@ -96,24 +85,13 @@ export function reportOf(present: Present, traced: readonly TracedWrite[]): Node
   };
 }
 
-export const awayFrom = ({ replica, links }: Present): NodeSummary['unreachable'] =>
-  peersOf(replica.core, links, replica)
+export const awayFrom = ({ engine }: Present): NodeSummary['unreachable'] =>
+  engine.inspector
+    .peers()
     .flatMap(({ id, name, url, state }) =>
       id !== null && (state === 'down' || state === 'suspect') ? { id, name, url } : [],
     )
     .slice(0, MOST_NAMED);
-
-const linksOf = ({ links, replica }: Present): LinkSummary[] =>
-  links.flatMap((link) => {
-    const { hello, rttMs } = link;
-    if (!hello || replica.liveness.isSuspect(hello.peer)) return [];
-    const rounded = rttMs === null ? null : Math.round(10 * rttMs) / 10;
-    return {
-      peer: hello.peer,
-      rttMs: rounded,
-      ...refusedOn(link),
-    };
-  });
 
 const ownWrites = (present: Present): RecentWrite[] =>
   present.history.madeLast(OWN_WRITES).flatMap((write) => {
@@ -122,9 +100,10 @@ const ownWrites = (present: Present): RecentWrite[] =>
   });
 
 /** Of a member, that of its set. */
-function keyOf({ view, replica }: Present, { bucket, origin, seq }: TracedWrite): string | undefined {
-  const [entry] = view?.dots(bucket, origin, seq, seq, 'rising') ?? [];
-  return entry && replica.core.buckets.get(bucket)?.policy.storesMembers
+function keyOf({ engine }: Present, { bucket, origin, seq }: TracedWrite): string | undefined {
+  const { view, error } = engine.state;
+  const [entry] = error ? [] : view.dots(bucket, origin, seq, seq, 'rising');
+  return entry && engine.buckets().find(({ name }) => name === bucket)?.policy.storesMembers
     ? splitMemberKey(entry.key).key
     : entry?.key;
 }

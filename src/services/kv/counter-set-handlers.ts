@@ -16,15 +16,15 @@ export const decrement: Handler = (caller, [key, by = 1], options) =>
 async function count(caller: Caller, key: unknown, by: number, options: Options): Promise<Reply> {
   checkKey(key, caller.limits);
   const [{ service }, bucket] = [caller, bucketOf(options)];
-  const counted = await caller.underWay(key.length, () => service.increment(bucket, key, by, options));
-  return { value: await withQuorum(service, bucket, key, counted, options) };
+  const counted = await caller.underWay(key.length, () => service.kv.increment(bucket, key, by, options));
+  return { value: await withQuorum(service.kv, bucket, key, counted, options) };
 }
 
 export const add: Handler = async (caller, [key, given], options) => {
   checkKey(key, caller.limits);
   const members = membersOf(given, caller.limits);
   const write = (): Promise<number> =>
-    caller.service.addMembers(bucketOf(options), key, members, options.idempotencyKey);
+    caller.service.kv.addMembers(bucketOf(options), key, members, options.idempotencyKey);
   return { value: { added: await caller.underWay(sizeOf(key, members), write) } };
 };
 
@@ -32,7 +32,7 @@ export const remove: Handler = async (caller, [key, given], options) => {
   checkKey(key);
   const members = membersOf(given);
   const write = (): Promise<number> =>
-    caller.service.removeMembers(bucketOf(options), key, members, options.idempotencyKey);
+    caller.service.kv.removeMembers(bucketOf(options), key, members, options.idempotencyKey);
   return { value: { removed: await caller.underWay(sizeOf(key, members), write) } };
 };
 
@@ -41,7 +41,7 @@ export const members: Handler = ({ service }, [key], options) => {
   const { after, limit = DEFAULT_PAGE_ROWS } = options;
   if (after !== undefined) checkMember(after);
   const range = after === undefined ? { limit } : { limit, after };
-  return soon(service.members(bucketOf(options), key, range), (page) => replyOf(page, (member) => member));
+  return soon(service.kv.members(bucketOf(options), key, range), (page) => replyOf(page, (member) => member));
 };
 
 const sizeOf = (key: string, members: readonly string[]): number =>

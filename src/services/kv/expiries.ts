@@ -4,11 +4,14 @@ import { Heap } from '../../model/base/binary-heap.js';
 import type { BucketName, OriginId } from '../../model/base/ids.js';
 import { ShardedMap } from '../../model/base/sharded-map.js';
 import { copyOf } from '../../model/base/bytes.js';
-import type { Cell } from '../../model/cell.js';
+import { type Cell, isLive } from '../../model/cell.js';
 import { isIdempotencyRecordKey } from '../../model/idempotency.js';
 import { type Clock, findLastExpiry, hasValue } from '../../model/ttl.js';
 import type { Bucket } from '../../replica/core/bucket.js';
 import type { View } from '../../replica/core/store-view.js';
+import type { Entry } from '../../model/entry.js';
+import type { Engine, EngineListener, ReadableState } from '../../runtime/engine.js';
+import type { Change } from '../../replica/core/step.js';
 
 /** Ends that are told of, and tombstones that are looked at, in one turn of the event loop. */
 const AT_ONCE = 1_000;
@@ -158,5 +161,60 @@ export class Expiries {
   close(): void {
     this.#life++;
     clearTimeout(this.#timer);
+  }
+}
+
+/** Receives the last write of a key whose value has just expired. @param expiresAt milliseconds since 1970 */
+export type ExpiryListener = (bucket: BucketName, entry: Entry, expiresAt: number) => void;
+
+/** Keeps an `Expiries` queue in step with the engine: with its commits, and with each reopened store. */
+export class TtlTracker implements EngineListener {
+  readonly #engine: Engine;
+  readonly #expiries: Expiries;
+  readonly #listeners: ExpiryListener[] = [];
+  #loaded: ReadableState | undefined;
+
+  constructor(engine: Engine) {
+    this.#engine = engine;
+    this.#expiries = new Expiries(
+      () => engine.now(),
+      (bucket, key, expiresAt) => this.#emitExpiry(bucket, key, expiresAt),
+    );
+  }
+
+  addListener(listener: ExpiryListener): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Starts a background scan for stored values with a TTL, once for each incarnation. */
+  load(): void {
+    const { state } = this.#engine;
+    if (state === this.#loaded) return;
+    this.#loaded = state;
+    this.#expiries
+      .load(state.view, this.#engine.buckets(), () => state.error !== undefined)
+      // A store that cannot be read has notified the supervisor, which opens a new one.
+      .catch(() => undefined);
+  }
+
+  /** Returns the number of unexpired values with a TTL. The replica counts them as tombstones. */
+  count(bucket: BucketName): number {
+    this.load();
+    return this.#engine.failure ? 0 : this.#expiries.count(bucket);
+  }
+
+  onChange({ bucket, entry, cell }: Change): void {
+    if (this.#engine.bucket(bucket).policy.canExpire) this.#expiries.note(bucket, entry.key, cell);
+  }
+
+  onClose(): void {
+    this.#expiries.close();
+  }
+
+  /** Uses the queued expiry time: reading it from the entry would decode the TTLs of its whole frame. */
+  #emitExpiry(bucket: BucketName, key: string, expiresAt: number): void {
+    const { view, error } = this.#engine.state;
+    const entry = error ? undefined : withoutShadowed(view.get(bucket, key)).at(-1);
+    if (entry && !isLive(entry)) for (const listener of this.#listeners) listener(bucket, entry, expiresAt);
   }
 }

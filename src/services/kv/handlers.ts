@@ -1,10 +1,10 @@
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
 import { RumeurError } from '../../model/base/errors.js';
-import type { PutOp } from '../../model/write-op.js';
+import type { PutOp, WriteOp } from '../../model/write-op.js';
 import { changeOps, pairOps, termsIn, withIdempotencyKey } from '../../contract/arguments.js';
 import type { ValueLimits } from '../../contract/json.js';
 import { allWithQuorum, withQuorum } from './writes/quorum.js';
-import type { Row, WriteOp, WriteResult } from '../service.js';
+import type { Row, WriteResult } from '../../contract/types/rows.js';
 import type { SetResult } from '../../contract/types/options.js';
 import { checkKey, encodeRaw, encodeValue } from '../../contract/values.js';
 import { listedValue, valueFor } from '../../contract/json-text.js';
@@ -15,13 +15,13 @@ import { soon } from '../../contract/maybe-promise.js';
 export const get: Handler = ({ service }, [key], options) => {
   checkKey(key);
   if (options.siblings === true) {
-    return soon(service.siblings(bucketOf(options), key), ({ values, context }) => {
+    return soon(service.kv.siblings(bucketOf(options), key), ({ values, context }) => {
       const value = values.map((sibling) => valueFor(sibling.value, options));
       if (value.filter((one) => one instanceof Uint8Array).length > MOST_ATTACHED) throw tooManyBytes();
       return { value, context: context ?? null, found: value.length > 0 };
     });
   }
-  return soon(service.read(bucketOf(options), key), (value) =>
+  return soon(service.kv.read(bucketOf(options), key), (value) =>
     value === undefined ? { value: null, found: false } : { value: valueFor(value, options), found: true },
   );
 };
@@ -29,7 +29,7 @@ export const get: Handler = ({ service }, [key], options) => {
 export const entry: Handler = ({ service }, [key], options) => {
   checkKey(key);
   if (options.siblings === true) {
-    return soon(service.siblings(bucketOf(options), key), ({ values, context }) => ({
+    return soon(service.kv.siblings(bucketOf(options), key), ({ values, context }) => ({
       value: {
         key,
         values: values.map(({ value, ...about }) => ({ ...listedValue(value, options), ...about })),
@@ -38,7 +38,7 @@ export const entry: Handler = ({ service }, [key], options) => {
       found: values.length > 0,
     }));
   }
-  return soon(service.entry(bucketOf(options), key), (row) =>
+  return soon(service.kv.entry(bucketOf(options), key), (row) =>
     row === undefined ? { value: null, found: false } : { value: rowFor(row, options), found: true },
   );
 };
@@ -58,7 +58,7 @@ export const set: Handler = async (caller, [key, value], options) => {
   const { version, timestamp } = await writeOne(caller, options, op);
   return {
     value: await withQuorum(
-      caller.service,
+      caller.service.kv,
       bucketOf(options),
       op.key,
       { version, timestamp } as SetResult,
@@ -76,7 +76,7 @@ export const remove: Handler = async (caller, [key], options) => {
   checkKey(key);
   const op = { key, value: null, ...termsIn(options) };
   const deleted = await writeOne(caller, options, op);
-  return { value: await withQuorum(caller.service, bucketOf(options), key, deleted, options) };
+  return { value: await withQuorum(caller.service.kv, bucketOf(options), key, deleted, options) };
 };
 
 export const setMany: Handler = (caller, [rows], options) =>
@@ -99,12 +99,12 @@ export const batch: Handler = (caller, [changes], options) =>
 
 async function writeAll(caller: Caller, options: Options, ops: readonly WriteOp[]): Promise<Reply> {
   // The bucket is looked up even when there is nothing to write to it.
-  if (ops.length === 0) await caller.service.scan(bucketOf(options), { limit: 1, keysOnly: true });
+  if (ops.length === 0) await caller.service.kv.scan(bucketOf(options), { limit: 1, keysOnly: true });
   const results =
     ops.length === 0
       ? []
       : await caller.write(bucketOf(options), withIdempotencyKey(ops, options.idempotencyKey), options);
-  await allWithQuorum(caller.service, bucketOf(options), ops, results, options);
+  await allWithQuorum(caller.service.kv, bucketOf(options), ops, results, options);
   return { value: { count: ops.length } };
 }
 

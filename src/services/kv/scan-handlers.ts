@@ -1,8 +1,9 @@
 import { originIn } from '../../model/vector/dot.js';
-import type { IndexRange } from '../../replica/state/key-range.js';
+import type { IndexRange } from '../../model/key-range.js';
 import type { Given } from '../../contract/arguments.js';
 import { clearRange } from './writes/clear.js';
-import type { DataService, Page, Row } from '../service.js';
+import type { Services } from '../services.js';
+import type { Page, Row } from '../../contract/types/rows.js';
 import { checkKeyPart } from '../../contract/values.js';
 import { bucketOf } from './handlers.js';
 import { listedValue } from '../../contract/json-text.js';
@@ -16,11 +17,11 @@ export const entries: Handler = (caller, _args, options) =>
   page(caller, options, false, listing(caller.service, options));
 
 /** Shows the rows of one list: they are many, and their writers few. */
-export function listing(service: DataService, options: Pick<Options, 'raw'>): (row: Row) => object {
+export function listing(service: Services, options: Pick<Options, 'raw'>): (row: Row) => object {
   const writers = new Map<string, string | undefined>();
   return ({ key, value, ...about }) => {
     const origin = originIn(about.version);
-    if (!writers.has(origin)) writers.set(origin, service.writerOf(origin));
+    if (!writers.has(origin)) writers.set(origin, service.diagnostics.writerOf(origin));
     return {
       key,
       ...(about.omitted === undefined && listedValue(value, options)),
@@ -31,7 +32,7 @@ export function listing(service: DataService, options: Pick<Options, 'raw'>): (r
 }
 
 export const clear: Handler = async ({ service }, _args, options) => ({
-  value: { count: await clearRange(service, bucketOf(options), rangeIn(options), options) },
+  value: { count: await clearRange(service.kv, bucketOf(options), rangeIn(options), options) },
 });
 
 /** Which keys the options name. @throws `ARGUMENT_INVALID`, `KEY_INVALID`, `KEY_TOO_LONG` */
@@ -57,7 +58,7 @@ function page(
 ): Reply | Promise<Reply> {
   const { limit = DEFAULT_PAGE_ROWS, conflicts, maxValueBytes } = options;
   const range = { ...rangeIn(options), limit, maxBytes: MAX_PAGE_BYTES, keysOnly, conflicts, maxValueBytes };
-  return soon(service.scan(bucketOf(options), range), (found) => replyOf(found, show));
+  return soon(service.kv.scan(bucketOf(options), range), (found) => replyOf(found, show));
 }
 
 /** A page as it is answered: with `more`, and where to go on, unless it is the last one. */

@@ -8,7 +8,7 @@ export const publish: Handler = ({ service, limits }, [topic, message], { raw = 
   checkKey(topic, limits);
   if (message === undefined)
     throw new RumeurError('VALUE_INVALID', 'a message is JSON or bytes, not undefined');
-  service.publish(topic, raw ? encodeRaw(message, limits) : encodeValue(message, limits));
+  service.pubsub.publish(topic, raw ? encodeRaw(message, limits) : encodeValue(message, limits));
   return { value: null };
 };
 

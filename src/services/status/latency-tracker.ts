@@ -1,8 +1,30 @@
 import { type Stamp, stampMillis } from '../../model/timestamp.js';
-import { STATUSES } from '../../server/http/errors.js';
-import { timed } from '../meter.js';
 import { RecentTimes } from './windowed-histogram.js';
 import type { LatencyStats } from '../../contract/types/latency.js';
+import { type ErrorCode, toRumeurError } from '../../model/base/errors.js';
+
+/** Errors that lower the success rate. Client errors and `NOT_LEADER` do not. */
+export const PEER_FAULTS: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+  'PEER_UNREACHABLE',
+  'CLOSED',
+  'PEER_REFUSED',
+  'CLUSTER_MISMATCH',
+  'PROTOCOL_MISMATCH',
+  'CLOCK_DRIFT',
+  'READ_ONLY',
+  'DISK_FULL',
+  'DISK_FAILED',
+  'MEMORY_FULL',
+  'OVERLOADED',
+  'WATCH_OVERFLOW',
+  'OUTCOME_UNKNOWN',
+  'CONFIG_CHANGE_IN_PROGRESS',
+  'CATCHING_UP',
+  'TIMEOUT',
+  'CONFIG_INVALID',
+  'IN_USE',
+  'INTERNAL',
+]);
 
 /** Takes note of writes that are made here, and of those that come. */
 export class LevelBook {
@@ -17,14 +39,16 @@ export class LevelBook {
     this.#since = clock();
   }
 
-  /** Lets a write be made. Who has asked for what cannot be, or a follower, was served all the same. */
-  write<T>(act: () => Promise<T>): Promise<T> {
+  /** Records the latency and the outcome of a write that has just been submitted. Most writes are only counted. */
+  track<T>(write: Promise<T>): Promise<T> {
     const count = this.#writes.next();
-    if (count === 0) return act();
-    return timed(act, (outcome, seconds) => {
-      if (outcome !== 'ok' && outcome !== 'NOT_LEADER' && STATUSES[outcome] >= 500) this.#writes.fail(count);
-      else this.#writes.add(1000 * seconds, count);
-    });
+    if (count === 0) return write;
+    const startedAt = performance.now();
+    const record = (): void => this.#writes.add(performance.now() - startedAt, count);
+    write.then(record, (error: unknown) =>
+      PEER_FAULTS.has(toRumeurError(error).code) ? this.#writes.fail(count) : record(),
+    );
+    return write;
   }
 
   /** What was written before this peer was there was not on its way for so long. Stamps tell whole milliseconds. @returns how long it took, if it was timed */

@@ -1,5 +1,5 @@
 import { RumeurError } from '../../model/base/errors.js';
-import type { PeerSync, Status } from '../service.js';
+import type { PeerSync, Status } from '../../contract/types/status.js';
 
 /** What a status says of one bucket, if one is named. @throws RumeurError `BUCKET_UNKNOWN` */
 export function ofBucket(whole: Status, bucket: string | undefined): Status {

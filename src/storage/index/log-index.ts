@@ -5,7 +5,7 @@ import { isCheckOfValue } from '../../model/checksum.js';
 import { type Dot, isSameDot } from '../../model/vector/dot.js';
 import { compareEntries, type Entry } from '../../model/entry.js';
 import type { Frame } from '../../protocol/frame/frame.js';
-import type { IndexRange } from '../../replica/state/key-range.js';
+import type { IndexRange } from '../../model/key-range.js';
 import type { View } from '../../replica/core/store-view.js';
 import { BucketIndex, type Slots } from './bucket-index.js';
 import { ChunkedArray } from './chunked-array.js';

@@ -10,7 +10,7 @@ import { shownSeconds } from '../../../cli/import-export/progress.js';
 import { formatOf } from '../../../cli/import-export/files.js';
 import type { PeerId } from '../../../src/model/base/ids.js';
 import { OPERATIONS } from '../../../src/services/operation-table.js';
-import type { Status } from '../../../src/services/service.js';
+import type { Status } from '../../../src/contract/types/status.js';
 
 describe('help', () => {
   test('lists every command with its aliases, and with what it or its operation does', async () => {

@@ -2,7 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import { statusText } from '../../../cli/commands/status.js';
 import { gossipLines } from '../../../cli/format/gossip-stats.js';
 import { ofBucket } from '../../../src/services/status/status-bucket.js';
-import type { BucketStatus, PeerSync, Status } from '../../../src/services/service.js';
+import type { BucketStatus, PeerSync, Status } from '../../../src/contract/types/status.js';
 import type { PeerId } from '../../../src/model/base/ids.js';
 
 const NOW = 1_000_000;

@@ -3,7 +3,7 @@ import type { BucketName, OriginId, PeerId } from '../../../src/model/base/ids.j
 import type { Cell } from '../../../src/model/cell.js';
 import type { Entry } from '../../../src/model/entry.js';
 import type { Batch, StoredState } from '../../../src/replica/state/batch.js';
-import type { IndexRange } from '../../../src/replica/state/key-range.js';
+import type { IndexRange } from '../../../src/model/key-range.js';
 import type { DotOrder, View } from '../../../src/replica/core/store-view.js';
 import { LogIndex } from '../../../src/storage/index/log-index.js';
 import { applyChange, buildChange } from '../../../src/storage/log/change-records.js';

@@ -5,7 +5,7 @@ import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
 import { sendJson } from '../response.js';
 import type { Reception } from './auth-hook.js';
 import { methodOf } from '../routes.js';
-import type { PeerService } from '../../../services/service.js';
+import type { Services } from '../../../services/services.js';
 import { LONGEST_PAUSE_MS } from '../../../services/auth/caller-quota.js';
 import { type CheckedPass, deedOf, unauthenticated } from '../../../services/auth/authorizer.js';
 import { DESCRIPTIONS, WISHES } from './route-permissions.js';
@@ -60,7 +60,7 @@ export class HttpReception implements Reception {
     throw new RumeurError('INTERNAL', 'a request has come past the reception');
   }
 
-  guard(app: FastifyInstance, service: PeerService): void {
+  guard(app: FastifyInstance, service: Services): void {
     app.addHook('onRoute', ({ method, url }) => {
       const route = `${methodOf(String(method))} ${url}`;
       if (!WISHES[route]) throw new RumeurError('INTERNAL', `nobody has said who may ${route}`);
@@ -81,7 +81,7 @@ export class HttpReception implements Reception {
   }
 
   /** Before the body is read. What writes is checked again with it, and recorded, when it is performed. */
-  #check(request: FastifyRequest, reply: FastifyReply, service: PeerService): void {
+  #check(request: FastifyRequest, reply: FastifyReply, service: Services): void {
     const refusal = this.#received.get(request.raw)?.refusal;
     if (refusal) throw refusal;
     const [pass, method] = [this.passOf(request), methodOf(request.method)];

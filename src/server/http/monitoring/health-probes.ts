@@ -1,7 +1,7 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Health } from '../../../contract/types/health.js';
 import { seesCluster } from '../../../services/auth/allow-all.js';
-import type { PeerService } from '../../../services/service.js';
+import type { Services } from '../../../services/services.js';
 
 /** What each probe of an orchestrator asks about. */
 const PROBES: Readonly<Record<string, readonly (keyof Health)[]>> = {
@@ -16,9 +16,9 @@ const PROBES: Readonly<Record<string, readonly (keyof Health)[]>> = {
  * A bucket without a leader affects all peers at once. If that failed `/readyz`, an orchestrator would stop
  * all reads too. So `/readyz` only prints a warning about writes, and `/readyz?writes` fails.
  */
-export function addProbes(app: FastifyInstance, service: PeerService): void {
+export function addProbes(app: FastifyInstance, service: Services): void {
   for (const [name, checks] of Object.entries(PROBES))
-    app.get(`/${name}`, (request, reply) => answer(name, checks, service.health(), request, reply));
+    app.get(`/${name}`, (request, reply) => answer(name, checks, service.status.health(), request, reply));
 }
 
 function answer(

@@ -6,7 +6,8 @@ import type { Leadership } from '../../../model/consensus/leadership.js';
 import { MEMORY_STATES } from '../../../model/memory-state.js';
 import type { Room } from '../../../runtime/recovery.js';
 import type { Meter } from '../../../services/meter.js';
-import type { PeerInfo, PeerService, PeerSync, Status } from '../../../services/service.js';
+import type { PeerInfo, PeerSync, Status } from '../../../contract/types/status.js';
+import type { Services } from '../../../services/services.js';
 import type { Percentiles } from '../../../contract/types/latency.js';
 
 /** From a read in memory to a disk that takes its time, seconds. */
@@ -218,7 +219,7 @@ const countBy = <T>(
 ): Sample[] => groups.map((group) => [all.filter((one) => groupOf(one) === group).length, group]);
 
 /** `/metrics`, for Prometheus. What has to be measured for it alone is measured from the first scrape on. */
-export function addMetrics(app: FastifyInstance, service: PeerService, options: MetricsOptions): void {
+export function addMetrics(app: FastifyInstance, service: Services, options: MetricsOptions): void {
   let registry: Registry | undefined;
   const room = new LastRoom(options.room);
   app.get('/metrics', async (_request, reply) => {
@@ -269,7 +270,7 @@ function processRegistry(): Registry {
   return ofProcess;
 }
 
-function openRegistry(service: PeerService, { meter, readTables }: MetricsOptions, room: LastRoom): Registry {
+function openRegistry(service: Services, { meter, readTables }: MetricsOptions, room: LastRoom): Registry {
   const registry = new Registry();
   const registers = [registry];
   // One look serves all that is read in a scrape.
@@ -317,8 +318,8 @@ function openRegistry(service: PeerService, { meter, readTables }: MetricsOption
   return registry;
 }
 
-function see(service: PeerService, { found }: LastRoom): Omit<Seen, 'tables'> {
-  const { store, sync } = service.health();
+function see(service: Services, { found }: LastRoom): Omit<Seen, 'tables'> {
+  const { store, sync } = service.status.health();
   const isReady = store === undefined && sync === undefined;
-  return { ...service.status(), isReady, known: service.getPeers(), room: found };
+  return { ...service.status.status(), isReady, known: service.cluster.getPeers(), room: found };
 }

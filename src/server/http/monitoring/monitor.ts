@@ -4,7 +4,8 @@ import { DEFAULT_BUCKET } from '../../../model/base/ids.js';
 import type { Role } from '../../../model/consensus/leadership.js';
 import { ALL_KEYS } from '../../../model/security/grant.js';
 import type { Caller } from '../../../contract/operation.js';
-import type { PeerService, Status } from '../../../services/service.js';
+import type { Services } from '../../../services/services.js';
+import type { Status } from '../../../contract/types/status.js';
 import { ofBucket } from '../../../services/status/status-bucket.js';
 
 /** Keys that are named. */
@@ -30,7 +31,7 @@ export interface MonitorStatus extends Status {
 export async function monitorStatus({ service, pass }: Caller, bucket?: string): Promise<MonitorStatus> {
   const listed = bucket ?? DEFAULT_BUCKET;
   const keys = pass.may('read', listed, ALL_KEYS) ? await keysOf(service, listed) : [];
-  const status = ofBucket(service.status(), bucket);
+  const status = ofBucket(service.status.status(), bucket);
   const buckets = Object.values(status.buckets);
   const led = [status.buckets[DEFAULT_BUCKET], ...buckets].find((one) => one?.leadership)?.leadership;
   return {
@@ -43,9 +44,9 @@ export async function monitorStatus({ service, pass }: Caller, bucket?: string):
 }
 
 /** A status is wanted most when something is wrong, and tells what itself. */
-async function keysOf(service: PeerService, bucket: string): Promise<string[]> {
+async function keysOf(service: Services, bucket: string): Promise<string[]> {
   try {
-    const read = service.scan(bucket, { limit: MOST_KEYS, keysOnly: true });
+    const read = service.kv.scan(bucket, { limit: MOST_KEYS, keysOnly: true });
     const page =
       read instanceof Promise
         ? await Promise.race([read, sleep(KEYS_WITHIN_MS, undefined, { ref: false })])

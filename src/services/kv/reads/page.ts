@@ -1,4 +1,4 @@
-import type { Page } from '../../service.js';
+import type { Page } from '../../../contract/types/rows.js';
 
 /** Cells that one turn of the event loop passes over without showing them, such as those of deleted keys. */
 export const PASSED_AT_ONCE = 4000;

@@ -1,36 +1,41 @@
 import { RumeurError } from '../../../model/base/errors.js';
-import type { Clock } from '../../../model/ttl.js';
-import type { Config } from '../../../config/config.js';
-import type { Life } from '../../../runtime/incarnation.js';
-import { Explainer } from '../../diagnostics/explain.js';
-import type { History } from '../../diagnostics/provenance-log.js';
-import { PeerDirectory } from '../../cluster/peer-directory.js';
+import type { Change } from '../../../replica/core/step.js';
+import type { Engine, ReadableState } from '../../../runtime/engine.js';
 import { Reader } from './reader.js';
 
-/** The parts of the service that read a life's store and replica. */
-export class Surface {
-  readonly life: Life;
-  readonly reader: Reader;
-  readonly names: PeerDirectory;
-  readonly explainer: Explainer;
+/** Supplies the `Reader` of the current incarnation, and creates a new one after the store is reopened. */
+export class ReadContext {
+  readonly #engine: Engine;
+  readonly #onOpen: () => void;
+  #state: ReadableState | undefined;
+  #reader: Reader | undefined;
 
-  /** @param closed why nothing may be read any more, when the peer is closed */
-  constructor(
-    life: Life,
-    { name }: Config,
-    history: History,
-    now: Clock,
-    closed: () => RumeurError | undefined,
-  ) {
-    this.life = life;
-    this.reader = new Reader(
-      life.view,
-      now,
-      () => closed() ?? life.handle.over,
-      () => (life.replica.core.isWhole ? undefined : restoring()),
+  /** @param onOpen called at the first read of each incarnation */
+  constructor(engine: Engine, onOpen: () => void) {
+    this.#engine = engine;
+    this.#onOpen = onOpen;
+  }
+
+  get reader(): Reader {
+    const { state } = this.#engine;
+    return state === this.#state && this.#reader ? this.#reader : this.#open(state);
+  }
+
+  /** Must be called for each change after its commit. */
+  recordChange(change: Change): void {
+    this.#reader?.recordChange(change);
+  }
+
+  #open(state: ReadableState): Reader {
+    this.#state = state;
+    this.#reader = new Reader(
+      state.view,
+      () => this.#engine.now(),
+      () => state.error,
+      () => (state.isComplete ? undefined : restoring()),
     );
-    this.names = new PeerDirectory(life.replica.core, name, life.replica.members);
-    this.explainer = new Explainer(this.reader, history, this.names, now);
+    this.#onOpen();
+    return this.#reader;
   }
 }
 

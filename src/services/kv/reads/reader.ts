@@ -14,11 +14,11 @@ import type { View } from '../../../replica/core/store-view.js';
 import { omittedOf, type Visible, visibleOf } from './cells.js';
 import { PageBuilder } from './page.js';
 import { addTags, measureTags, namesOf, rowOf } from './rows.js';
-import type { MemberRange, Page, Row, ScanRange, Siblings, Soon } from '../../service.js';
+import type { MemberRange, Page, Row, ScanRange, Siblings } from '../../../contract/types/rows.js';
+import { type Soon, soon } from '../../../contract/maybe-promise.js';
 import { type InTurns, SetReader } from './set-reader.js';
 import { SlowReads } from './slow-reads.js';
 import { FormerView } from '../snapshots/snapshot-view.js';
-import { soon } from '../../../contract/maybe-promise.js';
 import type { Policy } from '../../../model/policies/policy.js';
 
 type Refusal = () => RumeurError | undefined;

@@ -2,7 +2,7 @@ import { dotToText } from '../../../model/vector/dot.js';
 import type { Entry } from '../../../model/entry.js';
 import { stampToText } from '../../../model/timestamp.js';
 import type { OpResult } from '../../../replica/core/step.js';
-import type { Row, WriteResult } from '../../service.js';
+import type { Row, WriteResult } from '../../../contract/types/rows.js';
 
 export const rowOf = (key: string, value: string, entry: Entry): Row => ({ key, value, ...namesOf(entry) });
 

@@ -4,10 +4,10 @@ import { type Cell, isLive, keyOf } from '../../../model/cell.js';
 import { compareEntries, type Entry } from '../../../model/entry.js';
 import { memberKey, splitMemberKey } from '../../../model/policies/set.js';
 import type { Bucket } from '../../../replica/core/bucket.js';
-import type { IndexRange } from '../../../replica/state/key-range.js';
+import type { IndexRange } from '../../../model/key-range.js';
 import { PageBuilder } from './page.js';
 import { rowOf } from './rows.js';
-import type { MemberRange, Page, Row, ScanRange } from '../../service.js';
+import type { MemberRange, Page, Row, ScanRange } from '../../../contract/types/rows.js';
 import { CELLS_A_TURN } from './slow-reads.js';
 
 /** The members of a set that are shown as one value, or on one page: bytes of their JSON text. */

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { RumeurError } from '../../../model/base/errors.js';
-import type { Soon } from '../../service.js';
+import type { Soon } from '../../../contract/maybe-promise.js';
 
 /** Reads under way that take several turns; each may hold some 8 MiB. */
 const MOST = 16;

@@ -3,7 +3,7 @@ import { compareUtf8, copyOf } from '../../../model/base/bytes.js';
 import type { BucketName } from '../../../model/base/ids.js';
 import { type Cell, keyOf } from '../../../model/cell.js';
 import { type Entry, sealEntry } from '../../../model/entry.js';
-import type { IndexRange } from '../../../replica/state/key-range.js';
+import type { IndexRange } from '../../../model/key-range.js';
 import type { Change } from '../../../replica/core/step.js';
 import type { View } from '../../../replica/core/store-view.js';
 import { KeyOrder } from '../../../replica/state/key-order.js';

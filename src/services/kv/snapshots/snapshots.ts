@@ -4,7 +4,7 @@ import type { Bucket } from '../../../replica/core/bucket.js';
 import type { Change } from '../../../replica/core/step.js';
 import type { View } from '../../../replica/core/store-view.js';
 import { Reader } from '../reads/reader.js';
-import type { Held } from '../reads.js';
+import type { Held } from '../../../contract/types/rows.js';
 import { FormerView } from './snapshot-view.js';
 import type { TableRegistry } from '../../../model/base/table-registry.js';
 
@@ -50,7 +50,7 @@ export class Snapshots {
       reads: {
         read: (name, key) => reader.read(bucket(name), key),
         readMany: (name, keys) => reader.readMany(bucket(name), keys),
-        freshen: () =>
+        readBarrier: () =>
           Promise.reject(
             new RumeurError('ARGUMENT_INVALID', 'a snapshot is read as it was taken, not at the leader'),
           ),

@@ -8,7 +8,8 @@ import { stampAt } from '../../../model/timestamp.js';
 import type { Change } from '../../../replica/core/step.js';
 import type { View } from '../../../replica/core/store-view.js';
 import { type InvalidateFilter, prefixIn } from '../../../contract/pattern.js';
-import type { DataService, WriteOp, WriteResult } from '../../service.js';
+import type { WriteOp } from '../../../model/write-op.js';
+import type { Reads, WriteResult } from '../../../contract/types/rows.js';
 import { writeInParts } from '../writes/write-in-parts.js';
 import { buildSelector, InvalidationRules, MAX_RULE_BYTES } from './invalidation-rules.js';
 import { MAX_TAG_INDEX_BYTES, TagIndex, getTags } from './tag-index.js';
@@ -28,7 +29,7 @@ export interface Place {
   view(): View;
   /** Resolves when the writes so far can be read; `undefined` where none is on its way. */
   handled(): Promise<void> | undefined;
-  readonly scan: DataService['scan'];
+  readonly scan: Reads['scan'];
   write(bucket: string, ops: readonly WriteOp[]): Promise<WriteResult[]>;
 }
 

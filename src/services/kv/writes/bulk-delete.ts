@@ -7,7 +7,7 @@
 import { RumeurError } from '../../../model/base/errors.js';
 import type { Given } from '../../../contract/arguments.js';
 import type { InvalidateFilter } from '../../../contract/pattern.js';
-import type { PeerService } from '../../service.js';
+import type { Services } from '../../services.js';
 import { checkKeyPart } from '../../../contract/values.js';
 
 /** The options that `clear` and `invalidate` share. */
@@ -68,13 +68,13 @@ function parseInvalidateFilter(options: Given<InvalidateFilter> & BulkDeleteOpti
  * @returns the number of matching values at this peer
  */
 export function runInvalidate(
-  service: PeerService,
+  service: Services,
   bucket: string,
   options: Given<InvalidateFilter> & BulkDeleteOptions,
   caller?: string,
 ): Promise<number> {
   const filter = parseInvalidateFilter(options);
   return options.dryRun === true
-    ? service.countMatches(bucket, filter)
-    : service.invalidate(bucket, filter, caller);
+    ? service.kv.countMatches(bucket, filter)
+    : service.kv.invalidate(bucket, filter, caller);
 }

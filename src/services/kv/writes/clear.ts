@@ -1,9 +1,11 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { IndexRange } from '../../../replica/state/key-range.js';
+import type { IndexRange } from '../../../model/key-range.js';
 import type { AbortOption } from '../../../client/abort.js';
 import { type BulkDeleteOptions, checkSelectors } from './bulk-delete.js';
-import type { DataService, WriteOp, WriteResult } from '../../service.js';
+import type { WriteOp } from '../../../model/write-op.js';
+import type { WriteResult } from '../../../contract/types/rows.js';
 import { writeInParts } from './write-in-parts.js';
+import type { KvService } from '../kv-service.js';
 
 /** Keys that are deleted in one commit. */
 const KEYS_A_COMMIT = 1000;
@@ -17,7 +19,7 @@ const KEYS_A_COMMIT = 1000;
  * case some keys may already be deleted
  */
 export async function clearRange(
-  service: DataService,
+  kv: KvService,
   bucket: string,
   range: IndexRange,
   options: BulkDeleteOptions & AbortOption,
@@ -25,14 +27,14 @@ export async function clearRange(
   const { prefix, from, to } = range;
   const { dryRun = false, signal } = options;
   checkSelectors('clear', { prefix, from, to }, options);
-  if (service.policyOf(bucket) === 'leader') await service.freshen(bucket);
-  const write = (ops: readonly WriteOp[]): Promise<WriteResult[]> => service.write(bucket, ops);
+  if (kv.policy(bucket).usesConsensus) await kv.readBarrier(bucket);
+  const write = (ops: readonly WriteOp[]): Promise<WriteResult[]> => kv.write(bucket, ops);
   let count = 0;
   let after = range.after;
   do {
     const rest = after === undefined ? range : { ...range, after };
     // Expired values are deleted too, without being counted: that frees their memory.
-    const page = await service.scan(bucket, {
+    const page = await kv.scan(bucket, {
       ...rest,
       limit: KEYS_A_COMMIT,
       keysOnly: true,

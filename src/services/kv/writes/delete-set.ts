@@ -2,7 +2,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
 import type { OpResult } from '../../../replica/core/step.js';
 import { namesOf } from '../reads/rows.js';
-import type { MemberRange, Page, Soon, WriteOp, WriteResult } from '../../service.js';
+import type { MemberRange, Page, WriteResult } from '../../../contract/types/rows.js';
+import type { WriteOp } from '../../../model/write-op.js';
 import { writeInParts } from './write-in-parts.js';
 
 /** Members that are removed in one commit; what holds up the event loop for no longer than a `setMany`. */
@@ -52,34 +53,6 @@ function partial(thrown: unknown, removed: number): RumeurError {
   const message = `${error.message}; ${removed} members of the set are removed already`;
   const hint = `${error.hint === undefined ? '' : `${error.hint}; `}delete it again for the rest`;
   return new RumeurError(error.code, message, { hint, cause: error });
-}
-
-/**
- * Deletions of whole sets, which read before they write: each begins when what was asked before it is done, and what is
- * asked of its bucket after it waits for its end. So all of it happens in the order in which it was asked.
- */
-export class Deletions {
-  /** By bucket, the end of the last one. */
-  readonly #last = new Map<string, Promise<void>>();
-
-  /** Does something after the deletions so far: at once where there are none. */
-  after<T>(bucket: string, act: () => Soon<T>): Soon<T> {
-    const last = this.#last.get(bucket);
-    return last ? last.then(act) : act();
-  }
-
-  async run<T>(bucket: string, remove: () => Promise<T>): Promise<T> {
-    let end = (): void => undefined;
-    const ended = new Promise<void>((resolve) => (end = resolve));
-    const removed = this.after(bucket, remove);
-    this.#last.set(bucket, ended);
-    try {
-      return await removed;
-    } finally {
-      if (this.#last.get(bucket) === ended) this.#last.delete(bucket);
-      end();
-    }
-  }
 }
 
 /** @throws `UNSUPPORTED_BY_POLICY` for what sets do not take */

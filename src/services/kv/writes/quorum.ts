@@ -1,8 +1,8 @@
 import { RumeurError } from '../../../model/base/errors.js';
 import type { Quorum } from '../../../model/quorum.js';
 import type { Given } from '../../../contract/arguments.js';
-import type { BucketPolicy } from '../../../contract/types/bucket-policy.js';
 import type { PeerRef } from '../../../contract/types/explanation.js';
+import type { PolicyCapabilities } from '../../../model/policies/policy.js';
 
 /** How long is waited for a quorum, milliseconds, unless told otherwise. */
 export const QUORUM_WITHIN_MS = 5_000;
@@ -40,8 +40,8 @@ export interface QuorumTerms {
 
 /** Whoever knows who has what. */
 interface Witness {
-  policyOf(bucket: string): BucketPolicy;
-  freshen(bucket: string): Promise<unknown>;
+  policy(bucket: string): PolicyCapabilities;
+  readBarrier(bucket: string): Promise<unknown>;
   confirm(bucket: string, target: QuorumTarget, wanted: Quorum, withinMs: number): Promise<Confirmation>;
 }
 
@@ -81,16 +81,16 @@ export async function allWithQuorum<W extends Dotted>(
   { idempotencyKey, acks, timeoutMs = QUORUM_WITHIN_MS }: Given<QuorumTerms>,
 ): Promise<Confirmed<W>[]> {
   if (acks === undefined) return written;
-  const policy = witness.policyOf(bucket);
+  const policy = witness.policy(bucket);
   // The leader's reply already proves these two quorums.
-  if ((acks === 1 || acks === 'majority') && policy === 'leader') {
-    if (ops.length === 0) await witness.freshen(bucket);
+  if ((acks === 1 || acks === 'majority') && policy.usesConsensus) {
+    if (ops.length === 0) await witness.readBarrier(bucket);
     return written;
   }
   const dots = written.flatMap(({ version }) => version ?? []);
   // Deleting a set writes one entry for each member, and the result names only the last.
   const keys = ops.flatMap(({ key }, i) =>
-    policy === 'set' || written[i]?.version === undefined ? key : [],
+    policy.storesMembers || written[i]?.version === undefined ? key : [],
   );
   const confirmation = await witness.confirm(bucket, { dots, keys, idempotencyKey }, acks, timeoutMs);
   if (confirmation.isReached) return written.map((one) => ({ ...one, ackedBy: confirmation.holders }));

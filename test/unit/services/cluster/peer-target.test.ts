@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { targetOf } from '../../../../src/services/cluster/peer-target.js';
 import { isSamePlace } from '../../../../src/model/base/url.js';
-import type { PeerInfo } from '../../../../src/services/service.js';
+import type { PeerInfo } from '../../../../src/contract/types/status.js';
 import type { PeerId } from '../../../../src/model/base/ids.js';
 
 const ID = 'self-0000000000000000' as PeerId;

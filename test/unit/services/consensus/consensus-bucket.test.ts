@@ -1,22 +1,23 @@
 import { expect, test } from '@jest/globals';
-import { type Host, LedBucket } from '../../../../src/services/consensus/consensus-bucket.js';
+import { LedBucket } from '../../../../src/services/consensus/consensus-bucket.js';
 import { DEFAULT_BUCKET } from '../../../../src/model/base/ids.js';
+import type { Engine } from '../../../../src/runtime/engine.js';
 
 /** A loop that goes on to half a transaction right behind its first replies: real peers cannot be made to. */
-function tornFor(replies: number): { bucket: LedBucket; ledger: { isWhole: boolean } } {
-  const ledger = { isWhole: false };
+function tornFor(replies: number): { bucket: LedBucket; state: { isConsistent: boolean } } {
+  const state = { isConsistent: false, isReadable: false };
   let left = replies;
-  const host = {
-    over: () => undefined,
-    assembly: () => ({ readers: { isReady: false }, hall: { ledger } }),
-    loop: () => ({ ask: () => Promise.resolve((ledger.isWhole = left-- <= 0)) }),
+  const engine = {
+    state: { error: undefined },
+    consensusState: () => state,
+    request: () => Promise.resolve((state.isConsistent = left-- <= 0)),
   };
-  return { bucket: new LedBucket(DEFAULT_BUCKET, host as unknown as Host, 5000), ledger };
+  return { bucket: new LedBucket(DEFAULT_BUCKET, engine as unknown as Engine, 'one', 5000), state };
 }
 
 test('a read looks again whether the bucket is whole, in its own turn', async () => {
-  const { bucket, ledger } = tornFor(2);
-  expect(await bucket.whenReady(() => ledger.isWhole)).toBe(true);
+  const { bucket, state } = tornFor(2);
+  expect(await bucket.whenReady(() => state.isConsistent)).toBe(true);
 });
 
 test('and is refused by name when it never is', async () => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { deleteSet } from '../../../../src/services/kv/writes/delete-set.js';
-import type { MemberRange, Page } from '../../../../src/services/service.js';
+import type { MemberRange, Page } from '../../../../src/contract/types/rows.js';
 import { RumeurError } from '../../../../src/model/base/errors.js';
 import type { OriginId } from '../../../../src/model/base/ids.js';
 import { sealEntry } from '../../../../src/model/entry.js';

@@ -2,7 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import { PASSED_AT_ONCE } from '../../../../src/services/kv/reads/page.js';
 import { closedError } from '../../../../src/runtime/loop.js';
 import { Reader } from '../../../../src/services/kv/reads/reader.js';
-import type { ScanRange, Page, Row } from '../../../../src/services/service.js';
+import type { Page, Row, ScanRange } from '../../../../src/contract/types/rows.js';
 import { CELLS_A_TURN } from '../../../../src/services/kv/reads/slow-reads.js';
 import type { RumeurError } from '../../../../src/model/base/errors.js';
 import type { BucketName, OriginId } from '../../../../src/model/base/ids.js';

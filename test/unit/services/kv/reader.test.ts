@@ -8,7 +8,7 @@ import { memberKey } from '../../../../src/model/policies/set.js';
 import type { PolicyName } from '../../../../src/model/policies/policy.js';
 import { stampAt } from '../../../../src/model/timestamp.js';
 import { type Bucket, openBucket } from '../../../../src/replica/core/bucket.js';
-import type { IndexRange } from '../../../../src/replica/state/key-range.js';
+import type { IndexRange } from '../../../../src/model/key-range.js';
 import type { View } from '../../../../src/replica/core/store-view.js';
 
 const ORIGIN = 'origin-00000000000000' as OriginId;

@@ -1,8 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import { LevelBook } from '../../../../src/services/status/latency-tracker.js';
+import { LevelBook, PEER_FAULTS } from '../../../../src/services/status/latency-tracker.js';
 import { RecentTimes } from '../../../../src/services/status/windowed-histogram.js';
-import { type ErrorCode, RumeurError } from '../../../../src/model/base/errors.js';
+import { ERROR_CODES, type ErrorCode, RumeurError } from '../../../../src/model/base/errors.js';
 import { stampAt } from '../../../../src/model/timestamp.js';
+import { STATUSES } from '../../../../src/server/http/errors.js';
 
 const MINUTE = 60_000;
 const START = 1_000 * MINUTE;
@@ -52,20 +53,21 @@ describe('service levels', () => {
   test('count as failed what the peer could not do, not what could not be done', async () => {
     const book = new LevelBook(() => START);
     expect(book.read()).toEqual({});
-    const fail = (code: ErrorCode) => (): Promise<never> => Promise.reject(new RumeurError(code, code));
-    await expect(book.write(fail('DISK_FULL'))).rejects.toMatchObject({ code: 'DISK_FULL' });
+    const fail = (code: ErrorCode): Promise<never> => Promise.reject(new RumeurError(code, code));
+    await expect(book.track(fail('DISK_FULL'))).rejects.toMatchObject({ code: 'DISK_FULL' });
     const failed = { count: 1, successRate: 0, p50Ms: null, p95Ms: null, p99Ms: null };
     expect(book.read()).toEqual({ writes: failed });
-    await expect(book.write(fail('PRECONDITION_FAILED'))).rejects.toMatchObject({
+    await expect(book.track(fail('PRECONDITION_FAILED'))).rejects.toMatchObject({
       code: 'PRECONDITION_FAILED',
     });
-    expect(await book.write(() => Promise.resolve('done'))).toBe('done');
-    // Where nothing can be written there is not even a promise.
-    const refuse = (): never => {
-      throw new RumeurError('DISK_FAILED', 'no disk');
-    };
-    expect(() => book.write(refuse)).toThrow('no disk');
+    expect(await book.track(Promise.resolve('done'))).toBe('done');
+    await expect(book.track(fail('DISK_FAILED'))).rejects.toMatchObject({ code: 'DISK_FAILED' });
     expect(book.read().writes).toMatchObject({ count: 4, successRate: 0.5, p99Ms: expect.any(Number) });
+  });
+
+  test('count as failed the errors with an HTTP status of 500 or more, except NOT_LEADER', () => {
+    const faults = ERROR_CODES.filter((code) => STATUSES[code] >= 500 && code !== 'NOT_LEADER');
+    expect([...PEER_FAULTS].sort()).toEqual(faults.sort());
   });
 
   test('tell how long writes of others were on their way, but of those from before the start', () => {

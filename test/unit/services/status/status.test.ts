@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
 import type { LinkId } from '../../../../src/model/base/ids.js';
-import type { PeerState, PeerSync } from '../../../../src/services/service.js';
-import { syncOf } from '../../../../src/services/cluster/peer-sync.js';
-import { bucketsOf, peersOf, surroundingsOf } from '../../../../src/services/status/status.js';
+import type { PeerState, PeerSync } from '../../../../src/contract/types/status.js';
+import { syncOf } from '../../../../src/runtime/inspection/peer-sync.js';
+import { bucketsOf, peersOf, surroundingsOf } from '../../../../src/runtime/inspection/replica-status.js';
 import { YOUNG_MS } from '../../../../src/replica/overlay/link-eviction-policy.js';
 import { activeLinks } from '../../../../src/replica/core/core.js';
 import { BUCKET, digestOf, EPOCH, op, peerId, push, Subject, vector } from '../../replica/builders.js';

@@ -1,4 +1,4 @@
-import { compareUtf8 } from '../../model/base/bytes.js';
+import { compareUtf8 } from './base/bytes.js';
 
 /** Some keys of a bucket, in the order of their UTF-8 bytes. Each bound may be left out. */
 export interface IndexRange {

@@ -9,9 +9,9 @@ import type { Replica } from '../../replica/replica.js';
 import type { Trace } from '../../replica/trace/trace.js';
 import { unconfirmedOn } from '../../replica/sync/unconfirmed.js';
 import { aheadOf, behindOf } from './replication-lag.js';
-import type { BucketLag, PeerInfo, PeerSync } from '../service.js';
-import { type Health, peersOf } from '../status/status.js';
-import { refusedOn } from '../status/user-buckets.js';
+import type { BucketLag, PeerInfo, PeerSync } from '../../contract/types/status.js';
+import { type Health, peersOf } from './replica-status.js';
+import { refusedOn } from './user-buckets.js';
 
 /** What is known of peers that there is no link to. */
 export interface Memory {

@@ -9,9 +9,9 @@ import type { Liveness } from '../../replica/overlay/suspicions.js';
 import type { Members } from '../../replica/membership/members.js';
 import { isReplaced } from '../../replica/core/peer-replacement.js';
 import type { View } from '../../replica/core/store-view.js';
-import { isInSync } from '../cluster/replication-lag.js';
+import { isInSync } from './replication-lag.js';
 import { findGcBlockers } from './gc-blockers.js';
-import type { BucketInfo, BucketStatus, PeerInfo, PeerState, Status } from '../service.js';
+import type { BucketInfo, BucketStatus, PeerInfo, PeerState, Status } from '../../contract/types/status.js';
 import { shownBuckets } from './user-buckets.js';
 
 /** Attempts that may fail before a peer counts as down. */

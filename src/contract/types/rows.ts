@@ -1,4 +1,5 @@
-import type { IndexRange } from '../../replica/state/key-range.js';
+import type { IndexRange } from '../../model/key-range.js';
+import type { Soon } from '../maybe-promise.js';
 
 /**
  * A key with what it holds: the value; of concurrent values the greatest; of a counter the sum; of a set the sorted array
@@ -34,12 +35,6 @@ export interface Siblings {
   /** Opaque text, made of what this cell holds; `undefined` when nothing was ever written there. */
   readonly context: string | undefined;
 }
-
-/**
- * A result that is there at once, or a promise of it where reading it takes several turns of the event loop; writes that are
- * made meanwhile may be in it or not.
- */
-export type Soon<T> = T | Promise<T>;
 
 /** A part of a list: as much as was asked for, or as may be read in one turn of the event loop, deleted keys included. */
 export interface Page<T> {
@@ -83,7 +78,7 @@ export interface Reads {
   /** What several keys hold, read in one turn: of a transaction all is seen, or nothing. */
   readMany(bucket: string, keys: readonly string[]): Soon<(string | undefined)[]>;
   /** Reads from then on show all that the bucket's leader has acknowledged so far. @throws `UNSUPPORTED_BY_POLICY`, `NOT_LEADER`, `TIMEOUT` */
-  freshen(bucket: string): Promise<unknown>;
+  readBarrier(bucket: string): Promise<unknown>;
   /** The members of a set in the order of their UTF-8 bytes. */
   members(bucket: string, key: string, range: MemberRange): Soon<Page<string>>;
   /** The keys of a bucket in the order of their UTF-8 bytes. @throws `VALUE_TOO_LARGE`, `OVERLOADED`, both for sets only */
@@ -95,4 +90,20 @@ export interface Held {
   readonly reads: Reads;
   /** Lets go of it. */
   readonly end: () => void;
+}
+
+/** `found`: whether a live value stood under the key before. A delete that found nothing writes nothing. */
+export interface WriteResult {
+  readonly found: boolean;
+  /** `origin.seq`, absent when nothing was written. */
+  readonly version?: string;
+  /** 16 hex digits, absent when nothing was written. */
+  readonly timestamp?: string;
+}
+
+/** What an increment has led to, as this peer sees it. */
+export interface IncrementResult {
+  readonly value: number;
+  readonly version: string;
+  readonly timestamp: string;
 }

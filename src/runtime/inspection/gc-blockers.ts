@@ -4,7 +4,7 @@ import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Bucket } from '../../replica/core/bucket.js';
 import type { Members } from '../../replica/membership/members.js';
 import type { View } from '../../replica/core/store-view.js';
-import type { GcBlocker } from '../service.js';
+import type { GcBlocker } from '../../contract/types/status.js';
 
 /** Members that are named at most. */
 const MAX_NAMED = 8;

@@ -1,5 +1,5 @@
-import type { DiskState } from '../../runtime/supervisor.js';
-import type { Status } from '../service.js';
+import type { DiskState } from '../supervisor.js';
+import type { Status } from '../../contract/types/status.js';
 
 /** Nothing of a store without a disk; and why nothing can be written, where that is so. */
 export function diskOf({ error, since, sizes, putBack }: DiskState): Pick<Status, 'disk' | 'failure'> {

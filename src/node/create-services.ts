@@ -1,0 +1,55 @@
+import type { Config } from '../config/config.js';
+import type { TokenService } from '../contract/types/tokens.js';
+import type { TableRegistry } from '../model/base/table-registry.js';
+import type { Place } from '../net/advertised-address.js';
+import type { Engine } from '../runtime/engine.js';
+import { ClusterService, requireSecurity } from '../services/cluster/cluster-service.js';
+import { ConsensusService } from '../services/consensus/consensus-service.js';
+import { DiagnosticsService } from '../services/diagnostics/diagnostics-service.js';
+import type { Steward } from '../services/diagnostics/fault-injector.js';
+import { TtlTracker } from '../services/kv/expiries.js';
+import { KvService } from '../services/kv/kv-service.js';
+import { ReadContext } from '../services/kv/reads/read-context.js';
+import { PubSubService } from '../services/pubsub/pubsub-service.js';
+import type { Services } from '../services/services.js';
+import { LevelBook } from '../services/status/latency-tracker.js';
+import { StatusService } from '../services/status/status-service.js';
+import { WatchService } from '../services/watch/watch-service.js';
+import type { Enclosure } from './security-module.js';
+
+/** What the services of a peer are built from. */
+export interface ServiceEnvironment {
+  readonly engine: Engine;
+  readonly config: Config;
+  readonly address: Place;
+  /** Milliseconds since 1970. */
+  readonly wallClock: () => number;
+  /** Services register their growing tables here, for the metrics. */
+  readonly tables: TableRegistry;
+  /** Absent if security is off. */
+  readonly security: Enclosure | undefined;
+  /** Only in a demo. */
+  readonly steward: Steward | undefined;
+}
+
+/** Creates the services of a peer, and subscribes them to the engine's events. */
+export function createServices(environment: ServiceEnvironment): Services {
+  const { engine, config, wallClock, tables, security } = environment;
+  const ttl = new TtlTracker(engine);
+  const reads = new ReadContext(engine, () => ttl.load());
+  const latency = new LevelBook(wallClock);
+  const consensus = new ConsensusService(engine, config);
+  const shared = { ...environment, ttl, reads, latency, consensus };
+
+  const kv = new KvService({ ...shared, limits: config.limits });
+  const watch = new WatchService(shared);
+  const pubsub = new PubSubService(engine, tables);
+  const cluster = new ClusterService({ ...shared, name: config.name, admissions: security?.admissions });
+  const status = new StatusService({ ...shared, keyring: security?.keyring });
+  const diagnostics = new DiagnosticsService({ ...shared, kv, status, seals: security?.seals });
+
+  // Watchers come last: they run callbacks, which must find the other services up to date.
+  for (const listener of [diagnostics, ttl, kv, pubsub, watch]) engine.addListener(listener);
+  const tokens = (): TokenService => requireSecurity(security).tokens;
+  return { kv, watch, pubsub, consensus, cluster, status, diagnostics, tokens };
+}

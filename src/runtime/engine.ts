@@ -1,0 +1,93 @@
+/**
+ * The interface through which services reach the replica.
+ *
+ * After a disk failure or an internal error, the supervisor replaces the store, the replica and the loop. An
+ * `Engine` always refers to the current incarnation, so a service may keep the engine for the life of the
+ * peer. It must not keep a `Bucket` or a `ReadableState` across turns of the event loop without checking that
+ * it is still current.
+ */
+import type { RumeurError } from '../model/base/errors.js';
+import type { BucketName, PeerId } from '../model/base/ids.js';
+import type { Leadership, Role } from '../model/consensus/leadership.js';
+import type { Deed } from '../model/consensus/proposal.js';
+import type { LocalOp } from '../model/write-op.js';
+import type { Bucket } from '../replica/core/bucket.js';
+import type { Change, Delivery, Input, OpResult } from '../replica/core/step.js';
+import type { View } from '../replica/core/store-view.js';
+import type { ReplicaInspector } from './inspection/replica-inspector.js';
+import type { AnswerTo, Question } from './requests.js';
+
+export interface Engine {
+  readonly peerId: PeerId;
+  /** Read-only reports on peers, replication and the disk. */
+  readonly inspector: ReplicaInspector;
+  /** The stored data. Each incarnation has a new object. */
+  readonly state: ReadableState;
+  readonly isClosed: boolean;
+  /** Why the current incarnation accepts no writes or requests; `undefined` while it does. */
+  readonly failure: RumeurError | undefined;
+
+  /** Returns the wall clock, corrected by its offset from the cluster, in milliseconds since 1970. */
+  now(): number;
+  /** Returns a bucket of the config. The caller must not modify it. @throws RumeurError `BUCKET_UNKNOWN` */
+  bucket(name: string): Bucket;
+  /** Returns the buckets of the config, without the system buckets. */
+  buckets(): Bucket[];
+  /** The result stays current across incarnations. @param bucket a bucket whose policy uses consensus */
+  consensusState(bucket: BucketName): ConsensusState;
+  /** Whether this peer has already applied a write with this idempotency key. */
+  hasIdempotencyRecord(bucket: BucketName, idempotencyKey: string): boolean;
+
+  /**
+   * Applies `ops` in one commit, and resolves when the commit is as durable as configured.
+   * @param map converts the results, which saves the caller a second promise
+   */
+  write<T>(bucket: BucketName, ops: readonly LocalOp[], map: (results: readonly OpResult[]) => T): Promise<T>;
+  /** Resolves when all queued writes are readable or have failed. Returns `undefined` if none is queued. */
+  whenApplied(): Promise<void> | undefined;
+  /** Submits a command to the leader of a bucket. @throws `failure` */
+  propose(bucket: BucketName, deed: Deed, timeoutMs: number): Promise<AnswerTo<'deed'>>;
+  /** Sends the replica an input that has a reply. @throws `failure` */
+  request<Q extends Question>(question: Q): Promise<AnswerTo<Q['kind']>>;
+  /** Sends the replica an input that has no reply. The input is dropped while `failure` is set. */
+  enqueue(input: Input): void;
+
+  /** Listeners are called in the order in which they were added. */
+  addListener(listener: EngineListener): void;
+}
+
+/** The stored data of one incarnation. */
+export interface ReadableState {
+  /** Read it only while `error` is `undefined`. */
+  readonly view: View;
+  /** Why the view must not be read any more: the store has failed, or the peer is closed. */
+  readonly error: RumeurError | undefined;
+  /** False while the peer recovers the data of a corrupt store. A missing key may then reappear. */
+  readonly isComplete: boolean;
+}
+
+/** The state of the consensus group of one bucket, as this peer sees it. */
+export interface ConsensusState {
+  readonly role: Role;
+  readonly leaderName: string | undefined;
+  /** Builds a new report on every access. */
+  readonly leadership: Leadership;
+  /** Whether the bucket shows a prefix of the log that ends with a whole transaction. */
+  readonly isConsistent: boolean;
+  /** Whether it also shows every write that this peer has acknowledged to a caller. */
+  readonly isReadable: boolean;
+}
+
+/** The loop calls these methods synchronously. A listener that throws ends the incarnation. */
+export interface EngineListener {
+  /** A commit has changed a key of a user bucket. @param at milliseconds since 1970 */
+  onChange?(change: Change, at: number): void;
+  /** A commit has removed an expired value. Readers saw no change, so `onChange` is not called. */
+  onCollect?(change: Change): void;
+  /** A message that is not persisted has arrived. */
+  onDelivery?(delivery: Delivery): void;
+  /** The incarnation has failed. Changes that were reported but not flushed may be lost. */
+  onFailure?(error: RumeurError): void;
+  /** The peer is closing. Listeners stop their timers. */
+  onClose?(): void;
+}

@@ -1,0 +1,223 @@
+import type { LinkSummary } from '../../contract/types/diagnostics.js';
+import type { PeerRef } from '../../contract/types/explanation.js';
+import type { WriteError } from '../../contract/types/health.js';
+import type { PeerInfo, Status } from '../../contract/types/status.js';
+import type { OriginId, PeerId } from '../../model/base/ids.js';
+import type { TableUsage } from '../../model/base/table-registry.js';
+import type { Leadership } from '../../model/consensus/leadership.js';
+import type { MemoryState } from '../../model/memory-state.js';
+import { TRUST_BUCKET } from '../../model/security/names.js';
+import type { Link } from '../../protocol/link.js';
+import type { Bucket } from '../../replica/core/bucket.js';
+import { activeLinks, type Counters } from '../../replica/core/core.js';
+import type { Replica } from '../../replica/replica.js';
+import { lacking } from '../../replica/sync/remote-vectors.js';
+import { unconfirmedOn } from '../../replica/sync/unconfirmed.js';
+import type { Keeper } from '../supervisor.js';
+import { diskOf } from './disk-status.js';
+import { syncOf } from './peer-sync.js';
+import { bucketsOf, heldOf, listReplacedMembers, peersOf, surroundingsOf } from './replica-status.js';
+import { aheadOf, behindOf, isInSync } from './replication-lag.js';
+import { refusedOn, shownBuckets } from './user-buckets.js';
+import { findWriteError } from './write-health.js';
+
+/** The parts of `Status` that describe replication. */
+export type ReplicationStatus = Pick<
+  Status,
+  'buckets' | 'peers' | 'inSync' | 'replacedMembers' | 'unreachedSeeds' | 'activeView' | 'deferredUntil'
+>;
+
+/** A peer that is expected to answer a cluster status request. */
+export interface KnownPeer extends PeerInfo {
+  /** When its last link ended, in milliseconds since 1970; `undefined` if that is unknown. */
+  readonly disconnectedAt: number | undefined;
+}
+
+/**
+ * Builds read-only reports from the state of the current replica. Services use these reports in place of the
+ * replica's links, members and address book. Every method also works while the store has failed.
+ */
+export class ReplicaInspector {
+  readonly #supervisor: Pick<Keeper, 'life' | 'disk'>;
+  readonly #wallClock: () => number;
+
+  /** @param wallClock milliseconds since 1970 */
+  constructor(supervisor: Pick<Keeper, 'life' | 'disk'>, wallClock: () => number) {
+    this.#supervisor = supervisor;
+    this.#wallClock = wallClock;
+  }
+
+  get #replica(): Replica {
+    return this.#supervisor.life.replica;
+  }
+
+  /** Empty after a failure: the transport has closed the links, but the stopped replica still lists them. */
+  get #links(): readonly Link[] {
+    return this.#supervisor.life.failure ? [] : activeLinks(this.#replica.core);
+  }
+
+  /** Counters since the start of the incarnation. */
+  get counters(): Readonly<Counters> {
+    return this.#replica.core.counters;
+  }
+
+  get memoryState(): MemoryState {
+    return this.#replica.core.memory;
+  }
+
+  get linkCount(): number {
+    return this.#links.length;
+  }
+
+  tables(): TableUsage[] {
+    return this.#replica.core.tables.read();
+  }
+
+  /** Returns the state of the disk and the heap, and why the peer is read-only, if it is. */
+  resources(): Pick<Status, 'readOnly' | 'failure' | 'disk' | 'memory'> {
+    const { life, disk } = this.#supervisor;
+    return {
+      readOnly: life.failure !== undefined || disk.error !== undefined,
+      ...diskOf(disk),
+      ...(life.memory && { memory: life.memory.status }),
+    };
+  }
+
+  /** Returns why a write to a bucket would fail now. @param leadership only for a leader bucket */
+  findWriteError(bucket: string, leadership: Leadership | undefined): WriteError | undefined {
+    const { life, disk } = this.#supervisor;
+    const storeError = disk.error ?? life.failure;
+    const conditions = {
+      core: life.replica.core,
+      storeError,
+      now: performance.now(),
+      wall: this.#wallClock(),
+    };
+    return findWriteError(conditions, bucket, leadership);
+  }
+
+  /** Returns the id and name of a peer. The name is `null` if it is unknown. */
+  identifyPeer(id: PeerId): PeerRef {
+    const { core, members } = this.#replica;
+    if (id === core.self.peer) return { id, name: core.options.name };
+    const link = activeLinks(core).find(({ hello }) => hello?.peer === id);
+    const known = [...core.addresses.active()].find(({ record }) => record.id === id);
+    return { id, name: link?.hello?.name ?? known?.record.name ?? members.get(id)?.name ?? null };
+  }
+
+  /** Returns the peer that has announced a writer id, or `null`. */
+  identifyWriter(origin: OriginId): PeerRef | null {
+    const { core, members } = this.#replica;
+    if (origin === core.origin) return { id: core.self.peer, name: core.options.name };
+    for (const { peer, name, origins } of members.all())
+      if (origins.includes(origin)) return { id: peer, name };
+    return null;
+  }
+
+  /** Returns the members that count for a write quorum. */
+  members(): PeerRef[] {
+    return this.#replica.members.counted().map(({ peer: id, name }) => ({ id, name }));
+  }
+
+  /** Whether a peer has ever announced a member record. */
+  hasMemberRecord(id: PeerId): boolean {
+    return this.#replica.core.members.get(id) !== undefined;
+  }
+
+  replacedMembers(): Pick<Status, 'replacedMembers'> {
+    return listReplacedMembers(this.#replica.core, this.#links);
+  }
+
+  /** Returns one row for each linked or remembered peer. */
+  peers(): PeerInfo[] {
+    return peersOf(this.#replica.core, this.#links, this.#replica);
+  }
+
+  /** Like `peers`, and also lists the members without a known address. */
+  knownPeers(): KnownPeer[] {
+    const { core, liveness, members, partings } = this.#replica;
+    return peersOf(core, this.#links, { liveness, members, isCrowded: true }).map((peer) => ({
+      ...peer,
+      disconnectedAt: peer.id === null ? undefined : partings.get(peer.id)?.at,
+    }));
+  }
+
+  /** Maps each linked peer to the fingerprint of its authenticated key, if it has one. */
+  linkFingerprints(): Map<PeerId | undefined, string | undefined> {
+    return new Map(this.#links.map(({ hello, proven }) => [hello?.peer, proven?.key]));
+  }
+
+  /** Returns the links on which the other peer responds. */
+  responsiveLinks(): LinkSummary[] {
+    return this.#links.flatMap((link) => {
+      const { hello, rttMs } = link;
+      if (!hello || this.#replica.liveness.isSuspect(hello.peer)) return [];
+      return {
+        peer: hello.peer,
+        rttMs: rttMs === null ? null : Math.round(10 * rttMs) / 10,
+        ...refusedOn(link),
+      };
+    });
+  }
+
+  /**
+   * Returns the number of missing writes by peer name, for this peer and its neighbours. Only a peer that is
+   * pulling, throttled or unresponsive counts as lagging. Other writes are merely in transit.
+   */
+  lagByName(): Record<string, number> {
+    const { core } = this.#replica;
+    const sum = (count: (bucket: Bucket) => number): number =>
+      shownBuckets(core).reduce((total, bucket) => total + count(bucket), 0);
+    const own = sum((bucket) => (bucket.occupancy ? behindOf(bucket, bucket.occupancy.link) : 0));
+    const others = this.#links.map((link) => {
+      const unsent = link.flow.lagging ? sum((bucket) => aheadOf(bucket, link)) : 0;
+      return [link.hello?.name ?? '', unsent + unconfirmedOn(core, link)] as const;
+    });
+    return Object.fromEntries(
+      [[core.options.name, own] as const, ...others].filter(([, writes]) => writes > 0),
+    );
+  }
+
+  /** Whether a neighbour is known to have writes that this peer lacks. */
+  isBehind(): boolean {
+    const buckets = [...this.#replica.core.buckets.values()];
+    return this.#links.some((link) => buckets.some((bucket) => lacking(link, bucket).size > 0));
+  }
+
+  /** Whether this peer has all writes of its neighbours. Without neighbours it must know no other peer. */
+  isCaughtUp(): boolean {
+    const { buckets, addresses } = this.#replica.core;
+    const links = this.#links;
+    if (links.length === 0) return addresses.active()[Symbol.iterator]().next().done === true;
+    return links.every((link) =>
+      [...buckets.values()].every(
+        (bucket) =>
+          link.refused.has(bucket.name) || (link.told.has(bucket.name) && lacking(link, bucket).size === 0),
+      ),
+    );
+  }
+
+  /** Values with a TTL count as tombstones here, and buckets have no `leadership` or `writeError`. */
+  replication(): ReplicationStatus {
+    const { replica, failure, handle } = this.#supervisor.life;
+    const { core, members } = replica;
+    const links = this.#links;
+    // Unresponsive links stay open until the ping timeout, but prove nothing.
+    const isIsolated =
+      links.length > 0 && links.every(({ hello }) => hello && replica.liveness.isSuspect(hello.peer));
+    const hasStopped = failure !== undefined || !core.isWhole || isIsolated;
+    const buckets = bucketsOf(core, links, hasStopped, members, handle.over ? undefined : core.view);
+    const trust = core.buckets.get(TRUST_BUCKET);
+    const isLinkInSync = (link: Link): boolean =>
+      !refusedOn(link).refused && (!trust || !link.proven || isInSync(core, trust, link));
+    const deferredUntil = heldOf(core);
+    return {
+      buckets,
+      peers: syncOf(core, links, replica),
+      inSync: Object.values(buckets).every((bucket) => bucket.inSync) && links.every(isLinkInSync),
+      ...listReplacedMembers(core, links),
+      ...surroundingsOf(core, links, replica),
+      ...(Object.keys(deferredUntil).length > 0 && { deferredUntil }),
+    };
+  }
+}

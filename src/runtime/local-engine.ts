@@ -1,0 +1,184 @@
+import { RumeurError } from '../model/base/errors.js';
+import type { BucketName, PeerId } from '../model/base/ids.js';
+import { isLive } from '../model/cell.js';
+import type { Leadership, Role } from '../model/consensus/leadership.js';
+import type { Deed } from '../model/consensus/proposal.js';
+import { toRecordId } from '../model/idempotency.js';
+import { isSystemBucket } from '../model/system-buckets.js';
+import { hasValue } from '../model/ttl.js';
+import type { LocalOp } from '../model/write-op.js';
+import type { Assembly } from '../replica/consensus/raft-group.js';
+import type { Bucket } from '../replica/core/bucket.js';
+import { clockOffset } from '../replica/core/clock-offset.js';
+import type { Core } from '../replica/core/core.js';
+import type { Change, Input, OpResult } from '../replica/core/step.js';
+import type { ConsensusState, Engine, EngineListener, ReadableState } from './engine.js';
+import type { Life } from './incarnation.js';
+import type { FirstStore } from './initial-open.js';
+import { ReplicaInspector } from './inspection/replica-inspector.js';
+import { shownBuckets } from './inspection/user-buckets.js';
+import { closedError, type Loop } from './loop.js';
+import type { AnswerTo, Question } from './requests.js';
+import { Keeper, type KeeperOptions } from './supervisor.js';
+
+export type EngineOptions = Omit<KeeperOptions, 'onChange' | 'onDelivery' | 'onLoss'>;
+
+/** Implements `Engine` over the supervisor's current incarnation. Only the composition root uses this class. */
+export class LocalEngine implements Engine {
+  readonly supervisor: Keeper;
+  readonly inspector: ReplicaInspector;
+  readonly #options: EngineOptions;
+  readonly #listeners: EngineListener[] = [];
+  #state: { readonly life: Life; readonly state: ReadableState } | undefined;
+  #closedError: RumeurError | undefined;
+
+  /** Starts the first incarnation. Add the listeners in the same turn of the event loop. */
+  constructor(first: FirstStore, options: EngineOptions) {
+    this.#options = options;
+    this.supervisor = new Keeper(first, {
+      ...options,
+      onChange: (change, at) => this.#emitChange(change, at),
+      onDelivery: (delivery) => this.#listeners.forEach((listener) => listener.onDelivery?.(delivery)),
+      onLoss: (error) => this.#listeners.forEach((listener) => listener.onFailure?.(error)),
+    });
+    this.inspector = new ReplicaInspector(this.supervisor, options.wallClock);
+  }
+
+  get peerId(): PeerId {
+    return this.supervisor.life.replica.peerId;
+  }
+
+  get state(): ReadableState {
+    const { life } = this.supervisor;
+    if (this.#state?.life === life) return this.#state.state;
+    const getClosedError = (): RumeurError | undefined => this.#closedError;
+    const state: ReadableState = {
+      view: life.view,
+      get error() {
+        return getClosedError() ?? life.handle.over;
+      },
+      get isComplete() {
+        return life.replica.core.isWhole;
+      },
+    };
+    this.#state = { life, state };
+    return state;
+  }
+
+  get isClosed(): boolean {
+    return this.#closedError !== undefined;
+  }
+
+  get failure(): RumeurError | undefined {
+    return this.supervisor.life.failure;
+  }
+
+  get #core(): Core {
+    return this.supervisor.life.replica.core;
+  }
+
+  /** @throws `failure` */
+  get #loop(): Loop {
+    const { loop, failure } = this.supervisor.life;
+    if (loop && !failure) return loop;
+    throw failure ?? closedError();
+  }
+
+  now(): number {
+    const wall = this.#options.wallClock();
+    return wall + clockOffset(this.#core, { now: performance.now(), wall });
+  }
+
+  bucket(name: string): Bucket {
+    const bucket = this.#core.buckets.get(name as BucketName);
+    if (bucket && !isSystemBucket(name)) return bucket;
+    throw new RumeurError('BUCKET_UNKNOWN', `there is no bucket '${name}'`, {
+      hint: `the config has: ${Object.keys(this.#options.config.buckets).join(', ')}`,
+    });
+  }
+
+  buckets(): Bucket[] {
+    return shownBuckets(this.#core);
+  }
+
+  consensusState(bucket: BucketName): ConsensusState {
+    return new GroupState(() => this.supervisor.life.replica.assemblies.get(bucket) as Assembly);
+  }
+
+  hasIdempotencyRecord(bucket: BucketName, idempotencyKey: string): boolean {
+    return this.#core.idempotency.find(bucket, toRecordId(idempotencyKey)).length > 0;
+  }
+
+  write<T>(
+    bucket: BucketName,
+    ops: readonly LocalOp[],
+    map: (results: readonly OpResult[]) => T,
+  ): Promise<T> {
+    const { loop } = this.supervisor.life;
+    return loop ? loop.writeAs(bucket, ops, map) : Promise.reject(this.failure ?? closedError());
+  }
+
+  whenApplied(): Promise<void> | undefined {
+    return this.supervisor.life.loop?.handled();
+  }
+
+  propose(bucket: BucketName, deed: Deed, timeoutMs: number): Promise<AnswerTo<'deed'>> {
+    return this.#loop.deed(bucket, deed, timeoutMs);
+  }
+
+  request<Q extends Question>(question: Q): Promise<AnswerTo<Q['kind']>> {
+    return this.#loop.ask(question);
+  }
+
+  enqueue(input: Input): void {
+    this.supervisor.life.loop?.enqueue(input);
+  }
+
+  addListener(listener: EngineListener): void {
+    this.#listeners.push(listener);
+  }
+
+  #emitChange(change: Change, at: number): void {
+    if (isSystemBucket(change.bucket)) return;
+    if (isGarbageCollection(change)) for (const listener of this.#listeners) listener.onCollect?.(change);
+    else for (const listener of this.#listeners) listener.onChange?.(change, at);
+  }
+
+  /** Fails the reads that are still running. Call it before the supervisor closes the store. */
+  close(): void {
+    this.#closedError = closedError();
+    for (const listener of this.#listeners) listener.onClose?.();
+  }
+}
+
+class GroupState implements ConsensusState {
+  readonly #getGroup: () => Assembly;
+
+  constructor(getGroup: () => Assembly) {
+    this.#getGroup = getGroup;
+  }
+
+  get role(): Role {
+    return this.#getGroup().role;
+  }
+
+  get leaderName(): string | undefined {
+    return this.#getGroup().confirmedLeader?.name;
+  }
+
+  get leadership(): Leadership {
+    return this.#getGroup().leadership;
+  }
+
+  get isConsistent(): boolean {
+    return this.#getGroup().hall.ledger.isWhole;
+  }
+
+  get isReadable(): boolean {
+    return this.#getGroup().readers.isReady;
+  }
+}
+
+/** Whether the change only removes an expired value. */
+const isGarbageCollection = ({ entry, cell, from }: Change): boolean =>
+  !from && !isLive(entry) && hasValue(entry) && !cell.includes(entry);

@@ -1,0 +1,149 @@
+import { quote } from '../../contract/suggest.js';
+import type { InviteOptions, InviteResult } from '../../contract/types/admission.js';
+import type { BucketComparison, VerifyOptions } from '../../contract/types/comparison.js';
+import type { PeerInfo, SyncCheck } from '../../contract/types/status.js';
+import { RumeurError } from '../../model/base/errors.js';
+import { isId, type PeerId } from '../../model/base/ids.js';
+import { isSamePlace, parsePeerUrl } from '../../model/base/url.js';
+import type { Place } from '../../net/advertised-address.js';
+import type { Engine } from '../../runtime/engine.js';
+import type { JoinResult } from '../../security/joined.js';
+import type { ConsensusService } from '../consensus/consensus-service.js';
+import type { Admissions } from './admissions.js';
+import { placeOf, targetOf } from './peer-target.js';
+import { comparisonOf } from './verify.js';
+
+/** Rounds of one `checkSync`. It needs more than one only while writes are in transit. */
+const MAX_SYNC_CHECK_ROUNDS = 3;
+
+/** What `ClusterService` is built from. */
+export interface ClusterDependencies {
+  readonly engine: Engine;
+  /** The name of this peer. */
+  readonly name: string;
+  readonly address: Pick<Place, 'url'>;
+  readonly consensus: ConsensusService;
+  /** Absent if security is off. */
+  readonly admissions: Admissions | undefined;
+}
+
+/** Adds, lists and removes peers, and compares this peer's data with theirs. */
+export class ClusterService {
+  readonly #engine: Engine;
+  readonly #dependencies: ClusterDependencies;
+
+  constructor(dependencies: ClusterDependencies) {
+    this.#engine = dependencies.engine;
+    this.#dependencies = dependencies;
+  }
+
+  get peerId(): PeerId {
+    return this.#engine.peerId;
+  }
+
+  getPeers(): PeerInfo[] {
+    const { inspector } = this.#engine;
+    const rows = inspector.peers();
+    return this.#dependencies.admissions?.named(rows, inspector.linkFingerprints()) ?? rows;
+  }
+
+  /** @throws `ARGUMENT_INVALID` for an invalid url, or the url of this peer */
+  async addPeer(url: string): Promise<void> {
+    const canonical = parsePeerUrl(url);
+    if (isSamePlace(canonical, this.#dependencies.address.url)) throw createSelfError(url);
+    await this.#engine.request({ kind: 'addPeer', url: canonical });
+  }
+
+  /** @throws `SECURITY_DISABLED`, `ARGUMENT_INVALID` */
+  invite(options: InviteOptions): InviteResult {
+    return requireSecurity(this.#dependencies.admissions).invite(options);
+  }
+
+  /**
+   * Redeems an invitation, and links to the inviting peer.
+   * @throws `SECURITY_DISABLED`, `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `PEER_REFUSED`, `CLOCK_DRIFT`,
+   * `CLUSTER_MISMATCH`
+   */
+  async join(invitation: string): Promise<JoinResult> {
+    const joined = await requireSecurity(this.#dependencies.admissions).join(invitation);
+    await this.#engine.request({ kind: 'addPeer', url: joined.url });
+    return joined;
+  }
+
+  /**
+   * Refuses a peer from now on: at this peer or, with `evict`, at all peers.
+   * @param peer its id, name, url or fingerprint
+   * @throws `NOT_FOUND` for an unknown peer, `ARGUMENT_INVALID` for an ambiguous name, `INVALID_STATE`
+   */
+  async removePeer(peer: string, evict: boolean): Promise<void> {
+    const { engine, consensus, admissions } = this.#dependencies;
+    const target = this.#resolveOther(peer);
+    const row = this.getPeers().find((one) => placeOf(one) === target);
+    // A fingerprint is unambiguous, and an attacker must not keep a stolen key valid by staying linked.
+    if (evict && row?.fingerprint !== peer) consensus.checkEvictable(target);
+    // The key of a replaced member is unknown, or now belongs to its successor. Only its id is evicted.
+    const { replacedMembers = [] } = engine.inspector.replacedMembers();
+    if (evict && admissions && !replacedMembers.some(({ id }) => id === target)) {
+      await admissions.evict(peer, row);
+      // No tombstone waits for a member that never ran, or has announced nothing.
+      if (!isId(target) || (row?.fingerprint && !engine.inspector.hasMemberRecord(target as PeerId))) return;
+    }
+    await engine.request({ kind: evict ? 'evict' : 'removePeer', target });
+  }
+
+  /** Compares version vectors with every neighbour. Resolves when all have answered or timed out. */
+  async checkSync(): Promise<SyncCheck> {
+    for (let round = 0; round < MAX_SYNC_CHECK_ROUNDS; round++) {
+      const { timedOut = 0, isUnconfirmed = false } = await this.#engine.request({ kind: 'compare' });
+      if (timedOut > 0) return { inSync: false, timedOut };
+      // The status counts writes that were sent as received. Only an answer confirms that they arrived.
+      const { inSync } = this.#engine.inspector.replication();
+      if (!inSync || !isUnconfirmed) return { inSync };
+    }
+    return { inSync: false };
+  }
+
+  /**
+   * Compares the data with linked peers entry by entry, one bucket at a time. It changes nothing.
+   * @throws `NOT_FOUND` for an unknown peer, `PEER_UNREACHABLE` for a peer without a link, `OVERLOADED`
+   */
+  async verify({ peer, bucket: name }: VerifyOptions = {}): Promise<BucketComparison[]> {
+    const engine = this.#engine;
+    const bucket = name === undefined ? {} : { bucket: engine.bucket(name).name };
+    const target = peer === undefined ? {} : { target: this.#resolveOther(peer) };
+    const { comparisons } = await engine.request({ kind: 'verify', ...target, ...bucket });
+    const peers = this.getPeers();
+    return comparisons.map((one) => {
+      const policy = engine.buckets().find((known) => known.name === one.bucket)?.policy;
+      return comparisonOf(one, policy, engine.inspector.identifyPeer(one.peer), peers);
+    });
+  }
+
+  /**
+   * Resolves an id, name, url or fingerprint, which may be this peer's own. See `targetOf` for the result.
+   * @throws `NOT_FOUND`, `ARGUMENT_INVALID`
+   */
+  resolvePeer(peer: string): string {
+    const { name, address } = this.#dependencies;
+    return targetOf(peer, { id: this.peerId, name, url: address.url }, this.getPeers());
+  }
+
+  #resolveOther(peer: string): string {
+    const target = this.resolvePeer(peer);
+    if (target === this.peerId) throw createSelfError(peer);
+    return target;
+  }
+}
+
+const createSelfError = (peer: string): RumeurError =>
+  new RumeurError('ARGUMENT_INVALID', `${quote(peer)} is this peer itself`, { hint: 'name another peer' });
+
+/** Returns a component that exists only with security. @throws RumeurError `SECURITY_DISABLED` */
+export function requireSecurity<T>(component: T | undefined): T {
+  if (component) return component;
+  throw new RumeurError(
+    'SECURITY_DISABLED',
+    'security is off at this peer: it has no key, and needs neither invitations nor tokens',
+    { hint: 'set security.mode to "required" in its config, and restart it' },
+  );
+}

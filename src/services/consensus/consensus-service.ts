@@ -1,0 +1,81 @@
+import type { Config } from '../../config/config.js';
+import { RumeurError } from '../../model/base/errors.js';
+import { DEFAULT_BUCKET } from '../../model/base/ids.js';
+import type { Engine } from '../../runtime/engine.js';
+import { QUORUM_WITHIN_MS } from '../kv/writes/quorum.js';
+import { LedBucket } from './consensus-bucket.js';
+
+/** How long a snapshot waits for leader buckets to become readable, in milliseconds. */
+const MAX_SNAPSHOT_WAIT_MS = 250;
+
+const EXAMPLE_CONFIG =
+  '"buckets": { "locks": { "policy": "leader", "voters": ["host1:3001", "host2:3001", "host3:3001"] } }';
+
+/** Gives access to the leader buckets of this peer: their voters, locks and read barriers. */
+export class ConsensusService {
+  /** By name. Empty if the config has no leader bucket. */
+  readonly buckets: ReadonlyMap<string, LedBucket>;
+  readonly #engine: Engine;
+
+  constructor(engine: Engine, config: Config) {
+    const timeoutMs = Math.max(QUORUM_WITHIN_MS, 4 * config.leader.electionTimeoutMs);
+    this.#engine = engine;
+    this.buckets = new Map(
+      engine
+        .buckets()
+        .filter(({ policy }) => policy.usesConsensus)
+        .map(({ name }) => [name, new LedBucket(name, engine, config.name, timeoutMs)]),
+    );
+  }
+
+  /**
+   * Returns a leader bucket.
+   * @param name default: the only leader bucket, else `locks`, else `default`
+   * @throws RumeurError `BUCKET_UNKNOWN`; `UNSUPPORTED_BY_POLICY` if the bucket has no leader
+   */
+  bucket(name = this.#findDefaultName()): LedBucket {
+    const bucket = name === undefined ? undefined : this.buckets.get(name);
+    if (bucket) return bucket;
+    const names = [...this.buckets.keys()].join(', ');
+    const message =
+      name === undefined
+        ? 'this takes a bucket with a leader'
+        : `the bucket '${this.#engine.bucket(name).name}' has no leader`;
+    throw new RumeurError('UNSUPPORTED_BY_POLICY', message, {
+      hint:
+        names === ''
+          ? `put one into the config of each peer: ${EXAMPLE_CONFIG}`
+          : `name one of those that have: ${names}`,
+    });
+  }
+
+  #findDefaultName(): string | undefined {
+    const names = [...this.buckets.keys()];
+    return names.length === 1 ? names[0] : ['locks', DEFAULT_BUCKET].find((name) => names.includes(name));
+  }
+
+  /** Waits briefly until every leader bucket is readable. It never rejects: check each bucket afterwards. */
+  waitUntilReadable(): Promise<unknown> {
+    return Promise.allSettled(
+      [...this.buckets.values()].map(async (bucket) =>
+        bucket.whenReady(() => undefined, MAX_SNAPSHOT_WAIT_MS),
+      ),
+    );
+  }
+
+  /**
+   * The name of a wiped voter passes to its successor. This check prevents evicting the successor by mistake.
+   * @throws RumeurError `INVALID_STATE` if the peer is a linked voter
+   */
+  checkEvictable(peer: string): void {
+    for (const [bucket, { leadership }] of this.buckets) {
+      const voter = leadership.voters.find(({ id, linked }) => id === peer && linked);
+      if (voter)
+        throw new RumeurError('INVALID_STATE', `${voter.name} is linked, and a voter of '${bucket}'`, {
+          hint:
+            `run \`rumeur <config> voters ${bucket} <peer>...\` first. ` +
+            'To evict an earlier peer of that name, give its id, which `rumeur <config> status` prints',
+        });
+    }
+  }
+}

@@ -1,0 +1,80 @@
+import type { Config } from '../../../config/config.js';
+import type { Soon } from '../../../contract/maybe-promise.js';
+import type { CommitOptions } from '../../../contract/types/options.js';
+import type { IncrementResult, WriteResult } from '../../../contract/types/rows.js';
+import { RumeurError } from '../../../model/base/errors.js';
+import type { TableRegistry } from '../../../model/base/table-registry.js';
+import type { MembersOp } from '../../../model/consensus/proposal.js';
+import type { PolicyFeature, PolicyName } from '../../../model/policies/policy.js';
+import type { IncrementOp, WriteOp } from '../../../model/write-op.js';
+import type { Bucket } from '../../../replica/core/bucket.js';
+import type { Engine } from '../../../runtime/engine.js';
+import type { ConsensusService } from '../../consensus/consensus-service.js';
+import type { LevelBook } from '../../status/latency-tracker.js';
+import type { TtlTracker } from '../expiries.js';
+import type { ReadContext } from '../reads/read-context.js';
+
+/**
+ * How one bucket orders its reads and writes: by gossip, or through a leader. `KvService` chooses the engine
+ * once for each bucket. Before each call it checks the policy's features and converts TTLs to expiry times.
+ */
+export interface BucketEngine {
+  /** Runs `read` when earlier writes are readable. It runs synchronously if no write is pending. */
+  whenReadable<T>(read: () => Soon<T>): Soon<T>;
+  /** Writes one commit, and returns one result for each op. */
+  write(ops: readonly WriteOp[], options?: CommitOptions): Promise<WriteResult[]>;
+  /** Required for the feature `counters`. */
+  increment?(op: IncrementOp, options?: CommitOptions): Promise<IncrementResult>;
+  /** Required for the feature `sets`. Returns the number of members that were added or removed. */
+  changeMembers?(op: MembersOp, idempotencyKey?: string): Promise<number>;
+  /**
+   * Required for the feature `metadata`. Runs a delete of many keys on current data, and resolves when the
+   * absence of those keys is durable.
+   */
+  runBulkDelete?(run: () => Promise<number>): Promise<number>;
+}
+
+/** What `KvService` and its bucket engines are built from. */
+export interface KvDependencies {
+  readonly engine: Engine;
+  readonly reads: ReadContext;
+  readonly ttl: TtlTracker;
+  readonly latency: LevelBook;
+  readonly consensus: ConsensusService;
+  readonly limits: Config['limits'];
+  readonly tables: TableRegistry;
+}
+
+/** The policy that error messages recommend for each feature. */
+const RECOMMENDED_POLICY: Readonly<Record<PolicyFeature, PolicyName>> = {
+  metadata: 'lww',
+  counters: 'counter',
+  sets: 'set',
+  siblings: 'siblings',
+};
+
+/**
+ * Returns the bucket if its policy has the feature.
+ * @param alternative what the caller can do in this bucket instead, for the hint
+ * @throws RumeurError `BUCKET_UNKNOWN`, `UNSUPPORTED_BY_POLICY`
+ */
+export function requireFeature(
+  engine: Engine,
+  name: string,
+  feature: PolicyFeature,
+  alternative: string,
+): Bucket {
+  const bucket = engine.bucket(name);
+  if (bucket.policy.features.has(feature)) return bucket;
+  const suitable = engine
+    .buckets()
+    .filter(({ policy }) => policy.features.has(feature) && !policy.usesConsensus);
+  const names = suitable.length === 0 ? 'the config has none' : suitable.map(({ name }) => name).join(', ');
+  throw new RumeurError(
+    'UNSUPPORTED_BY_POLICY',
+    `the bucket '${name}' has the policy "${bucket.policy.name}"`,
+    {
+      hint: `name a bucket with the policy "${RECOMMENDED_POLICY[feature]}": ${names}; ${alternative}`,
+    },
+  );
+}

@@ -1,0 +1,62 @@
+import { withIdempotencyKey } from '../../../contract/arguments.js';
+import type { Soon } from '../../../contract/maybe-promise.js';
+import type { CommitOptions } from '../../../contract/types/options.js';
+import type { IncrementResult, WriteResult } from '../../../contract/types/rows.js';
+import type { AnswerRow, Deed, LeaderOp, MembersOp, Verdict } from '../../../model/consensus/proposal.js';
+import type { IncrementOp, WriteOp } from '../../../model/write-op.js';
+import type { Engine } from '../../../runtime/engine.js';
+import type { LedBucket } from '../../consensus/consensus-bucket.js';
+import type { LevelBook } from '../../status/latency-tracker.js';
+import { type BucketEngine, requireFeature } from './bucket-engine.js';
+
+/** The engine of a leader bucket. Every write is a proposal, and reads wait for a consistent state. */
+export class ConsensusEngine implements BucketEngine {
+  readonly #bucket: LedBucket;
+  readonly #engine: Engine;
+  readonly #latency: LevelBook;
+
+  constructor(bucket: LedBucket, engine: Engine, latency: LevelBook) {
+    this.#bucket = bucket;
+    this.#engine = engine;
+    this.#latency = latency;
+  }
+
+  whenReadable<T>(read: () => Soon<T>): Soon<T> {
+    return this.#bucket.whenReady(read);
+  }
+
+  write(ops: readonly WriteOp[], options?: CommitOptions): Promise<WriteResult[]> {
+    if (ops.some((op) => 'context' in op))
+      requireFeature(
+        this.#engine,
+        this.#bucket.name,
+        'siblings',
+        'or write with ifVersion instead of a context',
+      );
+    // Invalidations reach this engine as plain deletes, because the leader orders them.
+    return ops.length === 0 ? Promise.resolve([]) : this.#commit(ops as readonly LeaderOp[], options);
+  }
+
+  async increment(op: IncrementOp, options?: CommitOptions): Promise<IncrementResult> {
+    const [row] = await this.#commit(withIdempotencyKey([op], options?.idempotencyKey), options);
+    const { sum, version, timestamp } = row as Required<AnswerRow>;
+    return { value: sum, version, timestamp };
+  }
+
+  async changeMembers(op: MembersOp, idempotencyKey?: string): Promise<number> {
+    const [row] = await this.#commit(withIdempotencyKey([op], idempotencyKey));
+    return row?.sum ?? 0;
+  }
+
+  async runBulkDelete(run: () => Promise<number>): Promise<number> {
+    await this.#bucket.readBarrier();
+    return this.#bucket.whenReady(run);
+  }
+
+  #commit(ops: readonly LeaderOp[], options?: CommitOptions): Promise<AnswerRow[]> {
+    const deed: Deed = { do: 'write', ops, isHasty: options?.acks === 1 };
+    return this.#latency.track(this.#bucket.ask(deed, options?.timeoutMs)).then(getRows);
+  }
+}
+
+const getRows = ({ rows = [] }: Verdict): AnswerRow[] => rows as AnswerRow[];

@@ -1,0 +1,320 @@
+import { resolveExpiry, withIdempotencyKey } from '../../contract/arguments.js';
+import type { Soon } from '../../contract/maybe-promise.js';
+import type { InvalidateFilter } from '../../contract/pattern.js';
+import type { CommitOptions, IncrementOptions } from '../../contract/types/options.js';
+import type {
+  Held,
+  IncrementResult,
+  MemberRange,
+  Page,
+  Reads,
+  Row,
+  ScanRange,
+  Siblings,
+  WriteResult,
+} from '../../contract/types/rows.js';
+import type { BucketInfo } from '../../contract/types/status.js';
+import { RumeurError } from '../../model/base/errors.js';
+import type { BucketName } from '../../model/base/ids.js';
+import type { MembersOp } from '../../model/consensus/proposal.js';
+import type { Policy } from '../../model/policies/policy.js';
+import type { Quorum } from '../../model/quorum.js';
+import type { VersionVector } from '../../model/vector/version-vector.js';
+import type { IncrementOp, WriteOp } from '../../model/write-op.js';
+import type { Bucket } from '../../replica/core/bucket.js';
+import type { Change, OpResult } from '../../replica/core/step.js';
+import type { Engine, EngineListener } from '../../runtime/engine.js';
+import { infoOf } from '../../runtime/inspection/replica-status.js';
+import type { ConsensusService } from '../consensus/consensus-service.js';
+import type { LevelBook } from '../status/latency-tracker.js';
+import { type BucketEngine, type KvDependencies, requireFeature } from './engines/bucket-engine.js';
+import { ConsensusEngine } from './engines/consensus-engine.js';
+import { SetEngine } from './engines/set-engine.js';
+import { SiblingsEngine } from './engines/siblings-engine.js';
+import type { TtlTracker } from './expiries.js';
+import type { ReadContext } from './reads/read-context.js';
+import { namesOf, resultsOf } from './reads/rows.js';
+import { Snapshots } from './snapshots/snapshots.js';
+import { Invalidations } from './tags/invalidations.js';
+import { collectDots } from './writes/quorum-dots.js';
+import type { Confirmation, QuorumTarget } from './writes/quorum.js';
+
+const USE_PLAIN_GET = 'a plain get reads this one';
+
+/**
+ * Reads and writes keys, counters and sets.
+ *
+ * A read sees every write that was requested before it, acknowledged or not. In a leader bucket it sees
+ * committed writes only. Reads are synchronous unless they must wait for such a write or scan a large set.
+ *
+ * Every method may fail with `BUCKET_UNKNOWN`, with `DISK_FAILED`, or with `UNSUPPORTED_BY_POLICY` if the policy of the
+ * bucket lacks the feature.
+ */
+export class KvService implements Reads, EngineListener {
+  readonly #engine: Engine;
+  readonly #reads: ReadContext;
+  readonly #ttl: TtlTracker;
+  readonly #consensus: ConsensusService;
+  readonly #bucketEngines: ReadonlyMap<string, BucketEngine>;
+  readonly #snapshots: Snapshots;
+  readonly #invalidations: Invalidations;
+
+  constructor(dependencies: KvDependencies) {
+    const { engine, reads, ttl, consensus, tables } = dependencies;
+    this.#engine = engine;
+    this.#reads = reads;
+    this.#ttl = ttl;
+    this.#consensus = consensus;
+    this.#bucketEngines = new Map(
+      engine.buckets().map((bucket) => [bucket.name, createBucketEngine(bucket, dependencies)]),
+    );
+    const source = { now: () => engine.now(), view: () => reads.reader.whole() };
+    this.#snapshots = new Snapshots({ ...source, bucket: (name) => engine.bucket(name) });
+    this.#invalidations = new Invalidations({
+      ...source,
+      tables,
+      handled: () => this.#whenApplied(),
+      scan: (bucket, range) => this.scan(bucket, range),
+      write: (bucket, ops) => this.write(bucket, ops),
+    });
+    this.#snapshots.registerTables(tables);
+  }
+
+  /** Returns the policy of a bucket. Test its capabilities, never its name. */
+  policy(bucket: string): Policy {
+    return this.#engine.bucket(bucket).policy;
+  }
+
+  buckets(): Record<string, BucketInfo> {
+    return Object.fromEntries(
+      this.#engine.buckets().map((bucket) => [bucket.name, infoOf(bucket, this.#ttl.count(bucket.name))]),
+    );
+  }
+
+  read(name: string, key: string): Soon<string | undefined> {
+    const bucket = this.#engine.bucket(name);
+    return this.whenReadable(bucket, () => this.#reads.reader.read(bucket, key));
+  }
+
+  readMany(name: string, keys: readonly string[]): Soon<(string | undefined)[]> {
+    const bucket = this.#engine.bucket(name);
+    return this.whenReadable(bucket, () => this.#reads.reader.readMany(bucket, keys));
+  }
+
+  entry(name: string, key: string): Soon<Row | undefined> {
+    const bucket = this.#engine.bucket(name);
+    return this.whenReadable(bucket, () => this.#reads.reader.entry(bucket, key));
+  }
+
+  siblings(name: string, key: string): Soon<Siblings> {
+    const bucket = requireFeature(this.#engine, name, 'siblings', USE_PLAIN_GET);
+    return this.whenReadable(bucket, () => this.#reads.reader.siblings(bucket, key));
+  }
+
+  members(name: string, key: string, range: MemberRange): Soon<Page<string>> {
+    const bucket = requireFeature(this.#engine, name, 'sets', USE_PLAIN_GET);
+    return this.whenReadable(bucket, () => this.#reads.reader.members(bucket, key, range));
+  }
+
+  scan(name: string, range: ScanRange): Soon<Page<Row>> {
+    const bucket = this.#engine.bucket(name);
+    return this.whenReadable(bucket, () => this.#reads.reader.scan(bucket, range));
+  }
+
+  /** Runs `read` when the earlier writes to the bucket are readable. */
+  whenReadable<T>(bucket: Bucket, read: () => Soon<T>): Soon<T> {
+    return this.#getBucketEngine(bucket).whenReadable(read);
+  }
+
+  readBarrier(bucket: string): Promise<unknown> {
+    return this.#consensus.bucket(bucket).readBarrier();
+  }
+
+  /** Takes a snapshot of all buckets. The caller must end it. @throws `OVERLOADED` */
+  async snapshot(): Promise<Held> {
+    await this.#whenApplied();
+    if (this.#consensus.buckets.size > 0) await this.#consensus.waitUntilReadable();
+    // A leader bucket that is still catching up fails its own reads, and does not affect the other buckets.
+    const errors = [...this.#consensus.buckets].map(([name, { refusal }]) => [name, refusal] as const);
+    return this.#snapshots.take(new Map(errors));
+  }
+
+  /**
+   * Writes one commit, and resolves when it is as durable as configured.
+   *
+   * A bucket of sets accepts only deletes. A delete removes the members that this peer has, in commits of
+   * 1,000 members, so an error or a crash can leave some of them.
+   * @param options used by leader buckets only: the timeout, and whether the leader's disk alone is enough
+   * @returns one result for each op, in order
+   */
+  write(name: string, ops: readonly WriteOp[], options?: CommitOptions): Promise<WriteResult[]> {
+    const bucketEngine = this.#getBucketEngine(this.#engine.bucket(name));
+    return bucketEngine.write(ops.some(hasMetadata) ? this.#resolveTtls(name, ops) : ops, options);
+  }
+
+  #resolveTtls(bucket: string, ops: readonly WriteOp[]): readonly WriteOp[] {
+    requireFeature(this.#engine, bucket, 'metadata', 'or write without tags and a time to live');
+    const now = this.#engine.now();
+    return ops.map((op) => {
+      const { expiresAt, ...rest } = op;
+      const endsAt = resolveExpiry({ ttlMs: op.ttlMs, expiresAt }, now);
+      const canExpire = 'touch' in op || ('value' in op && op.value !== null);
+      // The op keeps `ttlMs`: the fingerprint of an idempotent request covers it instead of `endsAt`.
+      return endsAt !== undefined && canExpire ? { ...rest, endsAt } : rest;
+    });
+  }
+
+  /** @param by a safe integer, negative to decrement. @throws `VALUE_INVALID` if the sum would not be one */
+  increment(name: string, key: string, by: number, options?: IncrementOptions): Promise<IncrementResult> {
+    const bucket = requireFeature(this.#engine, name, 'counters', 'or set a value that is a number');
+    return this.#getBucketEngine(bucket).increment(this.#buildIncrement(key, by, options), options);
+  }
+
+  #buildIncrement(key: string, increment: number, { ttlMs, expiresAt }: IncrementOptions = {}): IncrementOp {
+    if ((ttlMs ?? expiresAt) === undefined) return { key, increment };
+    const endsAt = resolveExpiry({ ttlMs, expiresAt }, this.#engine.now()) as number;
+    return { key, increment, ...(ttlMs !== undefined && { ttlMs }), endsAt };
+  }
+
+  /** Adds members in one commit, and returns how many of them were new. */
+  addMembers(
+    bucket: string,
+    key: string,
+    members: readonly string[],
+    idempotencyKey?: string,
+  ): Promise<number> {
+    return this.#changeMembers(bucket, { key, members, areIn: true }, idempotencyKey);
+  }
+
+  /** Removes members in one commit, and returns how many of them were present. */
+  removeMembers(
+    bucket: string,
+    key: string,
+    members: readonly string[],
+    idempotencyKey?: string,
+  ): Promise<number> {
+    return this.#changeMembers(bucket, { key, members, areIn: false }, idempotencyKey);
+  }
+
+  #changeMembers(name: string, op: MembersOp, idempotencyKey?: string): Promise<number> {
+    const bucket = requireFeature(this.#engine, name, 'sets', 'or set a value that is an array');
+    return this.#getBucketEngine(bucket).changeMembers(op, idempotencyKey);
+  }
+
+  /**
+   * Deletes the matching values of this peer, and older matching writes of other peers when they arrive.
+   * @param caller the client's `callerId`, for its share of the invalidation rules
+   * @returns the number of values deleted at this peer
+   * @throws `RATE_LIMITED` if the caller has used up that share
+   */
+  invalidate(name: string, invalid: InvalidateFilter, caller = ''): Promise<number> {
+    const bucket = requireFeature(this.#engine, name, 'metadata', 'or delete by clear');
+    const request = { bucket: bucket.name, invalid, caller, hasLeader: bucket.policy.usesConsensus };
+    return this.#getBucketEngine(bucket).runBulkDelete(() => this.#invalidations.invalidate(request));
+  }
+
+  /** Returns the number of values that `invalidate` would delete at this peer. */
+  async countMatches(name: string, filter: InvalidateFilter): Promise<number> {
+    const bucket = requireFeature(this.#engine, name, 'metadata', 'or delete by clear');
+    if (bucket.policy.usesConsensus) await this.readBarrier(name);
+    return this.#invalidations.count(bucket.name, filter);
+  }
+
+  /** Waits until `wanted` peers, this one included, have all of `target` on disk, or for `withinMs`. */
+  async confirm(name: string, target: QuorumTarget, wanted: Quorum, withinMs: number): Promise<Confirmation> {
+    const bucket = this.#engine.bucket(name);
+    const collect = (): Promise<VersionVector> => collectDots(this.#reads.reader, bucket, target);
+    // A follower must first catch up with the state on which the leader found nothing to change.
+    const dots = await (target.keys.length === 0 ? collect() : this.whenReadable(bucket, collect));
+    const reply = await this.#engine.request({
+      kind: 'confirm',
+      bucket: bucket.name,
+      dots,
+      wanted,
+      withinMs,
+    });
+    const { inspector } = this.#engine;
+    const confirmed = new Set(reply.holders);
+    return {
+      ...reply,
+      holders: reply.holders.map((peer) => inspector.identifyPeer(peer)),
+      missing: reply.isReached ? [] : inspector.members().filter(({ id }) => !confirmed.has(id)),
+    };
+  }
+
+  onChange(change: Change): void {
+    this.#reads.recordChange(change);
+    this.#invalidations.changed(change);
+    this.#snapshots.changed(change);
+  }
+
+  onCollect(change: Change): void {
+    this.#invalidations.changed(change);
+  }
+
+  /** Call an optional method of the result only after `requireFeature`. */
+  #getBucketEngine({ name }: Bucket): Required<BucketEngine> {
+    return this.#bucketEngines.get(name) as Required<BucketEngine>;
+  }
+
+  /** @throws the engine's failure, because queued writes are then lost */
+  #whenApplied(): Promise<void> | undefined {
+    const { failure } = this.#engine;
+    if (failure) throw failure;
+    return this.#engine.whenApplied();
+  }
+}
+
+const hasMetadata = (op: WriteOp): boolean => (op.ttlMs ?? op.expiresAt) !== undefined || 'tags' in op;
+
+function createBucketEngine(bucket: Bucket, dependencies: KvDependencies): BucketEngine {
+  const { name, policy } = bucket;
+  const { engine, latency, consensus } = dependencies;
+  if (policy.usesConsensus) return new ConsensusEngine(consensus.bucket(name), engine, latency);
+  const gossip = new GossipEngine(name, engine, latency);
+  if (policy.storesMembers) return new SetEngine(bucket, gossip, dependencies);
+  if (policy.keepsSiblings) return new SiblingsEngine(bucket, gossip, dependencies);
+  return gossip;
+}
+
+/**
+ * The default bucket engine: it applies a write at this peer, and the replica broadcasts it. `SetEngine` and
+ * `SiblingsEngine` wrap it.
+ */
+class GossipEngine implements BucketEngine {
+  readonly #bucket: BucketName;
+  readonly #engine: Engine;
+  readonly #latency: LevelBook;
+
+  constructor(bucket: BucketName, engine: Engine, latency: LevelBook) {
+    this.#bucket = bucket;
+    this.#engine = engine;
+    this.#latency = latency;
+  }
+
+  whenReadable<T>(read: () => Soon<T>): Soon<T> {
+    const applied = this.#engine.whenApplied();
+    return applied ? applied.then(read) : read();
+  }
+
+  write(ops: readonly WriteOp[]): Promise<WriteResult[]> {
+    return this.#latency.track(this.#engine.write(this.#bucket, ops, resultsOf));
+  }
+
+  increment(op: IncrementOp, options?: CommitOptions): Promise<IncrementResult> {
+    const ops = withIdempotencyKey([op], options?.idempotencyKey);
+    return this.#latency.track(this.#engine.write(this.#bucket, ops, toIncrementResult));
+  }
+
+  async runBulkDelete(run: () => Promise<number>): Promise<number> {
+    const count = await run();
+    // Values may be absent because of deletes that are not flushed. An empty write waits for them.
+    return this.#engine.write(this.#bucket, [], () => count);
+  }
+}
+
+function toIncrementResult([result]: readonly OpResult[]): IncrementResult {
+  if (!result?.entry || result.sum === undefined)
+    throw new RumeurError('INTERNAL', 'an increment without a result');
+  return { value: result.sum, ...namesOf(result.entry) };
+}

@@ -1,0 +1,48 @@
+import { matcherOf } from '../../contract/pattern.js';
+import type { TopicMessage } from '../../contract/types/events.js';
+import type { TableRegistry } from '../../model/base/table-registry.js';
+import type { Delivery } from '../../replica/core/step.js';
+import type { Engine, EngineListener } from '../../runtime/engine.js';
+import { checkWatchCount, MAX_WATCHES } from '../watch/watchers.js';
+
+interface Subscriber {
+  readonly matches: (topic: string) => boolean;
+  readonly listener: (message: TopicMessage) => void;
+}
+
+/** Broadcasts messages to the current subscribers at all peers. Delivery is at most once, and nothing is stored. */
+export class PubSubService implements EngineListener {
+  readonly #engine: Engine;
+  readonly #subscribers = new Set<Subscriber>();
+
+  constructor(engine: Engine, tables: TableRegistry) {
+    this.#engine = engine;
+    tables.register('subscriptions', MAX_WATCHES, () => this.#subscribers.size);
+  }
+
+  /** @param message encoded like a stored value. @throws the engine's failure, such as `DISK_FAILED` */
+  publish(topic: string, message: string): void {
+    const { failure } = this.#engine;
+    if (failure) throw failure;
+    this.#engine.enqueue({ kind: 'publish', topic, message });
+  }
+
+  /**
+   * @param pattern a topic, in which `*` matches any characters
+   * @returns a function that unsubscribes
+   * @throws RumeurError `OVERLOADED`
+   */
+  subscribe(pattern: string, listener: (message: TopicMessage) => void): () => void {
+    checkWatchCount(this.#subscribers.size);
+    const subscriber = { matches: matcherOf(pattern), listener };
+    this.#subscribers.add(subscriber);
+    return () => this.#subscribers.delete(subscriber);
+  }
+
+  onDelivery(delivery: Delivery): void {
+    if (!('topic' in delivery)) return;
+    for (const { matches, listener } of this.#subscribers)
+      if (matches(delivery.topic))
+        listener({ ...delivery, from: this.#engine.inspector.identifyPeer(delivery.from) });
+  }
+}

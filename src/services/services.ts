@@ -1,0 +1,27 @@
+/**
+ * The services of a running peer, one for each feature. Operation handlers and transports use them.
+ * `node/create-services.ts` builds them.
+ *
+ * Services do not validate keys and values: the caller does that first, with `contract/values.ts`. Every
+ * failure is a `RumeurError`, which a method may throw synchronously even if it returns a promise.
+ */
+import type { TokenService } from '../contract/types/tokens.js';
+import type { ClusterService } from './cluster/cluster-service.js';
+import type { ConsensusService } from './consensus/consensus-service.js';
+import type { DiagnosticsService } from './diagnostics/diagnostics-service.js';
+import type { KvService } from './kv/kv-service.js';
+import type { PubSubService } from './pubsub/pubsub-service.js';
+import type { StatusService } from './status/status-service.js';
+import type { WatchService } from './watch/watch-service.js';
+
+export interface Services {
+  readonly kv: KvService;
+  readonly watch: WatchService;
+  readonly pubsub: PubSubService;
+  readonly consensus: ConsensusService;
+  readonly cluster: ClusterService;
+  readonly status: StatusService;
+  readonly diagnostics: DiagnosticsService;
+  /** @throws RumeurError `SECURITY_DISABLED` if security is off */
+  tokens(): TokenService;
+}

@@ -1,0 +1,102 @@
+import type { Config } from '../../config/config.js';
+import { allowsUnauthenticated } from '../../config/security-mode.js';
+import { formatWriteError, type Health } from '../../contract/types/health.js';
+import type { BucketStatus, Status } from '../../contract/types/status.js';
+import type { BucketName } from '../../model/base/ids.js';
+import type { Place } from '../../net/advertised-address.js';
+import type { Engine } from '../../runtime/engine.js';
+import { closedError } from '../../runtime/loop.js';
+import { VERSION } from '../../runtime/version.js';
+import type { Keyring } from '../../security/keyring.js';
+import type { ConsensusService } from '../consensus/consensus-service.js';
+import type { TtlTracker } from '../kv/expiries.js';
+import { Doctor } from './health.js';
+import type { LevelBook } from './latency-tracker.js';
+import { Readiness } from './readiness.js';
+
+/** What `StatusService` is built from. */
+export interface StatusDependencies {
+  readonly engine: Engine;
+  readonly config: Config;
+  readonly address: Pick<Place, 'url'>;
+  /** Milliseconds since 1970. */
+  readonly wallClock: () => number;
+  readonly ttl: TtlTracker;
+  readonly latency: LevelBook;
+  readonly consensus: ConsensusService;
+  /** Absent if security is off. */
+  readonly keyring: Keyring | undefined;
+}
+
+/** Reports the status and the health of this peer. It computes each report on demand. */
+export class StatusService {
+  readonly #dependencies: StatusDependencies;
+  readonly #startedAt = performance.now();
+  readonly #checker: Doctor;
+  readonly #readiness: Readiness;
+
+  constructor(dependencies: StatusDependencies) {
+    const { engine, wallClock } = dependencies;
+    this.#dependencies = dependencies;
+    this.#checker = new Doctor(wallClock());
+    this.#readiness = new Readiness(
+      () => this.health(),
+      () => (engine.isClosed ? closedError() : undefined),
+    );
+  }
+
+  get uptimeMs(): number {
+    return Math.round(performance.now() - this.#startedAt);
+  }
+
+  status(): Status {
+    const { engine, config, address, keyring, latency, ttl } = this.#dependencies;
+    const replication = engine.inspector.replication();
+    for (const [name, bucket] of Object.entries(replication.buckets)) {
+      const expiring = ttl.count(name as BucketName);
+      bucket.keys += expiring;
+      bucket.tombstones -= expiring;
+      Object.assign(bucket, this.checkBucket(name));
+    }
+    return {
+      id: engine.peerId,
+      name: config.name,
+      url: address.url,
+      version: VERSION,
+      cluster: config.cluster.name,
+      ...(keyring && {
+        fingerprint: keyring.register.self,
+        certificateExpiresAt: keyring.credentials.expiresAt,
+      }),
+      ...(allowsUnauthenticated(config) && { insecure: true }),
+      uptimeMs: this.uptimeMs,
+      storage: config.storage,
+      durability: config.durability,
+      ...engine.inspector.resources(),
+      ...replication,
+      latency: latency.read(),
+      counters: { ...engine.inspector.counters },
+    };
+  }
+
+  /** Returns the leadership of a bucket, and why a write to it would fail now. */
+  checkBucket(name: string): Pick<BucketStatus, 'leadership' | 'writeError'> {
+    const { engine, consensus } = this.#dependencies;
+    const leadership = consensus.buckets.get(name)?.leadership;
+    const writeError = engine.inspector.findWriteError(name, leadership);
+    return { ...(leadership && { leadership }), ...(writeError && { writeError }) };
+  }
+
+  health(): Health {
+    const { engine, consensus, wallClock } = this.#dependencies;
+    const [writeError] = engine.buckets().flatMap(({ name }) => this.checkBucket(name).writeError ?? []);
+    const hasLeaders = [...consensus.buckets.values()].every(({ leaderName }) => leaderName !== undefined);
+    const health = this.#checker.examine(engine, hasLeaders, wallClock());
+    return { ...health, writes: writeError && formatWriteError(writeError) };
+  }
+
+  /** Resolves when `/readyz` would succeed. @throws RumeurError `TIMEOUT`, `CLOSED` */
+  whenReady(timeoutMs: number): Promise<void> {
+    return this.#readiness.within(timeoutMs);
+  }
+}

@@ -1,0 +1,96 @@
+import { feed, type Source } from './feed.js';
+import { type Present, Reading } from './feed-reader.js';
+import type { Engine, EngineListener } from '../../runtime/engine.js';
+import type { ReadContext } from '../kv/reads/read-context.js';
+import type { TtlTracker } from '../kv/expiries.js';
+import type { ConsensusService } from '../consensus/consensus-service.js';
+import { Watchers } from './watchers.js';
+import { WriterTables } from './writer-tables.js';
+import type { Clock } from '../../model/ttl.js';
+import type { KvDependencies } from '../kv/engines/bucket-engine.js';
+import { WRITERS_BUCKET } from '../../model/system-buckets.js';
+import { namesOf } from '../kv/reads/rows.js';
+import type { RowChange, Told } from '../../contract/types/events.js';
+import type { RumeurError } from '../../model/base/errors.js';
+import type { Change } from '../../replica/core/step.js';
+
+/** Delivers changes of keys: live to watchers, and from a cursor to readers of the change feed. */
+export class WatchService implements EngineListener {
+  readonly #engine: Engine;
+  readonly #reads: ReadContext;
+  readonly #ttl: TtlTracker;
+  readonly #consensus: ConsensusService;
+  readonly #watchers: Watchers;
+  readonly #writerTables: WriterTables;
+  readonly #now: Clock = () => this.#engine.now();
+
+  constructor({ engine, reads, ttl, consensus, tables }: Omit<KvDependencies, 'latency' | 'limits'>) {
+    this.#engine = engine;
+    this.#reads = reads;
+    this.#ttl = ttl;
+    this.#consensus = consensus;
+    this.#watchers = new Watchers(tables);
+    this.#writerTables = new WriterTables({
+      view: () => (engine.state.error ? undefined : engine.state.view),
+      write: (ops) => engine.write(WRITERS_BUCKET, ops, () => undefined),
+      now: () => performance.now(),
+    });
+    ttl.addListener((bucket, entry, expiresAt) =>
+      this.#watchers.tellRow(bucket, { bucket, key: entry.key, value: null, expiresAt, ...namesOf(entry) }),
+    );
+  }
+
+  /**
+   * Calls `listener` after each change of a key that starts with `prefix`.
+   * @param ended called with `DISK_FULL` or `DISK_FAILED` if the store fails. The watch then ends, and the
+   * changes that it reported may be lost.
+   * @returns a function that stops the watch
+   * @throws `BUCKET_UNKNOWN`, `OVERLOADED`
+   */
+  watch(
+    bucket: string,
+    prefix: string,
+    listener: (change: RowChange) => void,
+    ended: (error: RumeurError) => void,
+  ): () => void {
+    // Watchers also receive the expiry of values that were stored before this start.
+    this.#ttl.load();
+    return this.#watchers.add(this.#engine.bucket(bucket).name, { prefix, listener, ended });
+  }
+
+  /** Returns a cursor that covers every write that this peer has now. */
+  cursor(bucket: string, prefix: string): string {
+    return new Reading(this.#engine.bucket(bucket), prefix, 'now', this.#writerTables).cursor;
+  }
+
+  /**
+   * Yields the latest state of each key that has changed since a cursor, then live changes, until `signal`
+   * aborts.
+   * @throws `BUCKET_UNKNOWN`, `ARGUMENT_INVALID`; the iterator throws `CURSOR_EXPIRED`
+   */
+  changes(bucket: string, prefix: string, since: string, signal: AbortSignal): AsyncIterable<Told> {
+    const reading = new Reading(this.#engine.bucket(bucket), prefix, since, this.#writerTables);
+    const source: Source = {
+      present: () => this.#readFeedState(bucket),
+      watch: (listener) => this.watch(bucket, prefix, listener, listener),
+    };
+    return feed(source, reading, signal);
+  }
+
+  /** @throws while the bucket cannot be read */
+  #readFeedState(name: string): Present {
+    const view = this.#reads.reader.whole();
+    const error = this.#consensus.buckets.get(name)?.refusal;
+    if (error) throw error;
+    const { vectorRollbacks, repairRemoved: shed } = this.#engine.inspector.counters;
+    return { view, bucket: this.#engine.bucket(name), vectorRollbacks, shed, now: this.#now };
+  }
+
+  onChange(change: Change): void {
+    this.#watchers.tell(this.#engine.bucket(change.bucket).policy, change, this.#now);
+  }
+
+  onFailure(error: RumeurError): void {
+    this.#watchers.end(error);
+  }
+}
