@@ -54,12 +54,12 @@ export class Session {
   /** The config of the peer, from its file and the environment. @throws RumeurError `CONFIG_INVALID`, `ARGUMENT_INVALID` without either */
   async config(): Promise<Config> {
     const { configFromEnv, loadConfig } = await import('../src/config/load-config.js');
-    const { Environment } = await import('../src/config/environment.js');
+    const { EnvironmentOverrides } = await import('../src/config/environment.js');
     const { env } = process;
     const file = this.#config ?? (this.options.url === undefined ? usualConfig() : undefined);
     if (file !== undefined) return loadConfig(findConfig(file), undefined, env);
     // Only `start` prints the warnings about misspelled variables.
-    if (!new Environment(env, true).isEmpty) return loadConfig(configFromEnv(env, () => undefined));
+    if (!new EnvironmentOverrides(env, true).isEmpty) return loadConfig(configFromEnv(env, () => undefined));
     throw new RumeurError('ARGUMENT_INVALID', 'there is no config, and nothing of one in the environment', {
       hint: `name a config before the command: ${SELF} config1 start; or set a port: RUMEUR_PORT=3001 ${SELF} start; or go where join has written ${USUAL_CONFIG}`,
     });

@@ -17,8 +17,8 @@ rumeur.json in the working directory need not be named.`,
     // From the beginning: a Ctrl-C may come while the peer still opens.
     const stopped = untilStopped();
     // Loaded step by step: the help needs none of it, and a mistake in the config is told before the rest is there.
-    const { Environment } = await import('../../src/config/environment.js');
-    for (const warning of new Environment(process.env, false).warnings) note(`warning: ${warning}`);
+    const { EnvironmentOverrides } = await import('../../src/config/environment.js');
+    for (const warning of new EnvironmentOverrides(process.env, false).warnings) note(`warning: ${warning}`);
     const config = await session.config();
     const { Peer } = await import('../../src/index.js');
     const peer = await Peer.open(config);

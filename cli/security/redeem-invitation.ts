@@ -2,7 +2,7 @@ import { writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import { type Config, type ConfigInput, parseConfig } from '../../src/config/config.js';
-import { Environment } from '../../src/config/environment.js';
+import { EnvironmentOverrides } from '../../src/config/environment.js';
 import { loadConfig } from '../../src/config/load-config.js';
 import { join } from '../../src/security/join.js';
 import type { JoinResult } from '../../src/security/joined.js';
@@ -90,7 +90,7 @@ async function fromNothing(invitation: string): Promise<Arrival> {
 /** With the port of who has invited, if it can be had: one rule of a firewall does for all. */
 async function draftBeside(url: string): Promise<ConfigInput> {
   const theirs = Number(new URL(url).port);
-  return new Environment(process.env, false).over({
+  return new EnvironmentOverrides(process.env, false).applyTo({
     name: /^[\w-]{1,64}/.exec(hostname())?.[0] ?? 'peer',
     host: ANYWHERE,
     port: await freePortFrom(theirs < 1024 ? USUAL_PORT : theirs, ANYWHERE),

@@ -1,10 +1,15 @@
 import * as z from 'zod';
 import { isSamePlace, parsePeerUrl } from '../model/base/url.js';
 import { SYSTEM_BUCKETS } from '../model/system-buckets.js';
-import { Environment } from './environment.js';
-import { configError, problemsOf, show, type Problem } from './problems.js';
+import { EnvironmentOverrides } from './environment.js';
+import { configError, toProblems, formatValue, type ConfigProblem } from './config-errors.js';
 import { configSchema } from './schema.js';
-import { type Cluster, clusterOf, resolveSecurityMode, trustProblems } from './trust.js';
+import {
+  type ClusterConfig,
+  normalizeCluster,
+  resolveSecurityMode,
+  findSecurityProblems,
+} from './security-schema.js';
 import { policyOf } from '../model/policies/registry.js';
 
 /** What a config file or an embedding program may write; everything but `port` has a default. */
@@ -20,7 +25,7 @@ export type LogConfig = Fields['log'];
 
 /** A checked config with every default filled in; `docs/CONFIG.md` tells what each field is. */
 export interface Config extends Omit<Fields, '$schema' | 'peers' | 'buckets' | 'cluster'> {
-  readonly cluster: Cluster;
+  readonly cluster: ClusterConfig;
   /** Voters are canonical URLs. */
   readonly buckets: Readonly<
     Record<string, Omit<Fields['buckets'][string], 'voters'> & { readonly voters?: readonly string[] }>
@@ -35,7 +40,7 @@ export interface Config extends Omit<Fields, '$schema' | 'peers' | 'buckets' | '
   readonly durability: Durability;
 }
 
-const NO_ENVIRONMENT = new Environment({}, false);
+const NO_ENVIRONMENT = new EnvironmentOverrides({}, false);
 
 /**
  * Checks a config and fills in the defaults.
@@ -51,16 +56,16 @@ export function parseConfig(
   defaultName?: string,
   environment = NO_ENVIRONMENT,
 ): Config {
-  const input = environment.over(given);
+  const input = environment.applyTo(given);
   const checked = configSchema.safeParse(input, { reportInput: true });
   const problems = checked.success
-    ? [...leaderProblems(checked.data), ...trustProblems(checked.data)]
-    : problemsOf(checked.error.issues, configSchema);
-  problems.push(...crossProblems(input));
+    ? [...findLeaderProblems(checked.data), ...findSecurityProblems(checked.data)]
+    : toProblems(checked.error.issues, configSchema);
+  problems.push(...findCrossFieldProblems(input));
   if (!checked.success || problems.length > 0)
     throw configError(
       source,
-      problems.map((one) => environment.told(one)),
+      problems.map((one) => environment.attributeToVariable(one)),
     );
   const fields = checked.data;
   const buckets = Object.entries(fields.buckets).map(
@@ -71,7 +76,7 @@ export function parseConfig(
   return {
     ...fields,
     name,
-    cluster: clusterOf(fields),
+    cluster: normalizeCluster(fields),
     security: { ...fields.security, mode: resolveSecurityMode(fields) },
     advertise: fields.advertise === undefined ? undefined : parsePeerUrl(fields.advertise),
     peers: [...new Set(fields.peers.map(parsePeerUrl))],
@@ -82,8 +87,11 @@ export function parseConfig(
 }
 
 /** What is wrong with buckets that have a leader, or say what only those have. */
-function leaderProblems({ buckets, leader: { heartbeatMs, electionTimeoutMs } }: Fields): Problem[] {
-  const problems: Problem[] = [];
+function findLeaderProblems({
+  buckets,
+  leader: { heartbeatMs, electionTimeoutMs },
+}: Fields): ConfigProblem[] {
+  const problems: ConfigProblem[] = [];
   if (electionTimeoutMs < 2 * heartbeatMs) {
     const text = `found ${electionTimeoutMs}, expected at least twice the heartbeat, which is ${heartbeatMs}`;
     problems.push({ path: ['leader', 'electionTimeoutMs'], text });
@@ -92,56 +100,56 @@ function leaderProblems({ buckets, leader: { heartbeatMs, electionTimeoutMs } }:
     if (!policyOf(policy).usesConsensus && (voters ?? forward) !== undefined)
       problems.push({
         path: ['buckets', name, 'policy'],
-        text: `found ${show(policy)}, expected "leader" with voters or forward`,
+        text: `found ${formatValue(policy)}, expected "leader" with voters or forward`,
       });
     const urls = voters?.map(parsePeerUrl) ?? [];
     const twice = urls.find((url, i) => urls.slice(0, i).some((other) => isSamePlace(url, other)));
     if (twice !== undefined)
       problems.push({
         path: ['buckets', name, 'voters'],
-        text: `found ${show(twice)} twice, expected each voter once`,
+        text: `found ${formatValue(twice)} twice, expected each voter once`,
       });
   }
   return problems;
 }
 
 /** What is wrong between fields that are each right. Looked up in the raw input, so that all comes in one report. */
-function crossProblems(input: unknown): Problem[] {
+function findCrossFieldProblems(input: unknown): ConfigProblem[] {
   if (!isRecord(input)) return [];
   const { storage, durability, gossip, buckets } = input;
-  const problems: Problem[] = [];
+  const problems: ConfigProblem[] = [];
   if (storage === 'memory' && (durability === 'fsync' || durability === 'buffered')) {
     problems.push({
       path: ['durability'],
-      text: `found ${show(durability)}, expected "memory" with storage "memory"`,
+      text: `found ${formatValue(durability)}, expected "memory" with storage "memory"`,
     });
   }
   if (isRecord(gossip)) {
-    problems.push(...atLeast(gossip, 'pingTimeoutMs', 15_000, 'pingMs', 5000));
-    problems.push(...atLeast(gossip, 'evictAfterMs', 604_800_000, 'durableWatermarkIntervalMs', 5000));
+    problems.push(...checkAtLeast(gossip, 'pingTimeoutMs', 15_000, 'pingMs', 5000));
+    problems.push(...checkAtLeast(gossip, 'evictAfterMs', 604_800_000, 'durableWatermarkIntervalMs', 5000));
   }
   // zod passes over the first in records.
   for (const name of ['__proto__', ...SYSTEM_BUCKETS])
     if (isRecord(buckets) && Object.hasOwn(buckets, name))
       problems.push({
         path: ['buckets', name],
-        text: `found the name ${show(name)}, which no bucket can have`,
+        text: `found the name ${formatValue(name)}, which no bucket can have`,
       });
   return problems;
 }
 
 /** Of two times of `gossip`, each with its default, the one must not be below the other. */
-function atLeast(
+function checkAtLeast(
   gossip: Readonly<Record<string, unknown>>,
   name: string,
-  usual: number,
-  least: string,
-  usualLeast: number,
-): Problem[] {
-  const value = gossip[name] ?? usual;
-  const bound = gossip[least] ?? usualLeast;
+  defaultValue: number,
+  minName: string,
+  defaultMin: number,
+): ConfigProblem[] {
+  const value = gossip[name] ?? defaultValue;
+  const bound = gossip[minName] ?? defaultMin;
   if (typeof value !== 'number' || typeof bound !== 'number' || value >= bound) return [];
-  const text = `found ${show(value)}, expected at least ${least}, which is ${show(bound)}`;
+  const text = `found ${formatValue(value)}, expected at least ${minName}, which is ${formatValue(bound)}`;
   return [{ path: ['gossip', name], text }];
 }
 

@@ -1,16 +1,16 @@
 import { closest, distance } from 'fastest-levenshtein';
 import * as z from 'zod';
-import { type Problem, sectionIn } from './problems.js';
+import { type ConfigProblem, findSection } from './config-errors.js';
 import { configSchema } from './schema.js';
 
 /** As `process.env`. */
-export type Variables = Readonly<Record<string, string | undefined>>;
+export type EnvironmentVariables = Readonly<Record<string, string | undefined>>;
 
 type Schema = z.core.JSONSchema.BaseSchema;
 type Path = readonly PropertyKey[];
 
 /** Names that containers are given for programs of any kind: they count only where there is no file. */
-const COMMON: Readonly<Record<string, string>> = {
+const GENERIC_VARIABLES: Readonly<Record<string, string>> = {
   PORT: 'RUMEUR_PORT',
   NODE_ID: 'RUMEUR_NAME',
   PEERS: 'RUMEUR_PEERS',
@@ -23,37 +23,41 @@ const CLI_VARIABLES = ['URL', 'TOKEN_FILE', 'FINGERPRINT', 'CA_FILE', 'FENCING_T
   (name) => PREFIX + name,
 );
 /** Kubernetes tells every container of a service called `rumeur` in these, and in a `RUMEUR_PORT` that is a URL. */
-const OF_SERVICE = /_SERVICE_(HOST|PORT)|_PORT_\d+_(TCP|UDP|SCTP)/;
+const KUBERNETES_SERVICE_VARIABLE = /_SERVICE_(HOST|PORT)|_PORT_\d+_(TCP|UDP|SCTP)/;
 const SERVICE_URL = /^(tcp|udp|sctp):\/\//;
 
 /** `gossip.lazyPushIntervalMs` is `RUMEUR_GOSSIP_LAZY_PUSH_INTERVAL_MS`. Here as in a file, `cluster` alone stands for `cluster.name`. */
-const variableOf = (path: Path): string =>
+const toVariableName = (path: Path): string =>
   `RUMEUR_${path
     .join('_')
     .replace(/_name$/, '')
     .replace(/[A-Z]/g, (letter) => `_${letter}`)}`.toUpperCase();
 
-/** What the environment says of a peer's config. */
-export class Environment {
-  readonly #isAlone: boolean;
-  readonly #given: { readonly path: Path; readonly variable: string; readonly value: unknown }[] = [];
+/** The config fields that environment variables set. */
+export class EnvironmentOverrides {
+  readonly #isOnlySource: boolean;
+  readonly #overrides: { readonly path: Path; readonly variable: string; readonly value: unknown }[] = [];
   /** One message for each unknown variable that looks like a typo. Other unknown variables are ignored. */
   readonly warnings: string[] = [];
 
-  /** @param isAlone whether there is no other config */
-  constructor(variables: Variables, isAlone: boolean) {
-    this.#isAlone = isAlone;
+  /** @param isOnlySource whether there is no other config */
+  constructor(variables: EnvironmentVariables, isOnlySource: boolean) {
+    this.#isOnlySource = isOnlySource;
     const found = new Map<string, string>();
-    for (const [variable, name] of Object.entries(isAlone ? COMMON : {}))
+    for (const [variable, name] of Object.entries(isOnlySource ? GENERIC_VARIABLES : {}))
       if (variables[variable]) found.set(name, variable);
     for (const [name, text] of Object.entries(variables))
-      if (text && isOurs(name, text)) found.set(name, name);
+      if (text && isConfigVariable(name, text)) found.set(name, name);
     if (found.size === 0) return;
-    const fields = new Map(fieldsOf(z.toJSONSchema(configSchema, { io: 'input' })));
+    const fields = new Map(listFields(z.toJSONSchema(configSchema, { io: 'input' })));
     for (const [name, variable] of found) {
       const field = fields.get(name);
       if (field) {
-        this.#given.push({ ...field, variable, value: valueOf(variables[variable] ?? '', field.schema) });
+        this.#overrides.push({
+          ...field,
+          variable,
+          value: parseValue(variables[variable] ?? '', field.schema),
+        });
         continue;
       }
       const intended = findIntendedVariable(name, [...fields.keys(), ...CLI_VARIABLES]);
@@ -63,29 +67,29 @@ export class Environment {
 
   /** Whether it says anything. */
   get isEmpty(): boolean {
-    return this.#given.length === 0;
+    return this.#overrides.length === 0;
   }
 
-  /** The config with what the variables say in it. */
-  over(config: unknown): unknown {
-    return this.#given.reduce((all, { path, value }) => put(all, path, value), config);
+  /** Returns a copy of the config with the overrides applied. */
+  applyTo(config: unknown): unknown {
+    return this.#overrides.reduce((all, { path, value }) => setField(all, path, value), config);
   }
 
-  /** A problem of a field, told as one of the variable that it came from. */
-  told(problem: Problem): Problem {
-    const given = this.#given.find(({ path }) => path.every((step, i) => step === problem.path[i]));
-    if (!given && !this.#isAlone) return problem;
+  /** Rewrites a problem so that it names the variable that set the field. */
+  attributeToVariable(problem: ConfigProblem): ConfigProblem {
+    const given = this.#overrides.find(({ path }) => path.every((step, i) => step === problem.path[i]));
+    if (!given && !this.#isOnlySource) return problem;
     const path = given
       ? [given.variable, ...problem.path.slice(given.path.length)]
-      : [variableOf(problem.path)];
+      : [toVariableName(problem.path)];
     return { ...problem, path };
   }
 }
 
-const isOurs = (name: string, text: string): boolean =>
+const isConfigVariable = (name: string, text: string): boolean =>
   name.startsWith(PREFIX) &&
   !CLI_VARIABLES.includes(name) &&
-  !OF_SERVICE.test(name) &&
+  !KUBERNETES_SERVICE_VARIABLE.test(name) &&
   !SERVICE_URL.test(text);
 
 /** Returns the known variable that `name` probably misspells. Longer names may have more edits. */
@@ -110,23 +114,23 @@ interface Field {
 }
 
 /** The fields that hold values, by their variables. */
-function fieldsOf({ properties = {} }: Schema, above: Path = []): [variable: string, Field][] {
+function listFields({ properties = {} }: Schema, above: Path = []): [variable: string, Field][] {
   return Object.entries(properties).flatMap(([name, schema]): [string, Field][] => {
     const path = [...above, name];
     if (typeof schema === 'boolean' || name.startsWith('$')) return [];
-    const section = sectionIn(schema);
-    return section ? fieldsOf(section, path) : [[variableOf(path), { path, schema }]];
+    const section = findSection(schema);
+    return section ? listFields(section, path) : [[toVariableName(path), { path, schema }]];
   });
 }
 
 /** What a text stands for. What is no such thing stays as it is, for the schema to find. */
-function valueOf(text: string, { type, items }: Schema): unknown {
+function parseValue(text: string, { type, items }: Schema): unknown {
   if (type === 'string') return text;
   if (type === 'array') {
     const parts = text.split(',').map((part) => part.trim());
     return parts
       .filter((part) => part !== '')
-      .map((part) => valueOf(part, typeof items === 'object' ? (items as Schema) : {}));
+      .map((part) => parseValue(part, typeof items === 'object' ? (items as Schema) : {}));
   }
   try {
     return JSON.parse(text);
@@ -136,10 +140,10 @@ function valueOf(text: string, { type, items }: Schema): unknown {
 }
 
 /** A copy of a config with one field set. */
-const put = (config: unknown, [name = '', ...below]: Path, value: unknown): unknown => {
+const setField = (config: unknown, [name = '', ...below]: Path, value: unknown): unknown => {
   const fields = Object(typeof config === 'string' ? { name: config } : config) as Record<
     PropertyKey,
     unknown
   >;
-  return { ...fields, [name]: below.length === 0 ? value : put(fields[name], below, value) };
+  return { ...fields, [name]: below.length === 0 ? value : setField(fields[name], below, value) };
 };

@@ -2,10 +2,10 @@ import { readFile, stat } from 'node:fs/promises';
 import { basename, dirname, resolve, sep } from 'node:path';
 import { RumeurError } from '../model/base/errors.js';
 import { parseConfig, type Config, type ConfigInput } from './config.js';
-import { Environment, type Variables } from './environment.js';
+import { EnvironmentOverrides, type EnvironmentVariables } from './environment.js';
 
 /** Nobody writes such a config by hand; a data file given by mistake is not read into memory. */
-const LARGEST_FILE = 1_048_576;
+const MAX_FILE_BYTES = 1_048_576;
 
 /**
  * A config with its paths absolute, from a file's path (relative paths in it are relative to the file, the
@@ -17,13 +17,13 @@ const LARGEST_FILE = 1_048_576;
 export async function loadConfig(
   from: string | ConfigInput,
   cwd: string = process.cwd(),
-  variables: Variables = {},
+  variables: EnvironmentVariables = {},
 ): Promise<Config> {
-  if (typeof from !== 'string') return absolute(parseConfig(passing(from)), cwd);
+  if (typeof from !== 'string') return resolvePaths(parseConfig(applyEphemeralDefault(from)), cwd);
   const path = resolve(cwd, from);
   const input = parseJson(await readText(path), from);
-  const config = parseConfig(await input, from, nameOf(path), new Environment(variables, false));
-  return absolute(config, isInstalled(path) ? cwd : dirname(path));
+  const config = parseConfig(await input, from, toPeerName(path), new EnvironmentOverrides(variables, false));
+  return resolvePaths(config, isInstalled(path) ? cwd : dirname(path));
 }
 
 /**
@@ -38,23 +38,24 @@ export function configFromEnv(
   variables: Readonly<Record<string, string | undefined>> = process.env,
   warn: (message: string) => void = (message) => process.emitWarning(message, 'RumeurWarning'),
 ): ConfigInput {
-  const environment = new Environment(variables, true);
+  const environment = new EnvironmentOverrides(variables, true);
   for (const message of environment.warnings) warn(message);
   parseConfig({}, 'the environment', undefined, environment);
-  return environment.over({}) as ConfigInput;
+  return environment.applyTo({}) as ConfigInput;
 }
 
 /** Who takes any port and has neither a name nor a place for its data could never find that again: it keeps it in memory. */
-function passing(config: ConfigInput): ConfigInput {
+function applyEphemeralDefault(config: ConfigInput): ConfigInput {
   const { port, name, dataDir, storage, durability } = Object(config) as ConfigInput;
-  const isPassing = port === 0 && [name, dataDir, storage, durability].every((field) => field === undefined);
-  return isPassing ? { ...config, storage: 'memory' } : config;
+  const isEphemeral =
+    port === 0 && [name, dataDir, storage, durability].every((field) => field === undefined);
+  return isEphemeral ? { ...config, storage: 'memory' } : config;
 }
 
 /** Whether it came with a package: what lies there is gone with the next installation. */
 const isInstalled = (path: string): boolean => path.split(sep).includes('node_modules');
 
-function absolute(config: Config, base: string): Config {
+function resolvePaths(config: Config, base: string): Config {
   const files = <T extends object>(section: T): T =>
     Object.fromEntries(
       Object.entries(section).map(([name, value]: [string, unknown]) => [
@@ -71,7 +72,7 @@ function absolute(config: Config, base: string): Config {
 }
 
 /** The file's name without `.json`, with a dash for what a name cannot hold. */
-function nameOf(path: string): string {
+function toPeerName(path: string): string {
   const plain = basename(path)
     .replace(/\.json$/i, '')
     .replace(/[\s\p{Cc}\\:]/gu, '-');
@@ -79,7 +80,7 @@ function nameOf(path: string): string {
 }
 
 async function readText(path: string): Promise<string> {
-  const bytes = await read(path);
+  const bytes = await readBytes(path);
   try {
     // A byte order mark is tolerated: the decoder drops it.
     return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
@@ -88,10 +89,10 @@ async function readText(path: string): Promise<string> {
   }
 }
 
-async function read(path: string): Promise<Buffer> {
+async function readBytes(path: string): Promise<Buffer> {
   try {
     const { size } = await stat(path);
-    if (size <= LARGEST_FILE) return await readFile(path);
+    if (size <= MAX_FILE_BYTES) return await readFile(path);
   } catch (cause) {
     const { code, message } = cause as NodeJS.ErrnoException;
     const reason = REASONS[code ?? ''] ?? message;
@@ -112,7 +113,7 @@ async function parseJson(text: string, source: string): Promise<unknown> {
   try {
     return JSON.parse(text) as unknown;
   } catch (cause) {
-    const { message, position } = await locate(text, cause);
+    const { message, position } = await locateSyntaxError(text, cause);
     const before = text.slice(0, position).split('\n');
     const column = (before.at(-1)?.length ?? 0) + 1;
     throw new RumeurError(
@@ -124,7 +125,10 @@ async function parseJson(text: string, source: string): Promise<unknown> {
 }
 
 /** Node's own message has no position for half of the mistakes. Loaded only when there is one. */
-async function locate(text: string, cause: unknown): Promise<{ message: string; position: number }> {
+async function locateSyntaxError(
+  text: string,
+  cause: unknown,
+): Promise<{ message: string; position: number }> {
   const { parse } = await import('lossless-json');
   try {
     parse(text);

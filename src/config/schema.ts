@@ -1,10 +1,17 @@
 import * as z from 'zod';
 import { isHost, isOrigin, urlProblem } from '../model/base/addresses.js';
-import { choice, flag, path, range, section, text, whole } from './fields.js';
-import { WHOLE_SENTENCE } from './problems.js';
+import {
+  enumField,
+  booleanField,
+  pathField,
+  rangeField,
+  section,
+  stringField,
+  integerField,
+} from './field-builders.js';
+import { WHOLE_SENTENCE } from './config-errors.js';
 import { MAX_VOTERS } from '../protocol/limits.js';
-import { trustFields } from './trust.js';
-import { callerLimits } from './access.js';
+import { callerLimits, securityFields } from './security-schema.js';
 
 const STORAGES = ['disk', 'memory'] as const;
 const DURABILITIES = ['fsync', 'buffered', 'memory'] as const;
@@ -33,7 +40,7 @@ function checkUrl(value: string, context: z.core.$RefinementCtx): void {
 
 const ADDRESS = 'a URL, "host:port" or the port of a peer on this machine';
 const peerAddress = z.union(
-  [z.string({ error: ADDRESS }).superRefine(checkUrl), whole(1, 65_535, 'A port of this machine.')],
+  [z.string({ error: ADDRESS }).superRefine(checkUrl), integerField(1, 65_535, 'A port of this machine.')],
   { error: ADDRESS },
 );
 
@@ -47,7 +54,7 @@ const VOTERS = `a list of 1 to ${MAX_VOTERS} addresses`;
 
 const bucket = section(
   {
-    policy: choice(
+    policy: enumField(
       BUCKET_POLICIES,
       'What becomes of concurrent writes of a key: lww, the last writer wins; fww, the first write stands and nothing replaces it; siblings, all values are kept until a write resolves them; counter, increments add up; set, keys hold sets of strings, and an add wins over a concurrent remove; leader, there are none, as an elected leader puts all writes into one order.',
     ).default('lww'),
@@ -59,7 +66,7 @@ const bucket = section(
       .describe(
         'With the policy leader: the peers that found the bucket and elect its leader; later the command voters changes them. Default: this peer and its peers, if they are three or five.',
       ),
-    forward: flag(
+    forward: booleanField(
       'With the policy leader: whether this peer, while it follows, hands writes to the leader. Default: it refuses them with NOT_LEADER.',
     ).optional(),
   },
@@ -76,62 +83,62 @@ const buckets = z
 
 const gossip = section(
   {
-    discovery: flag(
+    discovery: booleanField(
       'Whether peers tell each other the addresses they know and link to them. Without it a peer links only to what it or an addPeer names, and to who dials it.',
     ).default(true),
-    lazyPushIntervalMs: whole(
+    lazyPushIntervalMs: integerField(
       1,
       60_000,
       'How long news is collected before a neighbour is told of it, in milliseconds; then the next one is told, and so on. Whoever lacks something gets it a little later.',
     ).default(100),
-    fullMeshMaxPeers: whole(
+    fullMeshMaxPeers: integerField(
       1,
       1024,
       'While no more peers are known, each is linked to every other one; beyond, each keeps a few links and a sample of addresses.',
     ).default(50),
-    activeViewSize: whole(
+    activeViewSize: integerField(
       2,
       64,
       'Beyond fullMeshMaxPeers, how many links a peer keeps: it dials while it has less than three quarters, and takes half as many more.',
     ).default(8),
-    antiEntropyMs: range(
+    antiEntropyMs: rangeField(
       10,
       HOUR_MS,
       'milliseconds',
       'Shortest and longest pause between two comparisons with a random neighbour, in milliseconds: it doubles while there is nothing to fetch, and each pause is shortened by up to half at random.',
     ).default([1000, 15_000]),
-    maxClockDriftMs: whole(
+    maxClockDriftMs: integerField(
       1,
       DAY_MS,
       'How far another clock may be ahead before its writes are held back, in milliseconds.',
     ).default(60_000),
-    pingMs: whole(
+    pingMs: integerField(
       10,
       HOUR_MS,
       'A link on which nothing has come for so long is pinged, in milliseconds.',
     ).default(5000),
-    pingTimeoutMs: whole(
+    pingTimeoutMs: integerField(
       10,
       HOUR_MS,
       'A link from which nothing came for so long is closed, in milliseconds; not below pingMs.',
     ).default(15_000),
-    dialBackoffMs: range(
+    dialBackoffMs: rangeField(
       1,
       HOUR_MS,
       'milliseconds',
       'Wait before an address is dialled again: the first wait and the longest, doubling in between, with jitter, in milliseconds.',
     ).default([200, 15_000]),
-    dialTimeoutMs: whole(
+    dialTimeoutMs: integerField(
       10,
       HOUR_MS,
       'A dial that has not become a link after so long is given up, in milliseconds.',
     ).default(5000),
-    durableWatermarkIntervalMs: whole(
+    durableWatermarkIntervalMs: integerField(
       10,
       HOUR_MS,
       'How often a peer with a durable store tells the others what is on its disk, when that has changed, in milliseconds: tombstones are dropped when all have told that they hold them.',
     ).default(5000),
-    evictAfterMs: whole(
+    evictAfterMs: integerField(
       1000,
       365 * DAY_MS,
       'A peer that has announced nothing for so long holds back no tombstones any more, in milliseconds; not below durableWatermarkIntervalMs.',
@@ -142,12 +149,12 @@ const gossip = section(
 
 const leader = section(
   {
-    heartbeatMs: whole(
+    heartbeatMs: integerField(
       1,
       HOUR_MS,
       'How often a leader with nothing to say tells the voters that it lives, in milliseconds.',
     ).default(100),
-    electionTimeoutMs: whole(
+    electionTimeoutMs: integerField(
       10,
       HOUR_MS,
       'A voter that has not heard its leader for so long, and by chance up to half as long again, stands for election, in milliseconds; at least twice heartbeatMs.',
@@ -158,54 +165,56 @@ const leader = section(
 
 const limits = section(
   {
-    keyBytes: whole(1, 1024, 'Longest key, in bytes of UTF-8.').default(1024),
-    valueBytes: whole(
+    keyBytes: integerField(1, 1024, 'Longest key, in bytes of UTF-8.').default(1024),
+    valueBytes: integerField(
       1,
       8_388_608,
       'Largest value, in bytes of its JSON text; of bytes three quarters of that.',
     ).default(1_048_576),
-    valueDepth: whole(1, 1024, 'Deepest nesting of arrays and objects in a value, in levels.').default(256),
-    links: whole(1, 1024, 'Most links to other peers at a time.').default(64),
-    clients: whole(1, 1_000_000, 'Most Socket.IO clients at a time.').default(1000),
-    watchesPerClient: whole(1, 1_000_000, 'Most watches of one client at a time.').default(1000),
-    connectionsPerAddress: whole(
+    valueDepth: integerField(1, 1024, 'Deepest nesting of arrays and objects in a value, in levels.').default(
+      256,
+    ),
+    links: integerField(1, 1024, 'Most links to other peers at a time.').default(64),
+    clients: integerField(1, 1_000_000, 'Most Socket.IO clients at a time.').default(1000),
+    watchesPerClient: integerField(1, 1_000_000, 'Most watches of one client at a time.').default(1000),
+    connectionsPerAddress: integerField(
       1,
       1_000_000,
       'Of a secure peer: most connections from one address at a time; a named proxy has no such bound.',
     ).default(256),
-    connectsPerSecond: whole(
+    connectsPerSecond: integerField(
       1,
       1_000_000,
       'Of a secure peer: new connections from one address in a second, twice as many at once; further ones wait.',
     ).default(100),
-    failuresPerSecond: whole(
+    failuresPerSecond: integerField(
       1,
       1_000_000,
       'Of a secure peer: failed proofs and wrong tokens from one address in a second, 20 times as many at once; beyond it that address is slowed down.',
     ).default(5),
     ...callerLimits,
-    addresses: whole(1, 1024, 'Most peer addresses remembered.').default(512),
-    pendingWrites: whole(
+    addresses: integerField(1, 1024, 'Most peer addresses remembered.').default(512),
+    pendingWrites: integerField(
       1,
       10_000_000,
       'Most writes waiting for the disk; beyond it writes are refused as OVERLOADED.',
     ).default(10_000),
-    heapPercent: whole(
+    heapPercent: integerField(
       20,
       75,
       'The share of the JavaScript heap, in percent, at which the peer rejects new keys with MEMORY_FULL. All live memory of the process counts. The peer warns 15 points earlier.',
     ).default(65),
-    siblings: whole(
+    siblings: integerField(
       1,
       1000,
       'Most concurrent values of a key in a bucket with the policy siblings; a write that would make more is refused as OVERLOADED.',
     ).default(64),
-    idempotencyBytes: whole(
+    idempotencyBytes: integerField(
       65_536,
       2 ** 34,
       'Most bytes of idempotency records. One caller gets half at most; beyond its share, new keys are refused as IDEMPOTENCY_LIMIT.',
     ).default(134_217_728),
-    deltaChunkBytes: whole(
+    deltaChunkBytes: integerField(
       1024,
       1_048_576,
       'Size of one chunk when a peer catches up, in bytes; a single larger entry makes a larger chunk.',
@@ -216,8 +225,8 @@ const limits = section(
 
 const log = section(
   {
-    level: choice(LOG_LEVELS, 'The least important messages that are still logged.').default('info'),
-    format: choice(
+    level: enumField(LOG_LEVELS, 'The least important messages that are still logged.').default('info'),
+    format: enumField(
       LOG_FORMATS,
       'For people or for machines; default: pretty on a terminal, else json.',
     ).optional(),
@@ -230,12 +239,12 @@ export const configSchema = z
   .strictObject(
     {
       $schema: z.string({ error: 'text' }).optional().describe('The JSON schema, for editors; ignored.'),
-      name: text(
+      name: stringField(
         NAME,
         '1 to 64 characters without white space, slashes or colons',
         "What people call this peer; default: the config file's name without .json.",
       ).optional(),
-      port: whole(0, 65_535, 'The TCP port to listen on; 0 lets the system choose.'),
+      port: integerField(0, 65_535, 'The TCP port to listen on; 0 lets the system choose.'),
       host: host
         .default('127.0.0.1')
         .describe('The name or address to listen on; off loopback, security.mode defaults to required.'),
@@ -258,13 +267,15 @@ export const configSchema = z
         .array(origin, { error: 'a list of origins such as "https://app.example"' })
         .default([])
         .describe('Origins of foreign web pages that may use this peer.'),
-      ...trustFields,
-      dataDir: path('Where the data lives; default: .rumeur/<name>. Relative to the config file.').optional(),
-      storage: choice(
+      ...securityFields,
+      dataDir: pathField(
+        'Where the data lives; default: .rumeur/<name>. Relative to the config file.',
+      ).optional(),
+      storage: enumField(
         STORAGES,
         'Where data is kept: on disk, or in memory, as long as the peer runs.',
       ).default('disk'),
-      durability: choice(
+      durability: enumField(
         DURABILITIES,
         'When a write is acknowledged: on disk, handed to the operating system, or in memory; default: fsync, with storage memory: memory.',
       ).optional(),

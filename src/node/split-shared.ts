@@ -1,6 +1,6 @@
 import type { Server } from 'node:http';
 import type { ConfigInput } from '../config/config.js';
-import { configError } from '../config/problems.js';
+import { configError } from '../config/config-errors.js';
 import { describe } from '../contract/json.js';
 import type { AttachedServerConfig } from './shared-config.js';
 

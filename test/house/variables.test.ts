@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Environment } from '../../src/config/environment.js';
+import { EnvironmentOverrides } from '../../src/config/environment.js';
 import { readPages, ROOT } from '../tools/markdown.js';
 
 /** Where names stand that are wrong, or parts of names. */
@@ -16,6 +16,9 @@ test('every RUMEUR_ variable that a page or a program of this project names star
   const text = [...sources, ...readPages().map((page) => page.text)].join('\n');
   const names = new Set(text.match(/\bRUMEUR_[A-Z][A-Z_]*[A-Z]\b/g));
   expect(names).toContain('RUMEUR_SEEDS');
-  const { warnings } = new Environment(Object.fromEntries([...names].map((name) => [name, '1'])), true);
+  const { warnings } = new EnvironmentOverrides(
+    Object.fromEntries([...names].map((name) => [name, '1'])),
+    true,
+  );
   expect(warnings).toEqual([]);
 });

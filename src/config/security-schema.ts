@@ -1,0 +1,191 @@
+import { isIP } from 'node:net';
+import * as z from 'zod';
+import { isLoopbackHost } from '../model/base/addresses.js';
+import { DIGEST } from '../model/security/names.js';
+import { enumField, integerField, pathField, section, stringField } from './field-builders.js';
+import type { ConfigProblem } from './config-errors.js';
+import { SECURITY_MODES, type SecurityMode } from './security-mode.js';
+import { parseGrant } from '../model/security/grant.js';
+
+const GRANT = 'a grant of read or write, such as "read catalog:*"';
+const isAnonymousGrant = (text: string): boolean => parseGrant(text)?.accesses.includes('admin') === false;
+
+const anonymousGrants = z
+  .array(z.string({ error: GRANT }).refine(isAnonymousGrant, { error: GRANT }), { error: 'a list of grants' })
+  .default([])
+  .describe('The grants of clients without a token, such as "read catalog:*".');
+
+const auditFields = {
+  audit: section(
+    {
+      level: enumField(
+        ['off', 'administration', 'writes', 'reads'],
+        'What is recorded, each with all before it; administration includes logins and refusals.',
+      ).default('writes'),
+      fileBytes: integerField(1024, 2 ** 32, 'At this size a file is rotated, in bytes.').default(2 ** 24),
+      files: integerField(1, 1000, 'Rotated files that are kept of each kind.').default(8),
+    },
+    'The audit log of a secure peer, in the folder audit of dataDir.',
+  ).prefault({}),
+};
+
+type QuotaDefaults = Record<
+  'operationsPerSecond' | 'bytesPerSecond' | 'watches' | 'connections' | 'pendingRequests',
+  number
+>;
+
+const quotaSection = (defaults: QuotaDefaults, description: string) =>
+  section(
+    {
+      operationsPerSecond: integerField(
+        1,
+        1e9,
+        'Events and HTTP requests in a second, twice as many at once.',
+      ).default(defaults.operationsPerSecond),
+      bytesPerSecond: integerField(
+        1024,
+        2 ** 40,
+        'Bytes in and out in a second, twice as many at once.',
+      ).default(defaults.bytesPerSecond),
+      watches: integerField(1, 1e9, 'Most watches, subscriptions and feeds at a time.').default(
+        defaults.watches,
+      ),
+      connections: integerField(1, 1e9, 'Most Socket.IO clients and HTTP requests at a time.').default(
+        defaults.connections,
+      ),
+      pendingRequests: integerField(
+        1,
+        1e9,
+        'Most operations that wait for the disk, a quorum, a leader or a lock.',
+      ).default(defaults.pendingRequests),
+    },
+    description,
+  ).prefault({});
+
+/** The per-caller quotas in the `limits` section. */
+export const callerLimits = {
+  token: quotaSection(
+    {
+      operationsPerSecond: 100_000,
+      bytesPerSecond: 2 ** 28,
+      watches: 10_000,
+      connections: 512,
+      pendingRequests: 2500,
+    },
+    'Of a secure peer: what all who have the same token may use.',
+  ),
+  anonymous: quotaSection(
+    { operationsPerSecond: 100, bytesPerSecond: 2 ** 20, watches: 32, connections: 32, pendingRequests: 100 },
+    'Of a secure peer: what one address may use without a token.',
+  ),
+};
+
+const NAME = '1 to 64 characters, none of them a control character';
+const name = stringField(/^[^\p{Cc}]{1,64}$/u, NAME, 'Peers of different clusters refuse each other.');
+
+const RANGE = 'an IP address, or a range such as "10.0.0.0/8"';
+
+function isAddressRange(range: string): boolean {
+  const [, address = '', bits = '1'] = /^([\da-f:.]+)(?:\/([1-9]\d*))?$/i.exec(range) ?? [];
+  return isIP(address) > 0 && Number(bits) <= (isIP(address) === 4 ? 32 : 128);
+}
+
+/** The config fields for authentication, TLS and auditing. */
+export const securityFields = {
+  cluster: z
+    .union(
+      [
+        name,
+        section(
+          {
+            name: name.default('rumeur'),
+            secretFile: pathField(
+              'A file with 1 to 4 secrets, one a line: a peer that has one of them becomes a member without an invitation.',
+            ).optional(),
+          },
+          'The name, and a secret.',
+        ),
+      ],
+      { error: `${NAME}, or { name, secretFile }` },
+    )
+    .default('rumeur')
+    .describe('The name of the cluster, or an object with the name and the file of its secret.'),
+  security: section(
+    {
+      mode: enumField(
+        SECURITY_MODES,
+        'required: the peer links only to members, over TLS, and asks clients for a token. off: any caller that reaches the port may read and write, unencrypted. permissive: the migration step between them. Default: required with a host off loopback or with any of cluster.secretFile, security.trustedPeers, security.anonymousGrants, trustedProxies and tls; otherwise off, for this machine only.',
+      ).optional(),
+      trustedPeers: z
+        .array(stringField(DIGEST, 'a fingerprint of 43 characters', 'As status shows it.'), {
+          error: 'a list of fingerprints',
+        })
+        .default([])
+        .describe('Fingerprints of peers that become members without an invitation.'),
+      anonymousGrants,
+    },
+    'Authentication of peers and clients.',
+  ).prefault({}),
+  trustedProxies: z
+    .array(z.string({ error: RANGE }).refine(isAddressRange, { error: RANGE }), {
+      error: 'a list of IP addresses',
+    })
+    .default([])
+    .describe('Addresses or ranges of the proxies whose X-Forwarded-For and X-Forwarded-Proto are believed.'),
+  tls: section(
+    {
+      certFile: pathField(
+        'The certificate and its chain, in PEM. Default: one that the peer makes and renews.',
+      ).optional(),
+      keyFile: pathField('The key of that certificate, in PEM.').optional(),
+      caFile: pathField(
+        'One CA or several, in PEM: whoever has a valid certificate of theirs becomes a member without an invitation.',
+      ).optional(),
+    },
+    "Certificates of one's own. The files are read again every second.",
+  ).prefault({}),
+  ...auditFields,
+};
+
+type SecurityFields = z.output<z.ZodObject<typeof securityFields>> & { readonly host: string };
+
+export interface ClusterConfig {
+  readonly name: string;
+  readonly secretFile?: string | undefined;
+}
+
+export const normalizeCluster = ({ cluster }: SecurityFields): ClusterConfig =>
+  typeof cluster === 'string' ? { name: cluster } : cluster;
+
+/** Returns the name of a field that is set and works only if the peer has a key. */
+function findFieldNeedingKey(fields: SecurityFields): string | undefined {
+  const { security, trustedProxies, tls } = fields;
+  if (normalizeCluster(fields).secretFile !== undefined) return 'cluster.secretFile';
+  if (security.trustedPeers.length > 0) return 'security.trustedPeers';
+  if (security.anonymousGrants.length > 0) return 'security.anonymousGrants';
+  if (trustedProxies.length > 0) return 'trustedProxies';
+  return (tls.certFile ?? tls.caFile) === undefined ? undefined : 'tls';
+}
+
+/**
+ * Returns `undefined` for the default on loopback. That differs from an explicit `off`, which also admits
+ * other machines to an attached server, so a config that is parsed twice must not turn one into the other.
+ */
+export function resolveSecurityMode(fields: SecurityFields): SecurityMode | undefined {
+  const isLocal = isLoopbackHost(fields.host) && findFieldNeedingKey(fields) === undefined;
+  return fields.security.mode ?? (isLocal ? undefined : 'required');
+}
+
+export function findSecurityProblems(fields: SecurityFields): ConfigProblem[] {
+  const problems: ConfigProblem[] = [];
+  const field = findFieldNeedingKey(fields);
+  if (fields.security.mode === 'off' && field !== undefined)
+    problems.push({
+      path: ['security', 'mode'],
+      text: `found "off", expected "required" or "permissive" with ${field}`,
+      hint: `change the mode, or remove ${field}`,
+    });
+  if ((fields.tls.certFile === undefined) !== (fields.tls.keyFile === undefined))
+    problems.push({ path: ['tls'], text: 'found one of certFile and keyFile, expected both' });
+  return problems;
+}
