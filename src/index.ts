@@ -74,7 +74,7 @@ export type { PeerLocks } from './client/locks/locks.js';
 export { VERSION } from './runtime/version.js';
 export { type ErrorBody, type ErrorCode, RumeurError } from './model/base/errors.js';
 export type { PeerId } from './model/base/ids.js';
-export type { Direction } from './net/transport.js';
+export type { LinkDirection } from './net/transport.js';
 export type { AddressSource } from './protocol/address-book.js';
 export type { ConfigInput } from './config/config.js';
 

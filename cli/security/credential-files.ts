@@ -2,16 +2,16 @@ import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { Config } from '../../src/config/config.js';
-import { keyFilesIn } from '../../src/security/key-files.js';
+import { getKeyFilePaths } from '../../src/security/key-files.js';
 import { getErrorCode } from '../../src/storage/disk-errors.js';
 
 /** @throws RumeurError `PEER_UNREACHABLE` before a first start, `FORBIDDEN` for another user */
 export const adminTokenOf = (config: Config): string =>
-  readOwn(config, keyFilesIn(config.dataDir).adminToken).trim();
+  readOwn(config, getKeyFilePaths(config.dataDir).adminToken).trim();
 
 /** The one that the peer of a config shows. @throws RumeurError as `adminTokenOf`; `CONFIG_INVALID` */
 export function certificateOf(config: Config): X509Certificate {
-  const path = config.tls.certFile ?? keyFilesIn(config.dataDir).certificate;
+  const path = config.tls.certFile ?? getKeyFilePaths(config.dataDir).certificate;
   return parsed(readOwn(config, path), path);
 }
 

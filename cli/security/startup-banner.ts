@@ -1,7 +1,7 @@
 import { isAnywhere } from '../../src/model/base/addresses.js';
 import type { Config } from '../../src/config/config.js';
 import { createLogger, logNote } from '../../src/runtime/logger.js';
-import { ownAddresses } from '../../src/security/own-certificate.js';
+import { listOwnAddresses } from '../../src/security/certificate-renewal.js';
 import { urlOf } from '../target-peer.js';
 
 /** Tells the log of a secure peer how anybody gets in. @param self how commands for that peer begin */
@@ -10,7 +10,7 @@ export async function welcome(
   port: number,
   self: string,
 ): Promise<void> {
-  const listed = advertise ?? urlOf(isAnywhere(host) ? (ownAddresses()[0] ?? host) : host, port);
+  const listed = advertise ?? urlOf(isAnywhere(host) ? (listOwnAddresses()[0] ?? host) : host, port);
   const url = listed.replace(/^http:/, 'https:');
   const warning =
     security.mode === 'permissive' ? '; while security.mode is "permissive", callers need neither' : '';

@@ -1,5 +1,5 @@
 import { BEHIND_MS } from '../../src/services/diagnostics/metrics-recorder.js';
-import { DIAL_FAILED } from '../../src/net/disconnect-reasons.js';
+import { DIAL_FAILURES } from '../../src/net/disconnect-reasons.js';
 import type { PeerSummary, ClusterStatus, ClusterPeer } from '../../src/contract/types/diagnostics.js';
 import { getOrMake } from '../../src/model/base/get-or-make.js';
 import type { Leadership } from '../../src/model/consensus/leadership.js';
@@ -24,7 +24,7 @@ export const namesById = ({ peers }: ClusterStatus): Map<string, string> =>
   new Map(peers.map(({ id, name }) => [id, name]));
 export const lackOf = ({ lag }: ClusterPeer): number => sum(Object.values(lag));
 /** Its machine says so. */
-export const isDown = ({ lastError }: ClusterPeer): boolean => lastError === DIAL_FAILED.refused;
+export const isDown = ({ lastError }: ClusterPeer): boolean => lastError === DIAL_FAILURES.refused;
 export const isBehind = (peer: ClusterPeer): boolean => peer.behindMs >= BEHIND_MS && lackOf(peer) > 0;
 export const hasWrongClock = ({ clockAheadMs }: ClusterPeer): boolean =>
   Math.abs(clockAheadMs) >= CLOCK_OFF_MS;

@@ -1,48 +1,51 @@
 import { isAnywhere } from '../model/base/addresses.js';
-import type { Address } from './http/http-mux.js';
+import type { ListenAddress } from './http/http-mux.js';
 
-/** Where a peer is reached. A server that it shares may begin to listen late, and a closed peer is still called what it was. */
-export class Place {
+/**
+ * The address at which a peer listens, and the URL that it advertises. An attached server may start listening
+ * late. After `close()`, the peer keeps its last address.
+ */
+export class AdvertisedAddress {
   readonly #advertised: string | undefined;
-  readonly #address: () => Address | undefined;
-  #last: Address | undefined;
+  readonly #address: () => ListenAddress | undefined;
+  #last: ListenAddress | undefined;
 
-  constructor(advertised: string | undefined, address: () => Address | undefined) {
+  constructor(advertised: string | undefined, address: () => ListenAddress | undefined) {
     this.#advertised = advertised;
     this.#address = address;
   }
 
   /** Before the server is closed. */
   remember(): void {
-    this.#last = this.#present;
+    this.#last = this.#current;
   }
 
-  get #present(): Address | undefined {
+  get #current(): ListenAddress | undefined {
     return (this.#last = this.#address() ?? this.#last);
   }
 
   /** 0 while it is not known. */
   get port(): number {
-    return this.#present?.port ?? 0;
+    return this.#current?.port ?? 0;
   }
 
   /** For who is on this machine; empty while it is not known. */
   get url(): string {
-    return this.told ?? this.urlAt();
+    return this.advertisedUrl ?? this.buildUrl();
   }
 
   /** Where we listen on every address: by one of them. */
-  urlAt(host = '127.0.0.1'): string {
-    const present = this.#present;
-    return present ? urlOf({ ...present, host }) : '';
+  buildUrl(host = '127.0.0.1'): string {
+    const current = this.#current;
+    return current ? formatUrl({ ...current, host }) : '';
   }
 
   /** What other peers are told; `null` when we listen on every address and none is advertised, and while we do not listen. */
-  get told(): string | null {
-    const present = this.#present;
-    return this.#advertised ?? (present && !isAnywhere(present.host) ? urlOf(present) : null);
+  get advertisedUrl(): string | null {
+    const current = this.#current;
+    return this.#advertised ?? (current && !isAnywhere(current.host) ? formatUrl(current) : null);
   }
 }
 
-const urlOf = ({ scheme, host, port }: Address): string =>
+const formatUrl = ({ scheme, host, port }: ListenAddress): string =>
   `${scheme}://${host.includes(':') ? `[${host}]` : host}:${port}`;

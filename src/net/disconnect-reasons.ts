@@ -1,5 +1,5 @@
 /** Why a link ended. Fixed texts: people search logs for them. The owner's own reasons join these. */
-export const CLOSED = {
+export const CLOSE_REASONS = {
   byPeer: 'closed by the other side',
   lost: 'connection lost',
   silent: 'no answer to pings',
@@ -10,7 +10,7 @@ export const CLOSED = {
 } as const;
 
 /** Why a dial came to nothing. */
-export const DIAL_FAILED = {
+export const DIAL_FAILURES = {
   refused: 'refused: nothing listens there',
   nameUnknown: 'host name not found',
   unreachable: 'host unreachable',
@@ -28,65 +28,65 @@ export const DIAL_FAILED = {
 } as const;
 
 const BY_SYSTEM_CODE: ReadonlyMap<string, string> = new Map([
-  ['ECONNREFUSED', DIAL_FAILED.refused],
-  ['ENOTFOUND', DIAL_FAILED.nameUnknown],
-  ['EAI_AGAIN', DIAL_FAILED.nameUnknown],
-  ['EHOSTUNREACH', DIAL_FAILED.unreachable],
-  ['ENETUNREACH', DIAL_FAILED.unreachable],
-  ['EADDRNOTAVAIL', DIAL_FAILED.unreachable],
-  ['ETIMEDOUT', DIAL_FAILED.timeout],
-  ['ECONNRESET', DIAL_FAILED.hungUp],
-  ['EPIPE', DIAL_FAILED.hungUp],
+  ['ECONNREFUSED', DIAL_FAILURES.refused],
+  ['ENOTFOUND', DIAL_FAILURES.nameUnknown],
+  ['EAI_AGAIN', DIAL_FAILURES.nameUnknown],
+  ['EHOSTUNREACH', DIAL_FAILURES.unreachable],
+  ['ENETUNREACH', DIAL_FAILURES.unreachable],
+  ['EADDRNOTAVAIL', DIAL_FAILURES.unreachable],
+  ['ETIMEDOUT', DIAL_FAILURES.timeout],
+  ['ECONNRESET', DIAL_FAILURES.hungUp],
+  ['EPIPE', DIAL_FAILURES.hungUp],
 ]);
-const OF_CERTIFICATES = /^(CERT_|DEPTH_ZERO|SELF_SIGNED|UNABLE_TO_|ERR_TLS_)/;
+const CERTIFICATE_ERROR_CODE = /^(CERT_|DEPTH_ZERO|SELF_SIGNED|UNABLE_TO_|ERR_TLS_)/;
 
 /**
  * Puts what socket.io-client reports into words. The cause lies under `description.error`: its transport
  * error wraps ws's event, which wraps the error of the system.
  */
-export function dialFailureOf(reported: unknown): string {
-  const cause = innermost(reported);
-  const code = textAt(cause, 'code');
+export function describeDialFailure(reported: unknown): string {
+  const cause = findRootCause(reported);
+  const code = getStringField(cause, 'code');
   const bySystem = BY_SYSTEM_CODE.get(code);
   if (bySystem !== undefined) return bySystem;
-  if (OF_CERTIFICATES.test(code)) return DIAL_FAILED.certificate;
-  const message = textAt(cause, 'message');
-  if (message === DIAL_FAILED.tooManyLinks) return message;
+  if (CERTIFICATE_ERROR_CODE.test(code)) return DIAL_FAILURES.certificate;
+  const message = getStringField(cause, 'message');
+  if (message === DIAL_FAILURES.tooManyLinks) return message;
   // Ws tells the status of a refused upgrade in the message only.
-  if (message.endsWith('server response: 403')) return DIAL_FAILED.forbidden;
-  if (message.endsWith('server response: 426')) return DIAL_FAILED.securityRequired;
-  if (message.endsWith('server response: 503')) return DIAL_FAILED.notReady;
-  return DIAL_FAILED.notAPeer;
+  if (message.endsWith('server response: 403')) return DIAL_FAILURES.forbidden;
+  if (message.endsWith('server response: 426')) return DIAL_FAILURES.securityRequired;
+  if (message.endsWith('server response: 503')) return DIAL_FAILURES.notReady;
+  return DIAL_FAILURES.notAPeer;
 }
 
 /** Puts Socket.IO's reason for the end of a conversation into words. */
-export function closeReasonOf(reason: string, details: unknown): string {
-  const text = textAt(innermost(details), 'message');
-  if (/max payload/i.test(text)) return CLOSED.tooLarge;
+export function describeDisconnect(reason: string, details: unknown): string {
+  const text = getStringField(findRootCause(details), 'message');
+  if (/max payload/i.test(text)) return CLOSE_REASONS.tooLarge;
   // Engine.IO's client calls a packet that it cannot read a server error.
-  if (/invalid|server error/i.test(text) || reason === 'parse error') return CLOSED.badMessage;
-  if (reason === 'ping timeout') return CLOSED.silent;
-  return reason === 'transport error' ? CLOSED.lost : CLOSED.byPeer;
+  if (/invalid|server error/i.test(text) || reason === 'parse error') return CLOSE_REASONS.badMessage;
+  if (reason === 'ping timeout') return CLOSE_REASONS.silent;
+  return reason === 'transport error' ? CLOSE_REASONS.lost : CLOSE_REASONS.byPeer;
 }
 
 /** Puts WebSocket's close code into words. */
-export function closeReasonOfCode(code: number): string {
-  if (code === 1006) return CLOSED.lost;
-  return code === 1009 ? CLOSED.tooLarge : CLOSED.byPeer;
+export function describeCloseCode(code: number): string {
+  if (code === 1006) return CLOSE_REASONS.lost;
+  return code === 1009 ? CLOSE_REASONS.tooLarge : CLOSE_REASONS.byPeer;
 }
 
-function innermost(error: unknown): unknown {
+function findRootCause(error: unknown): unknown {
   for (const key of ['description', 'error']) {
-    const inner = at(error, key);
-    if (typeof inner === 'object' && inner !== null) return innermost(inner);
+    const inner = getField(error, key);
+    if (typeof inner === 'object' && inner !== null) return findRootCause(inner);
   }
   return error;
 }
 
-function textAt(value: unknown, key: string): string {
-  const found = at(value, key);
+function getStringField(value: unknown, key: string): string {
+  const found = getField(value, key);
   return typeof found === 'string' ? found : '';
 }
 
-const at = (value: unknown, key: string): unknown =>
+const getField = (value: unknown, key: string): unknown =>
   typeof value === 'object' && value !== null ? (value as Readonly<Record<string, unknown>>)[key] : undefined;

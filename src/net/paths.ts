@@ -6,6 +6,6 @@ export const PEERS_PATH = '/rumeur/';
  */
 export const CLIENTS_PATH = '/rumeur/socket.io/';
 /** The HTTP API of a peer on a shared server has this prefix. */
-export const SHARED_PREFIX = '/rumeur';
+export const ATTACHED_PREFIX = '/rumeur';
 /** What a member of a secure cluster asks for there, in `Upgrade`. */
-export const TO_TLS = 'TLS/1.3';
+export const TLS_UPGRADE = 'TLS/1.3';

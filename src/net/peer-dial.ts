@@ -1,23 +1,30 @@
 import { assert } from '../model/base/assert.js';
-import { addressOf, reportEnd, type RawSocket, type Wire, type WireSink, wireOn } from './peer-link.js';
+import {
+  formatRemoteAddress,
+  reportEnd,
+  type RawSocket,
+  type PeerConnection,
+  type ConnectionListener,
+  wrapConnection,
+} from './peer-link.js';
 import { peerParser, MESSAGE } from './peer-parser.js';
 import { PEERS_PATH } from './paths.js';
-import { DIAL_FAILED, closeReasonOf, dialFailureOf } from './disconnect-reasons.js';
+import { DIAL_FAILURES, describeDisconnect, describeDialFailure } from './disconnect-reasons.js';
 import { Manager, NodeWebSocket } from './socket-io-client.cjs';
 import type { Socket } from 'node:net';
-import type { Seals } from './secure-channel-provider.js';
+import type { SecureChannelProvider } from './secure-channel-provider.js';
 import { toRumeurError } from '../model/base/errors.js';
 
 export interface DialOptions {
   /** From the start until Socket.IO says that we are connected, everything included. */
   timeoutMs: number;
   maxMessageBytes: number;
-  seals?: Seals | undefined;
+  secureChannels?: SecureChannelProvider | undefined;
 }
 
 export interface DialEvents {
-  /** @param sealed the connection, where `seals` has made it */
-  connected(wire: Wire, sealed: Socket | undefined): WireSink;
+  /** @param secureSocket the connection, where `secureChannels` has made it */
+  connected(wire: PeerConnection, secureSocket: Socket | undefined): ConnectionListener;
   failed(reason: string): void;
 }
 
@@ -29,18 +36,18 @@ export interface DialEvents {
 export function dialPeer(url: string, options: DialOptions, events: DialEvents): (reason: string) => void {
   let raw: RawSocket | undefined;
   let remote = url;
-  let link: WireSink | undefined;
-  let sealed: Socket | undefined;
-  const over = new AbortController();
+  let link: ConnectionListener | undefined;
+  let secureSocket: Socket | undefined;
+  const aborter = new AbortController();
 
-  const webSocket = tamedWebSocket(
+  const webSocket = createBoundedWebSocket(
     options.maxMessageBytes,
-    () => sealed,
+    () => secureSocket,
     (created) => {
       raw = created;
-      raw.once('upgrade', ({ socket }) => (remote = addressOf(socket)));
+      raw.once('upgrade', ({ socket }) => (remote = formatRemoteAddress(socket)));
       reportEnd(raw, {
-        ended: (reason) => (link === undefined ? fail(DIAL_FAILED.hungUp) : link.ended(reason)),
+        ended: (reason) => (link === undefined ? fail(DIAL_FAILURES.hungUp) : link.ended(reason)),
         gone: () => link?.gone(),
       });
     },
@@ -55,44 +62,44 @@ export function dialPeer(url: string, options: DialOptions, events: DialEvents):
   });
   // Ours covers the Socket.IO handshake as well.
   manager.timeout(false);
-  const timer = setTimeout(() => fail(DIAL_FAILED.timeout), options.timeoutMs);
+  const timer = setTimeout(() => fail(DIAL_FAILURES.timeout), options.timeoutMs);
   const socket = manager.socket('/');
 
   const fail = (reason: string): void => {
-    if (over.signal.aborted || link !== undefined) return;
-    over.abort();
+    if (aborter.signal.aborted || link !== undefined) return;
+    aborter.abort();
     clearTimeout(timer);
     socket.disconnect();
     raw?.terminate();
-    sealed?.destroy();
+    secureSocket?.destroy();
     setImmediate(() => events.failed(reason));
   };
-  socket.on('connect_error', (error) => fail(dialFailureOf(error)));
+  socket.on('connect_error', (error) => fail(describeDialFailure(error)));
   socket.on('connect', () => {
     clearTimeout(timer);
     assert(raw !== undefined, 'a connection has a socket');
     const send = (bytes: Uint8Array): unknown => socket.emit(MESSAGE, bytes);
-    link = events.connected(wireOn(manager.engine, raw, { remote, send }), sealed);
+    link = events.connected(wrapConnection(manager.engine, raw, { remote, send }), secureSocket);
   });
   socket.onAny((_event: string, bytes: Uint8Array) => link?.received(bytes));
   socket.on('disconnect', (reason, details) => {
-    if (link !== undefined) link.ended(closeReasonOf(reason, details));
-    else fail(reason === 'parse error' ? DIAL_FAILED.notAPeer : DIAL_FAILED.hungUp);
+    if (link !== undefined) link.ended(describeDisconnect(reason, details));
+    else fail(reason === 'parse error' ? DIAL_FAILURES.notAPeer : DIAL_FAILURES.hungUp);
   });
   const begin = (connection?: Socket): unknown => {
-    sealed = connection;
-    return over.signal.aborted ? sealed?.destroy() : socket.connect();
+    secureSocket = connection;
+    return aborter.signal.aborted ? secureSocket?.destroy() : socket.connect();
   };
-  if (options.seals)
-    options.seals
-      .call(url, over.signal)
+  if (options.secureChannels)
+    options.secureChannels
+      .dial(url, aborter.signal)
       .then(begin)
-      .catch((error: unknown) => fail(reasonOf(error)));
+      .catch((error: unknown) => fail(describeError(error)));
   else begin();
   return fail;
 }
 
-function reasonOf(thrown: unknown): string {
+function describeError(thrown: unknown): string {
   const { message, hint } = toRumeurError(thrown);
   return hint === undefined ? message : `${message} (${hint})`;
 }
@@ -100,9 +107,9 @@ function reasonOf(thrown: unknown): string {
 type Base = InstanceType<typeof NodeWebSocket>;
 
 /** Engine.IO's WebSocket with bounds, and with its errors caught: a malformed handshake would throw in the event loop. */
-function tamedWebSocket(
+function createBoundedWebSocket(
   maxMessageBytes: number,
-  sealed: () => Socket | undefined,
+  secureSocket: () => Socket | undefined,
   created: (ws: RawSocket) => void,
 ): typeof NodeWebSocket {
   return class extends NodeWebSocket {
@@ -113,7 +120,7 @@ function tamedWebSocket(
     ): unknown {
       const ws = super.createSocket(uri, protocols, {
         ...opts,
-        ...(sealed() && { agent: undefined, createConnection: sealed }),
+        ...(secureSocket() && { agent: undefined, createConnection: secureSocket }),
         maxPayload: maxMessageBytes,
         perMessageDeflate: false,
       }) as RawSocket;

@@ -1,8 +1,8 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Direction } from './transport.js';
+import type { LinkDirection } from './transport.js';
 import type { LinkId } from '../model/base/ids.js';
-import { CLOSED, closeReasonOfCode } from './disconnect-reasons.js';
+import { CLOSE_REASONS, describeCloseCode } from './disconnect-reasons.js';
 
 /** What we need of ws's WebSocket, which lies below Engine.IO on both sides. */
 export interface RawSocket {
@@ -23,7 +23,7 @@ interface EngineSocket {
 }
 
 /** Counts what has been sent and has not left: in Engine.IO's buffer, and below it. */
-function backlogOf(engine: EngineSocket, raw: RawSocket): () => number {
+function trackBacklog(engine: EngineSocket, raw: RawSocket): () => number {
   let buffered = 0;
   engine.on('packetCreate', ({ data }) => (buffered += data?.length ?? 0));
   engine.on('flush', () => (buffered = 0));
@@ -31,16 +31,16 @@ function backlogOf(engine: EngineSocket, raw: RawSocket): () => number {
 }
 
 /** Reports the end of `raw` to `sink`, with a better reason than Engine.IO has. */
-export function reportEnd(raw: RawSocket, sink: Pick<WireSink, 'ended' | 'gone'>): void {
+export function reportEnd(raw: RawSocket, sink: Pick<ConnectionListener, 'ended' | 'gone'>): void {
   raw.prependOnceListener('close', (code) => {
-    sink.ended(closeReasonOfCode(code));
+    sink.ended(describeCloseCode(code));
     // Socket.IO hands over what it has read in later ticks: let these pass first.
     setImmediate(() => sink.gone());
   });
 }
 
 /** For logs. */
-export const addressOf = (socket: Socket | null): string =>
+export const formatRemoteAddress = (socket: Socket | null): string =>
   // Bun tells of no socket.
   `${socket?.remoteAddress ?? '?'} port ${socket?.remotePort ?? '?'}`;
 
@@ -50,16 +50,18 @@ export const addressOf = (socket: Socket | null): string =>
  */
 export const MAX_BACKLOG_BYTES = 96 * 2 ** 20;
 /** What may wait for all other sides together, in bytes: several who do not read share it. */
-const MAX_ALL_BYTES = 512 * 2 ** 20;
+const MAX_TOTAL_BACKLOG_BYTES = 512 * 2 ** 20;
 /** What may wait for one of them in any case: more than is under way to anybody who reads. */
-const UNHURRIED_BYTES = 4 * 2 ** 20;
+const MIN_BACKLOG_BYTES = 4 * 2 ** 20;
 
 /** How much may wait for one link, in bytes, where so much waits for all. */
-export const mostBacklog = (all: number, links: number): number =>
-  all <= MAX_ALL_BYTES ? MAX_BACKLOG_BYTES : Math.max(UNHURRIED_BYTES, MAX_ALL_BYTES / links);
+export const computeBacklogLimit = (all: number, links: number): number =>
+  all <= MAX_TOTAL_BACKLOG_BYTES
+    ? MAX_BACKLOG_BYTES
+    : Math.max(MIN_BACKLOG_BYTES, MAX_TOTAL_BACKLOG_BYTES / links);
 
-/** One connection, whichever side dialled it. */
-export interface Wire {
+/** One WebSocket connection to a peer, inbound or outbound. */
+export interface PeerConnection {
   /** The other side's network address, for logs. */
   readonly remote: string;
   /** The bytes must stay unchanged afterwards: they are written without a copy. */
@@ -76,14 +78,14 @@ export interface Wire {
 }
 
 /** @param send hands a message to Socket.IO */
-export const wireOn = (
+export const wrapConnection = (
   engine: EngineSocket,
   raw: RawSocket,
-  { remote, send }: Pick<Wire, 'remote' | 'send'>,
-): Wire => ({
+  { remote, send }: Pick<PeerConnection, 'remote' | 'send'>,
+): PeerConnection => ({
   remote,
   send,
-  backlog: backlogOf(engine, raw),
+  backlog: trackBacklog(engine, raw),
   // Not Socket.IO's disconnect: its packet overtakes messages at a Socket.IO that dispatches them a tick later.
   end: () => engine.close(),
   destroy: () => raw.terminate(),
@@ -92,7 +94,7 @@ export const wireOn = (
 });
 
 /** What a connection reports to its link. */
-export interface WireSink {
+export interface ConnectionListener {
   received(bytes: Uint8Array): void;
   /** The conversation is over; the connection may still be there. */
   ended(reason: string): void;
@@ -102,25 +104,25 @@ export interface WireSink {
 
 export interface LinkOwner {
   /** Once, before the first message. */
-  spoke(link: PeerLink): void;
+  firstMessage(link: PeerLink): void;
   received(link: LinkId, bytes: Uint8Array): void;
   closed(link: LinkId, reason: string): void;
 }
 
 /** A link from `opened` to `closed`: keeps the promises of TransportEvents, and ends within a bound. */
-export class PeerLink implements WireSink {
+export class PeerLink implements ConnectionListener {
   readonly id: LinkId;
-  readonly direction: Direction;
-  readonly #wire: Wire;
+  readonly direction: LinkDirection;
+  readonly #wire: PeerConnection;
   readonly #owner: LinkOwner;
   readonly #graceMs: number;
   #reason: string | undefined;
-  #deaf = false;
-  #silent = true;
+  #isDiscarding = false;
+  #isSilent = true;
   #gone = false;
   #grace: NodeJS.Timeout | undefined;
 
-  constructor(id: LinkId, direction: Direction, wire: Wire, owner: LinkOwner, graceMs: number) {
+  constructor(id: LinkId, direction: LinkDirection, wire: PeerConnection, owner: LinkOwner, graceMs: number) {
     this.id = id;
     this.direction = direction;
     this.#wire = wire;
@@ -137,23 +139,23 @@ export class PeerLink implements WireSink {
   send(bytes: Uint8Array, allBacklog: () => readonly [all: number, links: number]): void {
     if (this.#reason !== undefined || this.#gone) return;
     const { backlog } = this;
-    const isMuch = backlog > UNHURRIED_BYTES && backlog > mostBacklog(...allBacklog());
-    if (!isMuch) return this.#wire.send(bytes);
+    const isOverLimit = backlog > MIN_BACKLOG_BYTES && backlog > computeBacklogLimit(...allBacklog());
+    if (!isOverLimit) return this.#wire.send(bytes);
     // Nothing that waits would ever leave: an orderly end would only keep it longer.
-    this.close(CLOSED.tooSlow);
+    this.close(CLOSE_REASONS.tooSlow);
     this.#wire.destroy();
   }
 
   /** Ends the link from our side; what still arrives is dropped. */
   close(reason: string): void {
-    this.#deaf = true;
+    this.#isDiscarding = true;
     // The other side's own end comes behind what it has sent.
     this.resume();
     this.ended(reason);
   }
 
   pause(): void {
-    if (!this.#deaf) this.#wire.pause();
+    if (!this.#isDiscarding) this.#wire.pause();
   }
 
   resume(): void {
@@ -161,9 +163,9 @@ export class PeerLink implements WireSink {
   }
 
   received(bytes: Uint8Array): void {
-    if (this.#deaf) return;
-    if (this.#silent) this.#owner.spoke(this);
-    this.#silent = false;
+    if (this.#isDiscarding) return;
+    if (this.#isSilent) this.#owner.firstMessage(this);
+    this.#isSilent = false;
     this.#owner.received(this.id, bytes);
   }
 
@@ -177,8 +179,8 @@ export class PeerLink implements WireSink {
   gone(): void {
     if (this.#gone) return;
     this.#gone = true;
-    this.#deaf = true;
+    this.#isDiscarding = true;
     clearTimeout(this.#grace);
-    this.#owner.closed(this.id, this.#reason ?? CLOSED.lost);
+    this.#owner.closed(this.id, this.#reason ?? CLOSE_REASONS.lost);
   }
 }

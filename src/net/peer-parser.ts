@@ -21,7 +21,7 @@ const CONTROL_TYPES: ReadonlyMap<string, number> = new Map([
 export const MESSAGE = 'm';
 
 /** A control packet carries a session id or an error text. */
-const LONGEST_CONTROL = 1024;
+const MAX_CONTROL_LENGTH = 1024;
 
 interface Packet {
   readonly type: number;
@@ -55,7 +55,7 @@ class Decoder extends EventEmitter {
 
   #control(text: string): Packet {
     const type = CONTROL_TYPES.get(text.charAt(0));
-    if (type === undefined || text.length > LONGEST_CONTROL) throw new Error('unexpected control packet');
+    if (type === undefined || text.length > MAX_CONTROL_LENGTH) throw new Error('unexpected control packet');
     if (type === CONNECT) {
       // A second one would become a second Socket.IO socket, hence a second link, on one connection.
       if (this.#connected) throw new Error('second connect');

@@ -1,8 +1,15 @@
 import type { IncomingMessage, Server as HttpServer } from 'node:http';
 import { Server } from 'socket.io';
-import { addressOf, reportEnd, type RawSocket, type Wire, type WireSink, wireOn } from './peer-link.js';
+import {
+  formatRemoteAddress,
+  reportEnd,
+  type RawSocket,
+  type PeerConnection,
+  type ConnectionListener,
+  wrapConnection,
+} from './peer-link.js';
 import { peerParser, MESSAGE } from './peer-parser.js';
-import { CLOSED, DIAL_FAILED, closeReasonOf } from './disconnect-reasons.js';
+import { CLOSE_REASONS, DIAL_FAILURES, describeDisconnect } from './disconnect-reasons.js';
 import { PEERS_PATH } from './paths.js';
 import type { Duplex } from 'node:stream';
 
@@ -17,9 +24,9 @@ export interface PeerServerOptions {
   maxMessageBytes: number;
   maxLinks: number;
   /** Whether one more incoming link may be opened. */
-  hasRoom(): boolean;
+  hasCapacity(): boolean;
   /** Opens a link on a connection. */
-  open(wire: Wire, connection: Duplex): WireSink;
+  open(wire: PeerConnection, connection: Duplex): ConnectionListener;
 }
 
 /** The side of the transport that is dialled. `inner` must be reached through the guard only. */
@@ -38,22 +45,22 @@ export function createPeerServer(inner: HttpServer, options: PeerServerOptions):
     destroyUpgrade: false,
     allowRequest: (_request, decide) => {
       const room = io.engine.clientsCount < options.maxLinks + SPARE_CONNECTIONS;
-      decide(room ? null : DIAL_FAILED.tooManyLinks, room);
+      decide(room ? null : DIAL_FAILURES.tooManyLinks, room);
     },
   });
   io.use((_socket, next) => {
-    next(options.hasRoom() ? undefined : new Error(DIAL_FAILED.tooManyLinks));
+    next(options.hasCapacity() ? undefined : new Error(DIAL_FAILURES.tooManyLinks));
   });
   io.on('connection', (socket) => {
     // Engine.IO keeps it there, typed on the server's side only.
     const { websocket: raw } = socket.conn.request as IncomingMessage & { websocket: RawSocket };
-    const remote = addressOf(socket.request.socket);
+    const remote = formatRemoteAddress(socket.request.socket);
     const send = (bytes: Uint8Array): unknown => socket.emit(MESSAGE, bytes);
-    const sink = options.open(wireOn(socket.conn, raw, { remote, send }), socket.request.socket);
+    const sink = options.open(wrapConnection(socket.conn, raw, { remote, send }), socket.request.socket);
     // Ordinary listeners run a tick later, and not at all when a disconnect came in between.
     socket.onAny((_event: string, bytes: Uint8Array) => sink.received(bytes));
-    socket.on('error', () => sink.ended(CLOSED.badMessage));
-    socket.on('disconnect', (reason, details) => sink.ended(closeReasonOf(reason, details)));
+    socket.on('error', () => sink.ended(CLOSE_REASONS.badMessage));
+    socket.on('disconnect', (reason, details) => sink.ended(describeDisconnect(reason, details)));
     reportEnd(raw, sink);
   });
   io.attach(inner);

@@ -2,12 +2,12 @@ import type { LinkId } from '../model/base/ids.js';
 import type { Proven } from '../protocol/peer-identity.js';
 
 /** Who dialled: the other side (`in`) or we (`out`). */
-export type Direction = 'in' | 'out';
+export type LinkDirection = 'in' | 'out';
 
 /** What a transport reports. A link reports `opened` once, then messages in order, then `closed` once. */
 export interface TransportEvents {
   /** `url` is what was dialled, for links that we dialled. `remote` is the other side's network address, for logs. */
-  opened(link: LinkId, direction: Direction, remote: string, url?: string, proven?: Proven): void;
+  opened(link: LinkId, direction: LinkDirection, remote: string, url?: string, proven?: Proven): void;
   received(link: LinkId, bytes: Uint8Array): void;
   closed(link: LinkId, reason: string): void;
   /** A dial that came to nothing; no link was opened. `url` as given to `dial`. */
@@ -35,7 +35,7 @@ export interface Transport {
   stop(): Promise<void>;
 }
 
-export type OpenTransport = (events: TransportEvents) => Transport;
+export type TransportFactory = (events: TransportEvents) => Transport;
 
-/** Opens a transport, and stands between it and the peer in both directions. */
-export type AroundTransport = (open: OpenTransport, events: TransportEvents) => Transport;
+/** Creates a transport that intercepts calls and events, for example to inject faults. */
+export type TransportWrapper = (open: TransportFactory, events: TransportEvents) => Transport;

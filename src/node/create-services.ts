@@ -1,7 +1,7 @@
 import type { Config } from '../config/config.js';
 import type { TokenService } from '../contract/types/tokens.js';
 import type { TableRegistry } from '../model/base/table-registry.js';
-import type { Place } from '../net/advertised-address.js';
+import type { AdvertisedAddress } from '../net/advertised-address.js';
 import type { Engine } from '../runtime/engine.js';
 import { ClusterService, requireSecurity } from '../services/cluster/cluster-service.js';
 import { ConsensusService } from '../services/consensus/consensus-service.js';
@@ -21,7 +21,7 @@ import type { Enclosure } from './security-module.js';
 export interface ServiceEnvironment {
   readonly engine: Engine;
   readonly config: Config;
-  readonly address: Place;
+  readonly address: AdvertisedAddress;
   /** Milliseconds since 1970. */
   readonly wallClock: () => number;
   /** Services register their growing tables here, for the metrics. */
@@ -46,7 +46,12 @@ export function createServices(environment: ServiceEnvironment): Services {
   const pubsub = new PubSubService(engine, tables);
   const cluster = new ClusterService({ ...shared, name: config.name, admissions: security?.admissions });
   const status = new StatusService({ ...shared, keyring: security?.keyring });
-  const diagnostics = new DiagnosticsService({ ...shared, kv, status, seals: security?.seals });
+  const diagnostics = new DiagnosticsService({
+    ...shared,
+    kv,
+    status,
+    secureChannels: security?.secureChannels,
+  });
 
   // Watchers come last: they run callbacks, which must find the other services up to date.
   for (const listener of [diagnostics, ttl, kv, pubsub, watch]) engine.addListener(listener);

@@ -6,11 +6,11 @@ import { roomIn } from '../runtime/supervisor.js';
 import { createLogger, logNote } from '../runtime/logger.js';
 import { ConfiguredStore, type StoreOpener } from '../runtime/open-store.js';
 import { Complaints } from '../replica/core/log-throttle.js';
-import { Place } from '../net/advertised-address.js';
-import type { Doors } from '../net/http/http-mux.js';
-import { GuardedHttpServer, type GuardedHttpServerOptions } from '../net/http/http-server.js';
-import { SharedHttpServer, type SharedHttpServerOptions } from '../net/http/shared-server.js';
-import type { AroundTransport } from '../net/transport.js';
+import { AdvertisedAddress } from '../net/advertised-address.js';
+import type { HttpMux } from '../net/http/http-mux.js';
+import { StandaloneHttpServer, type StandaloneHttpServerOptions } from '../net/http/standalone-server.js';
+import { AttachedHttpServer, type AttachedHttpServerOptions } from '../net/http/attached-server.js';
+import type { TransportWrapper } from '../net/transport.js';
 import type { RumeurError } from '../model/base/errors.js';
 import { attachHttp } from '../server/http/attach.js';
 import { attachEvents, type EventsServer } from '../server/socketio/attach.js';
@@ -35,7 +35,7 @@ export interface Surroundings {
   readonly server?: Server | undefined;
   /** Of a demo: who keeps it, and what cuts and slows its links. */
   readonly steward?: Steward;
-  readonly around?: AroundTransport;
+  readonly around?: TransportWrapper;
 }
 
 /** What is opened before there is a peer. */
@@ -43,8 +43,8 @@ interface Opened {
   readonly logger: Logger;
   readonly opener: StoreOpener;
   readonly first: FirstStore;
-  readonly http: Doors;
-  readonly place: Place;
+  readonly http: HttpMux;
+  readonly ownAddress: AdvertisedAddress;
   readonly enclosure: Enclosure | undefined;
 }
 
@@ -52,9 +52,9 @@ interface Opened {
 export class PeerNode {
   readonly config: Config;
   readonly services: Services;
-  readonly place: Place;
+  readonly ownAddress: AdvertisedAddress;
   readonly logger: Logger;
-  readonly #http: Doors;
+  readonly #http: HttpMux;
   readonly #engine: LocalEngine;
   readonly #enclosure: Enclosure | undefined;
   readonly #events: EventsServer;
@@ -65,20 +65,20 @@ export class PeerNode {
 
   private constructor(
     config: Config,
-    { logger, opener, first, http, place, enclosure }: Opened,
+    { logger, opener, first, http, ownAddress, enclosure }: Opened,
     clock: () => number,
     { steward, around }: Surroundings,
   ) {
     this.config = config;
     this.logger = logger;
     this.#http = http;
-    this.place = place;
+    this.ownAddress = ownAddress;
     this.#enclosure = enclosure;
     const engine = new LocalEngine(first, {
       config,
-      place: this.place,
+      ownAddress: this.ownAddress,
       server: http,
-      seals: enclosure?.seals,
+      secureChannels: enclosure?.secureChannels,
       register: enclosure?.keyring.register,
       around,
       wallClock: clock,
@@ -90,7 +90,7 @@ export class PeerNode {
     this.services = createServices({
       engine,
       config,
-      address: place,
+      address: ownAddress,
       wallClock: clock,
       tables,
       security: enclosure,
@@ -98,9 +98,10 @@ export class PeerNode {
     });
     enclosure?.keyring.onChange(() => engine.enqueue({ kind: 'wake' }));
     // All that a member can ask without a link.
-    enclosure?.seals.inside.on('request', ({ socket }, response) => {
+    enclosure?.secureChannels.innerServer.on('request', ({ socket }, response) => {
       response.setHeader('connection', 'close');
-      if (enclosure.seals.isOfMember(socket)) response.end(this.services.diagnostics.monitor.nodeSummary());
+      if (enclosure.secureChannels.isMemberConnection(socket))
+        response.end(this.services.diagnostics.monitor.nodeSummary());
       else response.writeHead(403).end();
     });
     const report = (error: RumeurError, event: string): void =>
@@ -149,16 +150,16 @@ export class PeerNode {
     const logger = await createLogger(config.name, config.log);
     const onNote = (note: Note): void => logNote(logger, note);
     const opener = new ConfiguredStore(config, onNote);
-    const place: Place = new Place(config.advertise, () => http.address);
+    const ownAddress: AdvertisedAddress = new AdvertisedAddress(config.advertise, () => http.address);
     const enclosure = isSecure(config)
-      ? await (await import('./security-module.js')).openEnclosure(config, place, { clock, onNote })
+      ? await (await import('./security-module.js')).openEnclosure(config, ownAddress, { clock, onNote })
       : undefined;
     const complaints = new Complaints();
-    const options: GuardedHttpServerOptions & SharedHttpServerOptions = {
+    const options: StandaloneHttpServerOptions & AttachedHttpServerOptions = {
       ...config,
-      seals: enclosure?.seals,
+      secureChannels: enclosure?.secureChannels,
       allowsUnauthenticated: allowsUnauthenticated(config),
-      fence: enclosure?.perimeter,
+      connectionFilter: enclosure?.secureListener,
       maxConnections: config.limits.links * 2 + config.limits.clients + SPARE_CONNECTIONS,
       onError: (error) => logger.error({ err: error }, error.message),
       onRefused: (from, { message, hint }) => {
@@ -166,14 +167,14 @@ export class PeerNode {
         logger[level]({ event: 'request-refused', from, hint }, message);
       },
     };
-    const http = server ? new SharedHttpServer(server, options) : new GuardedHttpServer(options);
+    const http = server ? new AttachedHttpServer(server, options) : new StandaloneHttpServer(options);
     try {
       const first = await openFirst(opener, () => http.listen(config.host, config.port));
       const provenance = 'storage' in first ? first.storage.provenance : 'untouched';
       if (provenance !== 'untouched') logger.info({ provenance }, PROVENANCE[provenance]);
       const node = new PeerNode(
         config,
-        { logger, opener, first, http, place, enclosure },
+        { logger, opener, first, http, ownAddress, enclosure },
         clock,
         surroundings,
       );
@@ -192,7 +193,7 @@ export class PeerNode {
   }
 
   async #close(): Promise<void> {
-    this.place.remember();
+    this.ownAddress.remember();
     await this.#events.close(500);
     const { supervisor } = this.#engine;
     await supervisor.leave();

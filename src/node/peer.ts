@@ -82,12 +82,12 @@ export class Peer extends PeerData {
 
   /** The port listened on, also where the config says 0; 0 while a server that it shares does not listen yet. */
   get port(): number {
-    return this.#node.place.port;
+    return this.#node.ownAddress.port;
   }
 
   /** Where this peer is reached; empty while a server that it shares does not listen yet. */
   get url(): string {
-    return this.#node.place.url;
+    return this.#node.ownAddress.url;
   }
 
   /**

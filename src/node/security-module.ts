@@ -1,11 +1,11 @@
 import type { Config } from '../config/config.js';
-import type { Place } from '../net/advertised-address.js';
-import type { Seals } from '../net/secure-channel-provider.js';
-import type { Surroundings } from '../security/credentials.js';
+import type { AdvertisedAddress } from '../net/advertised-address.js';
+import type { SecureChannelProvider } from '../net/secure-channel-provider.js';
+import type { SecurityHooks } from '../security/credentials.js';
 import { Keyring } from '../security/keyring.js';
-import { Porch } from '../security/peer-authenticator.js';
+import { PeerAuthenticator } from '../security/peer-authenticator.js';
 import { Admissions } from '../services/cluster/admissions.js';
-import { Perimeter } from '../security/secure-listener.js';
+import { SecureListener } from '../security/secure-listener.js';
 import { Audit } from '../services/auth/audit.js';
 import { EventsUsher } from '../server/socketio/auth-middleware.js';
 import { HttpReception } from '../server/http/auth/auth-plugin.js';
@@ -16,8 +16,8 @@ import type { TableRegistry } from '../model/base/table-registry.js';
 /** What only a secure peer has. Others do not load it. */
 export interface Enclosure {
   readonly keyring: Keyring;
-  readonly perimeter: Perimeter;
-  readonly seals: Seals;
+  readonly secureListener: SecureListener;
+  readonly secureChannels: SecureChannelProvider;
   readonly admissions: Admissions;
   readonly tokens: Tokens;
   readonly reception: HttpReception;
@@ -27,31 +27,35 @@ export interface Enclosure {
 }
 
 /** @throws RumeurError `CONFIG_INVALID`, `DISK_FULL`, `DISK_FAILED` */
-export async function openEnclosure(config: Config, place: Place, around: Surroundings): Promise<Enclosure> {
-  const audit = new Audit(config, around);
+export async function openEnclosure(
+  config: Config,
+  ownAddress: AdvertisedAddress,
+  hooks: SecurityHooks,
+): Promise<Enclosure> {
+  const audit = new Audit(config, hooks);
   const keyring = await Keyring.open(config, {
-    ...around,
+    ...hooks,
     onNote: (note) => {
       audit.noted(note);
-      around.onNote(note);
+      hooks.onNote(note);
     },
   });
-  const perimeter = new Perimeter(config, keyring.credentials);
-  const porch = new Porch(keyring, perimeter, () =>
-    place.told === null && place.port > 0 ? place.port : undefined,
+  const secureListener = new SecureListener(config, keyring.credentials);
+  const peerAuthenticator = new PeerAuthenticator(keyring, secureListener, () =>
+    ownAddress.advertisedUrl === null && ownAddress.port > 0 ? ownAddress.port : undefined,
   );
-  const warden = new Warden(keyring, perimeter, audit);
+  const warden = new Warden(keyring, secureListener, audit);
   return {
     keyring,
-    perimeter,
-    seals: porch,
-    admissions: new Admissions(keyring, place, porch),
+    secureListener,
+    secureChannels: peerAuthenticator,
+    admissions: new Admissions(keyring, ownAddress, peerAuthenticator),
     tokens: new Tokens(keyring),
     reception: new HttpReception(warden),
     usher: new EventsUsher(warden, config.limits.clients),
     registerTables: (tables) => {
       warden.logins.registerTables(tables);
-      perimeter.manners.registerTables(tables);
+      secureListener.rateLimiter.registerTables(tables);
     },
     close: async () => {
       warden.close();

@@ -7,7 +7,7 @@ import { Replica } from '../replica/replica.js';
 import type { View } from '../replica/core/store-view.js';
 import { processHeap } from './heap.js';
 import type { Loop } from './loop.js';
-import type { Place } from '../net/advertised-address.js';
+import type { AdvertisedAddress } from '../net/advertised-address.js';
 import { VERSION } from './version.js';
 import type { Register } from '../model/security/trust-store.js';
 import type { MemoryStatus } from '../model/memory-state.js';
@@ -38,7 +38,7 @@ export interface Life {
 /** What a replica is made of, beside its store. */
 export interface ReplicaOptions {
   readonly config: Config;
-  readonly place: Pick<Place, 'told'>;
+  readonly ownAddress: Pick<AdvertisedAddress, 'advertisedUrl'>;
   readonly register?: Register | undefined;
 }
 
@@ -61,7 +61,7 @@ export const unreadableLife = ({ replica, view, handle }: Life, failure: RumeurE
 });
 
 export function replicaOf(
-  { config, place, register }: ReplicaOptions,
+  { config, ownAddress, register }: ReplicaOptions,
   stored: StoredState,
   view: View,
 ): Replica {
@@ -78,7 +78,7 @@ export function replicaOf(
     durable: config.storage !== 'memory',
     // A server that we share may listen only later: who is met from then on is told where.
     get url() {
-      return place.told;
+      return ownAddress.advertisedUrl;
     },
   };
   return new Replica(settings, stored, view, secureSeed());

@@ -4,15 +4,15 @@ import type { Replica } from '../replica/replica.js';
 import type { Change, Delivery, Note } from '../replica/core/step.js';
 import type { View } from '../replica/core/store-view.js';
 import type { Store, StoreSizes } from '../storage/store.js';
-import { type LinkServer, SocketIoTransport } from '../net/socket-io.js';
-import type { AroundTransport, OpenTransport, Transport, TransportEvents } from '../net/transport.js';
+import { type LinkServer, SocketIoTransport } from '../net/socket-io-transport.js';
+import type { TransportWrapper, TransportFactory, Transport, TransportEvents } from '../net/transport.js';
 import { type Handle, type Life, type ReplicaOptions, replicaOf } from './incarnation.js';
 import type { PutBack } from './disk-log-events.js';
 import { processHeap } from './heap.js';
 import { Loop } from './loop.js';
 import { MemoryMonitor } from './memory-monitor.js';
 import { putBack } from './replay-salvage.js';
-import type { Seals } from '../net/secure-channel-provider.js';
+import type { SecureChannelProvider } from '../net/secure-channel-provider.js';
 import type { TableRegistry } from '../model/base/table-registry.js';
 import { MAX_BACKLOG_BYTES } from '../net/peer-link.js';
 
@@ -20,8 +20,8 @@ import { MAX_BACKLOG_BYTES } from '../net/peer-link.js';
 export interface SessionOptions extends ReplicaOptions {
   /** Where links of other peers come in. */
   readonly server: LinkServer;
-  readonly seals?: Seals | undefined;
-  readonly around?: AroundTransport | undefined;
+  readonly secureChannels?: SecureChannelProvider | undefined;
+  readonly around?: TransportWrapper | undefined;
   /** The wall clock, milliseconds since 1970. */
   readonly wallClock: () => number;
   readonly onChange: (change: Change, at: number) => void;
@@ -115,17 +115,17 @@ export class Session implements Life {
 function openTransport(
   loop: Loop,
   tables: TableRegistry,
-  { config, server, seals, around }: SessionOptions,
+  { config, server, secureChannels, around }: SessionOptions,
 ): Transport {
   const options = {
     server,
-    seals,
+    secureChannels,
     maxMessageBytes: MAX_MESSAGE_BYTES,
     // Twice: while two peers dial each other there are two links for a moment.
     maxLinks: 2 * config.limits.links,
     dialTimeoutMs: config.gossip.dialTimeoutMs,
   };
-  const open: OpenTransport = (heard) => {
+  const open: TransportFactory = (heard) => {
     const transport = new SocketIoTransport(options, heard);
     tables.register('link_backlog_bytes', MAX_BACKLOG_BYTES, () => transport.largestBacklog);
     return transport;

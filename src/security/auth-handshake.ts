@@ -2,7 +2,7 @@ import { createHmac } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import { RumeurError } from '../model/base/errors.js';
 import { type Card, MAX_HANDSHAKE_BYTES, type Met, type Side, type Talk } from '../protocol/handshake.js';
-import { DIAL_FAILED } from '../net/disconnect-reasons.js';
+import { DIAL_FAILURES } from '../net/disconnect-reasons.js';
 import type { Keyring } from './keyring.js';
 
 const NEWLINE = 0x0a;
@@ -11,31 +11,31 @@ const NEWLINE = 0x0a;
  * Holds the handshake of members over TLS that has just begun, and leaves the socket as if nothing had been read.
  * @throws RumeurError the handshake's; the socket is the caller's to end
  */
-export async function converse(
+export async function runAuthHandshake(
   keyring: Keyring,
   socket: TLSSocket,
   card: Card,
-  part: (side: Side) => Talk,
+  start: (side: Side) => Talk,
 ): Promise<Met> {
   const { register } = keyring;
-  const talk = part(sideOf(keyring, socket, card));
-  const lines = new Lines(socket);
-  for (let heard = ''; ;) {
+  const handshake = start(buildSide(keyring, socket, card));
+  const lines = new LineReader(socket);
+  for (let received = ''; ;) {
     const before = register.declarations;
-    const { done, value } = talk.next(heard);
+    const { done, value } = handshake.next(received);
     // Who is told that it is a member must be one after a crash. A second try adds no record, and the first may not be saved.
     if (register.declarations > before) await keyring.save();
-    if (done) return noted(keyring, value, socket);
-    if (value === undefined) heard = await lines.next();
+    if (done) return logAdmission(keyring, value, socket);
+    if (value === undefined) received = await lines.next();
     else socket.write(`${value}\n`);
   }
 }
 
-function noted({ around }: Keyring, met: Met, { remoteAddress: from }: TLSSocket): Met {
+function logAdmission({ hooks }: Keyring, met: Met, { remoteAddress: from }: TLSSocket): Met {
   const { key: fingerprint, by, card } = met;
   const fields = { fingerprint, by, from };
   if (by !== 'record')
-    around.onNote({
+    hooks.onNote({
       level: 'info',
       event: 'member-added',
       message: `admitted ${card.name} by ${by}`,
@@ -44,14 +44,14 @@ function noted({ around }: Keyring, met: Met, { remoteAddress: from }: TLSSocket
   return met;
 }
 
-function sideOf({ register, credentials, config, around }: Keyring, socket: TLSSocket, card: Card): Side {
+function buildSide({ register, credentials, config, hooks }: Keyring, socket: TLSSocket, card: Card): Side {
   return {
     register,
     card,
     binding: socket
       .exportKeyingMaterial(32, 'EXPORTER-Channel-Binding', Buffer.alloc(0))
       .toString('base64url'),
-    clock: Math.floor(around.clock()),
+    clock: Math.floor(hooks.clock()),
     macs: (text) =>
       credentials.secrets.map((secret) => createHmac('sha256', secret).update(text).digest('base64url')),
     trusts: (key) =>
@@ -68,8 +68,8 @@ function isCertified(socket: TLSSocket): boolean {
   );
 }
 
-/** Reads lines, and not a byte beyond the last that was asked for. */
-class Lines {
+/** Reads lines from a socket, and leaves all bytes after the last requested line unread. */
+class LineReader {
   readonly #socket: TLSSocket;
   #left = MAX_HANDSHAKE_BYTES;
 
@@ -95,18 +95,18 @@ class Lines {
     for (;;) {
       const chunk = this.#socket.read() as Buffer | null;
       if (chunk) return chunk;
-      await unlessEnded(this.#socket, 'readable');
+      await waitForEvent(this.#socket, 'readable');
     }
   }
 }
 
 /** Waits for an event. @throws RumeurError `PEER_UNREACHABLE` when the connection ends before */
-export function unlessEnded(
+export function waitForEvent(
   socket: TLSSocket,
   event: 'readable' | 'secure' | 'secureConnect',
 ): Promise<void> {
   return new Promise((resolve, reject) => {
-    const ended = (): void => reject(new RumeurError('PEER_UNREACHABLE', DIAL_FAILED.hungUp));
+    const ended = (): void => reject(new RumeurError('PEER_UNREACHABLE', DIAL_FAILURES.hungUp));
     if (!socket.readable) return ended();
     socket.once('close', ended).once('end', ended);
     socket.once(event, () => {

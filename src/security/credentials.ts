@@ -7,24 +7,24 @@ import type { Note } from '../replica/core/step.js';
 import { getErrorCode } from '../storage/disk-errors.js';
 import { MAX_SECRETS } from '../protocol/handshake.js';
 import type { Config } from '../config/config.js';
-import { keyFilesIn, readIfThere, writeWhole } from './key-files.js';
-import { ownCertificate } from './own-certificate.js';
+import { getKeyFilePaths, readIfExists, writeAtomically } from './key-files.js';
+import { ensureOwnCertificate } from './certificate-renewal.js';
 
 /** Files are read again so often, milliseconds: a watch would miss the links that Kubernetes and certbot swap. */
-const EVERY_MS = 1_000;
+const RELOAD_INTERVAL_MS = 1_000;
 /** The peer's own certificate is looked at when the clock has moved so far, either way. */
-const HOUR_MS = 3_600_000;
+const RENEWAL_CHECK_MS = 3_600_000;
 /** Whoever we dial gets a MAC, and may guess at home. */
-const SHORTEST_SECRET = 32;
+const MIN_SECRET_LENGTH = 32;
 
-interface Texts {
+interface CredentialFiles {
   readonly cert: string;
   readonly key: string;
   readonly ca: string | undefined;
   readonly secrets: readonly string[];
 }
 
-export interface Surroundings {
+export interface SecurityHooks {
   /** Milliseconds since 1970. */
   readonly clock: () => number;
   readonly onNote: (note: Note) => void;
@@ -34,39 +34,39 @@ export interface Surroundings {
 export class Credentials {
   readonly #config: Config;
   readonly #key: string;
-  readonly #around: Surroundings;
+  readonly #hooks: SecurityHooks;
   #own = { cert: '', checkedAt: -Infinity };
-  #present!: { readonly texts: Texts; readonly context: SecureContext; readonly expiresAt: number };
-  #complaint = '';
+  #current!: { readonly files: CredentialFiles; readonly context: SecureContext; readonly expiresAt: number };
+  #lastError = '';
   #timer: NodeJS.Timeout | undefined;
 
-  private constructor(config: Config, key: string, around: Surroundings) {
+  private constructor(config: Config, key: string, hooks: SecurityHooks) {
     this.#config = config;
     this.#key = key;
-    this.#around = around;
+    this.#hooks = hooks;
   }
 
   /** @param key the peer's own, in PEM. @throws RumeurError `CONFIG_INVALID` */
-  static async open(config: Config, key: string, around: Surroundings): Promise<Credentials> {
-    const credentials = new Credentials(config, key, around);
-    credentials.#own.cert = (await readIfThere(keyFilesIn(config.dataDir).certificate)) ?? '';
-    credentials.#use(await credentials.#read());
-    credentials.#timer = setTimeout(() => void credentials.#refresh(), EVERY_MS).unref();
+  static async open(config: Config, key: string, hooks: SecurityHooks): Promise<Credentials> {
+    const credentials = new Credentials(config, key, hooks);
+    credentials.#own.cert = (await readIfExists(getKeyFilePaths(config.dataDir).certificate)) ?? '';
+    credentials.#apply(await credentials.#read());
+    credentials.#timer = setTimeout(() => void credentials.#refresh(), RELOAD_INTERVAL_MS).unref();
     return credentials;
   }
 
   /** TLS 1.3 alone, for clients and peers alike. */
   get context(): SecureContext {
-    return this.#present.context;
+    return this.#current.context;
   }
 
   /** Of the certificate, milliseconds since 1970. */
   get expiresAt(): number {
-    return this.#present.expiresAt;
+    return this.#current.expiresAt;
   }
 
   get secrets(): readonly string[] {
-    return this.#present.texts.secrets;
+    return this.#current.files.secrets;
   }
 
   close(): void {
@@ -75,47 +75,47 @@ export class Credentials {
   }
 
   async #refresh(): Promise<void> {
-    const { onNote } = this.#around;
+    const { onNote } = this.#hooks;
     try {
-      const texts = await this.#read();
-      if (!isDeepStrictEqual(texts, this.#present.texts)) {
-        this.#use(texts);
+      const files = await this.#read();
+      if (!isDeepStrictEqual(files, this.#current.files)) {
+        this.#apply(files);
         onNote({
           level: 'info',
           event: 'credentials-changed',
           message: 'took a new certificate, CA or secret',
         });
       }
-      this.#complaint = '';
+      this.#lastError = '';
     } catch (thrown) {
       const message = `${toRumeurError(thrown).message}; going on with what was read before`;
-      if (message !== this.#complaint) onNote({ level: 'warn', event: 'credentials-refused', message });
-      this.#complaint = message;
+      if (message !== this.#lastError) onNote({ level: 'warn', event: 'credentials-refused', message });
+      this.#lastError = message;
     }
     this.#timer?.refresh();
   }
 
-  async #read(): Promise<Texts> {
+  async #read(): Promise<CredentialFiles> {
     const { tls, cluster } = this.#config;
     return {
-      cert: (await read('tls.certFile', tls.certFile)) ?? (await this.#renewed()),
-      key: (await read('tls.keyFile', tls.keyFile)) ?? this.#key,
-      ca: await read('tls.caFile', tls.caFile),
-      secrets: secretsIn(await read('cluster.secretFile', cluster.secretFile)),
+      cert: (await readConfiguredFile('tls.certFile', tls.certFile)) ?? (await this.#renewOwnCertificate()),
+      key: (await readConfiguredFile('tls.keyFile', tls.keyFile)) ?? this.#key,
+      ca: await readConfiguredFile('tls.caFile', tls.caFile),
+      secrets: parseSecrets(await readConfiguredFile('cluster.secretFile', cluster.secretFile)),
     };
   }
 
-  async #renewed(): Promise<string> {
-    const [now, { cert: former, checkedAt }] = [this.#around.clock(), this.#own];
-    if (Math.abs(now - checkedAt) < HOUR_MS) return former;
-    const cert = await ownCertificate(this.#config, this.#key, former, now);
-    if (cert !== former) await writeWhole(keyFilesIn(this.#config.dataDir).certificate, cert);
+  async #renewOwnCertificate(): Promise<string> {
+    const [now, { cert: former, checkedAt }] = [this.#hooks.clock(), this.#own];
+    if (Math.abs(now - checkedAt) < RENEWAL_CHECK_MS) return former;
+    const cert = await ensureOwnCertificate(this.#config, this.#key, former, now);
+    if (cert !== former) await writeAtomically(getKeyFilePaths(this.#config.dataDir).certificate, cert);
     this.#own = { cert, checkedAt: now };
     return cert;
   }
 
-  #use(texts: Texts): void {
-    const { cert, key, ca } = texts;
+  #apply(files: CredentialFiles): void {
+    const { cert, key, ca } = files;
     try {
       // An empty one would stand for all that the system trusts.
       if (ca !== undefined) new X509Certificate(ca);
@@ -124,7 +124,7 @@ export class Credentials {
         throw new Error('the key is not that of the certificate');
       // Without any Node.js would load some hundred, which nobody asks.
       const context = createSecureContext({ cert, key, ca: ca ?? [], minVersion: 'TLSv1.3' });
-      this.#present = { texts, context, expiresAt: Date.parse(certificate.validTo) };
+      this.#current = { files, context, expiresAt: Date.parse(certificate.validTo) };
     } catch (cause) {
       throw new RumeurError(
         'CONFIG_INVALID',
@@ -138,7 +138,7 @@ export class Credentials {
   }
 }
 
-async function read(field: string, path: string | undefined): Promise<string | undefined> {
+async function readConfiguredFile(field: string, path: string | undefined): Promise<string | undefined> {
   try {
     return path === undefined ? undefined : await readFile(path, 'utf8');
   } catch (cause) {
@@ -149,15 +149,15 @@ async function read(field: string, path: string | undefined): Promise<string | u
   }
 }
 
-function secretsIn(text: string | undefined): string[] {
+function parseSecrets(text: string | undefined): string[] {
   if (text === undefined) return [];
   // By any white space: a comment is refused for its short words, rather than taken for a secret.
   const secrets = text.trim().split(/\s+/);
-  if (secrets.length <= MAX_SECRETS && secrets.every(({ length }) => length >= SHORTEST_SECRET))
+  if (secrets.length <= MAX_SECRETS && secrets.every(({ length }) => length >= MIN_SECRET_LENGTH))
     return secrets;
   throw new RumeurError(
     'CONFIG_INVALID',
-    `cluster.secretFile: expected 1 to ${MAX_SECRETS} lines of at least ${SHORTEST_SECRET} random characters, and nothing else`,
+    `cluster.secretFile: expected 1 to ${MAX_SECRETS} lines of at least ${MIN_SECRET_LENGTH} random characters, and nothing else`,
     { hint: 'make one by: openssl rand -base64 32' },
   );
 }

@@ -5,12 +5,12 @@ import type { Config } from '../config/config.js';
 import type { TableRegistry } from '../model/base/table-registry.js';
 
 /** A connection that would have to wait longer is closed instead, milliseconds. */
-const LONGEST_WAIT_MS = 2_000;
+const MAX_DELAY_MS = 2_000;
 /** Failures put an address off further, but not without end: it is over soon after they are. */
-const [SHUT_MS, DEEPEST_MS] = [2_500, 5_000];
+const [BLOCK_THRESHOLD_MS, MAX_PENALTY_MS] = [2_500, 5_000];
 
-/** Who is counted as one: an address of IPv4, or the /64 that every machine of IPv6 has for itself. */
-export function quarterOf(address: string): string {
+/** Returns the key under which an address is counted: an IPv4 address, or the /64 of an IPv6 address. */
+export function toAddressKey(address: string): string {
   if (!address.includes(':') || !ip.isValid(address)) return address;
   const parsed = ip.process(address);
   return 'parts' in parsed
@@ -21,19 +21,22 @@ export function quarterOf(address: string): string {
     : parsed.toString();
 }
 
-interface Account {
+interface AddressBuckets {
   readonly connects: Allowance;
   readonly failures: Allowance;
 }
 
-const MAX_ACCOUNTS = 32_768;
+const MAX_TRACKED_ADDRESSES = 32_768;
 
 type Limits = Pick<Config['limits'], 'connectionsPerAddress' | 'connectsPerSecond' | 'failuresPerSecond'>;
 
-/** What each address may cost before anybody knows who is there. Nothing is counted for all together: nobody waits for another's failures. */
-export class Manners {
+/**
+ * Limits the connections and failed attempts of each address before authentication. There is no global limit,
+ * so the failures of one address never delay another.
+ */
+export class IpRateLimiter {
   readonly #limits: Limits;
-  readonly #accounts = new RecentMap<string, Account>(MAX_ACCOUNTS / 2);
+  readonly #buckets = new RecentMap<string, AddressBuckets>(MAX_TRACKED_ADDRESSES / 2);
   readonly #open = new Map<string, number>();
 
   constructor(limits: Limits) {
@@ -41,57 +44,57 @@ export class Manners {
   }
 
   registerTables(tables: TableRegistry): void {
-    tables.register('client_addresses', MAX_ACCOUNTS, () => this.#accounts.size);
+    tables.register('client_addresses', MAX_TRACKED_ADDRESSES, () => this.#buckets.size);
   }
 
-  /** A connection has come. @returns how long it is left unread, in milliseconds, and `left` follows; `undefined`: it is closed */
-  came(address: string, now = performance.now()): number | undefined {
-    const quarter = quarterOf(address);
-    const open = this.#open.get(quarter) ?? 0;
-    const { connects, failures } = this.#accountOf(quarter, now);
+  /** A connection has come. @returns how long it is left unread, in milliseconds, and `release` follows; `undefined`: it is closed */
+  admit(address: string, now = performance.now()): number | undefined {
+    const key = toAddressKey(address);
+    const open = this.#open.get(key) ?? 0;
+    const { connects, failures } = this.#getBuckets(key, now);
     const waitMs = Math.max(connects.readyAt(now), failures.readyAt(now)) - now;
-    if (open >= this.#limits.connectionsPerAddress || waitMs > LONGEST_WAIT_MS) return undefined;
+    if (open >= this.#limits.connectionsPerAddress || waitMs > MAX_DELAY_MS) return undefined;
     connects.spend(now, 1);
-    this.#open.set(quarter, open + 1);
+    this.#open.set(key, open + 1);
     return waitMs;
   }
 
-  left(address: string): void {
-    const quarter = quarterOf(address);
-    const open = (this.#open.get(quarter) ?? 1) - 1;
-    if (open > 0) this.#open.set(quarter, open);
-    else this.#open.delete(quarter);
+  release(address: string): void {
+    const key = toAddressKey(address);
+    const open = (this.#open.get(key) ?? 1) - 1;
+    if (open > 0) this.#open.set(key, open);
+    else this.#open.delete(key);
   }
 
   /** Whether so much has failed that even the connections which have waited are closed. */
-  isShut(address: string, now = performance.now()): boolean {
-    return this.#accountOf(quarterOf(address), now).connects.readyAt(now) > now + SHUT_MS;
+  isBlocked(address: string, now = performance.now()): boolean {
+    return this.#getBuckets(toAddressKey(address), now).connects.readyAt(now) > now + BLOCK_THRESHOLD_MS;
   }
 
   /** Counts a failed attempt. @returns false where it is one too many: then it puts off the next connections by its share of a second */
-  failed(address: string, now = performance.now()): boolean {
+  recordFailure(address: string, now = performance.now()): boolean {
     const { connectsPerSecond, failuresPerSecond } = this.#limits;
-    const { connects, failures } = this.#accountOf(quarterOf(address), now);
-    const isBorne = failures.readyAt(now) <= now;
-    if (isBorne) failures.spend(now, 1);
-    else if (connects.readyAt(now) < now + DEEPEST_MS)
+    const { connects, failures } = this.#getBuckets(toAddressKey(address), now);
+    const isAllowed = failures.readyAt(now) <= now;
+    if (isAllowed) failures.spend(now, 1);
+    else if (connects.readyAt(now) < now + MAX_PENALTY_MS)
       connects.spend(now, connectsPerSecond / failuresPerSecond);
-    return isBorne;
+    return isAllowed;
   }
 
   /** What was counted beforehand has gone well. */
-  forgive(address: string, now = performance.now()): void {
-    this.#accountOf(quarterOf(address), now).failures.spend(now, -1);
+  refundFailure(address: string, now = performance.now()): void {
+    this.#getBuckets(toAddressKey(address), now).failures.spend(now, -1);
   }
 
-  #accountOf(quarter: string, now: number): Account {
+  #getBuckets(key: string, now: number): AddressBuckets {
     const { connectsPerSecond, failuresPerSecond } = this.#limits;
-    const account = this.#accounts.get(quarter) ?? {
+    const buckets = this.#buckets.get(key) ?? {
       connects: new Allowance(now, { most: 2 * connectsPerSecond, perMs: connectsPerSecond / 1000 }),
       // A whole mesh on one machine may prove itself at once.
       failures: new Allowance(now, { most: 20 * failuresPerSecond, perMs: failuresPerSecond / 1000 }),
     };
-    this.#accounts.set(quarter, account);
-    return account;
+    this.#buckets.set(key, buckets);
+    return buckets;
   }
 }

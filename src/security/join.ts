@@ -1,7 +1,7 @@
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import type { Card } from '../protocol/handshake.js';
 import { readInvitation } from '../protocol/invitation.js';
-import { call } from './secure-dial.js';
+import { dialMember } from './secure-dial.js';
 import type { Keyring } from './keyring.js';
 import type { JoinResult } from './joined.js';
 
@@ -24,7 +24,7 @@ export async function join(
     });
   try {
     const signal = AbortSignal.timeout(gossip.dialTimeoutMs);
-    const { socket, card } = await call(keyring, { url, invited, signal, card: { name, cluster } });
+    const { socket, card } = await dialMember(keyring, { url, invited, signal, card: { name, cluster } });
     socket.destroySoon();
     const { members = [], buckets = {} } = card.welcome ?? {};
     return {
@@ -34,10 +34,10 @@ export async function join(
       buckets,
     };
   } catch (cause) {
-    const { code, message, hint = NO_WAY, details } = toRumeurError(cause);
+    const { code, message, hint = UNREACHABLE_HINT, details } = toRumeurError(cause);
     throw new RumeurError(code, `cannot join at ${url}: ${message}`, { cause, hint, details });
   }
 }
 
-const NO_WAY =
+const UNREACHABLE_HINT =
   'is it running, and its port open to this machine? If it is reached at another host or port, write that into the invitation: it is still good';

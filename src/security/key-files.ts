@@ -5,7 +5,7 @@ import process from 'node:process';
 import { getErrorCode } from '../storage/disk-errors.js';
 
 /** What a peer with a key keeps beside its store, for its user's eyes alone. */
-export const keyFilesIn = (dataDir: string) => ({
+export const getKeyFilePaths = (dataDir: string) => ({
   key: join(dataDir, 'keys', 'key.pem'),
   /** The one that it has made itself. */
   certificate: join(dataDir, 'keys', 'certificate.pem'),
@@ -14,10 +14,10 @@ export const keyFilesIn = (dataDir: string) => ({
   register: join(dataDir, 'keys', 'register.ndjson'),
 });
 
-export const PRIVATE = { mode: 0o600, flush: true } as const;
+export const PRIVATE_FILE = { mode: 0o600, flush: true } as const;
 
 /** `undefined` where there is no such file. */
-export async function readIfThere(path: string): Promise<string | undefined> {
+export async function readIfExists(path: string): Promise<string | undefined> {
   try {
     return await readFile(path, 'utf8');
   } catch (error) {
@@ -27,11 +27,11 @@ export async function readIfThere(path: string): Promise<string | undefined> {
 }
 
 /** Of two processes that make it at once, both get that of the first. */
-export async function readOrMake(path: string, make: () => string): Promise<string> {
-  const found = await readIfThere(path);
+export async function readOrCreate(path: string, make: () => string): Promise<string> {
+  const found = await readIfExists(path);
   if (found !== undefined) return found;
   try {
-    await writeWhole(path, make(), link);
+    await writeAtomically(path, make(), link);
   } catch (error) {
     if (getErrorCode(error) !== 'EEXIST') throw error;
   }
@@ -39,11 +39,11 @@ export async function readOrMake(path: string, make: () => string): Promise<stri
 }
 
 /** All of it or nothing, also over a loss of power. */
-export async function writeWhole(path: string, text: string, putInPlace = rename): Promise<void> {
+export async function writeAtomically(path: string, text: string, putInPlace = rename): Promise<void> {
   const draft = `${path}.${randomUUID()}`;
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   try {
-    await writeFile(draft, text, PRIVATE);
+    await writeFile(draft, text, PRIVATE_FILE);
     await putInPlace(draft, path);
   } finally {
     await rm(draft, { force: true });

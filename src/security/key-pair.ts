@@ -20,12 +20,12 @@ export class KeyPair implements Signer {
   readonly publicKey: string;
   readonly #privateKey: KeyObject;
   /** To read a key costs more than to verify with it. */
-  readonly #others = new RecentMap<string, KeyObject>(512);
+  readonly #publicKeyCache = new RecentMap<string, KeyObject>(512);
 
   /** @param pem PKCS #8. @throws where that is no key of P-256 */
-  constructor(pem: string = newKey()) {
+  constructor(pem: string = generateKey()) {
     this.#privateKey = createPrivateKey(pem);
-    this.publicKey = textOf(createPublicKey(this.#privateKey));
+    this.publicKey = encodePublicKey(createPublicKey(this.#privateKey));
     if (!PUBLIC_KEY.test(this.publicKey)) throw new Error('not a key of the curve P-256');
   }
 
@@ -35,18 +35,18 @@ export class KeyPair implements Signer {
 
   verify(publicKey: string, text: string, signature: string): boolean {
     if (!PUBLIC_KEY.test(publicKey) || !SIGNATURE.test(signature)) return false;
-    const key = this.#others.get(publicKey) ?? keyOf(publicKey);
+    const key = this.#publicKeyCache.get(publicKey) ?? decodePublicKey(publicKey);
     if (!key) return false;
-    this.#others.set(publicKey, key);
+    this.#publicKeyCache.set(publicKey, key);
     return verify('sha256', Buffer.from(text), { key, dsaEncoding }, Buffer.from(signature, 'base64url'));
   }
 }
 
 /** A public key as fingerprints are made of it. */
-export const textOf = (key: KeyObject): string =>
+export const encodePublicKey = (key: KeyObject): string =>
   key.export({ type: 'spki', format: 'der' }).toString('base64url');
 
-function keyOf(text: string): KeyObject | undefined {
+function decodePublicKey(text: string): KeyObject | undefined {
   try {
     return createPublicKey({ key: Buffer.from(text, 'base64url'), type: 'spki', format: 'der' });
   } catch {
@@ -56,7 +56,7 @@ function keyOf(text: string): KeyObject | undefined {
 }
 
 /** PKCS #8 in PEM. No fingerprint begins with a dash: on a command line it would be taken for an option. */
-export function newKey(): string {
+export function generateKey(): string {
   for (;;) {
     const { publicKey, privateKey } = generateKeyPairSync('ec', {
       namedCurve: 'P-256',

@@ -5,14 +5,14 @@ import type { Statement } from '../model/security/signed-record.js';
 import { toDiskError } from '../storage/disk-errors.js';
 import type { Config } from '../config/config.js';
 import { writeGitignore } from '../storage/open-store.js';
-import { Credentials, type Surroundings } from './credentials.js';
+import { Credentials, type SecurityHooks } from './credentials.js';
 import { Invitations } from './invitations.js';
-import { keyFilesIn, readOrMake } from './key-files.js';
-import { KeyPair, newKey } from './key-pair.js';
-import { RegisterFile } from './trust-store-file.js';
+import { getKeyFilePaths, readOrCreate } from './key-files.js';
+import { KeyPair, generateKey } from './key-pair.js';
+import { TrustStoreFile } from './trust-store-file.js';
 
 interface Parts {
-  readonly file: RegisterFile;
+  readonly file: TrustStoreFile;
   readonly credentials: Credentials;
   readonly adminToken: string;
 }
@@ -20,36 +20,38 @@ interface Parts {
 /** All that a peer of a secure cluster proves itself with, and knows others by. It outlives the lives of the store. */
 export class Keyring {
   readonly config: Config;
-  readonly around: Surroundings;
+  readonly hooks: SecurityHooks;
   readonly register: Register;
   readonly credentials: Credentials;
   readonly invitations: Invitations;
   /** What the command line on this machine proves itself by. */
   readonly adminToken: string;
-  readonly #file: RegisterFile;
+  readonly #file: TrustStoreFile;
   readonly #listeners = new Set<() => void>();
-  #telling: NodeJS.Immediate | undefined;
+  #notification: NodeJS.Immediate | undefined;
 
-  private constructor(config: Config, around: Surroundings, { file, credentials, adminToken }: Parts) {
+  private constructor(config: Config, hooks: SecurityHooks, { file, credentials, adminToken }: Parts) {
     this.config = config;
-    this.around = around;
+    this.hooks = hooks;
     this.#file = file;
     this.register = file.register;
     this.credentials = credentials;
     this.adminToken = adminToken;
-    this.invitations = new Invitations(around.clock);
+    this.invitations = new Invitations(hooks.clock);
   }
 
   /** Makes what is not there yet. @throws RumeurError `CONFIG_INVALID`, `DISK_FULL`, `DISK_FAILED` */
-  static async open(config: Config, around: Surroundings): Promise<Keyring> {
-    const files = keyFilesIn(config.dataDir);
+  static async open(config: Config, hooks: SecurityHooks): Promise<Keyring> {
+    const files = getKeyFilePaths(config.dataDir);
     try {
-      const key = await readOrMake(files.key, newKey);
+      const key = await readOrCreate(files.key, generateKey);
       await writeGitignore(config.dataDir);
-      const keyring: Keyring = new Keyring(config, around, {
-        adminToken: await adminTokenIn(files.adminToken),
-        file: await RegisterFile.open(files.register, keyPairOf(key, files.key), () => keyring.#grown()),
-        credentials: await Credentials.open(config, key, around),
+      const keyring: Keyring = new Keyring(config, hooks, {
+        adminToken: await loadAdminToken(files.adminToken),
+        file: await TrustStoreFile.open(files.register, parseKeyPair(key, files.key), () =>
+          keyring.#scheduleNotification(),
+        ),
+        credentials: await Credentials.open(config, key, hooks),
       });
       return keyring;
     } catch (error) {
@@ -75,17 +77,17 @@ export class Keyring {
   }
 
   /** Not at once: records come by the hundred, in the middle of a turn of the replica. */
-  #grown(): void {
-    this.#telling ??= setImmediate(() => {
-      this.#telling = undefined;
-      void this.#saveOrSay();
+  #scheduleNotification(): void {
+    this.#notification ??= setImmediate(() => {
+      this.#notification = undefined;
+      void this.#saveOrLog();
       for (const listener of this.#listeners) listener();
     });
   }
 
-  #saveOrSay(): Promise<void> {
+  #saveOrLog(): Promise<void> {
     return this.save().catch((thrown: unknown) =>
-      this.around.onNote({
+      this.hooks.onNote({
         level: 'error',
         event: 'trust-store-write-failed',
         message: toRumeurError(thrown).message,
@@ -94,13 +96,13 @@ export class Keyring {
   }
 
   async close(): Promise<void> {
-    clearImmediate(this.#telling);
+    clearImmediate(this.#notification);
     this.credentials.close();
-    await this.#saveOrSay();
+    await this.#saveOrLog();
   }
 }
 
-function keyPairOf(pem: string, path: string): KeyPair {
+function parseKeyPair(pem: string, path: string): KeyPair {
   try {
     return new KeyPair(pem);
   } catch (cause) {
@@ -111,8 +113,8 @@ function keyPairOf(pem: string, path: string): KeyPair {
   }
 }
 
-async function adminTokenIn(path: string): Promise<string> {
-  const token = (await readOrMake(path, () => `${randomBytes(32).toString('base64url')}\n`)).trim();
+async function loadAdminToken(path: string): Promise<string> {
+  const token = (await readOrCreate(path, () => `${randomBytes(32).toString('base64url')}\n`)).trim();
   if (token.length >= 32) return token;
   throw new RumeurError('CONFIG_INVALID', `${path} holds no token`, { hint: 'delete it: a new one is made' });
 }

@@ -6,39 +6,42 @@ import { toRumeurError } from '../model/base/errors.js';
 import { Complaints } from '../replica/core/log-throttle.js';
 import { type Card, listen, MAX_HANDSHAKE_BYTES, type Met } from '../protocol/handshake.js';
 import type { Proven } from '../protocol/peer-identity.js';
-import { TO_TLS } from '../net/paths.js';
-import type { Seals } from '../net/secure-channel-provider.js';
-import { acceptTls } from './accept-tls.js';
-import { call } from './secure-dial.js';
-import { converse, unlessEnded } from './auth-handshake.js';
+import { TLS_UPGRADE } from '../net/paths.js';
+import type { SecureChannelProvider } from '../net/secure-channel-provider.js';
+import { acceptTls } from './inbound-tls.js';
+import { dialMember } from './secure-dial.js';
+import { runAuthHandshake, waitForEvent } from './auth-handshake.js';
 import type { Keyring } from './keyring.js';
-import type { Perimeter } from './secure-listener.js';
+import type { SecureListener } from './secure-listener.js';
 import { RecentMap } from '../model/base/lru-map.js';
 import { allowsUnauthenticated } from '../config/security-mode.js';
 
 /** From the upgrade until a link is asked for, milliseconds. */
-const WITHIN_MS = 10_000;
+const HANDSHAKE_TIMEOUT_MS = 10_000;
 
-/** Where a peer with a key meets others, coming and going: nothing passes before both sides are proven. */
-export class Porch implements Seals {
+/**
+ * Authenticates inbound and outbound peer connections. No link traffic passes until both sides have proven
+ * their keys.
+ */
+export class PeerAuthenticator implements SecureChannelProvider {
   readonly isOptional: boolean;
-  readonly inside: Server = createServer();
+  readonly innerServer: Server = createServer();
   /** By url: why the last call there was refused, if it was. */
   readonly refusals = new RecentMap<string, string | undefined>(512);
   readonly #keyring: Keyring;
-  readonly #perimeter: Perimeter;
+  readonly #secureListener: SecureListener;
   readonly #port: () => number | undefined;
-  readonly #proven = new WeakMap<Duplex, Proven>();
+  readonly #identities = new WeakMap<Duplex, Proven>();
   readonly #deadlines = new WeakMap<Duplex, NodeJS.Timeout>();
   readonly #complaints = new Complaints();
 
   /** @param port where we listen, if others are to add the address that they see us at */
-  constructor(keyring: Keyring, perimeter: Perimeter, port: () => number | undefined) {
+  constructor(keyring: Keyring, secureListener: SecureListener, port: () => number | undefined) {
     this.#keyring = keyring;
-    this.#perimeter = perimeter;
+    this.#secureListener = secureListener;
     this.#port = port;
     this.isOptional = allowsUnauthenticated(keyring.config);
-    this.inside.on('upgrade', (_request, socket) => clearTimeout(this.#deadlines.get(socket)));
+    this.innerServer.on('upgrade', (_request, socket) => clearTimeout(this.#deadlines.get(socket)));
   }
 
   get #card(): Card {
@@ -46,19 +49,19 @@ export class Porch implements Seals {
     return { name, cluster: cluster.name, port: this.#port() };
   }
 
-  provenOn(socket: Duplex): Proven | undefined {
-    return this.#proven.get(socket);
+  getIdentity(socket: Duplex): Proven | undefined {
+    return this.#identities.get(socket);
   }
 
-  isOfMember(socket: Duplex): boolean {
-    const proven = this.#proven.get(socket);
+  isMemberConnection(socket: Duplex): boolean {
+    const proven = this.#identities.get(socket);
     return proven !== undefined && this.#keyring.register.standing.isMember(proven.key);
   }
 
-  async call(url: string, signal: AbortSignal): Promise<TLSSocket | undefined> {
+  async dial(url: string, signal: AbortSignal): Promise<TLSSocket | undefined> {
     try {
-      const { socket, key } = await call(this.#keyring, { url, signal, card: this.#card });
-      this.#proven.set(socket, { key, url });
+      const { socket, key } = await dialMember(this.#keyring, { url, signal, card: this.#card });
+      this.#identities.set(socket, { key, url });
       this.refusals.set(url, undefined);
       return socket;
     } catch (error) {
@@ -69,34 +72,36 @@ export class Porch implements Seals {
     }
   }
 
-  answer(request: IncomingMessage): boolean {
-    const { address } = this.#perimeter.visitorOf(request);
+  acceptUpgrade(request: IncomingMessage): boolean {
+    const { address } = this.#secureListener.resolveSource(request);
     // Failed until it has gone well: else any number could be begun at once.
-    if (!this.#perimeter.manners.failed(address)) return false;
-    void this.#hear(request.socket, address);
+    if (!this.#secureListener.rateLimiter.recordFailure(address)) return false;
+    void this.#authenticateInbound(request.socket, address);
     return true;
   }
 
-  async #hear(plain: Socket, from: string): Promise<void> {
-    const { credentials, config, invitations, around } = this.#keyring;
-    plain.write(`HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${TO_TLS}\r\n\r\n`);
+  async #authenticateInbound(plain: Socket, from: string): Promise<void> {
+    const { credentials, config, invitations, hooks } = this.#keyring;
+    plain.write(`HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${TLS_UPGRADE}\r\n\r\n`);
     const socket = acceptTls(plain, credentials.context, config.tls.caFile !== undefined);
-    const deadline = setTimeout(() => socket.destroy(), WITHIN_MS);
+    const deadline = setTimeout(() => socket.destroy(), HANDSHAKE_TIMEOUT_MS);
     this.#deadlines.set(socket, deadline);
     socket.once('close', () => clearTimeout(deadline));
     try {
-      await unlessEnded(socket, 'secure');
+      await waitForEvent(socket, 'secure');
       const reception = { redeem: invitations.redeem, buckets: config.buckets };
-      const met = await converse(this.#keyring, socket, this.#card, (side) => listen(side, reception));
-      this.#proven.set(socket, provenOf(met, from));
-      this.inside.emit('connection', socket);
-      this.#perimeter.manners.forgive(from);
+      const met = await runAuthHandshake(this.#keyring, socket, this.#card, (side) =>
+        listen(side, reception),
+      );
+      this.#identities.set(socket, toIdentity(met, from));
+      this.innerServer.emit('connection', socket);
+      this.#secureListener.rateLimiter.refundFailure(from);
     } catch (thrown) {
       const { message, hint, details } = toRumeurError(thrown);
-      if (details?.['refused']) seeOff(socket);
+      if (details?.['refused']) closeAfterRejection(socket);
       else socket.destroy();
       const level = this.#complaints.level(from, message, performance.now());
-      around.onNote({
+      hooks.onNote({
         level,
         event: 'peer-auth-failed',
         message: `no link with ${from}: ${message}`,
@@ -107,11 +112,11 @@ export class Porch implements Seals {
 }
 
 /** Who is refused hangs up first, or the word would be lost to a reset. Until then no more is read than a handshake has. */
-function seeOff(socket: TLSSocket): void {
+function closeAfterRejection(socket: TLSSocket): void {
   socket.on('data', () => socket.bytesRead > MAX_HANDSHAKE_BYTES && socket.destroy());
   socket.once('end', () => socket.destroy()).resume();
 }
 
-function provenOf({ key, card: { port } }: Met, host: string): Proven {
+function toIdentity({ key, card: { port } }: Met, host: string): Proven {
   return { key, url: port === undefined ? null : `http://${isIPv6(host) ? `[${host}]` : host}:${port}` };
 }

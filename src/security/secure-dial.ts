@@ -4,12 +4,12 @@ import type { Socket } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import { RumeurError } from '../model/base/errors.js';
 import { type Card, dial, type Invited, type Met } from '../protocol/handshake.js';
-import { PEERS_PATH, TO_TLS } from '../net/paths.js';
-import { DIAL_FAILED, dialFailureOf } from '../net/disconnect-reasons.js';
-import { converse, unlessEnded } from './auth-handshake.js';
+import { PEERS_PATH, TLS_UPGRADE } from '../net/paths.js';
+import { DIAL_FAILURES, describeDialFailure } from '../net/disconnect-reasons.js';
+import { runAuthHandshake, waitForEvent } from './auth-handshake.js';
 import type { Keyring } from './keyring.js';
 
-export interface Call {
+export interface MemberDialOptions {
   readonly url: string;
   readonly card: Card;
   /** Gives it up; without effect once it has come about. */
@@ -22,37 +22,41 @@ export interface Call {
  * upgrades on, and at a server that is somebody else's.
  * @throws RumeurError `PEER_UNREACHABLE`, and the handshake's; with `details.refused` where somebody has answered
  */
-export async function call(
+export async function dialMember(
   keyring: Keyring,
-  { url, card, signal, invited }: Call,
+  { url, card, signal, invited }: MemberDialOptions,
 ): Promise<Met & { socket: TLSSocket }> {
   let socket: TLSSocket | undefined;
-  const giveUp = (): unknown => socket?.destroy();
-  signal.addEventListener('abort', giveUp);
+  const abort = (): unknown => socket?.destroy();
+  signal.addEventListener('abort', abort);
   try {
-    const plain = await upgraded(url, signal);
+    const plain = await requestTlsUpgrade(url, signal);
     // Not a certificate says who is there, but the handshake that follows.
     socket = connect({
       socket: plain,
       secureContext: keyring.credentials.context,
       rejectUnauthorized: false,
     });
-    socket.on('error', giveUp);
-    await unlessEnded(socket, 'secureConnect');
-    return { socket, ...(await converse(keyring, socket, card, (side) => dial(side, invited))) };
+    socket.on('error', abort);
+    await waitForEvent(socket, 'secureConnect');
+    return { socket, ...(await runAuthHandshake(keyring, socket, card, (side) => dial(side, invited))) };
   } catch (cause) {
     socket?.destroySoon();
     if (cause instanceof RumeurError && !signal.aborted) throw cause;
-    throw new RumeurError('PEER_UNREACHABLE', signal.aborted ? DIAL_FAILED.timeout : dialFailureOf(cause), {
-      cause,
-    });
+    throw new RumeurError(
+      'PEER_UNREACHABLE',
+      signal.aborted ? DIAL_FAILURES.timeout : describeDialFailure(cause),
+      {
+        cause,
+      },
+    );
   } finally {
-    signal.removeEventListener('abort', giveUp);
+    signal.removeEventListener('abort', abort);
   }
 }
 
-function upgraded(url: string, signal: AbortSignal): Promise<Socket> {
-  const headers = { connection: 'upgrade', upgrade: TO_TLS };
+function requestTlsUpgrade(url: string, signal: AbortSignal): Promise<Socket> {
+  const headers = { connection: 'upgrade', upgrade: TLS_UPGRADE };
   // A proxy's own TLS protects nothing here: all that it carries is encrypted once more.
   const options = { headers, signal, agent: false, rejectUnauthorized: false };
   return new Promise((resolve, reject) => {
@@ -62,12 +66,12 @@ function upgraded(url: string, signal: AbortSignal): Promise<Socket> {
       .on('upgrade', (_response, socket) => resolve(socket.setNoDelay().on('error', () => undefined)))
       .on('response', (response) => {
         response.destroy();
-        reject(declined(response.statusCode ?? 0));
+        reject(upgradeError(response.statusCode ?? 0));
       });
   });
 }
 
-const DECLINED: Readonly<Record<number, readonly [message: string, hint: string]>> = {
+const UPGRADE_ERRORS: Readonly<Record<number, readonly [message: string, hint: string]>> = {
   426: [
     'a proxy before it does not forward upgrades (426)',
     'have it pass Upgrade and Connection on; nginx: proxy_http_version 1.1; proxy_set_header Upgrade $http_upgrade; proxy_set_header Connection upgrade',
@@ -77,17 +81,17 @@ const DECLINED: Readonly<Record<number, readonly [message: string, hint: string]
     'a proxy answers there, and does not reach the peer (502)',
     'is the peer running, where the proxy looks for it?',
   ],
-  503: [DIAL_FAILED.notReady, 'try again later'],
+  503: [DIAL_FAILURES.notReady, 'try again later'],
 };
 
-function declined(status: number): RumeurError {
-  const [message, hint] = DECLINED[status] ?? [
+function upgradeError(status: number): RumeurError {
+  const [message, hint] = UPGRADE_ERRORS[status] ?? [
     `no peer of a secure cluster answers there (HTTP ${status})`,
     `check the port; a proxy has to pass ${PEERS_PATH} on; if security is off at that peer, turn it on first (docs/MEMBERS.md)`,
   ];
-  const isPassing = status === 429 || status >= 500;
+  const isTransient = status === 429 || status >= 500;
   return new RumeurError('PEER_UNREACHABLE', message, {
     hint,
-    details: isPassing ? undefined : { refused: 'upgrade' },
+    details: isTransient ? undefined : { refused: 'upgrade' },
   });
 }

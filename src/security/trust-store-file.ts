@@ -3,13 +3,13 @@ import { dirname } from 'node:path';
 import { Register } from '../model/security/trust-store.js';
 import type { Signer } from '../model/security/signer.js';
 import { toDiskError } from '../storage/disk-errors.js';
-import { PRIVATE, readOrMake } from './key-files.js';
+import { PRIVATE_FILE, readOrCreate } from './key-files.js';
 
 /**
- * A register, and its copy beside the key: a record a line. A peer whose store is damaged, or in memory, must know the members
- * before they can bring it the rest, and must not have forgotten an eviction. The signatures are the checksums.
+ * Persists the trust store beside the key, one record per line. A peer with a damaged or in-memory store
+ * needs it to authenticate members and to remember evictions. The signatures serve as checksums.
  */
-export class RegisterFile {
+export class TrustStoreFile {
   readonly register: Register;
   readonly #path: string;
   #saved: number;
@@ -21,9 +21,9 @@ export class RegisterFile {
     this.#saved = register.records.length;
   }
 
-  static async open(path: string, signer: Signer, onGrowth: () => void): Promise<RegisterFile> {
-    const lines = (await readOrMake(path, () => '')).split('\n').filter((line) => line !== '');
-    return new RegisterFile(path, new Register(signer, lines, onGrowth));
+  static async open(path: string, signer: Signer, onGrowth: () => void): Promise<TrustStoreFile> {
+    const lines = (await readOrCreate(path, () => '')).split('\n').filter((line) => line !== '');
+    return new TrustStoreFile(path, new Register(signer, lines, onGrowth));
   }
 
   /** Resolves when all records so far are on the disk. @throws RumeurError `DISK_FULL`, `DISK_FAILED`; the next call tries again */
@@ -38,7 +38,7 @@ export class RegisterFile {
     if (records.length === 0) return;
     try {
       // The break comes first: the line before may be torn.
-      await appendFile(this.#path, records.map(({ json }) => `\n${json}`).join(''), PRIVATE);
+      await appendFile(this.#path, records.map(({ json }) => `\n${json}`).join(''), PRIVATE_FILE);
     } catch (error) {
       throw toDiskError(error, dirname(this.#path));
     }

@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import type { Browser, BrowserContext, Page } from 'playwright-core';
 import { Server } from 'socket.io';
 
-import { GuardedHttpServer } from '../../src/net/http/http-server.js';
+import { StandaloneHttpServer } from '../../src/net/http/standalone-server.js';
 import { launchChromium } from './chromium.js';
 
 /**
@@ -82,7 +82,7 @@ const fetchFrom = (page: Page, url: string, options: object = {}): Promise<unkno
 
 describe('the guard, before a real browser', () => {
   let browser: Browser;
-  let server: GuardedHttpServer;
+  let server: StandaloneHttpServer;
   let clients: Server;
   let foreignServer: ReturnType<typeof createServer>;
   let own: string;
@@ -94,7 +94,7 @@ describe('the guard, before a real browser', () => {
 
   beforeAll(async () => {
     browser = await launchChromium();
-    server = new GuardedHttpServer({ host: '127.0.0.1' });
+    server = new StandaloneHttpServer({ host: '127.0.0.1' });
     clients = new Server();
     clients.on('connection', (socket) => {
       connections++;

@@ -1,9 +1,9 @@
 import type { LinkId } from '../../src/model/base/ids.js';
-import type { Direction, TransportEvents } from '../../src/net/transport.js';
+import type { LinkDirection, TransportEvents } from '../../src/net/transport.js';
 
 export interface SeenLink {
   readonly id: LinkId;
-  readonly direction: Direction;
+  readonly direction: LinkDirection;
   readonly remote: string;
   readonly url: string | undefined;
   readonly messages: Uint8Array[];
@@ -20,7 +20,7 @@ export class Recorder implements TransportEvents {
   onMessage: (link: SeenLink, bytes: Uint8Array) => void = () => undefined;
   #waiting: (() => void)[] = [];
 
-  opened(id: LinkId, direction: Direction, remote: string, url?: string): void {
+  opened(id: LinkId, direction: LinkDirection, remote: string, url?: string): void {
     if (this.links.some((link) => link.id === id)) this.violations.push(`link ${id} opened twice`);
     this.links.push({ id, direction, remote, url, messages: [], closed: undefined });
     this.onOpened(id);

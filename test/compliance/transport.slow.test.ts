@@ -1,15 +1,15 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 
-import { GuardedHttpServer } from '../../src/net/http/http-server.js';
-import { SocketIoTransport } from '../../src/net/socket-io.js';
+import { StandaloneHttpServer } from '../../src/net/http/standalone-server.js';
+import { SocketIoTransport } from '../../src/net/socket-io-transport.js';
 import { transportCompliance } from './transport.suite.js';
 
 transportCompliance('Socket.IO', () => {
   const disposals: (() => Promise<unknown>)[] = [];
   return {
     open: async (events) => {
-      const server = new GuardedHttpServer({ host: '127.0.0.1' });
+      const server = new StandaloneHttpServer({ host: '127.0.0.1' });
       const transport = new SocketIoTransport({ server }, events);
       const port = await server.listen('127.0.0.1', 0);
       disposals.push(async () => {

@@ -3,7 +3,7 @@ import { setImmediate } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 
 import type { LinkId } from '../../src/model/base/ids.js';
-import { CLOSED, DIAL_FAILED } from '../../src/net/disconnect-reasons.js';
+import { CLOSE_REASONS, DIAL_FAILURES } from '../../src/net/disconnect-reasons.js';
 import type { Transport, TransportEvents } from '../../src/net/transport.js';
 import { Recorder } from './transport.recorder.js';
 
@@ -141,7 +141,7 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
       a.transport.pause(ab);
       a.transport.close(ab, 'enough');
       expect((await a.seen.closedLink()).closed).toBe('enough');
-      expect((await b.seen.closedLink()).closed).toBe(CLOSED.byPeer);
+      expect((await b.seen.closedLink()).closed).toBe(CLOSE_REASONS.byPeer);
       a.transport.dial(b.url);
       a.transport.pause((await a.seen.link(1)).id);
       a.transport.resume(999 as LinkId);
@@ -158,7 +158,7 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
       closer.transport.send(link, numbered(-1));
       expect((await closer.seen.closedLink()).closed).toBe('enough');
       const far = await other.seen.closedLink();
-      expect(far.closed).toBe(CLOSED.byPeer);
+      expect(far.closed).toBe(CLOSE_REASONS.byPeer);
       expect(far.messages).toHaveLength(1001);
       expect(hash(far.messages[0] ?? new Uint8Array())).toBe(hash(big));
       expect(texts(far.messages.slice(1))).toEqual(Array.from({ length: 1000 }, (_, i) => `message ${i}`));
@@ -225,7 +225,7 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
       a.transport.dial(url);
       expect(a.seen.failures).toEqual([]);
       await a.seen.until(() => a.seen.failures.length > 0);
-      expect(a.seen.failures).toEqual([{ url, reason: DIAL_FAILED.refused }]);
+      expect(a.seen.failures).toEqual([{ url, reason: DIAL_FAILURES.refused }]);
       expect(a.seen.links).toEqual([]);
     });
 
@@ -234,7 +234,7 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
       const url = await network.stranger();
       a.transport.dial(url);
       await a.seen.until(() => a.seen.failures.length > 0);
-      expect(a.seen.failures).toEqual([{ url, reason: DIAL_FAILED.notAPeer }]);
+      expect(a.seen.failures).toEqual([{ url, reason: DIAL_FAILURES.notAPeer }]);
       expect(a.seen.links).toEqual([]);
     });
 
@@ -281,10 +281,13 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
       const unfinished = await network.nobody();
       a.transport.dial(unfinished);
       await a.transport.stop();
-      expect(a.seen.links.map(({ closed }) => closed)).toEqual([CLOSED.stopped, CLOSED.stopped]);
-      expect(a.seen.failures).toEqual([{ url: unfinished, reason: DIAL_FAILED.stopped }]);
+      expect(a.seen.links.map(({ closed }) => closed)).toEqual([
+        CLOSE_REASONS.stopped,
+        CLOSE_REASONS.stopped,
+      ]);
+      expect(a.seen.failures).toEqual([{ url: unfinished, reason: DIAL_FAILURES.stopped }]);
       expect((await b.seen.closedLink()).messages).toHaveLength(100);
-      expect((await c.seen.closedLink()).closed).toBe(CLOSED.byPeer);
+      expect((await c.seen.closedLink()).closed).toBe(CLOSE_REASONS.byPeer);
 
       b.transport.dial(a.url);
       await b.seen.until(() => b.seen.failures.length === 1);
@@ -297,7 +300,7 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
       await a.transport.stop();
       a.transport.dial(b.url);
       await a.seen.until(() => a.seen.failures.length === 1);
-      expect(a.seen.failures).toEqual([{ url: b.url, reason: DIAL_FAILED.stopped }]);
+      expect(a.seen.failures).toEqual([{ url: b.url, reason: DIAL_FAILURES.stopped }]);
       expect(b.seen.links).toEqual([]);
     });
   });

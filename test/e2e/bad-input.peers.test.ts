@@ -2,8 +2,8 @@ import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
 import type { LinkId } from '../../src/model/base/ids.js';
 import { encodeMessage } from '../../src/protocol/codec.js';
-import { GuardedHttpServer } from '../../src/net/http/http-server.js';
-import { SocketIoTransport } from '../../src/net/socket-io.js';
+import { StandaloneHttpServer } from '../../src/net/http/standalone-server.js';
+import { SocketIoTransport } from '../../src/net/socket-io-transport.js';
 import { eventually } from '../tools/eventually.js';
 import { cli, Cluster, type PeerProcess } from '../tools/peer-process.js';
 import { freePorts } from '../tools/ports.js';
@@ -141,7 +141,7 @@ describe('a peer of another protocol version', () => {
 /** A peer of a later time: it can be dialled, and says HELLO in a protocol that we do not know. */
 class FuturePeer {
   dials = 0;
-  readonly #server = new GuardedHttpServer({ host: '127.0.0.1' });
+  readonly #server = new StandaloneHttpServer({ host: '127.0.0.1' });
   readonly #transport: SocketIoTransport;
 
   private constructor(hello: Uint8Array) {

@@ -4,8 +4,8 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { createInterface } from 'node:readline';
 import tls, { type ConnectionOptions, TLSSocket } from 'node:tls';
 import { Register } from '../../src/model/security/trust-store.js';
-import { KeyPair, newKey } from '../../src/security/key-pair.js';
-import { selfSigned } from '../../src/security/self-signed.js';
+import { KeyPair, generateKey } from '../../src/security/key-pair.js';
+import { createSelfSignedCertificate } from '../../src/security/self-signed-certificate.js';
 import type { Role } from '../../src/protocol/handshake.js';
 
 type Fields = Readonly<Record<string, string>>;
@@ -117,8 +117,8 @@ export class Intruder {
 
   /** Answers as a peer would, with a certificate of his own. @param send makes somebody dial this url */
   async waylay(send: (url: string) => unknown): Promise<Channel> {
-    const key = newKey();
-    const cert = selfSigned(key, ['127.0.0.1'], new Date(), new Date());
+    const key = generateKey();
+    const cert = createSelfSignedCertificate(key, ['127.0.0.1'], new Date(), new Date());
     const plain = await new Promise<Socket>((resolve, reject) => {
       this.listen(resolve)
         .then(({ url }) => send(url))

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ConfigInput, type OpenOptions, Peer } from '../../src/index.js';
-import { keyFilesIn } from '../../src/security/key-files.js';
+import { getKeyFilePaths } from '../../src/security/key-files.js';
 import { eventually } from './eventually.js';
 
 /** Secure peers in this process, with real sockets and disks. One that is opened again under its name finds its key and data. */
@@ -30,8 +30,8 @@ export class SecurePeers {
     return peer;
   }
 
-  read({ name }: Pick<Peer, 'name'>, file: keyof ReturnType<typeof keyFilesIn>): string {
-    return readFileSync(keyFilesIn(join(this.folder, name))[file], 'utf8').trim();
+  read({ name }: Pick<Peer, 'name'>, file: keyof ReturnType<typeof getKeyFilePaths>): string {
+    return readFileSync(getKeyFilePaths(join(this.folder, name))[file], 'utf8').trim();
   }
 
   /** @returns its path */

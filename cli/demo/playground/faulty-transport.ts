@@ -1,5 +1,5 @@
 import type { LinkId } from '../../../src/model/base/ids.js';
-import type { OpenTransport, Transport, TransportEvents } from '../../../src/net/transport.js';
+import type { TransportFactory, Transport, TransportEvents } from '../../../src/net/transport.js';
 import { DelayLine } from './delay-line.js';
 
 /** The urls that a peer reaches, each with its delay in milliseconds. */
@@ -17,7 +17,7 @@ export class Wiring {
     this.#transport?.closeCutLinks();
   }
 
-  around(open: OpenTransport, events: TransportEvents): Transport {
+  around(open: TransportFactory, events: TransportEvents): Transport {
     return (this.#transport = new WiredTransport(open, events, (url) => this.#wires[url]));
   }
 }
@@ -37,7 +37,7 @@ class WiredTransport implements Transport {
   readonly #dialled = new Map<LinkId, Dialled>();
   #isStopping = false;
 
-  constructor(open: OpenTransport, events: TransportEvents, delayTo: (url: string) => number | undefined) {
+  constructor(open: TransportFactory, events: TransportEvents, delayTo: (url: string) => number | undefined) {
     this.#events = events;
     this.#delayTo = delayTo;
     this.#inner = open({

@@ -7,19 +7,19 @@ import {
 } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { toRumeurError, type ErrorBody, type RumeurError } from '../../model/base/errors.js';
-import type { Verdict } from './origin-check.js';
+import type { RequestCheckResult } from './origin-check.js';
 import { lingerAfterResponse } from './lingering-close.js';
-import { CLIENTS_PATH, PEERS_PATH, SHARED_PREFIX, TO_TLS } from '../paths.js';
-import type { Seals } from '../secure-channel-provider.js';
-import type { Fence } from './connection-filter.js';
+import { CLIENTS_PATH, PEERS_PATH, ATTACHED_PREFIX, TLS_UPGRADE } from '../paths.js';
+import type { SecureChannelProvider } from '../secure-channel-provider.js';
+import type { ConnectionFilter } from './connection-filter.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 
-export interface DoorsOptions {
+export interface HttpMuxOptions {
   /** Judges a request before anybody else sees it. */
-  readonly judge: (request: IncomingMessage) => Verdict;
+  readonly checkRequest: (request: IncomingMessage) => RequestCheckResult;
   /** In a secure cluster. */
-  readonly seals?: Seals | undefined;
-  readonly fence?: Fence | undefined;
+  readonly secureChannels?: SecureChannelProvider | undefined;
+  readonly connectionFilter?: ConnectionFilter | undefined;
   /** An error that no caller waits for, as when the system runs out of file descriptors. For the log. */
   readonly onError?: ((error: RumeurError) => void) | undefined;
   /** A request was refused, by whom and why. For the log. */
@@ -27,7 +27,7 @@ export interface DoorsOptions {
 }
 
 /** Where a server listens. */
-export interface Address {
+export interface ListenAddress {
   readonly scheme: 'http' | 'https';
   /** As one gives it to `listen`. */
   readonly host: string;
@@ -35,22 +35,23 @@ export interface Address {
 }
 
 /**
- * What a peer answers over HTTP, at a server of its own or at one that it shares. Every request and upgrade passes the guard first, then goes to whom its path
- * is mounted for. Socket.IO's own `allowRequest` would miss its client bundle and answers upgrades with 400.
+ * Routes the HTTP requests and upgrades of a peer by path prefix, on its own server or on that of an
+ * application. Every request passes the origin check first. Socket.IO's `allowRequest` cannot do that check:
+ * it misses the client bundle, and answers upgrades with 400.
  */
-export abstract class Doors {
-  protected readonly options: DoorsOptions;
+export abstract class HttpMux {
+  protected readonly options: HttpMuxOptions;
   readonly #mounts: { readonly path: string; inner: Server | undefined }[] = [];
 
-  protected constructor(options: DoorsOptions) {
+  protected constructor(options: HttpMuxOptions) {
     this.options = options;
-    options.seals?.inside.on('upgrade', (request, socket, head) =>
-      isForPeers(request) ? this.#pass(request, socket, head) : refuseUpgrade(request, socket),
+    options.secureChannels?.innerServer.on('upgrade', (request, socket, head) =>
+      isPeerRequest(request) ? this.#forwardUpgrade(request, socket, head) : rejectUpgrade(request, socket),
     );
   }
 
   /** `undefined` while it does not listen. */
-  abstract readonly address: Address | undefined;
+  abstract readonly address: ListenAddress | undefined;
 
   /** Absent on a shared server, where the application manages the connections. */
   registerTables?(tables: TableRegistry): void;
@@ -84,52 +85,53 @@ export abstract class Doors {
   }
 
   protected request(request: IncomingMessage, response: ServerResponse): void {
-    const { fence } = this.options;
+    const { connectionFilter } = this.options;
     stripClientPrefix(request);
-    lingerAfterResponse(request, response, fence);
-    if (fence && isForPeers(request))
-      return this.#refuse(response.setHeader('upgrade', TO_TLS), 426, NO_UPGRADE);
-    const refusal = this.#refusalOf(request);
-    if (refusal) return this.#refuse(response, 403, refusal);
+    lingerAfterResponse(request, response, connectionFilter);
+    if (connectionFilter && isPeerRequest(request))
+      return this.#reject(response.setHeader('upgrade', TLS_UPGRADE), 426, TLS_UPGRADE_REQUIRED);
+    const refusal = this.#findRejection(request);
+    if (refusal) return this.#reject(response, 403, refusal);
     try {
-      const mount = this.#mountFor(request);
-      if (mount && !mount.inner) return refuseForNow(request, response);
+      const mount = this.#findMount(request);
+      if (mount && !mount.inner) return rejectAsNotReady(request, response);
       if (mount?.inner?.emit('request', request, response) === true) return;
     } catch (error) {
       this.options.onError?.(toRumeurError(error));
       if (response.headersSent) response.destroy();
-      else answerError(response, 500, { code: 'INTERNAL', message: 'the request could not be handled' });
+      else sendError(response, 500, { code: 'INTERNAL', message: 'the request could not be handled' });
       return;
     }
-    if (fence) this.#refuse(response, 404, notFound(request));
-    else answerError(response, 404, notFound(request));
+    if (connectionFilter) this.#reject(response, 404, notFoundError(request));
+    else sendError(response, 404, notFoundError(request));
   }
 
   /** @param server reads anew what asks for an upgrade that we do not make. @returns whether the connection has left it */
   protected upgrade(server: Server, request: IncomingMessage, socket: Duplex, head: Buffer): boolean {
-    const { seals } = this.options;
+    const { secureChannels } = this.options;
     // Past the guard: no page can ask for this, and a member may call us by any name.
-    if (seals && request.url === PEERS_PATH && request.headers.upgrade === TO_TLS) {
-      if (!seals.answer(request)) endUpgrade(socket, 429, TOO_OFTEN);
+    if (secureChannels && request.url === PEERS_PATH && request.headers.upgrade === TLS_UPGRADE) {
+      if (!secureChannels.acceptUpgrade(request)) endUpgrade(socket, 429, TOO_MANY_FAILURES);
       return true;
     }
-    if (ignoreOffer(server, request, socket, head)) return false;
+    if (ignoreUpgradeOffer(server, request, socket, head)) return false;
     stripClientPrefix(request);
-    const refusal = this.#refusalOf(request);
-    if (seals?.isOptional === false && isForPeers(request)) endUpgrade(socket, 426, NO_UPGRADE);
+    const refusal = this.#findRejection(request);
+    if (secureChannels?.isOptional === false && isPeerRequest(request))
+      endUpgrade(socket, 426, TLS_UPGRADE_REQUIRED);
     else if (refusal) endUpgrade(socket, 403, refusal);
-    else this.#pass(request, socket, head);
+    else this.#forwardUpgrade(request, socket, head);
     return true;
   }
 
-  #refuse(response: ServerResponse, status: number, error: ErrorBody): void {
-    this.options.fence?.wasted(response.req);
-    answerError(response.setHeader('connection', 'close'), status, error);
+  #reject(response: ServerResponse, status: number, error: ErrorBody): void {
+    this.options.connectionFilter?.recordRejected(response.req);
+    sendError(response.setHeader('connection', 'close'), status, error);
   }
 
-  #pass(request: IncomingMessage, socket: Duplex, head: Buffer): void {
+  #forwardUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     try {
-      const mount = this.#mountFor(request);
+      const mount = this.#findMount(request);
       if (mount && !mount.inner) return endUpgrade(socket, 503, NOT_READY);
       if (mount?.inner?.emit('upgrade', request, socket, head) === true) return;
     } catch (error) {
@@ -137,19 +139,19 @@ export abstract class Doors {
       socket.destroy();
       return;
     }
-    refuseUpgrade(request, socket);
+    rejectUpgrade(request, socket);
   }
 
-  #refusalOf(request: IncomingMessage): ErrorBody | undefined {
-    const verdict = (this.options.fence ?? this.options).judge(request);
-    if (verdict.ok) return undefined;
-    const refusal = forbidden(verdict.reason, verdict.hint);
+  #findRejection(request: IncomingMessage): ErrorBody | undefined {
+    const result = (this.options.connectionFilter ?? this.options).checkRequest(request);
+    if (result.ok) return undefined;
+    const refusal = forbiddenError(result.reason, result.hint);
     this.options.onRefused?.(request.socket.remoteAddress ?? '?', refusal);
     return refusal;
   }
 
   /** A server with nothing mounted yet is starting: it does not deny what it will have. */
-  #mountFor({ url, method }: IncomingMessage): { readonly inner: Server | undefined } | undefined {
+  #findMount({ url, method }: IncomingMessage): { readonly inner: Server | undefined } | undefined {
     if (this.#mounts.length === 0) return { inner: undefined };
     return this.#mounts.find(
       ({ path }) => url?.startsWith(path) === true || (url === '*' && method === 'OPTIONS' && path === '/'),
@@ -157,31 +159,31 @@ export abstract class Doors {
   }
 }
 
-const forbidden = (reason: string, hint: string): ErrorBody => ({
+const forbiddenError = (reason: string, hint: string): ErrorBody => ({
   code: 'FORBIDDEN',
   message: `this peer refuses the request: ${reason}`,
   hint,
 });
 
-const notFound = (request: IncomingMessage): ErrorBody => ({
+const notFoundError = (request: IncomingMessage): ErrorBody => ({
   code: 'NOT_FOUND',
   message: `nothing is at ${JSON.stringify(request.url?.slice(0, 100) ?? '')}`,
   hint: `clients connect with Socket.IO, at the path ${CLIENTS_PATH}`,
 });
 
-export const isForPeers = ({ url = '' }: IncomingMessage): boolean => url.startsWith(PEERS_PATH);
+export const isPeerRequest = ({ url = '' }: IncomingMessage): boolean => url.startsWith(PEERS_PATH);
 
 /** Routes `CLIENTS_PATH` to the Socket.IO server, which is mounted at the default path. */
 function stripClientPrefix(request: IncomingMessage): void {
-  if (request.url?.startsWith(CLIENTS_PATH) === true) request.url = request.url.slice(SHARED_PREFIX.length);
+  if (request.url?.startsWith(CLIENTS_PATH) === true) request.url = request.url.slice(ATTACHED_PREFIX.length);
 }
 
-const NO_UPGRADE = forbidden(
-  `its cluster requires security, and links begin with an upgrade to ${TO_TLS}`,
+const TLS_UPGRADE_REQUIRED = forbiddenError(
+  `its cluster requires security, and links begin with an upgrade to ${TLS_UPGRADE}`,
   'a new peer needs an invitation; a proxy has to forward the headers Upgrade and Connection',
 );
 
-const TOO_OFTEN: ErrorBody = {
+const TOO_MANY_FAILURES: ErrorBody = {
   code: 'RATE_LIMITED',
   message: 'too many attempts from this address have failed',
   hint: 'wait a few seconds',
@@ -193,13 +195,13 @@ const NOT_READY: ErrorBody = {
   hint: 'try again later',
 };
 
-const jsonOf = ({ message, ...about }: ErrorBody): string =>
+const serializeError = ({ message, ...about }: ErrorBody): string =>
   `${JSON.stringify({ error: message, ...about })}\n`;
 
 /** An error would silence an `EventSource` of a browser for good; where the connection just ends it comes again. */
-function refuseForNow(request: IncomingMessage, response: ServerResponse): void {
+function rejectAsNotReady(request: IncomingMessage, response: ServerResponse): void {
   if (request.headers.accept?.includes('text/event-stream') === true) response.destroy();
-  else answerError(response, 503, NOT_READY);
+  else sendError(response, 503, NOT_READY);
 }
 
 const isWebSocket = ({ headers }: IncomingMessage): boolean => /^websocket$/i.test(headers.upgrade ?? '');
@@ -208,7 +210,7 @@ const isWebSocket = ({ headers }: IncomingMessage): boolean => /^websocket$/i.te
  * Any other protocol than WebSocket is an offer that may be ignored (RFC 9110, 7.8), as HTTP/2 that of `curl --http2` and of Java's
  * client: the request is read anew without it. @returns whether it was one
  */
-export function ignoreOffer(
+export function ignoreUpgradeOffer(
   server: Server,
   request: IncomingMessage,
   socket: Duplex,
@@ -226,11 +228,11 @@ export function ignoreOffer(
 }
 
 /** Ends an upgrade that nobody takes. */
-export const refuseUpgrade = (request: IncomingMessage, socket: Duplex): void =>
-  endUpgrade(socket, 404, notFound(request));
+export const rejectUpgrade = (request: IncomingMessage, socket: Duplex): void =>
+  endUpgrade(socket, 404, notFoundError(request));
 
-function answerError(response: ServerResponse, status: number, error: ErrorBody): void {
-  const body = jsonOf(error);
+function sendError(response: ServerResponse, status: number, error: ErrorBody): void {
+  const body = serializeError(error);
   response.writeHead(status, {
     'content-type': 'application/json',
     'content-length': Buffer.byteLength(body),
@@ -242,11 +244,11 @@ function answerError(response: ServerResponse, status: number, error: ErrorBody)
 }
 
 function endUpgrade(socket: Duplex, status: number, error: ErrorBody): void {
-  const body = jsonOf(error);
+  const body = serializeError(error);
   const head = [
     `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}`,
     'connection: close',
-    ...(status === 426 ? [`upgrade: ${TO_TLS}`] : []),
+    ...(status === 426 ? [`upgrade: ${TLS_UPGRADE}`] : []),
     'content-type: application/json',
     `content-length: ${Buffer.byteLength(body)}`,
   ];

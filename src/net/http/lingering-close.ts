@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Fence } from './connection-filter.js';
+import type { ConnectionFilter } from './connection-filter.js';
 
 /** The most bytes of an unwanted body that are read and discarded. */
 const MAX_DISCARDED_BYTES = 64 * 2 ** 20;
@@ -20,7 +20,7 @@ const MAX_INTERVALS = 5;
 export function lingerAfterResponse(
   request: IncomingMessage,
   response: ServerResponse,
-  fence: Fence | undefined,
+  connectionFilter: ConnectionFilter | undefined,
 ): void {
   const { socket, headers } = request;
   if (headers['content-length'] === undefined && headers['transfer-encoding'] === undefined) return;
@@ -30,7 +30,7 @@ export function lingerAfterResponse(
     discardBody(
       request,
       socket,
-      fence?.isKnown(socket) === false ? MAX_ANONYMOUS_BYTES : MAX_DISCARDED_BYTES,
+      connectionFilter?.isAuthenticated(socket) === false ? MAX_ANONYMOUS_BYTES : MAX_DISCARDED_BYTES,
     );
   });
 }

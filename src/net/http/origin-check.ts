@@ -3,7 +3,7 @@ import { isIPv4, isIPv6 } from 'node:net';
 /** A request with more header fields than this is refused. */
 export const MAX_HEADERS = 100;
 
-export interface GuardOptions {
+export interface OriginCheckOptions {
   /** The host we listen on. */
   host: string;
   /** Of our own pages. Default `http`. */
@@ -18,27 +18,30 @@ export interface GuardOptions {
   allowedOrigins?: readonly string[];
 }
 
-export type Verdict = { ok: true } | { ok: false; reason: string; hint: string };
+export type RequestCheckResult = { ok: true } | { ok: false; reason: string; hint: string };
 
-/** Judges a request by its header fields as they came: name, value, name, value. */
-export type Guard = (rawHeaders: readonly string[]) => Verdict;
+/**
+ * Checks the raw header fields of a request: name, value, name, value. The docs call this check "the guard".
+ */
+export type OriginCheck = (rawHeaders: readonly string[]) => RequestCheckResult;
 
-const OK: Verdict = { ok: true };
+const OK: RequestCheckResult = { ok: true };
 const NO_HOST = 'the Host header is missing, duplicate or malformed';
-const BROWSERS_SEND_ONE = 'every browser and HTTP client sends one by itself; check what is in between';
-const ALLOW_HOST =
+const HEADER_HINT = 'every browser and HTTP client sends one by itself; check what is in between';
+const ALLOW_HOST_HINT =
   "name the peer by localhost or its IP address, or add the name to allowedHosts in the peer's config, or to its advertise";
-const ALLOW_ORIGIN = "add the page's origin to allowedOrigins in the peer's config if it may use this peer";
+const ALLOW_ORIGIN_HINT =
+  "add the page's origin to allowedOrigins in the peer's config if it may use this peer";
 
 /**
  * Keeps web pages of others away from a peer on the visitor's machine or network. A browser tells the truth
  * in `Host`, which stops names that were re-bound to our address, and in `Origin`, which stops foreign pages.
  * It leaves `Origin` out of plain GETs, but then says in `Sec-Fetch-Site` that the page is foreign.
  */
-export function createGuard(options: GuardOptions): Guard {
+export function createOriginCheck(options: OriginCheckOptions): OriginCheck {
   const hosts = new Set(
-    [options.host, ...hostOfUrl(options.advertise), ...(options.allowedHosts ?? [])].map((host) =>
-      hostName(host),
+    [options.host, ...getUrlHosts(options.advertise), ...(options.allowedHosts ?? [])].map((host) =>
+      parseHostName(host),
     ),
   );
   const origins = new Set(
@@ -50,14 +53,14 @@ export function createGuard(options: GuardOptions): Guard {
   let lastHost: string | undefined;
   return (rawHeaders) => {
     if (rawHeaders.length > 2 * MAX_HEADERS)
-      return refuse(`more than ${MAX_HEADERS} header fields`, 'send fewer');
-    const [host, ...otherHosts] = valuesOf(rawHeaders, 'host');
-    if (host === undefined || otherHosts.length > 0) return refuse(NO_HOST, BROWSERS_SEND_ONE);
+      return reject(`more than ${MAX_HEADERS} header fields`, 'send fewer');
+    const [host, ...otherHosts] = getHeaderValues(rawHeaders, 'host');
+    if (host === undefined || otherHosts.length > 0) return reject(NO_HOST, HEADER_HINT);
     if (host !== lastHost) {
-      const name = hostName(host);
-      if (name === undefined) return refuse(NO_HOST, BROWSERS_SEND_ONE);
+      const name = parseHostName(host);
+      if (name === undefined) return reject(NO_HOST, HEADER_HINT);
       if (options.isAnyHost !== true && !isLoopbackName(name) && !isAddress(name) && !hosts.has(name))
-        return refuse(`the host name ${name} is not one of this peer`, ALLOW_HOST);
+        return reject(`the host name ${name} is not one of this peer`, ALLOW_HOST_HINT);
       lastHost = host;
     }
     const isAllowed = (text: string): boolean => {
@@ -67,31 +70,31 @@ export function createGuard(options: GuardOptions): Guard {
         (origin === canonicalOrigin(`${options.scheme ?? 'http'}://${host}`) || origins.has(origin))
       );
     };
-    const [origin, ...otherOrigins] = valuesOf(rawHeaders, 'origin');
-    if (otherOrigins.length > 0) return refuse('the Origin header is duplicate', BROWSERS_SEND_ONE);
+    const [origin, ...otherOrigins] = getHeaderValues(rawHeaders, 'origin');
+    if (otherOrigins.length > 0) return reject('the Origin header is duplicate', HEADER_HINT);
     if (origin !== undefined) {
-      return isAllowed(origin) ? OK : refuse(`the origin ${printable(origin)} is not allowed`, ALLOW_ORIGIN);
+      return isAllowed(origin) ? OK : reject(`the origin ${quote(origin)} is not allowed`, ALLOW_ORIGIN_HINT);
     }
     return isForeign(rawHeaders, isAllowed)
-      ? refuse('it comes from a page of another origin', ALLOW_ORIGIN)
+      ? reject('it comes from a page of another origin', ALLOW_ORIGIN_HINT)
       : OK;
   };
 }
 
 /** Whether a browser says, without naming an origin, that a foreign page asks. Following a link here is no harm. */
 function isForeign(rawHeaders: readonly string[], isAllowed: (origin: string) => boolean): boolean {
-  const sites = valuesOf(rawHeaders, 'sec-fetch-site');
+  const sites = getHeaderValues(rawHeaders, 'sec-fetch-site');
   if (sites.every((site) => site === 'same-origin' || site === 'none')) return false;
   const isLink =
-    valuesOf(rawHeaders, 'sec-fetch-mode').join() === 'navigate' &&
-    valuesOf(rawHeaders, 'sec-fetch-dest').join() === 'document';
+    getHeaderValues(rawHeaders, 'sec-fetch-mode').join() === 'navigate' &&
+    getHeaderValues(rawHeaders, 'sec-fetch-dest').join() === 'document';
   if (isLink) return false;
   // A script tag on a page of an allowed origin sends no Origin either.
-  const referer = valuesOf(rawHeaders, 'referer').join();
+  const referer = getHeaderValues(rawHeaders, 'referer').join();
   return !URL.canParse(referer) || !isAllowed(new URL(referer).origin);
 }
 
-function valuesOf(rawHeaders: readonly string[], name: string): string[] {
+function getHeaderValues(rawHeaders: readonly string[], name: string): string[] {
   const values: string[] = [];
   for (let i = 0; i + 1 < rawHeaders.length; i += 2) {
     const field = rawHeaders[i];
@@ -103,7 +106,7 @@ function valuesOf(rawHeaders: readonly string[], name: string): string[] {
 const HOST = /^(?:\[([0-9a-f:.]+)\]|([a-z0-9._-]+))(?::\d{1,5})?$/;
 
 /** The name in `host[:port]`: lower case, no brackets, no dot at the end. Undefined if malformed. */
-function hostName(host: string): string | undefined {
+function parseHostName(host: string): string | undefined {
   const text = host.toLowerCase();
   const [, bracketed, plain] = HOST.exec(text) ?? [];
   const name =
@@ -111,7 +114,7 @@ function hostName(host: string): string | undefined {
   return name === '' ? undefined : name;
 }
 
-const hostOfUrl = (url: string | undefined): string[] =>
+const getUrlHosts = (url: string | undefined): string[] =>
   url !== undefined && URL.canParse(url) ? [new URL(url).hostname] : [];
 
 const isLoopbackName = (name: string): boolean => name === 'localhost' || name.endsWith('.localhost');
@@ -125,6 +128,6 @@ function canonicalOrigin(text: string): string | undefined {
   return URL.canParse(text) ? new URL(text).origin : undefined;
 }
 
-const printable = (text: string): string => JSON.stringify(text.slice(0, 100));
+const quote = (text: string): string => JSON.stringify(text.slice(0, 100));
 
-const refuse = (reason: string, hint: string): Verdict => ({ ok: false, reason, hint });
+const reject = (reason: string, hint: string): RequestCheckResult => ({ ok: false, reason, hint });

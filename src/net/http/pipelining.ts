@@ -1,9 +1,9 @@
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Fence } from './connection-filter.js';
+import type { ConnectionFilter } from './connection-filter.js';
 
 /** Requests of one connection that may wait behind the one that is being answered. */
-const MOST_WAITING = 100;
+const MAX_PIPELINED_REQUESTS = 100;
 
 const WAITING = new WeakMap<Socket, { count: number }>();
 
@@ -11,14 +11,18 @@ const WAITING = new WeakMap<Socket, { count: number }>();
  * What one connection sends without waiting is done one after the other, whoever answers it: each request sees what those before
  * it have done. And an answer whose turn never comes is never closed: what it had taken, a place or a file, would be lost for good.
  */
-export function inTurn(response: ServerResponse, fence: Fence | undefined, begin: () => void): void {
+export function runInRequestOrder(
+  response: ServerResponse,
+  connectionFilter: ConnectionFilter | undefined,
+  begin: () => void,
+): void {
   if (response.socket) return begin();
   const { socket } = response.req;
   const waiting = WAITING.get(socket) ?? { count: 0 };
   WAITING.set(socket, waiting);
-  if (++waiting.count > MOST_WAITING) {
+  if (++waiting.count > MAX_PIPELINED_REQUESTS) {
     // Node.js goes through all that it has read, a thousand requests perhaps, also when nobody will answer them.
-    fence?.wasted(response.req);
+    connectionFilter?.recordRejected(response.req);
     return void socket.destroy();
   }
   // A tick later the one before it has closed.

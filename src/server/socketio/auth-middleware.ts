@@ -66,13 +66,13 @@ export class EventsUsher implements Usher {
     const bytes = bodyBytesOf(request);
     const waitMs = pass.holder.account ? pass.holder.account.queue() : 0;
     if (waitMs === undefined || isOdd(query, transport) || known?.hasRoomFor(bytes) === false) {
-      this.#warden.perimeter.manners.failed(pass.address);
+      this.#warden.secureListener.rateLimiter.recordFailure(pass.address);
       return void request.socket.destroy();
     }
     after(waitMs, request.socket, () => {
       const visit = known ?? new Visit(pass);
       if (!known) this.#byFirstRequest.set(request, visit);
-      this.#warden.perimeter.usedBy(request.socket, visit);
+      this.#warden.secureListener.setUser(request.socket, visit);
       next(visit, known !== undefined);
     });
   }
@@ -119,7 +119,7 @@ export class EventsUsher implements Usher {
     const { grants, account } = pass.holder;
     if (!account) return;
     if (account.pauseMs > 1000) {
-      this.#warden.perimeter.manners.failed(pass.address);
+      this.#warden.secureListener.rateLimiter.recordFailure(pass.address);
       throw new RumeurError('RATE_LIMITED', 'this caller has to pause', {
         hint: 'connect again in ten seconds',
       });

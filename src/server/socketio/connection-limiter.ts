@@ -1,5 +1,5 @@
 import type { Server, Socket } from 'socket.io';
-import { Silent } from '../../net/http/idle-connections.js';
+import { IdleConnections } from '../../net/idle-connections.js';
 import { overloaded } from './limits.js';
 
 type Connection = Socket['conn'];
@@ -10,8 +10,8 @@ const DOORSTEP = 100;
 /** Counts the clients inside, from before they are let in until their connection has closed. Who is silent makes room for others. */
 export class Door {
   readonly #places: number;
-  readonly #outside = new Silent<Connection>();
-  readonly #inside = new Silent<Connection>();
+  readonly #outside = new IdleConnections<Connection>();
+  readonly #inside = new IdleConnections<Connection>();
   #taken = 0;
 
   constructor(places: number) {
@@ -27,16 +27,16 @@ export class Door {
 
   /** A connection that is no client yet. */
   knocks(connection: Connection): void {
-    this.#outside.came(connection);
+    this.#outside.add(connection);
     connection.once('close', () => {
-      this.#outside.forget(connection);
-      this.#inside.forget(connection);
+      this.#outside.delete(connection);
+      this.#inside.delete(connection);
     });
   }
 
   /** Takes a place for a client. @throws `OVERLOADED` */
   enter(connection: Connection): void {
-    this.#outside.forget(connection);
+    this.#outside.delete(connection);
     if (this.#taken >= this.#places && !makesRoom(this.#inside)) {
       throw overloaded(
         `this peer serves ${this.#places} clients, which is its limit`,
@@ -44,17 +44,17 @@ export class Door {
       );
     }
     this.#taken++;
-    this.#inside.came(connection);
+    this.#inside.add(connection);
     connection.once('close', () => this.#taken--);
   }
 
   /** It has asked for something: from now on its place is its own. */
   spoke(connection: Connection): void {
-    this.#inside.forget(connection);
+    this.#inside.delete(connection);
   }
 }
 
-function makesRoom(silent: Silent<Connection>): boolean {
+function makesRoom(silent: IdleConnections<Connection>): boolean {
   const oldest = silent.takeOldest();
   oldest?.close(true);
   return oldest !== undefined;

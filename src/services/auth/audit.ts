@@ -2,8 +2,8 @@ import { join } from 'node:path';
 import { Allowance } from '../../model/base/token-bucket.js';
 import { RecentMap } from '../../model/base/lru-map.js';
 import type { Config } from '../../config/config.js';
-import type { Surroundings } from '../../security/credentials.js';
-import { quarterOf } from '../../security/ip-rate-limiter.js';
+import type { SecurityHooks } from '../../security/credentials.js';
+import { toAddressKey } from '../../security/ip-rate-limiter.js';
 import { Complaints } from '../../replica/core/log-throttle.js';
 import type { Note } from '../../replica/core/step.js';
 import { AuditFile } from './audit-file.js';
@@ -47,7 +47,7 @@ export class Audit {
   readonly #shares = new RecentMap<string, { readonly lines: Allowance; skipped: number }>(16_384);
   readonly #clock: () => number;
 
-  constructor({ audit, dataDir }: Config, { clock, onNote }: Surroundings) {
+  constructor({ audit, dataDir }: Config, { clock, onNote }: SecurityHooks) {
     this.#clock = clock;
     const complaints = new Complaints();
     const onLoss = (why: string): void =>
@@ -72,7 +72,7 @@ export class Audit {
   #withinShare(kind: Kind, line: Line): Line | undefined {
     const [now, caller] = [
       performance.now(),
-      `${kind === 'administration' ? line.act : kind} ${line.id} ${quarterOf(line.from)}`,
+      `${kind === 'administration' ? line.act : kind} ${line.id} ${toAddressKey(line.from)}`,
     ];
     const share = this.#shares.get(caller) ?? { lines: new Allowance(now, CHEAP_LINES), skipped: 0 };
     this.#shares.set(caller, share);

@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import type { RumeurError } from '../../model/base/errors.js';
 import { ALL_KEYS, EVERYWHERE } from '../../model/security/grant.js';
 import type { Keyring } from '../../security/keyring.js';
-import type { Perimeter } from '../../security/secure-listener.js';
+import type { SecureListener } from '../../security/secure-listener.js';
 import type { Audit } from './audit.js';
 import { CheckedPass, unauthenticated } from './authorizer.js';
 import { type Holder, Holders } from './principal-store.js';
@@ -30,16 +30,16 @@ const bearerOf = ({ headers }: IncomingMessage): string | undefined =>
 
 /** Hands out passes to the clients of a secure peer, and shows out whose pass has lapsed. */
 export class Warden {
-  readonly perimeter: Perimeter;
+  readonly secureListener: SecureListener;
   readonly logins: Logins;
   readonly #holders: Holders;
   readonly #audit: Audit;
   readonly #stays = new Set<Stay>();
   readonly #rounds = setInterval(() => this.#goRound(), ROUND_MS).unref();
 
-  constructor(keyring: Keyring, perimeter: Perimeter, audit: Audit) {
-    this.perimeter = perimeter;
-    this.logins = new Logins(keyring.register.self, keyring.around.clock);
+  constructor(keyring: Keyring, secureListener: SecureListener, audit: Audit) {
+    this.secureListener = secureListener;
+    this.logins = new Logins(keyring.register.self, keyring.hooks.clock);
     this.#holders = new Holders(keyring);
     this.#audit = audit;
     keyring.onChange(() => this.#goRound());
@@ -49,7 +49,7 @@ export class Warden {
   identify(
     request: IncomingMessage,
     auth: Readonly<Record<string, unknown>> = {},
-    address = this.perimeter.visitorOf(request).address,
+    address = this.secureListener.resolveSource(request).address,
   ): Arrival {
     const [token, proof] = [auth['token'] ?? bearerOf(request), auth['proof']];
     if (token === undefined && proof === undefined) return { pass: this.passAt(address) };
@@ -73,7 +73,7 @@ export class Warden {
    */
   admit({ pass, failure }: Arrival, end: Stay['end']): () => void {
     if (failure !== undefined) {
-      this.perimeter.manners.failed(pass.address);
+      this.secureListener.rateLimiter.recordFailure(pass.address);
       throw pass.refuse({ act: 'login' }, unauthenticated(failure));
     }
     const [give, stay] = [pass.take('connections'), { pass, end }];

@@ -4,7 +4,7 @@ import { type Grant, parseGrant } from '../../model/security/grant.js';
 import { digestOf } from '../../model/security/names.js';
 import type { Token } from '../../model/security/trust-state.js';
 import type { Keyring } from '../../security/keyring.js';
-import { quarterOf } from '../../security/ip-rate-limiter.js';
+import { toAddressKey } from '../../security/ip-rate-limiter.js';
 import type { Identity } from '../../contract/operation.js';
 import { FREE_PASS } from './allow-all.js';
 import { Account } from './caller-quota.js';
@@ -56,7 +56,7 @@ export class Holders {
   ofAddress(address: string): Holder {
     const { config } = this.#keyring;
     if (allowsUnauthenticated(config)) return GUEST;
-    const quarter = quarterOf(address);
+    const quarter = toAddressKey(address);
     const holder = this.#byQuarter.get(quarter) ?? {
       identity: { name: null, grants: config.security.anonymousGrants, expiresAt: null },
       grants: this.#anonymousGrants,
@@ -67,7 +67,7 @@ export class Holders {
   }
 
   #holderOf(token: Token): Holder {
-    const { config, register, around } = this.#keyring;
+    const { config, register, hooks } = this.#keyring;
     const { subject, name, grants, expiresAt } = token;
     return {
       identity: { name, grants, expiresAt },
@@ -76,7 +76,7 @@ export class Holders {
       account: new Account(config.limits.token, 'token'),
       lapse: () => {
         if (!register.standing.tokens.has(subject)) return 'this token was revoked';
-        return expiresAt !== null && around.clock() >= expiresAt ? 'this token has expired' : undefined;
+        return expiresAt !== null && hooks.clock() >= expiresAt ? 'this token has expired' : undefined;
       },
     };
   }

@@ -36,7 +36,7 @@ export class Tokens implements TokenService {
     for (const grant of grants)
       if (!parseGrant(grant)) throw invalid(`${quote(grant)} is no grant`, `write one ${GRANTS}`);
     const token = PREFIX + newSecret();
-    const createdAt = Math.floor(this.#keyring.around.clock());
+    const createdAt = Math.floor(this.#keyring.hooks.clock());
     const expiresAt = ttlMs === undefined ? null : createdAt + ttlMs;
     const said: Token = {
       kind: 'token',

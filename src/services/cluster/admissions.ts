@@ -1,14 +1,14 @@
 import { RumeurError } from '../../model/base/errors.js';
 import { parsePeerUrl } from '../../model/base/url.js';
-import type { Place } from '../../net/advertised-address.js';
+import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import { join } from '../../security/join.js';
 import type { Keyring } from '../../security/keyring.js';
-import { ownAddresses } from '../../security/own-certificate.js';
+import { listOwnAddresses } from '../../security/certificate-renewal.js';
 import { writeInvitation } from '../../protocol/invitation.js';
 import type { InviteResult, InviteOptions, JoinResult } from '../../contract/types/admission.js';
 import type { PeerInfo } from '../../contract/types/status.js';
 import { quote } from '../../contract/suggest.js';
-import type { Porch } from '../../security/peer-authenticator.js';
+import type { PeerAuthenticator } from '../../security/peer-authenticator.js';
 import { allowsUnauthenticated } from '../../config/security-mode.js';
 import type { PeerId } from '../../model/base/ids.js';
 
@@ -17,13 +17,13 @@ const [USUAL_TTL_MS, LONGEST_TTL_MS] = [600_000, 86_400_000];
 /** Who comes into a secure cluster and who goes, as people ask for it. */
 export class Admissions {
   readonly #keyring: Keyring;
-  readonly #place: Place;
-  readonly #porch: Porch;
+  readonly #ownAddress: AdvertisedAddress;
+  readonly #peerAuthenticator: PeerAuthenticator;
 
-  constructor(keyring: Keyring, place: Place, porch: Porch) {
+  constructor(keyring: Keyring, ownAddress: AdvertisedAddress, peerAuthenticator: PeerAuthenticator) {
     this.#keyring = keyring;
-    this.#place = place;
-    this.#porch = porch;
+    this.#ownAddress = ownAddress;
+    this.#peerAuthenticator = peerAuthenticator;
   }
 
   invite({ ttlMs = USUAL_TTL_MS, url: given }: InviteOptions): InviteResult {
@@ -31,7 +31,9 @@ export class Admissions {
       throw new RumeurError('ARGUMENT_INVALID', 'an invitation holds for 1 ms to a day', {
         hint: 'peers that come by themselves, at any time, are let in by cluster.secretFile',
       });
-    const url = parsePeerUrl(given ?? this.#place.told ?? this.#place.urlAt(ownAddresses()[0]));
+    const url = parsePeerUrl(
+      given ?? this.#ownAddress.advertisedUrl ?? this.#ownAddress.buildUrl(listOwnAddresses()[0]),
+    );
     const { secret, expiresAt } = this.#keyring.invitations.issue(ttlMs);
     return { invitation: writeInvitation({ url, key: this.#keyring.register.self, secret }), expiresAt };
   }
@@ -44,7 +46,7 @@ export class Admissions {
   named(rows: readonly PeerInfo[], onLinks: ReadonlyMap<PeerId | undefined, string | undefined>): PeerInfo[] {
     const { standing } = this.#keyring.register;
     const known = rows.flatMap((plain): PeerInfo[] => {
-      const lastError = plain.direction === null && this.#porch.refusals.get(plain.url ?? '');
+      const lastError = plain.direction === null && this.#peerAuthenticator.refusals.get(plain.url ?? '');
       const row = lastError ? { ...plain, lastError } : plain;
       const fingerprint = row.id && (onLinks.has(row.id) ? onLinks.get(row.id) : standing.keyOf(row.id));
       if (!fingerprint) return [row];

@@ -5,7 +5,7 @@ import type { PeerInfo, SyncCheck } from '../../contract/types/status.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { isId, type PeerId } from '../../model/base/ids.js';
 import { isSamePlace, parsePeerUrl } from '../../model/base/url.js';
-import type { Place } from '../../net/advertised-address.js';
+import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import type { Engine } from '../../runtime/engine.js';
 import type { JoinResult } from '../../security/joined.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
@@ -21,7 +21,7 @@ export interface ClusterDependencies {
   readonly engine: Engine;
   /** The name of this peer. */
   readonly name: string;
-  readonly address: Pick<Place, 'url'>;
+  readonly address: Pick<AdvertisedAddress, 'url'>;
   readonly consensus: ConsensusService;
   /** Absent if security is off. */
   readonly admissions: Admissions | undefined;

@@ -9,11 +9,11 @@ import type { Fault, DemoTopology } from '../../contract/types/demo-topology.js'
 import type { Steward } from './fault-injector.js';
 import type { Surveyor } from './surveyor.js';
 import type { RecentMetrics, ClusterStatus, Trace, WriteId } from '../../contract/types/diagnostics.js';
-import type { Seals } from '../../net/secure-channel-provider.js';
+import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
 
 export interface Host {
   readonly steward: Steward | undefined;
-  readonly seals?: Seals | undefined;
+  readonly secureChannels?: SecureChannelProvider | undefined;
   readonly recorder: Recorder;
   readonly clock: () => number;
   present(): Present;

@@ -2,7 +2,7 @@ import type { Soon } from '../../contract/maybe-promise.js';
 import type { Explanation } from '../../contract/types/explanation.js';
 import type { OriginId } from '../../model/base/ids.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
-import type { Seals } from '../../net/secure-channel-provider.js';
+import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
 import type { Change, Delivery } from '../../replica/core/step.js';
 import type { EngineListener } from '../../runtime/engine.js';
 import { VERSION } from '../../runtime/version.js';
@@ -28,7 +28,7 @@ export interface DiagnosticsDependencies extends Pick<
   /** Only in a demo. */
   readonly steward: Steward | undefined;
   /** Absent if security is off. */
-  readonly seals: Seals | undefined;
+  readonly secureChannels: SecureChannelProvider | undefined;
 }
 
 /** Explains where the value of a key came from, traces writes, and collects the status of all peers. */
@@ -39,12 +39,12 @@ export class DiagnosticsService implements EngineListener {
   readonly #recorder = new Recorder(performance.now());
 
   constructor(dependencies: DiagnosticsDependencies) {
-    const { engine, steward, seals, tables, wallClock } = dependencies;
+    const { engine, steward, secureChannels, tables, wallClock } = dependencies;
     this.#dependencies = dependencies;
     this.#provenance.registerTables(tables);
     this.monitor = new Lookout({
       steward,
-      seals,
+      secureChannels,
       recorder: this.#recorder,
       clock: () => Math.floor(wallClock()),
       present: () => this.#describePeer(),

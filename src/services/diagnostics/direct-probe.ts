@@ -2,11 +2,11 @@ import { once } from 'node:events';
 import http, { type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import { PEERS_PATH } from '../../net/paths.js';
-import { DIAL_FAILED, dialFailureOf } from '../../net/disconnect-reasons.js';
+import { DIAL_FAILURES, describeDialFailure } from '../../net/disconnect-reasons.js';
 import { MAX_SUMMARY_BYTES } from '../../protocol/limits.js';
 import type { Socket } from 'node:net';
 import { RumeurError } from '../../model/base/errors.js';
-import type { Seals } from '../../net/secure-channel-provider.js';
+import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
 
 const WITHIN_MS = 700;
 
@@ -14,19 +14,19 @@ const WITHIN_MS = 700;
 export type Knocked = { readonly text: string } | { readonly lastError: string };
 
 /** Asks a peer for its report as any client would, or as a member. One whose disk is full has no links, and is the one that people must hear of. */
-export async function knock(url: string, seals?: Seals): Promise<Knocked> {
+export async function knock(url: string, secureChannels?: SecureChannelProvider): Promise<Knocked> {
   const signal = AbortSignal.timeout(WITHIN_MS);
   try {
-    const sealed = await seals?.call(url, signal);
+    const sealed = await secureChannels?.dial(url, signal);
     // First where it is at a server that is shared: the other paths there are not ours.
     const text = sealed
       ? await read(`${url}/node-summary`, signal, sealed)
       : ((await read(`${url}${PEERS_PATH}node-summary`, signal)) ??
         (await read(`${url}/node-summary`, signal)));
-    return text === undefined ? { lastError: DIAL_FAILED.notAPeer } : { text };
+    return text === undefined ? { lastError: DIAL_FAILURES.notAPeer } : { text };
   } catch (error) {
     if (error instanceof RumeurError) return { lastError: error.message };
-    return { lastError: signal.aborted ? DIAL_FAILED.timeout : dialFailureOf(error) };
+    return { lastError: signal.aborted ? DIAL_FAILURES.timeout : describeDialFailure(error) };
   }
 }
 

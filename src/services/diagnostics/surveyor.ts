@@ -12,7 +12,7 @@ import type { DemoTopology } from '../../contract/types/demo-topology.js';
 import type { Steward } from './fault-injector.js';
 import { Trail } from './trace-builder.js';
 import type { ClusterStatus, Trace, WriteId } from '../../contract/types/diagnostics.js';
-import type { Seals } from '../../net/secure-channel-provider.js';
+import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
 
 /** A round is over when no report has come for so long, and at the latest, milliseconds. */
 const [QUIET_MS, LONGEST_MS] = [1_000, 3_000];
@@ -33,7 +33,7 @@ interface Gathered {
 /** What a surveyor needs of its peer. */
 export interface Base {
   readonly steward: Steward | undefined;
-  readonly seals?: Seals | undefined;
+  readonly secureChannels?: SecureChannelProvider | undefined;
   readonly recorder: Recorder;
   /** Milliseconds since 1970. */
   clock(): number;
@@ -123,7 +123,7 @@ export class Surveyor {
     );
     const calls = missing(harvest.heard, base.expected()).map(async (peer, i): Promise<Expected[]> => {
       if (peer.url === null || i >= MOST_KNOCKED) return [peer];
-      const knocked = await knock(peer.url, this.#base.seals);
+      const knocked = await knock(peer.url, this.#base.secureChannels);
       if ('lastError' in knocked) return [{ ...peer, ...knocked }];
       return harvest.add(knocked.text)
         ? []

@@ -3,7 +3,7 @@ import { allowsUnauthenticated } from '../../config/security-mode.js';
 import { formatWriteError, type Health } from '../../contract/types/health.js';
 import type { BucketStatus, Status } from '../../contract/types/status.js';
 import type { BucketName } from '../../model/base/ids.js';
-import type { Place } from '../../net/advertised-address.js';
+import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import type { Engine } from '../../runtime/engine.js';
 import { closedError } from '../../runtime/loop.js';
 import { VERSION } from '../../runtime/version.js';
@@ -18,7 +18,7 @@ import { Readiness } from './readiness.js';
 export interface StatusDependencies {
   readonly engine: Engine;
   readonly config: Config;
-  readonly address: Pick<Place, 'url'>;
+  readonly address: Pick<AdvertisedAddress, 'url'>;
   /** Milliseconds since 1970. */
   readonly wallClock: () => number;
   readonly ttl: TtlTracker;

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Socket } from 'socket.io-client';
-import { keyFilesIn } from '../../../src/security/key-files.js';
+import { getKeyFilePaths } from '../../../src/security/key-files.js';
 import { Cluster } from '../../tools/peer-process.js';
 import { connect, valueOf } from '../../tools/socket-client.js';
 
@@ -29,7 +29,7 @@ async function start(name: string) {
   });
   const enter = (token: string): Promise<Socket> =>
     connect(url, { auth: { token }, transports: ['websocket'] });
-  const admin = await enter(readFileSync(keyFilesIn(dataDir).adminToken, 'utf8').trim());
+  const admin = await enter(readFileSync(getKeyFilePaths(dataDir).adminToken, 'utf8').trim());
   const newToken = async (): Promise<string> =>
     ((await valueOf(admin, 'createToken', 'web', { grants: ['read default:*'] })) as { token: string }).token;
   await fetch(`${url}/livez`);

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { connect } from 'node:tls';
 import type { ConfigInput, Peer } from '../../../src/index.js';
 import { loadConfig } from '../../../src/config/load-config.js';
-import { call } from '../../../src/security/secure-dial.js';
+import { dialMember } from '../../../src/security/secure-dial.js';
 import { Keyring } from '../../../src/security/keyring.js';
 import { Authority } from '../../tools/authority.js';
 import { SecurePeers, linked } from '../../tools/secure-peers.js';
@@ -43,7 +43,7 @@ async function knock({ url }: Peer, config: Partial<ConfigInput>): Promise<strin
     onNote: () => undefined,
   });
   try {
-    const { socket, by } = await call(keyring, {
+    const { socket, by } = await dialMember(keyring, {
       url,
       signal: AbortSignal.timeout(20_000),
       card: { name: 'new', cluster: 'rumeur' },

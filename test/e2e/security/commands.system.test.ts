@@ -6,7 +6,7 @@ import { type AddressInfo, createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { createServer as createTlsServer } from 'node:tls';
 import type { ConfigInput } from '../../../src/index.js';
-import { keyFilesIn } from '../../../src/security/key-files.js';
+import { getKeyFilePaths } from '../../../src/security/key-files.js';
 import { readInvitation } from '../../../src/protocol/invitation.js';
 import { extractRecords } from '../../tools/export-file.js';
 import { Authority } from '../../tools/authority.js';
@@ -80,7 +80,7 @@ beforeAll(async () => {
   first = await configure('first', { port, buckets, log: { level: 'debug', format: 'json' } });
   fingerprint = await said(first.cli('fingerprint'));
   await first.start();
-  secrets.push(readFileSync(keyFilesIn(first.dataDir).adminToken, 'utf8').trim());
+  secrets.push(readFileSync(getKeyFilePaths(first.dataDir).adminToken, 'utf8').trim());
   await said(first.cli('set', 'Ville', 'Lyon'));
 }, 30_000);
 

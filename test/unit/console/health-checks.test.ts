@@ -7,7 +7,7 @@ import type {
   ClusterPeer,
 } from '../../../src/contract/types/diagnostics.js';
 import type { PeerId } from '../../../src/model/base/ids.js';
-import { DIAL_FAILED } from '../../../src/net/disconnect-reasons.js';
+import { DIAL_FAILURES } from '../../../src/net/disconnect-reasons.js';
 
 /** Something that has happened to a cluster. Peers go by their numbers. */
 type Event = (clusterStatus: ClusterStatus) => ClusterStatus;
@@ -67,7 +67,7 @@ const cut = (...side: number[]): Event =>
   each(({ links }, n) => ({ links: links.filter(({ peer }) => side.includes(+peer) === side.includes(n)) }));
 const silent = (...who: number[]): Event =>
   all(cut(...who), at(who, { status: null, unresponsiveMs: 120_400 }));
-const down = (...who: number[]): Event => all(silent(...who), at(who, { lastError: DIAL_FAILED.refused }));
+const down = (...who: number[]): Event => all(silent(...who), at(who, { lastError: DIAL_FAILURES.refused }));
 const behind = (who: number, behindMs = 4_200): Event => at([who], { lag: { carts: 6 }, behindMs });
 const clock = (who: number, clockAheadMs: number): Event => at([who], { clockAheadMs });
 const full = (who: number): Event =>

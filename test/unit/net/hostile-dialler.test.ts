@@ -6,9 +6,9 @@ import { io } from 'socket.io-client';
 import { WebSocket } from 'ws';
 import { eventually } from '../../tools/eventually.js';
 import { fewOf } from '../../tools/long.js';
-import { GuardedHttpServer } from '../../../src/net/http/http-server.js';
-import { CLOSED, DIAL_FAILED } from '../../../src/net/disconnect-reasons.js';
-import { SocketIoTransport } from '../../../src/net/socket-io.js';
+import { StandaloneHttpServer } from '../../../src/net/http/standalone-server.js';
+import { CLOSE_REASONS, DIAL_FAILURES } from '../../../src/net/disconnect-reasons.js';
+import { SocketIoTransport } from '../../../src/net/socket-io-transport.js';
 import { Recorder } from '../../compliance/transport.recorder.js';
 import { open } from './raw-http.js';
 
@@ -19,11 +19,11 @@ interface TestPeer {
   port: number;
   seen: Recorder;
   transport: SocketIoTransport;
-  server: GuardedHttpServer;
+  server: StandaloneHttpServer;
 }
 
 async function startPeer(maxLinks = 8, more: { closeGraceMs?: number } = {}): Promise<TestPeer> {
-  const server = new GuardedHttpServer({ host: '127.0.0.1' });
+  const server = new StandaloneHttpServer({ host: '127.0.0.1' });
   const seen = new Recorder();
   const transport = new SocketIoTransport(
     { server, maxMessageBytes: MAX_MESSAGE_BYTES, maxLinks, ...more },
@@ -104,20 +104,24 @@ describe('garbage on the path of the peers', () => {
   );
 
   const afterJoining: [string, string | Buffer, string][] = [
-    ['random text', 'what is this', CLOSED.badMessage],
-    ['an event as text', '42["m","x"]', CLOSED.badMessage],
-    ['another event as text', '42["status"]', CLOSED.badMessage],
-    ['an event of Node itself as text', '42["error"]', CLOSED.badMessage],
-    ['an event with 5,000-deep nesting', `42["m",${nested('[', ']')}]`, CLOSED.badMessage],
-    ['an event with __proto__', '42["__proto__",{"__proto__":{"x":1}}]', CLOSED.badMessage],
-    ['an event that asks for an ack', '421["m"]', CLOSED.badMessage],
-    ['an event that announces attachments', '451-["m",{"_placeholder":true,"num":0}]', CLOSED.badMessage],
-    ['an ack', '431[]', CLOSED.badMessage],
-    ['a second connect', '40', CLOSED.badMessage],
-    ['a connect error', '44{"message":"no"}', CLOSED.byPeer],
-    ['an Engine.IO packet of no type', '9', CLOSED.badMessage],
-    ['an oversized message', Buffer.alloc(MAX_MESSAGE_BYTES + 1), CLOSED.tooLarge],
-    ['a polite disconnect', '41', CLOSED.byPeer],
+    ['random text', 'what is this', CLOSE_REASONS.badMessage],
+    ['an event as text', '42["m","x"]', CLOSE_REASONS.badMessage],
+    ['another event as text', '42["status"]', CLOSE_REASONS.badMessage],
+    ['an event of Node itself as text', '42["error"]', CLOSE_REASONS.badMessage],
+    ['an event with 5,000-deep nesting', `42["m",${nested('[', ']')}]`, CLOSE_REASONS.badMessage],
+    ['an event with __proto__', '42["__proto__",{"__proto__":{"x":1}}]', CLOSE_REASONS.badMessage],
+    ['an event that asks for an ack', '421["m"]', CLOSE_REASONS.badMessage],
+    [
+      'an event that announces attachments',
+      '451-["m",{"_placeholder":true,"num":0}]',
+      CLOSE_REASONS.badMessage,
+    ],
+    ['an ack', '431[]', CLOSE_REASONS.badMessage],
+    ['a second connect', '40', CLOSE_REASONS.badMessage],
+    ['a connect error', '44{"message":"no"}', CLOSE_REASONS.byPeer],
+    ['an Engine.IO packet of no type', '9', CLOSE_REASONS.badMessage],
+    ['an oversized message', Buffer.alloc(MAX_MESSAGE_BYTES + 1), CLOSE_REASONS.tooLarge],
+    ['a polite disconnect', '41', CLOSE_REASONS.byPeer],
   ];
   test.each(afterJoining)('%s on a link closes this link', async (_name, data, reason) => {
     const ws = await dialRaw(victim.port, true);
@@ -166,7 +170,7 @@ describe('garbage on the path of the peers', () => {
       victim.seen.links[1]?.messages.map((bytes) => Buffer.compare(bytes, all.shift() as Buffer)),
     ).toEqual([0, 0, 0, 0]);
     ws.close();
-    expect((await victim.seen.closedLink(1)).closed).toBe(CLOSED.byPeer);
+    expect((await victim.seen.closedLink(1)).closed).toBe(CLOSE_REASONS.byPeer);
   });
 
   test('frames that break WebSocket itself close the link', async () => {
@@ -174,14 +178,14 @@ describe('garbage on the path of the peers', () => {
     await victim.seen.link(1);
     const raw = (ws as unknown as { _socket: { write(data: Buffer): void } })._socket;
     raw.write(Buffer.from([0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff]));
-    expect((await victim.seen.closedLink(1)).closed).toBe(CLOSED.badMessage);
+    expect((await victim.seen.closedLink(1)).closed).toBe(CLOSE_REASONS.badMessage);
   });
 
   test('a connection that is reset is a lost link', async () => {
     const ws = await dialRaw(victim.port, true);
     await victim.seen.link(1);
     (ws as unknown as { _socket: { resetAndDestroy(): void } })._socket.resetAndDestroy();
-    expect((await victim.seen.closedLink(1)).closed).toBe(CLOSED.lost);
+    expect((await victim.seen.closedLink(1)).closed).toBe(CLOSE_REASONS.lost);
   });
 
   test('a length of almost 2^63 with nothing behind it is refused at once', async () => {
@@ -189,7 +193,7 @@ describe('garbage on the path of the peers', () => {
     await victim.seen.link(1);
     const raw = (ws as unknown as { _socket: { write(data: Buffer): void } })._socket;
     raw.write(Buffer.from([0x82, 0xff, 0x00, 0x1f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1, 2, 3, 4]));
-    expect((await victim.seen.closedLink(1)).closed).toBe(CLOSED.tooLarge);
+    expect((await victim.seen.closedLink(1)).closed).toBe(CLOSE_REASONS.tooLarge);
   });
 
   test('a Socket.IO client with the default parser gets nothing through', async () => {
@@ -237,7 +241,7 @@ describe('bounds', () => {
     await full.seen.link(1);
     third.transport.dial(full.url);
     await third.seen.until(() => third.seen.failures.length === 1);
-    expect(third.seen.failures).toEqual([{ url: full.url, reason: DIAL_FAILED.tooManyLinks }]);
+    expect(third.seen.failures).toEqual([{ url: full.url, reason: DIAL_FAILURES.tooManyLinks }]);
     expect(full.seen.links).toHaveLength(2);
 
     first.transport.close((await first.seen.link()).id, 'make room');

@@ -10,7 +10,7 @@ import type { StoreOpener } from '../../../src/runtime/open-store.js';
 import { LogStore } from '../../../src/storage/log-store.js';
 import { openMemory } from '../../../src/storage/open-store.js';
 import type { ReadableStore, Store } from '../../../src/storage/store.js';
-import { GuardedHttpServer } from '../../../src/net/http/http-server.js';
+import { StandaloneHttpServer } from '../../../src/net/http/standalone-server.js';
 import { eventually } from '../../tools/eventually.js';
 import { HeldDisk } from '../../tools/held-disk.js';
 
@@ -77,10 +77,10 @@ const opened: Keeper[] = [];
 async function start(disk: FakeDisk) {
   const notes: Note[] = [];
   const losses: RumeurError[] = [];
-  const http = new GuardedHttpServer({ host: '127.0.0.1', allowedHosts: [], allowedOrigins: [] });
+  const http = new StandaloneHttpServer({ host: '127.0.0.1', allowedHosts: [], allowedOrigins: [] });
   const keeper = new Keeper(await openFirst(disk, () => Promise.resolve()), {
     config: { ...parseConfig({ port: 0 }), dataDir: '/' },
-    place: { told: null },
+    ownAddress: { advertisedUrl: null },
     server: http,
     wallClock: Date.now,
     opener: disk,

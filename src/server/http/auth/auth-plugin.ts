@@ -33,7 +33,7 @@ export class HttpReception implements Reception {
     const { account } = pass.holder;
     const received: Received = { pass };
     this.#received.set(request, received);
-    this.#warden.perimeter.usedBy(request.socket, pass);
+    this.#warden.secureListener.setUser(request.socket, pass);
     // Ours, beside the many that a stream has.
     response.setMaxListeners(response.getMaxListeners() + 4);
     charge(account, request, response);
@@ -122,8 +122,8 @@ export class HttpReception implements Reception {
   }
 
   #withCookie(reply: FastifyReply, cookie: string): FastifyReply {
-    const { logins, perimeter } = this.#warden;
-    const isSecure = perimeter.visitorOf(reply.request.raw).scheme === 'https';
+    const { logins, secureListener } = this.#warden;
+    const isSecure = secureListener.resolveSource(reply.request.raw).scheme === 'https';
     return reply.header('cache-control', 'no-store').header('set-cookie', logins.header(cookie, isSecure));
   }
 }

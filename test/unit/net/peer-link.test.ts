@@ -8,7 +8,7 @@ const MB = 2 ** 20;
 function deaf(count: number): { send(): void; kept(): number; closed: readonly string[] } {
   const closed: string[] = [];
   const owner = {
-    spoke: () => undefined,
+    firstMessage: () => undefined,
     received: () => undefined,
     closed: (_: LinkId, reason: string) => closed.push(reason),
   };

@@ -7,17 +7,17 @@ import type { Config } from '../config/config.js';
 const DAY_MS = 86_400_000;
 /** Apple's systems take no more than 825 days. */
 const VALID_MS = 730 * DAY_MS;
-const RENEWED_BEFORE_MS = 90 * DAY_MS;
+const RENEW_BEFORE_MS = 90 * DAY_MS;
 
 /** Of this machine, those that other machines may reach; IPv4 first. */
-export const ownAddresses = (): string[] =>
+export const listOwnAddresses = (): string[] =>
   Object.values(networkInterfaces())
     .flatMap((addresses = []) => addresses.filter(({ internal, scopeid }) => !internal && !scopeid))
     .map(({ address }) => address)
     .sort((a, b) => isIP(a) - isIP(b));
 
 /** What the config calls this peer, of what a certificate can hold. */
-function namesIn({ host, advertise, allowedHosts }: Config): string[] {
+function listConfiguredNames({ host, advertise, allowedHosts }: Config): string[] {
   const advertised = advertise === undefined ? [] : [new URL(advertise).hostname.replace(/^\[|\]$/g, '')];
   return [...(isAnywhere(host) ? [] : [host]), ...advertised, ...allowedHosts].filter(isName);
 }
@@ -28,28 +28,28 @@ const isName = (name: string): boolean => /^[\w.:-]+$/.test(name);
  * The certificate that a peer makes for its key: the former one as long as that will do, as clients may hold a copy. Other members
  * look at neither its dates nor its names.
  */
-export async function ownCertificate(
+export async function ensureOwnCertificate(
   config: Config,
   key: string,
   former: string,
   now: number,
 ): Promise<string> {
-  const named = namesIn(config);
-  if (willDo(former, key, named, now)) return former;
-  const { selfSigned } = await import('./self-signed.js');
+  const named = listConfiguredNames(config);
+  if (isStillValid(former, key, named, now)) return former;
+  const { createSelfSignedCertificate } = await import('./self-signed-certificate.js');
   const names = new Set(
-    [...named, 'localhost', '127.0.0.1', '::1', hostname(), ...ownAddresses()].filter(isName),
+    [...named, 'localhost', '127.0.0.1', '::1', hostname(), ...listOwnAddresses()].filter(isName),
   );
-  return selfSigned(key, [...names], new Date(now - DAY_MS), new Date(now + VALID_MS));
+  return createSelfSignedCertificate(key, [...names], new Date(now - DAY_MS), new Date(now + VALID_MS));
 }
 
-function willDo(pem: string, key: string, names: readonly string[], now: number): boolean {
+function isStillValid(pem: string, key: string, names: readonly string[], now: number): boolean {
   try {
     const found = new X509Certificate(pem);
     return (
       found.checkPrivateKey(createPrivateKey(key)) &&
       Date.parse(found.validFrom) <= now &&
-      now < Date.parse(found.validTo) - RENEWED_BEFORE_MS &&
+      now < Date.parse(found.validTo) - RENEW_BEFORE_MS &&
       names.every((name) => (isIP(name) ? found.checkIP(name) : found.checkHost(name)) !== undefined)
     );
   } catch {

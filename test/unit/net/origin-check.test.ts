@@ -1,9 +1,13 @@
 import { describe, expect, test } from '@jest/globals';
 import fc, { anyCharacter } from '../../tools/properties.js';
 
-import { createGuard, MAX_HEADERS, type GuardOptions } from '../../../src/net/http/origin-check.js';
+import {
+  createOriginCheck,
+  MAX_HEADERS,
+  type OriginCheckOptions,
+} from '../../../src/net/http/origin-check.js';
 
-const options: GuardOptions = {
+const options: OriginCheckOptions = {
   host: 'Box.lan',
   advertise: 'https://peer.example:8443',
   allowedHosts: ['other.example', 'ported.example:9000', 'dotted.example.'],
@@ -15,7 +19,7 @@ const options: GuardOptions = {
     '*',
   ],
 };
-const guard = createGuard(options);
+const guard = createOriginCheck(options);
 /** A host with a port stands for a request to it; further fields follow. */
 const ask = (host: string, ...more: string[]): boolean => guard(['Host', host, ...more]).ok;
 
@@ -87,7 +91,7 @@ describe('Host', () => {
   });
 
   test('with nothing configured, names of others are refused', () => {
-    const plain = createGuard({ host: '0.0.0.0' });
+    const plain = createOriginCheck({ host: '0.0.0.0' });
     expect(plain(['Host', 'localhost:1']).ok).toBe(true);
     expect(plain(['Host', '0.0.0.0:1']).ok).toBe(true);
     expect(plain(['Host', 'box.lan']).ok).toBe(false);

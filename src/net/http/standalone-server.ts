@@ -1,16 +1,17 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { toRumeurError } from '../../model/base/errors.js';
-import { type Address, Doors, type DoorsOptions, isForPeers } from './http-mux.js';
-import { createGuard, MAX_HEADERS, type GuardOptions } from './origin-check.js';
+import { type ListenAddress, HttpMux, type HttpMuxOptions, isPeerRequest } from './http-mux.js';
+import { createOriginCheck, MAX_HEADERS, type OriginCheckOptions } from './origin-check.js';
 import { listenError } from './listen-error.js';
 import { normalizeTarget } from './request-target.js';
-import { Silent } from './idle-connections.js';
-import { inTurn } from './pipelining.js';
-import type { Fence } from './connection-filter.js';
+import { IdleConnections } from '../idle-connections.js';
+import { runInRequestOrder } from './pipelining.js';
+import type { ConnectionFilter } from './connection-filter.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 
-export interface GuardedHttpServerOptions extends GuardOptions, Omit<DoorsOptions, 'judge'> {
+export interface StandaloneHttpServerOptions
+  extends OriginCheckOptions, Omit<HttpMuxOptions, 'checkRequest'> {
   /**
    * The limit for the connections of peers and clients together; default 1,200. At the limit, the server
    * closes a connection that has sent no request (at a secure peer: no token), or else the longest idle one.
@@ -31,22 +32,22 @@ const KEEP_ALIVE_MS = 620_000;
 const MAX_HEADER_BYTES = 16_384;
 
 /** The HTTP server of a peer that has a port of its own. */
-export class GuardedHttpServer extends Doors {
+export class StandaloneHttpServer extends HttpMux {
   readonly #server: Server;
   #host = '';
   readonly #sockets = new Set<Socket>();
-  readonly #silent = new Silent<Socket>();
+  readonly #silent = new IdleConnections<Socket>();
   /**
    * Keep-alive connections between two requests. They are closed early if a new connection needs the slot.
    */
-  readonly #idle = new Silent<Socket>();
+  readonly #idle = new IdleConnections<Socket>();
   readonly #maxConnections: number;
   readonly #closeGraceMs: number;
   #closed: Promise<void> | undefined;
 
-  constructor(options: GuardedHttpServerOptions) {
-    const guard = createGuard(options);
-    super({ ...options, judge: ({ rawHeaders }) => guard(rawHeaders) });
+  constructor(options: StandaloneHttpServerOptions) {
+    const checkOrigin = createOriginCheck(options);
+    super({ ...options, checkRequest: ({ rawHeaders }) => checkOrigin(rawHeaders) });
     this.#closeGraceMs = options.closeGraceMs ?? 300;
     this.#maxConnections = options.maxConnections ?? 1200;
     this.#server = createServer({
@@ -57,7 +58,7 @@ export class GuardedHttpServer extends Doors {
     });
     // Node leaves out the fields beyond without a word: one more than the guard takes, so that it notices.
     this.#server.maxHeadersCount = MAX_HEADERS + 1;
-    if (options.fence) this.#putBehind(options.fence);
+    if (options.connectionFilter) this.#installFilter(options.connectionFilter);
     else this.#server.on('connection', (socket) => this.#track(socket));
     this.#server.on('request', (request, response) => this.#receive(request, response));
     // Asks for the body only when a handler reads it, so a rejected client uploads nothing (RFC 9110,
@@ -70,26 +71,27 @@ export class GuardedHttpServer extends Doors {
     });
     // Node would answer any number of them, past all bounds.
     this.#server.on('checkExpectation', (request, response) => {
-      options.fence?.wasted(request);
+      options.connectionFilter?.recordRejected(request);
       response.writeHead(417, { connection: 'close' }).end();
     });
     this.#server.on('upgrade', (request, socket, head) => {
-      this.#idle.forget(request.socket);
+      this.#idle.delete(request.socket);
       normalizeTarget(request);
       const hasLeft = this.upgrade(this.#server, request, socket, head);
       // Who says that he is a peer has a deadline of his own.
-      if (!options.fence || (hasLeft && isForPeers(request))) this.#silent.forget(request.socket);
+      if (!options.connectionFilter || (hasLeft && isPeerRequest(request)))
+        this.#silent.delete(request.socket);
     });
   }
 
   #receive(request: IncomingMessage, response: ServerResponse): void {
-    const [{ socket }, { fence }] = [request, this.options];
-    if (!fence) this.#silent.forget(socket);
+    const [{ socket }, { connectionFilter }] = [request, this.options];
+    if (!connectionFilter) this.#silent.delete(socket);
     normalizeTarget(request);
-    inTurn(response, fence, () => {
-      this.#idle.forget(socket);
+    runInRequestOrder(response, connectionFilter, () => {
+      this.#idle.delete(socket);
       response.on('finish', () => {
-        if (!socket.destroyed) this.#idle.came(socket);
+        if (!socket.destroyed) this.#idle.add(socket);
       });
       this.request(request, response);
     });
@@ -118,7 +120,7 @@ export class GuardedHttpServer extends Doors {
     tables.register('connections', this.#maxConnections, () => this.#sockets.size);
   }
 
-  get address(): Address | undefined {
+  get address(): ListenAddress | undefined {
     const { port } = (this.#server.address() as AddressInfo | null) ?? {};
     return port === undefined ? undefined : { scheme: 'http', host: this.#host, port };
   }
@@ -144,13 +146,13 @@ export class GuardedHttpServer extends Doors {
   }
 
   /** Gets between the server and its parser. A listener of our own would not do: only a server that listens keeps its time-outs. */
-  #putBehind(fence: Fence): void {
+  #installFilter(connectionFilter: ConnectionFilter): void {
     const parsers = this.#server.listeners('connection');
     const parse = (socket: Socket): void =>
       parsers.forEach((parser) => void parser.call(this.#server, socket));
     this.#server.removeAllListeners('connection').on('connection', (plain: Socket) => {
       if (this.#sockets.has(plain)) return parse(plain);
-      const mayStay = fence.receive(plain, (socket) => {
+      const mayStay = connectionFilter.accept(plain, (socket) => {
         if (socket !== plain) {
           this.#forget(plain);
           this.#track(socket);
@@ -164,14 +166,14 @@ export class GuardedHttpServer extends Doors {
 
   #forget(socket: Socket): void {
     this.#sockets.delete(socket);
-    this.#silent.forget(socket);
-    this.#idle.forget(socket);
+    this.#silent.delete(socket);
+    this.#idle.delete(socket);
   }
 
-  #takeStranger(): Socket | undefined {
+  #takeUnauthenticated(): Socket | undefined {
     for (;;) {
       const oldest = this.#silent.takeOldest();
-      if (!oldest || this.options.fence?.isKnown(oldest) !== true) return oldest;
+      if (!oldest || this.options.connectionFilter?.isAuthenticated(oldest) !== true) return oldest;
     }
   }
 
@@ -181,11 +183,11 @@ export class GuardedHttpServer extends Doors {
     // Every error is followed by close; without a listener one on an upgraded socket would end the process.
     socket.on('error', () => undefined);
     const isFull = this.#sockets.size >= this.#maxConnections;
-    const toGo = isFull ? (this.#takeStranger() ?? this.#idle.takeOldest() ?? socket) : undefined;
-    if (toGo) this.#forget(toGo.destroy());
-    if (toGo === socket) return;
+    const evicted = isFull ? (this.#takeUnauthenticated() ?? this.#idle.takeOldest() ?? socket) : undefined;
+    if (evicted) this.#forget(evicted.destroy());
+    if (evicted === socket) return;
     this.#sockets.add(socket);
-    this.#silent.came(socket);
+    this.#silent.add(socket);
     socket.once('close', () => this.#forget(socket));
   }
 }

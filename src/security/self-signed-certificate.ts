@@ -11,7 +11,7 @@ const extension = (extnID: string, value: unknown): x509.Extension =>
   new x509.Extension({ extnID, extnValue: new OctetString(AsnConvert.serialize(value)) });
 
 /** A certificate in PEM (RFC 5280) for these host names and addresses. It is no CA's: who trusts it trusts nothing else by that. */
-export function selfSigned(
+export function createSelfSignedCertificate(
   keyPem: string,
   names: readonly string[],
   notBefore: Date,

@@ -5,9 +5,9 @@ import { afterEach, describe, expect, test } from '@jest/globals';
 import { Server as SocketIoServer } from 'socket.io';
 import { WebSocketServer, type WebSocket } from 'ws';
 
-import { GuardedHttpServer } from '../../../src/net/http/http-server.js';
-import { CLOSED, DIAL_FAILED } from '../../../src/net/disconnect-reasons.js';
-import { SocketIoTransport } from '../../../src/net/socket-io.js';
+import { StandaloneHttpServer } from '../../../src/net/http/standalone-server.js';
+import { CLOSE_REASONS, DIAL_FAILURES } from '../../../src/net/disconnect-reasons.js';
+import { SocketIoTransport } from '../../../src/net/socket-io-transport.js';
 import { Recorder } from '../../compliance/transport.recorder.js';
 
 const disposals: (() => unknown)[] = [];
@@ -70,12 +70,12 @@ describe('why a dial failed', () => {
     const url = await serve(server);
     await new Promise((resolve) => server.close(resolve));
     disposals.pop();
-    expect(await failureOf(url)).toBe(DIAL_FAILED.refused);
-    expect(await failureOf(url.replace('127.0.0.1', 'localhost'))).toBe(DIAL_FAILED.refused);
+    expect(await failureOf(url)).toBe(DIAL_FAILURES.refused);
+    expect(await failureOf(url.replace('127.0.0.1', 'localhost'))).toBe(DIAL_FAILURES.refused);
   });
 
   test('the host name is unknown', async () => {
-    expect(await failureOf('http://no-such-host.invalid:3001')).toBe(DIAL_FAILED.nameUnknown);
+    expect(await failureOf('http://no-such-host.invalid:3001')).toBe(DIAL_FAILURES.nameUnknown);
   });
 
   test('something accepts and says nothing: the bound of the whole dial', async () => {
@@ -84,19 +84,19 @@ describe('why a dial failed', () => {
     const stuck = await serveWebSocket((ws) => ws.send(HANDSHAKE));
     const from = performance.now();
     expect(await Promise.all([silent, mute, stuck].map((url) => failureOf(url, 300)))).toEqual(
-      Array.from({ length: 3 }, () => DIAL_FAILED.timeout),
+      Array.from({ length: 3 }, () => DIAL_FAILURES.timeout),
     );
     expect(performance.now() - from).toBeLessThan(2000);
   });
 
   test('something accepts and closes', async () => {
-    expect(await failureOf(await serve(createServer((socket) => socket.end())))).toBe(DIAL_FAILED.hungUp);
+    expect(await failureOf(await serve(createServer((socket) => socket.end())))).toBe(DIAL_FAILURES.hungUp);
     expect(
       await failureOf(
         await serve(createServer((socket) => socket.once('data', () => socket.resetAndDestroy()))),
       ),
-    ).toBe(DIAL_FAILED.hungUp);
-    expect(await failureOf(await serveWebSocket((ws) => ws.close()))).toBe(DIAL_FAILED.hungUp);
+    ).toBe(DIAL_FAILURES.hungUp);
+    expect(await failureOf(await serveWebSocket((ws) => ws.close()))).toBe(DIAL_FAILURES.hungUp);
   });
 
   test.each([200, 301, 400, 404, 500])('an HTTP server that answers %d is no peer', async (status) => {
@@ -105,13 +105,13 @@ describe('why a dial failed', () => {
         response.writeHead(status, { location: '/elsewhere' }).end('hello'),
       ),
     );
-    expect(await failureOf(url)).toBe(DIAL_FAILED.notAPeer);
+    expect(await failureOf(url)).toBe(DIAL_FAILURES.notAPeer);
   });
 
   test('a server that does not speak HTTP is no peer', async () => {
     expect(
       await failureOf(await serve(createServer((socket) => socket.end('220 mail.example ESMTP\r\n')))),
-    ).toBe(DIAL_FAILED.notAPeer);
+    ).toBe(DIAL_FAILURES.notAPeer);
   });
 
   test('the guard of the other side refuses the name that we dialled', async () => {
@@ -119,7 +119,7 @@ describe('why a dial failed', () => {
     server.on('upgrade', (_request, socket) =>
       socket.end('HTTP/1.1 403 Forbidden\r\nconnection: close\r\n\r\n'),
     );
-    expect(await failureOf(await serve(server))).toBe(DIAL_FAILED.forbidden);
+    expect(await failureOf(await serve(server))).toBe(DIAL_FAILURES.forbidden);
   });
 
   test('a Socket.IO server of others, even on our path, is no peer', async () => {
@@ -128,22 +128,22 @@ describe('why a dial failed', () => {
     others.on('connection', (socket) => socket.emit('hello', { a: 1 }));
     const url = await serve(http);
     disposals.push(() => others.close());
-    expect(await failureOf(url)).toBe(DIAL_FAILED.notAPeer);
+    expect(await failureOf(url)).toBe(DIAL_FAILURES.notAPeer);
   });
 
   test('a TLS server cannot be dialled as http, nor an HTTP server as https', async () => {
     const url = await serve(createHttpServer());
-    expect(await failureOf(url.replace('http:', 'https:'))).toBe(DIAL_FAILED.notAPeer);
+    expect(await failureOf(url.replace('http:', 'https:'))).toBe(DIAL_FAILURES.notAPeer);
   });
 
   test('a guard that does not know the name we dial says forbidden', async () => {
-    const server = new GuardedHttpServer({ host: '127.0.0.1' });
+    const server = new StandaloneHttpServer({ host: '127.0.0.1' });
     const port = await server.listen('127.0.0.1', 0);
     disposals.push(() => server.close());
     // What passes the guard finds a peer that is about to open, and then a server that is none.
-    expect(await failureOf(`http://localhost:${port}`)).toBe(DIAL_FAILED.notReady);
+    expect(await failureOf(`http://localhost:${port}`)).toBe(DIAL_FAILURES.notReady);
     server.mount('/elsewhere/');
-    expect(await failureOf(`http://localhost:${port}`)).toBe(DIAL_FAILED.notAPeer);
+    expect(await failureOf(`http://localhost:${port}`)).toBe(DIAL_FAILURES.notAPeer);
   });
 });
 
@@ -173,19 +173,19 @@ describe('hostile servers', () => {
     const reason = await failureOf(url, 1000);
     // Bytes before the handshake are ignored, like those that say nothing at all.
     expect([
-      DIAL_FAILED.notAPeer,
-      DIAL_FAILED.hungUp,
-      ...(name === 'bytes' ? [DIAL_FAILED.timeout] : []),
+      DIAL_FAILURES.notAPeer,
+      DIAL_FAILURES.hungUp,
+      ...(name === 'bytes' ? [DIAL_FAILURES.timeout] : []),
     ]).toContain(reason);
   });
 
   const later: [string, (string | Buffer)[], string][] = [
-    ['text', ['nonsense'], CLOSED.badMessage],
-    ['an event as text', ['42["m","x"]'], CLOSED.badMessage],
-    ['a second connect', ['40{"sid":"b"}'], CLOSED.badMessage],
-    ['a second handshake that is broken', ['0{'], CLOSED.badMessage],
-    ['an oversized message', [Buffer.alloc(20_000)], CLOSED.tooLarge],
-    ['a disconnect', ['41'], CLOSED.byPeer],
+    ['text', ['nonsense'], CLOSE_REASONS.badMessage],
+    ['an event as text', ['42["m","x"]'], CLOSE_REASONS.badMessage],
+    ['a second connect', ['40{"sid":"b"}'], CLOSE_REASONS.badMessage],
+    ['a second handshake that is broken', ['0{'], CLOSE_REASONS.badMessage],
+    ['an oversized message', [Buffer.alloc(20_000)], CLOSE_REASONS.tooLarge],
+    ['a disconnect', ['41'], CLOSE_REASONS.byPeer],
   ];
   test.each(later)('%s on an open link closes it', async (_name, packets, reason) => {
     const url = await serveWebSocket((ws) => {
@@ -208,7 +208,7 @@ describe('hostile servers', () => {
 
 test('dials to many places at once do not hinder each other', async () => {
   const silent = await serve(createServer());
-  const server = new GuardedHttpServer({ host: '127.0.0.1' });
+  const server = new StandaloneHttpServer({ host: '127.0.0.1' });
   const there = new Recorder();
   const listener = new SocketIoTransport({ server }, there);
   const port = await server.listen('127.0.0.1', 0);
@@ -223,6 +223,6 @@ test('dials to many places at once do not hinder each other', async () => {
   const from = performance.now();
   await transport.stop();
   expect(performance.now() - from).toBeLessThan(1000);
-  expect(seen.failures).toEqual([{ url: silent, reason: DIAL_FAILED.stopped }]);
-  expect(seen.links[0]?.closed).toBe(CLOSED.stopped);
+  expect(seen.failures).toEqual([{ url: silent, reason: DIAL_FAILURES.stopped }]);
+  expect(seen.links[0]?.closed).toBe(CLOSE_REASONS.stopped);
 });

@@ -2,19 +2,19 @@
 const GRACE_MS = 1_000;
 
 /**
- * Those who have come and said nothing yet. A place is for who uses it: when all are taken, who has been silent for longest
- * makes room for one more.
+ * Tracks idle connections, oldest first. A server at its connection limit closes the oldest one to admit a
+ * new one.
  */
-export class Silent<T> {
+export class IdleConnections<T> {
   readonly #since = new Map<T, number>();
 
-  came(one: T): void {
-    this.#since.set(one, performance.now());
+  add(connection: T): void {
+    this.#since.set(connection, performance.now());
   }
 
   /** It has said something, or is gone. */
-  forget(one: T): void {
-    this.#since.delete(one);
+  delete(connection: T): void {
+    this.#since.delete(connection);
   }
 
   /** Takes out who is to go; `undefined` where nobody has been silent for long. */

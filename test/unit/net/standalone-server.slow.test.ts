@@ -6,9 +6,9 @@ import { Server } from 'socket.io';
 import { io, type Socket as Client } from 'socket.io-client';
 
 import { RumeurError } from '../../../src/model/base/errors.js';
-import { GuardedHttpServer } from '../../../src/net/http/http-server.js';
+import { StandaloneHttpServer } from '../../../src/net/http/standalone-server.js';
 import { listenError } from '../../../src/net/http/listen-error.js';
-import { SocketIoTransport } from '../../../src/net/socket-io.js';
+import { SocketIoTransport } from '../../../src/net/socket-io-transport.js';
 import { Recorder } from '../../compliance/transport.recorder.js';
 import { eventually } from '../../tools/eventually.js';
 import { closing, exchange, open, request, upgrade } from './raw-http.js';
@@ -19,7 +19,7 @@ const PEERS_WEBSOCKET = '/rumeur/?EIO=4&transport=websocket';
 const BUNDLE = '/socket.io/socket.io.js';
 
 describe('GuardedHttpServer', () => {
-  let server: GuardedHttpServer;
+  let server: StandaloneHttpServer;
   let clients: Server;
   let transport: SocketIoTransport;
   let port: number;
@@ -28,7 +28,7 @@ describe('GuardedHttpServer', () => {
   const opened: Client[] = [];
 
   beforeEach(async () => {
-    server = new GuardedHttpServer({
+    server = new StandaloneHttpServer({
       host: '127.0.0.1',
       allowedOrigins: ['http://app.example'],
       onError: (error) => errors.push(error),
@@ -204,7 +204,7 @@ describe('GuardedHttpServer', () => {
   });
 
   test('connections beyond the bound are closed, and there is room again when one ends', async () => {
-    const small = new GuardedHttpServer({ host: '127.0.0.1', maxConnections: 2 });
+    const small = new StandaloneHttpServer({ host: '127.0.0.1', maxConnections: 2 });
     small.mount('/').on('request', (_request, response) => response.end());
     small.mount('/socket.io/');
     const smallPort = await small.listen('127.0.0.1', 0);
@@ -221,7 +221,7 @@ describe('GuardedHttpServer', () => {
   });
 
   test('connections that ask for nothing make room', async () => {
-    const small = new GuardedHttpServer({ host: '127.0.0.1', maxConnections: 2 });
+    const small = new StandaloneHttpServer({ host: '127.0.0.1', maxConnections: 2 });
     small.mount('/').on('request', (_request, response) => response.end());
     small.mount('/socket.io/');
     const smallPort = await small.listen('127.0.0.1', 0);
@@ -235,7 +235,7 @@ describe('GuardedHttpServer', () => {
   });
 
   test('an idle keep-alive connection gives its slot to a new connection, and a busy one does not', async () => {
-    const small = new GuardedHttpServer({ host: '127.0.0.1', maxConnections: 2 });
+    const small = new StandaloneHttpServer({ host: '127.0.0.1', maxConnections: 2 });
     small
       .mount('/')
       .on('request', ({ url }, response) => (url === '/stream' ? response.write('.') : response.end()));
@@ -270,7 +270,7 @@ describe('GuardedHttpServer', () => {
 
 describe('listen', () => {
   const failure = async (host: string, port: number): Promise<RumeurError> => {
-    const server = new GuardedHttpServer({ host });
+    const server = new StandaloneHttpServer({ host });
     try {
       await server.listen(host, port);
     } catch (error) {
@@ -303,13 +303,13 @@ describe('listen', () => {
   });
 
   test('port is 0 before, actual while, and 0 after listening; close before listen is fine', async () => {
-    const server = new GuardedHttpServer({ host: '127.0.0.1' });
+    const server = new StandaloneHttpServer({ host: '127.0.0.1' });
     expect(server.port).toBe(0);
     expect(await server.listen('127.0.0.1', 0)).toBe(server.port);
     expect(server.port).toBeGreaterThan(0);
     await server.close();
     expect(server.port).toBe(0);
-    await new GuardedHttpServer({ host: '127.0.0.1' }).close();
+    await new StandaloneHttpServer({ host: '127.0.0.1' }).close();
   });
 });
 

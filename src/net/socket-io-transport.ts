@@ -2,13 +2,13 @@ import type { Server as HttpServer } from 'node:http';
 import type { Server } from 'socket.io';
 import type { LinkId } from '../model/base/ids.js';
 import { dialPeer } from './peer-dial.js';
-import { PeerLink, type Wire } from './peer-link.js';
+import { PeerLink, type PeerConnection } from './peer-link.js';
 import { createPeerServer } from './peer-server.js';
-import { CLOSED, DIAL_FAILED } from './disconnect-reasons.js';
-import { Silent } from './http/idle-connections.js';
-import type { Direction, Transport, TransportEvents } from './transport.js';
+import { CLOSE_REASONS, DIAL_FAILURES } from './disconnect-reasons.js';
+import { IdleConnections } from './idle-connections.js';
+import type { LinkDirection, Transport, TransportEvents } from './transport.js';
 import { PEERS_PATH } from './paths.js';
-import type { Seals } from './secure-channel-provider.js';
+import type { SecureChannelProvider } from './secure-channel-provider.js';
 import type { Duplex } from 'node:stream';
 import { findLargest } from '../model/base/table-registry.js';
 
@@ -23,7 +23,7 @@ export interface SocketIoTransportOptions {
   /** Where others reach us; without it we only dial. */
   server?: LinkServer;
   /** In a secure cluster. */
-  seals?: Seals | undefined;
+  secureChannels?: SecureChannelProvider | undefined;
   /** A longer message closes its link on the receiving side. Default 17 MiB. */
   maxMessageBytes?: number;
   /** Incoming links at most; dialled ones do not count. Default 64. */
@@ -46,10 +46,10 @@ export class SocketIoTransport implements Transport {
   readonly #dials = new Map<string, (reason: string) => void>();
   readonly #server: Server | undefined;
   readonly #mounts: LinkServer | undefined;
-  readonly #seals: Seals | undefined;
+  readonly #secureChannels: SecureChannelProvider | undefined;
   #incoming = 0;
   /** Links that were dialled by others and have brought nothing yet. */
-  readonly #silent = new Silent<PeerLink>();
+  readonly #silent = new IdleConnections<PeerLink>();
   #stopped: Promise<void> | undefined;
   #whenIdle: (() => void) | undefined;
 
@@ -60,13 +60,14 @@ export class SocketIoTransport implements Transport {
     this.#closeGraceMs = options.closeGraceMs ?? 1000;
     const maxLinks = options.maxLinks ?? 64;
     this.#mounts = options.server;
-    this.#seals = options.seals;
+    this.#secureChannels = options.secureChannels;
     this.#server =
       options.server &&
       createPeerServer(options.server.mount(PEERS_PATH), {
         maxMessageBytes: this.#maxMessageBytes,
         maxLinks,
-        hasRoom: () => this.#stopped === undefined && (this.#incoming < maxLinks || this.#makesRoom()),
+        hasCapacity: () =>
+          this.#stopped === undefined && (this.#incoming < maxLinks || this.#evictIdleLink()),
         open: (wire, connection) => this.#open('in', wire, connection),
       });
   }
@@ -76,7 +77,7 @@ export class SocketIoTransport implements Transport {
     const options = {
       timeoutMs: this.#dialTimeoutMs,
       maxMessageBytes: this.#maxMessageBytes,
-      seals: this.#seals,
+      secureChannels: this.#secureChannels,
     };
     const end = dialPeer(url, options, {
       connected: (wire, connection) => {
@@ -90,7 +91,7 @@ export class SocketIoTransport implements Transport {
       },
     });
     this.#dials.set(url, end);
-    if (this.#stopped !== undefined) end(DIAL_FAILED.stopped);
+    if (this.#stopped !== undefined) end(DIAL_FAILURES.stopped);
   }
 
   send(link: LinkId, bytes: Uint8Array): void {
@@ -128,8 +129,8 @@ export class SocketIoTransport implements Transport {
   async #stop(): Promise<void> {
     this.#mounts?.unmount(PEERS_PATH);
     const idle = new Promise<void>((resolve) => (this.#whenIdle = resolve));
-    for (const end of this.#dials.values()) end(DIAL_FAILED.stopped);
-    for (const link of this.#links.values()) link.close(CLOSED.stopped);
+    for (const end of this.#dials.values()) end(DIAL_FAILURES.stopped);
+    for (const link of this.#links.values()) link.close(CLOSE_REASONS.stopped);
     this.#checkIdle();
     await idle;
     await this.#server?.close();
@@ -139,36 +140,41 @@ export class SocketIoTransport implements Transport {
     if (this.#links.size === 0 && this.#dials.size === 0) this.#whenIdle?.();
   }
 
-  #open(direction: Direction, wire: Wire, connection: Duplex | undefined, url?: string): PeerLink {
+  #open(
+    direction: LinkDirection,
+    wire: PeerConnection,
+    connection: Duplex | undefined,
+    url?: string,
+  ): PeerLink {
     const link = new PeerLink(++this.#lastLink as LinkId, direction, wire, this.#owner, this.#closeGraceMs);
     this.#links.set(link.id, link);
     if (direction === 'in') {
       this.#incoming++;
-      this.#silent.came(link);
+      this.#silent.add(link);
     }
     this.#events.opened(
       link.id,
       direction,
       wire.remote,
       url,
-      connection && this.#seals?.provenOn(connection),
+      connection && this.#secureChannels?.getIdentity(connection),
     );
     return link;
   }
 
-  #makesRoom(): boolean {
+  #evictIdleLink(): boolean {
     const oldest = this.#silent.takeOldest();
-    oldest?.close(CLOSED.silent);
+    oldest?.close(CLOSE_REASONS.silent);
     return oldest !== undefined;
   }
 
   readonly #owner = {
-    spoke: (link: PeerLink): void => this.#silent.forget(link),
+    firstMessage: (link: PeerLink): void => this.#silent.delete(link),
     received: (link: LinkId, bytes: Uint8Array): void => this.#events.received(link, bytes),
     closed: (id: LinkId, reason: string): void => {
       const link = this.#links.get(id);
       if (link?.direction === 'in') this.#incoming--;
-      if (link) this.#silent.forget(link);
+      if (link) this.#silent.delete(link);
       this.#links.delete(id);
       this.#events.closed(id, reason);
       this.#checkIdle();
