@@ -1,4 +1,4 @@
-import { isRecord } from './client.js';
+import { isRecord } from '../src/client/connection-errors.js';
 import type { CommandContext } from './command.js';
 import { note, print } from './output.js';
 

@@ -10,12 +10,12 @@ import {
 import { findingsOf } from '../console/network/health-checks.js';
 import { BEHIND_MS } from '../src/services/diagnostics/metrics-recorder.js';
 import type { ClusterStatus } from '../src/contract/types/diagnostics.js';
-import type { PeerClient } from './client.js';
+import type { Connection } from '../src/client/connection.js';
 import { shownName } from './output.js';
 import { table } from './format/table.js';
 
 /** Queries all peers. If one lags, queries again after a second to rule out writes that are in transit. */
-export async function fetchClusterStatus(client: PeerClient): Promise<ClusterStatus> {
+export async function fetchClusterStatus(client: Connection): Promise<ClusterStatus> {
   const query = async (): Promise<ClusterStatus> =>
     (await client.call('clusterStatus', {})).value as ClusterStatus;
   const first = await query();

@@ -1,5 +1,5 @@
 import { RumeurError } from '../src/model/base/errors.js';
-import { isRecord } from './client.js';
+import { isRecord } from '../src/client/connection-errors.js';
 import { required, parseCommitFlags, type CommandContext } from './command.js';
 import { print } from './output.js';
 import { ttlOption } from './ttl.js';

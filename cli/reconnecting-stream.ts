@@ -1,5 +1,7 @@
 import { toRumeurError } from '../src/model/base/errors.js';
-import { bodyError, isRecord, type PeerClient } from './client.js';
+import type { Connection } from '../src/client/connection.js';
+import { isRecord } from '../src/client/connection-errors.js';
+import { keepConnected, pauseReading } from './client.js';
 import { note } from './output.js';
 import type { Session } from './session.js';
 
@@ -10,7 +12,7 @@ export interface Following {
   /** In which event the peer tells. */
   readonly event: string;
   /** Asks for it; again after each loss of the connection. */
-  readonly begin: (client: PeerClient) => Promise<void>;
+  readonly begin: (client: Connection) => Promise<void>;
   /** Returns the text to print for one event; may be empty. */
   readonly show: (body: unknown) => string;
   /** What is said when the connection is back. */
@@ -25,17 +27,17 @@ export interface Following {
  */
 export async function follow(session: Session, following: Following): Promise<void> {
   const { event, begin, show, again } = following;
-  const client = await session.connect({ reconnect: true });
+  const client = await session.connect();
   await new Promise<void>((resolve, reject) => {
     process.once('SIGINT', resolve);
     process.once('SIGTERM', resolve);
     let resume: (() => void) | undefined;
     let isAskDeferred = false;
-    client.on(event, (body) => {
+    client.socket.on(event, (body) => {
       try {
         const text = show(body);
         if (text !== '') process.stdout.write(text);
-        if (process.stdout.writableLength > MAX_BUFFERED_BYTES) resume ??= client.pause();
+        if (process.stdout.writableLength > MAX_BUFFERED_BYTES) resume ??= pauseReading(client);
       } catch (thrown) {
         reject(toRumeurError(thrown));
       }
@@ -54,19 +56,19 @@ export async function follow(session: Session, following: Following): Promise<vo
         if (error.code !== 'PEER_UNREACHABLE') reject(error);
       });
     };
-    client.on('failed', (failure) => {
-      const error = bodyError(isRecord(failure) ? failure['error'] : failure, `${event} failed`);
+    client.socket.on('failed', (failure) => {
+      const error = client.parseError(isRecord(failure) ? failure['error'] : failure);
       if (following.isOver?.(error) === false) ask();
       else reject(error);
     });
-    client.onConnection(
-      () => note(`lost the connection to ${client.url}; connecting again`),
-      () => {
+    keepConnected(client, {
+      onLost: () => note(`lost the connection to ${client.url}; connecting again`),
+      onRestored: () => {
         note(`connected to ${client.url} again; ${again}`);
         ask();
       },
-      reject,
-    );
+      onRefused: reject,
+    });
     ask();
   });
 }

@@ -2,7 +2,8 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { RumeurError } from '../src/model/base/errors.js';
 import type { Config } from '../src/config/config.js';
-import type { Answer, PeerClient } from './client.js';
+import type { Connection } from '../src/client/connection.js';
+import type { Reply } from '../src/contract/operation.js';
 import { findConfig, targetOfChecked, targetOfConfig, targetOfUrl, type Target } from './target-peer.js';
 import { SELF } from './program-name.js';
 import { needsTls, type Proofs, proofsFor } from './security/credentials.js';
@@ -30,7 +31,7 @@ export class Session {
   /** The config as the user wrote it. */
   readonly #config: string | undefined;
   readonly #defaultUrl: string | undefined;
-  #client: PeerClient | undefined;
+  #client: Connection | undefined;
 
   constructor(config: string | undefined, options: GlobalOptions, defaultUrl: string | undefined) {
     this.#config = config;
@@ -91,17 +92,17 @@ export class Session {
     return this.eventOptions({ raw: true, ...more });
   }
 
-  /** With `hasSecret` the peer has to prove itself, token or not. @throws RumeurError as `PeerClient.connect` and `safeWayTo` */
-  async connect({ reconnect = false, hasSecret = false } = {}): Promise<PeerClient> {
+  /** With `hasSecret` the peer has to prove itself, token or not. @throws RumeurError as `openConnection` and `safeWayTo` */
+  async connect({ hasSecret = false } = {}): Promise<Connection> {
     const target = await this.target();
-    const { PeerClient } = await import('./client.js');
+    const { openConnection } = await import('./client.js');
     try {
       const proofs = proofsFor(target, this.options);
       const way =
         hasSecret || needsTls(target, proofs)
           ? (await import('./security/secure-endpoint.js')).safeWayTo(target, proofs)
           : target.url;
-      this.#client = await PeerClient.connect(way, { timeoutMs: this.options.timeoutMs, reconnect });
+      this.#client = await openConnection(way, this.options.timeoutMs);
       return this.#client;
     } catch (error) {
       throw await this.#explained(error, target);
@@ -109,7 +110,7 @@ export class Session {
   }
 
   /** Asks again when the answer is lost, as long as any answer is waited for; what is asked for is done once all the same. */
-  async callIdempotent(event: string, args: readonly unknown[], options: object): Promise<Answer> {
+  async callIdempotent(event: string, args: readonly unknown[], options: object): Promise<Reply> {
     const until = performance.now() + this.options.timeoutMs;
     const idempotencyKey = randomUUID();
     for (let client = await this.connect(); ; client = await this.#connectAgain(until)) {
@@ -121,7 +122,7 @@ export class Session {
     }
   }
 
-  async #connectAgain(until: number): Promise<PeerClient> {
+  async #connectAgain(until: number): Promise<Connection> {
     for (;;) {
       try {
         return await this.connect();

@@ -1,4 +1,4 @@
-import { isRecord } from './client.js';
+import { isRecord } from '../src/client/connection-errors.js';
 import { required, rest, type CommandContext } from './command.js';
 import { print } from './output.js';
 

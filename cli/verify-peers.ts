@@ -1,7 +1,7 @@
 import type { BucketComparison, DifferentWrite } from '../src/contract/types/comparison.js';
 import type { PeerInfo } from '../src/contract/types/status.js';
 import { RumeurError } from '../src/model/base/errors.js';
-import type { PeerClient } from './client.js';
+import type { Connection } from '../src/client/connection.js';
 import { pc } from './format/colors.js';
 import { shownName } from './output.js';
 import type { Session } from './session.js';
@@ -41,7 +41,7 @@ export async function comparePeers(session: Session, peer: string | undefined): 
 }
 
 /** How many peers there are to compare with. */
-async function countLinked(client: PeerClient): Promise<number> {
+async function countLinked(client: Connection): Promise<number> {
   const { value } = await client.call('getPeers', {});
   const linked = (value as PeerInfo[]).filter(({ state }) => state === 'connected').length;
   if (linked > 0) return linked;
@@ -50,7 +50,7 @@ async function countLinked(client: PeerClient): Promise<number> {
   });
 }
 
-async function bucketsOf(client: PeerClient, bucket: string | undefined): Promise<string[]> {
+async function bucketsOf(client: Connection, bucket: string | undefined): Promise<string[]> {
   if (bucket !== undefined) return [bucket];
   const { value } = await client.call('buckets', {});
   return Object.keys(value as object);

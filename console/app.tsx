@@ -3,7 +3,7 @@ import { useLayoutEffect, useState } from 'preact/hooks';
 import type { ClusterStatus } from '../src/contract/types/diagnostics.js';
 import { LoginPage, LogOut } from './auth/login.js';
 import { InsecureWarning } from './auth/security-status.js';
-import { Refusal } from './base/client.js';
+import { RumeurError } from '../src/model/base/errors.js';
 import { Dialog } from './base/dialog.js';
 import { useKeys } from './base/hooks.js';
 import { amend, href, useRoute } from './base/route.js';
@@ -33,13 +33,13 @@ const KEYS = [
 ] as const;
 
 export function App(): VNode {
-  const [refusal, setRefusal] = useState<Refusal | undefined>(undefined);
+  const [refusal, setRefusal] = useState<RumeurError | undefined>(undefined);
   // Where anybody may look, one comes to it by a link.
   const isWanted = useRoute().path[0] === 'login' && proofOf() === undefined;
   return refusal || isWanted ? <LoginPage refusal={refusal} /> : <Pages onRefused={setRefusal} />;
 }
 
-function Pages({ onRefused }: { readonly onRefused: (refusal: Refusal) => void }): VNode {
+function Pages({ onRefused }: { readonly onRefused: (refusal: RumeurError) => void }): VNode {
   const route = useRoute();
   const { value: seen, error } = useCluster(route.query['at']);
   const { id, title, Page } = PAGES.find((page) => page.id === route.path[0]) ?? PAGES[0];
@@ -50,7 +50,8 @@ function Pages({ onRefused }: { readonly onRefused: (refusal: Refusal) => void }
     scrollTo(0, 0);
   }, [id]);
   useLayoutEffect(() => {
-    if (error instanceof Refusal && ['UNAUTHENTICATED', 'FORBIDDEN'].includes(error.code)) onRefused(error);
+    if (error instanceof RumeurError && ['UNAUTHENTICATED', 'FORBIDDEN'].includes(error.code))
+      onRefused(error);
   }, [error]);
   const isLost = error !== undefined && (id !== 'simulate' || !seen);
   return (

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { PeerClient } from '../dist/cli/client.js';
+import { openConnection } from '../dist/cli/client.js';
 import { launchChromium } from '../dist/test/browser/chromium.js';
 
 const inPackage = (path) => fileURLToPath(new URL(`../${path}`, import.meta.url));
@@ -14,7 +14,7 @@ const steward = spawn(process.execPath, [inPackage('cli.js'), 'demo', '8', '--po
   stdio: ['ignore', 'pipe', 'inherit'],
 });
 const { peers } = JSON.parse((await once(createInterface({ input: steward.stdout }), 'line'))[0]);
-const clients = await Promise.all(peers.map(({ url }) => PeerClient.connect(url, { timeoutMs: 20_000 })));
+const clients = await Promise.all(peers.map(({ url }) => openConnection(url, 20_000)));
 const page = await browser.newPage({ viewport: { width: 1280, height: 892 }, reducedMotion: 'reduce' });
 
 const call = async (n, ...args) => (await clients[n - 1].call(...args)).value;

@@ -1,5 +1,5 @@
 import { RumeurError } from '../../src/model/base/errors.js';
-import { isRecord } from '../client.js';
+import { isRecord } from '../../src/client/connection-errors.js';
 import {
   conditionOption,
   contextOption,

@@ -1,6 +1,6 @@
 import { RumeurError } from '../../src/model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../src/model/base/ids.js';
-import type { PeerClient } from '../client.js';
+import type { Connection } from '../../src/client/connection.js';
 import { CONSISTENCY, required, textOption, type CommandModule } from '../command.js';
 import { exitCodeBy } from '../lock/run-with-lock.js';
 import { note, print } from '../output.js';
@@ -78,7 +78,7 @@ const formatJsonWarning = (text: string): string => `warning: ${text}; --format 
 
 /** @throws RumeurError `BUCKET_UNKNOWN`; `FORBIDDEN` if the export would silently miss buckets */
 async function selectBuckets(
-  client: PeerClient,
+  client: Connection,
   named: string | undefined,
   format: Format,
 ): Promise<Buckets> {

@@ -1,7 +1,7 @@
 import { MAX_DELAY_MS, type DemoTopology, type DemoLink } from '../../src/contract/types/demo-topology.js';
 import type { ClusterStatus } from '../../src/contract/types/diagnostics.js';
 import { RumeurError } from '../../src/model/base/errors.js';
-import type { PeerClient } from '../client.js';
+import type { Connection } from '../../src/client/connection.js';
 import { type CommandModule, misuse, required, rest, textOption } from '../command.js';
 import { millisOf } from '../format/units.js';
 import { print } from '../output.js';
@@ -45,7 +45,7 @@ amiss afterwards.`,
   },
 };
 
-const injectFault = async (client: PeerClient, fault: object): Promise<DemoTopology> =>
+const injectFault = async (client: Connection, fault: object): Promise<DemoTopology> =>
   (await client.call('fault', fault, {})).value as DemoTopology;
 
 function delayOf(verb: string, by: string | undefined): { delayMs?: number } {
@@ -57,7 +57,7 @@ function delayOf(verb: string, by: string | undefined): { delayMs?: number } {
 }
 
 /** Who leads is asked of all: a follower may still name one that has fallen. */
-async function nameOf(client: PeerClient, word: string): Promise<string> {
+async function nameOf(client: Connection, word: string): Promise<string> {
   if (word !== 'leader') return word;
   const { peers, demo } = (await client.call('clusterStatus', {})).value as ClusterStatus;
   const leader = peers.find(({ status }) => status?.buckets[SEATS]?.leadership?.role === 'leader');
@@ -66,7 +66,7 @@ async function nameOf(client: PeerClient, word: string): Promise<string> {
 }
 
 async function linksOf(
-  client: PeerClient,
+  client: Connection,
   peer?: string,
   other?: string,
 ): Promise<DemoLink['ends'][] | undefined> {

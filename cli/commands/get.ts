@@ -1,5 +1,5 @@
 import { RumeurError } from '../../src/model/base/errors.js';
-import type { PeerClient } from '../client.js';
+import type { Connection } from '../../src/client/connection.js';
 import { CONSISTENCY, required, type CommandModule } from '../command.js';
 import { note, print } from '../output.js';
 import type { Session } from '../session.js';
@@ -47,7 +47,7 @@ const shownSibling = (value: unknown): string =>
   value instanceof Uint8Array ? `{"bytes":${value.length}}` : String(value);
 
 /** @throws RumeurError `NOT_FOUND` for a key without values */
-async function printSiblings(client: PeerClient, key: string, session: Session): Promise<undefined> {
+async function printSiblings(client: Connection, key: string, session: Session): Promise<undefined> {
   const { value, context } = await client.call('get', key, session.rawOptions({ siblings: true }));
   const values = Array.isArray(value) ? value.map(shownSibling) : [];
   if (session.json) {

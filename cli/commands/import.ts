@@ -1,7 +1,7 @@
 import type { ValueLimits } from '../../src/contract/values.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { getOrMake } from '../../src/model/base/get-or-make.js';
-import type { PeerClient } from '../client.js';
+import type { Connection } from '../../src/client/connection.js';
 import { required, textOption, type CommandContext, type CommandModule } from '../command.js';
 import { EXIT } from '../exit-codes.js';
 import { note, print } from '../output.js';
@@ -72,7 +72,7 @@ interface Input {
 
 interface Destination {
   readonly session: Session;
-  readonly client: PeerClient;
+  readonly client: Connection;
   readonly targets: Targets;
   readonly limits: ValueLimits;
 }

@@ -1,7 +1,6 @@
 import { CONSISTENCY, type CommandModule } from '../command.js';
 import { printNames } from '../names.js';
 import { noteIfPattern } from '../output.js';
-import { keyPages } from '../pages.js';
 
 export const command: CommandModule = {
   usage: {
@@ -15,7 +14,7 @@ control character in it is printed as a JSON string; with --json all are, in one
   async run({ arguments: [prefix], session }) {
     const client = await session.connect();
     const options = session.eventOptions({ prefix: prefix ?? '' });
-    const count = await printNames(keyPages(client, options), session.json);
+    const count = await printNames(client.pages('keys', [], options), session.json);
     if (count === 0) noteIfPattern(prefix);
     return undefined;
   },

@@ -1,6 +1,7 @@
 import { Holder } from '../../src/client/locks/lock-session.js';
 import { type Grant, LOCK_TTL_MS, type LockDoor, locked } from '../../src/client/locks/lock-client.js';
-import type { PeerClient } from '../client.js';
+import type { Connection } from '../../src/client/connection.js';
+import { keepConnected } from '../client.js';
 import { type CommandModule, required, rest } from '../command.js';
 import { exitCodeBy, PASSED_ON, runGuarded } from '../lock/run-with-lock.js';
 import { MAX_GRACE_MS } from '../lock/process-tree.js';
@@ -37,7 +38,7 @@ fencing token in RUMEUR_FENCING_TOKEN to the resource, and let it reject tokens 
     const waiting = new AbortController();
     const { ttlMs = LOCK_TTL_MS } = ttlOption(context);
     const { ttlMs: timeoutMs } = ttlOption(context, 'wait');
-    const client = await session.connect({ reconnect: true });
+    const client = await session.connect();
     const holder = new Holder(doorOf(session, client), name, {
       ttlMs,
       timeoutMs,
@@ -47,14 +48,12 @@ fencing token in RUMEUR_FENCING_TOKEN to the resource, and let it reject tokens 
       signal: waiting.signal,
     });
     // A lock belongs to its id, not to a connection: it outlasts a restart of the peer, but not the end of the token.
-    client.onConnection(
-      () => undefined,
-      () => undefined,
-      (refusal) => {
+    keepConnected(client, {
+      onRefused: (refusal) => {
         waiting.abort(refusal);
         holder.shut(refusal.message);
       },
-    );
+    });
     for (const signal of PASSED_ON) process.on(signal, () => waiting.abort(exitCodeBy(signal)));
     try {
       return await holder.hold((lock) =>
@@ -67,7 +66,7 @@ fencing token in RUMEUR_FENCING_TOKEN to the resource, and let it reject tokens 
   },
 };
 
-function doorOf(session: Session, client: PeerClient): LockDoor {
+function doorOf(session: Session, client: Connection): LockDoor {
   const patienceMs = session.options.timeoutMs;
   return {
     patienceMs,

@@ -1,6 +1,5 @@
 import { CONSISTENCY, required, type CommandModule } from '../command.js';
 import { printNames } from '../names.js';
-import { memberPages } from '../pages.js';
 
 export const command: CommandModule = {
   usage: {
@@ -16,7 +15,7 @@ nothing.`,
     const { session } = context;
     const key = required(context, 0);
     const client = await session.connect();
-    await printNames(memberPages(client, key, session.eventOptions()), session.json);
+    await printNames(client.pages('smembers', [key], session.eventOptions()), session.json);
     return undefined;
   },
 };

@@ -1,4 +1,4 @@
-import { isRecord } from '../client.js';
+import { isRecord } from '../../src/client/connection-errors.js';
 import { required, type CommandModule } from '../command.js';
 import { follow } from '../reconnecting-stream.js';
 import { note, shownName } from '../output.js';

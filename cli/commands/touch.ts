@@ -1,5 +1,5 @@
 import { RumeurError } from '../../src/model/base/errors.js';
-import { isRecord } from '../client.js';
+import { isRecord } from '../../src/client/connection-errors.js';
 import { required, type CommandModule } from '../command.js';
 import { print } from '../output.js';
 import { TTL, ttlOption } from '../ttl.js';

@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Status, SyncCheck } from '../../src/contract/types/status.js';
 import { RumeurError } from '../../src/model/base/errors.js';
-import type { PeerClient } from '../client.js';
+import type { Connection } from '../../src/client/connection.js';
 import type { CommandModule } from '../command.js';
 import { note, print } from '../output.js';
 import type { Session } from '../session.js';
@@ -38,7 +38,7 @@ how many are.`,
 };
 
 /** A peer that is about to start is waited for too. */
-async function reached(session: Session, until: number): Promise<PeerClient> {
+async function reached(session: Session, until: number): Promise<Connection> {
   for (let isFirst = true; ; isFirst = false) {
     try {
       return await session.connect();
@@ -52,7 +52,7 @@ async function reached(session: Session, until: number): Promise<PeerClient> {
 }
 
 /** One comparison, in the time that is left: a linked peer that does not answer holds it up. */
-async function checked(client: PeerClient, until: number): Promise<SyncCheck> {
+async function checked(client: Connection, until: number): Promise<SyncCheck> {
   try {
     const leftMs = Math.max(1, Math.ceil(until - performance.now()));
     const { value } = await client.callWithin(leftMs, 'checkSync', {});
@@ -63,11 +63,11 @@ async function checked(client: PeerClient, until: number): Promise<SyncCheck> {
   }
 }
 
-const statusOf = async (client: PeerClient): Promise<Status> =>
+const statusOf = async (client: Connection): Promise<Status> =>
   (await client.call('status', {})).value as Status;
 
 async function late(
-  client: PeerClient,
+  client: Connection,
   timeoutMs: number,
   { timedOut = 0 }: SyncCheck,
 ): Promise<RumeurError> {

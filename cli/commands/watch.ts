@@ -1,5 +1,5 @@
 import { follow } from '../reconnecting-stream.js';
-import { isRecord } from '../client.js';
+import { isRecord } from '../../src/client/connection-errors.js';
 import { textOption, type CommandModule } from '../command.js';
 import { note, noteIfPattern, shownName } from '../output.js';
 

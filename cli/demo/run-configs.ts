@@ -2,7 +2,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { pc } from '../format/colors.js';
 import { toRumeurError } from '../../src/model/base/errors.js';
 import type { PeerInfo } from '../../src/contract/types/status.js';
-import { PeerClient } from '../client.js';
+import { openConnection } from '../client.js';
 import { EXIT } from '../exit-codes.js';
 import { FORCED, handleInterrupts } from '../signals.js';
 import { errorText } from '../output.js';
@@ -107,7 +107,7 @@ class LocalCluster {
     const ids = places.map(({ id }) => id);
     await Promise.all(
       places.map(async ({ url, id }) => {
-        const client = await PeerClient.connect(url, { timeoutMs: 10_000 });
+        const client = await openConnection(url, 10_000);
         try {
           while (!this.#stopping && !knowsAll(await client.call('getPeers', {}), ids, id))
             await wait(POLL_MS);

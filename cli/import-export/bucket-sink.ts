@@ -3,7 +3,8 @@ import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import { contextToText } from '../../src/model/policies/context-text.js';
 import { STAMP_ZERO } from '../../src/model/timestamp.js';
 import { VersionVector } from '../../src/model/vector/version-vector.js';
-import type { Answer, PeerClient } from '../client.js';
+import type { Connection } from '../../src/client/connection.js';
+import type { Reply } from '../../src/contract/operation.js';
 import type { Entry } from './record-format.js';
 import type { Sink } from './batch-sender.js';
 
@@ -18,7 +19,7 @@ type Write = (entry: Entry) => Promise<unknown>;
  * How the entries of a file get into a bucket so that its keys hold what the file says: by `set` or, where the policy has
  * other commands, by those.
  */
-export function sinkTo(client: PeerClient, bucket: string, policy: string): Sink {
+export function sinkTo(client: Connection, bucket: string, policy: string): Sink {
   const plain = { bucket };
   const options = { ...plain, raw: true };
   const callWith =
@@ -66,7 +67,7 @@ export function findUnsupported(entry: Entry, policy: string): string | undefine
 
 const changeOf = ({ key, value, expiresAt, tags }: Entry): object => ({ key, value, expiresAt, tags });
 
-type Call = (event: string, key: string, ...more: readonly unknown[]) => Promise<Answer>;
+type Call = (event: string, key: string, ...more: readonly unknown[]) => Promise<Reply>;
 
 /** One after the other where they are of one key, all others at once: what a key is to hold may depend on what it holds. */
 function inTurn(write: Write): Sink {
@@ -90,7 +91,7 @@ function inTurn(write: Write): Sink {
 }
 
 /** Counts by what is missing. Increments that others make meanwhile count beside it. */
-async function countTo(client: PeerClient, bucket: string, { key, value, expiresAt }: Entry): Promise<void> {
+async function countTo(client: Connection, bucket: string, { key, value, expiresAt }: Entry): Promise<void> {
   const sum = typeof value === 'string' ? Number(value) : NaN;
   if (!Number.isInteger(sum)) throw invalid('a counter holds a whole number', value);
   if (!Number.isSafeInteger(sum)) throw invalid('one peer alone counts up to 2^53 - 1', value);

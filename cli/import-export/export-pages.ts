@@ -1,7 +1,6 @@
 import { RumeurError } from '../../src/model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../src/model/base/ids.js';
-import type { PeerClient } from '../client.js';
-import { entryPages, type EntryRow, keyPages, memberPages } from '../pages.js';
+import type { Connection } from '../../src/client/connection.js';
 import { formatHeader, formatTrailer, type Policies } from './manifest.js';
 import { formatRecord, onOneLine } from './record-format.js';
 
@@ -19,8 +18,19 @@ export interface Page {
   readonly text: string;
 }
 
+/** One row of `entries`; `value` is JSON text, absent where it is bytes. */
+interface EntryRow {
+  readonly key: string;
+  readonly value?: string;
+  /** How many values stand side by side, where there are several. */
+  readonly siblings?: number;
+  /** When the value ends, milliseconds since 1970; only where it does. */
+  readonly expiresAt?: number;
+  readonly tags?: readonly string[];
+}
+
 interface Source {
-  readonly client: PeerClient;
+  readonly client: Connection;
   /** The options of every read. */
   readonly options: { readonly bucket: string; readonly consistency?: string };
   /** The field `bucket` of each record; `undefined` for the default bucket. */
@@ -28,7 +38,7 @@ interface Source {
 }
 
 /** Yields a header, the records of all selected buckets, and a trailer. */
-export async function* readNdjsonPages(client: PeerClient, selection: Selection): AsyncGenerator<Page> {
+export async function* readNdjsonPages(client: Connection, selection: Selection): AsyncGenerator<Page> {
   const { policies, prefix, readOptions } = selection;
   let records = 0;
   yield { keys: 0, text: formatHeader(policies) };
@@ -46,7 +56,11 @@ export async function* readNdjsonPages(client: PeerClient, selection: Selection)
 type Records = AsyncGenerator<{ readonly keys: number; readonly lines: readonly string[] }>;
 
 async function* readValues(source: Source, prefix: string): Records {
-  for await (const rows of entryPages(source.client, { ...source.options, raw: true, prefix })) {
+  for await (const rows of source.client.pages<EntryRow>('entries', [], {
+    ...source.options,
+    raw: true,
+    prefix,
+  })) {
     const lines = await Promise.all(rows.map((row) => formatRow(source, row)));
     yield { keys: lines.filter(({ length }) => length > 0).length, lines: lines.flat() };
   }
@@ -54,10 +68,10 @@ async function* readValues(source: Source, prefix: string): Records {
 
 /** A set may be larger than any reply, so each page of its members becomes one line. */
 async function* readSets({ client, options, bucket }: Source, prefix: string): Records {
-  for await (const keys of keyPages(client, { ...options, prefix })) {
+  for await (const keys of client.pages<string>('keys', [], { ...options, prefix })) {
     for (const key of keys) {
       let continued: true | undefined;
-      for await (const members of memberPages(client, key, options)) {
+      for await (const members of client.pages<string>('smembers', [key], options)) {
         if (members.length === 0) continue;
         const line = formatRecord({ bucket, key, continued, value: JSON.stringify(members) });
         yield { keys: continued ? 0 : 1, lines: [line] };
@@ -95,7 +109,7 @@ const DROPPED_BY_JSON = [
  * @throws RumeurError `VALUE_INVALID` for a bytes value
  */
 export async function* readJsonPages(
-  client: PeerClient,
+  client: Connection,
   { policies, prefix, readOptions }: Selection,
   warn: (text: string) => void,
 ): AsyncGenerator<Page> {
@@ -103,7 +117,12 @@ export async function* readJsonPages(
   const unreported = new Set(DROPPED_BY_JSON);
   let separator = '\n';
   yield { keys: 0, text: '{' };
-  for await (const rows of entryPages(client, { bucket, ...readOptions(bucket), raw: true, prefix })) {
+  for await (const rows of client.pages<EntryRow>('entries', [], {
+    bucket,
+    ...readOptions(bucket),
+    raw: true,
+    prefix,
+  })) {
     if (rows.length === 0) continue;
     for (const dropped of unreported) {
       const row = rows.find((one) => one[dropped[0]] !== undefined);

@@ -7,7 +7,7 @@ import {
   parseGrant,
   SOME_KEY,
 } from '../../src/model/security/grant.js';
-import type { PeerClient } from '../client.js';
+import type { Connection } from '../../src/client/connection.js';
 
 export interface BucketSummary {
   readonly policy: string;
@@ -18,7 +18,7 @@ export interface BucketSummary {
 export type Buckets = ReadonlyMap<string, BucketSummary>;
 
 /** Returns the buckets that the caller's token has a grant for. */
-export async function listBuckets(client: PeerClient): Promise<Buckets> {
+export async function listBuckets(client: Connection): Promise<Buckets> {
   const { value } = await client.call('buckets', {});
   return new Map(Object.entries(value as Record<string, BucketSummary>));
 }
@@ -33,7 +33,7 @@ export function requireBucket(buckets: Buckets, name: string): BucketSummary {
 }
 
 /** Whether `listBuckets` is complete. A peer hides the buckets that a token has no grant for. */
-export async function canListAllBuckets(client: PeerClient): Promise<boolean> {
+export async function canListAllBuckets(client: Connection): Promise<boolean> {
   const { value } = await client.call('whoami', {});
   return (value as { grants: readonly string[] }).grants
     .flatMap((text) => parseGrant(text) ?? [])

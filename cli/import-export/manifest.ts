@@ -5,7 +5,7 @@
  */
 import { RumeurError } from '../../src/model/base/errors.js';
 import { isJson } from '../../src/model/base/is-json.js';
-import { isRecord } from '../client.js';
+import { isRecord } from '../../src/client/connection-errors.js';
 
 const FORMAT_VERSION = 1;
 const HEADER_START = '{"rumeurExport":';

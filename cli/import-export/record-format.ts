@@ -1,5 +1,5 @@
 import { isJson } from '../../src/model/base/is-json.js';
-import { isRecord } from '../client.js';
+import { isRecord } from '../../src/client/connection-errors.js';
 import type { Given } from '../../src/contract/arguments.js';
 import { checkKey, encodeRaw, type ValueLimits } from '../../src/contract/values.js';
 import { toRumeurError } from '../../src/model/base/errors.js';

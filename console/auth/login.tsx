@@ -1,11 +1,11 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { Problem, useAction } from '../base/use-action.js';
-import type { Refusal } from '../base/client.js';
+import type { RumeurError } from '../../src/model/base/errors.js';
 import { logIn, logOut, proofOf } from '../base/login-session.js';
 
 /** In the place of all pages: each is made of a status query, which names keys of all buckets. */
-export function LoginPage({ refusal }: { readonly refusal: Refusal | undefined }): VNode {
+export function LoginPage({ refusal }: { readonly refusal: RumeurError | undefined }): VNode {
   const action = useAction();
   const field = useRef<HTMLInputElement>(null);
   useLayoutEffect(() => {

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { Refusal } from './client.js';
+import { RumeurError } from '../../src/model/base/errors.js';
 import { href } from './route.js';
 
 export interface Action {
@@ -29,7 +29,7 @@ export function Problem({ error }: { readonly error: Error | undefined }): VNode
   return (
     <p class="problem" role="alert">
       {error.message}
-      {error instanceof Refusal && (
+      {error instanceof RumeurError && (
         <>
           {error.hint && `: ${error.hint}`} <code>{error.code}</code>{' '}
           {error.code === 'UNAUTHENTICATED' && (

@@ -1,5 +1,5 @@
 import { isJson } from '../../src/model/base/is-json.js';
-import { Refusal } from '../base/client.js';
+import { RumeurError } from '../../src/model/base/errors.js';
 import { compact, indented, joined, plainText } from './json-format.js';
 import type { Place } from './route-state.js';
 import { conditionOf, type Seen, wholeOf, type Write } from './key-state.js';
@@ -64,14 +64,12 @@ export function ttlOf({ seconds, seen: { endsAt } }: Draft): number | undefined 
 function jsonOf(content: Content): string {
   if (kindOf(content) === 'text') return JSON.stringify(content.text);
   if (isJson(content.text)) return compact(content.text);
-  throw new Refusal({
-    code: 'VALUE_INVALID',
-    message: 'this is no JSON',
+  throw new RumeurError('VALUE_INVALID', 'this is no JSON', {
     hint: 'mend it, or save it as text',
   });
 }
 
-/** @throws Refusal */
+/** @throws RumeurError */
 export async function save(place: Place, draft: Draft): Promise<void> {
   const { seen, unread } = draft;
   const value = unread ? await wholeOf(place, seen, unread) : jsonOf(draft);

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { Problem, useAction } from '../base/use-action.js';
-import { Refusal } from '../base/client.js';
+import { RumeurError } from '../../src/model/base/errors.js';
 import { usePoll, useWindowEvent } from '../base/hooks.js';
 import { Counter } from './counter.js';
 import { Delete } from './delete-dialog.js';
@@ -73,7 +73,8 @@ function Contents(place: Place): VNode {
 function Refused({ place, error }: { readonly place: Place; readonly error: Error | undefined }): VNode {
   const { clusterStatus, brief, name } = place;
   const leader = brief.leadership?.leader;
-  if (!(error instanceof Refusal) || error.code !== 'NOT_LEADER' || !leader) return <Problem error={error} />;
+  if (!(error instanceof RumeurError) || error.code !== 'NOT_LEADER' || !leader)
+    return <Problem error={error} />;
   // Its url is what another peer says.
   const there = clusterStatus.demo
     ? linkTo(place, name, { at: leader.name })

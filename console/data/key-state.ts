@@ -1,5 +1,5 @@
 import type { ExplainedWrite, Explanation } from '../../src/contract/types/explanation.js';
-import { Refusal } from '../base/client.js';
+import { RumeurError } from '../../src/model/base/errors.js';
 import { size } from '../base/format.js';
 import type { Place } from './route-state.js';
 
@@ -53,7 +53,7 @@ export function conditionOf({ bucket, policy, values, context }: Seen): object {
   return { bucket, context, ...(values.length < 2 && { ifVersion: values[0]?.version ?? null }) };
 }
 
-/** All of one value: JSON text, or bytes. @throws Refusal `PRECONDITION_FAILED` */
+/** All of one value: JSON text, or bytes. @throws RumeurError `PRECONDITION_FAILED` */
 export async function wholeOf(
   { client, bucket, name }: Place,
   seen: Seen,
@@ -68,9 +68,7 @@ export async function wholeOf(
     const entry = await client.call<{ version: string; value: Whole } | null>('entry', name, options);
     if (entry?.version === write.version) return entry.value;
   }
-  throw new Refusal({
-    code: 'PRECONDITION_FAILED',
-    message: 'it has changed meanwhile',
+  throw new RumeurError('PRECONDITION_FAILED', 'it has changed meanwhile', {
     hint: 'look again, and decide anew',
   });
 }

@@ -3,7 +3,8 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import type { Status } from '../../../src/contract/types/status.js';
-import { PeerClient } from '../../client.js';
+import { openConnection } from '../../client.js';
+import type { Connection } from '../../../src/client/connection.js';
 
 const CLI = fileURLToPath(new URL('../../../cli.js', import.meta.url));
 const READY_WITHIN_MS = 20_000;
@@ -16,12 +17,12 @@ const LOG_LINES = 10;
 export class PeerProcess {
   readonly name: string;
   readonly url: string;
-  readonly client: PeerClient;
+  readonly client: Connection;
   readonly #child: ChildProcess;
   readonly #exited: Promise<unknown>;
   #expected = false;
 
-  private constructor(name: string, url: string, client: PeerClient, child: ChildProcess) {
+  private constructor(name: string, url: string, client: Connection, child: ChildProcess) {
     this.name = name;
     this.url = url;
     this.client = client;
@@ -48,12 +49,7 @@ export class PeerProcess {
       if (log.length > LOG_LINES) log.shift();
     });
     const url = await readyUrl(name, child, log);
-    const peer = new PeerProcess(
-      name,
-      url,
-      await PeerClient.connect(url, { timeoutMs: ANSWER_WITHIN_MS }),
-      child,
-    );
+    const peer = new PeerProcess(name, url, await openConnection(url, ANSWER_WITHIN_MS), child);
     child.once('exit', (code, signal) => {
       if (!peer.#expected) died(deathOf(name, code, signal, log));
     });

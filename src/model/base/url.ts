@@ -1,5 +1,11 @@
 import { RumeurError } from './errors.js';
 
+/**
+ * The Socket.IO path for clients that works at every peer. A peer with its own port also serves Socket.IO's
+ * default path. On a shared server the default path belongs to the application.
+ */
+export const CLIENTS_PATH = '/rumeur/socket.io/';
+
 /** A DNS name has at most 253 characters; with scheme, brackets and port this is plenty. */
 const LONGEST_URL = 300;
 const SHAPE = /^(?:([a-z][a-z0-9+.-]*):\/\/)?([^/]+)\/*$/i;

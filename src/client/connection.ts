@@ -1,0 +1,160 @@
+/**
+ * One Socket.IO connection to one peer, at the level of events and replies. The remote `Database`, the CLI
+ * and the console all use it.
+ *
+ * Call `open` before `call`, and again after a disconnect: the connection never reconnects or resends by
+ * itself. Every failure is a `RumeurError`, and every call settles.
+ */
+import type { ManagerOptions, Socket, SocketOptions, io } from 'socket.io-client';
+import { CLIENTS_PATH } from '../contract/endpoint.js';
+import type { Reply } from '../contract/operation.js';
+import { RumeurError } from '../model/base/errors.js';
+import { type Hints, isRecord, parseErrorBody, toConnectError, unanswered } from './connection-errors.js';
+import { readPages } from './pagination.js';
+
+/** Node.js fires a longer timer at once. */
+const MAX_TIMER_MS = 2 ** 31 - 1;
+
+export interface ConnectionOptions {
+  /** Time limit for connecting, and default time limit for each reply, in milliseconds. */
+  readonly timeoutMs: number;
+  /** Passed to socket.io-client: `auth`, TLS settings, transports. */
+  readonly socket?: Partial<ManagerOptions & SocketOptions>;
+  /** The event of the peer that completes `open`. Default `connect`. */
+  readonly readyEvent?: string;
+  readonly hints?: Hints;
+}
+
+export class Connection {
+  readonly url: string;
+  /** For the events that the peer sends without a request. */
+  readonly socket: Socket;
+  /** Called by `close`. */
+  onClose: (() => void) | undefined;
+  readonly #options: ConnectionOptions;
+  #opening: Promise<void> | undefined;
+  #cancelOpen: (() => void) | undefined;
+  #isClosed = false;
+
+  /** @param createSocket `io` of socket.io-client; the CLI passes its CommonJS build, which loads faster */
+  constructor(createSocket: typeof io, url: string, options: ConnectionOptions) {
+    this.url = url;
+    this.#options = options;
+    this.socket = createSocket(url, {
+      path: CLIENTS_PATH,
+      transports: ['websocket', 'polling'],
+      tryAllTransports: true,
+      forceNew: true,
+      reconnection: false,
+      autoConnect: false,
+      timeout: options.timeoutMs,
+      ...options.socket,
+    });
+    // Socket.IO would send buffered events after a reconnect, and keep their callers waiting until then.
+    this.socket.on('disconnect', () => (this.socket.sendBuffer = []));
+  }
+
+  get isOpen(): boolean {
+    return this.socket.connected && !this.#opening;
+  }
+
+  /** Whether `close` was called. */
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /**
+   * Connects, unless the connection is open. Concurrent callers share one attempt.
+   * @throws `PEER_UNREACHABLE`; `UNAUTHENTICATED`, `FORBIDDEN` or `RATE_LIMITED` if the peer refuses the client
+   */
+  open(): Promise<void> {
+    if (this.#isClosed) return Promise.reject(this.#buildDisconnectError('the handshake', false));
+    return this.isOpen ? Promise.resolve() : (this.#opening ??= this.#dial());
+  }
+
+  #dial(): Promise<void> {
+    const { socket, url } = this;
+    const { timeoutMs, hints = {}, readyEvent = 'connect' } = this.#options;
+    return new Promise((resolve, reject) => {
+      const settle = (error?: RumeurError): void => {
+        clearTimeout(timer);
+        socket.off(readyEvent, onReady).off('connect_error', onError).off('disconnect', onDisconnect);
+        this.#opening = this.#cancelOpen = undefined;
+        if (!error) return resolve();
+        socket.disconnect();
+        reject(error);
+      };
+      const onReady = (): void => settle();
+      const onError = (failure: Error): void => settle(toConnectError(url, failure, hints));
+      const onDisconnect = (): void => settle(this.#buildDisconnectError('the handshake', false));
+      const timer = setTimeout(() => settle(unanswered(url, `within ${timeoutMs} ms`, hints)), timeoutMs);
+      this.#cancelOpen = onDisconnect;
+      socket.on(readyEvent, onReady).on('connect_error', onError).on('disconnect', onDisconnect).connect();
+    });
+  }
+
+  /**
+   * Sends an event and returns the peer's reply.
+   * @throws the peer's error; `TIMEOUT` without a reply; `PEER_UNREACHABLE` without a connection. The last two
+   * have `details.sent` if the peer may have received the event.
+   */
+  call<T = unknown>(event: string, ...args: readonly unknown[]): Promise<Reply & { readonly value: T }> {
+    return this.callWithin(this.#options.timeoutMs, event, ...args);
+  }
+
+  /** Like `call`, with its own time limit in milliseconds. A disconnect also ends a wait of `Infinity`. */
+  async callWithin<T = unknown>(
+    timeoutMs: number,
+    event: string,
+    ...args: readonly unknown[]
+  ): Promise<Reply & { readonly value: T }> {
+    if (!this.isOpen) throw this.#buildDisconnectError(event, false);
+    const reply: unknown = await this.socket
+      .timeout(Math.min(timeoutMs, MAX_TIMER_MS))
+      .emitWithAck(event, ...args)
+      .catch((cause: unknown) => {
+        if (!this.isOpen) throw this.#buildDisconnectError(event, true);
+        throw new RumeurError('TIMEOUT', `${this.url} did not answer ${event} within ${timeoutMs} ms`, {
+          cause,
+          hint: this.#options.hints?.replyTimeout ?? 'try again, or raise timeoutMs of connect()',
+          details: { sent: true },
+        });
+      });
+    if (isRecord(reply) && reply['ok'] === true && 'value' in reply) return reply as { value: T };
+    if (isRecord(reply) && reply['ok'] === false) throw this.parseError(reply['error']);
+    throw new RumeurError('INTERNAL', `${this.url} sent an invalid reply to ${event}`, {
+      hint: 'check that it is a Rumeur peer of this version',
+    });
+  }
+
+  /** Calls a listing event such as `keys` until its last page, and yields the rows of each page. */
+  pages<T>(event: string, args: readonly unknown[], options: object): AsyncGenerator<readonly T[]> {
+    return readPages((after) => this.call(event, ...args, { ...options, after }));
+  }
+
+  /** Converts the `error` of a reply or of a `failed` event. */
+  parseError(body: unknown): RumeurError {
+    return parseErrorBody(body, this.#options.hints ?? {});
+  }
+
+  /** Disconnects for good. Calls that wait for a reply reject. */
+  close(): void {
+    this.#isClosed = true;
+    this.#cancelOpen?.();
+    this.onClose?.();
+    this.socket.disconnect();
+  }
+
+  #buildDisconnectError(event: string, sent: boolean): RumeurError {
+    const message = `${this.url} closed the connection before it answered ${event}`;
+    if (!sent) return new RumeurError('PEER_UNREACHABLE', message, { hint: 'check that the peer runs' });
+    return new RumeurError('PEER_UNREACHABLE', message, {
+      hint: 'the peer may have stopped, or the message was too large; it may have executed the request',
+      details: { sent },
+    });
+  }
+}
+
+/** Whether a call failed without a reply although the peer may have received it. */
+export const isUnanswered = (error: unknown): error is RumeurError =>
+  error instanceof RumeurError && error.details?.['sent'] === true;
