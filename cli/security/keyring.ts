@@ -7,7 +7,7 @@ export async function withKeyring<T>(config: Config, work: (keyring: Keyring) =>
   const { Keyring } = await import('../../src/security/keyring.js');
   const keyring = await Keyring.open(config, {
     clock: Date.now,
-    onNote: ({ level, message }) => {
+    onLog: ({ level, message }) => {
       if (level === 'warn' || level === 'error') note(message);
     },
   });

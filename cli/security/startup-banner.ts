@@ -1,6 +1,6 @@
 import { isAnywhere } from '../../src/model/base/addresses.js';
 import type { Config } from '../../src/config/config.js';
-import { createLogger, logNote } from '../../src/runtime/logger.js';
+import { createLogger, writeLogEvent } from '../../src/runtime/logger.js';
 import { listOwnAddresses } from '../../src/security/certificate-renewal.js';
 import { urlOf } from '../target-peer.js';
 
@@ -14,7 +14,7 @@ export async function welcome(
   const url = listed.replace(/^http:/, 'https:');
   const warning =
     security.mode === 'permissive' ? '; while security.mode is "permissive", callers need neither' : '';
-  logNote(await createLogger(name, log), {
+  writeLogEvent(await createLogger(name, log), {
     level: 'info',
     event: 'listening',
     message: `clients and the console come to ${url}, with a token (${self} token create); peers by invitation (${self} invite)${warning}`,

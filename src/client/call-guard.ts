@@ -1,5 +1,5 @@
 import { toRumeurError } from '../model/base/errors.js';
-import { closedError } from '../runtime/loop.js';
+import { closedError } from '../runtime/replica-loop.js';
 import { type AbortOption, signalIn, unlessAborted } from './abort.js';
 import type { Soon } from '../contract/maybe-promise.js';
 

@@ -1,10 +1,14 @@
 import type { Server } from 'node:http';
 import type { Logger } from 'pino';
 import type { Config } from '../config/config.js';
-import { type FirstStore, openFirst } from '../runtime/initial-open.js';
-import { roomIn } from '../runtime/supervisor.js';
-import { createLogger, logNote } from '../runtime/logger.js';
-import { ConfiguredStore, type StoreOpener } from '../runtime/open-store.js';
+import {
+  ConfiguredStoreOpener,
+  type InitialStore,
+  openInitialStore,
+  type StoreOpener,
+} from '../runtime/store-opener.js';
+import { measureDiskSpace } from '../runtime/supervisor.js';
+import { createLogger, writeLogEvent } from '../runtime/logger.js';
 import { Complaints } from '../replica/core/log-throttle.js';
 import { AdvertisedAddress } from '../net/advertised-address.js';
 import type { HttpMux } from '../net/http/http-mux.js';
@@ -35,14 +39,14 @@ export interface Surroundings {
   readonly server?: Server | undefined;
   /** Of a demo: who keeps it, and what cuts and slows its links. */
   readonly steward?: Steward;
-  readonly around?: TransportWrapper;
+  readonly wrapTransport?: TransportWrapper;
 }
 
 /** What is opened before there is a peer. */
 interface Opened {
   readonly logger: Logger;
   readonly opener: StoreOpener;
-  readonly first: FirstStore;
+  readonly first: InitialStore;
   readonly http: HttpMux;
   readonly ownAddress: AdvertisedAddress;
   readonly enclosure: Enclosure | undefined;
@@ -67,7 +71,7 @@ export class PeerNode {
     config: Config,
     { logger, opener, first, http, ownAddress, enclosure }: Opened,
     clock: () => number,
-    { steward, around }: Surroundings,
+    { steward, wrapTransport }: Surroundings,
   ) {
     this.config = config;
     this.logger = logger;
@@ -80,10 +84,10 @@ export class PeerNode {
       server: http,
       secureChannels: enclosure?.secureChannels,
       register: enclosure?.keyring.register,
-      around,
+      wrapTransport,
       wallClock: clock,
       opener,
-      onNote: (note) => logNote(logger, note),
+      onLog: (note) => writeLogEvent(logger, note),
     });
     this.#engine = engine;
     const tables = new TableRegistry();
@@ -116,7 +120,7 @@ export class PeerNode {
       tables,
       reception: enclosure?.reception,
       fellows: steward?.urls,
-      room: () => roomIn(config),
+      room: () => measureDiskSpace(config),
       readTables: () => [...tables.read(), ...engine.inspector.tables()],
     });
     this.#events = attachEvents(http.mount('/socket.io/'), this.services, {
@@ -148,11 +152,11 @@ export class PeerNode {
     const mayLead = Object.values(config.buckets).some(({ policy }) => policyOf(policy).usesConsensus);
     if (mayLead) await import('../server/http/app.js');
     const logger = await createLogger(config.name, config.log);
-    const onNote = (note: Note): void => logNote(logger, note);
-    const opener = new ConfiguredStore(config, onNote);
+    const onLog = (note: Note): void => writeLogEvent(logger, note);
+    const opener = new ConfiguredStoreOpener(config, onLog);
     const ownAddress: AdvertisedAddress = new AdvertisedAddress(config.advertise, () => http.address);
     const enclosure = isSecure(config)
-      ? await (await import('./security-module.js')).openEnclosure(config, ownAddress, { clock, onNote })
+      ? await (await import('./security-module.js')).openEnclosure(config, ownAddress, { clock, onLog })
       : undefined;
     const complaints = new Complaints();
     const options: StandaloneHttpServerOptions & AttachedHttpServerOptions = {
@@ -169,7 +173,7 @@ export class PeerNode {
     };
     const http = server ? new AttachedHttpServer(server, options) : new StandaloneHttpServer(options);
     try {
-      const first = await openFirst(opener, () => http.listen(config.host, config.port));
+      const first = await openInitialStore(opener, () => http.listen(config.host, config.port));
       const provenance = 'storage' in first ? first.storage.provenance : 'untouched';
       if (provenance !== 'untouched') logger.info({ provenance }, PROVENANCE[provenance]);
       const node = new PeerNode(

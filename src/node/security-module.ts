@@ -35,9 +35,9 @@ export async function openEnclosure(
   const audit = new Audit(config, hooks);
   const keyring = await Keyring.open(config, {
     ...hooks,
-    onNote: (note) => {
+    onLog: (note) => {
       audit.noted(note);
-      hooks.onNote(note);
+      hooks.onLog(note);
     },
   });
   const secureListener = new SecureListener(config, keyring.credentials);

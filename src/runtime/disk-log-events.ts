@@ -7,10 +7,10 @@ const EVENTS: Readonly<Partial<Record<ErrorCode, string>>> = {
   IN_USE: 'peer-copied',
 };
 
-const isOfDisk = ({ code }: RumeurError): boolean => code === 'DISK_FULL' || code === 'DISK_FAILED';
+const isDiskError = ({ code }: RumeurError): boolean => code === 'DISK_FULL' || code === 'DISK_FAILED';
 
 /** What operators read in the log when nothing can be written; `event` and `code` are for their machines. */
-export function failureNote(error: RumeurError): Note {
+export function buildFailureEvent(error: RumeurError): Note {
   const isFull = error.code === 'DISK_FULL';
   const next = isFull
     ? 'writes are refused until there is room, which is looked for each second'
@@ -19,43 +19,43 @@ export function failureNote(error: RumeurError): Note {
     level: 'error',
     event: EVENTS[error.code] ?? 'replica-crashed',
     message: `this peer can only be read: ${error.message}; ${next}`,
-    fields: fieldsOf(error),
+    fields: toLogFields(error),
   };
 }
 
 /** @param ms how long nothing could be written */
-export const resumedNote = (error: RumeurError, ms: number): Note => ({
+export const buildResumedEvent = (error: RumeurError, ms: number): Note => ({
   level: 'warn',
-  event: isOfDisk(error) ? 'disk-resumed' : 'replica-restarted',
+  event: isDiskError(error) ? 'disk-resumed' : 'replica-restarted',
   message: `this peer can be written again, after ${Math.round(ms / 1000)} seconds`,
   fields: { after: error.code, ms: Math.round(ms) },
 });
 
 /** A handle that did not want to be closed; the store is opened anew all the same. */
-export const releaseNote = (error: RumeurError): Note => ({
+export const buildReleaseFailedEvent = (error: RumeurError): Note => ({
   level: 'warn',
   event: 'disk-release-failed',
   message: `the store that failed could not be released: ${error.message}`,
-  fields: fieldsOf(error),
+  fields: toLogFields(error),
 });
 
 /** The files do not hold what was written. Nothing of them is deleted before what nobody else has is back. */
-export const damageNote = (directory: string, error: Error): Note => ({
+export const buildCorruptionEvent = (directory: string, error: Error): Note => ({
   level: 'error',
   event: 'store-damaged',
   message: `the store in ${directory} is damaged: ${error.message}; this peer begins a new one, fetches what the others have, and puts back what only the old one holds`,
   fields: { directory, reason: error.message },
 });
 
-/** What has come of a damaged store. */
-export interface PutBack {
+/** The result of salvaging a corrupt store. */
+export interface SalvageResult {
   /** Writes that nobody else had. */
   readonly restored: number;
   /** Writes, or places in the files, that could not be read: what was there is lost, unless others have it. */
   readonly unreadable: number;
 }
 
-export const putBackNote = ({ restored, unreadable }: PutBack): Note => ({
+export const buildSalvagedEvent = ({ restored, unreadable }: SalvageResult): Note => ({
   level: 'warn',
   event: 'store-salvaged',
   message: `what nobody else had of the damaged store is back, writes: ${restored}; pieces of it that could not be read: ${unreadable}`,
@@ -63,7 +63,7 @@ export const putBackNote = ({ restored, unreadable }: PutBack): Note => ({
 });
 
 /** Somebody removed the files, or the file system lost them. */
-export const missingNote = (directory: string): Note => ({
+export const buildStoreMissingEvent = (directory: string): Note => ({
   level: 'error',
   event: 'store-missing',
   message: `the data that this peer had in ${directory} is gone: it starts empty, as a new one, and fetches all from the others`,
@@ -77,14 +77,14 @@ export const stalledError = (ms: number): RumeurError =>
   });
 
 /** @param ms how long a write has been on its way */
-export const slowNote = (ms: number): Note => ({
+export const buildSlowDiskEvent = (ms: number): Note => ({
   level: 'warn',
   event: 'disk-slow',
   message: `the disk has taken ${Math.round(ms / 1000)} seconds over a write and is not done: writes are refused until it is`,
   fields: { ms: Math.round(ms) },
 });
 
-const fieldsOf = (error: RumeurError): Readonly<Record<string, unknown>> => ({
+const toLogFields = (error: RumeurError): Readonly<Record<string, unknown>> => ({
   code: error.code,
   ...(error.hint === undefined ? {} : { hint: error.hint }),
   err: error,

@@ -15,7 +15,7 @@ import type { Bucket } from '../replica/core/bucket.js';
 import type { Change, Delivery, Input, OpResult } from '../replica/core/step.js';
 import type { View } from '../replica/core/store-view.js';
 import type { ReplicaInspector } from './inspection/replica-inspector.js';
-import type { AnswerTo, Question } from './requests.js';
+import type { ReplyTo, ReplicaRequest } from './pending-requests.js';
 
 export interface Engine {
   readonly peerId: PeerId;
@@ -46,9 +46,9 @@ export interface Engine {
   /** Resolves when all queued writes are readable or have failed. Returns `undefined` if none is queued. */
   whenApplied(): Promise<void> | undefined;
   /** Submits a command to the leader of a bucket. @throws `failure` */
-  propose(bucket: BucketName, deed: Deed, timeoutMs: number): Promise<AnswerTo<'deed'>>;
+  propose(bucket: BucketName, deed: Deed, timeoutMs: number): Promise<ReplyTo<'deed'>>;
   /** Sends the replica an input that has a reply. @throws `failure` */
-  request<Q extends Question>(question: Q): Promise<AnswerTo<Q['kind']>>;
+  request<Q extends ReplicaRequest>(input: Q): Promise<ReplyTo<Q['kind']>>;
   /** Sends the replica an input that has no reply. The input is dropped while `failure` is set. */
   enqueue(input: Input): void;
 

@@ -17,13 +17,13 @@ const SHARE_BYTES = MAX_TURN_BYTES;
 const MAX_LINK_BYTES = 16 * 2 ** 20;
 
 /** What of a link waits here. */
-interface Waiting {
+interface LinkQueue {
   /** In the queue and behind it, in bytes. */
   bytes: number;
   /** In the queue. */
   queued: number;
   /** Behind the queue, oldest first; a message of it, or that the link is closed. */
-  behind: (Received | Input)[];
+  overflow: (Received | Input)[];
   /** How many of those have moved on. */
   moved: number;
   /** It is not read from. */
@@ -31,7 +31,7 @@ interface Waiting {
 }
 
 /** How to make the other side of a link wait. */
-export type Flow = Pick<Transport, 'pause' | 'resume'>;
+export type FlowControl = Pick<Transport, 'pause' | 'resume'>;
 
 /**
  * What waits to be handled, in the order in which it came. Inputs of one kind that come in a row become one. A link that
@@ -44,12 +44,12 @@ export class Inbox {
   /** Bytes and operations of the last input, if it is one that grows. */
   #turnBytes = 0;
   #turnWrites = 0;
-  readonly #waiting = new Map<LinkId, Waiting>();
+  readonly #waiting = new Map<LinkId, LinkQueue>();
   /** Links with something behind the queue. */
-  readonly #crowded = new Set<LinkId>();
-  readonly #flow: Flow;
+  readonly #overflowing = new Set<LinkId>();
+  readonly #flow: FlowControl;
 
-  constructor(flow: Flow) {
+  constructor(flow: FlowControl) {
     this.#flow = flow;
   }
 
@@ -60,13 +60,13 @@ export class Inbox {
   }
 
   get length(): number {
-    return this.#inputs.length + this.#crowded.size;
+    return this.#inputs.length + this.#overflowing.size;
   }
 
   add(input: Input): void {
     // What the link has brought comes first.
-    const behind = input.kind === 'linkClosed' && this.#crowded.has(input.link);
-    if (behind) this.#waiting.get(input.link)?.behind.push(input);
+    const overflow = input.kind === 'linkClosed' && this.#overflowing.has(input.link);
+    if (overflow) this.#waiting.get(input.link)?.overflow.push(input);
     else this.#inputs.push(input);
   }
 
@@ -103,21 +103,21 @@ export class Inbox {
     const { link } = message;
     let waiting = this.#waiting.get(link);
     if (!waiting)
-      this.#waiting.set(link, (waiting = { bytes: 0, queued: 0, behind: [], moved: 0, isPaused: false }));
-    waiting.bytes += costOf(message);
+      this.#waiting.set(link, (waiting = { bytes: 0, queued: 0, overflow: [], moved: 0, isPaused: false }));
+    waiting.bytes += estimateCost(message);
     if (waiting.bytes >= MAX_LINK_BYTES && !waiting.isPaused) {
       waiting.isPaused = true;
       this.#flow.pause(link);
     }
-    if (waiting.queued < SHARE_BYTES && !this.#crowded.has(link)) this.#queue(message, waiting);
+    if (waiting.queued < SHARE_BYTES && !this.#overflowing.has(link)) this.#queue(message, waiting);
     else {
-      waiting.behind.push(message);
-      this.#crowded.add(link);
+      waiting.overflow.push(message);
+      this.#overflowing.add(link);
     }
   }
 
-  #queue(message: Received, waiting: Waiting): void {
-    const bytes = costOf(message);
+  #queue(message: Received, waiting: LinkQueue): void {
+    const bytes = estimateCost(message);
     waiting.queued += bytes;
     const last = this.#inputs[this.#inputs.length - 1];
     if (last?.kind === 'received' && this.#turnBytes < MAX_TURN_BYTES) {
@@ -132,47 +132,47 @@ export class Inbox {
   take(): Input | undefined {
     const input = this.#inputs.shift();
     if (input?.kind === 'received') for (const message of input.messages) this.#release(message);
-    for (const link of this.#crowded) this.#refill(link);
+    for (const link of this.#overflowing) this.#refill(link);
     return input;
   }
 
   #release(message: Received): void {
     const waiting = this.#waiting.get(message.link);
     if (!waiting) return;
-    const bytes = costOf(message);
+    const bytes = estimateCost(message);
     waiting.bytes -= bytes;
     waiting.queued -= bytes;
     if (waiting.isPaused && waiting.bytes <= MAX_LINK_BYTES / 2) {
       waiting.isPaused = false;
       this.#flow.resume(message.link);
     }
-    if (waiting.bytes <= 0 && !this.#crowded.has(message.link)) this.#waiting.delete(message.link);
+    if (waiting.bytes <= 0 && !this.#overflowing.has(message.link)) this.#waiting.delete(message.link);
   }
 
   /** A link of which nothing is in the queue any more gets its next share. */
   #refill(link: LinkId): void {
     const waiting = this.#waiting.get(link);
     if (!waiting || waiting.queued > 0) return;
-    const { behind } = waiting;
-    while (waiting.moved < behind.length && waiting.queued < SHARE_BYTES) {
-      const next = behind[waiting.moved++] as Received | Input;
+    const { overflow } = waiting;
+    while (waiting.moved < overflow.length && waiting.queued < SHARE_BYTES) {
+      const next = overflow[waiting.moved++] as Received | Input;
       if ('kind' in next) this.#inputs.push(next);
       else this.#queue(next, waiting);
     }
     // To take single ones out of the head of a long list would cost more than to handle them.
-    if (2 * waiting.moved <= behind.length) return;
-    behind.splice(0, waiting.moved);
+    if (2 * waiting.moved <= overflow.length) return;
+    overflow.splice(0, waiting.moved);
     waiting.moved = 0;
-    if (behind.length > 0) return;
-    this.#crowded.delete(link);
+    if (overflow.length > 0) return;
+    this.#overflowing.delete(link);
     if (waiting.bytes <= 0) this.#waiting.delete(link);
   }
 
   clear(): void {
     this.#inputs = [];
     this.#waiting.clear();
-    this.#crowded.clear();
+    this.#overflowing.clear();
   }
 }
 
-const costOf = ({ bytes }: Received): number => bytes.length + MESSAGE_BYTES;
+const estimateCost = ({ bytes }: Received): number => bytes.length + MESSAGE_BYTES;

@@ -5,30 +5,30 @@ import type { Config } from '../config/config.js';
 import type { StoredState } from '../replica/state/batch.js';
 import { Replica } from '../replica/replica.js';
 import type { View } from '../replica/core/store-view.js';
-import { processHeap } from './heap.js';
-import type { Loop } from './loop.js';
+import { processHeap } from './js-heap.js';
+import type { ReplicaLoop } from './replica-loop.js';
 import type { AdvertisedAddress } from '../net/advertised-address.js';
 import { VERSION } from './version.js';
 import type { Register } from '../model/security/trust-store.js';
 import type { MemoryStatus } from '../model/memory-state.js';
 
 /** One opened handle of the store. */
-export interface Handle {
+export interface StoreHandle {
   /** Why it must not be read any more. */
-  over: RumeurError | undefined;
+  closeReason: RumeurError | undefined;
 }
 
 /**
- * A peer's store and the replica that goes with it, from the opening of the store until it fails or is closed. What
- * is asked of a peer is asked of its present life.
+ * One run of the store and its replica, from opening the store until it fails or closes. Requests always go
+ * to the current incarnation.
  */
-export interface Life {
+export interface Incarnation {
   readonly replica: Replica;
-  /** What is in the store; to be read only while the handle is not over. */
+  /** The stored data. Read it only while `handle.closeReason` is `undefined`. */
   readonly view: View;
-  readonly handle: Handle;
+  readonly handle: StoreHandle;
   /** Absent where nothing can be written: see `failure`. */
-  readonly loop: Loop | undefined;
+  readonly loop: ReplicaLoop | undefined;
   /** Absent while the store is read-only. */
   readonly memory?: { readonly status: MemoryStatus };
   /** Why nothing can be written any more, or yet. */
@@ -36,23 +36,26 @@ export interface Life {
 }
 
 /** What a replica is made of, beside its store. */
-export interface ReplicaOptions {
+export interface IncarnationOptions {
   readonly config: Config;
   readonly ownAddress: Pick<AdvertisedAddress, 'advertisedUrl'>;
   readonly register?: Register | undefined;
 }
 
-/** A life in which the store can be read alone. Its replica tells what is stored, and is never given anything to do. */
-export const readOnlyLife = (
-  options: ReplicaOptions,
+/** Creates an incarnation that serves only reads. Its replica never receives an input. */
+export const createReadOnlyIncarnation = (
+  options: IncarnationOptions,
   stored: StoredState,
   view: View,
-  handle: Handle,
+  handle: StoreHandle,
   failure: RumeurError,
-): Life => ({ replica: replicaOf(options, stored, view), view, handle, loop: undefined, failure });
+): Incarnation => ({ replica: createReplica(options, stored, view), view, handle, loop: undefined, failure });
 
-/** What is left of a life whose handle is over, until the store is opened anew. */
-export const unreadableLife = ({ replica, view, handle }: Life, failure: RumeurError): Life => ({
+/** Creates the placeholder that follows a failed incarnation until the store is reopened. */
+export const createUnreadableIncarnation = (
+  { replica, view, handle }: Incarnation,
+  failure: RumeurError,
+): Incarnation => ({
   replica,
   view,
   handle,
@@ -60,8 +63,8 @@ export const unreadableLife = ({ replica, view, handle }: Life, failure: RumeurE
   failure,
 });
 
-export function replicaOf(
-  { config, ownAddress, register }: ReplicaOptions,
+export function createReplica(
+  { config, ownAddress, register }: IncarnationOptions,
   stored: StoredState,
   view: View,
 ): Replica {
@@ -81,10 +84,10 @@ export function replicaOf(
       return ownAddress.advertisedUrl;
     },
   };
-  return new Replica(settings, stored, view, secureSeed());
+  return new Replica(settings, stored, view, createSeed());
 }
 
-function secureSeed(): [number, number, number, number] {
+function createSeed(): [number, number, number, number] {
   const bytes = randomBytes(16);
   return [0, 4, 8, 12].map((at) => bytes.readUInt32LE(at)) as [number, number, number, number];
 }

@@ -13,29 +13,29 @@ import { clockOffset } from '../replica/core/clock-offset.js';
 import type { Core } from '../replica/core/core.js';
 import type { Change, Input, OpResult } from '../replica/core/step.js';
 import type { ConsensusState, Engine, EngineListener, ReadableState } from './engine.js';
-import type { Life } from './incarnation.js';
-import type { FirstStore } from './initial-open.js';
+import type { Incarnation } from './incarnation.js';
+import type { InitialStore } from './store-opener.js';
 import { ReplicaInspector } from './inspection/replica-inspector.js';
 import { shownBuckets } from './inspection/user-buckets.js';
-import { closedError, type Loop } from './loop.js';
-import type { AnswerTo, Question } from './requests.js';
-import { Keeper, type KeeperOptions } from './supervisor.js';
+import { closedError, type ReplicaLoop } from './replica-loop.js';
+import type { ReplyTo, ReplicaRequest } from './pending-requests.js';
+import { Supervisor, type SupervisorOptions } from './supervisor.js';
 
-export type EngineOptions = Omit<KeeperOptions, 'onChange' | 'onDelivery' | 'onLoss'>;
+export type EngineOptions = Omit<SupervisorOptions, 'onChange' | 'onDelivery' | 'onLoss'>;
 
 /** Implements `Engine` over the supervisor's current incarnation. Only the composition root uses this class. */
 export class LocalEngine implements Engine {
-  readonly supervisor: Keeper;
+  readonly supervisor: Supervisor;
   readonly inspector: ReplicaInspector;
   readonly #options: EngineOptions;
   readonly #listeners: EngineListener[] = [];
-  #state: { readonly life: Life; readonly state: ReadableState } | undefined;
+  #state: { readonly incarnation: Incarnation; readonly state: ReadableState } | undefined;
   #closedError: RumeurError | undefined;
 
   /** Starts the first incarnation. Add the listeners in the same turn of the event loop. */
-  constructor(first: FirstStore, options: EngineOptions) {
+  constructor(first: InitialStore, options: EngineOptions) {
     this.#options = options;
-    this.supervisor = new Keeper(first, {
+    this.supervisor = new Supervisor(first, {
       ...options,
       onChange: (change, at) => this.#emitChange(change, at),
       onDelivery: (delivery) => this.#listeners.forEach((listener) => listener.onDelivery?.(delivery)),
@@ -45,23 +45,23 @@ export class LocalEngine implements Engine {
   }
 
   get peerId(): PeerId {
-    return this.supervisor.life.replica.peerId;
+    return this.supervisor.incarnation.replica.peerId;
   }
 
   get state(): ReadableState {
-    const { life } = this.supervisor;
-    if (this.#state?.life === life) return this.#state.state;
+    const { incarnation } = this.supervisor;
+    if (this.#state?.incarnation === incarnation) return this.#state.state;
     const getClosedError = (): RumeurError | undefined => this.#closedError;
     const state: ReadableState = {
-      view: life.view,
+      view: incarnation.view,
       get error() {
-        return getClosedError() ?? life.handle.over;
+        return getClosedError() ?? incarnation.handle.closeReason;
       },
       get isComplete() {
-        return life.replica.core.isWhole;
+        return incarnation.replica.core.isWhole;
       },
     };
-    this.#state = { life, state };
+    this.#state = { incarnation, state };
     return state;
   }
 
@@ -70,16 +70,16 @@ export class LocalEngine implements Engine {
   }
 
   get failure(): RumeurError | undefined {
-    return this.supervisor.life.failure;
+    return this.supervisor.incarnation.failure;
   }
 
   get #core(): Core {
-    return this.supervisor.life.replica.core;
+    return this.supervisor.incarnation.replica.core;
   }
 
   /** @throws `failure` */
-  get #loop(): Loop {
-    const { loop, failure } = this.supervisor.life;
+  get #loop(): ReplicaLoop {
+    const { loop, failure } = this.supervisor.incarnation;
     if (loop && !failure) return loop;
     throw failure ?? closedError();
   }
@@ -102,7 +102,7 @@ export class LocalEngine implements Engine {
   }
 
   consensusState(bucket: BucketName): ConsensusState {
-    return new GroupState(() => this.supervisor.life.replica.assemblies.get(bucket) as Assembly);
+    return new GroupState(() => this.supervisor.incarnation.replica.assemblies.get(bucket) as Assembly);
   }
 
   hasIdempotencyRecord(bucket: BucketName, idempotencyKey: string): boolean {
@@ -114,24 +114,24 @@ export class LocalEngine implements Engine {
     ops: readonly LocalOp[],
     map: (results: readonly OpResult[]) => T,
   ): Promise<T> {
-    const { loop } = this.supervisor.life;
+    const { loop } = this.supervisor.incarnation;
     return loop ? loop.writeAs(bucket, ops, map) : Promise.reject(this.failure ?? closedError());
   }
 
   whenApplied(): Promise<void> | undefined {
-    return this.supervisor.life.loop?.handled();
+    return this.supervisor.incarnation.loop?.handled();
   }
 
-  propose(bucket: BucketName, deed: Deed, timeoutMs: number): Promise<AnswerTo<'deed'>> {
+  propose(bucket: BucketName, deed: Deed, timeoutMs: number): Promise<ReplyTo<'deed'>> {
     return this.#loop.deed(bucket, deed, timeoutMs);
   }
 
-  request<Q extends Question>(question: Q): Promise<AnswerTo<Q['kind']>> {
-    return this.#loop.ask(question);
+  request<Q extends ReplicaRequest>(input: Q): Promise<ReplyTo<Q['kind']>> {
+    return this.#loop.ask(input);
   }
 
   enqueue(input: Input): void {
-    this.supervisor.life.loop?.enqueue(input);
+    this.supervisor.incarnation.loop?.enqueue(input);
   }
 
   addListener(listener: EngineListener): void {

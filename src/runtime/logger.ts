@@ -4,8 +4,8 @@ import type { Note } from '../replica/core/step.js';
 
 /** The log of a peer on stderr, as stdout holds results: for people on a terminal, JSON lines elsewhere. */
 export async function createLogger(name: string, config: LogConfig): Promise<Logger> {
-  const people = config.format === 'pretty' || (config.format === undefined && process.stderr.isTTY);
-  const stream = people
+  const isPretty = config.format === 'pretty' || (config.format === undefined && process.stderr.isTTY);
+  const stream = isPretty
     ? (await import('pino-pretty')).default({
         destination: 2,
         sync: true,
@@ -16,6 +16,6 @@ export async function createLogger(name: string, config: LogConfig): Promise<Log
   return pino({ name, level: config.level }, stream);
 }
 
-export function logNote(logger: Logger, { level, event, message, fields }: Note): void {
+export function writeLogEvent(logger: Logger, { level, event, message, fields }: Note): void {
   logger[level]({ event, ...fields }, message);
 }

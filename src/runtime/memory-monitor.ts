@@ -8,7 +8,7 @@ import {
 } from '../model/memory-state.js';
 import type { Note } from '../replica/core/step.js';
 import type { Store } from '../storage/store.js';
-import type { JsHeap } from './heap.js';
+import type { JsHeap } from './js-heap.js';
 
 /** The threshold of each state, in percentage points of the heap relative to `limits.heapPercent`. */
 const THRESHOLDS: Readonly<Record<MemoryState, number>> = {

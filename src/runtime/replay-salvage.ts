@@ -1,18 +1,20 @@
 import type { Core } from '../replica/core/core.js';
 import type { SalvagedEntries } from '../storage/log/salvage.js';
 import type { Store } from '../storage/store.js';
-import type { PutBack } from './disk-log-events.js';
-import type { Loop } from './loop.js';
+import type { SalvageResult } from './disk-log-events.js';
+import type { ReplicaLoop } from './replica-loop.js';
 
 /**
- * After damage: hands to the replica what the former life of the store held, which puts back what nobody else has.
- * @returns `undefined` when there is none. @throws when this life ends too: the next one goes on with it
+ * Passes the writes that were salvaged from a corrupt store to the replica, which restores those that no
+ * other peer has.
+ * @returns `undefined` if there is nothing to salvage
+ * @throws if this incarnation fails too; the next one continues the salvage
  */
-export async function putBack(
+export async function replaySalvage(
   store: Store,
-  loop: Loop,
+  loop: ReplicaLoop,
   buckets?: Core['buckets'],
-): Promise<PutBack | undefined> {
+): Promise<SalvageResult | undefined> {
   const salvage = await store.salvage();
   if (!salvage) return undefined;
   let restored = 0;
@@ -24,7 +26,7 @@ export async function putBack(
 }
 
 /** Again where the disk was only slow: what is back already is not put back twice. */
-async function restore(store: Store, loop: Loop, part: SalvagedEntries): Promise<number> {
+async function restore(store: Store, loop: ReplicaLoop, part: SalvagedEntries): Promise<number> {
   for (;;)
     try {
       return (await loop.ask({ kind: 'restore', bucket: part.bucket, entries: part.entries })).count;

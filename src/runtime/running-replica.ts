@@ -6,58 +6,58 @@ import type { View } from '../replica/core/store-view.js';
 import type { Store, StoreSizes } from '../storage/store.js';
 import { type LinkServer, SocketIoTransport } from '../net/socket-io-transport.js';
 import type { TransportWrapper, TransportFactory, Transport, TransportEvents } from '../net/transport.js';
-import { type Handle, type Life, type ReplicaOptions, replicaOf } from './incarnation.js';
-import type { PutBack } from './disk-log-events.js';
-import { processHeap } from './heap.js';
-import { Loop } from './loop.js';
+import { type StoreHandle, type Incarnation, type IncarnationOptions, createReplica } from './incarnation.js';
+import type { SalvageResult } from './disk-log-events.js';
+import { processHeap } from './js-heap.js';
+import { ReplicaLoop } from './replica-loop.js';
 import { MemoryMonitor } from './memory-monitor.js';
-import { putBack } from './replay-salvage.js';
+import { replaySalvage } from './replay-salvage.js';
 import type { SecureChannelProvider } from '../net/secure-channel-provider.js';
 import type { TableRegistry } from '../model/base/table-registry.js';
 import { MAX_BACKLOG_BYTES } from '../net/peer-link.js';
 
-/** What all lives of a peer have in common. */
-export interface SessionOptions extends ReplicaOptions {
+/** The options that all incarnations of a peer share. */
+export interface RunningReplicaOptions extends IncarnationOptions {
   /** Where links of other peers come in. */
   readonly server: LinkServer;
   readonly secureChannels?: SecureChannelProvider | undefined;
-  readonly around?: TransportWrapper | undefined;
+  readonly wrapTransport?: TransportWrapper | undefined;
   /** The wall clock, milliseconds since 1970. */
   readonly wallClock: () => number;
   readonly onChange: (change: Change, at: number) => void;
   readonly onDelivery: (delivery: Delivery) => void;
-  readonly onNote: (note: Note) => void;
+  readonly onLog: (note: Note) => void;
   /** The store or the replica failed: nothing more is handled. */
   readonly onFailure: (error: RumeurError) => void;
   /** What only a former life of the store held, which had ended by damage, is back. */
-  readonly onPutBack: (putBack: PutBack) => void;
+  readonly onSalvaged: (replaySalvage: SalvageResult) => void;
 }
 
-/** A life in which everything works: an open store, and the replica, loop and transport that go with it. */
-export class Session implements Life {
+/** A healthy incarnation: a writable store with its replica, loop and transport. */
+export class RunningReplica implements Incarnation {
   readonly replica: Replica;
-  readonly loop: Loop;
-  readonly handle: Handle;
+  readonly loop: ReplicaLoop;
+  readonly handle: StoreHandle;
   readonly memory: MemoryMonitor;
   readonly #storage: Store;
   readonly #transport: Transport | undefined;
 
   /** Begins to dial and to take links. */
-  constructor(storage: Store, handle: Handle, options: SessionOptions) {
+  constructor(storage: Store, handle: StoreHandle, options: RunningReplicaOptions) {
     const { config } = options;
     this.#storage = storage;
     this.handle = handle;
-    this.replica = replicaOf(options, storage.initial, storage.view);
+    this.replica = createReplica(options, storage.initial, storage.view);
     this.memory = new MemoryMonitor(storage, {
       heap: processHeap,
       heapPercent: config.limits.heapPercent,
       onChange: (note) => {
-        options.onNote(note);
+        options.onLog(note);
         this.loop.enqueue({ kind: 'wake' });
       },
       onError: (error) => this.loop.fail(toRumeurError(error)),
     });
-    this.loop = new Loop(this.replica, storage, {
+    this.loop = new ReplicaLoop(this.replica, storage, {
       ...options,
       memory: this.memory,
       durability: config.durability,
@@ -70,13 +70,13 @@ export class Session implements Life {
     this.#transport = openTransport(this.loop, this.replica.core.tables, options);
     this.loop.start(this.#transport);
     this.memory.measure();
-    void this.#putBack(options.onPutBack);
+    void this.#replaySalvage(options.onSalvaged);
   }
 
-  async #putBack(tell: SessionOptions['onPutBack']): Promise<void> {
+  async #replaySalvage(report: RunningReplicaOptions['onSalvaged']): Promise<void> {
     try {
-      const done = await putBack(this.#storage, this.loop, this.replica.core.buckets);
-      if (done) tell(done);
+      const done = await replaySalvage(this.#storage, this.loop, this.replica.core.buckets);
+      if (done) report(done);
     } catch (error) {
       // When this life is over the next one goes on with it.
       this.loop.fail(toRumeurError(error));
@@ -113,9 +113,9 @@ export class Session implements Life {
 }
 
 function openTransport(
-  loop: Loop,
+  loop: ReplicaLoop,
   tables: TableRegistry,
-  { config, server, secureChannels, around }: SessionOptions,
+  { config, server, secureChannels, wrapTransport }: RunningReplicaOptions,
 ): Transport {
   const options = {
     server,
@@ -125,8 +125,8 @@ function openTransport(
     maxLinks: 2 * config.limits.links,
     dialTimeoutMs: config.gossip.dialTimeoutMs,
   };
-  const open: TransportFactory = (heard) => {
-    const transport = new SocketIoTransport(options, heard);
+  const open: TransportFactory = (wrappedEvents) => {
+    const transport = new SocketIoTransport(options, wrappedEvents);
     tables.register('link_backlog_bytes', MAX_BACKLOG_BYTES, () => transport.largestBacklog);
     return transport;
   };
@@ -137,5 +137,5 @@ function openTransport(
     closed: (link, reason) => loop.enqueue({ kind: 'linkClosed', link, reason }),
     dialFailed: (url, reason) => loop.enqueue({ kind: 'dialFailed', url, reason }),
   };
-  return around ? around(open, events) : open(events);
+  return wrapTransport ? wrapTransport(open, events) : open(events);
 }

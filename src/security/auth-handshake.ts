@@ -35,7 +35,7 @@ function logAdmission({ hooks }: Keyring, met: Met, { remoteAddress: from }: TLS
   const { key: fingerprint, by, card } = met;
   const fields = { fingerprint, by, from };
   if (by !== 'record')
-    hooks.onNote({
+    hooks.onLog({
       level: 'info',
       event: 'member-added',
       message: `admitted ${card.name} by ${by}`,

@@ -27,7 +27,7 @@ interface CredentialFiles {
 export interface SecurityHooks {
   /** Milliseconds since 1970. */
   readonly clock: () => number;
-  readonly onNote: (note: Note) => void;
+  readonly onLog: (note: Note) => void;
 }
 
 /** Certificate, CA and secrets, as their files have them now. Links that stand are left alone by a change; a wrong file changes nothing. */
@@ -75,12 +75,12 @@ export class Credentials {
   }
 
   async #refresh(): Promise<void> {
-    const { onNote } = this.#hooks;
+    const { onLog } = this.#hooks;
     try {
       const files = await this.#read();
       if (!isDeepStrictEqual(files, this.#current.files)) {
         this.#apply(files);
-        onNote({
+        onLog({
           level: 'info',
           event: 'credentials-changed',
           message: 'took a new certificate, CA or secret',
@@ -89,7 +89,7 @@ export class Credentials {
       this.#lastError = '';
     } catch (thrown) {
       const message = `${toRumeurError(thrown).message}; going on with what was read before`;
-      if (message !== this.#lastError) onNote({ level: 'warn', event: 'credentials-refused', message });
+      if (message !== this.#lastError) onLog({ level: 'warn', event: 'credentials-refused', message });
       this.#lastError = message;
     }
     this.#timer?.refresh();

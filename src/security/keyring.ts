@@ -87,7 +87,7 @@ export class Keyring {
 
   #saveOrLog(): Promise<void> {
     return this.save().catch((thrown: unknown) =>
-      this.hooks.onNote({
+      this.hooks.onLog({
         level: 'error',
         event: 'trust-store-write-failed',
         message: toRumeurError(thrown).message,

@@ -101,7 +101,7 @@ export class PeerAuthenticator implements SecureChannelProvider {
       if (details?.['refused']) closeAfterRejection(socket);
       else socket.destroy();
       const level = this.#complaints.level(from, message, performance.now());
-      hooks.onNote({
+      hooks.onLog({
         level,
         event: 'peer-auth-failed',
         message: `no link with ${from}: ${message}`,

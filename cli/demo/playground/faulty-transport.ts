@@ -17,7 +17,7 @@ export class Wiring {
     this.#transport?.closeCutLinks();
   }
 
-  around(open: TransportFactory, events: TransportEvents): Transport {
+  wrapTransport(open: TransportFactory, events: TransportEvents): Transport {
     return (this.#transport = new WiredTransport(open, events, (url) => this.#wires[url]));
   }
 }

@@ -17,7 +17,7 @@ const channel: Channel<ActorCalls, StewardCalls> = new Channel<ActorCalls, Stewa
     async open({ config, urls, wires }) {
       wiring.set(wires);
       node = await PeerNode.open(parseConfig(config), Date.now, {
-        around: (open, events) => wiring.around(open, events),
+        wrapTransport: (open, events) => wiring.wrapTransport(open, events),
         steward: {
           urls,
           injectFault: (fault) => channel.call('injectFault', fault, START_WITHIN_MS),

@@ -13,7 +13,7 @@ import { activeLinks, type Counters } from '../../replica/core/core.js';
 import type { Replica } from '../../replica/replica.js';
 import { lacking } from '../../replica/sync/remote-vectors.js';
 import { unconfirmedOn } from '../../replica/sync/unconfirmed.js';
-import type { Keeper } from '../supervisor.js';
+import type { Supervisor } from '../supervisor.js';
 import { diskOf } from './disk-status.js';
 import { syncOf } from './peer-sync.js';
 import { bucketsOf, heldOf, listReplacedMembers, peersOf, surroundingsOf } from './replica-status.js';
@@ -38,22 +38,22 @@ export interface KnownPeer extends PeerInfo {
  * replica's links, members and address book. Every method also works while the store has failed.
  */
 export class ReplicaInspector {
-  readonly #supervisor: Pick<Keeper, 'life' | 'disk'>;
+  readonly #supervisor: Pick<Supervisor, 'incarnation' | 'disk'>;
   readonly #wallClock: () => number;
 
   /** @param wallClock milliseconds since 1970 */
-  constructor(supervisor: Pick<Keeper, 'life' | 'disk'>, wallClock: () => number) {
+  constructor(supervisor: Pick<Supervisor, 'incarnation' | 'disk'>, wallClock: () => number) {
     this.#supervisor = supervisor;
     this.#wallClock = wallClock;
   }
 
   get #replica(): Replica {
-    return this.#supervisor.life.replica;
+    return this.#supervisor.incarnation.replica;
   }
 
   /** Empty after a failure: the transport has closed the links, but the stopped replica still lists them. */
   get #links(): readonly Link[] {
-    return this.#supervisor.life.failure ? [] : activeLinks(this.#replica.core);
+    return this.#supervisor.incarnation.failure ? [] : activeLinks(this.#replica.core);
   }
 
   /** Counters since the start of the incarnation. */
@@ -75,20 +75,20 @@ export class ReplicaInspector {
 
   /** Returns the state of the disk and the heap, and why the peer is read-only, if it is. */
   resources(): Pick<Status, 'readOnly' | 'failure' | 'disk' | 'memory'> {
-    const { life, disk } = this.#supervisor;
+    const { incarnation, disk } = this.#supervisor;
     return {
-      readOnly: life.failure !== undefined || disk.error !== undefined,
+      readOnly: incarnation.failure !== undefined || disk.error !== undefined,
       ...diskOf(disk),
-      ...(life.memory && { memory: life.memory.status }),
+      ...(incarnation.memory && { memory: incarnation.memory.status }),
     };
   }
 
   /** Returns why a write to a bucket would fail now. @param leadership only for a leader bucket */
   findWriteError(bucket: string, leadership: Leadership | undefined): WriteError | undefined {
-    const { life, disk } = this.#supervisor;
-    const storeError = disk.error ?? life.failure;
+    const { incarnation, disk } = this.#supervisor;
+    const storeError = disk.error ?? incarnation.failure;
     const conditions = {
-      core: life.replica.core,
+      core: incarnation.replica.core,
       storeError,
       now: performance.now(),
       wall: this.#wallClock(),
@@ -199,14 +199,14 @@ export class ReplicaInspector {
 
   /** Values with a TTL count as tombstones here, and buckets have no `leadership` or `writeError`. */
   replication(): ReplicationStatus {
-    const { replica, failure, handle } = this.#supervisor.life;
+    const { replica, failure, handle } = this.#supervisor.incarnation;
     const { core, members } = replica;
     const links = this.#links;
     // Unresponsive links stay open until the ping timeout, but prove nothing.
     const isIsolated =
       links.length > 0 && links.every(({ hello }) => hello && replica.liveness.isSuspect(hello.peer));
     const hasStopped = failure !== undefined || !core.isWhole || isIsolated;
-    const buckets = bucketsOf(core, links, hasStopped, members, handle.over ? undefined : core.view);
+    const buckets = bucketsOf(core, links, hasStopped, members, handle.closeReason ? undefined : core.view);
     const trust = core.buckets.get(TRUST_BUCKET);
     const isLinkInSync = (link: Link): boolean =>
       !refusedOn(link).refused && (!trust || !link.proven || isInSync(core, trust, link));

@@ -47,11 +47,11 @@ export class Audit {
   readonly #shares = new RecentMap<string, { readonly lines: Allowance; skipped: number }>(16_384);
   readonly #clock: () => number;
 
-  constructor({ audit, dataDir }: Config, { clock, onNote }: SecurityHooks) {
+  constructor({ audit, dataDir }: Config, { clock, onLog }: SecurityHooks) {
     this.#clock = clock;
     const complaints = new Complaints();
     const onLoss = (why: string): void =>
-      onNote({
+      onLog({
         level: complaints.level('audit', why, performance.now()),
         event: 'audit-failed',
         message: `lines of the audit log are lost: ${why}`,

@@ -5,7 +5,7 @@ import type { BucketStatus, Status } from '../../contract/types/status.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import type { Engine } from '../../runtime/engine.js';
-import { closedError } from '../../runtime/loop.js';
+import { closedError } from '../../runtime/replica-loop.js';
 import { VERSION } from '../../runtime/version.js';
 import type { Keyring } from '../../security/keyring.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';

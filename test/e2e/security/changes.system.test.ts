@@ -40,7 +40,7 @@ async function knock({ url }: Peer, config: Partial<ConfigInput>): Promise<strin
   const dataDir = join(peers.folder, randomBytes(8).toString('hex'));
   const keyring = await Keyring.open(await loadConfig({ port: 0, dataDir, ...config }), {
     clock: Date.now,
-    onNote: () => undefined,
+    onLog: () => undefined,
   });
   try {
     const { socket, by } = await dialMember(keyring, {

@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { ShardedMap } from '../../../src/model/base/sharded-map.js';
-import { findOldGenerationLimit, type JsHeap } from '../../../src/runtime/heap.js';
+import { findOldGenerationLimit, type JsHeap } from '../../../src/runtime/js-heap.js';
 import { createLoadCheck, MemoryMonitor } from '../../../src/runtime/memory-monitor.js';
 
 const MIB = 2 ** 20;

@@ -4,7 +4,7 @@ import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom
 import type { TableUsage } from '../../../model/base/table-registry.js';
 import type { Leadership } from '../../../model/consensus/leadership.js';
 import { MEMORY_STATES } from '../../../model/memory-state.js';
-import type { Room } from '../../../runtime/recovery.js';
+import type { DiskSpace } from '../../../runtime/disk-recovery.js';
 import type { Meter } from '../../../services/meter.js';
 import type { PeerInfo, PeerSync, Status } from '../../../contract/types/status.js';
 import type { Services } from '../../../services/services.js';
@@ -20,7 +20,7 @@ interface Seen extends Status {
   readonly isReady: boolean;
   readonly known: readonly PeerInfo[];
   /** Of the file system, as it last answered; absent without a disk. */
-  readonly room: Room | undefined;
+  readonly room: DiskSpace | undefined;
   readonly tables: readonly TableUsage[];
 }
 
@@ -233,7 +233,7 @@ export function addMetrics(app: FastifyInstance, service: Services, options: Met
 export interface MetricsOptions {
   readonly meter: Meter;
   /** Asks the file system with the data how much is left on it. */
-  readonly room: () => Promise<Room | undefined>;
+  readonly room: () => Promise<DiskSpace | undefined>;
   /** Returns the usage of every registered table. */
   readonly readTables: () => readonly TableUsage[];
 }
@@ -242,7 +242,7 @@ export interface MetricsOptions {
 class LastRoom {
   readonly #ask: MetricsOptions['room'];
   #asked: Promise<void> | undefined;
-  found: Room | undefined;
+  found: DiskSpace | undefined;
 
   constructor(ask: MetricsOptions['room']) {
     this.#ask = ask;

@@ -3,7 +3,7 @@ import { FairShare } from '../../../model/base/fair-share.js';
 import { getOrMake } from '../../../model/base/get-or-make.js';
 import type { BucketName } from '../../../model/base/ids.js';
 import type { Stamp } from '../../../model/timestamp.js';
-import { processHeap } from '../../../runtime/heap.js';
+import { processHeap } from '../../../runtime/js-heap.js';
 import { ByPrefix } from '../../watch/prefix-index.js';
 import { type InvalidateFilter, matcherOf, prefixIn } from '../../../contract/pattern.js';
 

@@ -3,7 +3,7 @@ import { withoutShadowed } from '../../../model/amendment.js';
 import { copyOf } from '../../../model/base/bytes.js';
 import type { BucketName } from '../../../model/base/ids.js';
 import { type Cell, keyOf } from '../../../model/cell.js';
-import { processHeap } from '../../../runtime/heap.js';
+import { processHeap } from '../../../runtime/js-heap.js';
 import type { View } from '../../../replica/core/store-view.js';
 
 /** Keys that are indexed in one turn of the event loop. */

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { PASSED_AT_ONCE } from '../../../../src/services/kv/reads/page.js';
-import { closedError } from '../../../../src/runtime/loop.js';
+import { closedError } from '../../../../src/runtime/replica-loop.js';
 import { Reader } from '../../../../src/services/kv/reads/reader.js';
 import type { Page, Row, ScanRange } from '../../../../src/contract/types/rows.js';
 import { CELLS_A_TURN } from '../../../../src/services/kv/reads/slow-reads.js';

@@ -6,7 +6,7 @@ import { parseConfig } from '../../../src/config/config.js';
 import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
 import { Replica } from '../../../src/replica/replica.js';
 import type { Durability } from '../../../src/config/config.js';
-import { Loop } from '../../../src/runtime/loop.js';
+import { ReplicaLoop } from '../../../src/runtime/replica-loop.js';
 import { openMemory } from '../../../src/storage/open-store.js';
 import { eventually } from '../../tools/eventually.js';
 import { HeldDisk } from '../../tools/held-disk.js';
@@ -38,13 +38,13 @@ async function start(pendingWrites: number, durability: Durability = 'fsync', on
     durable: true,
   };
   const ignore = (): void => undefined;
-  const loop = new Loop(new Replica(settings, store.initial, store.view, [1, 2, 3, 4]), store, {
+  const loop = new ReplicaLoop(new Replica(settings, store.initial, store.view, [1, 2, 3, 4]), store, {
     durability,
     pendingWrites,
     wallClock: Date.now,
     onChange: ignore,
     onDelivery: ignore,
-    onNote: ignore,
+    onLog: ignore,
     onFailure,
   });
   return { loop, disk };

@@ -1,12 +1,12 @@
 import { expect, test } from '@jest/globals';
 import { RumeurError } from '../../../src/model/base/errors.js';
 import type { OpResult } from '../../../src/replica/core/step.js';
-import { Requests } from '../../../src/runtime/requests.js';
+import { PendingRequests } from '../../../src/runtime/pending-requests.js';
 
 const result = (): OpResult[] => [{ found: false, cell: [] }];
 
 test('a write gets its own answer also when one before it was rejected and is answered late', async () => {
-  const requests = new Requests(100);
+  const requests = new PendingRequests(100);
   const rejected = requests.write(true, 1, (results) => results);
   requests.rejectAll(new RumeurError('DISK_FAILED', 'the disk is slow'), 'all');
   await expect(rejected).rejects.toMatchObject({ code: 'DISK_FAILED' });

@@ -1,7 +1,7 @@
 import { RumeurError } from '../model/base/errors.js';
 import type { Input, OpResult, Outcome, Reply, Written } from '../replica/core/step.js';
 import type { TableRegistry } from '../model/base/table-registry.js';
-import { processHeap } from './heap.js';
+import { processHeap } from './js-heap.js';
 
 /** The limit for the keys and values of pending writes, in bytes. It is lower in a heap below 1 GiB. */
 export const MAX_WRITE_BYTES = Math.min(64 * 2 ** 20, Math.floor(processHeap.maxBytes / 16));
@@ -9,10 +9,10 @@ export const MAX_WRITE_BYTES = Math.min(64 * 2 ** 20, Math.floor(processHeap.max
 type Unnumbered<I> = I extends { readonly request: number } ? Omit<I, 'request'> : never;
 
 /** An input that is replied to, before it has its number. */
-export type Question = Unnumbered<Input>;
+export type ReplicaRequest = Unnumbered<Input>;
 
 /** Those that are answered with more than `done`. */
-interface Answers {
+interface ReplyKinds {
   verify: 'verified';
   confirm: 'confirmed';
   restore: 'restored';
@@ -20,9 +20,9 @@ interface Answers {
   deed: 'ruled';
 }
 
-export type AnswerTo<K> = Extract<Outcome, { kind: K extends keyof Answers ? Answers[K] : 'done' }>;
+export type ReplyTo<K> = Extract<Outcome, { kind: K extends keyof ReplyKinds ? ReplyKinds[K] : 'done' }>;
 
-interface Open {
+interface PendingRequest {
   readonly resolve: (outcome: Outcome) => void;
   readonly reject: (error: RumeurError) => void;
 }
@@ -46,29 +46,29 @@ export class WriteGroup {
     });
   }
 
-  tellReaders(): void {
-    for (const tell of this.readers ?? []) tell();
+  notifyReaders(): void {
+    for (const notify of this.readers ?? []) notify();
     this.readers = undefined;
   }
 }
 
-/** Those whose callers wait: for the replica, and then, as far as configured, for the disk. */
-export class Requests {
-  readonly #most: number;
-  readonly #open = new Map<number, Open>();
+/** The requests and writes that wait for the replica and then, depending on `durability`, for the disk. */
+export class PendingRequests {
+  readonly #maxWrites: number;
+  readonly #open = new Map<number, PendingRequest>();
   /** The first ones wait for the disk, the others for the replica; the last one may still grow. */
   #groups: WriteGroup[] = [];
   #writes = 0;
   #bytes = 0;
   #last = 0;
 
-  /** @param most writes that may wait; further ones are refused with `OVERLOADED` */
-  constructor(most: number) {
-    this.#most = most;
+  /** @param maxWrites writes that may wait; further ones are refused with `OVERLOADED` */
+  constructor(maxWrites: number) {
+    this.#maxWrites = maxWrites;
   }
 
   registerTables(tables: TableRegistry): void {
-    tables.register('pending_writes', this.#most, () => this.#writes);
+    tables.register('pending_writes', this.#maxWrites, () => this.#writes);
     tables.register('pending_write_bytes', MAX_WRITE_BYTES, () => this.#bytes);
   }
 
@@ -82,11 +82,11 @@ export class Requests {
   }
 
   /** Why a write of so many bytes is refused at present. */
-  refusal(bytes: number): RumeurError | undefined {
-    const isFull = this.#writes >= this.#most;
+  checkCapacity(bytes: number): RumeurError | undefined {
+    const isFull = this.#writes >= this.#maxWrites;
     // A write that is larger than the bound is let through alone.
-    const isHeavy = this.#bytes > 0 && this.#bytes + bytes > MAX_WRITE_BYTES;
-    if (!isFull && !isHeavy) return undefined;
+    const isTooLarge = this.#bytes > 0 && this.#bytes + bytes > MAX_WRITE_BYTES;
+    if (!isFull && !isTooLarge) return undefined;
     const what = isFull ? `${this.#writes} writes` : `writes of ${this.#bytes} bytes`;
     const hint = 'wait for acknowledgements and retry';
     return new RumeurError('OVERLOADED', `${what} are waiting for the disk`, { hint });
@@ -99,12 +99,12 @@ export class Requests {
   write<T>(isFirst: boolean, bytes: number, read: (results: readonly OpResult[]) => T): Promise<T> {
     let group = this.#groups.at(-1);
     if (isFirst || !group) this.#groups.push((group = new WriteGroup()));
-    const place = group.writes++;
+    const index = group.writes++;
     group.bytes += bytes;
     this.#writes++;
     this.#bytes += bytes;
     return group.settled.then((all) => {
-      const written = all[place] as Written;
+      const written = all[index] as Written;
       if (written instanceof RumeurError) throw written;
       return read(written);
     });
@@ -120,7 +120,7 @@ export class Requests {
   answered(written: readonly Written[]): WriteGroup | undefined {
     const group = this.#groups.find((one) => one.written.length === 0);
     group?.written.push(...written);
-    group?.tellReaders();
+    group?.notifyReaders();
     return group;
   }
 
@@ -145,7 +145,7 @@ export class Requests {
       const isAnswered = group.written.length > 0;
       if (which === 'unanswered' && isAnswered) continue;
       group.reject(error);
-      group.tellReaders();
+      group.notifyReaders();
       if (isAnswered) this.#take(group);
     }
     for (const open of this.#open.values()) open.reject(error);

@@ -4,9 +4,8 @@ import { type ErrorCode, RumeurError } from '../../../src/model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../../src/model/base/ids.js';
 import { parseConfig } from '../../../src/config/config.js';
 import type { Note } from '../../../src/replica/core/step.js';
-import { openFirst } from '../../../src/runtime/initial-open.js';
-import { Keeper } from '../../../src/runtime/supervisor.js';
-import type { StoreOpener } from '../../../src/runtime/open-store.js';
+import { openInitialStore, type StoreOpener } from '../../../src/runtime/store-opener.js';
+import { Supervisor } from '../../../src/runtime/supervisor.js';
 import { LogStore } from '../../../src/storage/log-store.js';
 import { openMemory } from '../../../src/storage/open-store.js';
 import type { ReadableStore, Store } from '../../../src/storage/store.js';
@@ -72,13 +71,13 @@ class FakeDisk implements StoreOpener {
   }
 }
 
-const opened: Keeper[] = [];
+const opened: Supervisor[] = [];
 
 async function start(disk: FakeDisk) {
   const notes: Note[] = [];
   const losses: RumeurError[] = [];
   const http = new StandaloneHttpServer({ host: '127.0.0.1', allowedHosts: [], allowedOrigins: [] });
-  const keeper = new Keeper(await openFirst(disk, () => Promise.resolve()), {
+  const supervisor = new Supervisor(await openInitialStore(disk, () => Promise.resolve()), {
     config: { ...parseConfig({ port: 0 }), dataDir: '/' },
     ownAddress: { advertisedUrl: null },
     server: http,
@@ -86,71 +85,75 @@ async function start(disk: FakeDisk) {
     opener: disk,
     onChange: () => undefined,
     onDelivery: () => undefined,
-    onNote: (note) => void notes.push(note),
+    onLog: (note) => void notes.push(note),
     onLoss: (error) => void losses.push(error),
   });
-  opened.push(keeper);
-  return { keeper, notes, losses };
+  opened.push(supervisor);
+  return { supervisor, notes, losses };
 }
 
 const error = (code: ErrorCode): RumeurError => new RumeurError(code, 'no');
-const write = async ({ life }: Pick<Keeper, 'life'>, key: string): Promise<void> => {
-  await life.loop?.write(DEFAULT_BUCKET, [{ key, value: '1' }]);
+const write = async ({ incarnation }: Pick<Supervisor, 'incarnation'>, key: string): Promise<void> => {
+  await incarnation.loop?.write(DEFAULT_BUCKET, [{ key, value: '1' }]);
 };
-const keysIn = (keeper: Keeper): string[] =>
-  [...keeper.life.view.cells(DEFAULT_BUCKET, {})].flatMap(([entry]) => entry?.key ?? []);
+const keysIn = (supervisor: Supervisor): string[] =>
+  [...supervisor.incarnation.view.cells(DEFAULT_BUCKET, {})].flatMap(([entry]) => entry?.key ?? []);
 
 afterEach(async () => {
-  for (const keeper of opened.splice(0)) {
-    await keeper.leave();
-    await keeper.stop();
-    await keeper.close();
+  for (const supervisor of opened.splice(0)) {
+    await supervisor.leave();
+    await supervisor.stop();
+    await supervisor.close();
   }
 });
 
 describe('a peer whose disk fails', () => {
   test('goes on from what is on the disk, as the same peer under a new origin and session', async () => {
     const disk = new FakeDisk();
-    const { keeper, notes, losses } = await start(disk);
-    const former = keeper.life;
-    await write(keeper, 'durable');
+    const { supervisor, notes, losses } = await start(disk);
+    const former = supervisor.incarnation;
+    await write(supervisor, 'durable');
     disk.flush();
-    await write(keeper, 'lost');
+    await write(supervisor, 'lost');
     const why = error('DISK_FAILED');
     disk.handles[0]?.fail(why);
     // In the same tick: nothing is read from the handle any more, and everybody has heard.
-    expect([former.handle.over, keeper.life.failure, keeper.life.loop]).toEqual([why, why, undefined]);
-    expect([losses, keeper.disk.error]).toEqual([[why], why]);
-    await expect(write({ life: former }, 'late')).rejects.toBe(why);
+    expect([former.handle.closeReason, supervisor.incarnation.failure, supervisor.incarnation.loop]).toEqual([
+      why,
+      why,
+      undefined,
+    ]);
+    expect([losses, supervisor.disk.error]).toEqual([[why], why]);
+    await expect(write({ incarnation: former }, 'late')).rejects.toBe(why);
 
-    await eventually('it can be written again', () => keeper.life.loop !== undefined);
+    await eventually('it can be written again', () => supervisor.incarnation.loop !== undefined);
     expect(disk.handles[0]?.isClosed).toBe(true);
     expect(disk.deeds).toEqual(['open', 'begin', 'open', 'begin']);
-    expect(keysIn(keeper)).toEqual(['durable']);
-    expect(keeper.disk.error).toBeUndefined();
-    const { self, origin } = keeper.life.replica.core;
+    expect(keysIn(supervisor)).toEqual(['durable']);
+    expect(supervisor.disk.error).toBeUndefined();
+    const { self, origin } = supervisor.incarnation.replica.core;
     expect(self.peer).toBe(former.replica.peerId);
     expect(self.session).not.toBe(former.replica.core.self.session);
     expect(origin).not.toBe(former.replica.core.origin);
-    await write(keeper, 'new');
+    await write(supervisor, 'new');
     expect(notes.map(({ event }) => event)).toEqual(['disk-failed', 'disk-resumed']);
   });
 
   test('can be read again where the store had to begin anew', async () => {
     const disk = new FakeDisk();
-    const { keeper } = await start(disk);
-    await write(keeper, 'lost');
+    const { supervisor } = await start(disk);
+    await write(supervisor, 'lost');
     disk.handles[0]?.fail(error('DISK_FAILED'));
-    await eventually('it can be written again', () => keeper.life.loop !== undefined);
-    expect(keeper.life.handle.over).toBeUndefined();
-    await write(keeper, 'new');
-    expect(keysIn(keeper)).toEqual(['new']);
+    await eventually('it can be written again', () => supervisor.incarnation.loop !== undefined);
+    expect(supervisor.incarnation.handle.closeReason).toBeUndefined();
+    await write(supervisor, 'new');
+    expect(keysIn(supervisor)).toEqual(['new']);
   });
 
   test('can be read while it cannot be written', async () => {
     const disk = new FakeDisk();
-    const { keeper } = await start(disk);
-    await write(keeper, 'durable');
+    const { supervisor } = await start(disk);
+    await write(supervisor, 'durable');
     disk.flush();
     disk.refusesToBegin = error('DISK_FAILED');
     disk.handles[0]?.fail(error('DISK_FAILED'));
@@ -158,39 +161,42 @@ describe('a peer whose disk fails', () => {
       'it is opened on a third handle',
       () => disk.deeds.join() === 'open,begin,open,begin,open',
     );
-    await eventually('it can be read', () => !keeper.life.handle.over);
-    expect(keysIn(keeper)).toEqual(['durable']);
-    expect([keeper.life.loop, keeper.life.failure?.code]).toEqual([undefined, 'DISK_FAILED']);
-    expect(keeper.life.replica.core.buckets.get(DEFAULT_BUCKET)?.keys).toBe(1);
-    await keeper.leave();
-    await keeper.close();
+    await eventually('it can be read', () => !supervisor.incarnation.handle.closeReason);
+    expect(keysIn(supervisor)).toEqual(['durable']);
+    expect([supervisor.incarnation.loop, supervisor.incarnation.failure?.code]).toEqual([
+      undefined,
+      'DISK_FAILED',
+    ]);
+    expect(supervisor.incarnation.replica.core.buckets.get(DEFAULT_BUCKET)?.keys).toBe(1);
+    await supervisor.leave();
+    await supervisor.close();
     expect(disk.deeds.at(-1)).toBe('close');
   });
 
   test('is closed at once while it waits for its disk', async () => {
     const disk = new FakeDisk();
-    const { keeper } = await start(disk);
+    const { supervisor } = await start(disk);
     disk.refusesToOpen = error('DISK_FAILED');
     disk.handles[0]?.fail(error('DISK_FAILED'));
     await eventually('it has been tried', () => disk.deeds.length === 3);
     const before = performance.now();
-    await keeper.leave();
-    await keeper.close();
+    await supervisor.leave();
+    await supervisor.close();
     expect(performance.now() - before).toBeLessThan(900);
-    expect(keeper.life.handle.over?.code).toBe('DISK_FAILED');
+    expect(supervisor.incarnation.handle.closeReason?.code).toBe('DISK_FAILED');
   });
 
   test('begins anew after a mistake of ours, and says so', async () => {
     const disk = new FakeDisk();
-    const { keeper, notes, losses } = await start(disk);
-    await write(keeper, 'durable');
+    const { supervisor, notes, losses } = await start(disk);
+    await write(supervisor, 'durable');
     disk.flush();
     const why = error('INTERNAL');
-    keeper.life.loop?.fail(why);
-    expect([keeper.life.failure, keeper.disk.error, losses]).toEqual([why, why, [why]]);
-    await eventually('it can be written again', () => keeper.life.loop !== undefined);
-    await write(keeper, 'new');
-    expect(keysIn(keeper)).toEqual(['durable', 'new']);
+    supervisor.incarnation.loop?.fail(why);
+    expect([supervisor.incarnation.failure, supervisor.disk.error, losses]).toEqual([why, why, [why]]);
+    await eventually('it can be written again', () => supervisor.incarnation.loop !== undefined);
+    await write(supervisor, 'new');
+    expect(keysIn(supervisor)).toEqual(['durable', 'new']);
     expect(notes.map(({ event }) => event)).toEqual(['replica-crashed', 'replica-restarted']);
   });
 });
@@ -198,18 +204,18 @@ describe('a peer whose disk fails', () => {
 describe('a peer that starts on a disk that cannot be written', () => {
   test('can be read where there is a store', async () => {
     const disk = new FakeDisk();
-    const { keeper: former } = await start(disk);
+    const { supervisor: former } = await start(disk);
     await write(former, 'durable');
     disk.flush();
     disk.refusesToBegin = error('DISK_FULL');
-    const { keeper, notes } = await start(disk);
-    expect(keysIn(keeper)).toEqual(['durable']);
-    expect([keeper.life.failure?.code, notes.map(({ event }) => event)]).toEqual([
+    const { supervisor, notes } = await start(disk);
+    expect(keysIn(supervisor)).toEqual(['durable']);
+    expect([supervisor.incarnation.failure?.code, notes.map(({ event }) => event)]).toEqual([
       'DISK_FULL',
       ['disk-full'],
     ]);
     disk.refusesToBegin = undefined;
-    await eventually('it can be written', () => keeper.life.loop !== undefined);
+    await eventually('it can be written', () => supervisor.incarnation.loop !== undefined);
   });
 
   test('does not start where there is none', async () => {

@@ -2,73 +2,73 @@ import type { Batch } from '../replica/state/batch.js';
 import type { Store } from '../storage/store.js';
 
 /** What may be on its way to the store before nothing more is handled, in bytes. */
-const MAX_BYTES = 8 * 2 ** 20;
+const MAX_UNWRITTEN_BYTES = 8 * 2 ** 20;
 /** A write or flush that is not done after so long is told of, in milliseconds. */
 const SLOW_MS = 5_000;
 
-export interface BacklogEvents {
+export interface DiskBacklogEvents {
   /** There is room for more. */
-  room(): void;
+  drained(): void;
   /** The disk has been at one thing for longer than 5 seconds; told once, until `caughtUp`. */
   slow(ms: number): void;
   /** After that: all that was committed until then is on the disk. */
   caughtUp(): void;
 }
 
-/** Watches how the store gets on with what it is given. */
-export class Backlog {
+/** Tracks the bytes that the store has not yet written, for back-pressure, and detects a stalled disk. */
+export class DiskBacklog {
   readonly #store: Store;
-  readonly #events: BacklogEvents;
+  readonly #events: DiskBacklogEvents;
   #isWaiting = false;
   #isSlow = false;
   #timer: NodeJS.Timeout | undefined;
   #ended = false;
 
-  constructor(store: Store, events: BacklogEvents) {
+  constructor(store: Store, events: DiskBacklogEvents) {
     this.#store = store;
     this.#events = events;
   }
 
   get isFull(): boolean {
-    return this.#store.backlog > MAX_BYTES;
+    return this.#store.backlog > MAX_UNWRITTEN_BYTES;
   }
 
-  /** Whether it is full; if so `room` follows, also where no commit has made it so: the store writes by itself too. */
+  /** Whether it is full; if so `drained` follows, also where no commit has made it so: the store writes by itself too. */
   mustWait(): boolean {
     if (!this.isFull) return false;
-    this.#awaitRoom();
+    this.#awaitDrain();
     return true;
   }
 
   /** @throws what the store throws: then nothing of the batch was taken */
   commit(batch: Batch): void {
     this.#store.commit(batch);
-    this.#timer ??= this.#alarm(SLOW_MS);
-    if (this.isFull) this.#awaitRoom();
+    this.#timer ??= this.#scheduleCheck(SLOW_MS);
+    if (this.isFull) this.#awaitDrain();
   }
 
-  #awaitRoom(): void {
+  #awaitDrain(): void {
     if (this.#isWaiting) return;
     this.#isWaiting = true;
     this.#when(this.#store.committed(), () => {
       this.#isWaiting = false;
-      this.#events.room();
+      this.#events.drained();
     });
   }
 
-  #alarm(ms: number): NodeJS.Timeout {
+  #scheduleCheck(ms: number): NodeJS.Timeout {
     // Of a process that was stopped for a while timers are due first, and then what was long done.
-    const timer = setTimeout(() => setImmediate(() => this.#look()), ms);
+    const timer = setTimeout(() => setImmediate(() => this.#checkSlow()), ms);
     return timer.unref();
   }
 
-  #look(): void {
+  #checkSlow(): void {
     this.#timer = undefined;
     const { busySince } = this.#store;
     if (busySince === undefined || this.#isSlow || this.#ended) return;
     const ms = performance.now() - busySince;
     if (ms < SLOW_MS) {
-      this.#timer = this.#alarm(Math.max(1, SLOW_MS - ms));
+      this.#timer = this.#scheduleCheck(Math.max(1, SLOW_MS - ms));
       return;
     }
     this.#isSlow = true;

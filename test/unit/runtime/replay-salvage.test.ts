@@ -9,8 +9,8 @@ import { encodeMessage } from '../../../src/protocol/codec.js';
 import { Frame } from '../../../src/protocol/frame/frame.js';
 import type { Message } from '../../../src/protocol/messages.js';
 import { Replica } from '../../../src/replica/replica.js';
-import { Loop } from '../../../src/runtime/loop.js';
-import { putBack } from '../../../src/runtime/replay-salvage.js';
+import { ReplicaLoop } from '../../../src/runtime/replica-loop.js';
+import { replaySalvage } from '../../../src/runtime/replay-salvage.js';
 import { openMemory } from '../../../src/storage/open-store.js';
 import { eventually } from '../../tools/eventually.js';
 import { HeldDisk } from '../../tools/held-disk.js';
@@ -18,7 +18,7 @@ import { RawPeer } from '../../tools/raw-peer.js';
 
 const LINK = 1 as LinkId;
 const ignore = (): void => undefined;
-const loops: Loop[] = [];
+const loops: ReplicaLoop[] = [];
 
 /** One life of a peer, on these files. */
 async function live(disk: HeldDisk) {
@@ -30,9 +30,9 @@ async function live(disk: HeldDisk) {
     ...{ links: 1, addresses: 1, deltaChunkBytes: 1024, idempotencyBytes: 2 ** 20, durable: true },
   };
   const replica = new Replica(settings, store.initial, store.view, [1, 2, 3, 4]);
-  const loop = new Loop(replica, store, {
+  const loop = new ReplicaLoop(replica, store, {
     ...{ durability: 'fsync', pendingWrites: 100, wallClock: Date.now },
-    ...{ onChange: ignore, onDelivery: ignore, onNote: ignore },
+    ...{ onChange: ignore, onDelivery: ignore, onLog: ignore },
     onFailure(error) {
       throw error;
     },
@@ -45,7 +45,7 @@ async function live(disk: HeldDisk) {
       [...store.view.cells(DEFAULT_BUCKET, {})].flat().map(({ key, value }) => [key, value ?? '-']),
     );
   const say = (message: Message): void => loop.received({ link: LINK, bytes: encodeMessage(message) });
-  return { store, replica, loop, held, say, putBack: () => putBack(store, loop) };
+  return { store, replica, loop, held, say, replaySalvage: () => replaySalvage(store, loop) };
 }
 
 /** A peer that wrote three keys, and the files that it left, with harm in the middle. */
@@ -71,16 +71,16 @@ describe('what only a damaged store held', () => {
     const { disk, origin } = await damaged();
     const next = await live(disk);
     expect(next.held()).toEqual({});
-    expect(await next.putBack()).toEqual({ restored: 2, unreadable: 1 });
+    expect(await next.replaySalvage()).toEqual({ restored: 2, unreadable: 1 });
     expect(next.held()).toEqual({ a: '"old a"', c: '"old c"' });
     expect(next.replica.core.buckets.get(DEFAULT_BUCKET)?.vector.get(origin)).toEqual([1, 1, 3, 3]);
-    expect(await next.putBack()).toBeUndefined();
+    expect(await next.replaySalvage()).toBeUndefined();
     // Nothing is left of what tells of keys that may be deleted from now on.
     expect(disk.list()).not.toContain('1.log');
     await next.loop.leave();
     await next.store.close();
     const last = await live(disk);
-    expect(await last.putBack()).toBeUndefined();
+    expect(await last.replaySalvage()).toBeUndefined();
     expect(last.held()).toEqual({ a: '"old a"', c: '"old c"' });
   });
 
@@ -106,7 +106,7 @@ describe('what only a damaged store held', () => {
     const disk = new HeldDisk();
     await (await live(disk)).loop.write(DEFAULT_BUCKET, [{ key: 'a', value: '1' }]);
     const next = await live(disk.copy());
-    expect(await next.putBack()).toBeUndefined();
+    expect(await next.replaySalvage()).toBeUndefined();
     expect(next.held()).toEqual({ a: '1' });
   });
 
@@ -120,7 +120,7 @@ describe('what only a damaged store held', () => {
     const link = () => next.replica.core.links.get(LINK);
     await eventually('it has heard', () => link()?.vectors.get(DEFAULT_BUCKET)?.size === 1);
     let isDone = false;
-    const done = next.putBack().finally(() => (isDone = true));
+    const done = next.replaySalvage().finally(() => (isDone = true));
     const theirs = ['a', 'b'].map((key, i) => {
       const stamp = stampAt(Date.now(), i);
       return sealEntry({ origin, seq: i + 1, stamp, key, value: '"theirs"' });

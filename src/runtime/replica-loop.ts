@@ -17,11 +17,11 @@ import type {
 } from '../replica/core/step.js';
 import type { Store } from '../storage/store.js';
 import type { Transport } from '../net/transport.js';
-import { Backlog } from './backlog.js';
-import { slowNote, stalledError } from './disk-log-events.js';
+import { DiskBacklog } from './disk-backlog.js';
+import { buildSlowDiskEvent, stalledError } from './disk-log-events.js';
 import { Inbox } from './inbox.js';
 import type { MemoryMonitor } from './memory-monitor.js';
-import { type AnswerTo, type Question, Requests } from './requests.js';
+import { type ReplyTo, type ReplicaRequest, PendingRequests } from './pending-requests.js';
 
 /** What was asked of a peer that has been closed. */
 export const closedError = (): RumeurError =>
@@ -50,21 +50,22 @@ export interface LoopOptions {
   /** @param at when its turn began, by the wall clock: before anybody else has heard of it from us */
   readonly onChange: (change: Change, at: number) => void;
   readonly onDelivery: (delivery: Delivery) => void;
-  readonly onNote: (note: Note) => void;
+  readonly onLog: (note: Note) => void;
   /** The store or the replica failed: nothing more is handled. */
   readonly onFailure: (error: RumeurError) => void;
 }
 
 /**
- * The one loop: takes inputs in order, asks the replica for a step, performs it in order. Inputs that arrive in one
- * turn of the event loop share a transaction; writes that arrive during a flush share the next one (group commit).
+ * Feeds inputs to the replica in order, and performs the effects of each step. Inputs that arrive in one turn
+ * of the event loop share a transaction. Writes that arrive during a flush share the next flush (group
+ * commit).
  */
-export class Loop {
+export class ReplicaLoop {
   readonly #replica: Replica;
   readonly #storage: Store;
   readonly #options: LoopOptions;
-  readonly #requests: Requests;
-  readonly #backlog: Backlog;
+  readonly #requests: PendingRequests;
+  readonly #backlog: DiskBacklog;
   #transport: Transport | undefined;
   readonly #inbox = new Inbox({
     pause: (link) => this.#transport?.pause(link),
@@ -75,7 +76,7 @@ export class Loop {
   #paused = false;
   #timer: NodeJS.Timeout | undefined;
   /** When the timer does: infinity where there is none. */
-  #ringsAt = Infinity;
+  #timerDueAt = Infinity;
   #wakeAt = 0;
   #wokenAt = 0;
   #failure: RumeurError | undefined;
@@ -87,11 +88,11 @@ export class Loop {
     this.#replica = replica;
     this.#storage = storage;
     this.#options = options;
-    this.#requests = new Requests(options.pendingWrites);
+    this.#requests = new PendingRequests(options.pendingWrites);
     this.#requests.registerTables(replica.core.tables);
     this.#inbox.registerTables(replica.core.tables);
-    this.#backlog = new Backlog(storage, {
-      room: () => this.#resume(),
+    this.#backlog = new DiskBacklog(storage, {
+      drained: () => this.#resume(),
       slow: (ms) => this.#stall(ms),
       caughtUp: () => (this.#stalled = undefined),
     });
@@ -110,7 +111,7 @@ export class Loop {
 
   /** Nobody is to wait for a disk that may never answer; what is on its way may still get there. */
   #stall(ms: number): void {
-    this.#options.onNote(slowNote(ms));
+    this.#options.onLog(buildSlowDiskEvent(ms));
     // Who does not wait for the disk has been answered.
     if (this.#options.durability === 'memory') return;
     const error = stalledError(ms);
@@ -137,8 +138,8 @@ export class Loop {
   ): Promise<T> {
     let bytes = 0;
     for (const op of ops) bytes += sizeOfOp(op);
-    const refusal = this.#failure ?? this.#stalled?.error ?? this.#requests.refusal(bytes);
-    if (refusal) return Promise.reject(refusal);
+    const rejection = this.#failure ?? this.#stalled?.error ?? this.#requests.checkCapacity(bytes);
+    if (rejection) return Promise.reject(rejection);
     const isFirst = this.#inbox.write({ bucket, ops }, bytes);
     this.#schedule();
     return this.#requests.write(isFirst, bytes, read);
@@ -150,12 +151,12 @@ export class Loop {
   }
 
   /** Asks the replica for anything but a write; `Input` tells what each question means. */
-  ask<Q extends Question>(question: Q): Promise<AnswerTo<Q['kind']>> {
-    return this.#request((request) => this.enqueue({ ...question, request }));
+  ask<Q extends ReplicaRequest>(input: Q): Promise<ReplyTo<Q['kind']>> {
+    return this.#request((request) => this.enqueue({ ...input, request }));
   }
 
   /** Asks the leader of a bucket, wherever it is. */
-  deed(bucket: BucketName, deed: Deed, withinMs: number): Promise<AnswerTo<'deed'>> {
+  deed(bucket: BucketName, deed: Deed, withinMs: number): Promise<ReplyTo<'deed'>> {
     return this.#request((request) => {
       this.#inbox.deed({ request, bucket, deed, withinMs });
       this.#schedule();
@@ -163,8 +164,8 @@ export class Loop {
   }
 
   #request<T>(enqueue: (request: number) => void): Promise<T> {
-    const refusal = this.#failure ?? this.#stalled?.error;
-    return refusal ? Promise.reject(refusal) : (this.#requests.open(enqueue) as Promise<T>);
+    const rejection = this.#failure ?? this.#stalled?.error;
+    return rejection ? Promise.reject(rejection) : (this.#requests.open(enqueue) as Promise<T>);
   }
 
   received(message: Received): void {
@@ -240,33 +241,33 @@ export class Loop {
 
   /** One that rings too early finds nothing due, and is set again: that is rarer than turns, of which each puts it off. */
   #setTimer(): void {
-    if (this.#failure || !this.#transport || this.#ringsAt <= this.#wakeAt) return;
+    if (this.#failure || !this.#transport || this.#timerDueAt <= this.#wakeAt) return;
     clearTimeout(this.#timer);
     const now = performance.now();
     const delay = Math.min(Math.max(1, this.#wakeAt - now), 2 ** 31 - 1);
-    this.#ringsAt = now + delay;
+    this.#timerDueAt = now + delay;
     this.#timer = setTimeout(() => {
-      this.#ringsAt = Infinity;
+      this.#timerDueAt = Infinity;
       this.#schedule();
     }, delay);
   }
 
   #perform(step: Step, { wall }: Now): void {
     if (step.persist) this.#backlog.commit(step.persist);
-    if (step.flushMark !== undefined) this.#tellWhenFlushed(step.flushMark);
+    if (step.flushMark !== undefined) this.#notifyWhenFlushed(step.flushMark);
     for (const { link, bytes } of step.sends) this.#transport?.send(link, bytes);
     for (const { link, reason } of step.closes) this.#transport?.close(link, reason);
     for (const url of step.dials) this.#transport?.dial(url);
-    if (step.written) this.#answer(step.written);
+    if (step.written) this.#acknowledge(step.written);
     for (const reply of step.replies) this.#requests.reply(reply);
     for (const change of step.changes) this.#options.onChange(change, wall);
     for (const delivery of step.deliveries ?? []) this.#options.onDelivery(delivery);
-    for (const note of step.notes) this.#options.onNote(note);
+    for (const note of step.notes) this.#options.onLog(note);
     this.#wakeAt = step.wakeAt;
     if (step.persist) this.#options.memory?.update();
   }
 
-  #tellWhenFlushed(mark: number): void {
+  #notifyWhenFlushed(mark: number): void {
     this.#storage.flushed().then(
       () => this.enqueue({ kind: 'flushed', mark }),
       (error: unknown) => this.fail(toRumeurError(error)),
@@ -274,7 +275,7 @@ export class Loop {
   }
 
   /** Writes are answered when they are as durable as configured. */
-  #answer(written: readonly Written[]): void {
+  #acknowledge(written: readonly Written[]): void {
     const group = this.#requests.answered(written);
     if (!group) return;
     const { durability } = this.#options;

@@ -4,7 +4,7 @@ import { DEFAULT_BUCKET, type OriginId } from '../../../src/model/base/ids.js';
 import { sealEntry } from '../../../src/model/entry.js';
 import { stampAt } from '../../../src/model/timestamp.js';
 import type { Batch } from '../../../src/replica/state/batch.js';
-import { Backlog } from '../../../src/runtime/backlog.js';
+import { DiskBacklog } from '../../../src/runtime/disk-backlog.js';
 import { openMemory } from '../../../src/storage/open-store.js';
 import { HeldDisk } from '../../tools/held-disk.js';
 
@@ -30,13 +30,13 @@ async function start() {
   const disk = new HeldDisk();
   const store = await (await openMemory(nanoid, disk)).begin();
   disk.hold();
-  const events = { room: jest.fn(), slow: jest.fn(), caughtUp: jest.fn() };
-  const backlog = new Backlog(store, events);
+  const events = { drained: jest.fn(), slow: jest.fn(), caughtUp: jest.fn() };
+  const backlog = new DiskBacklog(store, events);
   opened.push(backlog);
   return { disk, store, events, backlog };
 }
 
-const opened: Backlog[] = [];
+const opened: DiskBacklog[] = [];
 afterEach(() => {
   for (const backlog of opened.splice(0)) backlog.end();
   jest.useRealTimers();
@@ -50,11 +50,11 @@ describe('the backlog of the store', () => {
     for (let i = 0; i < 3; i++) backlog.commit(batchOf(MEBIBYTE));
     expect(backlog.isFull).toBe(true);
     await settle();
-    expect(events.room).not.toHaveBeenCalled();
+    expect(events.drained).not.toHaveBeenCalled();
     disk.release();
     await settle();
     expect(backlog.isFull).toBe(false);
-    expect(events.room).toHaveBeenCalledTimes(1);
+    expect(events.drained).toHaveBeenCalledTimes(1);
   });
 
   test('tells of room also where the store has filled itself, as when it tidies up', async () => {
@@ -63,7 +63,7 @@ describe('the backlog of the store', () => {
     expect(backlog.mustWait()).toBe(true);
     disk.release();
     await settle();
-    expect(events.room).toHaveBeenCalledTimes(1);
+    expect(events.drained).toHaveBeenCalledTimes(1);
   });
 
   test('tells of each time that it was full', async () => {
@@ -73,7 +73,7 @@ describe('the backlog of the store', () => {
       while (!backlog.isFull) backlog.commit(batchOf(MEBIBYTE));
       disk.release();
       await settle();
-      expect(events.room).toHaveBeenCalledTimes(times);
+      expect(events.drained).toHaveBeenCalledTimes(times);
     }
   });
 
