@@ -23,8 +23,7 @@ import { runCooperatively } from './cooperative-run.js';
 import type { Provenance, ReadableStore, Store, StoreSizes } from './store.js';
 import { loadStoredState } from './load-replica-state.js';
 import { checkManifest, recordManifest, type Manifest } from './manifest.js';
-import { assert } from '../model/base/assert.js';
-import { isId, type OriginId, type PeerId } from '../model/base/ids.js';
+import { chooseIds } from './choose-ids.js';
 
 export interface StoreOptions {
   /** Where the data is; made when it is missing. Nobody else may use it while the store is open. */
@@ -227,20 +226,6 @@ function getProvenance({ ids, isCopy, isUntouched }: ReplayResult): Provenance {
   if (ids === undefined) return 'new';
   if (isCopy) return 'copied';
   return isUntouched ? 'untouched' : 'unclean';
-}
-
-/** The ids under which a store goes on. @param newId makes random ones */
-export function chooseIds(found: ReplayResult, newId: () => string): { peer: PeerId; origin: OriginId } {
-  const fresh = (): string => {
-    const id = newId();
-    assert(isId(id), 'ids are 21 characters of nanoid');
-    return id;
-  };
-  const own = found.isCopy ? undefined : found.ids;
-  return {
-    peer: own?.peer ?? (fresh() as PeerId),
-    origin: (found.isUntouched ? own?.origin : undefined) ?? (fresh() as OriginId),
-  };
 }
 
 /** Keeps the data out of repositories and packages (git and npm both heed it). A disk that does not take it says why when it is written. */
