@@ -13,6 +13,9 @@ const BUCKETS = {
   tags: { policy: 'set' },
 } as const;
 
+const UNSUPPORTED = { code: 'UNSUPPORTED_BY_POLICY' };
+const unsupported = (hint: string) => ({ ...UNSUPPORTED, hint: expect.stringContaining(hint) });
+
 type Open = (config: Partial<ConfigInput>) => Promise<EventsUnderTest>;
 
 /** What every server of the events must do in buckets of each policy. */
@@ -70,7 +73,7 @@ export function eventsOfPolicies(title: string, open: Open): void {
         expect(await value('set', 'n1', { paid: true }, { bucket })).toEqual(written);
         const exists = await error('set', 'n1', { paid: false }, { bucket });
         expect(exists).toMatchObject({ code: 'EXISTS', hint: expect.any(String) });
-        expect(await error('delete', 'n1', { bucket })).toMatchObject({ code: 'UNSUPPORTED_BY_POLICY' });
+        expect(await error('delete', 'n1', { bucket })).toMatchObject(UNSUPPORTED);
         expect(await value('get', 'n1', { bucket })).toEqual({ paid: true });
       });
 
@@ -160,14 +163,8 @@ export function eventsOfPolicies(title: string, open: Open): void {
           expect(await error('set', 'c6', 1, options)).toMatchObject({ code: 'ARGUMENT_INVALID' });
           expect(await error('delete', 'c6', options)).toMatchObject({ code: 'ARGUMENT_INVALID' });
         }
-        expect(await error('set', 'c6', 1, { context })).toMatchObject({
-          code: 'UNSUPPORTED_BY_POLICY',
-          hint: expect.stringContaining('"siblings"'),
-        });
-        expect(await error('get', 'c6', { siblings: true })).toMatchObject({
-          code: 'UNSUPPORTED_BY_POLICY',
-          hint: expect.stringContaining('"siblings"'),
-        });
+        expect(await error('set', 'c6', 1, { context })).toMatchObject(unsupported('"siblings"'));
+        expect(await error('get', 'c6', { siblings: true })).toMatchObject(unsupported('"siblings"'));
       });
     });
 
@@ -207,18 +204,12 @@ export function eventsOfPolicies(title: string, open: Open): void {
       });
 
       test('no values, nothing beyond the safe integers, and no counting elsewhere', async () => {
-        expect(await error('set', 'page', 5, { bucket })).toMatchObject({
-          code: 'UNSUPPORTED_BY_POLICY',
-          hint: expect.stringContaining('incr'),
-        });
+        expect(await error('set', 'page', 5, { bucket })).toMatchObject(unsupported('incr'));
         await value('incr', 'edge', Number.MAX_SAFE_INTEGER, { bucket });
         expect(await error('incr', 'edge', { bucket })).toMatchObject({ code: 'VALUE_INVALID' });
         expect(await value('get', 'edge', { bucket })).toBe(Number.MAX_SAFE_INTEGER);
         for (const other of ['default', 'orders', 'carts', 'tags']) {
-          expect(await error('incr', 'page', { bucket: other })).toMatchObject({
-            code: 'UNSUPPORTED_BY_POLICY',
-            hint: expect.stringContaining('"counter"'),
-          });
+          expect(await error('incr', 'page', { bucket: other })).toMatchObject(unsupported('"counter"'));
         }
       });
     });
@@ -320,12 +311,8 @@ export function eventsOfPolicies(title: string, open: Open): void {
           ['s', true],
           ['s\u0000m', true],
         ] as const) {
-          expect(await error('set', key, stored, { bucket })).toMatchObject({
-            code: 'UNSUPPORTED_BY_POLICY',
-          });
-          expect(await error('setMany', [[key, stored]], { bucket })).toMatchObject({
-            code: 'UNSUPPORTED_BY_POLICY',
-          });
+          expect(await error('set', key, stored, { bucket })).toMatchObject(UNSUPPORTED);
+          expect(await error('setMany', [[key, stored]], { bucket })).toMatchObject(UNSUPPORTED);
         }
         expect(await error('sadd', 's\u0000m', 'x', { bucket })).toMatchObject({ code: 'KEY_INVALID' });
         expect(await ask('get', 's1\u0000a', { bucket })).toMatchObject({ found: false });
@@ -342,14 +329,9 @@ export function eventsOfPolicies(title: string, open: Open): void {
         expect(await value('smembers', 's', { bucket })).toEqual([]);
         for (const other of ['default', 'orders', 'carts', 'visits']) {
           for (const event of ['sadd', 'srem']) {
-            expect(await error(event, 'k', 'm', { bucket: other })).toMatchObject({
-              code: 'UNSUPPORTED_BY_POLICY',
-              hint: expect.stringContaining('"set"'),
-            });
+            expect(await error(event, 'k', 'm', { bucket: other })).toMatchObject(unsupported('"set"'));
           }
-          expect(await error('smembers', 'k', { bucket: other })).toMatchObject({
-            code: 'UNSUPPORTED_BY_POLICY',
-          });
+          expect(await error('smembers', 'k', { bucket: other })).toMatchObject(UNSUPPORTED);
         }
       });
     });

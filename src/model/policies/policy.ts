@@ -61,7 +61,7 @@ export interface Policy extends PolicyCapabilities {
   /**
    * The content of the write that `op` makes; `undefined` when there is nothing to write.
    * @param shown the values of the cell that have not expired; default: the whole cell
-   * @throws RumeurError `UNSUPPORTED_BY_POLICY`, `EXISTS`, `VALUE_INVALID`
+   * @throws RumeurError `UNSUPPORTED_BY_POLICY`, `INVALID_STATE`, `EXISTS`, `VALUE_INVALID`
    */
   prepare(cell: Cell, op: LocalOp, writer: WriterState, shown?: Cell): Content | undefined;
   /**
