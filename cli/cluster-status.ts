@@ -8,8 +8,7 @@ import {
   namesById,
 } from '../console/network/peer-conditions.js';
 import { findingsOf } from '../console/network/health-checks.js';
-import { BEHIND_MS } from '../src/services/diagnostics/metrics-recorder.js';
-import type { ClusterStatus } from '../src/contract/types/diagnostics.js';
+import { type ClusterStatus, LAG_THRESHOLD_MS } from '../src/contract/types/diagnostics.js';
 import type { Connection } from '../src/client/connection.js';
 import { shownName } from './output.js';
 import { table } from './format/table.js';
@@ -20,7 +19,7 @@ export async function fetchClusterStatus(client: Connection): Promise<ClusterSta
     (await client.call('clusterStatus', {})).value as ClusterStatus;
   const first = await query();
   const isUnclear = answering(first).some((peer) => lackOf(peer) > 0 && !isBehind(peer));
-  return isUnclear ? sleep(BEHIND_MS).then(query) : first;
+  return isUnclear ? sleep(LAG_THRESHOLD_MS).then(query) : first;
 }
 
 /** Formats the problems of a cluster, the worst first, and a row for each peer. */

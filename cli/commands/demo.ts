@@ -54,14 +54,15 @@ Up to five peers are all linked to each other, more to three or four each. Peers
 async function keep(plan: Plan, greeting: (wards: readonly Ward[]) => string): Promise<void> {
   let end: (why: 'interrupted' | 'deserted') => void;
   const ended = new Promise<'interrupted' | 'deserted'>((resolve) => (end = resolve));
-  const steward = new DemoSteward(plan, () => end('deserted'));
-  handleInterrupts({ onStop: () => end('interrupted'), onForce: () => void steward.close('killed') });
+  const faultInjector = new DemoSteward(plan, () => end('deserted'));
+  handleInterrupts({ onStop: () => end('interrupted'), onForce: () => void faultInjector.close('killed') });
   try {
-    if ((await Promise.race([ended, steward.open()])) === undefined) await print(greeting(steward.wards));
+    if ((await Promise.race([ended, faultInjector.open()])) === undefined)
+      await print(greeting(faultInjector.wards));
     if ((await ended) === 'deserted')
       throw new RumeurError('PEER_UNREACHABLE', 'no peer of the demo is left', { hint: 'start it again' });
   } finally {
-    await steward.close('stopped');
+    await faultInjector.close('stopped');
   }
 }
 

@@ -1,6 +1,10 @@
-import { BEHIND_MS } from '../../src/services/diagnostics/metrics-recorder.js';
 import { DIAL_FAILURES } from '../../src/net/disconnect-reasons.js';
-import type { PeerSummary, ClusterStatus, ClusterPeer } from '../../src/contract/types/diagnostics.js';
+import {
+  type PeerSummary,
+  type ClusterStatus,
+  type ClusterPeer,
+  LAG_THRESHOLD_MS,
+} from '../../src/contract/types/diagnostics.js';
 import { getOrMake } from '../../src/model/base/get-or-make.js';
 import type { Leadership } from '../../src/model/consensus/leadership.js';
 import type { State } from '../base/state.js';
@@ -25,7 +29,7 @@ export const namesById = ({ peers }: ClusterStatus): Map<string, string> =>
 export const lackOf = ({ lag }: ClusterPeer): number => sum(Object.values(lag));
 /** Its machine says so. */
 export const isDown = ({ lastError }: ClusterPeer): boolean => lastError === DIAL_FAILURES.refused;
-export const isBehind = (peer: ClusterPeer): boolean => peer.behindMs >= BEHIND_MS && lackOf(peer) > 0;
+export const isBehind = (peer: ClusterPeer): boolean => peer.behindMs >= LAG_THRESHOLD_MS && lackOf(peer) > 0;
 export const hasWrongClock = ({ clockAheadMs }: ClusterPeer): boolean =>
   Math.abs(clockAheadMs) >= CLOCK_OFF_MS;
 export const clockOf = ({ clockAheadMs: ms }: ClusterPeer): string =>

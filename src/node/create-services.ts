@@ -6,13 +6,13 @@ import type { Engine } from '../runtime/engine.js';
 import { ClusterService, requireSecurity } from '../services/cluster/cluster-service.js';
 import { ConsensusService } from '../services/consensus/consensus-service.js';
 import { DiagnosticsService } from '../services/diagnostics/diagnostics-service.js';
-import type { Steward } from '../services/diagnostics/fault-injector.js';
+import type { FaultInjector } from '../services/diagnostics/fault-injector.js';
 import { TtlTracker } from '../services/kv/expiries.js';
 import { KvService } from '../services/kv/kv-service.js';
 import { ReadContext } from '../services/kv/reads/read-context.js';
 import { PubSubService } from '../services/pubsub/pubsub-service.js';
 import type { Services } from '../services/services.js';
-import { LevelBook } from '../services/status/latency-tracker.js';
+import { LatencyTracker } from '../services/status/latency-tracker.js';
 import { StatusService } from '../services/status/status-service.js';
 import { WatchService } from '../services/watch/watch-service.js';
 import type { Enclosure } from './security-module.js';
@@ -29,7 +29,7 @@ export interface ServiceEnvironment {
   /** Absent if security is off. */
   readonly security: Enclosure | undefined;
   /** Only in a demo. */
-  readonly steward: Steward | undefined;
+  readonly faultInjector: FaultInjector | undefined;
 }
 
 /** Creates the services of a peer, and subscribes them to the engine's events. */
@@ -37,7 +37,7 @@ export function createServices(environment: ServiceEnvironment): Services {
   const { engine, config, wallClock, tables, security } = environment;
   const ttl = new TtlTracker(engine);
   const reads = new ReadContext(engine, () => ttl.load());
-  const latency = new LevelBook(wallClock);
+  const latency = new LatencyTracker(wallClock);
   const consensus = new ConsensusService(engine, config);
   const shared = { ...environment, ttl, reads, latency, consensus };
 

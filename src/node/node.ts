@@ -20,7 +20,7 @@ import { attachHttp } from '../server/http/attach.js';
 import { attachEvents, type EventsServer } from '../server/socketio/attach.js';
 import { Meter } from '../services/meter.js';
 import { enter } from './instance-registry.js';
-import type { Steward } from '../services/diagnostics/fault-injector.js';
+import type { FaultInjector } from '../services/diagnostics/fault-injector.js';
 import type { Enclosure } from './security-module.js';
 import type { Note } from '../replica/core/step.js';
 import { allowsUnauthenticated, isSecure } from '../config/security-mode.js';
@@ -38,7 +38,7 @@ export interface Surroundings {
   /** To share, instead of a port of its own. */
   readonly server?: Server | undefined;
   /** Of a demo: who keeps it, and what cuts and slows its links. */
-  readonly steward?: Steward;
+  readonly faultInjector?: FaultInjector;
   readonly wrapTransport?: TransportWrapper;
 }
 
@@ -71,7 +71,7 @@ export class PeerNode {
     config: Config,
     { logger, opener, first, http, ownAddress, enclosure }: Opened,
     clock: () => number,
-    { steward, wrapTransport }: Surroundings,
+    { faultInjector, wrapTransport }: Surroundings,
   ) {
     this.config = config;
     this.logger = logger;
@@ -98,7 +98,7 @@ export class PeerNode {
       wallClock: clock,
       tables,
       security: enclosure,
-      steward,
+      faultInjector,
     });
     enclosure?.keyring.onChange(() => engine.enqueue({ kind: 'wake' }));
     // All that a member can ask without a link.
@@ -119,7 +119,7 @@ export class PeerNode {
       report,
       tables,
       reception: enclosure?.reception,
-      fellows: steward?.urls,
+      fellows: faultInjector?.urls,
       room: () => measureDiskSpace(config),
       readTables: () => [...tables.read(), ...engine.inspector.tables()],
     });

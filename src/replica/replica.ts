@@ -32,7 +32,7 @@ import { Trace } from './trace/trace.js';
 import { Turn } from './core/turn.js';
 import type { View } from './core/store-view.js';
 import { Quorums } from './ephemeral/quorums.js';
-import { Surveys } from './ephemeral/scatter-gather.js';
+import { ScatterGather } from './ephemeral/scatter-gather.js';
 import { Topics } from './ephemeral/topics.js';
 import { Waves } from './ephemeral/ephemeral-broadcast.js';
 import { Writes } from './writes/writes.js';
@@ -119,7 +119,7 @@ export class Replica {
       waves,
       new Topics(core, waves),
       new Quorums(core, waves),
-      new Surveys(core),
+      new ScatterGather(core),
       new MemoryPressure(core),
       this.trace,
       ...admissionOf(core),

@@ -1,5 +1,5 @@
 import { LEADER_OPERATIONS, reading } from './consensus/operations.js';
-import { ofBucket } from './status/status-bucket.js';
+import { filterByBucket } from './status/status-bucket.js';
 import { DIAGNOSTICS_OPERATIONS } from './diagnostics/operations.js';
 import { addPeer, removePeer, verify } from './cluster/operations.js';
 import { explain } from './diagnostics/explain-operation.js';
@@ -273,7 +273,7 @@ const TABLE = [
     access: 'read',
     touches: 'cluster',
     http: { method: 'GET', path: '/status' },
-    run: ({ service }, _args, { bucket }) => ({ value: ofBucket(service.status.status(), bucket) }),
+    run: ({ service }, _args, { bucket }) => ({ value: filterByBucket(service.status.status(), bucket) }),
   },
   ...ADMISSION_OPERATIONS,
   ...TOKEN_OPERATIONS,

@@ -20,7 +20,7 @@ interface Ready {
 export async function startDemo(n: number, ...options: readonly string[]): Promise<Demo> {
   return new Promise((resolve, reject) => {
     const log: string[] = [];
-    const steward = new PeerChild('cli.js', ['demo', String(n), '--port', '0', '--json', ...options], {
+    const faultInjector = new PeerChild('cli.js', ['demo', String(n), '--port', '0', '--json', ...options], {
       onLog: (line) => log.push(line),
       onResult(line) {
         const { peers, data } = JSON.parse(line) as Ready;
@@ -28,13 +28,13 @@ export async function startDemo(n: number, ...options: readonly string[]): Promi
           urls: peers.map(({ url }) => url),
           pids: peers.map(({ pid }) => pid),
           data,
-          ended: steward.ended,
+          ended: faultInjector.ended,
           async stop(signal = 'SIGTERM') {
-            await steward.stop(signal);
+            await faultInjector.stop(signal);
           },
         });
       },
     });
-    void steward.ended.then(({ how }) => reject(new Error(`the demo ${how}: ${log.join('\n')}`)));
+    void faultInjector.ended.then(({ how }) => reject(new Error(`the demo ${how}: ${log.join('\n')}`)));
   });
 }

@@ -1,4 +1,4 @@
-import type { Steward } from '../../../src/services/diagnostics/fault-injector.js';
+import type { FaultInjector } from '../../../src/services/diagnostics/fault-injector.js';
 import type { ConfigInput } from '../../../src/config/config.js';
 import type { TracedWrite } from '../../../src/protocol/messages.js';
 import type { Wires } from './faulty-transport.js';
@@ -14,4 +14,4 @@ export interface ActorCalls {
 }
 
 /** What he does for it. */
-export type StewardCalls = Pick<Steward, 'injectFault' | 'gather'>;
+export type StewardCalls = Pick<FaultInjector, 'injectFault' | 'gather'>;

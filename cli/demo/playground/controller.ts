@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import type { NodeSummary } from '../../../src/services/diagnostics/report.js';
+import type { NodeSummary } from '../../../src/contract/types/diagnostics.js';
 import type { Fault, DemoTopology, DemoLink } from '../../../src/contract/types/demo-topology.js';
 import { RumeurError } from '../../../src/model/base/errors.js';
 import type { TracedWrite } from '../../../src/protocol/messages.js';

@@ -22,11 +22,11 @@ export class Ward implements DemoPeer {
   #channel: Channel<StewardCalls, ActorCalls> | undefined;
 
   /** @param onLost it has ended, and nobody here had told it to */
-  constructor({ name, url, config }: Role, steward: StewardCalls, onLost: () => void) {
+  constructor({ name, url, config }: Role, faultInjector: StewardCalls, onLost: () => void) {
     this.name = name;
     this.url = url;
     this.#config = config;
-    this.#steward = steward;
+    this.#steward = faultInjector;
     this.#onLost = onLost;
   }
 

@@ -18,7 +18,7 @@ const channel: Channel<ActorCalls, StewardCalls> = new Channel<ActorCalls, Stewa
       wiring.set(wires);
       node = await PeerNode.open(parseConfig(config), Date.now, {
         wrapTransport: (open, events) => wiring.wrapTransport(open, events),
-        steward: {
+        faultInjector: {
           urls,
           injectFault: (fault) => channel.call('injectFault', fault, START_WITHIN_MS),
           gather: (traced) => channel.call('gather', traced, START_WITHIN_MS),

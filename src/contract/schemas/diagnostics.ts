@@ -2,10 +2,15 @@ import * as z from 'zod';
 import { isBucketName, isId, type OriginId } from '../../model/base/ids.js';
 import { isDotText } from '../../model/vector/dot.js';
 import { code, count, leadership, policy, replacedMembers, writeError } from './shared.js';
-import { MOST_NAMED } from '../../services/diagnostics/metrics-recorder.js';
-import type { NodeSummary } from '../../services/diagnostics/report.js';
 import { MAX_DELAY_MS, type Fault, type DemoTopology } from '../types/demo-topology.js';
-import type { PeerSummary, RecentMetrics, ClusterStatus, Trace } from '../types/diagnostics.js';
+import {
+  type PeerSummary,
+  type RecentMetrics,
+  type ClusterStatus,
+  type Trace,
+  MAX_LISTED_PEERS,
+  type NodeSummary,
+} from '../types/diagnostics.js';
 import { MEMORY_STATES } from '../../model/memory-state.js';
 
 /* Other peers' reports are read by these too: fields that are unknown here are left aside. */
@@ -53,7 +58,7 @@ export const nodeSummary = z.object({
   id,
   name: text.max(256),
   url,
-  unreachable: z.array(z.object({ id, name: text.nullable(), url: url.nullable() })).max(MOST_NAMED),
+  unreachable: z.array(z.object({ id, name: text.nullable(), url: url.nullable() })).max(MAX_LISTED_PEERS),
   cluster: text,
   clock: z.int(),
   status: peerSummary,

@@ -1,9 +1,16 @@
+import type { OriginId } from '../../model/base/ids.js';
+import type { Intervals } from '../../model/vector/intervals.js';
 import type { ErrorCode } from '../../model/base/errors.js';
 import type { Leadership } from '../../model/consensus/leadership.js';
 import type { MemoryState } from '../../model/memory-state.js';
 import type { BucketPolicy } from './bucket-policy.js';
 import type { ReplacedMember, WriteError } from './health.js';
 import type { DemoTopology } from './demo-topology.js';
+
+/** A metrics sample or a node summary lists at most this many lagging or unreachable peers. */
+export const MAX_LISTED_PEERS = 16;
+/** A peer counts as lagging once it has missed a write for this long, in milliseconds. */
+export const LAG_THRESHOLD_MS = 1_000;
 
 /** A bucket, as one peer holds it. */
 export interface BucketSummary {
@@ -55,6 +62,34 @@ export interface PeerSummary {
   readonly links: readonly LinkSummary[];
   /** The last few that were made there and still stand, the last first. */
   readonly writes: readonly RecentWrite[];
+}
+
+/** When a write came to a peer, by its clock, and from whom; at its writer, its key instead. */
+export interface WriteArrival {
+  readonly at: number;
+  readonly from?: { readonly peer: string; readonly via: 'push' | 'delta' | 'repair' } | undefined;
+  readonly key?: string | undefined;
+}
+
+/** A peer's response to a cluster status query. */
+export interface NodeSummary {
+  readonly id: string;
+  readonly name: string;
+  readonly url: string;
+  readonly cluster: string;
+  /** Milliseconds since 1970. */
+  readonly clock: number;
+  readonly status: PeerSummary;
+  /** Whom it knows and does not reach: who asks may never have heard of them. */
+  readonly unreachable: readonly {
+    readonly id: string;
+    readonly name: string | null;
+    readonly url: string | null;
+  }[];
+  /** By bucket. */
+  readonly vectors: Readonly<Record<string, readonly (readonly [OriginId, Intervals])[]>>;
+  /** One for each write that the request names. */
+  readonly arrivals: readonly (WriteArrival | null)[];
 }
 
 /** One peer in a status query. */

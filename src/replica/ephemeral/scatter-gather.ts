@@ -19,8 +19,8 @@ const REQUEST_RATE = { most: 200, perMs: 0.1 };
  * Floods a question, and carries each answer back the way that it came first (Chang, "Echo Algorithms", 1982). A tree that is kept would cost less;
  * but one peer that hangs would silence all behind it, just when people look. What is answered is not the replica's business.
  */
-export class Surveys implements Part {
-  readonly name = 'surveys';
+export class ScatterGather implements Part {
+  readonly name = 'scatter-gather';
   readonly #core: Core;
   /** The last round of each who has asked, and where it came from. */
   readonly #askers = new RecentMap<SessionId, { readonly round: number; readonly from: LinkId }>(MAX_MEMBERS);

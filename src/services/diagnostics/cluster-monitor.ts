@@ -1,69 +1,67 @@
 import { RumeurError } from '../../model/base/errors.js';
 import type { Input } from '../../replica/core/step.js';
 import type { TracedWrite, StatusResponse, StatusRequest } from '../../protocol/messages.js';
-import type { Overview } from './overview.js';
-import { expectedBy, readingOf } from './metrics-sample.js';
-import { EVERY_MS, type Recorder } from './metrics-recorder.js';
-import { type Present, reportOf } from './report.js';
+import { listExpectedPeers, readLocalMetrics, type LocalState, buildNodeSummary } from './node-summary.js';
+import { SAMPLE_INTERVAL_MS, type MetricsRecorder } from './metrics-recorder.js';
 import type { Fault, DemoTopology } from '../../contract/types/demo-topology.js';
-import type { Steward } from './fault-injector.js';
-import type { Surveyor } from './surveyor.js';
+import type { FaultInjector } from './fault-injector.js';
+import type { ClusterQuery } from './cluster-query.js';
 import type { RecentMetrics, ClusterStatus, Trace, WriteId } from '../../contract/types/diagnostics.js';
 import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
 
-export interface Host {
-  readonly steward: Steward | undefined;
+export interface MonitorContext {
+  readonly faultInjector: FaultInjector | undefined;
   readonly secureChannels?: SecureChannelProvider | undefined;
-  readonly recorder: Recorder;
+  readonly recorder: MetricsRecorder;
   readonly clock: () => number;
-  present(): Present;
+  readState(): LocalState;
   /** To the replica, if it runs. */
   enqueue(input: Input): void;
 }
 
-/** Answers the status queries of others, and makes its own. While nobody looks it takes one reading every two seconds, and that is all. */
-export class Lookout implements Overview {
-  readonly #host: Host;
+/** Starts status queries, responds to those of other peers, and samples this peer's metrics. */
+export class ClusterMonitor {
+  readonly #context: MonitorContext;
   readonly #timer: NodeJS.Timeout;
-  #surveyor: Surveyor | undefined;
+  #query: ClusterQuery | undefined;
 
-  constructor(host: Host) {
-    this.#host = host;
+  constructor(context: MonitorContext) {
+    this.#context = context;
     this.#timer = setInterval(
-      () => host.recorder.close(readingOf(host.present()), performance.now()),
-      EVERY_MS,
+      () => context.recorder.endInterval(readLocalMetrics(context.readState()), performance.now()),
+      SAMPLE_INTERVAL_MS,
     ).unref();
   }
 
   async clusterStatus(): Promise<ClusterStatus> {
-    return (await this.#hire()).clusterStatus();
+    return (await this.#loadQuery()).clusterStatus();
   }
 
   async trace(write: WriteId): Promise<Trace> {
-    return (await this.#hire()).trace(write);
+    return (await this.#loadQuery()).trace(write);
   }
 
   recentMetrics(): RecentMetrics {
-    return this.#host.recorder.read();
+    return this.#context.recorder.read();
   }
 
   async injectFault(fault: Fault): Promise<DemoTopology> {
-    const { steward } = this.#host;
-    if (steward) return steward.injectFault(fault);
+    const { faultInjector } = this.#context;
+    if (faultInjector) return faultInjector.injectFault(fault);
     throw new RumeurError('FORBIDDEN', 'this peer is not one of a demo', {
       hint: 'rumeur demo starts a cluster to play with',
     });
   }
 
   nodeSummary(traced: readonly TracedWrite[] = []): string {
-    return JSON.stringify(reportOf(this.#host.present(), traced));
+    return JSON.stringify(buildNodeSummary(this.#context.readState(), traced));
   }
 
-  delivered(message: StatusRequest | StatusResponse): void {
+  handleMessage(message: StatusRequest | StatusResponse): void {
     const { round } = message;
-    if (message.type === 'statusResponse') this.#surveyor?.reported(round, message.text);
+    if (message.type === 'statusResponse') this.#query?.addResponse(round, message.text);
     else
-      this.#host.enqueue({
+      this.#context.enqueue({
         kind: 'statusResponse',
         to: message.sender,
         round,
@@ -71,15 +69,15 @@ export class Lookout implements Overview {
       });
   }
 
-  /** It comes with many schemas: loaded when somebody looks. */
-  async #hire(): Promise<Surveyor> {
-    const { Surveyor: Made } = await import('./surveyor.js');
-    const host = this.#host;
-    return (this.#surveyor ??= new Made({
-      ...host,
-      report: (traced) => reportOf(host.present(), traced),
-      ask: (round, traced) => host.enqueue({ kind: 'statusRequest', round, traced }),
-      expected: () => expectedBy(host.present()),
+  /** Loads the query code and its schemas on first use. */
+  async #loadQuery(): Promise<ClusterQuery> {
+    const { ClusterQuery } = await import('./cluster-query.js');
+    const context = this.#context;
+    return (this.#query ??= new ClusterQuery({
+      ...context,
+      buildSummary: (traced) => buildNodeSummary(context.readState(), traced),
+      broadcast: (round, traced) => context.enqueue({ kind: 'statusRequest', round, traced }),
+      expected: () => listExpectedPeers(context.readState()),
     }));
   }
 

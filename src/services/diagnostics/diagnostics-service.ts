@@ -9,12 +9,12 @@ import { VERSION } from '../../runtime/version.js';
 import type { KvService } from '../kv/kv-service.js';
 import type { ReadContext } from '../kv/reads/read-context.js';
 import type { StatusDependencies, StatusService } from '../status/status-service.js';
-import { Lookout } from './cluster-monitor.js';
+import { ClusterMonitor } from './cluster-monitor.js';
 import { Explainer } from './explain.js';
-import type { Steward } from './fault-injector.js';
-import { Recorder } from './metrics-recorder.js';
-import { History } from './provenance-log.js';
-import type { Present } from './report.js';
+import type { FaultInjector } from './fault-injector.js';
+import { MetricsRecorder } from './metrics-recorder.js';
+import { ProvenanceLog } from './provenance-log.js';
+import type { LocalState } from './node-summary.js';
 
 /** What `DiagnosticsService` is built from. */
 export interface DiagnosticsDependencies extends Pick<
@@ -26,28 +26,28 @@ export interface DiagnosticsDependencies extends Pick<
   readonly status: StatusService;
   readonly tables: TableRegistry;
   /** Only in a demo. */
-  readonly steward: Steward | undefined;
+  readonly faultInjector: FaultInjector | undefined;
   /** Absent if security is off. */
   readonly secureChannels: SecureChannelProvider | undefined;
 }
 
 /** Explains where the value of a key came from, traces writes, and collects the status of all peers. */
 export class DiagnosticsService implements EngineListener {
-  readonly monitor: Lookout;
+  readonly monitor: ClusterMonitor;
   readonly #dependencies: DiagnosticsDependencies;
-  readonly #provenance = new History();
-  readonly #recorder = new Recorder(performance.now());
+  readonly #provenance = new ProvenanceLog();
+  readonly #recorder = new MetricsRecorder(performance.now());
 
   constructor(dependencies: DiagnosticsDependencies) {
-    const { engine, steward, secureChannels, tables, wallClock } = dependencies;
+    const { engine, faultInjector, secureChannels, tables, wallClock } = dependencies;
     this.#dependencies = dependencies;
     this.#provenance.registerTables(tables);
-    this.monitor = new Lookout({
-      steward,
+    this.monitor = new ClusterMonitor({
+      faultInjector,
       secureChannels,
       recorder: this.#recorder,
       clock: () => Math.floor(wallClock()),
-      present: () => this.#describePeer(),
+      readState: () => this.#describePeer(),
       enqueue: (input) => engine.enqueue(input),
     });
   }
@@ -70,21 +70,21 @@ export class DiagnosticsService implements EngineListener {
   onChange(change: Change, at: number): void {
     // A write that arrives by repair is old, so it says nothing about replication latency.
     const isReplicated = change.from !== undefined && change.from.via !== 'repair';
-    this.#recorder.changed(
-      isReplicated ? this.#dependencies.latency.arrived(change.entry.stamp, at) : undefined,
+    this.#recorder.addWrite(
+      isReplicated ? this.#dependencies.latency.recordArrival(change.entry.stamp, at) : undefined,
     );
     this.#provenance.add(change, at);
   }
 
   onDelivery(delivery: Delivery): void {
-    if (!('topic' in delivery)) this.monitor.delivered(delivery);
+    if (!('topic' in delivery)) this.monitor.handleMessage(delivery);
   }
 
   onClose(): void {
     this.monitor.close();
   }
 
-  #describePeer(): Present {
+  #describePeer(): LocalState {
     const { engine, config, address, wallClock, kv, status } = this.#dependencies;
     const { failure, disk } = engine.inspector.resources();
     return {
@@ -95,7 +95,7 @@ export class DiagnosticsService implements EngineListener {
       clock: Math.floor(wallClock()),
       version: VERSION,
       uptimeMs: status.uptimeMs,
-      history: this.#provenance,
+      provenance: this.#provenance,
       failure,
       diskBytes: disk?.fileBytes ?? null,
       buckets: () =>

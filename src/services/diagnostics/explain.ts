@@ -14,7 +14,7 @@ import type {
   ReplacedWrite,
   CurrentWrite,
 } from '../../contract/types/explanation.js';
-import type { Arrival, History, Loser } from './provenance-log.js';
+import type { Arrival, ProvenanceLog, ReplacedEntry } from './provenance-log.js';
 import { contextTextOf, type Reader } from '../kv/reads/reader.js';
 import { namesOf } from '../kv/reads/rows.js';
 import type { ReplicaInspector } from '../../runtime/inspection/replica-inspector.js';
@@ -27,45 +27,49 @@ type PeerNames = Pick<ReplicaInspector, 'identifyPeer' | 'identifyWriter'>;
 /** Puts together what the store, the history and the member records know of a key. */
 export class Explainer {
   readonly #reader: Reader;
-  readonly #history: History;
+  readonly #provenance: ProvenanceLog;
   readonly #names: PeerNames;
   readonly #now: Clock;
 
-  constructor(reader: Reader, history: History, names: PeerNames, now: Clock) {
+  constructor(reader: Reader, provenance: ProvenanceLog, names: PeerNames, now: Clock) {
     this.#reader = reader;
-    this.#history = history;
+    this.#provenance = provenance;
     this.#names = names;
     this.#now = now;
   }
 
   explain(bucket: Bucket, key: string, maxValueBytes?: number): Explanation {
     const about = { bucket: bucket.name, key, policy: bucket.policy.name };
-    if (bucket.policy.storesMembers) return { ...about, ...this.#set(bucket, key) };
+    if (bucket.policy.storesMembers) return { ...about, ...this.#explainSet(bucket, key) };
     const cell = this.#reader.cell(bucket, key);
     const context = contextTextOf(bucket, cell);
     return {
       ...about,
-      writes: this.#standing(bucket, withoutShadowed(cell), maxValueBytes),
-      replaced: this.#history.losersOf(bucket.name, key).map((loser) => this.#replaced(bucket, loser)),
+      writes: this.#explainCurrent(bucket, withoutShadowed(cell), maxValueBytes),
+      replaced: this.#provenance
+        .listReplaced(bucket.name, key)
+        .map((replacedEntry) => this.#explainReplaced(bucket, replacedEntry)),
       ...(context !== undefined && { context }),
       more: false,
     };
   }
 
-  #set(bucket: Bucket, key: string): Pick<Explanation, 'writes' | 'replaced' | 'more'> {
+  #explainSet(bucket: Bucket, key: string): Pick<Explanation, 'writes' | 'replaced' | 'more'> {
     const writes: CurrentWrite[] = [];
     const replaced: ReplacedWrite[] = [];
     let members = 0;
     for (const { member, cell } of this.#reader.memberCells(bucket, key)) {
       if (++members > MAX_MEMBERS) return { writes, replaced, more: true };
-      writes.push(...this.#standing(bucket, cell).map((write) => ({ member, ...write })));
-      const losers = this.#history.losersOf(bucket.name, memberKey(key, member));
-      replaced.push(...losers.map((loser) => ({ member, ...this.#replaced(bucket, loser) })));
+      writes.push(...this.#explainCurrent(bucket, cell).map((write) => ({ member, ...write })));
+      const entries = this.#provenance.listReplaced(bucket.name, memberKey(key, member));
+      replaced.push(
+        ...entries.map((replacedEntry) => ({ member, ...this.#explainReplaced(bucket, replacedEntry) })),
+      );
     }
     return { writes, replaced, more: false };
   }
 
-  #standing(bucket: Bucket, cell: Cell, maxValueBytes?: number): CurrentWrite[] {
+  #explainCurrent(bucket: Bucket, cell: Cell, maxValueBytes?: number): CurrentWrite[] {
     const { policy } = bucket;
     const visible = shownIn(cell, this.#now);
     // A renewal that lost against another write has no effect, and must not look like a delete.
@@ -81,35 +85,35 @@ export class Explainer {
           : { value: '', omitted }),
         ...(expiresAt < Infinity && { expiresAt, ttlMs: Math.max(0, Math.ceil(expiresAt - this.#now())) }),
         ...(tags > 0 && { tags }),
-        ...this.#write(bucket, entry, this.#history.arrivalOf(bucket.name, entry)),
+        ...this.#explainWrite(bucket, entry, this.#provenance.findArrival(bucket.name, entry)),
       };
     });
   }
 
-  #replaced(bucket: Bucket, loser: Loser): ReplacedWrite {
-    const { preview, bytes, replacedAt, arrival } = loser;
+  #explainReplaced(bucket: Bucket, replacedEntry: ReplacedEntry): ReplacedWrite {
+    const { preview, bytes, replacedAt, arrival } = replacedEntry;
     const isWhole = preview && Buffer.byteLength(preview) === bytes;
     const shown = isWhole ? contentOf(bucket.policy, { value: preview }) : preview;
     return {
       preview: shown === undefined ? '' : shown,
       bytes,
       replacedAt,
-      ...this.#write(bucket, loser, arrival),
+      ...this.#explainWrite(bucket, replacedEntry, arrival),
     };
   }
 
-  #write(
+  #explainWrite(
     { policy }: Bucket,
     entry: Pick<Entry, 'origin' | 'seq' | 'stamp'>,
     arrival: Arrival | undefined,
   ): ExplainedWrite {
-    const isLed = policy.usesConsensus;
+    const usesConsensus = policy.usesConsensus;
     return {
       ...namesOf(entry),
-      time: isLed ? null : stampMillis(entry.stamp),
+      time: usesConsensus ? null : stampMillis(entry.stamp),
       writerId: entry.origin,
       peer: this.#names.identifyWriter(entry.origin),
-      received: arrival ? this.#describeArrival(arrival, isLed ? 'committed' : 'written') : null,
+      received: arrival ? this.#describeArrival(arrival, usesConsensus ? 'committed' : 'written') : null,
     };
   }
 

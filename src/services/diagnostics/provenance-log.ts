@@ -14,14 +14,14 @@ import { FileRemovedError } from '../../storage/log/file-system.js';
 import { findLargest, type TableRegistry } from '../../model/base/table-registry.js';
 
 /** Runs of writes that came together: at least so many are remembered, those that came last, at most twice as many. */
-const RUNS = 5_000;
+const MIN_RUNS = 5_000;
 /** Keys of which something was replaced, likewise. */
-const KEYS = 5_000;
+const MIN_KEYS = 5_000;
 /** For each key the replaced writes, the last ones. */
-const MAX_LOSERS = 5;
+const MAX_REPLACED = 5;
 /** Of each value only its beginning is shown. */
 const PREVIEW_BYTES = 200;
-const HEAVY_BYTES = 4096;
+const MAX_PINNED_FRAME_BYTES = 4096;
 
 /** When and how a write came to this peer. */
 export interface Arrival {
@@ -40,7 +40,7 @@ interface Run extends Arrival {
 }
 
 /** A write that stood here and was replaced. */
-export interface Loser extends Dot {
+export interface ReplacedEntry extends Dot {
   readonly stamp: Stamp;
   /** The first 200 bytes of its JSON text at most, whole characters of them; `null` of a delete, `undefined` when the store has let go of it. */
   readonly preview: string | null | undefined;
@@ -52,65 +52,67 @@ export interface Loser extends Dot {
   readonly replacedAt: number;
 }
 
-interface Replaced {
+interface StoredEntry {
   readonly entry: Pick<Entry, 'origin' | 'seq' | 'stamp'>;
   /** Of what may never come to the disk, as all of its frame would be kept for it; and of what was asked for once. */
-  value: Shown | undefined;
+  value: Preview | undefined;
   readonly at: number;
 }
 
-type Shown = Pick<Loser, 'preview' | 'bytes'>;
+type Preview = Pick<ReplacedEntry, 'preview' | 'bytes'>;
 
-const ERASED: Shown = { preview: undefined, bytes: 0 };
-const TOMBSTONE: Shown = { preview: null, bytes: 0 };
+const ERASED: Preview = { preview: undefined, bytes: 0 };
+const TOMBSTONE: Preview = { preview: null, bytes: 0 };
 
 /**
  * How what stands came about, as far as this peer saw it since its start. It is told of each change; a write that was beaten
  * before it came never stood here and is not in it. Little is done with each change, as hardly any is ever asked about.
  */
-export class History {
+export class ProvenanceLog {
   readonly #runs: Run[] = [];
-  readonly #losers = new Map<string, RecentMap<string, readonly Replaced[]>>();
+  readonly #replaced = new Map<string, RecentMap<string, readonly StoredEntry[]>>();
 
   registerTables(tables: TableRegistry): void {
-    tables.register('history_arrivals', 2 * RUNS, () => this.#runs.length);
-    tables.register('history_keys', 2 * KEYS, () => findLargest(this.#losers.values(), ({ size }) => size));
+    tables.register('history_arrivals', 2 * MIN_RUNS, () => this.#runs.length);
+    tables.register('history_keys', 2 * MIN_KEYS, () =>
+      findLargest(this.#replaced.values(), ({ size }) => size),
+    );
   }
 
   /** @param at milliseconds since 1970 */
   add({ bucket, entry, before, cell, from }: Change, at: number): void {
-    this.#noteArrival(bucket, entry, at, from);
+    this.#recordArrival(bucket, entry, at, from);
     // A preview must not outlive a delete or a TTL. An empty cell means that one of the two was collected.
     const isOverwrite = before.length > 0 && cell.length > 0 && before.every(isLive) && cell.every(isLive);
     if (!isOverwrite) this.#erasePreviews(bucket, entry.key);
     if (before.length === 0) return;
-    const gone = without(before, cell).slice(-MAX_LOSERS).reverse();
+    const gone = without(before, cell).slice(-MAX_REPLACED).reverse();
     if (gone.length === 0) return;
-    let losers = this.#losers.get(bucket);
-    if (!losers) this.#losers.set(bucket, (losers = new RecentMap(KEYS)));
+    let byKey = this.#replaced.get(bucket);
+    if (!byKey) this.#replaced.set(bucket, (byKey = new RecentMap(MIN_KEYS)));
     const key = copyOf(entry.key);
-    const replaced = gone.map((old) => (isOverwrite ? remembered(old, key, at) : omitValue(old, at)));
-    losers.set(key, [...replaced, ...(losers.get(key) ?? [])].slice(0, MAX_LOSERS));
+    const replaced = gone.map((old) => (isOverwrite ? retainValue(old, key, at) : omitValue(old, at)));
+    byKey.set(key, [...replaced, ...(byKey.get(key) ?? [])].slice(0, MAX_REPLACED));
   }
 
   #erasePreviews(bucket: BucketName, key: string): void {
-    const losers = this.#losers.get(bucket)?.get(key);
-    if (losers) for (const loser of losers) if (loser.value?.preview !== null) loser.value = ERASED;
+    const entries = this.#replaced.get(bucket)?.get(key);
+    for (const stored of entries ?? []) if (stored.value?.preview !== null) stored.value = ERASED;
   }
 
-  #noteArrival(bucket: BucketName, { origin, seq }: Entry, at: number, from: Source | undefined): void {
+  #recordArrival(bucket: BucketName, { origin, seq }: Entry, at: number, from: Source | undefined): void {
     const run = this.#runs.at(-1);
     const goesOn = run?.last === seq - 1 && run.at === at && run.from === from;
     if (goesOn && run.origin === origin && run.bucket === bucket) {
       run.last = seq;
       return;
     }
-    if (this.#runs.length >= 2 * RUNS) this.#runs.splice(0, RUNS);
+    if (this.#runs.length >= 2 * MIN_RUNS) this.#runs.splice(0, MIN_RUNS);
     this.#runs.push({ bucket, origin, first: seq, last: seq, at, from });
   }
 
   /** `undefined` when the write did not come since the start, or too much has come since. */
-  arrivalOf(bucket: string, { origin, seq }: Dot): Arrival | undefined {
+  findArrival(bucket: string, { origin, seq }: Dot): Arrival | undefined {
     const run = this.#runs.findLast(
       (one) => one.first <= seq && seq <= one.last && one.origin === origin && one.bucket === bucket,
     );
@@ -118,48 +120,49 @@ export class History {
   }
 
   /** The last write of each of the last runs that were made here, the last first. */
-  madeLast(count: number): (Dot & Pick<Run, 'bucket' | 'at'>)[] {
+  listRecentWrites(count: number): (Dot & Pick<Run, 'bucket' | 'at'>)[] {
     const made = this.#runs.filter(({ from }) => !from).slice(-count);
     return made.reverse().map(({ bucket, origin, last, at }) => ({ bucket, origin, seq: last, at }));
   }
 
   /** What was replaced under this key, the last first. */
-  losersOf(bucket: string, key: string): readonly Loser[] {
-    const losers = this.#losers.get(bucket)?.get(key) ?? [];
-    return losers.map((loser) => {
-      const { entry, at } = loser;
-      loser.value ??= shownOf(entry as Entry);
+  listReplaced(bucket: string, key: string): readonly ReplacedEntry[] {
+    const entries = this.#replaced.get(bucket)?.get(key) ?? [];
+    return entries.map((stored) => {
+      const { entry, at } = stored;
+      stored.value ??= buildPreview(entry as Entry);
       const { origin, seq, stamp } = entry;
-      const arrival = this.arrivalOf(bucket, entry);
-      return { origin, seq, stamp, ...loser.value, arrival, replacedAt: at };
+      const arrival = this.findArrival(bucket, entry);
+      return { origin, seq, stamp, ...stored.value, arrival, replacedAt: at };
     });
   }
 }
 
 /** What lies in the log is read when somebody asks; unless it would keep much more than itself in memory until then. */
-function remembered(old: Entry, key: string, at: number): Replaced {
-  const isLight = old instanceof FrameEntry && !(old.frame.isAtHand && old.frame.length > HEAVY_BYTES);
+function retainValue(old: Entry, key: string, at: number): StoredEntry {
+  const isLight =
+    old instanceof FrameEntry && !(old.frame.isAtHand && old.frame.length > MAX_PINNED_FRAME_BYTES);
   if (isLight) return { entry: old.under(key), value: undefined, at };
   const { origin, seq, stamp } = old;
-  return { entry: { origin, seq, stamp }, value: shownOf(old), at };
+  return { entry: { origin, seq, stamp }, value: buildPreview(old), at };
 }
 
-function omitValue(old: Entry, at: number): Replaced {
+function omitValue(old: Entry, at: number): StoredEntry {
   const { origin, seq, stamp } = old;
   return { entry: { origin, seq, stamp }, value: hasValue(old) ? ERASED : TOMBSTONE, at };
 }
 
-function shownOf(entry: Entry): Shown {
-  const value = valueOf(entry);
-  return { preview: value && beginningOf(value), bytes: value ? Buffer.byteLength(value) : 0 };
+function buildPreview(entry: Entry): Preview {
+  const value = readValue(entry);
+  return { preview: value && truncate(value), bytes: value ? Buffer.byteLength(value) : 0 };
 }
 
 /** A copy: a part of a string would keep all of it. */
-const beginningOf = (text: string): string =>
+const truncate = (text: string): string =>
   // In a stream the rest of a character may still come: half of one is left out.
   new StringDecoder().write(Buffer.from(text.slice(0, PREVIEW_BYTES)).subarray(0, PREVIEW_BYTES));
 
-function valueOf(entry: Entry): string | null | undefined {
+function readValue(entry: Entry): string | null | undefined {
   try {
     return entry.value;
   } catch (error) {

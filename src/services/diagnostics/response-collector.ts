@@ -1,14 +1,42 @@
+import { VersionVector } from '../../model/vector/version-vector.js';
+import type { NodeSummary } from '../../contract/types/diagnostics.js';
+import { nodeSummary } from '../../contract/schemas/diagnostics.js';
 import { isJson } from '../../model/base/is-json.js';
 import { MAX_MEMBERS } from '../../protocol/limits.js';
-import { hear, type Heard, heardOf } from './peer-response.js';
-import type { NodeSummary } from './report.js';
 
-/** Of all reports of a round together, in characters. */
-const MOST_HEARD = 2 ** 24;
+/** A peer's summary, with decoded vectors and its estimated clock offset. */
+export interface PeerResponse extends Omit<NodeSummary, 'vectors' | 'clock'> {
+  readonly vectors: ReadonlyMap<string, VersionVector>;
+  /** By how much at least its clock is ahead of ours, milliseconds. */
+  readonly clockOffsetMs: number;
+}
 
-/** The reports of one round. It is complete when no link leads to somebody who has not answered: nobody waits for a peer that is down. */
-export class Harvest {
-  readonly #heard = new Map<string, Heard>();
+/**
+ * A clock is off only by what the way there and back cannot explain (Cristian, 1989): so good clocks are taken at their word.
+ * @param askedAt and `now`: milliseconds since 1970.
+ */
+export const toResponse = (
+  { clock, vectors, ...rest }: NodeSummary,
+  askedAt: number,
+  now: number,
+): PeerResponse => ({
+  ...rest,
+  vectors: new Map(Object.entries(vectors).map(([bucket, rows]) => [bucket, new VersionVector(rows)])),
+  clockOffsetMs: clock - Math.min(Math.max(clock, askedAt), now),
+});
+
+/** Validates the summary of another peer. Returns `undefined` if it is malformed. */
+export function parseResponse(json: unknown, askedAt: number, now: number): PeerResponse | undefined {
+  const { data } = nodeSummary.safeParse(json);
+  return data && toResponse(data, askedAt, now);
+}
+
+/** The limit for all responses of one round together. */
+const MAX_TOTAL_CHARACTERS = 2 ** 24;
+
+/** Collects the responses of one round. It waits only for peers that a responder is linked to. */
+export class ResponseCollector {
+  readonly #responses = new Map<string, PeerResponse>();
   readonly #awaited = new Set<string>();
   readonly #clock: () => number;
   readonly #own: NodeSummary;
@@ -17,12 +45,12 @@ export class Harvest {
   constructor(own: NodeSummary, clock: () => number) {
     this.#clock = clock;
     this.#own = own;
-    this.#keep(heardOf(own, own.clock, own.clock));
+    this.#keep(toResponse(own, own.clock, own.clock));
   }
 
   /** Our own first. */
-  get heard(): Heard[] {
-    return [...this.#heard.values()];
+  get responses(): PeerResponse[] {
+    return [...this.#responses.values()];
   }
 
   /** The ids of those to whom links lead, and who have not answered. */
@@ -34,18 +62,19 @@ export class Harvest {
     return this.#awaited.size === 0;
   }
 
-  /** @returns whether it is a report of a peer of our cluster */
+  /** @returns whether it is the summary of a peer of our cluster */
   add(text: string): boolean {
-    if ((this.#size += text.length) > MOST_HEARD || this.#heard.size >= MAX_MEMBERS) return false;
-    const one = isJson(text) ? hear(JSON.parse(text), this.#own.clock, this.#clock()) : undefined;
+    if ((this.#size += text.length) > MAX_TOTAL_CHARACTERS || this.#responses.size >= MAX_MEMBERS)
+      return false;
+    const one = isJson(text) ? parseResponse(JSON.parse(text), this.#own.clock, this.#clock()) : undefined;
     if (one?.cluster !== this.#own.cluster) return false;
-    if (!this.#heard.has(one.id)) this.#keep(one);
+    if (!this.#responses.has(one.id)) this.#keep(one);
     return true;
   }
 
-  #keep(one: Heard): void {
-    this.#heard.set(one.id, one);
+  #keep(one: PeerResponse): void {
+    this.#responses.set(one.id, one);
     this.#awaited.delete(one.id);
-    for (const { peer } of one.status.links) if (!this.#heard.has(peer)) this.#awaited.add(peer);
+    for (const { peer } of one.status.links) if (!this.#responses.has(peer)) this.#awaited.add(peer);
   }
 }

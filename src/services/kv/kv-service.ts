@@ -26,7 +26,7 @@ import type { Change, OpResult } from '../../replica/core/step.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
 import { infoOf } from '../../runtime/inspection/replica-status.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
-import type { LevelBook } from '../status/latency-tracker.js';
+import type { LatencyTracker } from '../status/latency-tracker.js';
 import { type BucketEngine, type KvDependencies, requireFeature } from './engines/bucket-engine.js';
 import { ConsensusEngine } from './engines/consensus-engine.js';
 import { SetEngine } from './engines/set-engine.js';
@@ -284,9 +284,9 @@ function createBucketEngine(bucket: Bucket, dependencies: KvDependencies): Bucke
 class GossipEngine implements BucketEngine {
   readonly #bucket: BucketName;
   readonly #engine: Engine;
-  readonly #latency: LevelBook;
+  readonly #latency: LatencyTracker;
 
-  constructor(bucket: BucketName, engine: Engine, latency: LevelBook) {
+  constructor(bucket: BucketName, engine: Engine, latency: LatencyTracker) {
     this.#bucket = bucket;
     this.#engine = engine;
     this.#latency = latency;

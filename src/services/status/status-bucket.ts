@@ -2,9 +2,9 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { PeerSync, Status } from '../../contract/types/status.js';
 
 /** What a status says of one bucket, if one is named. @throws RumeurError `BUCKET_UNKNOWN` */
-export function ofBucket(whole: Status, bucket: string | undefined): Status {
-  if (bucket === undefined) return whole;
-  const { deferredUntil, ...status } = whole;
+export function filterByBucket(full: Status, bucket: string | undefined): Status {
+  if (bucket === undefined) return full;
+  const { deferredUntil, ...status } = full;
   const only = Object.hasOwn(status.buckets, bucket) ? status.buckets[bucket] : undefined;
   if (!only) {
     const hint = `it has: ${Object.keys(status.buckets).join(', ')}`;
@@ -14,13 +14,13 @@ export function ofBucket(whole: Status, bucket: string | undefined): Status {
   return {
     ...status,
     buckets: { [bucket]: only },
-    peers: status.peers.map((peer) => peerIn(peer, bucket)),
+    peers: status.peers.map((peer) => filterPeer(peer, bucket)),
     inSync: only.inSync,
     ...(until === undefined ? {} : { deferredUntil: { [bucket]: until } }),
   };
 }
 
-function peerIn({ refused, ...peer }: PeerSync, bucket: string): PeerSync {
+function filterPeer({ refused, ...peer }: PeerSync, bucket: string): PeerSync {
   const lag = peer.buckets[bucket];
   return {
     ...peer,

@@ -10,9 +10,8 @@ import { VERSION } from '../../runtime/version.js';
 import type { Keyring } from '../../security/keyring.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { TtlTracker } from '../kv/expiries.js';
-import { Doctor } from './health.js';
-import type { LevelBook } from './latency-tracker.js';
-import { Readiness } from './readiness.js';
+import { HealthChecker, ReadinessWaiter } from './health.js';
+import type { LatencyTracker } from './latency-tracker.js';
 
 /** What `StatusService` is built from. */
 export interface StatusDependencies {
@@ -22,7 +21,7 @@ export interface StatusDependencies {
   /** Milliseconds since 1970. */
   readonly wallClock: () => number;
   readonly ttl: TtlTracker;
-  readonly latency: LevelBook;
+  readonly latency: LatencyTracker;
   readonly consensus: ConsensusService;
   /** Absent if security is off. */
   readonly keyring: Keyring | undefined;
@@ -32,14 +31,14 @@ export interface StatusDependencies {
 export class StatusService {
   readonly #dependencies: StatusDependencies;
   readonly #startedAt = performance.now();
-  readonly #checker: Doctor;
-  readonly #readiness: Readiness;
+  readonly #checker: HealthChecker;
+  readonly #readiness: ReadinessWaiter;
 
   constructor(dependencies: StatusDependencies) {
     const { engine, wallClock } = dependencies;
     this.#dependencies = dependencies;
-    this.#checker = new Doctor(wallClock());
-    this.#readiness = new Readiness(
+    this.#checker = new HealthChecker(wallClock());
+    this.#readiness = new ReadinessWaiter(
       () => this.health(),
       () => (engine.isClosed ? closedError() : undefined),
     );
@@ -91,12 +90,12 @@ export class StatusService {
     const { engine, consensus, wallClock } = this.#dependencies;
     const [writeError] = engine.buckets().flatMap(({ name }) => this.checkBucket(name).writeError ?? []);
     const hasLeaders = [...consensus.buckets.values()].every(({ leaderName }) => leaderName !== undefined);
-    const health = this.#checker.examine(engine, hasLeaders, wallClock());
+    const health = this.#checker.check(engine, hasLeaders, wallClock());
     return { ...health, writes: writeError && formatWriteError(writeError) };
   }
 
   /** Resolves when `/readyz` would succeed. @throws RumeurError `TIMEOUT`, `CLOSED` */
   whenReady(timeoutMs: number): Promise<void> {
-    return this.#readiness.within(timeoutMs);
+    return this.#readiness.wait(timeoutMs);
   }
 }

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { statusText } from '../../../cli/commands/status.js';
 import { gossipLines } from '../../../cli/format/gossip-stats.js';
-import { ofBucket } from '../../../src/services/status/status-bucket.js';
+import { filterByBucket } from '../../../src/services/status/status-bucket.js';
 import type { BucketStatus, PeerSync, Status } from '../../../src/contract/types/status.js';
 import type { PeerId } from '../../../src/model/base/ids.js';
 
@@ -181,7 +181,7 @@ describe('a status of one bucket', () => {
 
   test('leaves out the others', () => {
     const peer = peerOf('p', { behind: 1, ahead: 2, buckets: { orders: lag }, traffic });
-    expect(ofBucket(status, 'orders')).toEqual({
+    expect(filterByBucket(status, 'orders')).toEqual({
       ...STATUS,
       inSync: true,
       buckets: { orders: BUCKET },
@@ -190,7 +190,7 @@ describe('a status of one bucket', () => {
   });
 
   test('that there is not', () => {
-    expect(() => ofBucket(status, 'none')).toThrow(
+    expect(() => filterByBucket(status, 'none')).toThrow(
       expect.objectContaining({ code: 'BUCKET_UNKNOWN', hint: 'it has: default, orders' }),
     );
   });

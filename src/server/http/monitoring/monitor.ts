@@ -6,7 +6,7 @@ import { ALL_KEYS } from '../../../model/security/grant.js';
 import type { Caller } from '../../../contract/operation.js';
 import type { Services } from '../../../services/services.js';
 import type { Status } from '../../../contract/types/status.js';
-import { ofBucket } from '../../../services/status/status-bucket.js';
+import { filterByBucket } from '../../../services/status/status-bucket.js';
 
 /** Keys that are named. */
 const MOST_KEYS = 1000;
@@ -31,7 +31,7 @@ export interface MonitorStatus extends Status {
 export async function monitorStatus({ service, pass }: Caller, bucket?: string): Promise<MonitorStatus> {
   const listed = bucket ?? DEFAULT_BUCKET;
   const keys = pass.may('read', listed, ALL_KEYS) ? await keysOf(service, listed) : [];
-  const status = ofBucket(service.status.status(), bucket);
+  const status = filterByBucket(service.status.status(), bucket);
   const buckets = Object.values(status.buckets);
   const led = [status.buckets[DEFAULT_BUCKET], ...buckets].find((one) => one?.leadership)?.leadership;
   return {

@@ -10,7 +10,7 @@ import type { IncrementOp, WriteOp } from '../../../model/write-op.js';
 import type { Bucket } from '../../../replica/core/bucket.js';
 import type { Engine } from '../../../runtime/engine.js';
 import type { ConsensusService } from '../../consensus/consensus-service.js';
-import type { LevelBook } from '../../status/latency-tracker.js';
+import type { LatencyTracker } from '../../status/latency-tracker.js';
 import type { TtlTracker } from '../expiries.js';
 import type { ReadContext } from '../reads/read-context.js';
 
@@ -39,7 +39,7 @@ export interface KvDependencies {
   readonly engine: Engine;
   readonly reads: ReadContext;
   readonly ttl: TtlTracker;
-  readonly latency: LevelBook;
+  readonly latency: LatencyTracker;
   readonly consensus: ConsensusService;
   readonly limits: Config['limits'];
   readonly tables: TableRegistry;

@@ -6,16 +6,16 @@ import type { AnswerRow, Deed, LeaderOp, MembersOp, Verdict } from '../../../mod
 import type { IncrementOp, WriteOp } from '../../../model/write-op.js';
 import type { Engine } from '../../../runtime/engine.js';
 import type { LedBucket } from '../../consensus/consensus-bucket.js';
-import type { LevelBook } from '../../status/latency-tracker.js';
+import type { LatencyTracker } from '../../status/latency-tracker.js';
 import { type BucketEngine, requireFeature } from './bucket-engine.js';
 
 /** The engine of a leader bucket. Every write is a proposal, and reads wait for a consistent state. */
 export class ConsensusEngine implements BucketEngine {
   readonly #bucket: LedBucket;
   readonly #engine: Engine;
-  readonly #latency: LevelBook;
+  readonly #latency: LatencyTracker;
 
-  constructor(bucket: LedBucket, engine: Engine, latency: LevelBook) {
+  constructor(bucket: LedBucket, engine: Engine, latency: LatencyTracker) {
     this.#bucket = bucket;
     this.#engine = engine;
     this.#latency = latency;

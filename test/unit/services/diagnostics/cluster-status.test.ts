@@ -1,17 +1,16 @@
 import { describe, expect, test } from '@jest/globals';
-import { hear, type Heard } from '../../../../src/services/diagnostics/peer-response.js';
-import { Recorder } from '../../../../src/services/diagnostics/metrics-recorder.js';
-import type { WriteArrival } from '../../../../src/services/diagnostics/report.js';
-import { Roll } from '../../../../src/services/diagnostics/lag-table.js';
-import { Sample } from '../../../../src/services/diagnostics/trace-sampler.js';
-import { Trail } from '../../../../src/services/diagnostics/trace-builder.js';
+import { parseResponse, type PeerResponse } from '../../../../src/services/diagnostics/response-collector.js';
+import { MetricsRecorder } from '../../../../src/services/diagnostics/metrics-recorder.js';
+import type { WriteArrival } from '../../../../src/contract/types/diagnostics.js';
+import { LagTable } from '../../../../src/services/diagnostics/lag-table.js';
+import { TraceSampler, TraceBuilder } from '../../../../src/services/diagnostics/write-tracing.js';
 
 const idOf = (name: string): string => name.repeat(21);
 const write = (seq: number) => ({ bucket: 'b', version: `${idOf('o')}.${seq}`, key: `k${seq}`, at: seq });
 const from = (name: string, at: number): WriteArrival => ({ at, from: { peer: idOf(name), via: 'push' } });
 
 /** Of a peer that has the writes up to `last`; it was asked at 0, and has answered by 10. */
-const said = (name: string, last: number, more: object = {}, status: object = {}) => ({
+const buildSummary = (name: string, last: number, more: object = {}, status: object = {}) => ({
   id: idOf(name),
   name,
   url: `http://${name}`,
@@ -30,32 +29,37 @@ const said = (name: string, last: number, more: object = {}, status: object = {}
   },
   ...more,
 });
-const heard = (...args: Parameters<typeof said>): Heard => hear(said(...args), 0, 10) as Heard;
+const respond = (...args: Parameters<typeof buildSummary>): PeerResponse =>
+  parseResponse(buildSummary(...args), 0, 10) as PeerResponse;
 
 test.each([
   { url: 'javascript:alert(1)' },
   { vectors: { b: [[idOf('o'), [5, 9, 1, 2]]] } },
   { status: null },
-])('%j is no report', (more) => {
-  expect(hear(said('a', 1, more), 0, 10)).toBeUndefined();
+])('%j is not a valid summary', (more) => {
+  expect(parseResponse(buildSummary('a', 1, more), 0, 10)).toBeUndefined();
 });
 
-describe('the roll', () => {
+describe('LagTable', () => {
   test.each([
     ['keeps up', 5, 0],
     ['stays three seconds behind', 300, 2_000],
     ['is stuck', Infinity, 19_000],
   ])('of a peer that %s under load', (_what, lag, behindMs) => {
-    const roll = new Roll();
+    const lagTable = new LagTable();
     const rounds = Array.from({ length: 20 }, (_, i) =>
-      roll.call([heard('a', 1_000 + 100 * i), heard('b', Math.max(1, 1_000 + 100 * i - lag))], [], 1_000 * i),
+      lagTable.update(
+        [respond('a', 1_000 + 100 * i), respond('b', Math.max(1, 1_000 + 100 * i - lag))],
+        [],
+        1_000 * i,
+      ),
     );
     expect(rounds.at(-1)).toMatchObject([{ behindMs: 0 }, { behindMs }]);
   });
 
   test('knows that it is our own clock that is off', () => {
-    const peers = new Roll().call(
-      [heard('a', 1), heard('b', 1, { clock: -60_000 }), heard('c', 1, { clock: -60_000 })],
+    const peers = new LagTable().update(
+      [respond('a', 1), respond('b', 1, { clock: -60_000 }), respond('c', 1, { clock: -60_000 })],
       [],
       0,
     );
@@ -63,31 +67,31 @@ describe('the roll', () => {
   });
 
   test('counts what a silent peer misses, and nothing that is under another policy', () => {
-    const roll = new Roll();
-    const other = heard('c', 99, {}, { buckets: { b: { policy: 'fww', keys: 0, hash: '' } } });
-    roll.call([heard('a', 1), heard('b', 1)], [], 0);
-    const [, silent] = roll.call(
-      [heard('a', 4), other],
-      [{ id: idOf('b'), name: null, url: null, goneMs: 300 }],
+    const lagTable = new LagTable();
+    const other = respond('c', 99, {}, { buckets: { b: { policy: 'fww', keys: 0, hash: '' } } });
+    lagTable.update([respond('a', 1), respond('b', 1)], [], 0);
+    const [, silent] = lagTable.update(
+      [respond('a', 4), other],
+      [{ id: idOf('b'), name: null, url: null, disconnectedMs: 300 }],
       500,
     );
     expect(silent).toMatchObject({ name: 'b', status: null, unresponsiveMs: 300, lag: { b: 3 } });
   });
 });
 
-describe('a trail', () => {
-  const traced = (...all: Heard[]) => {
-    const trail = new Trail(write(1));
-    trail.follow(all, 0);
-    return trail.trace.arrivals.map(({ peer, hops, ms }) => [peer[0], hops, ms]);
+describe('TraceBuilder', () => {
+  const traced = (...all: PeerResponse[]) => {
+    const builder = new TraceBuilder(write(1));
+    builder.update(all, 0);
+    return builder.trace.arrivals.map(({ peer, hops, ms }) => [peer[0], hops, ms]);
   };
 
   test('sets wrong clocks right, and puts no child before its parent', () => {
     expect(
       traced(
-        heard('c', 1, { arrivals: [from('b', 103)] }),
-        heard('b', 1, { clock: 60_010, arrivals: [from('a', 60_107)] }),
-        heard('a', 1, { arrivals: [{ at: 100 }] }),
+        respond('c', 1, { arrivals: [from('b', 103)] }),
+        respond('b', 1, { clock: 60_010, arrivals: [from('a', 60_107)] }),
+        respond('a', 1, { arrivals: [{ at: 100 }] }),
       ),
     ).toEqual([
       ['a', 0, 0],
@@ -98,7 +102,7 @@ describe('a trail', () => {
 
   test('ends where two have it from each other', () => {
     expect(
-      traced(heard('a', 1, { arrivals: [from('b', 1)] }), heard('b', 1, { arrivals: [from('a', 1)] })),
+      traced(respond('a', 1, { arrivals: [from('b', 1)] }), respond('b', 1, { arrivals: [from('a', 1)] })),
     ).toEqual([
       ['a', null, null],
       ['b', null, null],
@@ -106,41 +110,41 @@ describe('a trail', () => {
   });
 });
 
-test('a sample stays small under load, and does not lose sight of a slow write', () => {
-  const sample = new Sample();
+test('the sampler stays small under load, and does not lose sight of a slow write', () => {
+  const sampler = new TraceSampler();
   for (let last = 2; last < 200; last++)
-    sample.renew([heard('a', last, {}, { writes: [write(last)] }), heard('b', 1)], last);
-  expect(sample.trails).toHaveLength(32);
-  const now = [heard('a', 199), heard('b', 2, { arrivals: [from('a', 5_002)] })];
-  for (const trail of sample.trails) trail.follow(now, 0);
-  expect([sample.renew(now, 0), sample.renew(now, 0)]).toEqual([[5_000], []]);
+    sampler.update([respond('a', last, {}, { writes: [write(last)] }), respond('b', 1)], last);
+  expect(sampler.builders).toHaveLength(32);
+  const now = [respond('a', 199), respond('b', 2, { arrivals: [from('a', 5_002)] })];
+  for (const builder of sampler.builders) builder.update(now, 0);
+  expect([sampler.update(now, 0), sampler.update(now, 0)]).toEqual([[5_000], []]);
 });
 
 test('a write that a newcomer has fetched an hour later is no delay', () => {
-  const sample = new Sample();
+  const sampler = new TraceSampler();
   const now = [
-    heard('a', 1, {}, { writes: [write(1)] }),
-    heard('b', 1, { arrivals: [from('a', 3_600_000)] }),
+    respond('a', 1, {}, { writes: [write(1)] }),
+    respond('b', 1, { arrivals: [from('a', 3_600_000)] }),
   ];
-  sample.renew(now, 3_600_000);
-  for (const trail of sample.trails) trail.follow(now, 0);
-  expect(sample.renew(now, 3_600_000)).toEqual([]);
+  sampler.update(now, 3_600_000);
+  for (const builder of sampler.builders) builder.update(now, 0);
+  expect(sampler.update(now, 3_600_000)).toEqual([]);
 });
 
 test('a write that was replaced behind a cut counts for as long as it was missed', () => {
-  const sample = new Sample();
-  const apart = [heard('a', 2, {}, { writes: [write(2)] }), heard('b', 1)];
-  for (const now of [2, 6_002]) sample.renew(apart, now);
-  for (const trail of sample.trails) trail.follow([heard('a', 3), heard('b', 3)], 0);
-  expect(sample.renew([], 6_500)).toEqual([6_000]);
+  const sampler = new TraceSampler();
+  const apart = [respond('a', 2, {}, { writes: [write(2)] }), respond('b', 1)];
+  for (const now of [2, 6_002]) sampler.update(apart, now);
+  for (const builder of sampler.builders) builder.update([respond('a', 3), respond('b', 3)], 0);
+  expect(sampler.update([], 6_500)).toEqual([6_000]);
 });
 
 test('a recorder keeps ten minutes of an hour', () => {
-  const recorder = new Recorder(0);
+  const recorder = new MetricsRecorder(0);
   for (let i = 1; i <= 1_800; i++) {
-    for (let ms = 1; ms <= 100; ms++) recorder.changed(ms);
-    recorder.surveyed([], [i]);
-    recorder.close(
+    for (let ms = 1; ms <= 100; ms++) recorder.addWrite(ms);
+    recorder.addClusterStatus([], [i]);
+    recorder.endInterval(
       {
         at: i,
         received: 150 * i,

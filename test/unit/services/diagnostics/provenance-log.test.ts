@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, test } from '@jest/globals';
-import { History } from '../../../../src/services/diagnostics/provenance-log.js';
+import { ProvenanceLog } from '../../../../src/services/diagnostics/provenance-log.js';
 import type { BucketName, OriginId, PeerId } from '../../../../src/model/base/ids.js';
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import { stampAt } from '../../../../src/model/timestamp.js';
@@ -36,40 +36,42 @@ function changes(): (entry: Entry, cell?: readonly Entry[], from?: Source) => Ch
 
 describe('the history', () => {
   test('tells when and how a write came, also one that was replaced', () => {
-    const [history, change] = [new History(), changes()];
+    const [history, change] = [new ProvenanceLog(), changes()];
     const [here, there] = [write(1), write(2)];
     history.add(change(here), 1000);
-    expect(history.arrivalOf(BUCKET, here)).toEqual({ at: 1000, from: undefined });
+    expect(history.findArrival(BUCKET, here)).toEqual({ at: 1000, from: undefined });
     history.add(change(there, [there], FROM), 2000);
-    expect(history.arrivalOf(BUCKET, there)).toEqual({ at: 2000, from: FROM });
-    expect(history.arrivalOf(BUCKET, here)).toEqual({ at: 1000, from: undefined });
-    expect(history.arrivalOf(BUCKET, write(3))).toBeUndefined();
-    expect(history.arrivalOf('other', there)).toBeUndefined();
-    expect(history.losersOf(BUCKET, 'never')).toEqual([]);
+    expect(history.findArrival(BUCKET, there)).toEqual({ at: 2000, from: FROM });
+    expect(history.findArrival(BUCKET, here)).toEqual({ at: 1000, from: undefined });
+    expect(history.findArrival(BUCKET, write(3))).toBeUndefined();
+    expect(history.findArrival('other', there)).toBeUndefined();
+    expect(history.listReplaced(BUCKET, 'never')).toEqual([]);
   });
 
   test('names what stood here before it began, though not how that came', () => {
-    const [history, change] = [new History(), changes()];
+    const [history, change] = [new ProvenanceLog(), changes()];
     // Of the first change the history hears nothing: it was made before the start.
     change(write(1));
     history.add(change(write(2)), 2000);
-    expect(history.losersOf(BUCKET, 'k')).toMatchObject([{ seq: 1, replacedAt: 2000, arrival: undefined }]);
+    expect(history.listReplaced(BUCKET, 'k')).toMatchObject([
+      { seq: 1, replacedAt: 2000, arrival: undefined },
+    ]);
     history.add(change(write(3)), 3000);
-    expect(history.losersOf(BUCKET, 'k')).toMatchObject([{ seq: 2, arrival: { at: 2000 } }, { seq: 1 }]);
+    expect(history.listReplaced(BUCKET, 'k')).toMatchObject([{ seq: 2, arrival: { at: 2000 } }, { seq: 1 }]);
   });
 
   test('of values beside each other from before it began it names those that go', () => {
-    const [history, change] = [new History(), changes()];
+    const [history, change] = [new ProvenanceLog(), changes()];
     const [a, b, c] = [write(1), write(2), write(3)];
     change(b, [a, b]);
     history.add(change(c, [b, c]), 1000);
-    expect(history.losersOf(BUCKET, 'k')).toMatchObject([{ seq: 1 }]);
+    expect(history.listReplaced(BUCKET, 'k')).toMatchObject([{ seq: 1 }]);
   });
 
   test('keeps the last five that were replaced, the last first, each with its way here', () => {
-    const [history, change] = [new History(), changes()];
+    const [history, change] = [new ProvenanceLog(), changes()];
     for (let seq = 1; seq <= 8; seq++) history.add(change(write(seq), [write(seq)], FROM), 100 * seq);
-    const losers = history.losersOf(BUCKET, 'k');
+    const losers = history.listReplaced(BUCKET, 'k');
     expect(losers.map(({ seq, replacedAt }) => [seq, replacedAt])).toEqual([
       [7, 800],
       [6, 700],
@@ -81,53 +83,55 @@ describe('the history', () => {
   });
 
   test('counts nobody as replaced that still stands beside others', () => {
-    const [history, change] = [new History(), changes()];
+    const [history, change] = [new ProvenanceLog(), changes()];
     const [a, b, c] = [write(1), write(2), write(3)];
     history.add(change(a), 1);
     history.add(change(b, [a, b]), 2);
-    expect(history.losersOf(BUCKET, 'k')).toEqual([]);
-    expect(history.arrivalOf(BUCKET, a)).toMatchObject({ at: 1 });
+    expect(history.listReplaced(BUCKET, 'k')).toEqual([]);
+    expect(history.findArrival(BUCKET, a)).toMatchObject({ at: 1 });
     history.add(change(c, [c]), 3);
-    expect(history.losersOf(BUCKET, 'k').map(({ seq }) => seq)).toEqual([2, 1]);
+    expect(history.listReplaced(BUCKET, 'k').map(({ seq }) => seq)).toEqual([2, 1]);
   });
 
   test('what was taken out without another in its place counts as replaced', () => {
-    const [history, change] = [new History(), changes()];
+    const [history, change] = [new ProvenanceLog(), changes()];
     history.add(change(write(1)), 1);
     history.add(change(write(1), [], { ...FROM, via: 'repair' }), 2);
-    expect(history.losersOf(BUCKET, 'k')).toMatchObject([{ seq: 1, replacedAt: 2 }]);
+    expect(history.listReplaced(BUCKET, 'k')).toMatchObject([{ seq: 1, replacedAt: 2 }]);
   });
 
   test('of values it keeps the beginning, of deletes that they were', () => {
-    const [history, change] = [new History(), changes()];
+    const [history, change] = [new ProvenanceLog(), changes()];
     const large = write(1, `"${'x'.repeat(5000)}"`);
     history.add(change(large), 1);
     history.add(change(write(2)), 2);
-    expect(history.losersOf(BUCKET, 'k')).toMatchObject([{ preview: `"${'x'.repeat(199)}`, bytes: 5002 }]);
+    expect(history.listReplaced(BUCKET, 'k')).toMatchObject([
+      { preview: `"${'x'.repeat(199)}`, bytes: 5002 },
+    ]);
     history.add(change(write(3, null)), 3);
     history.add(change(write(4)), 4);
-    expect(history.losersOf(BUCKET, 'k')[0]).toMatchObject({ preview: null, bytes: 0 });
+    expect(history.listReplaced(BUCKET, 'k')[0]).toMatchObject({ preview: null, bytes: 0 });
   });
 
   test('erases the previews of a key that was removed from the store without a change', () => {
-    const [history, change] = [new History(), changes()];
+    const [history, change] = [new ProvenanceLog(), changes()];
     history.add(change(write(1)), 1);
     history.add(change(write(2)), 2);
     history.add({ ...change(write(3)), before: [] }, 3);
-    expect(history.losersOf(BUCKET, 'k')).toMatchObject([{ seq: 1, preview: undefined, bytes: 0 }]);
+    expect(history.listReplaced(BUCKET, 'k')).toMatchObject([{ seq: 1, preview: undefined, bytes: 0 }]);
   });
 
   test('of many that are replaced at once it names the greatest', () => {
-    const [history, change] = [new History(), changes()];
+    const [history, change] = [new ProvenanceLog(), changes()];
     const cell = Array.from({ length: 100 }, (_, i) => write(i + 1));
     cell.forEach((entry, i) => history.add(change(entry, cell.slice(0, i + 1)), i));
-    expect(history.losersOf(BUCKET, 'k')).toEqual([]);
+    expect(history.listReplaced(BUCKET, 'k')).toEqual([]);
     history.add(change(write(101)), 101);
-    expect(history.losersOf(BUCKET, 'k').map(({ seq }) => seq)).toEqual([100, 99, 98, 97, 96]);
+    expect(history.listReplaced(BUCKET, 'k').map(({ seq }) => seq)).toEqual([100, 99, 98, 97, 96]);
   });
 
   test('of what the store has let go of it tells all but the value', () => {
-    const [history, change] = [new History(), changes()];
+    const [history, change] = [new ProvenanceLog(), changes()];
     const { origin, seq, stamp, key, check } = write(1);
     const entry: Entry = {
       ...{ origin, seq, stamp, key, check },
@@ -137,11 +141,11 @@ describe('the history', () => {
     };
     history.add(change(entry), 1);
     history.add(change(write(2)), 2);
-    expect(history.losersOf(BUCKET, 'k')).toMatchObject([{ seq: 1, preview: undefined, bytes: 0 }]);
+    expect(history.listReplaced(BUCKET, 'k')).toMatchObject([{ seq: 1, preview: undefined, bytes: 0 }]);
   });
 
   test('keeps nothing of the text of which a key is a part', () => {
-    const history = new History();
+    const history = new ProvenanceLog();
     const before = used();
     for (let i = 0; i < 8; i++) {
       const key = `${i}`.padEnd(2 ** 24, 'x').slice(0, 30);
@@ -151,29 +155,29 @@ describe('the history', () => {
     }
     // All eight texts together are 2^27; the last one may still lie on the stack.
     expect(used() - before).toBeLessThan(2 ** 26);
-    expect(history.losersOf(BUCKET, '0'.padEnd(30, 'x'))).toHaveLength(1);
+    expect(history.listReplaced(BUCKET, '0'.padEnd(30, 'x'))).toHaveLength(1);
   });
 
   test('remembers the last 5,000 arrivals, and of 10,000 more none of the first', () => {
-    const [history, change] = [new History(), changes()];
+    const [history, change] = [new ProvenanceLog(), changes()];
     for (let i = 0; i < 15_000; i++) history.add(change(write(i + 1, '1', `k${i}`)), i);
-    const isKnown = (i: number): boolean => history.arrivalOf(BUCKET, write(i + 1)) !== undefined;
+    const isKnown = (i: number): boolean => history.findArrival(BUCKET, write(i + 1)) !== undefined;
     expect([0, 4_999, 10_000, 14_999].map(isKnown)).toEqual([false, false, true, true]);
   });
 
   test('writes that follow each other and came together are one arrival, however many', () => {
-    const [history, change] = [new History(), changes()];
+    const [history, change] = [new ProvenanceLog(), changes()];
     for (let i = 0; i < 15_000; i++) history.add(change(write(i + 1, '1', `k${i}`), undefined, FROM), 7);
     history.add(change(write(15_002)), 7);
-    expect(history.arrivalOf(BUCKET, write(1))).toEqual({ at: 7, from: FROM });
-    expect(history.arrivalOf(BUCKET, write(15_001))).toBeUndefined();
-    expect(history.arrivalOf(BUCKET, write(15_002))).toEqual({ at: 7, from: undefined });
+    expect(history.findArrival(BUCKET, write(1))).toEqual({ at: 7, from: FROM });
+    expect(history.findArrival(BUCKET, write(15_001))).toBeUndefined();
+    expect(history.findArrival(BUCKET, write(15_002))).toEqual({ at: 7, from: undefined });
   });
 
   test('forgets what was replaced when many other keys were replaced since', () => {
-    const [history, change] = [new History(), changes()];
+    const [history, change] = [new ProvenanceLog(), changes()];
     for (let i = 0; i < 30_000; i++) history.add(change(write(i + 1, '1', `k${i >> 1}`)), i);
-    const losers = (i: number): number => history.losersOf(BUCKET, `k${i}`).length;
+    const losers = (i: number): number => history.listReplaced(BUCKET, `k${i}`).length;
     expect([0, 4_999, 10_000, 14_999].map(losers)).toEqual([0, 0, 1, 1]);
   });
 });

@@ -1,6 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import { LevelBook, PEER_FAULTS } from '../../../../src/services/status/latency-tracker.js';
-import { RecentTimes } from '../../../../src/services/status/windowed-histogram.js';
+import {
+  LatencyTracker,
+  PEER_FAULTS,
+  WindowedHistogram,
+} from '../../../../src/services/status/latency-tracker.js';
 import { ERROR_CODES, type ErrorCode, RumeurError } from '../../../../src/model/base/errors.js';
 import { stampAt } from '../../../../src/model/timestamp.js';
 import { STATUSES } from '../../../../src/server/http/errors.js';
@@ -11,7 +14,7 @@ const START = 1_000 * MINUTE;
 describe('recent times', () => {
   test('are told to within an eighth, for a microsecond as for a day', () => {
     for (const unit of [0.001, 1, 864_000]) {
-      const recent = new RecentTimes(() => START);
+      const recent = new WindowedHistogram(() => START);
       for (let i = 1; i <= 100; i++) recent.add(i * unit, 1);
       const { p50Ms, p95Ms, p99Ms, count } = recent.read()?.times ?? {};
       expect(count).toBe(100);
@@ -22,7 +25,7 @@ describe('recent times', () => {
 
   test('are forgotten after 5 minutes, also by a clock that is set', () => {
     let now = START;
-    const recent = new RecentTimes(() => now);
+    const recent = new WindowedHistogram(() => now);
     recent.add(1, 1);
     now += 4 * MINUTE;
     recent.add(100, 1);
@@ -36,10 +39,10 @@ describe('recent times', () => {
   });
 
   test('are mostly only counted where there are many', () => {
-    const recent = new RecentTimes(() => START);
+    const recent = new WindowedHistogram(() => START);
     let timed = 0;
     for (let i = 0; i < 100_000; i++) {
-      const count = recent.next();
+      const count = recent.nextWeight();
       if (count === 0) continue;
       timed++;
       recent.add(1, count);
@@ -51,18 +54,18 @@ describe('recent times', () => {
 
 describe('service levels', () => {
   test('count as failed what the peer could not do, not what could not be done', async () => {
-    const book = new LevelBook(() => START);
-    expect(book.read()).toEqual({});
+    const tracker = new LatencyTracker(() => START);
+    expect(tracker.read()).toEqual({});
     const fail = (code: ErrorCode): Promise<never> => Promise.reject(new RumeurError(code, code));
-    await expect(book.track(fail('DISK_FULL'))).rejects.toMatchObject({ code: 'DISK_FULL' });
+    await expect(tracker.track(fail('DISK_FULL'))).rejects.toMatchObject({ code: 'DISK_FULL' });
     const failed = { count: 1, successRate: 0, p50Ms: null, p95Ms: null, p99Ms: null };
-    expect(book.read()).toEqual({ writes: failed });
-    await expect(book.track(fail('PRECONDITION_FAILED'))).rejects.toMatchObject({
+    expect(tracker.read()).toEqual({ writes: failed });
+    await expect(tracker.track(fail('PRECONDITION_FAILED'))).rejects.toMatchObject({
       code: 'PRECONDITION_FAILED',
     });
-    expect(await book.track(Promise.resolve('done'))).toBe('done');
-    await expect(book.track(fail('DISK_FAILED'))).rejects.toMatchObject({ code: 'DISK_FAILED' });
-    expect(book.read().writes).toMatchObject({ count: 4, successRate: 0.5, p99Ms: expect.any(Number) });
+    expect(await tracker.track(Promise.resolve('done'))).toBe('done');
+    await expect(tracker.track(fail('DISK_FAILED'))).rejects.toMatchObject({ code: 'DISK_FAILED' });
+    expect(tracker.read().writes).toMatchObject({ count: 4, successRate: 0.5, p99Ms: expect.any(Number) });
   });
 
   test('count as failed the errors with an HTTP status of 500 or more, except NOT_LEADER', () => {
@@ -72,13 +75,13 @@ describe('service levels', () => {
 
   test('tell how long writes of others were on their way, but of those from before the start', () => {
     let now = START;
-    const book = new LevelBook(() => now);
+    const tracker = new LatencyTracker(() => now);
     now += 1000;
-    book.arrived(stampAt(START - 1), now);
-    expect(book.read()).toEqual({});
-    book.arrived(stampAt(START + 900), now);
+    tracker.recordArrival(stampAt(START - 1), now);
+    expect(tracker.read()).toEqual({});
+    tracker.recordArrival(stampAt(START + 900), now);
     // By a clock that is ahead.
-    book.arrived(stampAt(START + 2000), now);
-    expect(book.read().replication).toMatchObject({ count: 2, p50Ms: 1, p99Ms: 100 });
+    tracker.recordArrival(stampAt(START + 2000), now);
+    expect(tracker.read().replication).toMatchObject({ count: 2, p50Ms: 1, p99Ms: 100 });
   });
 });

@@ -1,0 +1,204 @@
+import http, { type IncomingMessage } from 'node:http';
+import https from 'node:https';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { RumeurError } from '../../model/base/errors.js';
+import type { TracedWrite } from '../../protocol/messages.js';
+import { ResponseCollector, type PeerResponse } from './response-collector.js';
+import type { MetricsRecorder } from './metrics-recorder.js';
+import { type ExpectedPeer, findMissing, LagTable } from './lag-table.js';
+import { toWriteKey, TraceSampler, TraceBuilder } from './write-tracing.js';
+import type { DemoTopology } from '../../contract/types/demo-topology.js';
+import type { FaultInjector } from './fault-injector.js';
+import type { ClusterStatus, Trace, WriteId, NodeSummary } from '../../contract/types/diagnostics.js';
+import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
+import { once } from 'node:events';
+import { PEERS_PATH } from '../../net/paths.js';
+import { DIAL_FAILURES, describeDialFailure } from '../../net/disconnect-reasons.js';
+import { MAX_SUMMARY_BYTES } from '../../protocol/limits.js';
+import type { Socket } from 'node:net';
+
+/** A round is over when no report has come for so long, and at the latest, milliseconds. */
+const [QUIET_MS, MAX_ROUND_MS] = [1_000, 3_000];
+/** Rounds begin at least so far apart, and in a large cluster so far for each peer, milliseconds. */
+const [MIN_INTERVAL_MS, INTERVAL_PER_PEER_MS] = [100, 20];
+/** Writes that callers may have traced in one round, beside the sample. */
+const MAX_TRACES = 32;
+/** Peers that are called at their addresses in one round, as no link leads to them. */
+const MAX_PROBES = 16;
+const PROBE_TIMEOUT_MS = 700;
+
+interface RoundResult {
+  /** Our own response first. */
+  readonly responses: readonly PeerResponse[];
+  readonly expected: readonly ExpectedPeer[];
+  readonly demo?: DemoTopology;
+}
+
+/** What `ClusterQuery` needs from the local peer. */
+export interface QueryContext {
+  readonly faultInjector: FaultInjector | undefined;
+  readonly secureChannels?: SecureChannelProvider | undefined;
+  readonly recorder: MetricsRecorder;
+  /** Milliseconds since 1970. */
+  clock(): number;
+  buildSummary(traced: readonly TracedWrite[]): NodeSummary;
+  /** Asks all others, over the links. */
+  broadcast(round: number, traced: readonly TracedWrite[]): void;
+  expected(): ExpectedPeer[];
+}
+
+/** Queries all peers, one round at a time. Each caller gets a round that began after its call. */
+export class ClusterQuery {
+  readonly #context: QueryContext;
+  readonly #lagTable = new LagTable();
+  readonly #sampler = new TraceSampler();
+  #round = 0;
+  #onResponse: ((text: string) => void) | undefined;
+  /** The round that has not begun yet, and what callers want traced in it. */
+  #next: Promise<ClusterStatus> | undefined;
+  #traced = new Map<string, TraceBuilder>();
+  #last: Promise<unknown> = Promise.resolve();
+  #readyAt = 0;
+
+  constructor(context: QueryContext) {
+    this.#context = context;
+  }
+
+  clusterStatus(): Promise<ClusterStatus> {
+    if (this.#next) return this.#next;
+    this.#next = this.#last.then(() => this.#run());
+    // Its own callers are told.
+    this.#last = this.#next.catch(() => undefined);
+    return this.#next;
+  }
+
+  /** @throws RumeurError `OVERLOADED` */
+  async trace(name: WriteId): Promise<Trace> {
+    const id = toWriteKey(name);
+    if (!this.#traced.has(id) && this.#traced.size >= MAX_TRACES)
+      throw new RumeurError('OVERLOADED', `${MAX_TRACES} writes are being traced`, {
+        hint: 'try again in a moment',
+      });
+    const builder =
+      this.#traced.get(id) ??
+      this.#sampler.builders.find((one) => toWriteKey(one.name) === id) ??
+      new TraceBuilder(name);
+    this.#traced.set(id, builder);
+    await this.clusterStatus();
+    return builder.trace;
+  }
+
+  /** One that comes too late is left aside. */
+  addResponse(round: number, text: string): void {
+    if (round === this.#round) this.#onResponse?.(text);
+  }
+
+  async #run(): Promise<ClusterStatus> {
+    await sleep(Math.max(0, this.#readyAt - performance.now()));
+    const builders = [...new Set([...this.#traced.values(), ...this.#sampler.builders])];
+    [this.#next, this.#traced] = [undefined, new Map<string, TraceBuilder>()];
+    const begunAt = performance.now();
+    const { responses, expected, demo } = await this.#gather(builders.map(({ traced }) => traced));
+    this.#readyAt = begunAt + Math.max(MIN_INTERVAL_MS, INTERVAL_PER_PEER_MS * responses.length);
+    for (const [index, builder] of builders.entries()) builder.update(responses, index);
+    const peers = this.#lagTable.update(responses, expected, begunAt);
+    const { recorder } = this.#context;
+    recorder.addClusterStatus(peers, this.#sampler.update(responses, this.#context.clock()));
+    return {
+      self: (responses[0] as PeerResponse).id,
+      peers,
+      writes: this.#sampler.latest.map(({ propagation }) => propagation),
+      writesPerSecond: recorder.writesPerSecond,
+      ...(demo && { demo }),
+    };
+  }
+
+  async #gather(traced: readonly TracedWrite[]): Promise<RoundResult> {
+    const context = this.#context;
+    const collector = new ResponseCollector(context.buildSummary(traced), () => context.clock());
+    if (context.faultInjector) {
+      const { demo, reports } = await context.faultInjector.gather(traced);
+      for (const text of reports) collector.add(text);
+      const demoPeers = demo.peers.map(({ name, url }) => ({ id: url, name, url, disconnectedMs: 0 }));
+      return { responses: collector.responses, expected: [...context.expected(), ...demoPeers], demo };
+    }
+    await this.#queryLinkedPeers(collector, traced);
+    // Peers that only others know are listed, but not probed.
+    const reportedUnreachable = collector.responses.flatMap(({ unreachable }) =>
+      unreachable.map((peer) => ({ ...peer, disconnectedMs: 0 })),
+    );
+    const calls = findMissing(collector.responses, context.expected()).map(
+      async (peer, i): Promise<ExpectedPeer[]> => {
+        if (peer.url === null || i >= MAX_PROBES) return [peer];
+        const fetched = await fetchSummary(peer.url, this.#context.secureChannels);
+        if ('lastError' in fetched) return [{ ...peer, ...fetched }];
+        return collector.add(fetched.text)
+          ? []
+          : [{ ...peer, lastError: 'it answers, but not as a peer of this cluster' }];
+      },
+    );
+    const expected = [...(await Promise.all(calls)).flat(), ...reportedUnreachable];
+    const unnamed = collector.awaited.map((id) => ({ id, name: null, url: null, disconnectedMs: 0 }));
+    return { responses: collector.responses, expected: [...expected, ...unnamed] };
+  }
+
+  async #queryLinkedPeers(collector: ResponseCollector, traced: readonly TracedWrite[]): Promise<void> {
+    if (collector.isComplete) return;
+    this.#context.broadcast(++this.#round, traced);
+    let timer: NodeJS.Timeout | undefined;
+    await new Promise<void>((resolve) => {
+      // Counted in steps: while this process stands still, the others are not silent.
+      let [waited, until] = [0, QUIET_MS];
+      timer = setInterval(() => (waited += MIN_INTERVAL_MS) >= until && resolve(), MIN_INTERVAL_MS);
+      this.#onResponse = (text) => {
+        if (collector.add(text)) until = Math.min(waited + QUIET_MS, MAX_ROUND_MS);
+        if (collector.isComplete) resolve();
+      };
+    });
+    clearInterval(timer);
+    this.#onResponse = undefined;
+  }
+}
+
+/** What was answered, not checked yet; or why nothing was. */
+type FetchResult = { readonly text: string } | { readonly lastError: string };
+
+/** Fetches the summary of a peer that has no link, such as one whose disk is full. */
+async function fetchSummary(url: string, secureChannels?: SecureChannelProvider): Promise<FetchResult> {
+  const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
+  try {
+    const secureSocket = await secureChannels?.dial(url, signal);
+    // First where it is at a server that is shared: the other paths there are not ours.
+    const text = secureSocket
+      ? await readBody(`${url}/node-summary`, signal, secureSocket)
+      : ((await readBody(`${url}${PEERS_PATH}node-summary`, signal)) ??
+        (await readBody(`${url}/node-summary`, signal)));
+    return text === undefined ? { lastError: DIAL_FAILURES.notAPeer } : { text };
+  } catch (error) {
+    if (error instanceof RumeurError) return { lastError: error.message };
+    return { lastError: signal.aborted ? DIAL_FAILURES.timeout : describeDialFailure(error) };
+  }
+}
+
+async function readBody(
+  url: string,
+  signal: AbortSignal,
+  secureSocket?: Socket,
+): Promise<string | undefined> {
+  const request = (url.startsWith('https') ? https : http).get(
+    url,
+    secureSocket ? { signal, createConnection: () => secureSocket } : { signal, agent: false },
+  );
+  // Whatever goes wrong after the head has come, the body tells too.
+  request.on('error', () => undefined);
+  try {
+    const [response] = (await once(request, 'response', { signal })) as [IncomingMessage];
+    if (response.statusCode !== 200) return undefined;
+    let text = '';
+    for await (const part of response.setEncoding('utf8'))
+      if ((text += part as string).length > MAX_SUMMARY_BYTES) return undefined;
+    return text;
+  } finally {
+    request.destroy();
+  }
+}

@@ -1,0 +1,120 @@
+import process from 'node:process';
+import { dotToText } from '../../model/vector/dot.js';
+import { splitMemberKey } from '../../model/policies/set.js';
+import { isAhead } from '../../replica/core/bucket.js';
+import type { TracedWrite } from '../../protocol/messages.js';
+import type { ProvenanceLog } from './provenance-log.js';
+import type { LocalMetrics } from './metrics-recorder.js';
+import {
+  MAX_LISTED_PEERS,
+  type NodeSummary,
+  type PeerSummary,
+  type BucketSummary,
+  type RecentWrite,
+} from '../../contract/types/diagnostics.js';
+import type { Engine } from '../../runtime/engine.js';
+import type { ExpectedPeer } from './lag-table.js';
+
+/** Of its own writes a peer tells so many. */
+const MAX_RECENT_WRITES = 4;
+
+/** A peer as it is now. */
+export interface LocalState
+  extends Pick<NodeSummary, 'name' | 'url' | 'cluster' | 'clock'>, Pick<PeerSummary, 'version' | 'uptimeMs'> {
+  readonly engine: Engine;
+  readonly provenance: ProvenanceLog;
+  readonly failure: PeerSummary['failure'];
+  readonly diskBytes: number | null;
+  buckets(): Record<string, Omit<BucketSummary, 'hash'>>;
+}
+
+/** Nothing is recorded for this: all is what the peer keeps anyway. */
+export function buildNodeSummary(local: LocalState, traced: readonly TracedWrite[]): NodeSummary {
+  const { engine, name, url, cluster, clock, version, uptimeMs, failure, provenance } = local;
+  const { inspector } = engine;
+  const [infos, all] = [local.buckets(), engine.buckets()];
+  const buckets = all.map((one) => {
+    const [bucket, hash] = [one.name, isAhead(one) ? null : one.fingerprint.toText()];
+    return [bucket, { ...infos[bucket], hash } as BucketSummary] as const;
+  });
+  return {
+    id: engine.peerId,
+    cluster,
+    name,
+    url,
+    clock,
+    status: {
+      version,
+      uptimeMs,
+      ...(failure && { failure: { code: failure.code, message: failure.message } }),
+      ...(inspector.memoryState !== 'ok' && { memory: inspector.memoryState }),
+      buckets: Object.fromEntries(buckets),
+      ...inspector.replacedMembers(),
+      links: inspector.responsiveLinks(),
+      writes: listRecentWrites(local),
+    },
+    unreachable: listUnreachable(local),
+    vectors: Object.fromEntries(all.map((bucket) => [bucket.name, [...bucket.vector.entries()]])),
+    arrivals: traced.map((write) => {
+      const arrival = provenance.findArrival(write.bucket, write);
+      return arrival && !arrival.from ? { at: arrival.at, key: findKey(local, write) } : (arrival ?? null);
+    }),
+  };
+}
+
+export const listUnreachable = ({ engine }: LocalState): NodeSummary['unreachable'] =>
+  engine.inspector
+    .peers()
+    .flatMap(({ id, name, url, state }) =>
+      id !== null && (state === 'down' || state === 'suspect') ? { id, name, url } : [],
+    )
+    .slice(0, MAX_LISTED_PEERS);
+
+const listRecentWrites = (local: LocalState): RecentWrite[] =>
+  local.provenance.listRecentWrites(MAX_RECENT_WRITES).flatMap((write) => {
+    const key = findKey(local, write);
+    return key === undefined ? [] : { bucket: write.bucket, version: dotToText(write), key, at: write.at };
+  });
+
+/** Of a member, that of its set. */
+function findKey({ engine }: LocalState, { bucket, origin, seq }: TracedWrite): string | undefined {
+  const { view, error } = engine.state;
+  const [entry] = error ? [] : view.dots(bucket, origin, seq, seq, 'rising');
+  return entry && engine.buckets().find(({ name }) => name === bucket)?.policy.storesMembers
+    ? splitMemberKey(entry.key).key
+    : entry?.key;
+}
+
+/** What a peer can tell without asking anybody. Behind is who fetches, takes no more or does not answer: all else is on its way. */
+export function readLocalMetrics(local: LocalState): LocalMetrics {
+  const { engine, clock, diskBytes } = local;
+  const { inspector } = engine;
+  return {
+    at: clock,
+    received: inspector.counters.pushesReceived,
+    duplicates: inspector.counters.pushesDuplicate,
+    links: inspector.linkCount,
+    behind: inspector.lagByName(),
+    unreachable: listUnreachable(local).flatMap((peer) => peer.name ?? peer.url ?? []),
+    memoryBytes: readResidentBytes(),
+    diskBytes,
+  };
+}
+
+/** 0 where the process has no file left to ask the system with. */
+function readResidentBytes(): number {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    return 0;
+  }
+}
+
+/** Those whose addresses are known here, and the members behind them. */
+export function listExpectedPeers({ engine, clock }: LocalState): ExpectedPeer[] {
+  return engine.inspector.knownPeers().map(({ id, name, url, state, direction, disconnectedAt }) => {
+    const isGone = id !== null && direction === null && state !== 'alive';
+    const goneAt = (isGone ? disconnectedAt : undefined) ?? clock;
+    return { id: id ?? url ?? '', name, url, disconnectedMs: Math.max(0, clock - goneAt) };
+  });
+}
