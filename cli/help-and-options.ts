@@ -66,16 +66,15 @@ interface Texts {
 
 /** What is the same for every client stands in the table of operations, which only the help needs. */
 async function loadTexts(): Promise<Texts> {
-  const { OPERATIONS } = await import('../src/services/operation-table.js');
-  const { OPTIONS } = await import('../src/contract/options.js');
+  const { OPERATIONS } = await import('../src/services/dispatcher.js');
+  const options = OPERATIONS.flatMap((operation) => Object.entries(operation.options));
   const quoted = (text = ''): string => text.replaceAll('`', '"');
   const own: ReadonlyMap<string, { readonly summary?: string }> = new Map(commandEntries());
   return {
     summaryOf: (name) =>
-      own.get(name)?.summary ?? quoted(OPERATIONS.find((operation) => operation.name === name)?.about),
+      own.get(name)?.summary ?? quoted(OPERATIONS.find((operation) => operation.name === name)?.summary),
     optionOf: (flags, text) =>
-      text ??
-      quoted(Object.entries(OPTIONS).find(([name]) => flags.split(' ')[0] === `--${name}`)?.[1].description),
+      text ?? quoted(options.find(([name]) => flags.split(' ')[0] === `--${name}`)?.[1].description),
   };
 }
 

@@ -1,4 +1,4 @@
-import type { Pass } from '../../src/contract/operation.js';
+import type { Identity } from '../../src/contract/operation.js';
 import type { CommandModule } from '../command.js';
 import { print, shownName } from '../output.js';
 import { expiryText } from '../format/security.js';
@@ -13,7 +13,7 @@ export const command: CommandModule = {
   async run({ session }) {
     const client = await session.connect();
     const { value } = await client.call('whoami', {});
-    const { name, grants, expiresAt } = value as Pass['identity'];
+    const { name, grants, expiresAt } = value as Identity;
     const who = `${name ?? 'anybody, without a token'}${expiresAt === null ? '' : `, ${expiryText(expiresAt)}`}`;
     await print(`${session.json ? JSON.stringify(value) : [who, ...grants].map(shownName).join('\n  ')}\n`);
     return undefined;

@@ -1,9 +1,8 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { checkCount } from '../contract/arguments.js';
+import { rangeIn, checkCount } from '../contract/arguments.js';
 import type { Gate } from './call-guard.js';
 import { readAt } from '../services/consensus/linearizable-read.js';
 import type { OptionName } from '../contract/options.js';
-import { rangeIn } from '../services/kv/scan-handlers.js';
 import { bucketOf, READ_OPTIONS } from './peer-input.js';
 import type { ScanOptions, ReadOptions } from '../contract/types/options.js';
 import type { Page, Reads, Row } from '../contract/types/rows.js';

@@ -1,6 +1,7 @@
 import { RumeurError } from '../model/base/errors.js';
 import type { AbortOption } from './abort.js';
-import { listOf, pairOps } from '../contract/arguments.js';
+import { pairOps } from '../contract/arguments.js';
+import { listOf } from '../contract/values.js';
 import type { BulkDeleteOptions } from '../services/kv/writes/bulk-delete.js';
 import { type AsyncStream, itemsOf } from './async-stream.js';
 import type { PeerData } from './peer-data.js';

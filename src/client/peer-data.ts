@@ -1,6 +1,7 @@
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import { signalIn } from './abort.js';
 import {
+  rangeIn,
   changeOps,
   checkStep,
   membersOf,
@@ -13,7 +14,6 @@ import { clearRange } from '../services/kv/writes/clear.js';
 import type { Gate } from './call-guard.js';
 import { type AsyncStream, itemsOf } from './async-stream.js';
 import { readAt } from '../services/consensus/linearizable-read.js';
-import { rangeIn } from '../services/kv/scan-handlers.js';
 import { KEY_RANGE_OPTIONS } from './paging.js';
 import {
   bucketOf,

@@ -3,7 +3,9 @@ import { DEFAULT_BUCKET } from '../model/base/ids.js';
 import { describe } from '../contract/json.js';
 import type { BucketOption, PeerChange } from '../contract/types/options.js';
 import type { RowChange } from '../contract/types/events.js';
-import { checkOption, type OptionName } from '../contract/options.js';
+import type { OptionName } from '../contract/options.js';
+import { checkOption, flagOption, type OptionSet } from '../contract/parameters.js';
+import { OPERATIONS } from '../services/dispatcher.js';
 import { decodeValue } from '../contract/values.js';
 
 /** What a call without options has. */
@@ -24,7 +26,7 @@ export function bucketOf(options: BucketOption, known: readonly OptionName[] = [
 }
 
 /** @throws `ARGUMENT_INVALID` for options that do not exist, as a typo must not write elsewhere, and for wrong ones */
-export function checkOptions(options: object, known: readonly OptionName[]): void {
+export function checkOptions(options: object, known: readonly string[]): void {
   if (options === NO_OPTIONS) return;
   const given: unknown = options;
   if (typeof given !== 'object' || given === null) {
@@ -32,11 +34,21 @@ export function checkOptions(options: object, known: readonly OptionName[]): voi
   }
   for (const [name, value] of Object.entries(options))
     // Every call takes a signal, and looks at it before anything else.
-    if (value !== undefined && name !== 'signal') checkOption(known, name, value, misused);
+    if (value !== undefined && name !== 'signal') checkOption(pick(known), name, value);
 }
 
-const misused = (what: string, hint?: string): RumeurError =>
-  new RumeurError('ARGUMENT_INVALID', what, hint === undefined ? {} : { hint });
+const ALL = Object.assign(
+  { ifAvailable: flagOption('') },
+  ...OPERATIONS.map((one) => one.options),
+) as OptionSet;
+const picked = new WeakMap<readonly string[], OptionSet>();
+
+function pick(names: readonly string[]): OptionSet {
+  const known =
+    picked.get(names) ?? (Object.fromEntries(names.map((name) => [name, ALL[name]])) as OptionSet);
+  picked.set(names, known);
+  return known;
+}
 
 export function toChange<T>({
   bucket,

@@ -1,11 +1,147 @@
+/* The arguments that several features share, and the checks that a schema cannot express. */
+import * as z from 'zod';
 import { RumeurError } from '../model/base/errors.js';
-import type { WriteContext } from '../model/write-op.js';
+import type { PutOp, WriteContext } from '../model/write-op.js';
 import { contextFromText } from '../model/policies/context-text.js';
+import { MAX_KEY_BYTES } from '../protocol/limits.js';
 import { describe } from './json.js';
-import { CHANGE_MEMBERS, MAX_LIST } from './schemas/arguments.js';
-import { checkOption, LONGEST_TTL_MS } from './options.js';
+import type { RawOption } from './json-text.js';
+import { MAX_LIST, MAX_TTL_MS } from './limits.js';
+import { type Options, pickOptions } from './options.js';
+import {
+  type Argument,
+  checkOption,
+  defineArgument,
+  invalidArgument,
+  type ParseContext,
+} from './parameters.js';
 import { quote } from './suggest.js';
-import { checkKeyPart, type KeyLimits } from './values.js';
+import { checkKey, checkKeyPart, type KeyLimits, listOf } from './values.js';
+
+/** A key that may exist already. Keys and values have hand-written checks, with error codes of their own. */
+export const KEY: Argument<string> = {
+  name: 'key',
+  description: `at most ${MAX_KEY_BYTES} bytes of UTF-8`,
+  example: 'Ville',
+  schema: () => z.string().min(1).max(MAX_KEY_BYTES),
+  parse: (key) => {
+    checkKey(key);
+    return key;
+  },
+};
+
+/** A key that a write may create, so the configured `limits.keyBytes` applies. */
+export const NEW_KEY: Argument<string> = {
+  ...KEY,
+  parse: (key, { limits }) => {
+    checkKey(key, limits);
+    return key;
+  },
+};
+
+/** The handler receives the text to store. */
+export const VALUE: Argument<string> = {
+  name: 'value',
+  description: 'any JSON; every digit stays as it is',
+  example: 'Lyon',
+  schema: () => z.unknown(),
+  httpBody: 'value',
+  parse: (value, { codec, limits }, options) => codec.encode(value, limits, options),
+};
+
+const toPut = (key: unknown, value: unknown, context: ParseContext, options: RawOption): PutOp => ({
+  key: NEW_KEY.parse(key, context, options),
+  value: VALUE.parse(value, context, options),
+});
+
+export const PAIRS: Argument<PutOp[]> = {
+  name: '[[key, value], ...]',
+  description: 'keys, each with its value',
+  example: [['Ville', 'Lyon']],
+  schema: () => z.array(z.array(z.unknown()).length(2)).max(MAX_LIST),
+  parse: (given, context, options) => pairOps(given, (key, value) => toPut(key, value, context, options)),
+};
+
+const CHANGE_OPTIONS = pickOptions('ifVersion', 'ttlMs', 'expiresAt', 'tags');
+const CHANGE_MEMBERS: readonly string[] = ['key', 'value', 'deleted', ...Object.keys(CHANGE_OPTIONS)];
+
+export const CHANGES: Argument<PutOp[]> = {
+  name: '[{ key, value }, ...]',
+  description: 'keys, each with its value or `deleted: true`; `ifVersion` and `ttlMs` as in `set`',
+  example: [
+    { key: 'Ville', value: 'Lyon' },
+    { key: 'Village', deleted: true },
+  ],
+  schema: () => {
+    const options = Object.entries(CHANGE_OPTIONS).map(
+      ([name, { schema, description }]) => [name, schema().optional().describe(description)] as const,
+    );
+    const change = z.strictObject({
+      key: KEY.schema(),
+      value: VALUE.schema().optional(),
+      deleted: z.boolean().optional().describe('true instead of a value: the key is deleted'),
+      ...Object.fromEntries(options),
+    });
+    return z.array(change).max(MAX_LIST);
+  },
+  httpBody: 'changes',
+  parse: (given, context, options) =>
+    changeOps(given, (key, value) =>
+      value === undefined
+        ? { key: KEY.parse(key, context, options), value: null }
+        : toPut(key, value, context, options),
+    ),
+};
+
+export const MEMBERS: Argument<string[]> = {
+  name: 'member or [members]',
+  description: `one, or at most ${MAX_LIST}`,
+  example: ['ville', 'histoire'],
+  schema: () =>
+    z.union([z.string().max(MAX_KEY_BYTES), z.array(z.string().max(MAX_KEY_BYTES)).max(MAX_LIST)]),
+  parse: (given) => membersOf(given),
+};
+
+export const NEW_MEMBERS: Argument<string[]> = {
+  ...MEMBERS,
+  parse: (given, { limits }) => membersOf(given, limits),
+};
+
+export const AMOUNT = defineArgument({
+  name: 'by',
+  description: 'by how much; default: 1',
+  example: 3,
+  optional: true,
+  schema: () => z.int().optional(),
+  expected: 'a whole number',
+  hint: `whole numbers go up to ${Number.MAX_SAFE_INTEGER}`,
+});
+
+/** A number is a port. */
+export const PEER = defineArgument({
+  name: 'peer',
+  description: 'the url, name or id of a peer',
+  example: 'localhost:3002',
+  schema: () => z.union([z.string(), z.int()]),
+  expected: 'the url, name or id of a peer',
+});
+
+type Range = Pick<Options, 'prefix' | 'from' | 'to' | 'after' | 'reverse'>;
+
+/** Returns the key range that the options select. @throws `ARGUMENT_INVALID`, `KEY_INVALID`, `KEY_TOO_LONG` */
+export function rangeIn({ prefix, from, to, after, reverse }: Given<Range>): Range {
+  if (prefix !== undefined) checkKeyPart(prefix, 'the prefix');
+  if (from !== undefined) checkKeyPart(from, 'the first key');
+  if (to !== undefined) checkKeyPart(to, 'the key below which to end');
+  if (after !== undefined) checkKeyPart(after, 'the key after which to go on');
+  return {
+    ...(prefix === undefined ? {} : { prefix }),
+    ...(from === undefined ? {} : { from }),
+    ...(to === undefined ? {} : { to }),
+    ...(after === undefined || after === '' ? {} : { after }),
+    ...(reverse === undefined ? {} : { reverse }),
+  };
+}
 
 /** By how much a counter changes. @throws `ARGUMENT_INVALID` for anything but a safe integer */
 export function checkStep(by: unknown): number {
@@ -50,8 +186,6 @@ export const pairOps = <T>(given: unknown, opOf: (key: unknown, value: unknown) 
     return `is ${Array.isArray(pair) ? `an array of ${pair.length}` : describe(pair)}, not [key, value]`;
   });
 
-const refusal = (what: string): RumeurError => new RumeurError('ARGUMENT_INVALID', what);
-
 /**
  * What one `batch` does.
  * @param opOf checks a key and its value, `undefined` where the key is to be deleted. @throws as `pairOps`
@@ -70,7 +204,7 @@ export const changeOps = <T extends object>(
     if (!isSound) return `has no value or two fates, ${wanted}`;
     return () => {
       for (const [name, term] of Object.entries(terms))
-        if (term !== undefined) checkOption(['ifVersion', 'ttlMs', 'expiresAt', 'tags'], name, term, refusal);
+        if (term !== undefined) checkOption(CHANGE_OPTIONS, name, term);
       return { ...opOf(key, value), ...termsIn(terms) };
     };
   });
@@ -102,33 +236,14 @@ function opsOf<T>(
   });
 }
 
-/** What may be any iterable, of up to 1,000 items. @throws `ARGUMENT_INVALID` */
-export function listOf(given: unknown, what: string): unknown[] {
-  if (typeof given !== 'object' || given === null || !(Symbol.iterator in given))
-    throw new RumeurError('ARGUMENT_INVALID', `expected a list of ${what}, not ${describe(given)}`);
-  const list: unknown[] = [];
-  for (const item of given as Iterable<unknown>) {
-    if (list.length < MAX_LIST) list.push(item);
-    else
-      throw new RumeurError('ARGUMENT_INVALID', `at most ${MAX_LIST} ${what} at once`, {
-        hint: 'write several lists',
-      });
-  }
-  return list;
-}
-
 /** As callers may give it: `undefined` is as nothing. */
 export type Given<T> = { readonly [K in keyof T]: T[K] | undefined };
 
 /** What a write is asked for beside its value. */
-export interface Terms {
-  readonly context?: string;
-  readonly ifVersion?: string | null;
-  readonly ttlMs?: number;
-  readonly expiresAt?: number;
-  readonly idempotencyKey?: string;
-  readonly tags?: readonly string[];
-}
+export type Terms = Pick<
+  Options,
+  'context' | 'ifVersion' | 'ttlMs' | 'expiresAt' | 'idempotencyKey' | 'tags'
+>;
 
 /** A commit that is made once: its first op has the id. */
 export const withIdempotencyKey = <T extends object>(
@@ -168,8 +283,8 @@ export function resolveExpiry(
   now: number,
 ): number | undefined {
   if (expiresAt === undefined) return ttlMs === undefined ? undefined : now + ttlMs;
-  if (ttlMs !== undefined) throw refusal('give either a TTL or expiresAt, not both');
-  if (expiresAt > now + LONGEST_TTL_MS) throw refusal('expiresAt must be at most ten years from now');
+  if (ttlMs !== undefined) throw invalidArgument('give either a TTL or expiresAt, not both');
+  if (expiresAt > now + MAX_TTL_MS) throw invalidArgument('expiresAt must be at most ten years from now');
   return expiresAt;
 }
 

@@ -1,5 +1,5 @@
 import { areBytes, bytesFromJson, sizeOfBytes } from './bytes-value.js';
-import { checkedText } from './values.js';
+import { checkedText, encodeRaw, encodeValue, type ValueLimits } from './values.js';
 
 /** JSON text that goes into an answer as it stands: a stored value reaches whoever asked with every digit. */
 export class JsonText {
@@ -22,6 +22,27 @@ export function valueFor(
 /** The same in a list, where of bytes only their number is told: all of them may be much. */
 export const listedValue = (text: string, options: { readonly raw?: boolean }): object =>
   areBytes(text) ? { bytes: sizeOfBytes(text) } : { value: valueFor(text, options) };
+
+export interface RawOption {
+  /** Values are JSON text. */
+  readonly raw?: boolean;
+}
+
+/** Converts between a caller's values and the text that is stored. */
+export interface ValueCodec {
+  /** @throws `VALUE_INVALID`, `VALUE_TOO_LARGE` */
+  encode(value: unknown, limits: ValueLimits, options: RawOption): string;
+  decode(text: string, options: RawOption): unknown;
+  /** Returns the members that represent the value in a row of a list, such as `{ value }`. */
+  decodeListed(text: string, options: RawOption): object;
+}
+
+/** The codec of HTTP and Socket.IO. */
+export const WIRE_CODEC: ValueCodec = {
+  encode: (value, limits, { raw }) => (raw === true ? encodeRaw(value, limits) : encodeValue(value, limits)),
+  decode: valueFor,
+  decodeListed: listedValue,
+};
 
 /** The same on one line: a stored value may have several. */
 export const renderLine = (value: unknown): string => renderJson(value).replace(/[\r\n]+/g, ' ');

@@ -1,113 +1,103 @@
+/* What describes an operation: its signature, permission, route and reply. Handlers are in `services`. */
+import type * as z from 'zod';
 import type { RumeurError } from '../model/base/errors.js';
-import type { Access, Keys } from '../model/security/grant.js';
+import type { Access } from '../model/security/grant.js';
+import { type Argument, invalidArgument, type OptionSet } from './parameters.js';
+import type * as schemas from './schemas/index.js';
 import type { BucketPolicy } from './types/bucket-policy.js';
-import type { ValueLimits } from './json.js';
-import type { Services } from '../services/services.js';
-import type { Soon } from './maybe-promise.js';
-import type { WriteOp } from '../model/write-op.js';
-import type { WriteResult } from './types/rows.js';
-import type { ArgumentName } from './schemas/arguments.js';
-import type { OptionName, Options } from './options.js';
 
-/** What a call is about: `access/needs.ts` says which grants each takes. */
-export type Touched =
-  // Its first argument; `content` where a write tells of what stands under that key.
-  | ('key' | 'content' | 'pairs' | 'changes' | 'topic' | 'topics' | 'lock')
-  // What its options name.
-  | ('range' | 'ledBucket')
-  // How peers and buckets are, without keys; anything at all; who gets in.
+/** What a call accesses. `services/auth/permissions.ts` maps each kind to the grants that it needs. */
+export type Resource =
+  // The first argument. `content` is a write whose reply reveals the value. `keyList` is a list of keys,
+  // of `[key, value]` pairs or of `{ key }` objects.
+  | ('key' | 'content' | 'keyList' | 'topic' | 'topics' | 'lock')
+  // What the options select.
+  | ('range' | 'consensusBucket')
+  // The state of peers and buckets, without keys; all data; membership and tokens.
   | ('cluster' | 'everything' | 'trust')
-  // Only what is the caller's anyway.
+  // Only what belongs to the caller.
   | 'own';
 
-/** Something that has to be granted. */
-export interface Act {
+/** Something that needs a permission. */
+export interface Action {
   readonly name: string;
   readonly access: Access;
-  readonly touches: Touched;
+  readonly resource: Resource;
 }
 
-/** What `whoami` answers. */
+/** The result of `whoami`. */
 export interface Identity {
-  /** Of the token; `null` without one. */
+  /** The name of the token; `null` without a token. */
   readonly name: string | null;
   readonly grants: readonly string[];
   readonly expiresAt: number | null;
 }
 
-/** Who a caller is, and what he may. */
-export interface Pass {
-  readonly identity: Identity;
-  /**
-   * Identifies the caller for fair shares: the id of its token, or one common id for anonymous clients.
-   * Absent if the caller has no limits.
-   */
-  readonly callerId?: string | undefined;
-  /** The one place that decides, for every door. */
-  may(access: Access, bucket: string, keys: Keys): boolean;
-  /** One more request, whatever it is. @throws `RATE_LIMITED` */
-  count(): void;
-  /** How doors run an operation. @throws `UNAUTHENTICATED`, `FORBIDDEN` */
-  perform<C extends Caller>(
-    operation: Operation<C>,
-    caller: C,
-    args: readonly unknown[],
-    options: Options,
-  ): Soon<Reply>;
-  /** Begins a watch within his bound; both return the way to stop it. @throws `RATE_LIMITED` */
-  watch(begin: () => () => void, since?: string): () => void;
-  /** An error is about to be answered. @returns as much of it as he may know */
-  told(error: RumeurError): RumeurError;
-}
-
-/** What an operation sees of who asks for it. */
-export interface Caller {
-  readonly service: Services;
-  readonly pass: Pass;
-  readonly limits: ValueLimits;
-  /** One commit, within the bytes that one caller may have under way. @throws `OVERLOADED` and the service's */
-  write(bucket: string, ops: readonly WriteOp[], options?: Options): Promise<WriteResult[]>;
-  /** Any other write of so many bytes, within the same bound. */
-  underWay<T>(bytes: number, write: () => Promise<T>): Promise<T>;
-  /** Returns a signal that is aborted when the client can no longer receive the reply. */
-  disconnectSignal?(): AbortSignal;
-}
-
-/** What is answered. */
+/** The result of an operation. Socket.IO sends it with `ok: true` added. */
 export interface Reply {
   readonly value: unknown;
   readonly found?: boolean;
   readonly more?: true;
   /** With `more`: where the next page begins. */
   readonly after?: string;
-  /** With the option `siblings`: what a write must name that has seen the values. */
+  /** With the option `siblings`: the causal context that a write passes to replace these values. */
   readonly context?: string | null;
 }
 
-/** @param args as many as the operation names, not yet checked; the optional one is `undefined` when it was left out */
-export type Handler<C = Caller> = (caller: C, args: readonly unknown[], options: Options) => Soon<Reply>;
-
-/** How something is called: the names of its arguments, and the options that may follow them. */
+/** The input of an operation: positional arguments, followed by an options object. */
 export interface Signature {
   readonly name: string;
-  readonly args: readonly ArgumentName[];
-  /** A last argument that may be left out; it is never an object. */
-  readonly optional?: ArgumentName;
-  readonly options: readonly OptionName[];
+  readonly args: readonly Argument[];
+  readonly options: OptionSet;
 }
 
-/** Where an operation is found over HTTP: `{key}` and `{peer}` in the path are its first argument, what else it takes is the body. */
+/** The shared output schemas. Only the code that generates the API descriptions loads them. */
+export type Schemas = typeof schemas;
+
+/** An HTTP route. A `{placeholder}` in the path is the first argument; the next argument is the body. */
 export interface Route {
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE';
   readonly path: string;
+  /** The reply is a list, which the response holds in the member of this name. */
+  readonly list?: string;
+  /** The reply is a stored entry: the response has an ETag, and may be the bare value. */
+  readonly sendsEntry?: true;
+  /** The response repeats the value that the request wrote. */
+  readonly echoesValue?: true;
+  /** The schema of the response, if it does not derive from the operation's `output`. */
+  readonly output?: (shared: Schemas) => z.ZodType;
 }
 
-/** Something that a peer does for whoever asks, written once: the events, HTTP, the docs and help texts are made of it. */
-export interface Operation<C = Caller> extends Signature, Act {
-  /** What it does: a verb first, as in "writes a value". */
-  readonly about: string;
-  /** The policy of the buckets that it is for, where it is not for all. */
-  readonly policy?: BucketPolicy;
-  readonly http?: Route;
-  readonly run: Handler<C>;
+/** An HTTP GET route whose response never ends: NDJSON or server-sent events. */
+export interface StreamRoute {
+  readonly operationId: string;
+  readonly summary: string;
+  readonly path: string;
+  readonly items: 'changes' | 'messages';
 }
+
+/** An operation without its handler. */
+export interface OperationSpec extends Signature, Action {
+  /** What it does, with the verb first: "writes a value". */
+  readonly summary: string;
+  /** Builds the schema of the `Reply`. */
+  readonly output: (shared: Schemas) => z.ZodObject<{ value: z.ZodType }>;
+  /** The policies of the buckets that support it, if not all do. Examples use the first. */
+  readonly policies?: readonly [BucketPolicy, ...BucketPolicy[]];
+  readonly http?: Route;
+  readonly httpStream?: StreamRoute;
+  /** It runs even if the caller has reached its limit of pending requests. */
+  readonly ignoresPendingLimit?: true;
+  /** The audit log records every success, without its rate limit. */
+  readonly alwaysAudited?: true;
+}
+
+/** Formats the name and arguments of an operation, followed by `last`: `incr(key, by?, options?)`. */
+export function formatUsage({ name, args }: Signature, last: readonly string[] = ['options?']): string {
+  const words = args.map((argument) => (argument.optional ? `${argument.name}?` : argument.name));
+  return `${name}(${[...words, ...last].join(', ')})`;
+}
+
+/** Creates the `ARGUMENT_INVALID` error for a call that does not match its signature. */
+export const createUsageError = (signature: Signature, problem: string, hint?: string): RumeurError =>
+  invalidArgument(`expected ${formatUsage(signature)}, but ${problem}`, hint);

@@ -2,6 +2,7 @@ import { Buffer } from 'node:buffer';
 import { RumeurError } from '../model/base/errors.js';
 import { isIdempotencyRecordKey } from '../model/idempotency.js';
 import { MAX_KEY_BYTES } from '../protocol/limits.js';
+import { MAX_LIST } from './limits.js';
 import { areBytes, bytesFromJson, bytesToJson, isByteArray } from './bytes-value.js';
 import { checkJson, describe, invalid, tooDeep, tooLarge, type ValueLimits } from './json.js';
 
@@ -46,6 +47,21 @@ export function checkKeyPart(
       hint: limits.keyBytes < MAX_KEY_BYTES ? 'shorten it, or raise limits.keyBytes' : 'shorten it',
     });
   }
+}
+
+/** What may be any iterable, of up to 1,000 items. @throws `ARGUMENT_INVALID` */
+export function listOf(given: unknown, what: string): unknown[] {
+  if (typeof given !== 'object' || given === null || !(Symbol.iterator in given))
+    throw new RumeurError('ARGUMENT_INVALID', `expected a list of ${what}, not ${describe(given)}`);
+  const list: unknown[] = [];
+  for (const item of given as Iterable<unknown>) {
+    if (list.length < MAX_LIST) list.push(item);
+    else
+      throw new RumeurError('ARGUMENT_INVALID', `at most ${MAX_LIST} ${what} at once`, {
+        hint: 'write several lists',
+      });
+  }
+  return list;
 }
 
 /** @throws `ARGUMENT_INVALID` */

@@ -18,7 +18,7 @@ import type { TransportWrapper } from '../net/transport.js';
 import type { RumeurError } from '../model/base/errors.js';
 import { attachHttp } from '../server/http/attach.js';
 import { attachEvents, type EventsServer } from '../server/socketio/attach.js';
-import { Meter } from '../services/meter.js';
+import { Dispatcher } from '../services/dispatcher.js';
 import { enter } from './instance-registry.js';
 import type { FaultInjector } from '../services/diagnostics/fault-injector.js';
 import type { Enclosure } from './security-module.js';
@@ -57,6 +57,7 @@ export class PeerNode {
   readonly config: Config;
   readonly services: Services;
   readonly ownAddress: AdvertisedAddress;
+  readonly dispatcher: Dispatcher;
   readonly logger: Logger;
   readonly #http: HttpMux;
   readonly #engine: LocalEngine;
@@ -110,12 +111,11 @@ export class PeerNode {
     });
     const report = (error: RumeurError, event: string): void =>
       logger.error({ event, err: error }, `'${event}' failed: ${error.message}`);
-    const meter = new Meter();
+    this.dispatcher = new Dispatcher(this.services, config.limits);
     http.registerTables?.(tables);
     enclosure?.registerTables(tables);
-    this.#prepareHttp = attachHttp(http.mount('/'), this.services, {
+    this.#prepareHttp = attachHttp(http.mount('/'), this.dispatcher, {
       ...config,
-      meter,
       report,
       tables,
       reception: enclosure?.reception,
@@ -123,11 +123,10 @@ export class PeerNode {
       room: () => measureDiskSpace(config),
       readTables: () => [...tables.read(), ...engine.inspector.tables()],
     });
-    this.#events = attachEvents(http.mount('/socket.io/'), this.services, {
+    this.#events = attachEvents(http.mount('/socket.io/'), this.dispatcher, {
       usher: enclosure?.usher,
       limits: config.limits,
       allowedOrigins: config.allowedOrigins,
-      meter,
       report,
       tables,
     });

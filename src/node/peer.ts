@@ -20,7 +20,6 @@ import { checkSchema, type InputOf, type OutputOf, type StandardSchema } from '.
 import type { AttachedServerConfig } from './shared-config.js';
 import { splitShared } from './split-shared.js';
 import type { PeerInfo, Status, SyncCheck } from '../contract/types/status.js';
-import { traceAt } from '../services/diagnostics/operations.js';
 import type { RecentMetrics, ClusterStatus, Trace } from '../contract/types/diagnostics.js';
 import type { TopicMessage } from '../contract/types/events.js';
 import { checkKey, checkString, decodeValue, encodeValue } from '../contract/values.js';
@@ -308,9 +307,10 @@ export class Peer extends PeerData {
    * @param version as `set` answers it. @throws `ARGUMENT_INVALID`, `BUCKET_UNKNOWN`, `OVERLOADED`
    */
   trace(version: string, options: BucketOption = NO_OPTIONS): Promise<Trace> {
-    return this.#gate.attempt(options, () => {
+    return this.#gate.attempt(options, async () => {
       checkOptions(options, ['bucket']);
-      return traceAt(this.#node.services, version, options.bucket);
+      return (await this.#node.dispatcher.call('trace', [version], { bucket: options.bucket }))
+        .value as Trace;
     });
   }
 

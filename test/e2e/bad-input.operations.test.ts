@@ -3,13 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { Socket } from 'socket.io-client';
-import { EVENTS } from '../../src/server/socketio/table.js';
 import { bodyArgumentOf } from '../../src/server/http/request.js';
 import { STATUSES } from '../../src/server/http/errors.js';
-import { type ArgumentName, ARGUMENTS } from '../../src/contract/schemas/arguments.js';
-import type { Operation } from '../../src/contract/operation.js';
-import { OPTIONS, type Schema } from '../../src/contract/options.js';
-import { OPERATIONS } from '../../src/services/operation-table.js';
+import { type JsonSchema as Schema, toJsonSchema } from '../../src/contract/parameters.js';
+import { type Operation, OPERATIONS } from '../../src/services/dispatcher.js';
 import { type ErrorCode, Peer } from '../../src/index.js';
 import { Description } from '../tools/described.js';
 import { recordOf, right, wrong, wrongRecords } from '../tools/from-schema.js';
@@ -59,22 +56,21 @@ const present = async (): Promise<unknown> => {
   return [peers, unreachedSeeds, Object.values(buckets).map(({ hash, vector }) => [hash, vector])];
 };
 
-type Event = (typeof EVENTS)[number];
 type Schemas = Readonly<Record<string, Schema>>;
 
 /** Some of these options or none, and a bucket in which the operation works. */
-function someOf(schemas: Schemas, { options, policy }: Event): fc.Arbitrary<Record<string, unknown>> {
+function someOf(schemas: Schemas, { options, policies }: Operation): fc.Arbitrary<Record<string, unknown>> {
   const others = Object.fromEntries(Object.entries(schemas).filter(([name]) => name !== 'bucket'));
   const buckets = Object.entries(BUCKETS)
-    .filter(([name, bucket]) => (policy ? [policy, 'leader'].includes(bucket.policy) : name !== 'kept'))
+    .filter(([name, bucket]) => (policies ? policies.includes(bucket.policy) : name !== 'kept'))
     .map(([bucket]) => ({ bucket }));
-  const bucket = options.includes('bucket') ? fc.constantFrom({}, ...buckets) : fc.constant({});
+  const bucket = 'bucket' in options ? fc.constantFrom({}, ...buckets) : fc.constant({});
   const some = fc.oneof(fc.constant({}), recordOf(others));
   // Nobody else is there to be waited for.
   const brief = (record: object, where: object): object => {
     const isLed = 'bucket' in where && where.bucket === 'locks';
     // A leader needs its time, and a lock that ran out would be a write that nobody has asked for.
-    if (options.includes('mode'))
+    if ('mode' in options)
       return { timeoutMs: 1, ...('ttl' in schemas ? { ttl: 3600 } : { ttlMs: 3_600_000 }) };
     if (isLed && 'acks' in schemas) return { timeoutMs: 5000, acks: 'majority' };
     return 'acks' in record ? { timeoutMs: 1 } : {};
@@ -83,31 +79,31 @@ function someOf(schemas: Schemas, { options, policy }: Event): fc.Arbitrary<Reco
 }
 
 describe('an event', () => {
-  const namesOf = ({ args, optional }: Event): ArgumentName[] => (optional ? [...args, optional] : [...args]);
-  const schemasOf = ({ options }: Event): Schemas =>
-    Object.fromEntries(options.map((name) => [name, OPTIONS[name]]));
-  const argumentsOf = (event: Event): fc.Arbitrary<unknown[]> =>
-    fc.tuple(...namesOf(event).map((name) => right(ARGUMENTS[name])));
+  const schemasOf = ({ options }: Operation): Schemas =>
+    Object.fromEntries(Object.entries(options).map(([name, option]) => [name, toJsonSchema(option)]));
+  const argumentsOf = (event: Operation): fc.Arbitrary<unknown[]> =>
+    fc.tuple(...event.args.map((argument) => right(toJsonSchema(argument))));
 
-  const soundCalls = (event: Event): fc.Arbitrary<unknown[]> =>
+  const soundCalls = (event: Operation): fc.Arbitrary<unknown[]> =>
     fc
       .tuple(argumentsOf(event), someOf(schemasOf(event), event))
       .map(([args, options]) => [...args, options]);
 
   /** With one thing wrong. */
-  function wrongCalls(event: Event): fc.Arbitrary<unknown[]> {
+  function wrongCalls(event: Operation): fc.Arbitrary<unknown[]> {
     const args = argumentsOf(event);
+    const required = event.args.filter(({ optional }) => !optional).length;
     const withLast = (last: fc.Arbitrary<unknown>): fc.Arbitrary<unknown[]> =>
       fc.tuple(args, last).map(([given, value]) => [...given, value]);
     return fc.oneof(
-      ...namesOf(event).flatMap((name, at) =>
-        wrong(ARGUMENTS[name]).map((values) =>
+      ...event.args.flatMap((argument, at) =>
+        wrong(toJsonSchema(argument)).map((values) =>
           fc.tuple(args, values).map(([given, value]) => given.with(at, value)),
         ),
       ),
       ...wrongRecords(schemasOf(event)).map(withLast),
       soundCalls(event).map((given) => [...given, 'one too many']),
-      ...(event.args.length === 0 ? [] : [args.map((given) => given.slice(0, event.args.length - 1))]),
+      ...(required === 0 ? [] : [args.map((given) => given.slice(0, required - 1))]),
     );
   }
 
@@ -127,7 +123,7 @@ describe('an event', () => {
     expect(await isDone(name, [...args, { bucket, acks: 'all' }])).toBe(true);
   });
 
-  test.each(EVENTS.map((event) => [event.name, event] as const))(
+  test.each(OPERATIONS.map((event) => [event.name, event] as const))(
     '%s is answered as described, and refused by name with one thing wrong',
     async (name, event) => {
       const before = await present();
@@ -189,11 +185,11 @@ describe('a request', () => {
       // Only a key has another place than the path: `/trace/..` would leave as a request for the console.
       subject: right(subject)
         .map(textOf)
-        .filter((text) => !/^\.{1,2}$/.test(text) || operation.args[0] === 'key'),
+        .filter((text) => !/^\.{1,2}$/.test(text) || operation.args[0]?.name === 'key'),
       query: someOf(query, operation).map((record) =>
         Object.entries(record).map(([name, value]) => [name, textOf(value)] as const),
       ),
-      body: argument === undefined ? fc.constant(undefined) : jsonOf(right(ARGUMENTS[argument])),
+      body: argument === undefined ? fc.constant(undefined) : jsonOf(right(toJsonSchema(argument))),
     });
   }
 
@@ -222,8 +218,10 @@ describe('a request', () => {
       ...(operation.http?.method === 'GET'
         ? []
         : [withBody(fc.constantFrom('{', '[1,]', '\ufeff1', '['.repeat(5000)))]),
-      ...(argument === undefined ? [] : wrong(ARGUMENTS[argument]).map((values) => withBody(jsonOf(values)))),
-      ...(argument === operation.optional ? [] : [withBody(fc.constant(undefined))]),
+      ...(argument === undefined
+        ? []
+        : wrong(toJsonSchema(argument)).map((values) => withBody(jsonOf(values)))),
+      ...(argument === undefined || argument.optional ? [] : [withBody(fc.constant(undefined))]),
     );
   }
 

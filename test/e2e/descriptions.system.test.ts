@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { createRequire } from 'node:module';
 import { promisify } from 'node:util';
-import { EVENTS } from '../../src/server/socketio/table.js';
+import { OPERATIONS } from '../../src/services/dispatcher.js';
 import type { Peer } from '../../src/index.js';
 import { SecurePeers } from '../tools/secure-peers.js';
 import { Description } from '../tools/described.js';
@@ -48,7 +48,7 @@ test('the events are described as AsyncAPI, each with its answer', () => {
   expect([isValid(asyncApi), isValid.errors?.[0]]).toEqual([true, undefined]);
   const { operations } = asyncApi as { operations: Record<string, { reply?: object }> };
   expect(Object.keys(operations).filter((name) => operations[name]?.reply)).toEqual(
-    EVENTS.map(({ name }) => name),
+    OPERATIONS.map(({ name }) => name),
   );
   expect(refsIn(asyncApi).filter((ref) => !leadsSomewhere(asyncApi, ref))).toEqual([]);
 });
@@ -112,7 +112,7 @@ describe('the page for people', () => {
       }
     }
     socket.disconnect();
-    expect(tried.size).toBe(EVENTS.length - 5);
+    expect(tried.size).toBe(OPERATIONS.length - 5);
   });
 });
 

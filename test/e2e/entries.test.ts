@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { ANSWERS } from '../../src/contract/schemas/responses.js';
+import { explanation, listedRow, syncCheck } from '../../src/contract/schemas/responses.js';
 import { eventually } from '../tools/eventually.js';
 import { cli, Cluster, type PeerProcess } from '../tools/peer-process.js';
 
@@ -13,10 +13,9 @@ const cluster = new Cluster();
 let one: PeerProcess;
 let two: PeerProcess;
 
-const entries = async (options: object) =>
-  ANSWERS.entries.shape.value.parse(await one.value('entries', options));
+const entries = async (options: object) => listedRow.array().parse(await one.value('entries', options));
 const explain = async (key: string, options: object) =>
-  ANSWERS.explain.shape.value.parse(await one.value('explain', key, options));
+  explanation.parse(await one.value('explain', key, options));
 const conflicts = async (options = {}): Promise<string[]> =>
   (await entries({ ...CARTS, conflicts: true, ...options })).map(({ key }) => key);
 
@@ -39,7 +38,7 @@ beforeAll(async () => {
   await one.connected(1);
   await eventually(
     'all buckets are in sync',
-    async () => ANSWERS.checkSync.shape.value.parse(await one.value('checkSync')).inSync,
+    async () => syncCheck.parse(await one.value('checkSync')).inSync,
   );
 }, 60_000);
 afterAll(() => cluster.stop());

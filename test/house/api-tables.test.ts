@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { usage } from '../../src/server/socketio/arguments.js';
-import { EVENTS } from '../../src/server/socketio/table.js';
+import { formatUsage } from '../../src/contract/operation.js';
+import { OPERATIONS } from '../../src/services/dispatcher.js';
 import { type Door, entriesOf } from '../../src/server/spec/reference-page/entries.js';
 import { ROOT } from '../tools/markdown.js';
 
@@ -28,9 +28,9 @@ const operations = ['read', 'write', 'admin', 'monitor'].flatMap((tag) =>
   entries
     .filter((entry) => entry.tag === tag)
     .map(({ name, about, doors }) => {
-      const event = EVENTS.find((one) => one.name === name);
+      const event = OPERATIONS.find((one) => one.name === name);
       const request = doors.find((door) => door.name === 'HTTP')?.form ?? '';
-      return [about, code(request), code(event ? usage(event).replace(/(, )?options\?\)$/, ')') : '')];
+      return [about, code(request), code(event ? formatUsage(event, []) : '')];
     }),
 );
 

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { EVENTS } from '../../src/server/socketio/table.js';
+import { OPERATIONS } from '../../src/services/dispatcher.js';
 import { openApi } from '../../src/server/spec/openapi.js';
 import type { Peer } from '../../src/index.js';
 import { SecurePeers } from '../tools/secure-peers.js';
@@ -165,7 +165,7 @@ async function ask(
 
 test('the matrix has every event, and every request that is described', () => {
   expect(new Set(MATRIX.flatMap(([, event]) => event?.[0] ?? []))).toEqual(
-    new Set(EVENTS.map(({ name }) => name)),
+    new Set(OPERATIONS.map(({ name }) => name)),
   );
   const asked = [...MATRIX.map((row) => row[2] ?? ''), ...OPEN.map((path) => `GET ${path}`)];
   const described = Object.entries(openApi(peer.url, String).paths).flatMap(([path, methods]) =>

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { Validator } from '@seriousme/openapi-schema-validator';
 import { request as httpRequest } from 'node:http';
-import { OPERATIONS } from '../../src/services/operation-table.js';
+import { OPERATIONS } from '../../src/services/dispatcher.js';
 import { Peer } from '../../src/index.js';
 import { Description } from '../tools/described.js';
 import { eventually } from '../tools/eventually.js';

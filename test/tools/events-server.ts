@@ -2,6 +2,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { RumeurError } from '../../src/model/base/errors.js';
 import { attachEvents, type EventsOptions, type EventsServer } from '../../src/server/socketio/attach.js';
+import { Dispatcher } from '../../src/services/dispatcher.js';
 import { FakeService } from './fake-service.js';
 
 export interface EventsFixture {
@@ -24,7 +25,7 @@ export async function startEvents(
   const service = new FakeService(['default', 'other']);
   const reports: { code: string; event: string }[] = [];
   const report = ({ code }: RumeurError, event: string): void => void reports.push({ code, event });
-  const events = attachEvents(httpServer, service.services, {
+  const events = attachEvents(httpServer, new Dispatcher(service.services, TEST_LIMITS), {
     limits: { ...TEST_LIMITS, ...limits },
     allowedOrigins,
     report,

@@ -1,4 +1,4 @@
-import type { Schema } from '../../src/contract/options.js';
+import type { JsonSchema as Schema } from '../../src/contract/parameters.js';
 import fc, { anyCharacter } from './properties.js';
 
 /** What trips programs up, and is good text all the same. */
@@ -23,8 +23,17 @@ const SAMPLES = [null, true, -1, 1.5, 'text', '', [], [[null]], {}, { key: 'a', 
 const typesOf = ({ type }: Schema): readonly string[] | undefined =>
   typeof type === 'string' ? [type] : type;
 
+/** Merges the alternatives of a schema into one schema with all of their types. */
+function flatten(schema: Schema): Schema {
+  const alternatives = schema.anyOf ?? schema.oneOf;
+  if (!alternatives) return schema;
+  const type = alternatives.flatMap((one) => typesOf(one) ?? []);
+  return { ...alternatives.reduce((merged, one) => ({ ...merged, ...one })), type };
+}
+
 /** Values that a schema takes. */
-export function right(schema: Schema): fc.Arbitrary<unknown> {
+export function right(given: Schema): fc.Arbitrary<unknown> {
+  const schema = flatten(given);
   const types = typesOf(schema);
   if (types === undefined) return fc.oneof(anything, fc.constantFrom(...HARD));
   return fc.oneof(...types.map((type) => ofType(type, schema)));
@@ -32,14 +41,14 @@ export function right(schema: Schema): fc.Arbitrary<unknown> {
 
 function ofType(type: string, schema: Schema): fc.Arbitrary<unknown> {
   const { minimum: min = -1e9, maximum: max = 1e9, minLength = 0, maxLength = 2000 } = schema;
-  const { properties = {}, required = [], items = {}, minItems = 0, maxItems = 5, pattern } = schema;
+  const { properties = {}, required = [], items = {}, minItems = 0, maxItems = 5 } = schema;
   if (type === 'null') return fc.constant(null);
   if (type === 'boolean') return fc.boolean();
   if (type === 'integer') return fc.oneof(fc.constantFrom(min, max), fc.integer({ min, max }));
   if (type === 'array')
     return fc.array(right(items), { minLength: minItems, maxLength: Math.min(maxItems, 5) });
   if (type === 'object') return recordOf(properties, required);
-  if (pattern !== undefined) return fc.constantFrom(...pattern.slice(2, -2).split('|'));
+  if (schema.enum) return fc.constantFrom(...schema.enum);
   const text = fc.string({ unit: anyCharacter, minLength, maxLength: 30 });
   return fc.oneof(text, fc.constantFrom(...HARD, 'k'.repeat(maxLength)));
 }
@@ -54,7 +63,8 @@ export function recordOf(
 }
 
 /** Values that a schema does not take: of another type, beyond a bound, or with one thing wrong inside. */
-export function wrong(schema: Schema): fc.Arbitrary<unknown>[] {
+export function wrong(given: Schema): fc.Arbitrary<unknown>[] {
+  const schema = flatten(given);
   const types = typesOf(schema);
   if (types === undefined) return [];
   const { minimum, maximum, minLength = 0, maxLength, minItems = 0, maxItems, items, properties } = schema;

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { isBucketName, isId, type OriginId } from '../../model/base/ids.js';
 import { isDotText } from '../../model/vector/dot.js';
 import { code, count, leadership, policy, replacedMembers, writeError } from './shared.js';
-import { MAX_DELAY_MS, type Fault, type DemoTopology } from '../types/demo-topology.js';
+import type { DemoTopology } from '../types/demo-topology.js';
 import {
   type PeerSummary,
   type RecentMetrics,
@@ -86,15 +86,6 @@ export const demo = z.object({
     }),
   ),
 }) satisfies z.ZodType<DemoTopology>;
-
-const links = z.array(z.tuple([text, text])).exactOptional();
-
-/** Strict all the same: with a slip in `links`, all would be cut. */
-export const fault = z.discriminatedUnion('do', [
-  z.strictObject({ do: z.enum(['cut', 'heal']), links }),
-  z.strictObject({ do: z.literal('slow'), links, delayMs: z.int().min(0).max(MAX_DELAY_MS) }),
-  z.strictObject({ do: z.enum(['stop', 'kill', 'start']), peer: text }),
-]) satisfies z.ZodType<Fault>;
 
 const propagation = z.object({
   ...name,

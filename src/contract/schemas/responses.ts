@@ -12,19 +12,17 @@ import type {
   SyncCheck,
 } from '../types/status.js';
 import type { RowChange } from '../types/events.js';
-import type { OperationName } from '../../services/operation-table.js';
 import type { LatencyStats } from '../types/latency.js';
-import { recentMetrics, nodeSummary, demo, clusterStatus, trace } from './diagnostics.js';
-import { code, count, id, leadership, policy, replacedMembers, writeError } from './shared.js';
+import { code, count, id, leadership, policy, replacedMembers, role, writeError } from './shared.js';
 import { MEMORY_STATES } from '../../model/memory-state.js';
 
 /* What is answered, as schemas: for the descriptions of the API, and for tests of what a peer answers. `satisfies` keeps them in step with the types. */
 
-const value = z.unknown().describe('any JSON');
+export const value = z.unknown().describe('any JSON');
 /** A value, or how many bytes it has where it is none that JSON can tell. */
 export const held = { value: value.optional(), bytes: count.exactOptional() };
 const state = z.enum(['connected', 'connecting', 'suspect', 'down', 'alive']);
-const written = {
+export const written = {
   version: z.string().describe('the identity of the write'),
   timestamp: z.string().describe('its hybrid logical clock, 16 hex digits'),
 };
@@ -39,19 +37,19 @@ export const row = z.strictObject({
   tags,
 });
 const omitted = count.exactOptional().describe('instead of a value beyond `maxValueBytes`: its bytes');
-const listedRow = row.extend({
+export const listedRow = row.extend({
   by: z.string().exactOptional().describe('the name of the peer that wrote it, where that is known'),
   omitted,
 });
 export const siblings = z.strictObject({ key, values: z.array(z.strictObject({ ...held, ...written })) });
 
-const bucketInfo = z.strictObject({
+export const bucketInfo = z.strictObject({
   policy,
   keys: count,
   conflicts: count.exactOptional().describe('keys with several values'),
 }) satisfies z.ZodType<BucketInfo>;
 
-const peerInfo = z.strictObject({
+export const peerInfo = z.strictObject({
   url: z.string().nullable(),
   id: id.nullable(),
   name: z.string().nullable(),
@@ -165,7 +163,7 @@ const different = z.strictObject({
   where: z.enum(['only-here', 'replaced-there', 'only-there', 'content']),
 }) satisfies z.ZodType<DifferentWrite>;
 
-const comparison = z.strictObject({
+export const comparison = z.strictObject({
   peer: id,
   name: z.string().nullable(),
   url: z.string().nullable(),
@@ -202,7 +200,7 @@ const explained = {
     .nullable(),
 } satisfies Record<keyof ExplainedWrite, z.ZodType>;
 
-const explanation = z.strictObject({
+export const explanation = z.strictObject({
   bucket: z.string(),
   key,
   policy,
@@ -245,9 +243,10 @@ export const NAMED = {
   Explanation: explanation,
 };
 
-const answer = <T extends z.ZodType>(shown: T): z.ZodObject<{ value: T }> => z.strictObject({ value: shown });
-const page = <T extends z.ZodType>(shown: T): z.ZodObject<{ value: z.ZodArray<T> }> =>
-  answer(z.array(shown)).extend({
+export const reply = <T extends z.ZodType>(shown: T): z.ZodObject<{ value: T }> =>
+  z.strictObject({ value: shown });
+export const page = <T extends z.ZodType>(shown: T): z.ZodObject<{ value: z.ZodArray<T> }> =>
+  reply(z.array(shown)).extend({
     more: z.literal(true).exactOptional().describe('there may be more'),
     after: z.string().exactOptional().describe('with `more`: where the next page begins'),
   });
@@ -258,21 +257,29 @@ const context = z
   .nullable()
   .exactOptional()
   .describe('with `siblings`: what a write names that replaces them');
-const changed = {
+/** The reply of a read of one key. */
+export const lookup = <T extends z.ZodType>(shown: T): z.ZodObject<{ value: T }> =>
+  reply(shown).extend({ found, context });
+export const changed = {
   found,
   version: written.version.exactOptional(),
   timestamp: written.timestamp.exactOptional(),
 };
-const ackedBy = z.array(peerName).exactOptional().describe('with `acks`: who has it on the disk');
+export const ackedBy = z.array(peerName).exactOptional().describe('with `acks`: who has it on the disk');
 
-const grant = {
+export const lockGrant = z.strictObject({
   fencingToken: count.describe(
     'only rises: what the lock guards should refuse one that is lower than any it has seen',
   ),
   ttlMs: count.describe('how long it is held, counted from before it was asked for'),
-};
-const waiter = z.strictObject({ name: z.string(), mode: z.enum(['exclusive', 'shared']), by: z.string() });
-const quorumRecovery = z.strictObject({
+});
+export const lockWaiter = z.strictObject({
+  name: z.string(),
+  mode: z.enum(['exclusive', 'shared']),
+  by: z.string(),
+});
+export const lockHolder = lockWaiter.extend({ fencingToken: count });
+export const quorumRecovery = z.strictObject({
   commitIndex: count,
   uncommitted: count,
   complete: z.boolean(),
@@ -280,63 +287,18 @@ const quorumRecovery = z.strictObject({
 }) satisfies z.ZodType<QuorumRecoveryResult>;
 
 const granted = { grants: z.array(z.string()), expiresAt: z.number().nullable() };
-const tokenInfo = z.strictObject({ id: z.string(), name: z.string(), createdAt: z.number(), ...granted });
+export const tokenInfo = z.strictObject({
+  id: z.string(),
+  name: z.string(),
+  createdAt: z.number(),
+  ...granted,
+});
 
-/** What each operation answers, as `Reply`. */
-export const ANSWERS = {
-  get: answer(value).extend({ found, context }),
-  set: answer(z.strictObject({ ...written, ackedBy })),
-  delete: answer(z.strictObject({ ...changed, ackedBy })),
-  touch: answer(z.strictObject(changed)),
-  entry: answer(z.union([row, siblings]).nullable()).extend({ found, context }),
-  setMany: answer(z.strictObject({ count })),
-  batch: answer(z.strictObject({ count })),
-  keys: page(key),
-  entries: page(listedRow),
-  clear: answer(z.strictObject({ count })),
-  invalidate: answer(z.strictObject({ count })),
-  publish: answer(z.null()),
-  incr: answer(z.strictObject({ value: z.int(), ...written, ackedBy })),
-  decr: answer(z.strictObject({ value: z.int(), ...written, ackedBy })),
-  sadd: answer(z.strictObject({ added: count })),
-  srem: answer(z.strictObject({ removed: count })),
-  smembers: page(z.string()),
-  buckets: answer(z.record(z.string(), z.union([bucketInfo, z.strictObject({ policy })]))),
-  explain: answer(explanation),
-  addPeer: answer(z.null()),
-  invite: answer(z.strictObject({ invitation: z.string(), expiresAt: z.number() })),
-  join: answer(
-    z.strictObject({
-      cluster: z.string(),
-      members: z.array(z.string()),
-      url: z.string(),
-      buckets: z.record(z.string(), z.unknown()),
-    }),
-  ),
-  createToken: answer(tokenInfo.extend({ token: z.string().describe('the secret, told this once') })),
-  tokens: answer(z.array(tokenInfo)),
-  revokeToken: answer(z.strictObject({ count })),
-  whoami: answer(z.strictObject({ name: z.string().nullable(), ...granted })),
-  removePeer: answer(z.null()),
-  getPeers: answer(z.array(peerInfo)),
-  checkSync: answer(
-    z.strictObject({ inSync: z.boolean(), timedOut: count.exactOptional() }) satisfies z.ZodType<SyncCheck>,
-  ),
-  verify: answer(z.array(comparison)),
-  status: answer(status),
-  clusterStatus: answer(clusterStatus),
-  nodeSummary: answer(nodeSummary),
-  fault: answer(demo),
-  trace: answer(trace),
-  recentMetrics: answer(recentMetrics),
-  lock: answer(z.strictObject({ id: z.string(), ...grant })),
-  renewLock: answer(z.strictObject(grant)),
-  unlock: answer(z.strictObject({ released: z.boolean() })),
-  forceUnlock: answer(z.strictObject({ replicas: z.array(waiter.extend({ fencingToken: count })) })),
-  locks: answer(
-    z.strictObject({ held: z.array(waiter.extend({ fencingToken: count })), pending: z.array(waiter) }),
-  ),
-  voters: answer(leadership),
-  setVoters: answer(leadership),
-  recoverQuorum: answer(quorumRecovery),
-} satisfies Readonly<Record<OperationName, z.ZodObject<{ value: z.ZodType }>>>;
+export const identity = z.strictObject({ name: z.string().nullable(), ...granted });
+
+export const syncCheck = z.strictObject({
+  inSync: z.boolean(),
+  timedOut: count.exactOptional(),
+}) satisfies z.ZodType<SyncCheck>;
+
+export const nodeRole = role.exactOptional().describe('of this peer, in a bucket with a leader');

@@ -9,15 +9,15 @@ import {
 } from 'fastify';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { ValueLimits } from '../../contract/json.js';
-import { readAt } from '../../services/consensus/linearizable-read.js';
 import { renderLine } from '../../contract/json-text.js';
-import type { Caller, Operation, Reply } from '../../contract/operation.js';
-import { listing, rangeIn } from '../../services/kv/scan-handlers.js';
+import type { Reply } from '../../contract/operation.js';
+import { getBucket } from '../../contract/options.js';
+import type { Caller, Dispatcher, Operation, RowsReply } from '../../services/dispatcher.js';
 import { FREE_PASS } from '../../services/auth/allow-all.js';
-import type { Page, Row } from '../../contract/types/rows.js';
 import type { Services } from '../../services/services.js';
-import { type Soon, soon } from '../../contract/maybe-promise.js';
-import { isStreamed, send, sendError, sendJson, type Subject } from './response.js';
+import type { Soon } from '../../contract/maybe-promise.js';
+import { soon } from '../../contract/maybe-promise.js';
+import { send, sendError, type Subject } from './response.js';
 import { sendChanges } from './changes.js';
 import { NDJSON } from './streaming.js';
 import { sendTopics } from './topics.js';
@@ -27,16 +27,15 @@ import { errorOf } from './errors.js';
 import { addProbes } from './monitoring/health-probes.js';
 import { addMetrics, type MetricsOptions } from './monitoring/metrics.js';
 import { addMethodDiscovery } from './methods.js';
-import { monitorStatus } from './monitoring/monitor.js';
 import type { Reception } from './auth/auth-hook.js';
 import { checkQueryEncoding, UnsupportedRequest } from './request-checks.js';
 import { Room } from './inflight-bytes-limiter.js';
-import { find, methodOf, pathOf, PATHS } from './routes.js';
+import { find, methodOf, pathOf, PATHS, STREAMS } from './routes.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 import cors from '@fastify/cors';
 import accepts from 'accepts';
 
-export interface HttpOptions extends MetricsOptions {
+export interface HttpOptions extends Omit<MetricsOptions, 'meter'> {
   /** What people call this peer. */
   readonly name: string;
   readonly limits: ValueLimits;
@@ -51,25 +50,19 @@ export interface HttpOptions extends MetricsOptions {
   readonly report: (error: RumeurError, operation: string) => void;
 }
 
-/** Of a stream little is read at a time: somebody may never read it. */
-const [ROWS_AT_ONCE, BYTES_AT_ONCE] = [1000, 2 ** 16];
+const STREAM_SENDERS = { changes: sendChanges, messages: sendTopics };
 
 /** The HTTP API, made of the table of operations. */
-export async function openApp(service: Services, options: HttpOptions): Promise<RequestListener> {
-  const { limits, allowedOrigins, meter, report, reception } = options;
+export async function openApp(dispatcher: Dispatcher, options: HttpOptions): Promise<RequestListener> {
+  const { limits, allowedOrigins, report, reception } = options;
+  const { defaultCaller, meter } = dispatcher;
+  const { service } = defaultCaller;
   const app: FastifyInstance = fastify({
     // A batch has some values of the greatest size.
     bodyLimit: 4 * limits.valueBytes + 2 ** 20,
     routerOptions: { maxParamLength: 2 ** 14 },
     frameworkErrors: (error, _request, reply) => void sendError(reply, errorOf(error)),
   });
-  const shared: Omit<Metered, 'pass'> = {
-    service,
-    limits,
-    meter,
-    write: (bucket, ops, safety) => service.kv.write(bucket, ops, safety),
-    underWay: (_bytes, write) => write(),
-  };
   app.decorate('room', new Room(options.tables, ({ req }) => reception?.passOf({ raw: req }).callerId));
   app.decorate('passOf', (request: FastifyRequest) => (reception ? reception.passOf(request) : FREE_PASS));
   app.removeAllContentTypeParsers();
@@ -101,22 +94,19 @@ export async function openApp(service: Services, options: HttpOptions): Promise<
       preParsing: method === 'GET' ? [] : [makeRoom],
       handler: (request, reply) =>
         serve(
-          { pass: app.passOf(request), disconnectSignal: () => signalOnClose(reply), ...shared },
+          dispatcher,
+          { ...defaultCaller, pass: app.passOf(request), disconnectSignal: () => signalOnClose(reply) },
           request,
           reply,
         ),
     });
-  app.get('/changes', (request, reply) => sendChanges(service, request, reply));
-  app.get('/topics/*', (request, reply) => sendTopics(service, request, reply));
+  for (const { url, items, operation } of STREAMS)
+    app.get(url, (request, reply) => STREAM_SENDERS[items](service, operation, request, reply));
   addProbes(app, service);
-  addMetrics(app, service, options);
+  addMetrics(app, service, { ...options, meter });
   addDocuments(app, service, options.name);
   await app.ready();
   return (request, response) => app.routing(request, response);
-}
-
-interface Metered extends Caller {
-  readonly meter: MetricsOptions['meter'];
 }
 
 function signalOnClose({ raw }: FastifyReply): AbortSignal {
@@ -143,81 +133,69 @@ const makeRoom: preParsingHookHandler = (request, reply, body, next) => {
  * Answers at once where the operation does. The framework gets neither a promise nor the reply, which looks like one: it would
  * watch each answer to its end, with a dozen listeners.
  */
-function serve(caller: Metered, request: FastifyRequest, reply: FastifyReply): void {
-  const answered = answer(caller, request, reply);
+function serve(dispatcher: Dispatcher, caller: Caller, request: FastifyRequest, reply: FastifyReply): void {
+  const answered = answer(dispatcher, caller, request, reply);
   if (answered instanceof Promise)
     answered.catch(
       (thrown: unknown) => void reply.send(thrown instanceof Error ? thrown : toRumeurError(thrown)),
     );
 }
 
-function answer(caller: Metered, request: FastifyRequest, reply: FastifyReply): Soon<unknown> {
+function answer(
+  dispatcher: Dispatcher,
+  caller: Caller,
+  request: FastifyRequest,
+  reply: FastifyReply,
+): Soon<unknown> {
   const found = find(methodOf(request.method), pathOf(request));
   if (!found) return notFound(request, reply);
   const { operation } = found;
-  const call = callOf(found, request as Asked, (bucket) => caller.service.kv.policy(bucket));
-  if (isStreamWanted(operation, request)) return stream(caller, reply, operation, call);
-  if (operation.name === 'status')
-    return monitorStatus(caller, call.options.bucket).then((status) => void sendJson(reply, status));
+  const call = callOf(found, request as Asked, (bucket) => caller.service.kv.policy(bucket).keepsSiblings);
+  if (operation.ndjsonVariant && accepts(request.raw).type(['application/json', NDJSON]) === NDJSON)
+    return sendRows(dispatcher, caller, operation.ndjsonVariant, call, reply);
   // First, as a bucket may be unknown: nobody would hear what becomes of something that has begun.
   const about = aboutOf(caller.service, operation, call);
-  const result = caller.meter.run(operation.name, () => perform(caller, operation, call));
+  const result = perform(dispatcher, caller, operation.httpVariant ?? operation, call);
   return soon(result, (answered) => void send(request, reply, operation, about, answered));
 }
 
 /** Performs the operation. With an `If-Match` list, it tries each version in turn; each attempt is atomic. */
-function perform(caller: Caller, operation: Operation, call: HttpCall): Soon<Reply> {
-  const result = caller.pass.perform(operation, caller, call.args, call.options);
+function perform(dispatcher: Dispatcher, caller: Caller, operation: Operation, call: HttpCall): Soon<Reply> {
+  const result = dispatcher.dispatch(caller, operation, call.args, call.options);
   if (call.otherVersions === undefined) return result;
   const [ifVersion, ...otherVersions] = call.otherVersions;
   return Promise.resolve(result).catch((error: unknown) => {
     if (ifVersion === undefined || toRumeurError(error).code !== 'PRECONDITION_FAILED') throw error;
-    return perform(caller, operation, { ...call, options: { ...call.options, ifVersion }, otherVersions });
+    return perform(dispatcher, caller, operation, {
+      ...call,
+      options: { ...call.options, ifVersion },
+      otherVersions,
+    });
   });
 }
 
 /** @throws `BUCKET_UNKNOWN` */
-function aboutOf(service: Services, { name }: Operation, { subject, args, options }: HttpCall): Subject {
-  const policy = subject === undefined ? undefined : service.kv.policy(options.bucket ?? 'default');
+function aboutOf(service: Services, { http }: Operation, { subject, args, options }: HttpCall): Subject {
+  const policy = subject === undefined ? undefined : service.kv.policy(getBucket(options));
   const isOneWrite = !policy?.storesMembers && !policy?.aggregate;
-  const written = name === 'set' ? (args[1] as string | Uint8Array) : undefined;
-  const led = policy?.usesConsensus ? service.consensus.bucket(options.bucket ?? 'default') : undefined;
+  const written = http?.echoesValue ? (args[1] as string | Uint8Array) : undefined;
+  const led = policy?.usesConsensus ? service.consensus.bucket(getBucket(options)) : undefined;
   return { subject, isOneWrite, written, led };
 }
 
-const isStreamWanted = ({ name }: Operation, { raw }: FastifyRequest): boolean =>
-  isStreamed(name) && accepts(raw).type(['application/json', NDJSON]) === NDJSON;
-
-/** All rows, one a line, page after page as they are read. */
-async function stream(
-  { service }: Caller,
-  reply: FastifyReply,
+/** Sends all rows as NDJSON, page by page as the client reads them. */
+async function sendRows(
+  dispatcher: Dispatcher,
+  caller: Caller,
   operation: Operation,
-  { options }: HttpCall,
+  { args, options }: HttpCall,
+  reply: FastifyReply,
 ): Promise<void> {
-  const keysOnly = operation.name === 'keys';
-  const { conflicts, maxValueBytes } = options;
-  const range = { ...rangeIn(options), conflicts, maxValueBytes };
-  const listed = listing(service, {});
-  // Else all would be read and dropped, long after the answer.
-  let left = reply.request.method === 'HEAD' ? 1 : (options.limit ?? Infinity);
-  const read = async (after = range.after): Promise<Page<Row>> =>
-    service.kv.scan(options.bucket ?? 'default', {
-      ...range,
-      ...(after === undefined ? {} : { after }),
-      keysOnly,
-      limit: Math.min(ROWS_AT_ONCE, left),
-      maxBytes: BYTES_AT_ONCE,
-    });
-  // What is wrong with the question is told before anything is sent.
-  const first = await readAt(service.kv, options, () => read());
+  // For HEAD, the framework would read and discard all rows.
+  const limited = reply.request.method === 'HEAD' ? { ...options, limit: 1 } : options;
+  const { value: pages } = (await dispatcher.dispatch(caller, operation, args, limited)) as RowsReply;
   async function* lines(): AsyncGenerator<string> {
-    for (let page = first; ; page = await read(page.after)) {
-      left -= page.rows.length;
-      const rows = page.rows.map((row) => renderLine(keysOnly ? row.key : listed(row)));
-      if (rows.length > 0) yield `${rows.join('\n')}\n`;
-      if (page.after === undefined || left <= 0) return;
-    }
+    for await (const rows of pages) yield `${rows.map(renderLine).join('\n')}\n`;
   }
   reply.header('content-type', NDJSON).send(Readable.from(lines(), { objectMode: false }));
 }

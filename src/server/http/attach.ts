@@ -1,6 +1,6 @@
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http';
 import { toRumeurError } from '../../model/base/errors.js';
-import type { Services } from '../../services/services.js';
+import type { Dispatcher } from '../../services/dispatcher.js';
 import type { HttpOptions } from './app.js';
 import { ConsoleFiles } from './console-files.js';
 
@@ -9,12 +9,16 @@ import { ConsoleFiles } from './console-files.js';
  * peer that nobody asks over HTTP is not held up by it.
  * @returns the way to have that done now
  */
-export function attachHttp(server: Server, service: Services, options: HttpOptions): () => Promise<void> {
+export function attachHttp(
+  server: Server,
+  dispatcher: Dispatcher,
+  options: HttpOptions,
+): () => Promise<void> {
   let handle: RequestListener | undefined;
   let opening: Promise<void> | undefined;
   const open = async (): Promise<void> => {
     const { openApp } = await import('./app.js');
-    handle = await openApp(service, options);
+    handle = await openApp(dispatcher, options);
   };
   const prepare = (): Promise<void> =>
     (opening ??= open().catch((thrown: unknown) => options.report(toRumeurError(thrown), 'http')));

@@ -2,7 +2,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
 import { contentOf } from '../../services/watch/change-content.js';
 import { listedValue, renderLine } from '../../contract/json-text.js';
-import type { OptionName } from '../../contract/options.js';
+import type { OperationSpec } from '../../contract/operation.js';
 import type { Services } from '../../services/services.js';
 import type { RowChange, Told } from '../../contract/types/events.js';
 import { checkKeyPart } from '../../contract/values.js';
@@ -10,18 +10,16 @@ import { type Asked, optionsOf } from './request.js';
 import { errorOf, httpErrorOf } from './errors.js';
 import { areEventsWanted, sendLive } from './streaming.js';
 
-/** What `/changes` takes as parameters. */
-export const FEED_OPTIONS: readonly OptionName[] = ['bucket', 'prefix', 'since'];
-
 /** `GET /changes`: the feed, as NDJSON or as server-sent events. */
 export async function sendChanges(
   service: Services,
+  operation: OperationSpec,
   request: FastifyRequest,
   reply: FastifyReply,
 ): Promise<FastifyReply> {
   const isEvents = areEventsWanted(request);
   const { query, headers } = request as Asked;
-  const { bucket = DEFAULT_BUCKET, prefix = '', since = 'now' } = optionsOf({ options: FEED_OPTIONS }, query);
+  const { bucket = DEFAULT_BUCKET, prefix = '', since = 'now' } = optionsOf(operation, query);
   checkKeyPart(prefix, 'the prefix');
   const ending = new AbortController();
   reply.raw.once('close', () => ending.abort());

@@ -1,14 +1,22 @@
 import { Buffer, isUtf8 } from 'node:buffer';
 import { RumeurError } from '../../model/base/errors.js';
 import { isDot } from '../../contract/arguments.js';
-import type { ArgumentName } from '../../contract/schemas/arguments.js';
 import { memberText, partsOf } from '../../contract/json-parts.js';
-import type { Operation } from '../../contract/operation.js';
-import { checkOption, OPTIONS, type OptionName, type Options } from '../../contract/options.js';
+import { MAX_TTL_MS } from '../../contract/limits.js';
+import type { OperationSpec } from '../../contract/operation.js';
+import { getBucket, type OptionName, type Options } from '../../contract/options.js';
+import {
+  allowsType,
+  type Argument,
+  checkOption,
+  invalidArgument,
+  type Option,
+  type OptionSet,
+  toJsonSchema,
+} from '../../contract/parameters.js';
 import { parseEtags } from './etag.js';
 import { checkBody } from './request-checks.js';
 import type { Found } from './routes.js';
-import type { PolicyCapabilities } from '../../model/policies/policy.js';
 
 /** A request, as far as the operations need it. */
 export interface Asked {
@@ -34,21 +42,29 @@ type Condition = Options & Pick<HttpCall, 'otherVersions'>;
 const NO_BODY = 'what it takes are parameters in the address, such as ?ttl=60';
 
 /** Options that go otherwise over HTTP: values are JSON there, and conditions are headers. */
-const ELSEWHERE: ReadonlySet<OptionName> = new Set(['raw', 'ifVersion', 'ttlMs', 'idempotencyKey']);
-export const queryOptionsOf = ({ options }: Pick<Operation, 'options'>): OptionName[] =>
-  options.filter((name) => !ELSEWHERE.has(name));
+const NOT_IN_QUERY: ReadonlySet<string> = new Set<OptionName>([
+  'raw',
+  'ifVersion',
+  'ttlMs',
+  'idempotencyKey',
+]);
+const queryOptions = new WeakMap<OptionSet, OptionSet>();
+
+export function queryOptionsOf({ options }: OperationSpec): OptionSet {
+  let known = queryOptions.get(options);
+  if (known) return known;
+  known = Object.fromEntries(Object.entries(options).filter(([name]) => !NOT_IN_QUERY.has(name)));
+  queryOptions.set(options, known);
+  return known;
+}
 
 /** @throws `ARGUMENT_INVALID`, `VALUE_INVALID`, `KEY_INVALID` */
-export function callOf(
-  found: Found,
-  asked: Asked,
-  policyOf: (bucket: string) => PolicyCapabilities,
-): HttpCall {
+export function callOf(found: Found, asked: Asked, keepsSiblings: (bucket: string) => boolean): HttpCall {
   const { operation } = found;
   const given = optionsOf(operation, asked.query);
   if (operation.access === 'read') return buildCall(found, asked, given);
   const { otherVersions, ...condition } = conditionsOf(operation, asked.headers, () =>
-    policyOf(given.bucket ?? 'default'),
+    keepsSiblings(getBucket(given)),
   );
   const call = buildCall(
     found,
@@ -61,47 +77,45 @@ export function callOf(
 function buildCall({ operation, argument }: Found, asked: Asked, options: Options): HttpCall {
   const subject = argument === undefined ? undefined : subjectOf(argument, asked.query);
   const own = subject === undefined ? [] : [subject];
-  const name = bodyArgumentOf(operation);
+  const body = bodyArgumentOf(operation);
   if (Buffer.isBuffer(asked.body)) checkBody(asked.headers, asked.body);
-  if (name === undefined) {
+  if (body === undefined) {
     if (textOf(asked) !== '')
       throw new RumeurError('ARGUMENT_INVALID', 'this takes no body', { hint: NO_BODY });
     return { subject, args: own, options };
   }
-  if (name === 'value' || name === 'message')
+  if (body.httpBody === 'value')
     return { subject, args: [...own, valueOfBody(asked)], options: { raw: true, ...options } };
-  if (operation.name === 'batch')
+  if (body.httpBody === 'changes')
     return { subject, args: [changesIn(textOf(asked))], options: { raw: true, ...options } };
-  return { subject, args: [...own, memberOf(asked, name)], options };
+  return { subject, args: [...own, memberOf(asked, body)], options };
 }
 
 /** `Idempotency-Key`, in quotes or without. @throws `ARGUMENT_INVALID` where nothing is written */
-function parseIdempotencyKey({ options }: Operation, key: string | readonly string[] | undefined): Options {
+function parseIdempotencyKey(
+  { options }: OperationSpec,
+  key: string | readonly string[] | undefined,
+): Options {
   if (key === undefined) return {};
   const idempotencyKey = String(key).replace(/^"(.*)"$/, '$1');
-  checkOption(options, 'idempotencyKey', idempotencyKey, refusal);
+  checkOption(options, 'idempotencyKey', idempotencyKey);
   return { idempotencyKey };
 }
 
-const refusal = (what: string, hint?: string): RumeurError =>
-  new RumeurError('ARGUMENT_INVALID', what, hint === undefined ? {} : { hint });
-
 const createRepeatedError = (name: string): RumeurError =>
-  refusal(`the request gives ${name} more than once`, 'give it once');
+  invalidArgument(`the request gives ${name} more than once`, 'give it once');
 
 /** What the argument in the path is called in answers; a peer is not named there. */
-export const subjectNameOf = ({ http }: Operation): string | undefined =>
+export const subjectNameOf = ({ http }: OperationSpec): string | undefined =>
   /\{(?!peer)(\w+)\}/.exec(http?.path ?? '')?.[1];
 
 /** The argument that is the body of a request, if any: a path takes the first where it has a place for it. */
-export const bodyArgumentOf = ({ args, optional, http }: Operation): ArgumentName | undefined =>
-  args[http?.path.includes('{') ? 1 : 0] ?? optional;
+export const bodyArgumentOf = ({ args, http }: OperationSpec): Argument | undefined =>
+  args[http?.path.includes('{') ? 1 : 0];
 
 /** The name under which an argument may stand in an object too; values and changes are the whole body. */
-export const memberNameOf = (argument: ArgumentName): string | undefined =>
-  argument === 'value' || argument === 'message' || argument.startsWith('[{')
-    ? undefined
-    : argument.match(/\w+/g)?.at(-1);
+export const memberNameOf = ({ name, httpBody }: Argument): string | undefined =>
+  httpBody ? undefined : /\w+(?=\W*$)/.exec(name)?.[0];
 
 /** What no path can carry, such as `..`, goes as a parameter. */
 export function subjectOf(argument: string, { key }: Asked['query']): string {
@@ -110,35 +124,27 @@ export function subjectOf(argument: string, { key }: Asked['query']): string {
   return argument.includes('%') ? decodeURIComponent(argument) : argument;
 }
 
-/**
- * An empty parameter turns other flags on. These need `=true`, because `?all=$UNSET` must not delete data.
- */
-const DESTRUCTIVE_FLAGS: ReadonlySet<string> = new Set(['all', 'evict', 'acceptDataLoss']);
-
-export function optionsOf(
-  operation: Pick<Operation, 'options'> & Partial<Pick<Operation, 'name' | 'http'>>,
-  query: Asked['query'],
-): Options {
+export function optionsOf(operation: OperationSpec, query: Asked['query']): Options {
   const options: Record<string, unknown> = {};
   for (const name of Object.keys(query)) {
     const text = query[name] ?? '';
     if (name === 'key' && operation.http?.path.includes('{')) continue;
-    if (name === 'ttl' && operation.options.includes('ttlMs')) {
+    if (name === 'ttl' && 'ttlMs' in operation.options) {
       options['ttlMs'] = millisOf(text);
       continue;
     }
-    // It is about the answer, see `send`.
-    const isRaw = name === 'raw' && operation.name === 'entry';
-    if (text === '' && DESTRUCTIVE_FLAGS.has(name))
-      throw refusal(`parameter ${name} must not be empty`, `write ${name}=true to confirm the operation`);
-    // A grant has commas of its own.
-    const value =
-      name === 'grants'
-        ? [text].flat()
-        : valueOf((OPTIONS as Partial<typeof OPTIONS>)[name as OptionName]?.type, text);
-    checkOption(isRaw ? ['raw'] : queryOptionsOf(operation), name, value, refusal);
-    if (name in options) throw createRepeatedError(name);
-    if (!isRaw) options[name] = value;
+    // This `raw` selects the form of the response, and is not an option of the operation.
+    const selectsForm = name === 'raw' && operation.http?.sendsEntry === true;
+    const known = selectsForm ? operation.options : queryOptionsOf(operation);
+    const option = Object.hasOwn(known, name) ? known[name] : undefined;
+    if (text === '' && option?.destructive)
+      throw invalidArgument(
+        `parameter ${name} must not be empty`,
+        `write ${name}=true to confirm the operation`,
+      );
+    const value = option ? parseQueryValue(option, text) : text;
+    checkOption(known, name, value);
+    if (!selectsForm) options[name] = value;
   }
   return options;
 }
@@ -146,16 +152,19 @@ export function optionsOf(
 /** A time to live in seconds, as other stores take it. @throws `ARGUMENT_INVALID` */
 function millisOf(seconds: string | readonly string[]): number {
   const millis = Math.round(1000 * Number(seconds));
-  const isSound = /^[\d.]+$/.test(String(seconds)) && millis >= 1 && millis <= (OPTIONS.ttlMs.maximum ?? 0);
+  const isSound = /^[\d.]+$/.test(String(seconds)) && millis >= 1 && millis <= MAX_TTL_MS;
   if (isSound) return millis;
   throw new RumeurError('ARGUMENT_INVALID', `ttl is ${JSON.stringify(seconds)}, and not a number of seconds`);
 }
 
 /** What a parameter says of this type; what says nothing sensible stays a text, and is refused as one. */
-function valueOf(type: unknown, text: string | readonly string[]): unknown {
-  if (type === 'boolean') return text === '' || text === 'true' || (text === 'false' ? false : text);
-  if (type === 'array') return [text].flat().flatMap((one) => one.split(','));
-  return String(type).includes('integer') && /^\d{1,15}$/.test(String(text)) ? Number(text) : text;
+function parseQueryValue(option: Option, text: string | readonly string[]): unknown {
+  const schema = toJsonSchema(option);
+  if (allowsType(schema, 'boolean'))
+    return text === '' || text === 'true' || (text === 'false' ? false : text);
+  if (allowsType(schema, 'array'))
+    return [text].flat().flatMap((one) => (option.commaSeparated ? one.split(',') : one));
+  return allowsType(schema, 'integer') && /^\d{1,15}$/.test(String(text)) ? Number(text) : text;
 }
 
 /** Each tag of an `If-Match` list costs one attempt to write. */
@@ -163,13 +172,13 @@ const MAX_ETAGS = 16;
 
 /** `If-Match` and `If-None-Match` of a write: where all siblings were read the tag is the context of them, which the write replaces. */
 function conditionsOf(
-  { options }: Operation,
+  { options }: OperationSpec,
   headers: Asked['headers'],
-  policyOf: () => PolicyCapabilities,
+  keepsSiblings: () => boolean,
 ): Condition {
   const [match, noMatch] = [headers['if-match'], headers['if-none-match']];
   if (match === undefined && noMatch === undefined) return {};
-  if (!options.includes('ifVersion')) throw unfit('this takes no condition');
+  if (!('ifVersion' in options)) throw unfit('this takes no condition');
   if (noMatch !== undefined) {
     if (noMatch !== '*' || match !== undefined) throw unfit('a write takes If-Match, or If-None-Match: *');
     return { ifVersion: null };
@@ -180,7 +189,7 @@ function conditionsOf(
   if (tag === undefined || tags.length > MAX_ETAGS)
     throw unfit(`If-Match must be *, or 1 to ${MAX_ETAGS} ETags in quotes`);
   const [ifVersion, ...otherVersions] = tags.filter((one) => isDot(one));
-  const hasContext = !tags.every((one) => isDot(one)) && policyOf().keepsSiblings;
+  const hasContext = !tags.every((one) => isDot(one)) && keepsSiblings();
   if (tags.length > 1 && (hasContext || headers['idempotency-key'] !== undefined))
     throw unfit('If-Match must be a single ETag for siblings, and with an Idempotency-Key');
   if (hasContext) return { context: tag };
@@ -222,7 +231,7 @@ function changesIn(text: string): unknown {
 }
 
 /** An argument in a JSON body: the member of its name, or the whole. `undefined` without a body. */
-function memberOf(asked: Asked, argument: ArgumentName): unknown {
+function memberOf(asked: Asked, argument: Argument): unknown {
   const text = textOf(asked);
   if (text === '') return undefined;
   const body: unknown = JSON.parse(text);

@@ -4,7 +4,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { Role } from '../../model/consensus/leadership.js';
 import type { LedBucket } from '../../services/consensus/consensus-bucket.js';
 import { JsonText, renderJson } from '../../contract/json-text.js';
-import type { Operation, Reply } from '../../contract/operation.js';
+import type { OperationSpec, Reply } from '../../contract/operation.js';
 import { subjectNameOf } from './request.js';
 import { httpErrorOf, STATUSES } from './errors.js';
 import { matchesEtag } from './etag.js';
@@ -12,16 +12,6 @@ import { UnsupportedRequest } from './request-checks.js';
 
 const JSON_TYPE = 'application/json; charset=utf-8';
 const BYTES_TYPE = 'application/octet-stream';
-
-/** Lists are members of an object, beside which it can say that there is more. */
-export const LISTS: Readonly<Record<string, string>> = {
-  keys: 'keys',
-  entries: 'entries',
-  smembers: 'members',
-};
-
-/** Those that come a row a line to who wants it so. */
-export const isStreamed = (name: string): boolean => name === 'keys' || name === 'entries';
 
 /** @param isDone what it tells of cannot be taken back: it is answered whatever room there is */
 export function sendJson(reply: FastifyReply, body: unknown, isDone = false): FastifyReply {
@@ -60,17 +50,16 @@ export interface Subject {
 export function send(
   request: FastifyRequest,
   reply: FastifyReply,
-  operation: Operation,
+  operation: OperationSpec,
   about: Subject,
   answer: Reply,
 ): FastifyReply {
   const { subject, written, isOneWrite, led } = about;
   const { value, more, after } = answer;
-  if (operation.name === 'entry') return sendEntry(request, reply, about, answer);
-  const isMissing =
-    (operation.name === 'delete' || operation.name === 'touch') && !(value as { found: boolean }).found;
+  if (operation.http?.sendsEntry) return sendEntry(request, reply, about, answer);
+  const isMissing = (value as { readonly found?: boolean } | null)?.found === false;
   if (isMissing) return sendError(reply, NOT_FOUND, { key: subject });
-  const list = LISTS[operation.name];
+  const list = operation.http?.list;
   const name = subjectNameOf(operation);
   if (operation.http?.method === 'GET' && list === undefined) return sendJson(reply, value);
   // Filled step by step: to spread objects of so many shapes is slow.

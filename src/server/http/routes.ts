@@ -1,6 +1,6 @@
 import type { FastifyRequest } from 'fastify';
-import type { Operation, Route } from '../../contract/operation.js';
-import { OPERATIONS } from '../../services/operation-table.js';
+import type { Route } from '../../contract/operation.js';
+import { type Operation, OPERATIONS } from '../../services/dispatcher.js';
 
 type Method = Route['method'];
 
@@ -37,6 +37,14 @@ export const PATHS: readonly { readonly method: Method; readonly url: string }[]
     }),
   ).values(),
 ];
+
+/** The operations that stream over HTTP, each with the URL pattern of the framework. */
+export const STREAMS = OPERATIONS.flatMap((operation) => {
+  const { httpStream } = operation;
+  return httpStream
+    ? [{ operation, items: httpStream.items, url: httpStream.path.replace(/\{\w+\}/, '*') }]
+    : [];
+});
 
 export interface Found {
   readonly operation: Operation;

@@ -1,5 +1,6 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { listedValue, renderLine } from '../../contract/json-text.js';
+import type { OperationSpec } from '../../contract/operation.js';
 import type { Services } from '../../services/services.js';
 import { checkKey } from '../../contract/values.js';
 import { WatchStream } from '../../client/watch-stream.js';
@@ -16,10 +17,15 @@ export const patternOf = ({ params }: FastifyRequest): string =>
   (params as Readonly<Record<string, string>>)['*'] ?? '';
 
 /** `GET /topics/{pattern}`: what is published from now on, as server-sent events or NDJSON. */
-export function sendTopics(service: Services, request: FastifyRequest, reply: FastifyReply): FastifyReply {
+export function sendTopics(
+  service: Services,
+  operation: OperationSpec,
+  request: FastifyRequest,
+  reply: FastifyReply,
+): FastifyReply {
   const pattern = patternOf(request);
   checkKey(pattern);
-  optionsOf({ name: 'topics', options: [] }, (request as Asked).query);
+  optionsOf(operation, (request as Asked).query);
   const areEvents = areEventsWanted(request);
   const texts = new WatchStream<string>((push) => {
     const stop = service.pubsub.subscribe(pattern, ({ topic, message, from }) => {

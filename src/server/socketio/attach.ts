@@ -1,10 +1,8 @@
 import type { Server as HttpServer } from 'node:http';
 import { Server, type Socket } from 'socket.io';
 import { type RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { Meter } from '../../services/meter.js';
-import type { Pass } from '../../contract/operation.js';
+import type { Dispatcher, Pass } from '../../services/dispatcher.js';
 import { FREE_PASS } from '../../services/auth/allow-all.js';
-import type { Services } from '../../services/services.js';
 import { ClientDecoder, ClientEncoder } from './codec.js';
 import { Connection, type Shared } from './connection.js';
 import { Connections, within } from './connections.js';
@@ -22,8 +20,6 @@ export interface EventsOptions {
   readonly allowedOrigins?: readonly string[];
   /** Of a secure peer. */
   readonly usher?: Usher | undefined;
-  /** Default: one that nobody reads. */
-  readonly meter?: Meter;
   readonly tables?: TableRegistry;
   /** Told of errors that are no client's fault (`INTERNAL`), with the event that met them. */
   readonly report: (error: RumeurError, event: string) => void;
@@ -45,7 +41,7 @@ export interface EventsServer {
  */
 export function attachEvents(
   httpServer: HttpServer,
-  service: Services,
+  dispatcher: Dispatcher,
   options: EventsOptions,
 ): EventsServer {
   const limits = { ...DEFAULT_EVENT_LIMITS, ...options.limits };
@@ -55,11 +51,10 @@ export function attachEvents(
   );
   const door = new Door(limits.clients);
   const shared: Shared = {
-    service,
+    dispatcher,
     limits,
     report,
     door,
-    meter: options.meter ?? new Meter(),
     outboxes,
     pending: new Set(),
     bytes: 0,

@@ -1,6 +1,6 @@
 import type { Server } from 'node:http';
 import type { Socket } from 'socket.io';
-import type { Pass } from '../../contract/operation.js';
+import type { Pass } from '../../services/dispatcher.js';
 
 /** What stands before the events of a secure peer. */
 export interface Usher {

@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
 import { Decoder, Encoder, type Packet, PacketType } from 'socket.io-parser';
-import { MAX_LIST } from '../../contract/schemas/arguments.js';
+import { MAX_LIST } from '../../contract/limits.js';
 import { renderJson } from '../../contract/json-text.js';
 
 /** Stands in an event's arguments for all of them when it came with attachments that are no values. */

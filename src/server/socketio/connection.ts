@@ -2,26 +2,25 @@ import type { Socket } from 'socket.io';
 import { type ErrorBody, toRumeurError, type RumeurError } from '../../model/base/errors.js';
 import { sizeOfOp, type WriteOp } from '../../model/write-op.js';
 import { MAX_WRITE_BYTES } from '../../runtime/pending-requests.js';
-import type { Meter } from '../../services/meter.js';
 import type { Services } from '../../services/services.js';
 import type { WriteResult } from '../../contract/types/rows.js';
 import { parseCall } from './arguments.js';
-import type { Pass, Reply } from '../../contract/operation.js';
+import { WIRE_CODEC } from '../../contract/json-text.js';
+import type { Reply } from '../../contract/operation.js';
 import type { Options } from '../../contract/options.js';
 import type { Door } from './connection-limiter.js';
 import { type EventLimits, hardBacklog, overloaded } from './limits.js';
 import { Outbox, type Outboxes } from './outbox.js';
-import { type Client, findEvent } from './table.js';
+import { type Caller, type Dispatcher, findOperation, type Pass } from '../../services/dispatcher.js';
 import { Watches } from './watches.js';
 
 /** What the connections of one server share. */
 export interface Shared {
-  readonly service: Services;
+  readonly dispatcher: Dispatcher;
   readonly limits: EventLimits;
   /** Told of errors that are no client's fault. */
   report(error: RumeurError, event: string): void;
   readonly door: Door;
-  readonly meter: Meter;
   readonly outboxes: Outboxes;
   /** Requests that are under way, over all connections. */
   readonly pending: Set<Promise<void>>;
@@ -33,7 +32,8 @@ export interface Shared {
 type Ack = (body: object) => void;
 
 /** One client: takes its events one by one, and answers each, by its ack or by `failed`. */
-export class Connection implements Client {
+export class Connection implements Caller {
+  readonly codec = WIRE_CODEC;
   readonly service: Services;
   readonly limits: EventLimits;
   readonly pass: Pass;
@@ -47,7 +47,7 @@ export class Connection implements Client {
 
   constructor(socket: Socket, pass: Pass, shared: Shared) {
     this.pass = pass;
-    this.service = shared.service;
+    this.service = shared.dispatcher.defaultCaller.service;
     this.limits = shared.limits;
     this.#shared = shared;
     this.#socket = socket;
@@ -110,9 +110,9 @@ export class Connection implements Client {
     try {
       this.pass.count();
       this.#admit();
-      const spec = findEvent(event);
-      const { args, options } = parseCall(spec, given);
-      const reply = this.#shared.meter.run(spec.name, () => this.pass.perform(spec, this, args, options));
+      const operation = findOperation(event);
+      const { args, options } = parseCall(operation, given);
+      const reply = this.#shared.dispatcher.dispatch(this, operation, args, options);
       if (reply instanceof Promise) this.#await(reply, name, ack);
       else ack?.({ ok: true, ...reply });
     } catch (thrown) {

@@ -1,7 +1,7 @@
 import { getHeapStatistics } from 'node:v8';
 import { RumeurError } from '../../model/base/errors.js';
 import type { ValueLimits } from '../../contract/json.js';
-import { MAX_PAGE_BYTES } from '../../contract/options.js';
+import { MAX_PAGE_BYTES } from '../../contract/limits.js';
 
 export interface EventLimits extends ValueLimits {
   /** Clients connected at a time. */

@@ -7,7 +7,7 @@ import type { RowChange, Told } from '../../contract/types/events.js';
 import { watchEnded } from '../../services/watch/watchers.js';
 import { contentOf } from '../../services/watch/change-content.js';
 import { valueFor } from '../../contract/json-text.js';
-import type { Pass } from '../../contract/operation.js';
+import type { Pass } from '../../services/dispatcher.js';
 import { type EventLimits, overloaded } from './limits.js';
 
 /** Between two looks whether a slow client has read, milliseconds. */

@@ -1,15 +1,15 @@
 import * as z from 'zod';
 import type { ErrorBody } from '../../model/base/errors.js';
 import { VERSION } from '../../runtime/version.js';
-import { ARGUMENTS } from '../../contract/schemas/arguments.js';
-import { ANSWERS, change, peerName } from '../../contract/schemas/responses.js';
+import * as shared from '../../contract/schemas/index.js';
 import { type Components, componentsOf, refTo, securitySchemes } from './components.js';
-import { type BucketOf, exampleCall } from '../../contract/schemas/examples.js';
+import { type BucketOf, exampleCall } from './examples.js';
 import type { Signature } from '../../contract/operation.js';
-import { OPTIONS, type Schema } from '../../contract/options.js';
-import { type ConnectedName, EVENTS } from '../socketio/table.js';
+import { toJsonSchema } from '../../contract/parameters.js';
+import { OPERATIONS } from '../../services/dispatcher.js';
 import type { Listener } from '../socketio/watches.js';
-import { code } from '../../contract/schemas/shared.js';
+
+const { change, code, peerName } = shared;
 
 const error = z.strictObject({
   code,
@@ -20,13 +20,6 @@ const error = z.strictObject({
 }) satisfies z.ZodType<ErrorBody>;
 
 const refusal = z.strictObject({ ok: z.literal(false), error });
-
-const CONNECTED = {
-  watch: z.strictObject({ value: z.strictObject({ id: z.string() }) }),
-  unwatch: z.strictObject({ value: z.null() }),
-  subscribe: z.strictObject({ value: z.strictObject({ id: z.string() }) }),
-  unsubscribe: z.strictObject({ value: z.null() }),
-} satisfies Record<ConnectedName, z.ZodObject>;
 
 /** What a client hears without asking. */
 const TOLD = {
@@ -62,20 +55,19 @@ export function asyncApi(url: string, bucketOf: BucketOf): AsyncApi {
   const messages: Record<string, object> = {};
   const operations: Record<string, object> = {};
   const channel = { $ref: CHANNEL };
-  const answers: Readonly<Record<string, z.ZodObject>> = { ...ANSWERS, ...CONNECTED };
-  for (const event of EVENTS) {
-    const { name, about, access } = event;
+  for (const event of OPERATIONS) {
+    const { name, summary, access } = event;
     const answer = `${name}Answer`;
-    schemas[answer] = z.strictObject({ ok: z.literal(true), ...answers[name]?.shape });
+    schemas[answer] = z.strictObject({ ok: z.literal(true), ...event.output(shared).shape });
     messages[name] = {
       name,
-      summary: about,
+      summary,
       payload: argumentsOf(event),
       examples: [{ payload: exampleCall(event, bucketOf) }],
     };
     messages[answer] = { name: answer, payload: { oneOf: [refTo(answer), refTo('Refusal')] } };
     const reply = { channel, messages: [{ $ref: `${CHANNEL}/messages/${answer}` }] };
-    operations[name] = { ...operationOf('receive', name), summary: about, tags: [{ name: access }], reply };
+    operations[name] = { ...operationOf('receive', name), summary, tags: [{ name: access }], reply };
   }
   for (const [name, schema] of Object.entries(TOLD)) {
     schemas[name] = schema;
@@ -113,14 +105,14 @@ const operationOf = (action: 'receive' | 'send', name: string): object => ({
 });
 
 /** Every list of arguments that an event may come with: options may follow, and before them what may be left out. */
-function argumentsOf({ args, optional, options }: Signature): object {
-  const known = Object.fromEntries(options.map((name) => [name, OPTIONS[name]]));
-  const last: Schema = { type: 'object', properties: known, additionalProperties: false };
-  const lists = optional === undefined ? [args] : [args, [...args, optional]];
-  const tuples = lists.map((names) => ({
+function argumentsOf({ args, options }: Signature): object {
+  const known = Object.entries(options).map(([name, option]) => [name, toJsonSchema(option)] as const);
+  const last = { type: 'object', properties: Object.fromEntries(known), additionalProperties: false };
+  const lists = args.at(-1)?.optional ? [args.slice(0, -1), args] : [args];
+  const tuples = lists.map((list) => ({
     type: 'array',
-    items: [...names.map((name) => ARGUMENTS[name]), last],
-    minItems: names.length,
+    items: [...list.map(toJsonSchema), last],
+    minItems: list.length,
     additionalItems: false,
   }));
   return tuples.length === 1 ? { ...tuples[0] } : { anyOf: tuples };

@@ -1,19 +1,17 @@
 import * as z from 'zod';
 import { VERSION } from '../../runtime/version.js';
-import { ARGUMENTS } from '../../contract/schemas/arguments.js';
-import { ANSWERS, change, held, row, siblings, status } from '../../contract/schemas/responses.js';
+import * as shared from '../../contract/schemas/index.js';
 import { type Components, componentsOf, refTo, securitySchemes } from './components.js';
-import { type BucketOf, exampleOf, exampleOptions } from '../../contract/schemas/examples.js';
-import type { Operation } from '../../contract/operation.js';
-import { type OptionName, type Options, OPTIONS, type Schema } from '../../contract/options.js';
-import { type OperationName, OPERATIONS } from '../../services/operation-table.js';
-import { isStreamed, LISTS } from '../http/response.js';
+import { type BucketOf, exampleOptions } from './examples.js';
+import type { OperationSpec, StreamRoute } from '../../contract/operation.js';
+import { OPTIONS } from '../../contract/options.js';
+import { type JsonSchema, toJsonSchema } from '../../contract/parameters.js';
+import { type Operation, OPERATIONS } from '../../services/dispatcher.js';
 import { bodyArgumentOf, memberNameOf, queryOptionsOf, subjectNameOf } from '../http/request.js';
-import { FEED_OPTIONS } from '../http/changes.js';
 import { NDJSON } from '../http/streaming.js';
 import type { HttpError } from '../http/errors.js';
-import type { MonitorStatus } from '../http/monitoring/monitor.js';
-import { code, role } from '../../contract/schemas/shared.js';
+
+const { change, code, held, nodeRole, role, row } = shared;
 
 /** What is no operation on data or peers. */
 const PROBES = {
@@ -26,9 +24,9 @@ export interface Parameter {
   readonly name: string;
   readonly in: 'path' | 'query' | 'header';
   readonly description: string;
-  readonly schema: Schema;
+  readonly schema: JsonSchema;
   readonly required?: true;
-  readonly example?: string | number | boolean | null | readonly string[];
+  readonly example?: unknown;
 }
 
 export interface DescribedRequest {
@@ -63,10 +61,12 @@ export function openApi(url: string, bucketOf: BucketOf): OpenApi {
   const paths: Record<string, Record<string, DescribedRequest>> = {};
   const answers: Record<string, z.ZodType> = { Error: errorSchema, Told: told };
   for (const operation of OPERATIONS) {
+    const { httpStream } = operation;
+    if (httpStream) paths[httpStream.path] = { get: describeStream(operation, httpStream, bucketOf) };
     if (!operation.http) continue;
     const { method, path } = operation.http;
     answers[answerName(operation)] = answerOf(operation);
-    (paths[path] ??= {})[method.toLowerCase()] = describe(operation, path, bucketOf);
+    (paths[path] ??= {})[method.toLowerCase()] = describe(operation, bucketOf);
   }
   const info = {
     title: 'Rumeur',
@@ -84,8 +84,6 @@ export function openApi(url: string, bucketOf: BucketOf): OpenApi {
       get: { operationId: path.slice(1), summary, tags: ['monitor'], parameters: [], responses },
     };
   }
-  paths['/changes'] = { get: FEED };
-  paths['/topics/{pattern}'] = { get: SUBSCRIPTION };
   const components = { schemas: componentsOf(answers, 'draft-2020-12'), securitySchemes };
   // None at a peer with security off, and for what is public.
   const security = [{ token: [] }, {}];
@@ -103,79 +101,72 @@ const NOT_EVERYWHERE = {
   content: json(refTo('Error')),
 };
 
-function describe(operation: Operation, path: string, bucketOf: BucketOf): DescribedRequest {
-  const { name, about, access, policy, options } = operation;
-  const examples = exampleOptions(operation, bucketOf);
+function describe(operation: Operation, bucketOf: BucketOf): DescribedRequest {
+  const { name, summary, access, policies, options, http } = operation;
   const notes = [
-    ...(policy
-      ? [`In buckets with the policy \`${policy}\`${policy === 'leader' ? '' : ' or `leader`'}.`]
-      : []),
-    ...(isStreamed(name) ? [`With \`accept: ${NDJSON}\` all of it comes, a row a line.`] : []),
+    ...(policies ? [`In buckets with the policy \`${policies.join('` or `')}\`.`] : []),
+    ...(operation.ndjsonVariant ? [`With \`accept: ${NDJSON}\` all of it comes, a row a line.`] : []),
   ];
   return {
     operationId: name,
-    summary: about,
+    summary,
     ...(notes.length > 0 ? { description: notes.join(' ') } : {}),
     tags: [access],
     parameters: [
-      ...[...path.matchAll(/\{(\w+)\}/g)].flatMap(([, argument = '']) => subjectOf(argument)),
-      ...queryOptionsOf(operation).map((option) => parameterOf(option, examples)),
-      ...(options.includes('ttlMs') ? [TTL] : []),
-      ...(name === 'entry' ? [RAW] : []),
-      ...(options.includes('ifVersion') ? CONDITIONS : []),
-      ...(options.includes('idempotencyKey') ? [IDEMPOTENCY_KEY] : []),
+      ...describeAddress(operation, http?.path ?? '', bucketOf),
+      ...('ttlMs' in options ? [TTL] : []),
+      ...(http?.sendsEntry ? [RAW] : []),
+      ...('ifVersion' in options ? CONDITIONS : []),
+      ...('idempotencyKey' in options ? [IDEMPOTENCY_KEY] : []),
     ],
     ...bodyOf(operation),
     // In the one form that comes unasked: a client that is made of this would have to tell others apart.
     responses: {
       200: { description: 'done', content: json(refTo(answerName(operation))) },
-      ...(options.includes('acks') ? { 202: NOT_EVERYWHERE } : {}),
+      ...('acks' in options ? { 202: NOT_EVERYWHERE } : {}),
       default: WRONG,
     },
   };
 }
 
-/** The argument in a path. */
-function subjectOf(name: string): Parameter[] {
-  const about: Schema = (ARGUMENTS as Readonly<Record<string, Schema>>)[name] ?? {};
-  const { description = '', maxLength } = about;
-  const schema = { type: 'string', ...(maxLength === undefined ? {} : { maxLength }) };
-  const path = {
-    name,
-    in: 'path',
-    required: true,
-    description,
-    schema,
-    example: String(about.examples?.[0]),
-  } as const;
+/** Returns the parameters in the path and in the query. */
+function describeAddress(operation: OperationSpec, path: string, bucketOf: BucketOf): Parameter[] {
+  const examples = exampleOptions(operation, bucketOf);
+  const query = Object.entries(queryOptionsOf(operation)).map(([name, option]): Parameter => {
+    const { description = '', ...schema } = toJsonSchema(option);
+    const example = examples[name];
+    return { name, in: 'query', description, schema, ...(example !== undefined && { example }) };
+  });
+  const [argument] = operation.args;
+  if (!argument || !path.includes('{')) return query;
+  const { name, description, example } = argument;
+  const { maxLength } = toJsonSchema(argument);
+  const schema = { type: 'string', ...(maxLength !== undefined && { maxLength }) };
   const instead = 'a key that no path can carry, such as `..`: the path then ends with `/key/`';
-  return name === 'key' ? [path, { name, in: 'query', description: instead, schema }] : [path];
-}
-
-function parameterOf(option: OptionName, examples: Options): Parameter {
-  const { description = '', ...schema } = OPTIONS[option];
-  const example = examples[option];
-  return { name: option, in: 'query', description, schema, ...(example === undefined ? {} : { example }) };
+  return [
+    { name, in: 'path', required: true, description, schema, example },
+    ...(name === 'key' ? [{ name, in: 'query', description: instead, schema } as const] : []),
+    ...query,
+  ];
 }
 
 /** What else than the subject goes into a request. */
 function bodyOf(operation: Operation): Pick<DescribedRequest, 'requestBody'> {
   const argument = bodyArgumentOf(operation);
   if (argument === undefined) return {};
-  const schema = ARGUMENTS[argument];
+  const schema = toJsonSchema(argument);
   const member = memberNameOf(argument);
   const wrapped = { type: 'object', properties: { [member ?? '']: schema }, required: [member] };
   const content = {
     'application/json': {
       schema: member === undefined ? schema : { anyOf: [schema, wrapped] },
-      example: exampleOf(argument),
+      example: argument.example,
     },
-    ...(argument === 'value' || argument === 'message' ? BARE : {}),
+    ...(argument.httpBody === 'value' ? BARE : {}),
   };
-  return { requestBody: { required: argument !== operation.optional, content } };
+  return { requestBody: { required: argument.optional !== true, content } };
 }
 
-const nodeRole = role.exactOptional().describe('of this peer, in a bucket with a leader');
 const leaderId = z.string().exactOptional().describe('the name of the leader, or `Unknown`');
 
 const errorSchema = z.strictObject({
@@ -192,27 +183,16 @@ const errorSchema = z.strictObject({
   leaderUrl: z.string().nullable().exactOptional(),
 }) satisfies z.ZodType<HttpError>;
 
-const monitored = status.extend({
-  nodeId: z.string(),
-  role: nodeRole,
-  term: z.int().exactOptional(),
-  leaderId: z.string().nullable().exactOptional(),
-  totalKeys: z.int(),
-  keys: z.array(z.string()),
-}) satisfies z.ZodType<MonitorStatus>;
-
 const answerName = ({ name }: Operation): string => `${name}Answer`;
 
 /** What an operation answers, in the form that `send` gives it. */
 function answerOf(operation: Operation): z.ZodType {
-  const { name, http } = operation;
-  if (name === 'status') return monitored;
-  // What is missing is answered with 404.
-  if (name === 'entry') return z.union([row.extend({ nodeRole }), siblings]);
-  const { value, ...page } = ANSWERS[name as OperationName].shape;
+  const { http } = operation;
+  if (http?.output) return http.output(shared);
+  const { value, ...page } = operation.output(shared).shape;
   const called = subjectNameOf(operation);
   const subject = called === undefined ? {} : { [called]: z.string() };
-  const list = LISTS[name];
+  const list = http?.list;
   if (list !== undefined) return z.strictObject({ ...subject, [list]: value, ...page });
   if (http?.method === 'GET') return value;
   const done: Record<string, z.core.$ZodType> = { ...(value instanceof z.ZodObject ? value.shape : {}) };
@@ -225,7 +205,7 @@ function answerOf(operation: Operation): z.ZodType {
     ...done,
     ...(called === 'key' ? { leaderId } : {}),
   });
-  return name === 'set' ? all.extend(held) : all;
+  return http?.echoesValue ? all.extend(held) : all;
 }
 
 const cursor = z.string().exactOptional().describe('where to go on later, at any peer');
@@ -236,35 +216,28 @@ const told = z.union([
   errorSchema,
 ]);
 
-const FEED: DescribedRequest = {
-  operationId: 'changes',
-  summary: 'tells what has changed since a cursor, and then what changes, without an end',
-  tags: ['read'],
-  parameters: FEED_OPTIONS.map((option) =>
-    parameterOf(option, exampleOptions({ options: FEED_OPTIONS }, String)),
-  ),
-  responses: {
-    200: {
-      description: 'a change a line, or an event',
-      content: { [NDJSON]: { schema: refTo('Told') }, 'text/event-stream': TEXT['text/plain'] },
-    },
-    default: WRONG,
+const STREAM_RESPONSES: Readonly<Record<StreamRoute['items'], Answer>> = {
+  changes: {
+    description: 'a change a line, or an event',
+    content: { [NDJSON]: { schema: refTo('Told') }, 'text/event-stream': TEXT['text/plain'] },
+  },
+  messages: {
+    description: 'a message a line, or an event',
+    content: { [NDJSON]: TEXT['text/plain'], 'text/event-stream': TEXT['text/plain'] },
   },
 };
 
-const SUBSCRIPTION: DescribedRequest = {
-  operationId: 'subscribe',
-  summary: 'tells what is published from now on to the topics that a pattern means, without an end',
-  tags: ['read'],
-  parameters: subjectOf('pattern'),
-  responses: {
-    200: {
-      description: 'a message a line, or an event',
-      content: { [NDJSON]: TEXT['text/plain'], 'text/event-stream': TEXT['text/plain'] },
-    },
-    default: WRONG,
-  },
-};
+const describeStream = (
+  operation: OperationSpec,
+  { operationId, summary, path, items }: StreamRoute,
+  bucketOf: BucketOf,
+): DescribedRequest => ({
+  operationId,
+  summary,
+  tags: [operation.access],
+  parameters: describeAddress(operation, path, bucketOf),
+  responses: { 200: STREAM_RESPONSES[items], default: WRONG },
+});
 
 const RAW: Parameter = {
   name: 'raw',
@@ -284,8 +257,8 @@ const TTL: Parameter = {
 const IDEMPOTENCY_KEY: Parameter = {
   name: 'Idempotency-Key',
   in: 'header',
-  description: OPTIONS.idempotencyKey.description ?? '',
-  schema: { type: 'string', maxLength: OPTIONS.idempotencyKey.maxLength ?? 0 },
+  description: OPTIONS.idempotencyKey.description,
+  schema: { type: 'string', maxLength: toJsonSchema(OPTIONS.idempotencyKey).maxLength ?? 0 },
 };
 
 const CONDITIONS = [

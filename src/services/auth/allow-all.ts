@@ -1,6 +1,6 @@
 import { ALL_KEYS, CLUSTER, SOME_KEY } from '../../model/security/grant.js';
 import type { BucketInfo } from '../../contract/types/status.js';
-import type { Caller, Pass } from '../../contract/operation.js';
+import type { Caller, Pass } from '../operation.js';
 
 /** That of everybody at a peer with security off. */
 export const FREE_PASS: Pass = {

@@ -35,12 +35,6 @@ interface Line extends Deed {
   readonly outcome: string;
 }
 
-/** These leave a record in the register, which is bounded. */
-const DEAR = ['createToken', 'revokeToken', 'admit'];
-
-const isCheap = (kind: Kind, { act, outcome }: Line): boolean =>
-  LEAST.includes(kind) && !(outcome === 'ok' && DEAR.includes(act));
-
 /** Who has done what at this peer, and from where: a line of JSON for each act. */
 export class Audit {
   readonly #files = new Map<Kind, AuditFile>();
@@ -64,8 +58,9 @@ export class Audit {
     return this.#files.has(kind);
   }
 
-  record(kind: Kind, line: Line): void {
-    const kept = isCheap(kind, line) ? this.#withinShare(kind, line) : line;
+  /** @param isForced skips the rate limit. Only for actions that add a record to the trust store, which is bounded. */
+  record(kind: Kind, line: Line, isForced = false): void {
+    const kept = LEAST.includes(kind) && !isForced ? this.#withinShare(kind, line) : line;
     if (kept) this.#files.get(kind)?.add(JSON.stringify({ time: Math.floor(this.#clock()), ...kept }));
   }
 
@@ -88,7 +83,11 @@ export class Audit {
     const { fingerprint, by, from } = fields;
     const where = { who: null, from: String(from) };
     if (event === 'member-added')
-      this.record('administration', { ...where, act: 'admit', subject: fingerprint, by, outcome: 'ok' });
+      this.record(
+        'administration',
+        { ...where, act: 'admit', subject: fingerprint, by, outcome: 'ok' },
+        true,
+      );
     if (event === 'peer-auth-failed')
       this.record('refusals', { ...where, act: 'link', outcome: 'PEER_REFUSED' });
   }

@@ -2,7 +2,8 @@ import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import { scopeToCaller } from '../../model/idempotency.js';
 import { type Access, covers, type Keys, SOME_KEY } from '../../model/security/grant.js';
 import { timed } from '../meter.js';
-import type { Caller, Identity, Operation, Pass, Reply } from '../../contract/operation.js';
+import type { Identity, Reply } from '../../contract/operation.js';
+import type { Caller, Operation, Pass } from '../operation.js';
 import type { Options } from '../../contract/options.js';
 import { seesCluster } from './allow-all.js';
 import type { Services } from '../services.js';
@@ -68,7 +69,7 @@ export class CheckedPass implements Pass {
 
   /** Looks at no data: a refusal is the same whatever exists. @throws `UNAUTHENTICATED`, `FORBIDDEN` */
   check(wish: Wish, service: Services): readonly Need[] {
-    const needs = RULES[wish.act.touches].needs(wish, service);
+    const needs = RULES[wish.act.resource].needs(wish, service);
     const lacking = needs.find((need) => !this.may(...need));
     const refusal = this.#refusalOf(wish, lacking);
     if (refusal) throw this.refuse(deedOf(wish, lacking ? [lacking] : needs), refusal);
@@ -76,24 +77,19 @@ export class CheckedPass implements Pass {
   }
 
   #refusalOf(wish: Wish, lacking: Need | undefined): RumeurError | undefined {
-    const { name, touches } = wish.act;
+    const { name, resource } = wish.act;
     const lapse = this.holder.lapse?.();
     if (lapse !== undefined) return unauthenticated(lapse);
     if (this.isAnonymous && (lacking || isAboutTrust(wish) || this.holder.grants.length === 0))
       return unauthenticated(`${name} needs a token`);
     if (!lacking) return undefined;
     const granted = this.identity.grants.map((grant) => `"${grant}"`).join(', ');
-    return new RumeurError('FORBIDDEN', `${name} needs the grant ${lacking[0]} on ${RULES[touches].on}`, {
+    return new RumeurError('FORBIDDEN', `${name} needs the grant ${lacking[0]} on ${RULES[resource].on}`, {
       hint: `the token ${this.identity.name} has ${granted}: name a bucket and a key or prefix within that, or use another token`,
     });
   }
 
-  perform<C extends Caller>(
-    act: Operation<C>,
-    caller: C,
-    args: readonly unknown[],
-    options: Options,
-  ): Soon<Reply> {
+  perform(act: Operation, caller: Caller, args: readonly unknown[], options: Options): Soon<Reply> {
     const wish = { act, subject: args[0], options };
     const needs = this.check(wish, caller.service);
     this.hasPerformed = true;
@@ -102,12 +98,13 @@ export class CheckedPass implements Pass {
     return timed(run, (outcome) => {
       const deed = deedOf(wish, needs);
       // Only of what went well is it known that it is no secret in the wrong place.
-      const isTold = act.access === 'admin' && outcome === 'ok' && act.args[0] !== 'invitation';
+      const isTold = act.access === 'admin' && outcome === 'ok' && act.args[0]?.secret !== true;
       const { grants, ttlMs, evict } = options;
       this.record(
         KINDS[act.access],
         isTold ? { ...deed, subject: args[0], grants, ttlMs, evict } : deed,
         outcome,
+        outcome === 'ok' && act.alwaysAudited,
       );
     });
   }
@@ -116,10 +113,9 @@ export class CheckedPass implements Pass {
    * Counts an operation against `pendingRequests` until it ends, even if its client has disconnected.
    * @throws `RATE_LIMITED`
    */
-  #countPending({ name }: Operation<never>, run: () => Soon<Reply>): Soon<Reply> {
+  #countPending({ name, ignoresPendingLimit }: Operation, run: () => Soon<Reply>): Soon<Reply> {
     const { account } = this.holder;
-    // A lock must not expire because other requests of its holder are waiting.
-    if (!account || name === 'renewLock' || name === 'unlock') return run();
+    if (!account || ignoresPendingLimit) return run();
     const refusal = account.take('pendingRequests', 1);
     if (refusal) throw this.refuse({ act: name }, refusal);
     const release = (): void => account.give('pendingRequests', 1);
@@ -184,14 +180,18 @@ export class CheckedPass implements Pass {
     return refusal;
   }
 
-  record(kind: Kind, deed: Deed, outcome = 'ok'): void {
-    this.#audit.record(kind, {
-      who: this.identity.name,
-      id: this.holder.id,
-      from: this.address,
-      ...deed,
-      outcome,
-    });
+  record(kind: Kind, deed: Deed, outcome = 'ok', isForced = false): void {
+    this.#audit.record(
+      kind,
+      {
+        who: this.identity.name,
+        id: this.holder.id,
+        from: this.address,
+        ...deed,
+        outcome,
+      },
+      isForced,
+    );
   }
 }
 

@@ -1,52 +1,58 @@
-import { checkString } from '../../contract/values.js';
-import type { Operation } from '../../contract/operation.js';
+import * as z from 'zod';
+import { pickOptions } from '../../contract/options.js';
+import { defineArgument } from '../../contract/parameters.js';
+import { defineOperation, type Operation } from '../operation.js';
 
-/** The rows of the table of operations that are about who may do what. */
-export const TOKEN_OPERATIONS = [
-  {
+const TOKEN_NAME = defineArgument({
+  name: 'name',
+  description: 'the name of a token: at most 40 characters',
+  example: 'backup',
+  schema: () => z.string(),
+});
+
+export const AUTH_OPERATIONS: readonly Operation[] = [
+  defineOperation({
     name: 'createToken',
-    args: ['name'],
-    options: ['grants', 'ttlMs'],
-    about: 'makes a token for clients, good at all peers, and tells it this once',
+    summary: 'makes a token for clients, good at all peers, and tells it this once',
+    args: [TOKEN_NAME],
+    options: pickOptions('grants', 'ttlMs'),
+    output: ({ reply, tokenInfo }) =>
+      reply(tokenInfo.extend({ token: z.string().describe('the secret, which only this reply contains') })),
     access: 'admin',
-    touches: 'trust',
+    resource: 'trust',
+    alwaysAudited: true,
     http: { method: 'POST', path: '/tokens/{name}' },
-    run: async ({ service }, [name], options) => {
-      checkString(name, 'the name of a token');
-      return { value: await service.tokens().create(name, options) };
-    },
-  },
-  {
+    handler: async ({ service }, [name], options) => ({
+      value: await service.tokens().create(name, options),
+    }),
+  }),
+  defineOperation({
     name: 'tokens',
-    args: [],
-    options: [],
-    about: 'lists the tokens that are not revoked, without their secrets',
+    summary: 'lists the tokens that are not revoked, without their secrets',
+    output: ({ reply, tokenInfo }) => reply(z.array(tokenInfo)),
     access: 'admin',
-    touches: 'trust',
+    resource: 'trust',
     http: { method: 'GET', path: '/tokens' },
-    run: ({ service }) => ({ value: service.tokens().list() }),
-  },
-  {
+    handler: ({ service }) => ({ value: service.tokens().list() }),
+  }),
+  defineOperation({
     name: 'revokeToken',
-    args: ['name'],
-    options: [],
-    about: 'revokes all tokens of a name, or the one with this id, and ends their sessions',
+    summary: 'revokes all tokens of a name, or the one with this id, and ends their sessions',
+    args: [TOKEN_NAME],
+    output: ({ reply, count }) => reply(z.strictObject({ count })),
     access: 'admin',
-    touches: 'trust',
+    resource: 'trust',
+    alwaysAudited: true,
     http: { method: 'DELETE', path: '/tokens/{name}' },
-    run: async ({ service }, [name]) => {
-      checkString(name, 'the name or id of a token');
-      return { value: await service.tokens().revoke(name) };
-    },
-  },
-  {
+    handler: async ({ service }, [name]) => ({ value: await service.tokens().revoke(name) }),
+  }),
+  defineOperation({
     name: 'whoami',
-    args: [],
-    options: [],
-    about: 'tells by which token the caller is known, and what that grants',
+    summary: 'tells by which token the caller is known, and what that grants',
+    output: ({ reply, identity }) => reply(identity),
     access: 'read',
-    touches: 'own',
+    resource: 'own',
     http: { method: 'GET', path: '/whoami' },
-    run: ({ pass }) => ({ value: pass.identity }),
-  },
-] as const satisfies readonly Operation[];
+    handler: ({ pass }) => ({ value: pass.identity }),
+  }),
+];

@@ -8,16 +8,15 @@ import {
   SOME_KEY,
   TOPICS,
 } from '../../model/security/grant.js';
-import { listOf } from '../../contract/arguments.js';
-import { bucketOf } from '../kv/handlers.js';
-import type { Act, Touched } from '../../contract/operation.js';
-import type { Options } from '../../contract/options.js';
+import { listOf } from '../../contract/values.js';
+import type { Action, Resource } from '../../contract/operation.js';
+import { getBucket, type Options } from '../../contract/options.js';
 import { prefixIn } from '../../contract/pattern.js';
 import type { Services } from '../services.js';
 
 /** What somebody asks for. */
 export interface Wish {
-  readonly act: Act;
+  readonly act: Action;
   /** The first argument, not checked yet. */
   readonly subject: unknown;
   readonly options: Options;
@@ -36,15 +35,23 @@ const keyIn = (given: unknown): Keys => (typeof given === 'string' ? given : ALL
 
 function ofKey({ act, options }: Wish, key: unknown, isTold: boolean): Need[] {
   const accesses: Access[] = isTold ? [act.access, 'read'] : [act.access];
-  return accesses.map((access) => [access, bucketOf(options), keyIn(key)]);
+  return accesses.map((access) => [access, getBucket(options), keyIn(key)]);
+}
+
+/** An item is a key, a `[key, value]` pair, or a change. A condition reveals the version, so it needs `read`. */
+function ofItem(wish: Wish, item: unknown): Need[] {
+  if (typeof item !== 'object' || item === null) return ofKey(wish, item, false);
+  if (Array.isArray(item)) return ofKey(wish, item[0], false);
+  const { key, ifVersion } = item as Readonly<Record<string, unknown>>;
+  return ofKey(wish, key, ifVersion !== undefined);
 }
 
 /** The first need is all that is known of a list that is empty, or still to come as a body. */
-function ofList(wish: Wish, ofItem: (item: Readonly<Record<string, unknown>>) => Need[]): Need[] {
+function ofList(wish: Wish): Need[] {
   const { act, subject = [], options } = wish;
   if (!Array.isArray(subject)) return ofKey(wish, undefined, true);
-  const items = listOf(subject, 'keys').flatMap((item) => ofItem(Object(item) as Record<string, unknown>));
-  return [[act.access, bucketOf(options), SOME_KEY], ...items];
+  const items = listOf(subject, 'keys').flatMap((item) => ofItem(wish, item));
+  return [[act.access, getBucket(options), SOME_KEY], ...items];
 }
 
 /** That none is the usual one is for him to hear who may know all of them. */
@@ -66,26 +73,22 @@ const whole = (bucket: string): Rule => ({
 });
 
 /** Which grants it takes to touch something. */
-export const RULES: Readonly<Record<Touched, Rule>> = {
+export const RULES: Readonly<Record<Resource, Rule>> = {
   key: {
     on: 'this key of this bucket',
     needs: (wish) => ofKey(wish, wish.subject, wish.options.ifVersion !== undefined),
   },
   content: { on: 'this key of this bucket', needs: (wish) => ofKey(wish, wish.subject, true) },
-  pairs: {
+  keyList: {
     on: 'each of these keys of this bucket',
-    needs: (wish) => ofList(wish, (pair) => ofKey(wish, pair[0], false)),
-  },
-  changes: {
-    on: 'each of these keys of this bucket',
-    needs: (wish) => ofList(wish, ({ key, ifVersion }) => ofKey(wish, key, ifVersion !== undefined)),
+    needs: ofList,
   },
   range: {
     on: 'all keys with the prefix that is named, without one on the whole bucket',
     needs: ({ act, options }) => {
       // Dry runs with longer and longer prefixes would list the keys, without changing anything.
       const accesses: Access[] = options.dryRun === true ? [act.access, 'read'] : [act.access];
-      return accesses.map((access) => [access, bucketOf(options), { prefix: prefixIn(options) }]);
+      return accesses.map((access) => [access, getBucket(options), { prefix: prefixIn(options) }]);
     },
   },
   topic: {
@@ -102,7 +105,7 @@ export const RULES: Readonly<Record<Touched, Rule>> = {
       [act.access, ledBucketOf(options, service), keyIn(subject)],
     ],
   },
-  ledBucket: {
+  consensusBucket: {
     on: 'the whole bucket',
     needs: ({ act, options }, service) => [[act.access, ledBucketOf(options, service), ALL_KEYS]],
   },
@@ -114,4 +117,4 @@ export const RULES: Readonly<Record<Touched, Rule>> = {
 
 /** Whether it is about who gets in, which outlasts permissive mode. */
 export const isAboutTrust = ({ act, options }: Wish): boolean =>
-  act.touches === 'trust' || options.evict === true;
+  act.resource === 'trust' || options.evict === true;

@@ -1,148 +1,183 @@
 import { randomUUID } from 'node:crypto';
-import type { Handler, Operation } from '../../contract/operation.js';
-import { lockWord } from './bucket-locks.js';
+import * as z from 'zod';
+import { MAX_LOCK_NAME_BYTES } from '../../model/consensus/proposal.js';
+import { MAX_VOTERS } from '../../protocol/limits.js';
+import { PEER } from '../../contract/arguments.js';
+import { MAX_TTL_MS } from '../../contract/limits.js';
+import { pickOptions } from '../../contract/options.js';
+import {
+  type Argument,
+  boundedString,
+  defineOption,
+  flagOption,
+  integerOption,
+} from '../../contract/parameters.js';
 import { LOCK_TTL_MS } from '../../client/locks/lock-client.js';
-import { readAt } from './linearizable-read.js';
+import { defineOperation, type Operation } from '../operation.js';
+import { lockWord } from './bucket-locks.js';
 import { recoverQuorum, setVoters } from './voters.js';
 
-/** A read that heeds the option `consistency`. */
-export const reading =
-  (run: Handler): Handler =>
-  (caller, args, options) =>
-    readAt(caller.service.kv, options, () => run(caller, args, options));
-
-const lock: Handler = async (caller, [name], options) => {
-  const {
-    bucket,
-    id = randomUUID(),
-    mode = 'exclusive',
-    ttlMs = LOCK_TTL_MS,
-    timeoutMs = 0,
-    waitedMs = 0,
-  } = options;
-  const { callerId } = caller.pass;
-  const wish = {
-    name: lockWord(name, 'name'),
-    id: lockWord(id, 'id'),
-    mode,
-    ttlMs,
-    waitMs: timeoutMs,
-    waitedMs,
-    ...(callerId !== undefined && { caller: callerId }),
-  };
-  const { locks } = caller.service.consensus.bucket(bucket);
-  const disconnected = caller.disconnectSignal?.();
-  const grant = await locks.wait(wish, disconnected);
-  // The client never learned the generated id, so it can neither use the lock nor release it.
-  if (disconnected?.aborted === true && options.id === undefined) await locks.unlock(wish.name, id);
-  return { value: { id, ...grant } };
+const LOCK_NAME: Argument<string> = {
+  name: 'name',
+  description: `the name of a lock: at most ${MAX_LOCK_NAME_BYTES} bytes of UTF-8`,
+  example: 'backup',
+  schema: () => boundedString(MAX_LOCK_NAME_BYTES),
+  parse: (given) => lockWord(given, 'name'),
 };
 
-const renew: Handler = async ({ service }, [name], { bucket, id }) => ({
-  value: await service.consensus.bucket(bucket).locks.renew(lockWord(name, 'name'), lockWord(id, 'id')),
-});
+/** `setVoters` validates it. */
+const VOTERS: Argument = {
+  name: '[peers]',
+  description: 'the url, name or id of each',
+  example: ['node1', 'node2', 'node4'],
+  schema: () => z.array(PEER.schema()).min(1).max(MAX_VOTERS),
+  parse: (given) => given,
+};
 
-const unlock: Handler = async ({ service }, [name], { bucket, id }) => ({
-  value: {
-    released: await service.consensus.bucket(bucket).locks.unlock(lockWord(name, 'name'), lockWord(id, 'id')),
-  },
-});
+const HOLDER_OPTIONS = {
+  ...pickOptions('bucket'),
+  id: defineOption(
+    'identifies one holder, to renew, release or request a lock again; by default `lock` generates one',
+    () => boundedString(MAX_LOCK_NAME_BYTES),
+    { example: 'job-7' },
+  ),
+};
 
-const forceUnlock: Handler = async ({ service }, [name], { bucket }) => ({
-  value: { holders: await service.consensus.bucket(bucket).locks.forceUnlock(lockWord(name, 'name')) },
-});
+const ON_LOCK = { resource: 'lock', policies: ['leader'] } as const;
+const ON_BUCKET = { resource: 'consensusBucket', policies: ['leader'] } as const;
 
-/** The rows of the table of operations that only a leader has. */
-export const LEADER_OPERATIONS = [
-  {
+export const CONSENSUS_OPERATIONS: readonly Operation[] = [
+  defineOperation({
     name: 'lock',
-    args: ['name'],
-    options: ['bucket', 'id', 'mode', 'ttlMs', 'timeoutMs', 'waitedMs'],
-    about:
+    summary:
       'takes a lock, for 10 s unless it is renewed, and returns its fencing token; it waits only with `timeoutMs`',
+    args: [LOCK_NAME],
+    options: {
+      ...HOLDER_OPTIONS,
+      mode: defineOption('`exclusive` (default), or `shared` with other holders of this mode', () =>
+        z.enum(['exclusive', 'shared']),
+      ),
+      ...pickOptions('ttlMs', 'timeoutMs'),
+      waitedMs: integerOption(
+        'how long earlier requests for the lock have waited, in milliseconds. The longest waiter is next. The leader cannot verify this claim, so the order is fair only among honest clients',
+        0,
+        MAX_TTL_MS,
+      ),
+    },
+    output: ({ reply, lockGrant }) => reply(z.strictObject({ id: z.string(), ...lockGrant.shape })),
     access: 'write',
-    touches: 'lock',
-    policy: 'leader',
+    ...ON_LOCK,
     http: { method: 'POST', path: '/locks/{name}' },
-    run: lock,
-  },
-  {
+    handler: async (caller, [name], options) => {
+      const { id = randomUUID(), mode = 'exclusive', ttlMs = LOCK_TTL_MS, timeoutMs = 0 } = options;
+      const { callerId } = caller.pass;
+      const request = {
+        name,
+        id: lockWord(id, 'id'),
+        mode,
+        ttlMs,
+        waitMs: timeoutMs,
+        waitedMs: options.waitedMs ?? 0,
+        ...(callerId !== undefined && { caller: callerId }),
+      };
+      const { locks } = caller.service.consensus.bucket(options.bucket);
+      const disconnected = caller.disconnectSignal?.();
+      const grant = await locks.wait(request, disconnected);
+      // The client never learned the generated id, so it can neither use the lock nor release it.
+      if (disconnected?.aborted === true && options.id === undefined) await locks.unlock(name, id);
+      return { value: { id, ...grant } };
+    },
+  }),
+  defineOperation({
     name: 'renewLock',
-    args: ['name'],
-    options: ['bucket', 'id'],
-    about: 'lets the time of a lock begin anew',
+    summary: 'restarts the TTL of a lock',
+    args: [LOCK_NAME],
+    options: HOLDER_OPTIONS,
+    output: ({ reply, lockGrant }) => reply(lockGrant),
     access: 'write',
-    touches: 'lock',
-    policy: 'leader',
+    ...ON_LOCK,
+    // A lock must not expire because other requests of its holder are waiting.
+    ignoresPendingLimit: true,
     http: { method: 'PUT', path: '/locks/{name}' },
-    run: renew,
-  },
-  {
+    handler: async ({ service }, [name], { bucket, id }) => ({
+      value: await service.consensus.bucket(bucket).locks.renew(name, lockWord(id, 'id')),
+    }),
+  }),
+  defineOperation({
     name: 'unlock',
-    args: ['name'],
-    options: ['bucket', 'id'],
-    about: 'releases a lock, or ends the waiting for it',
+    summary: 'releases a lock, or ends the waiting for it',
+    args: [LOCK_NAME],
+    options: HOLDER_OPTIONS,
+    output: ({ reply }) => reply(z.strictObject({ released: z.boolean() })),
     access: 'write',
-    touches: 'lock',
-    policy: 'leader',
+    ...ON_LOCK,
+    ignoresPendingLimit: true,
     http: { method: 'DELETE', path: '/locks/{name}' },
-    run: unlock,
-  },
-  {
+    handler: async ({ service }, [name], { bucket, id }) => ({
+      value: { released: await service.consensus.bucket(bucket).locks.unlock(name, lockWord(id, 'id')) },
+    }),
+  }),
+  defineOperation({
     name: 'forceUnlock',
-    args: ['name'],
-    options: ['bucket'],
-    about: 'releases a lock for all of its holders, without their ids',
+    summary: 'releases a lock for all of its holders, without their ids',
+    args: [LOCK_NAME],
+    options: pickOptions('bucket'),
+    output: ({ reply, lockHolder }) => reply(z.strictObject({ holders: z.array(lockHolder) })),
     access: 'admin',
-    touches: 'lock',
-    policy: 'leader',
+    ...ON_LOCK,
     http: { method: 'DELETE', path: '/lock-holders/{name}' },
-    run: forceUnlock,
-  },
-  {
+    handler: async ({ service }, [name], { bucket }) => ({
+      value: { holders: await service.consensus.bucket(bucket).locks.forceUnlock(name) },
+    }),
+  }),
+  defineOperation({
     name: 'locks',
-    args: [],
-    options: ['bucket'],
-    about: 'lists who holds which lock, and who waits',
+    summary: 'lists the holders and waiters of all locks',
+    options: pickOptions('bucket'),
+    output: ({ reply, lockHolder, lockWaiter }) =>
+      reply(z.strictObject({ held: z.array(lockHolder), pending: z.array(lockWaiter) })),
     access: 'read',
-    touches: 'ledBucket',
-    policy: 'leader',
+    ...ON_BUCKET,
     http: { method: 'GET', path: '/locks' },
-    run: async ({ service }, _args, { bucket }) => ({
+    handler: async ({ service }, _args, { bucket }) => ({
       value: await service.consensus.bucket(bucket).locks.query(),
     }),
-  },
-  {
+  }),
+  defineOperation({
     name: 'voters',
-    args: [],
-    options: ['bucket'],
-    about: 'tells who leads a bucket, and who votes',
+    summary: 'returns the leader and the voters of a bucket',
+    options: pickOptions('bucket'),
+    output: ({ reply, leadership }) => reply(leadership),
     access: 'read',
-    touches: 'ledBucket',
-    policy: 'leader',
+    ...ON_BUCKET,
     http: { method: 'GET', path: '/voters' },
-    run: ({ service }, _args, { bucket }) => ({ value: service.consensus.bucket(bucket).leadership }),
-  },
-  {
+    handler: ({ service }, _args, { bucket }) => ({ value: service.consensus.bucket(bucket).leadership }),
+  }),
+  defineOperation({
     name: 'setVoters',
-    args: ['[peers]'],
-    options: ['bucket'],
-    about: 'makes these peers the voters of a bucket',
+    summary: 'makes these peers the voters of a bucket',
+    args: [VOTERS],
+    options: pickOptions('bucket'),
+    output: ({ reply, leadership }) => reply(leadership),
     access: 'admin',
-    touches: 'ledBucket',
-    policy: 'leader',
+    ...ON_BUCKET,
     http: { method: 'PUT', path: '/voters' },
-    run: async ({ service }, [peers], options) => ({ value: await setVoters(service, peers, options) }),
-  },
-  {
+    handler: async ({ service }, [peers], options) => ({ value: await setVoters(service, peers, options) }),
+  }),
+  defineOperation({
     name: 'recoverQuorum',
-    args: [],
-    options: ['bucket', 'acceptDataLoss'],
-    about: 'makes this peer the only voter of a bucket whose majority is permanently lost; may lose writes',
+    summary: 'makes this peer the only voter of a bucket whose majority is permanently lost; may lose writes',
+    options: {
+      ...pickOptions('bucket'),
+      acceptDataLoss: flagOption(
+        'confirms that the missing voters will never return, and that writes which only they had may be lost',
+        { destructive: true },
+      ),
+    },
+    output: ({ reply, quorumRecovery }) => reply(quorumRecovery),
     access: 'admin',
-    touches: 'ledBucket',
-    policy: 'leader',
+    ...ON_BUCKET,
     http: { method: 'POST', path: '/voters/recover-quorum' },
-    run: async ({ service }, _args, options) => ({ value: await recoverQuorum(service, options) }),
-  },
-] as const satisfies readonly Operation[];
+    handler: async ({ service }, _args, options) => ({ value: await recoverQuorum(service, options) }),
+  }),
+];

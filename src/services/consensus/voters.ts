@@ -2,9 +2,8 @@ import { RumeurError } from '../../model/base/errors.js';
 import { isId, type PeerId } from '../../model/base/ids.js';
 import type { Leadership, QuorumRecoveryResult } from '../../model/consensus/leadership.js';
 import { MAX_VOTERS } from '../../protocol/limits.js';
-import { type Given, listOf } from '../../contract/arguments.js';
-import { textOf } from '../cluster/operations.js';
-import type { Options } from '../../contract/options.js';
+import { PEER } from '../../contract/arguments.js';
+import { listOf } from '../../contract/values.js';
 import type { Services } from '../services.js';
 import { quote } from '../../contract/suggest.js';
 
@@ -12,9 +11,9 @@ import { quote } from '../../contract/suggest.js';
 export async function setVoters(
   service: Services,
   given: unknown,
-  { bucket }: Given<Options>,
+  { bucket }: { readonly bucket?: string | undefined },
 ): Promise<Leadership> {
-  const names = listOf(given, 'peers').map((one) => textOf(one, 'peer'));
+  const names = listOf(given, 'peers').map((one) => String(PEER.parse(one)));
   if (names.length === 0 || names.length > MAX_VOTERS)
     throw new RumeurError('ARGUMENT_INVALID', `a bucket has 1 to ${MAX_VOTERS} voters, not ${names.length}`);
   const led = service.consensus.bucket(bucket);
@@ -35,7 +34,7 @@ export async function setVoters(
 /** Nothing is guessed here: neither the bucket, nor that it is meant. */
 export function recoverQuorum(
   service: Services,
-  { bucket, acceptDataLoss }: Given<Options>,
+  { bucket, acceptDataLoss }: { readonly bucket?: string | undefined; readonly acceptDataLoss?: boolean },
 ): Promise<QuorumRecoveryResult> {
   if (bucket !== undefined && acceptDataLoss === true)
     return service.consensus.bucket(bucket).recoverQuorum();

@@ -1,82 +1,118 @@
-import { RumeurError } from '../../model/base/errors.js';
+import * as z from 'zod';
 import { isDotText } from '../../model/vector/dot.js';
-import type { Operation } from '../../contract/operation.js';
-import type { Services } from '../services.js';
+import { KEY } from '../../contract/arguments.js';
+import { soon } from '../../contract/maybe-promise.js';
+import { getBucket, pickOptions } from '../../contract/options.js';
+import { defineArgument } from '../../contract/parameters.js';
 import { MAX_DELAY_MS, type Fault } from '../../contract/types/demo-topology.js';
-import type { Trace } from '../../contract/types/diagnostics.js';
+import type { CurrentWrite } from '../../contract/types/explanation.js';
+import { readAt } from '../consensus/linearizable-read.js';
+import { defineOperation, type Operation } from '../operation.js';
 
-/** @throws `ARGUMENT_INVALID`, `BUCKET_UNKNOWN`, `OVERLOADED` */
-export function traceAt(service: Services, version: unknown, bucket = 'default'): Promise<Trace> {
-  if (typeof version !== 'string' || !isDotText(version))
-    throw new RumeurError('ARGUMENT_INVALID', 'invalid version id', {
-      hint: 'name a write as set, entries or explain tell it',
-    });
-  service.kv.policy(bucket);
-  return service.diagnostics.monitor.trace({ bucket, version });
-}
+const VERSION = defineArgument({
+  name: 'version',
+  description: 'the identity of a write, as `set`, `entries` and `explain` tell it',
+  example: 'V1StGXR8_Z5jdHi6B-myT.1',
+  schema: () => z.string().refine(isDotText),
+  expected: 'the identity of a write',
+  hint: 'set, entries and explain return it',
+});
 
-/** @throws `ARGUMENT_INVALID` */
-async function parseFault(given: unknown): Promise<Fault> {
-  const { fault } = await import('../../contract/schemas/diagnostics.js');
-  const { data } = fault.safeParse(given);
-  if (data) return data;
-  throw new RumeurError('ARGUMENT_INVALID', 'invalid fault', {
-    hint: `do is cut, heal or slow, with links such as [["peer1", "peer2"]] or without, slow with delayMs up to ${MAX_DELAY_MS}; or stop, kill or start, with peer`,
-  });
-}
+const FAULT = defineArgument({
+  name: 'fault',
+  description:
+    '`cut`, `heal` or `slow` (by `delayMs`) these `links`, without them all; `stop`, `kill` or `start` this `peer`',
+  example: { do: 'cut', links: [['peer1', 'peer2']] },
+  // The objects are strict: with a misspelt `links`, all links would be cut.
+  schema: (): z.ZodType<Fault> => {
+    const ends = z.array(z.string()).length(2) as unknown as z.ZodType<[string, string]>;
+    const links = z.array(ends).exactOptional();
+    return z.discriminatedUnion('do', [
+      z.strictObject({ do: z.enum(['cut', 'heal']), links }),
+      z.strictObject({ do: z.enum(['slow']), links, delayMs: z.int().min(0).max(MAX_DELAY_MS) }),
+      z.strictObject({ do: z.enum(['stop', 'kill', 'start']), peer: z.string() }),
+    ]);
+  },
+  expected: 'a valid fault',
+  hint: `do is cut, heal or slow, with links such as [["peer1", "peer2"]] or without, slow with delayMs up to ${MAX_DELAY_MS}; or stop, kill or start, with peer`,
+});
 
-/** The rows of the table of operations that are about the whole cluster. */
-export const DIAGNOSTICS_OPERATIONS = [
-  {
+export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
+  defineOperation({
+    name: 'explain',
+    summary: 'tells which peer wrote a value, when and how it came, and what it replaced',
+    args: [KEY],
+    options: pickOptions('bucket', 'maxValueBytes', 'raw', 'consistency'),
+    output: ({ reply, explanation }) => reply(explanation),
+    access: 'read',
+    resource: 'key',
+    http: { method: 'GET', path: '/explain/{key}' },
+    handler: ({ service, codec }, [key], options) => {
+      const format = ({ value, ...rest }: CurrentWrite): object =>
+        value === null
+          ? { deleted: true, ...rest }
+          : { ...(rest.omitted === undefined && codec.decodeListed(value, options)), ...rest };
+      return soon(
+        readAt(service.kv, options, () =>
+          service.diagnostics.explain(getBucket(options), key, options.maxValueBytes),
+        ),
+        ({ writes, ...rest }) => ({ value: { ...rest, writes: writes.map(format) } }),
+      );
+    },
+  }),
+  defineOperation({
     name: 'clusterStatus',
-    args: [],
-    options: [],
-    about: 'returns the links, replication lag and recent writes of every peer',
+    summary: 'returns the links, replication lag and recent writes of every peer',
+    output: ({ reply, clusterStatus }) => reply(clusterStatus),
     access: 'read',
-    touches: 'everything',
+    resource: 'everything',
     http: { method: 'GET', path: '/cluster-status' },
-    run: async ({ service }) => ({ value: await service.diagnostics.monitor.clusterStatus() }),
-  },
-  {
+    handler: async ({ service }) => ({ value: await service.diagnostics.monitor.clusterStatus() }),
+  }),
+  defineOperation({
     name: 'nodeSummary',
-    args: [],
-    options: [],
-    about: 'returns the summary that this peer contributes to the cluster status',
+    summary: 'returns the summary that this peer contributes to the cluster status',
+    output: ({ reply, nodeSummary }) => reply(nodeSummary),
     access: 'read',
-    touches: 'everything',
+    resource: 'everything',
     http: { method: 'GET', path: '/node-summary' },
-    run: ({ service }) => ({ value: JSON.parse(service.diagnostics.monitor.nodeSummary()) as unknown }),
-  },
-  {
+    handler: ({ service }) => ({ value: JSON.parse(service.diagnostics.monitor.nodeSummary()) as unknown }),
+  }),
+  defineOperation({
     name: 'trace',
-    args: ['version'],
-    options: ['bucket'],
-    about: 'tells who had a write after how many milliseconds, from whom, over how many hops',
+    summary: 'tells who had a write after how many milliseconds, from whom, over how many hops',
+    args: [VERSION],
+    options: pickOptions('bucket'),
+    output: ({ reply, trace }) => reply(trace),
     access: 'read',
-    touches: 'everything',
+    resource: 'everything',
     http: { method: 'GET', path: '/trace/{version}' },
-    run: async ({ service }, [version], { bucket }) => ({ value: await traceAt(service, version, bucket) }),
-  },
-  {
+    handler: async ({ service }, [version], options) => {
+      const bucket = getBucket(options);
+      // Throws for an unknown bucket.
+      service.kv.policy(bucket);
+      return { value: await service.diagnostics.monitor.trace({ bucket, version }) };
+    },
+  }),
+  defineOperation({
     name: 'recentMetrics',
-    args: [],
-    options: [],
-    about: 'returns ten minutes of metric samples: writes, latency, redundancy, lag, memory, disk',
+    summary: 'returns ten minutes of metric samples: writes, latency, redundancy, lag, memory, disk',
+    output: ({ reply, recentMetrics }) => reply(recentMetrics),
     access: 'read',
-    touches: 'cluster',
+    resource: 'cluster',
     http: { method: 'GET', path: '/recent-metrics' },
-    run: ({ service }) => ({ value: service.diagnostics.monitor.recentMetrics() }),
-  },
-  {
+    handler: ({ service }) => ({ value: service.diagnostics.monitor.recentMetrics() }),
+  }),
+  defineOperation({
     name: 'fault',
-    args: ['fault'],
-    options: [],
-    about: 'cuts, slows or heals links of a demo, or stops, kills or starts one of its peers',
+    summary: 'cuts, slows or heals links of a demo, or stops, kills or starts one of its peers',
+    args: [FAULT],
+    output: ({ reply, demo }) => reply(demo),
     access: 'admin',
-    touches: 'everything',
+    resource: 'everything',
     http: { method: 'POST', path: '/fault' },
-    run: async ({ service }, [fault]) => ({
-      value: await service.diagnostics.monitor.injectFault(await parseFault(fault)),
+    handler: async ({ service }, [fault]) => ({
+      value: await service.diagnostics.monitor.injectFault(fault),
     }),
-  },
-] as const satisfies readonly Operation[];
+  }),
+];

@@ -1,17 +1,63 @@
+import * as z from 'zod';
 import { RumeurError } from '../../model/base/errors.js';
-import { runInvalidate } from '../kv/writes/bulk-delete.js';
-import { checkKey, encodeRaw, encodeValue } from '../../contract/values.js';
-import { bucketOf } from '../kv/handlers.js';
-import type { Handler } from '../../contract/operation.js';
+import { KEY, NEW_KEY, VALUE } from '../../contract/arguments.js';
+import { pickOptions } from '../../contract/options.js';
+import type { Argument } from '../../contract/parameters.js';
+import { defineOperation, type Operation } from '../operation.js';
+import { defineStopOperation, getSubscriptions } from '../watch/operations.js';
 
-export const publish: Handler = ({ service, limits }, [topic, message], { raw = false }) => {
-  checkKey(topic, limits);
-  if (message === undefined)
-    throw new RumeurError('VALUE_INVALID', 'a message is JSON or bytes, not undefined');
-  service.pubsub.publish(topic, raw ? encodeRaw(message, limits) : encodeValue(message, limits));
-  return { value: null };
+const TOPIC: Argument<string> = { ...NEW_KEY, name: 'topic', example: 'orders.new' };
+
+const PATTERN: Argument<string> = {
+  ...KEY,
+  name: 'pattern',
+  description: '`*` stands for any characters',
+  example: 'orders.*',
 };
 
-export const invalidate: Handler = async ({ service, pass }, _args, options) => ({
-  value: { count: await runInvalidate(service, bucketOf(options), options, pass.callerId) },
-});
+const MESSAGE: Argument<string> = {
+  ...VALUE,
+  name: 'message',
+  description: 'any JSON, or bytes',
+  example: { id: 42 },
+  parse: (given, context, options) => {
+    if (given !== undefined) return VALUE.parse(given, context, options);
+    throw new RumeurError('VALUE_INVALID', 'a message is JSON or bytes, not undefined');
+  },
+};
+
+export const PUBSUB_OPERATIONS: readonly Operation[] = [
+  defineOperation({
+    name: 'publish',
+    summary: 'tells whoever listens to a topic now, at any peer; nothing is kept',
+    args: [TOPIC, MESSAGE],
+    options: pickOptions('raw'),
+    output: ({ reply }) => reply(z.null()),
+    access: 'write',
+    resource: 'topic',
+    http: { method: 'POST', path: '/topics/{topic}' },
+    handler: ({ service }, [topic, message]) => {
+      service.pubsub.publish(topic, message);
+      return { value: null };
+    },
+  }),
+  defineOperation({
+    name: 'subscribe',
+    summary: 'tells what is published to the topics that a pattern means, in events `message`',
+    args: [PATTERN],
+    options: pickOptions('raw'),
+    output: ({ reply }) => reply(z.strictObject({ id: z.string() })),
+    access: 'read',
+    resource: 'topics',
+    httpStream: {
+      operationId: 'subscribe',
+      summary: 'tells what is published from now on to the topics that a pattern means, without an end',
+      path: '/topics/{pattern}',
+      items: 'messages',
+    },
+    handler: (caller, [pattern], { raw = false }) => ({
+      value: { id: getSubscriptions(caller).subscribe(pattern, raw) },
+    }),
+  }),
+  defineStopOperation('unsubscribe', 'ends a subscription'),
+];

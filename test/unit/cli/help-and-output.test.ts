@@ -9,7 +9,7 @@ import { COMMANDS, commandEntries } from '../../../cli/command-registry.js';
 import { shownSeconds } from '../../../cli/import-export/progress.js';
 import { formatOf } from '../../../cli/import-export/files.js';
 import type { PeerId } from '../../../src/model/base/ids.js';
-import { OPERATIONS } from '../../../src/services/operation-table.js';
+import { OPERATIONS } from '../../../src/services/dispatcher.js';
 import type { Status } from '../../../src/contract/types/status.js';
 
 describe('help', () => {
@@ -17,7 +17,7 @@ describe('help', () => {
     const help = (await helpText(undefined)).replaceAll(/\s+/g, ' ');
     for (const [name, { aliases, summary }] of commandEntries()) {
       expect(help).toContain([name, ...aliases].join('|'));
-      expect(help).toContain(summary ?? OPERATIONS.find((operation) => operation.name === name)?.about);
+      expect(help).toContain(summary ?? OPERATIONS.find((operation) => operation.name === name)?.summary);
     }
     expect(help).toContain('Usage: rumeur <config> <command> [arguments]');
   });

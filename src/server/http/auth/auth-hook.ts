@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import type { Pass } from '../../../contract/operation.js';
+import type { Pass } from '../../../services/dispatcher.js';
 import type { Services } from '../../../services/services.js';
 
 /** What stands before the HTTP API of a secure peer. */

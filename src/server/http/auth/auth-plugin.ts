@@ -95,9 +95,8 @@ export class HttpReception implements Reception {
     const needs = pass.check(wish, service);
     // It has left while the framework was loaded, and would never give back what it takes.
     if (reply.raw.destroyed) return void reply.hijack();
-    if (wish.act.name === 'watch' || wish.act.name === 'subscribe')
-      reply.raw.once('close', pass.take('watches'));
-    // Streams, metrics and the monitor's status are answered without `perform`.
+    if ('httpStream' in wish.act) reply.raw.once('close', pass.take('watches'));
+    // Endless streams and metrics do not pass through the dispatcher, so they are audited here.
     if (method === 'GET')
       reply.raw.once('close', () => {
         const { statusCode } = reply.raw;

@@ -1,8 +1,7 @@
 import type { FastifyRequest } from 'fastify';
-import { findEvent } from '../../socketio/table.js';
+import type { OperationSpec } from '../../../contract/operation.js';
 import { type Asked, optionsOf, subjectOf } from '../request.js';
-import { FEED_OPTIONS } from '../changes.js';
-import { find, pathOf, PATHS } from '../routes.js';
+import { find, pathOf, PATHS, STREAMS } from '../routes.js';
 import { patternOf } from '../topics.js';
 import type { Wish } from '../../../services/auth/permissions.js';
 
@@ -17,6 +16,14 @@ const ofTable: WishOf = (request, method) => {
   return { act: operation, subject, options: optionsOf(operation, query) };
 };
 
+const ofStream =
+  (act: OperationSpec): WishOf =>
+  (request) => ({
+    act,
+    subject: act.args.length === 0 ? undefined : patternOf(request),
+    options: optionsOf(act, (request as Asked).query),
+  });
+
 const forAnybody: WishOf = () => undefined;
 
 export const DESCRIPTIONS: readonly string[] = ['GET /docs', 'GET /openapi.json', 'GET /asyncapi.json'];
@@ -24,14 +31,9 @@ export const DESCRIPTIONS: readonly string[] = ['GET /docs', 'GET /openapi.json'
 /** All routes of a secure peer. With one that is missing here it does not speak HTTP at all. */
 export const WISHES: Readonly<Record<string, WishOf>> = {
   ...Object.fromEntries(PATHS.map(({ method, url }) => [`${method} ${url}`, ofTable])),
-  'GET /changes': (request) => ({
-    act: findEvent('watch'),
-    subject: undefined,
-    options: optionsOf({ options: FEED_OPTIONS }, (request as Asked).query),
-  }),
-  'GET /topics/*': (request) => ({ act: findEvent('subscribe'), subject: patternOf(request), options: {} }),
+  ...Object.fromEntries(STREAMS.map(({ url, operation }) => [`GET ${url}`, ofStream(operation)])),
   'GET /metrics': () => ({
-    act: { name: 'metrics', access: 'read', touches: 'cluster' },
+    act: { name: 'metrics', access: 'read', resource: 'cluster' },
     subject: undefined,
     options: {},
   }),

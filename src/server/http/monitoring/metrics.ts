@@ -5,7 +5,7 @@ import type { TableUsage } from '../../../model/base/table-registry.js';
 import type { Leadership } from '../../../model/consensus/leadership.js';
 import { MEMORY_STATES } from '../../../model/memory-state.js';
 import type { DiskSpace } from '../../../runtime/disk-recovery.js';
-import type { Meter } from '../../../services/meter.js';
+import type { Dispatcher } from '../../../services/dispatcher.js';
 import type { PeerInfo, PeerSync, Status } from '../../../contract/types/status.js';
 import type { Services } from '../../../services/services.js';
 import type { Percentiles } from '../../../contract/types/latency.js';
@@ -231,7 +231,7 @@ export function addMetrics(app: FastifyInstance, service: Services, options: Met
 }
 
 export interface MetricsOptions {
-  readonly meter: Meter;
+  readonly meter: Dispatcher['meter'];
   /** Asks the file system with the data how much is left on it. */
   readonly room: () => Promise<DiskSpace | undefined>;
   /** Returns the usage of every registered table. */

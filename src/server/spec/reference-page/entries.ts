@@ -1,9 +1,7 @@
 import { asyncApi } from '../asyncapi.js';
-import { EVENTS } from '../../socketio/table.js';
-import { type ArgumentName, ARGUMENTS } from '../../../contract/schemas/arguments.js';
-import { type BucketOf, exampleCall } from '../../../contract/schemas/examples.js';
-import type { Signature } from '../../../contract/operation.js';
-import { OPTIONS, type Schema } from '../../../contract/options.js';
+import { OPERATIONS } from '../../../services/dispatcher.js';
+import { type BucketOf, exampleCall } from '../examples.js';
+import { formatUsage, type Signature } from '../../../contract/operation.js';
 import { type DescribedRequest, openApi } from '../openapi.js';
 import { shapeOf } from './shape.js';
 
@@ -52,8 +50,8 @@ export function entriesOf(url: string, bucketOf: BucketOf): Entry[] {
     example: curlOf(request, url),
   });
   const { schemas } = asyncApi(url, bucketOf).components;
-  const events = EVENTS.map((event): Entry => {
-    const { name, about, access: tag } = event;
+  const events = OPERATIONS.map((event): Entry => {
+    const { name, summary: about, access: tag } = event;
     const request = requests.find(({ operationId }) => operationId === name);
     const answer = (schemas[`${name}Answer`] as { properties: { value: object } }).properties.value;
     const call = [name, ...exampleCall(event, bucketOf)].map((one) => JSON.stringify(one)).join(', ');
@@ -79,24 +77,18 @@ export function entriesOf(url: string, bucketOf: BucketOf): Entry[] {
   ];
 }
 
-const namesOf = ({ args, optional }: Signature): ArgumentName[] =>
-  optional ? [...args, optional] : [...args];
-
 /** How an event is written, with all of its options: `get(key, { bucket, raw })`. */
 function formOf(event: Signature): string {
-  const { name, args, optional, options } = event;
-  const words = [
-    ...args,
-    ...(optional ? [`${optional}?`] : []),
-    ...(options.length > 0 ? [`{ ${options.join(', ')} }`] : []),
-  ];
-  return `${name}(${words.join(', ')})`;
+  const names = Object.keys(event.options);
+  return formatUsage(event, names.length > 0 ? [`{ ${names.join(', ')} }`] : []);
 }
 
 function detailsOf(event: Signature, request: Request | undefined): Detail[] {
-  const textOf = ({ description = '' }: Schema): string => description;
-  const args = namesOf(event).map((name) => ({ name, text: textOf(ARGUMENTS[name]) }));
-  const options: Detail[] = event.options.map((name) => ({ name, text: textOf(OPTIONS[name]) }));
+  const args = event.args.map(({ name, description }) => ({ name, text: description }));
+  const options = Object.entries(event.options).map(([name, { description }]): Detail => ({
+    name,
+    text: description,
+  }));
   if (!request) return [...args, ...options];
   const parameters: Detail[] = request.parameters
     .filter(({ name }) => !args.some((one) => one.name === name))
@@ -116,8 +108,9 @@ function curlOf({ method, path, parameters, requestBody }: Request, url: string)
   let place = path;
   for (const { name, in: where, example } of parameters) {
     if (example === undefined) continue;
-    if (where === 'path') place = place.replace(`{${name}}`, encodeURI(String(example)));
-    else query.set(name, String(example));
+    const text = (example as string | readonly string[]).toString();
+    if (where === 'path') place = place.replace(`{${name}}`, encodeURI(text));
+    else query.set(name, text);
   }
   const body = requestBody?.content['application/json']?.example;
   return [

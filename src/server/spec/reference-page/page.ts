@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import { VERSION } from '../../../runtime/version.js';
-import type { BucketOf } from '../../../contract/schemas/examples.js';
+import type { BucketOf } from '../examples.js';
 import { formatConnectCall } from './connect-call.js';
 import { type Detail, type Door, entriesOf, type Entry } from './entries.js';
 import { Html, markup, prose } from './html.js';

@@ -1,6 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { invalidate } from '../../../../src/services/pubsub/operations.js';
-import type { Caller } from '../../../../src/contract/operation.js';
+import { type Caller, findOperation } from '../../../../src/services/dispatcher.js';
 
 /** Returns the caller to whose share the operation charges an invalidation. */
 async function findChargedCaller(callerId: string | undefined): Promise<unknown> {
@@ -12,7 +11,7 @@ async function findChargedCaller(callerId: string | undefined): Promise<unknown>
     },
   };
   const pass = { identity: { name: null }, callerId };
-  await invalidate({ service, pass } as unknown as Caller, [], { tag: 'user:7' });
+  await findOperation('invalidate').run({ service, pass } as unknown as Caller, [], { tag: 'user:7' });
   return charged;
 }
 

@@ -1,0 +1,10 @@
+/* Limits of the API that clients need too. This file must not import Zod. */
+
+export const DEFAULT_PAGE_ROWS = 1000;
+export const MAX_PAGE_ROWS = 10_000;
+/** A page of entries ends early at this size. */
+export const MAX_PAGE_BYTES = 8 * 2 ** 20;
+/** Ten years. */
+export const MAX_TTL_MS = 10 * 365 * 86_400_000;
+/** Items of one list argument, such as a batch. So many block the event loop for a few milliseconds. */
+export const MAX_LIST = 1000;

@@ -1,0 +1,194 @@
+/**
+ * Arguments and options of operations. Each has a Zod schema, from which its type, its validation, its error
+ * message and its JSON Schema derive. A schema is built on first use, which keeps start-up fast.
+ */
+import * as z from 'zod';
+import { RumeurError } from '../model/base/errors.js';
+import { describe, type ValueLimits } from './json.js';
+import type { RawOption, ValueCodec } from './json-text.js';
+import { MAX_LIST } from './limits.js';
+import { didYouMean, quote } from './suggest.js';
+
+export interface Parameter<T = unknown> {
+  readonly description: string;
+  readonly schema: () => z.ZodType<T>;
+  /** Shown in the reference docs. Every argument has one. */
+  readonly example?: unknown;
+}
+
+/** A member of the options object that follows the arguments. */
+export interface Option<T = unknown> extends Parameter<T> {
+  /** Over HTTP the flag needs `=true`, so that `?all=$UNSET` deletes nothing. */
+  readonly destructive?: true;
+  /** Over HTTP one query parameter may hold several items, separated by commas. */
+  readonly commaSeparated?: true;
+}
+
+export type OptionSet = Readonly<Record<string, Option>>;
+
+/** The options object that matches an `OptionSet`. */
+export type InferOptions<S extends OptionSet> = {
+  readonly [K in keyof S]?: S[K] extends Option<infer T> ? T : never;
+};
+
+/** What the parser of an argument needs to know about the caller. */
+export interface ParseContext {
+  readonly limits: ValueLimits;
+  readonly codec: ValueCodec;
+}
+
+/** A positional argument. `T` is what the handler receives. */
+export interface Argument<T = unknown> extends Parameter {
+  /** The name in usage lines and error messages. */
+  readonly name: string;
+  /** Only the last argument may be optional, and it must not be an object. */
+  readonly optional?: true;
+  /** The audit log omits it. */
+  readonly secret?: true;
+  /** The HTTP body is this argument, as a value or a list of changes whose digits are preserved. */
+  readonly httpBody?: 'value' | 'changes';
+  /** Validates and converts the argument. @throws RumeurError */
+  readonly parse: (given: unknown, context: ParseContext, options: RawOption) => T;
+}
+
+function memoize<T>(build: () => T): () => T {
+  let built: T | undefined;
+  return () => (built ??= build());
+}
+
+export const defineOption = <T>(
+  description: string,
+  schema: () => z.ZodType<T>,
+  more?: Pick<Option, 'example' | 'destructive' | 'commaSeparated'>,
+): Option<T> => ({ description, schema: memoize(schema), ...more });
+
+export const textOption = (description: string, example?: string): Option<string> =>
+  defineOption(description, () => z.string(), { example });
+
+export const flagOption = (description: string, more?: Pick<Option, 'destructive'>): Option<boolean> =>
+  defineOption(description, () => z.boolean(), more);
+
+export const integerOption = (description: string, min: number, max: number): Option<number> =>
+  defineOption(description, () => z.int().min(min).max(max));
+
+/** A string of 1 to `max` UTF-16 units. Zod's `max` alone counts code points. */
+export const boundedString = (max: number): z.ZodString =>
+  z
+    .string()
+    .min(1)
+    .max(max)
+    .refine((text) => text.length <= max);
+
+interface ArgumentDefinition<T> extends Omit<Argument, 'parse' | 'schema'> {
+  readonly schema: () => z.ZodType<T>;
+  /** What the error message says the argument must be. Default: derived from the schema. */
+  readonly expected?: string;
+  readonly hint?: string;
+}
+
+/** Defines an argument that its schema validates. An invalid one fails with `ARGUMENT_INVALID`. */
+export function defineArgument<T>({
+  expected,
+  hint,
+  ...definition
+}: ArgumentDefinition<T>): Omit<Argument, 'parse'> & { readonly parse: (given: unknown) => T } {
+  const argument = { ...definition, schema: memoize(definition.schema) };
+  const parse = (given: unknown): T => {
+    if (accepts(argument, given)) return given as T;
+    const schema = toJsonSchema(argument);
+    const problem = `must be ${expected ?? describeSchema(schema)}, not ${describeGiven(schema, given)}`;
+    throw invalidArgument(`argument ${argument.name} ${problem}`, hint);
+  };
+  return { ...argument, parse };
+}
+
+export const invalidArgument = (message: string, hint?: string): RumeurError =>
+  new RumeurError('ARGUMENT_INVALID', message, hint === undefined ? {} : { hint });
+
+/** Zod reports every bad item of a list, so an oversized list is rejected before Zod sees it. */
+const accepts = ({ schema }: Parameter, value: unknown): boolean =>
+  !(Array.isArray(value) && value.length > MAX_LIST) && schema().safeParse(value).success;
+
+/**
+ * Validates one option.
+ * @param known the options of the operation
+ * @param createError builds the error from the problem and a hint
+ */
+export function checkOption(
+  known: OptionSet,
+  name: string,
+  value: unknown,
+  createError: (problem: string, hint?: string) => RumeurError = invalidArgument,
+): void {
+  const option = Object.hasOwn(known, name) ? known[name] : undefined;
+  if (option === undefined) {
+    const names = Object.keys(known);
+    const list = names.length === 0 ? 'it takes none' : `it takes ${names.join(', ')}`;
+    throw createError(`there is no option ${quote(name)}`, didYouMean(name, names, list));
+  }
+  if (accepts(option, value)) return;
+  const schema = toJsonSchema(option);
+  throw createError(`option ${name} is ${describeGiven(schema, value)}, not ${describeSchema(schema)}`);
+}
+
+/** The part of JSON Schema that parameters use. */
+export interface JsonSchema {
+  readonly type?: string | readonly string[];
+  readonly anyOf?: readonly JsonSchema[];
+  readonly oneOf?: readonly JsonSchema[];
+  readonly enum?: readonly unknown[];
+  readonly minimum?: number;
+  readonly maximum?: number;
+  readonly minLength?: number;
+  readonly maxLength?: number;
+  readonly items?: JsonSchema;
+  readonly minItems?: number;
+  readonly maxItems?: number;
+  readonly properties?: Readonly<Record<string, JsonSchema>>;
+  readonly required?: readonly string[];
+  readonly additionalProperties?: false;
+  readonly description?: string;
+  readonly examples?: readonly unknown[];
+}
+
+const jsonSchemas = new WeakMap<Parameter, JsonSchema>();
+
+/** Returns the JSON Schema of a parameter, with its description and example. The result is cached. */
+export function toJsonSchema(parameter: Parameter): JsonSchema {
+  let schema = jsonSchemas.get(parameter);
+  if (schema) return schema;
+  const { description, example } = parameter;
+  const generated = { ...z.toJSONSchema(parameter.schema()) };
+  delete generated.$schema;
+  schema = { ...generated, description, ...(example !== undefined && { examples: [example] }) } as JsonSchema;
+  jsonSchemas.set(parameter, schema);
+  return schema;
+}
+
+/** Returns whether a schema, or one of its alternatives, has this JSON type. */
+export const allowsType = ({ type, anyOf = [] }: JsonSchema, wanted: string): boolean =>
+  type === wanted ||
+  (typeof type === 'object' && type.includes(wanted)) ||
+  anyOf.some((one) => allowsType(one, wanted));
+
+function describeSchema(schema: JsonSchema): string {
+  const { type = '', anyOf, minimum, maximum, maxLength, items = {}, maxItems } = schema;
+  if (anyOf) return anyOf.map(describeSchema).join(' or ');
+  if (schema.enum) return schema.enum.join(' or ');
+  if (typeof type === 'object') return type.map((one) => describeSchema({ type: one })).join(' or ');
+  if (type === 'integer') return `a whole number from ${minimum} to ${maximum}`;
+  if (type === 'array') return `a list of at most ${maxItems}, each ${describeSchema(items)}`;
+  if (type !== 'string') return type === 'boolean' ? 'true or false' : type;
+  return maxLength === undefined ? 'a string' : `a string of 1 to ${maxLength} characters`;
+}
+
+/** Shows a short value of the right type. Of any other value it names only the type. */
+function describeGiven(schema: JsonSchema, value: unknown): string {
+  if (typeof value === 'number') return String(value);
+  // A list of anything but strings may be nested too deeply to serialise.
+  const canShow = Array.isArray(value)
+    ? allowsType(schema, 'array') && value.every((item) => typeof item === 'string')
+    : typeof value === 'string' && allowsType(schema, 'string');
+  const text = canShow ? JSON.stringify(value) : '';
+  return text !== '' && text.length <= 50 ? text : describe(value);
+}

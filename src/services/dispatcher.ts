@@ -1,0 +1,111 @@
+/**
+ * The one entry point to the operations, for Socket.IO, HTTP and the embedded library.
+ *
+ * The dispatcher validates the options, authorizes the caller, parses the arguments and runs the handler.
+ * Arguments are parsed after authorization, so the peer encodes no values for an unauthorized caller. The
+ * meter records the outcome of everything after validation, including a rejection by the authorizer.
+ *
+ * A call that needs no I/O returns or throws synchronously. Nothing is serialised.
+ */
+import { RumeurError } from '../model/base/errors.js';
+import { describe, type ValueLimits } from '../contract/json.js';
+import { WIRE_CODEC } from '../contract/json-text.js';
+import { createUsageError, type Reply, type Signature } from '../contract/operation.js';
+import type { Options } from '../contract/options.js';
+import { checkOption } from '../contract/parameters.js';
+import { didYouMean, quote } from '../contract/suggest.js';
+import { FREE_PASS } from './auth/allow-all.js';
+import { AUTH_OPERATIONS } from './auth/operations.js';
+import { CLUSTER_OPERATIONS } from './cluster/operations.js';
+import { CONSENSUS_OPERATIONS } from './consensus/operations.js';
+import { DIAGNOSTICS_OPERATIONS } from './diagnostics/operations.js';
+import { KV_OPERATIONS } from './kv/operations.js';
+import { Meter } from './meter.js';
+import type { Caller, Operation } from './operation.js';
+import { PUBSUB_OPERATIONS } from './pubsub/operations.js';
+import type { Services } from './services.js';
+import type { Soon } from '../contract/maybe-promise.js';
+import { STATUS_OPERATIONS } from './status/operations.js';
+import { WATCH_OPERATIONS } from './watch/operations.js';
+
+export type { Caller, Operation, Pass, RowsReply } from './operation.js';
+
+/** All operations, in the order of the reference docs. */
+export const OPERATIONS: readonly Operation[] = [
+  ...KV_OPERATIONS,
+  ...WATCH_OPERATIONS,
+  ...PUBSUB_OPERATIONS,
+  ...CLUSTER_OPERATIONS,
+  ...STATUS_OPERATIONS,
+  ...AUTH_OPERATIONS,
+  ...DIAGNOSTICS_OPERATIONS,
+  ...CONSENSUS_OPERATIONS,
+];
+
+const BY_NAME: ReadonlyMap<unknown, Operation> = new Map(OPERATIONS.map((one) => [one.name, one]));
+
+/** @throws `EVENT_UNKNOWN` */
+export function findOperation(name: unknown): Operation {
+  const operation = BY_NAME.get(name);
+  if (operation !== undefined) return operation;
+  const names = OPERATIONS.map((one) => one.name);
+  const known = `the events are ${names.join(', ')}`;
+  if (typeof name !== 'string')
+    throw new RumeurError('EVENT_UNKNOWN', 'an event has a name, a string', { hint: known });
+  throw new RumeurError('EVENT_UNKNOWN', `there is no event ${quote(name)}`, {
+    hint: didYouMean(name, names, known),
+  });
+}
+
+const NO_OPTIONS: Options = Object.freeze({});
+
+/**
+ * Validates the options of a call and returns the same object. An option that is `undefined` counts as absent.
+ * @param signal the caller's own signal, which the options may hold as `signal`
+ * @throws `ARGUMENT_INVALID`
+ */
+export function validateOptions(signature: Signature, given: unknown, signal?: AbortSignal): Options {
+  if (given === undefined) return NO_OPTIONS;
+  if (typeof given !== 'object' || given === null || Array.isArray(given)) {
+    const hint = 'after the arguments comes an object, or nothing';
+    throw createUsageError(signature, `options is ${describe(given)}`, hint);
+  }
+  for (const name in given) {
+    const value = (given as Record<string, unknown>)[name];
+    if (value === undefined || (name === 'signal' && value === signal)) continue;
+    checkOption(signature.options, name, value, (problem, hint) =>
+      createUsageError(signature, problem, hint),
+    );
+  }
+  return given;
+}
+
+export class Dispatcher {
+  /** Measures the requests of network clients. */
+  readonly meter = new Meter();
+  /** A caller with all permissions and no quotas. Other callers are copies of it with members replaced. */
+  readonly defaultCaller: Caller;
+
+  constructor(service: Services, limits: ValueLimits) {
+    this.defaultCaller = {
+      service,
+      limits,
+      codec: WIRE_CODEC,
+      pass: FREE_PASS,
+      write: (bucket, ops, options) => service.kv.write(bucket, ops, options),
+      underWay: (_bytes, write) => write(),
+    };
+  }
+
+  /** Runs an operation for a network client. @throws RumeurError, or rejects with one */
+  dispatch(caller: Caller, operation: Operation, args: readonly unknown[], given?: unknown): Soon<Reply> {
+    const options = validateOptions(operation, given);
+    return this.meter.run(operation.name, () => caller.pass.perform(operation, caller, args, options));
+  }
+
+  /** Runs an operation for the embedded library. The request metrics do not count it. Errors as `dispatch`. */
+  call(name: string, args: readonly unknown[], given?: unknown, caller = this.defaultCaller): Soon<Reply> {
+    const operation = findOperation(name);
+    return caller.pass.perform(operation, caller, args, validateOptions(operation, given, caller.signal));
+  }
+}

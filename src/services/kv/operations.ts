@@ -1,0 +1,394 @@
+import * as z from 'zod';
+import { RumeurError } from '../../model/base/errors.js';
+import { originIn } from '../../model/vector/dot.js';
+import {
+  AMOUNT,
+  CHANGES,
+  checkMember,
+  KEY,
+  MEMBERS,
+  NEW_KEY,
+  NEW_MEMBERS,
+  PAIRS,
+  rangeIn,
+  termsIn,
+  VALUE,
+  withIdempotencyKey,
+} from '../../contract/arguments.js';
+import { DEFAULT_PAGE_ROWS, MAX_PAGE_BYTES } from '../../contract/limits.js';
+import { soon } from '../../contract/maybe-promise.js';
+import type { Reply } from '../../contract/operation.js';
+import { getBucket, type Options, pickOptions } from '../../contract/options.js';
+import { bucketsFor } from '../auth/allow-all.js';
+import { readAt } from '../consensus/linearizable-read.js';
+import { type Caller, defineOperation, type Operation, type RowsReply } from '../operation.js';
+import type { Page, Row, WriteResult } from '../../contract/types/rows.js';
+import type { Soon } from '../../contract/maybe-promise.js';
+import type { WriteOp } from '../../model/write-op.js';
+import { runInvalidate } from './writes/bulk-delete.js';
+import { clearRange } from './writes/clear.js';
+import { allWithQuorum, withQuorum } from './writes/quorum.js';
+
+const RANGE = ['prefix', 'from', 'to'] as const;
+const PAGE = [...RANGE, 'after', 'reverse', 'limit'] as const;
+const COMMIT = ['idempotencyKey', 'acks', 'timeoutMs'] as const;
+
+const NOT_FOUND: Reply = { value: null, found: false };
+
+const defineCounterOperation = (name: string, summary: string, sign: 1 | -1): Operation =>
+  defineOperation({
+    name,
+    summary,
+    args: [NEW_KEY, AMOUNT],
+    options: pickOptions('bucket', 'ttlMs', 'expiresAt', ...COMMIT),
+    output: ({ reply, written, ackedBy }) => reply(z.strictObject({ value: z.int(), ...written, ackedBy })),
+    access: 'write',
+    resource: 'content',
+    policies: ['counter', 'leader'],
+    http: { method: 'POST', path: `/key/{key}/${name}` },
+    handler: async (caller, [key, by = 1], options) => {
+      const [{ service }, bucket] = [caller, getBucket(options)];
+      const result = await caller.underWay(key.length, () =>
+        service.kv.increment(bucket, key, sign * by, options),
+      );
+      return { value: await withQuorum(service.kv, bucket, key, result, options) };
+    },
+  });
+
+export const KV_OPERATIONS: readonly Operation[] = [
+  defineOperation({
+    name: 'get',
+    summary: 'reads a value',
+    args: [KEY],
+    options: pickOptions('bucket', 'raw', 'siblings', 'consistency'),
+    output: ({ lookup, value }) => lookup(value),
+    access: 'read',
+    resource: 'key',
+    handler: (caller, [key], options) =>
+      readAt(caller.service.kv, options, () => readValue(caller, key, options)),
+  }),
+  defineOperation({
+    name: 'set',
+    summary: 'writes a value',
+    args: [NEW_KEY, VALUE],
+    options: pickOptions('bucket', 'raw', 'context', 'ifVersion', 'ttlMs', 'tags', ...COMMIT),
+    output: ({ reply, written, ackedBy }) => reply(z.strictObject({ ...written, ackedBy })),
+    access: 'write',
+    resource: 'key',
+    http: { method: 'PUT', path: '/key/{key}', echoesValue: true },
+    handler: (caller, [key, value], options) =>
+      writeOne(caller, { key, value, ...termsIn(options) }, options, toWritten),
+  }),
+  defineOperation({
+    name: 'delete',
+    summary: 'deletes a key',
+    args: [KEY],
+    options: pickOptions('bucket', 'context', 'ifVersion', ...COMMIT),
+    output: ({ reply, changed, ackedBy }) => reply(z.strictObject({ ...changed, ackedBy })),
+    access: 'write',
+    resource: 'key',
+    http: { method: 'DELETE', path: '/key/{key}' },
+    handler: (caller, [key], options) => writeOne(caller, { key, value: null, ...termsIn(options) }, options),
+  }),
+  defineOperation({
+    name: 'touch',
+    summary: 'gives a value a new time to live; without one it stays',
+    args: [KEY],
+    options: pickOptions('bucket', 'ttlMs'),
+    output: ({ reply, changed }) => reply(z.strictObject(changed)),
+    access: 'write',
+    resource: 'content',
+    http: { method: 'POST', path: '/key/{key}/touch' },
+    handler: (caller, [key], options) => writeOne(caller, { key, touch: true, ...termsIn(options) }, options),
+  }),
+  defineOperation({
+    name: 'entry',
+    summary: 'reads a value with the version and timestamp of the write that it came from',
+    args: [KEY],
+    options: pickOptions('bucket', 'raw', 'siblings', 'consistency'),
+    output: ({ lookup, row, siblings }) => lookup(z.union([row, siblings]).nullable()),
+    access: 'read',
+    resource: 'key',
+    http: {
+      method: 'GET',
+      path: '/key/{key}',
+      sendsEntry: true,
+      output: ({ row, nodeRole, siblings }) => z.union([row.extend({ nodeRole }), siblings]),
+    },
+    handler: (caller, [key], options) =>
+      readAt(caller.service.kv, options, () => readEntry(caller, key, options)),
+  }),
+  defineOperation({
+    name: 'setMany',
+    summary: 'writes up to 1,000 values in one commit',
+    args: [PAIRS],
+    options: pickOptions('bucket', 'raw', ...COMMIT),
+    output: ({ reply, count }) => reply(z.strictObject({ count })),
+    access: 'write',
+    resource: 'keyList',
+    handler: (caller, [ops], options) => writeAll(caller, ops, options),
+  }),
+  defineOperation({
+    name: 'batch',
+    summary: 'writes and deletes up to 1,000 keys in one commit: all of them or none',
+    args: [CHANGES],
+    options: pickOptions('bucket', 'raw', ...COMMIT),
+    output: ({ reply, count }) => reply(z.strictObject({ count })),
+    access: 'write',
+    resource: 'keyList',
+    http: { method: 'POST', path: '/batch' },
+    handler: (caller, [ops], options) => writeAll(caller, ops, options),
+  }),
+  defineOperation({
+    name: 'keys',
+    summary: 'lists keys, in the order of their bytes',
+    options: pickOptions('bucket', ...PAGE, 'consistency'),
+    output: ({ page }) => page(z.string()),
+    access: 'read',
+    resource: 'range',
+    http: { method: 'GET', path: '/keys', list: 'keys' },
+    handler: (caller, _args, options) => readPage(caller, options, KEYS_ONLY),
+    ndjsonHandler: (caller, _args, options) => readAllPages(caller, options, KEYS_ONLY),
+  }),
+  defineOperation({
+    name: 'entries',
+    summary: 'lists keys with their values',
+    options: pickOptions('bucket', ...PAGE, 'conflicts', 'maxValueBytes', 'raw', 'consistency'),
+    output: ({ page, listedRow }) => page(listedRow),
+    access: 'read',
+    resource: 'range',
+    http: { method: 'GET', path: '/entries', list: 'entries' },
+    handler: (caller, _args, options) => readPage(caller, options, createEntryFormat(caller, options)),
+    ndjsonHandler: (caller, _args, options) =>
+      readAllPages(caller, options, createEntryFormat(caller, options)),
+  }),
+  defineOperation({
+    name: 'clear',
+    summary: 'deletes all keys with a prefix, or of a range, and tells how many',
+    options: pickOptions('bucket', ...RANGE, 'all', 'dryRun'),
+    output: ({ reply, count }) => reply(z.strictObject({ count })),
+    access: 'write',
+    resource: 'range',
+    http: { method: 'DELETE', path: '/keys' },
+    handler: async ({ service, signal }, _args, options) => ({
+      value: {
+        count: await clearRange(service.kv, getBucket(options), rangeIn(options), { ...options, signal }),
+      },
+    }),
+  }),
+  defineOperation({
+    name: 'invalidate',
+    summary:
+      'deletes all values with a tag, a prefix or a pattern, also those that are still on their way here',
+    options: pickOptions('bucket', 'tag', 'prefix', 'pattern', 'all', 'dryRun'),
+    output: ({ reply, count }) => reply(z.strictObject({ count })),
+    access: 'write',
+    resource: 'range',
+    policies: ['lww', 'leader'],
+    http: { method: 'POST', path: '/invalidate' },
+    handler: async ({ service, pass }, _args, options) => ({
+      value: { count: await runInvalidate(service, getBucket(options), options, pass.callerId) },
+    }),
+  }),
+  defineCounterOperation('incr', 'counts up, and tells the sum', 1),
+  defineCounterOperation('decr', 'counts down, and tells the sum', -1),
+  defineOperation({
+    name: 'sadd',
+    summary: 'adds members to a set',
+    args: [NEW_KEY, NEW_MEMBERS],
+    options: pickOptions('bucket', 'idempotencyKey'),
+    output: ({ reply, count }) => reply(z.strictObject({ added: count })),
+    access: 'write',
+    resource: 'content',
+    policies: ['set', 'leader'],
+    http: { method: 'POST', path: '/key/{key}/members' },
+    handler: async (caller, [key, members], options) => {
+      const write = (): Promise<number> =>
+        caller.service.kv.addMembers(getBucket(options), key, members, options.idempotencyKey);
+      return { value: { added: await caller.underWay(measureMembers(key, members), write) } };
+    },
+  }),
+  defineOperation({
+    name: 'srem',
+    summary: 'removes members from a set',
+    args: [KEY, MEMBERS],
+    options: pickOptions('bucket', 'idempotencyKey'),
+    output: ({ reply, count }) => reply(z.strictObject({ removed: count })),
+    access: 'write',
+    resource: 'content',
+    policies: ['set', 'leader'],
+    http: { method: 'POST', path: '/key/{key}/members/remove' },
+    handler: async (caller, [key, members], options) => {
+      const write = (): Promise<number> =>
+        caller.service.kv.removeMembers(getBucket(options), key, members, options.idempotencyKey);
+      return { value: { removed: await caller.underWay(measureMembers(key, members), write) } };
+    },
+  }),
+  defineOperation({
+    name: 'smembers',
+    summary: 'lists the members of a set',
+    args: [KEY],
+    options: pickOptions('bucket', 'after', 'limit', 'consistency'),
+    output: ({ page }) => page(z.string()),
+    access: 'read',
+    resource: 'key',
+    policies: ['set', 'leader'],
+    http: { method: 'GET', path: '/members/{key}', list: 'members' },
+    handler: ({ service }, [key], options) => {
+      const { after, limit = DEFAULT_PAGE_ROWS } = options;
+      if (after !== undefined) checkMember(after);
+      const range = after === undefined ? { limit } : { limit, after };
+      const page = readAt(service.kv, options, () => service.kv.members(getBucket(options), key, range));
+      return soon(page, (found) => toPageReply(found, (member) => member));
+    },
+  }),
+  defineOperation({
+    name: 'buckets',
+    summary: 'lists the buckets, their policies and how many keys they hold',
+    output: ({ reply, bucketInfo, policy }) =>
+      reply(z.record(z.string(), z.union([bucketInfo, z.strictObject({ policy })]))),
+    access: 'read',
+    resource: 'own',
+    http: { method: 'GET', path: '/buckets' },
+    handler: (caller) => ({ value: bucketsFor(caller) }),
+  }),
+];
+
+/** Socket.IO clients accept no more binary attachments in one message. */
+const MAX_ATTACHMENTS = 10;
+
+function readValue({ service, codec }: Caller, key: string, options: Options): Soon<Reply> {
+  if (options.siblings !== true) {
+    return soon(service.kv.read(getBucket(options), key), (text) =>
+      text === undefined ? NOT_FOUND : { value: codec.decode(text, options), found: true },
+    );
+  }
+  return soon(service.kv.siblings(getBucket(options), key), ({ values, context }) => {
+    const value = values.map((sibling) => codec.decode(sibling.value, options));
+    if (value.filter((one) => one instanceof Uint8Array).length > MAX_ATTACHMENTS) {
+      throw new RumeurError('VALUE_TOO_LARGE', `the key has more than ${MAX_ATTACHMENTS} binary siblings`, {
+        hint: 'read them with the library; a write without a context replaces them all',
+      });
+    }
+    return { value, context: context ?? null, found: value.length > 0 };
+  });
+}
+
+function readEntry({ service, codec }: Caller, key: string, options: Options): Soon<Reply> {
+  if (options.siblings !== true) {
+    return soon(service.kv.entry(getBucket(options), key), (row) =>
+      row === undefined
+        ? NOT_FOUND
+        : { value: { ...row, value: codec.decode(row.value, options) }, found: true },
+    );
+  }
+  return soon(service.kv.siblings(getBucket(options), key), ({ values, context }) => ({
+    value: {
+      key,
+      values: values.map(({ value, ...rest }) => ({ ...codec.decodeListed(value, options), ...rest })),
+    },
+    context: context ?? null,
+    found: values.length > 0,
+  }));
+}
+
+/** How the rows of a scan appear in the reply. */
+interface RowFormat {
+  readonly keysOnly: boolean;
+  readonly format: (row: Row) => unknown;
+}
+
+const KEYS_ONLY: RowFormat = { keysOnly: true, format: ({ key }) => key };
+
+function createEntryFormat({ service, codec }: Caller, options: Options): RowFormat {
+  // A scan has many rows and few writers.
+  const writers = new Map<string, string | undefined>();
+  const format = ({ key, value, ...rest }: Row): object => {
+    const origin = originIn(rest.version);
+    if (!writers.has(origin)) writers.set(origin, service.diagnostics.writerOf(origin));
+    return {
+      key,
+      ...(rest.omitted === undefined && codec.decodeListed(value, options)),
+      ...rest,
+      by: writers.get(origin),
+    };
+  };
+  return { keysOnly: false, format };
+}
+
+function readPage({ service }: Caller, options: Options, { keysOnly, format }: RowFormat): Soon<Reply> {
+  const { limit = DEFAULT_PAGE_ROWS, conflicts, maxValueBytes } = options;
+  const range = { ...rangeIn(options), limit, maxBytes: MAX_PAGE_BYTES, keysOnly, conflicts, maxValueBytes };
+  const page = readAt(service.kv, options, () => service.kv.scan(getBucket(options), range));
+  return soon(page, (found) => toPageReply(found, format));
+}
+
+function toPageReply<T>({ rows, after }: Page<T>, format: (row: T) => unknown): Reply {
+  const value = rows.map(format);
+  return after === undefined ? { value } : { value, more: true, after };
+}
+
+/** A stream reads small pages, because its client may never read them. */
+const MAX_STREAM_PAGE_BYTES = 2 ** 16;
+
+/** Reads the first page before it resolves, so that an invalid request fails before the response starts. */
+async function readAllPages(
+  { service }: Caller,
+  options: Options,
+  { keysOnly, format }: RowFormat,
+): Promise<RowsReply> {
+  const { conflicts, maxValueBytes } = options;
+  const range = { ...rangeIn(options), keysOnly, conflicts, maxValueBytes, maxBytes: MAX_STREAM_PAGE_BYTES };
+  let remaining = options.limit ?? Infinity;
+  const read = (after?: string): Soon<Page<Row>> =>
+    service.kv.scan(getBucket(options), {
+      ...range,
+      ...(after !== undefined && { after }),
+      limit: Math.min(DEFAULT_PAGE_ROWS, remaining),
+    });
+  const first = await readAt(service.kv, options, () => read());
+  async function* pages(): RowsReply['value'] {
+    for (let page = first; ; page = await read(page.after)) {
+      remaining -= page.rows.length;
+      if (page.rows.length > 0) yield page.rows.map(format);
+      if (page.after === undefined || remaining <= 0) return;
+    }
+  }
+  return { value: pages() };
+}
+
+type Shown = Omit<WriteResult, 'found'>;
+
+const toWritten = ({ version = '', timestamp = '' }: WriteResult): Shown => ({ version, timestamp });
+
+/** Writes one key. This is the hot path: without `acks` it adds a single promise to the write. */
+function writeOne(
+  caller: Caller,
+  op: WriteOp,
+  options: Options,
+  show?: (result: WriteResult) => Shown,
+): Promise<Reply> {
+  const bucket = getBucket(options);
+  return caller.write(bucket, [op], options).then((results) => {
+    const result = results[0];
+    if (result === undefined) throw new RumeurError('INTERNAL', 'the write returned no result');
+    const value = show ? show(result) : result;
+    if (options.acks === undefined) return { value };
+    return soon(withQuorum(caller.service.kv, bucket, op.key, value, options), (acked) => ({ value: acked }));
+  });
+}
+
+async function writeAll(caller: Caller, ops: readonly WriteOp[], options: Options): Promise<Reply> {
+  const bucket = getBucket(options);
+  // An empty batch still fails if the bucket is unknown.
+  if (ops.length === 0) await caller.service.kv.scan(bucket, { limit: 1, keysOnly: true });
+  const results =
+    ops.length === 0
+      ? []
+      : await caller.write(bucket, withIdempotencyKey(ops, options.idempotencyKey), options);
+  await allWithQuorum(caller.service.kv, bucket, ops, results, options);
+  return { value: { count: ops.length } };
+}
+
+const measureMembers = (key: string, members: readonly string[]): number =>
+  members.reduce((total, member) => total + key.length + member.length, 0);

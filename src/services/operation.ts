@@ -1,0 +1,110 @@
+/**
+ * How a feature defines an operation. Each feature lists its definitions in its `operations.ts`. The library,
+ * the Socket.IO events, the HTTP routes, OpenAPI, AsyncAPI and the reference docs derive from them.
+ */
+import type { RumeurError } from '../model/base/errors.js';
+import type { Access, Keys } from '../model/security/grant.js';
+import type { Identity, OperationSpec, Reply } from '../contract/operation.js';
+import type { Options } from '../contract/options.js';
+import type { Argument, InferOptions, OptionSet, ParseContext } from '../contract/parameters.js';
+import type { Services } from './services.js';
+import type { Soon } from '../contract/maybe-promise.js';
+import type { WriteOp } from '../model/write-op.js';
+import type { WriteResult } from '../contract/types/rows.js';
+
+/** The identity of a caller, and its permissions and quotas. */
+export interface Pass {
+  readonly identity: Identity;
+  /**
+   * Identifies the caller for fair shares: the id of its token, or one common id for anonymous clients.
+   * Absent if the caller has no limits.
+   */
+  readonly callerId?: string | undefined;
+  /** Returns whether the caller has this access. Every permission check ends here. */
+  may(access: Access, bucket: string, keys: Keys): boolean;
+  /** Counts one request against the rate limit. @throws `RATE_LIMITED` */
+  count(): void;
+  /** Authorizes, runs and audits an operation. @throws `UNAUTHENTICATED`, `FORBIDDEN`, `RATE_LIMITED` */
+  perform(operation: Operation, caller: Caller, args: readonly unknown[], options: Options): Soon<Reply>;
+  /** Starts a watch within the caller's quota, and returns its stop function. @throws `RATE_LIMITED` */
+  watch(begin: () => () => void, since?: string): () => void;
+  /** Removes from an error what the caller must not see. */
+  told(error: RumeurError): RumeurError;
+}
+
+/** The watches and subscriptions of one connection. The methods that start one return its id. */
+export interface Subscriptions {
+  start(bucket: string, prefix: string, raw: boolean): string;
+  follow(bucket: string, prefix: string, since: string, raw: boolean): string;
+  subscribe(pattern: string, raw: boolean): string;
+  /** Returns whether the id existed. */
+  stop(id: string): boolean;
+}
+
+/** What a handler knows about the client or program that calls it. */
+export interface Caller extends ParseContext {
+  readonly service: Services;
+  readonly pass: Pass;
+  /** Only callers with a connection have them. */
+  readonly watches?: Subscriptions;
+  /** Cancels the call. Only the embedded library has one. */
+  readonly signal?: AbortSignal | undefined;
+  /** Writes one commit, within the caller's limit of bytes in flight. @throws `OVERLOADED` */
+  write(bucket: string, ops: readonly WriteOp[], options?: Options): Promise<WriteResult[]>;
+  /** Runs any other write of this size within the same limit. */
+  underWay<T>(bytes: number, write: () => Promise<T>): Promise<T>;
+  /** Returns a signal that is aborted when the client can no longer receive the reply. */
+  disconnectSignal?(): AbortSignal;
+}
+
+export interface Operation extends OperationSpec {
+  /** Parses the arguments and calls the handler. The options must be valid. */
+  readonly run: (caller: Caller, args: readonly unknown[], options: Options) => Soon<Reply>;
+  /** The same operation with its `httpHandler`, or its `ndjsonHandler`. */
+  readonly httpVariant?: Operation;
+  readonly ndjsonVariant?: Operation;
+}
+
+type Handler<A extends readonly Argument[], O extends OptionSet, R = Reply> = (
+  caller: Caller,
+  args: { readonly [I in keyof A]: A[I] extends Argument<infer T> ? T : never },
+  options: InferOptions<O>,
+) => Soon<R>;
+
+/** The reply of an `ndjsonHandler`: pages of rows. */
+export interface RowsReply {
+  readonly value: AsyncIterable<readonly unknown[]>;
+}
+
+interface Definition<A extends readonly Argument[], O extends OptionSet> extends Omit<
+  OperationSpec,
+  'args' | 'options'
+> {
+  readonly args?: A;
+  readonly options?: O;
+  /** Receives parsed arguments and valid options. A read should return without a promise if it can. */
+  readonly handler: Handler<A, O>;
+  /** Replaces `handler` over HTTP. */
+  readonly httpHandler?: Handler<A, O>;
+  /** Replaces `handler` for an HTTP request that accepts NDJSON. */
+  readonly ndjsonHandler?: Handler<A, O, RowsReply>;
+}
+
+export function defineOperation<
+  const A extends readonly Argument[] = readonly [],
+  O extends OptionSet = Record<never, never>,
+>({ handler, httpHandler, ndjsonHandler, ...definition }: Definition<A, O>): Operation {
+  const spec: OperationSpec = { args: [], options: {}, ...definition };
+  const bind = (handle: Handler<A, O>): Operation => ({
+    ...spec,
+    run: (caller, given, options) => {
+      const args = spec.args.map((argument, i) => argument.parse(given[i], caller, options));
+      return handle(caller, args as Parameters<typeof handle>[1], options as InferOptions<O>);
+    },
+  });
+  return {
+    ...bind(handler),
+    ...(httpHandler && { httpVariant: bind(httpHandler) }),
+    ...(ndjsonHandler && { ndjsonVariant: bind(ndjsonHandler) }),
+  };
+}

@@ -1,0 +1,69 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import * as z from 'zod';
+import { RumeurError } from '../../model/base/errors.js';
+import { DEFAULT_BUCKET } from '../../model/base/ids.js';
+import { ALL_KEYS } from '../../model/security/grant.js';
+import { getBucket, pickOptions } from '../../contract/options.js';
+import { defineOperation, type Operation } from '../operation.js';
+import type { Services } from '../services.js';
+import { filterByBucket } from './status-bucket.js';
+
+const MAX_LISTED_KEYS = 1000;
+const LIST_KEYS_TIMEOUT_MS = 250;
+
+export const STATUS_OPERATIONS: readonly Operation[] = [
+  defineOperation({
+    name: 'status',
+    summary: 'tells how this peer and its cluster are: in sync, or how far behind whom',
+    options: pickOptions('bucket'),
+    output: ({ reply, status }) => reply(status),
+    access: 'read',
+    resource: 'cluster',
+    handler: ({ service }, _args, { bucket }) => ({ value: filterByBucket(service.status.status(), bucket) }),
+    // Over HTTP the status also has the fields that monitors of other stores look for.
+    http: {
+      method: 'GET',
+      path: '/status',
+      output: ({ status, nodeRole }) =>
+        status.extend({
+          nodeId: z.string().describe('the same as `name`'),
+          role: nodeRole,
+          term: z.int().exactOptional(),
+          leaderId: z.string().nullable().exactOptional().describe('the name of the leader, if it is known'),
+          totalKeys: z.int().describe('live keys of all buckets; of sets, members'),
+          keys: z.array(z.string()).describe('the first 1,000 keys of the bucket, if the caller can read it'),
+        }),
+    },
+    httpHandler: async ({ service, pass }, _args, options) => {
+      const listed = getBucket(options);
+      const keys = pass.may('read', listed, ALL_KEYS) ? await listKeys(service, listed) : [];
+      const status = filterByBucket(service.status.status(), options.bucket);
+      const buckets = Object.values(status.buckets);
+      const group = [status.buckets[DEFAULT_BUCKET], ...buckets].find((one) => one?.leadership)?.leadership;
+      return {
+        value: {
+          nodeId: status.name,
+          ...(group && { role: group.role, term: group.term, leaderId: group.leader?.name ?? null }),
+          ...status,
+          totalKeys: buckets.reduce((sum, one) => sum + one.keys, 0),
+          keys,
+        },
+      };
+    },
+  }),
+];
+
+/** Returns no keys if the read fails or is slow: the status matters most when the peer has a problem. */
+async function listKeys(service: Services, bucket: string): Promise<string[]> {
+  try {
+    const read = service.kv.scan(bucket, { limit: MAX_LISTED_KEYS, keysOnly: true });
+    const page =
+      read instanceof Promise
+        ? await Promise.race([read, sleep(LIST_KEYS_TIMEOUT_MS, undefined, { ref: false })])
+        : read;
+    return page?.rows.map(({ key }) => key) ?? [];
+  } catch (error) {
+    if (error instanceof RumeurError) return [];
+    throw error;
+  }
+}

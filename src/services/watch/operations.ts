@@ -1,0 +1,63 @@
+import * as z from 'zod';
+import { RumeurError } from '../../model/base/errors.js';
+import { getBucket, pickOptions } from '../../contract/options.js';
+import { defineArgument } from '../../contract/parameters.js';
+import { quote } from '../../contract/suggest.js';
+import { checkKeyPart } from '../../contract/values.js';
+import { type Caller, defineOperation, type Operation, type Subscriptions } from '../operation.js';
+
+const WATCH_ID = defineArgument({
+  name: 'id',
+  description: 'the id that `watch` or `subscribe` returned',
+  example: 'V1StGXR8_Z5jdHi6B-myT',
+  schema: () => z.string(),
+});
+
+export function getSubscriptions({ watches }: Caller): Subscriptions {
+  if (watches) return watches;
+  throw new RumeurError('INTERNAL', 'the operation needs a caller with a connection');
+}
+
+/** Defines an operation that ends a watch or a subscription. */
+export const defineStopOperation = (name: string, summary: string): Operation =>
+  defineOperation({
+    name,
+    summary,
+    args: [WATCH_ID],
+    output: ({ reply }) => reply(z.null()),
+    access: 'read',
+    resource: 'own',
+    handler: (caller, [id]) => {
+      if (getSubscriptions(caller).stop(id)) return { value: null };
+      throw new RumeurError('NOT_FOUND', `this connection has no watch or subscription ${quote(id)}`, {
+        hint: 'watches end with unwatch, with WATCH_OVERFLOW, and with the connection that started them',
+      });
+    },
+  });
+
+export const WATCH_OPERATIONS: readonly Operation[] = [
+  defineOperation({
+    name: 'watch',
+    summary:
+      'tells each change from now on, or since a cursor, in events `change`, until the connection ends',
+    options: pickOptions('bucket', 'prefix', 'raw', 'since'),
+    output: ({ reply }) => reply(z.strictObject({ id: z.string() })),
+    access: 'read',
+    resource: 'range',
+    httpStream: {
+      operationId: 'changes',
+      summary: 'tells what has changed since a cursor, and then what changes, without an end',
+      path: '/changes',
+      items: 'changes',
+    },
+    handler: (caller, _args, options) => {
+      const { prefix = '', raw = false, since } = options;
+      checkKeyPart(prefix, 'the prefix');
+      const [watches, bucket] = [getSubscriptions(caller), getBucket(options)];
+      const id =
+        since === undefined ? watches.start(bucket, prefix, raw) : watches.follow(bucket, prefix, since, raw);
+      return { value: { id } };
+    },
+  }),
+  defineStopOperation('unwatch', 'ends a watch'),
+];
