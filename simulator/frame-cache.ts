@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { equalBytes } from '../src/model/base/bytes.js';
 import { Frame } from '../src/protocol/frame/frame.js';
-import { HOPS_AT } from '../src/protocol/frame/layout.js';
+import { HOPS_OFFSET } from '../src/protocol/frame/layout.js';
 
 /** So many frames are remembered: by far more than are under way at any moment. */
 const MOST = 4096;
@@ -16,10 +16,10 @@ export class Frames {
   /** @throws MalformedMessage */
   readonly open = (message: Uint8Array): Frame => {
     // All but the links that it has crossed.
-    const rest = message.subarray(HOPS_AT + 1);
+    const rest = message.subarray(HOPS_OFFSET + 1);
     const key = Buffer.from(rest.buffer, rest.byteOffset, Math.min(64, rest.length)).toString('latin1');
     const known = this.#frames.get(key);
-    if (known && equalBytes(known.bytes.subarray(HOPS_AT + 1), rest)) return known;
+    if (known && equalBytes(known.bytes.subarray(HOPS_OFFSET + 1), rest)) return known;
     const frame = Frame.open(message);
     if (this.#frames.size >= MOST) this.#frames.delete(this.#frames.keys().next().value ?? '');
     this.#frames.set(key, frame);

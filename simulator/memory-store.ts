@@ -3,7 +3,7 @@ import type { BucketName, OriginId, PeerId } from '../src/model/base/ids.js';
 import { type Cell, EMPTY_CELL, isLive, without } from '../src/model/cell.js';
 import type { Entry } from '../src/model/entry.js';
 import { STAMP_ZERO } from '../src/model/timestamp.js';
-import type { Batch, StoredState } from '../src/replica/state/batch.js';
+import type { StoreBatch, StoredState } from '../src/replica/state/batch.js';
 import { boundsOf, type IndexRange } from '../src/model/key-range.js';
 import type { DotOrder, View } from '../src/replica/core/store-view.js';
 import type { SimStore } from './sim-store.js';
@@ -66,7 +66,7 @@ export class LightStore implements SimStore, View {
     return rows;
   }
 
-  commit(batch: Batch): void {
+  commit(batch: StoreBatch): void {
     for (const { bucket, key, before, after } of batch.puts) {
       const { cells, dots } = this.#rows(bucket);
       if (after.length > 0) cells.set(key, after);

@@ -9,7 +9,7 @@ import type { Message } from '../src/protocol/messages.js';
 import { type End, Links, type SimLink } from './links.js';
 import type { SimPeer } from './sim-peer.js';
 import type { World } from './world.js';
-import type { Proven } from '../src/protocol/peer-identity.js';
+import type { PeerIdentity } from '../src/protocol/peer-identity.js';
 
 export interface NetworkOptions {
   /** The least and the longest one-way delay of a message, milliseconds: each link's direction gets a range of its own. */
@@ -45,7 +45,7 @@ export class Network {
   #half: ReadonlySet<SimPeer> | undefined;
   tamper: Tamper | undefined;
   /** What comes before a link of a secure cluster. @returns what each has proven; `undefined` where one has refused the other */
-  gate: ((from: SimPeer, to: SimPeer) => ((peer: SimPeer) => Proven) | undefined) | undefined;
+  gate: ((from: SimPeer, to: SimPeer) => ((peer: SimPeer) => PeerIdentity) | undefined) | undefined;
   /** Messages sent so far, by type. */
   readonly sent = new Map<string, number>();
   /** Their bytes, by type. */
@@ -90,14 +90,14 @@ export class Network {
       direction: 'out',
       remote: url,
       url,
-      proven: proofOf?.(to),
+      identity: proofOf?.(to),
     });
     to.take({
       kind: 'linkOpened',
       link: ends[1].link,
       direction: 'in',
       remote: from.url,
-      proven: proofOf?.(from),
+      identity: proofOf?.(from),
     });
   }
 

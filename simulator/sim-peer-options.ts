@@ -1,9 +1,9 @@
 import type { BucketName } from '../src/model/base/ids.js';
 import type { Entry } from '../src/model/entry.js';
 import type { PolicyName } from '../src/model/policies/policy.js';
-import type { Batch, StoredState } from '../src/replica/state/batch.js';
+import type { StoreBatch, StoredState } from '../src/replica/state/batch.js';
 import type { Replica, ReplicaSettings } from '../src/replica/replica.js';
-import type { LocalWrite, Written } from '../src/replica/core/step.js';
+import type { LocalWrite, WriteOutcome } from '../src/replica/core/step.js';
 
 export interface SimPeerOptions {
   /** Urls that its config names. */
@@ -30,7 +30,7 @@ export interface SimPeerOptions {
 /** What a test may break inside a process, to see whether the checks find it. */
 export interface Sabotage {
   /** What the store makes of a batch. */
-  readonly commit?: (batch: Batch) => Batch;
+  readonly commit?: (batch: StoreBatch) => StoreBatch;
   /** A crashed peer goes on under its origin. */
   readonly keepsOrigin?: boolean;
   /** Writes are acknowledged before they are flushed. */
@@ -49,7 +49,7 @@ export interface Acknowledged {
   readonly entry: Entry;
 }
 
-export function acknowledgedOf(written: Written, write: LocalWrite | undefined): Acknowledged[] {
+export function acknowledgedOf(written: WriteOutcome, write: LocalWrite | undefined): Acknowledged[] {
   if (written instanceof Error || !write) return [];
   // A replayed result has no cell. Its write was made earlier, perhaps at another peer.
   return written.flatMap(({ entry, cell }) =>

@@ -5,7 +5,7 @@ import type { LocalOp } from '../src/model/write-op.js';
 import type { PolicyName } from '../src/model/policies/policy.js';
 import type { Bucket } from '../src/replica/core/bucket.js';
 import { Replica } from '../src/replica/replica.js';
-import type { Input, LocalWrite, Note, Reply, Step } from '../src/replica/core/step.js';
+import type { Input, LocalWrite, Note, ReplicaReply, Step } from '../src/replica/core/step.js';
 import type { View } from '../src/replica/core/store-view.js';
 import type { Salvage } from '../src/storage/log/salvage.js';
 import { AlarmClock } from './sim-timer.js';
@@ -298,7 +298,7 @@ export class SimPeer {
     for (const { link, bytes } of step.sends) network.send(this, link, bytes);
     for (const { link, reason } of step.closes) network.close(this, link, reason);
     for (const url of step.dials) network.dial(this, url);
-    if (step.notes.length > 0) this.notes.push(...step.notes);
+    if (step.logEvents.length > 0) this.notes.push(...step.logEvents);
     this.#alarm.set(step.wakeAt, 0.01 + this.#random.float() * this.options.busyMs);
   }
 
@@ -349,7 +349,7 @@ export class SimPeer {
   }
 }
 
-const isOfRestore = ({ outcome }: Reply): boolean =>
+const isOfRestore = ({ outcome }: ReplicaReply): boolean =>
   !(outcome instanceof Error) && outcome.kind === 'restored';
 
 /** All of an entry that stays on the disk until somebody asks for it. */

@@ -1,4 +1,4 @@
-import type { Batch, StoredState } from '../src/replica/state/batch.js';
+import type { StoreBatch, StoredState } from '../src/replica/state/batch.js';
 import type { View } from '../src/replica/core/store-view.js';
 import { isTransientError } from '../src/storage/disk-errors.js';
 import { BACKGROUND_FLUSH_MS } from '../src/storage/log-store.js';
@@ -15,7 +15,7 @@ import { type Schedule, SimFileSystem } from './disk/sim-file-system.js';
 export interface SimStore {
   readonly view: View;
   readonly initial: StoredState;
-  commit(batch: Batch): void;
+  commit(batch: StoreBatch): void;
   /** Calls back when all that was committed so far is on the disk; never when the process ends before. */
   whenFlushed(done: () => void): void;
   /** A clean end. */
@@ -69,7 +69,7 @@ export class SimLog implements SimStore {
     return this.log.index;
   }
 
-  commit(batch: Batch): void {
+  commit(batch: StoreBatch): void {
     this.log.commit(batch);
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;

@@ -33,7 +33,7 @@ export async function createHistory(
       frames: [Frame.of(DEFAULT_BUCKET, [entry])],
       puts: [],
       vectors,
-      floors: [],
+      gcWatermarks: [],
       dropped: [],
       members: [],
     });

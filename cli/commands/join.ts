@@ -1,5 +1,5 @@
 import { createInterface } from 'node:readline';
-import { isCut, isInvitation } from '../../src/protocol/invitation.js';
+import { isTruncated, isInvitation } from '../../src/protocol/invitation.js';
 import { type CommandModule, rest } from '../command.js';
 import { note, print, shownName } from '../output.js';
 import { command as addPeer } from './add-peer.js';
@@ -39,7 +39,7 @@ async function askForInvitation(): Promise<string> {
   if (input.isTTY) note('paste the invitation that invite has printed:');
   for await (const piece of createInterface({ input })) {
     invitation += piece;
-    if (!isCut(invitation) || (piece === '' && invitation !== '')) break;
+    if (!isTruncated(invitation) || (piece === '' && invitation !== '')) break;
     if (input.isTTY) note('and the rest of it (Enter gives up):');
   }
   return invitation;

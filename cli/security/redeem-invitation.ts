@@ -7,7 +7,7 @@ import { loadConfig } from '../../src/config/load-config.js';
 import { join } from '../../src/security/join.js';
 import type { JoinResult } from '../../src/security/joined.js';
 import { toDiskError } from '../../src/storage/disk-errors.js';
-import { readInvitation } from '../../src/protocol/invitation.js';
+import { parseInvitation } from '../../src/protocol/invitation.js';
 import { note, printable, shownName } from '../output.js';
 import { freePortFrom } from '../free-ports.js';
 import { SELF } from '../program-name.js';
@@ -28,7 +28,7 @@ export interface Arrival {
 /** By the peer where it runs, else in its place, else for one that is yet to be. @throws RumeurError */
 export async function spend(session: Session, invitation: string): Promise<Arrival> {
   // A mistake in copying is told before anything is made or asked.
-  readInvitation(invitation);
+  parseInvitation(invitation);
   if (!session.hasPeer) return fromNothing(invitation);
   const { isOwn, secureConfig } = await session.target();
   if (isOwn && !secureConfig) throw securityOffError();
@@ -56,7 +56,7 @@ async function atRunning(session: Session, invitation: string): Promise<Arrival>
 }
 
 async function fromNothing(invitation: string): Promise<Arrival> {
-  const { url, key } = readInvitation(invitation);
+  const { url, key } = parseInvitation(invitation);
   const draft = await draftBeside(url);
   const config = await loadConfig(draft);
   if (!isSecure(config)) throw securityOffError();

@@ -1,4 +1,4 @@
-import { isAnywhere } from '../../src/model/base/addresses.js';
+import { isWildcardHost } from '../../src/model/base/addresses.js';
 import type { Config } from '../../src/config/config.js';
 import { createLogger, writeLogEvent } from '../../src/runtime/logger.js';
 import { listOwnAddresses } from '../../src/security/certificate-renewal.js';
@@ -10,7 +10,7 @@ export async function welcome(
   port: number,
   self: string,
 ): Promise<void> {
-  const listed = advertise ?? urlOf(isAnywhere(host) ? (listOwnAddresses()[0] ?? host) : host, port);
+  const listed = advertise ?? urlOf(isWildcardHost(host) ? (listOwnAddresses()[0] ?? host) : host, port);
   const url = listed.replace(/^http:/, 'https:');
   const warning =
     security.mode === 'permissive' ? '; while security.mode is "permissive", callers need neither' : '';

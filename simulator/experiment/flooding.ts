@@ -1,8 +1,8 @@
 import type { LinkId, OriginId } from '../../src/model/base/ids.js';
-import type { Broadcast } from '../../src/replica/broadcast/broadcast-strategy.js';
+import type { BroadcastStrategy } from '../../src/replica/broadcast/broadcast-strategy.js';
 
 /** What broadcast trees are measured against: each frame goes to all neighbours but the one that it came from. */
-export class Flood implements Broadcast {
+export class Flood implements BroadcastStrategy {
   readonly #links = new Set<LinkId>();
 
   linkUp(link: LinkId): void {
@@ -21,7 +21,7 @@ export class Flood implements Broadcast {
     return false;
   }
 
-  news(): void {
+  delivered(): void {
     // What comes in changes nothing about where frames go.
   }
 

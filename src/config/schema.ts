@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { isHost, isOrigin, urlProblem } from '../model/base/addresses.js';
+import { isHost, isWebOrigin, findUrlProblem } from '../model/base/addresses.js';
 import {
   enumField,
   booleanField,
@@ -33,7 +33,7 @@ const host = z
   .refine(isHost, { error: 'a host name or an IP address, without scheme, brackets or port' });
 
 function checkUrl(value: string, context: z.core.$RefinementCtx): void {
-  const message = urlProblem(value);
+  const message = findUrlProblem(value);
   if (message !== undefined)
     context.addIssue({ code: 'custom', message, params: { [WHOLE_SENTENCE]: true } });
 }
@@ -46,7 +46,7 @@ const peerAddress = z.union(
 
 const origin = z
   .string({ error: 'an origin such as "https://app.example"' })
-  .refine(isOrigin, { error: 'an origin such as "https://app.example", without a path' });
+  .refine(isWebOrigin, { error: 'an origin such as "https://app.example", without a path' });
 
 const advertise = z.string({ error: 'a URL such as "http://shop.example:3001"' }).superRefine(checkUrl);
 

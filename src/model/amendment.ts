@@ -1,5 +1,5 @@
 import { type Cell, EMPTY_CELL } from './cell.js';
-import { isCheckOfTombstone } from './checksum.js';
+import { isTombstoneChecksum } from './checksum.js';
 import type { Dot } from './vector/dot.js';
 import { compareEntries, compareWrites, type Entry } from './entry.js';
 import type { VersionRef } from './entry-metadata.js';
@@ -44,7 +44,7 @@ export const isAmendment = (entry: Entry): boolean => getVersion(entry) !== entr
 /** Whether the entry is an amendment that has a value. */
 export const isRenewal = (entry: Entry): boolean => !isTombstone(entry) && isAmendment(entry);
 
-const isTombstone = ({ check }: Entry): boolean => isCheckOfTombstone(check);
+const isTombstone = ({ check }: Entry): boolean => isTombstoneChecksum(check);
 
 /**
  * Orders entries by precedence: first by version, then an invalidation above a renewal, then by the order of

@@ -1,4 +1,4 @@
-import { isCheckOfValue } from './checksum.js';
+import { isValueChecksum } from './checksum.js';
 import type { Entry } from './entry.js';
 
 /**
@@ -12,7 +12,7 @@ export const EMPTY_CELL: Cell = [];
 /** The key that a cell stands under; not for an empty one. */
 export const keyOf = (cell: Cell): string => (cell[0] as Entry).key;
 
-export const isLive = ({ check }: Entry): boolean => isCheckOfValue(check);
+export const isLive = ({ check }: Entry): boolean => isValueChecksum(check);
 
 /** Whether there is a value under the key, not only tombstones. */
 export const hasLive = (cell: Cell): boolean => cell.some(isLive);

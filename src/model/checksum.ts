@@ -14,7 +14,7 @@ const EXPIRING = 2;
  * `x1` is a permanent value, `10` a value with a TTL, and `00` a tombstone.
  * @param value `null`, or no bytes, for a tombstone
  */
-export function checkOf(
+export function computeChecksum(
   value: string | Uint8Array | null,
   context?: VersionVector,
   meta?: EntryMeta,
@@ -28,9 +28,9 @@ export function checkOf(
 }
 
 /** Whether the check is that of a permanent value. */
-export const isCheckOfValue = (check: number): boolean => (check & 1) === 1;
+export const isValueChecksum = (check: number): boolean => (check & 1) === 1;
 
 /** Whether the check is that of a value with a TTL, expired or not. */
-export const isCheckOfExpiring = (check: number): boolean => (check & KIND_BITS) === EXPIRING;
+export const isExpiringChecksum = (check: number): boolean => (check & KIND_BITS) === EXPIRING;
 
-export const isCheckOfTombstone = (check: number): boolean => (check & KIND_BITS) === 0;
+export const isTombstoneChecksum = (check: number): boolean => (check & KIND_BITS) === 0;

@@ -4,8 +4,8 @@ import { dotToText } from './vector/dot.js';
 import type { PutOp } from './write-op.js';
 
 /** @throws RumeurError `PRECONDITION_FAILED` where the condition of the write does not hold */
-export function checkUnchanged(shown: Cell, { key, ifVersion }: PutOp): void {
-  const present = shown.at(-1);
+export function checkPrecondition(visible: Cell, { key, ifVersion }: PutOp): void {
+  const present = visible.at(-1);
   const dot = present && dotToText(present);
   if (ifVersion === undefined || (ifVersion === '*' ? dot !== undefined : dot === (ifVersion ?? undefined)))
     return;

@@ -10,28 +10,33 @@ import type { Entry } from './entry.js';
  */
 
 /** Four words of 32 bits, as signed numbers. */
-export type Term = readonly [number, number, number, number];
+export type Hash128 = readonly [number, number, number, number];
 
 /** The last one asked for: a list for each write would be much garbage. */
-const term: [number, number, number, number] = [0, 0, 0, 0];
+const scratch: [number, number, number, number] = [0, 0, 0, 0];
 
 /** Origins whose seeds are kept: as many as write at a time. */
-const SEEDS_KEPT = 1024;
+const MAX_CACHED_SEEDS = 1024;
 
-const seeds = new RecentMap<OriginId, Term>(SEEDS_KEPT);
+const seeds = new RecentMap<OriginId, Hash128>(MAX_CACHED_SEEDS);
 /** Writes of one origin come one after the other. */
-let last: { readonly origin: OriginId; readonly seeds: Term } | undefined;
+let last: { readonly origin: OriginId; readonly seeds: Hash128 } | undefined;
 
 /** What an entry adds: made of its dot, and of all that a dot which was used twice may name. It is good until the next call. */
-export function termOf({ key, origin, seq, check }: Pick<Entry, 'key' | 'origin' | 'seq' | 'check'>): Term {
-  if (last?.origin !== origin) last = { origin, seeds: seedsOf(origin) };
-  const hash = hashOfKey(key);
-  for (let i = 0; i < 4; i++) term[i] = mix(last.seeds[i] as number, seq, check, hash);
-  return term;
+export function hashEntry({
+  key,
+  origin,
+  seq,
+  check,
+}: Pick<Entry, 'key' | 'origin' | 'seq' | 'check'>): Hash128 {
+  if (last?.origin !== origin) last = { origin, seeds: getSeeds(origin) };
+  const hash = hashKey(key);
+  for (let i = 0; i < 4; i++) scratch[i] = mix(last.seeds[i] as number, seq, check, hash);
+  return scratch;
 }
 
 /** @param hash 16 bytes */
-export const termOfHash = (hash: Buffer): Term => [
+export const readHash128 = (hash: Buffer): Hash128 => [
   hash.readInt32LE(0),
   hash.readInt32LE(4),
   hash.readInt32LE(8),
@@ -39,17 +44,17 @@ export const termOfHash = (hash: Buffer): Term => [
 ];
 
 /** The words of the hash of an origin's name. */
-function seedsOf(origin: OriginId): Term {
+function getSeeds(origin: OriginId): Hash128 {
   let known = seeds.get(origin);
   if (!known) {
-    known = termOfHash(digest128(utf8(origin)));
+    known = readHash128(digest128(utf8(origin)));
     seeds.set(origin, known);
   }
   return known;
 }
 
 /** FNV-1a over the UTF-16 code units of a key. */
-function hashOfKey(key: string): number {
+function hashKey(key: string): number {
   let hash = 0x811c_9dc5;
   for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x0100_0193);
   return hash;
@@ -57,16 +62,16 @@ function hashOfKey(key: string): number {
 
 /** MurmurHash3 of four words, of which `seq` gives the first two, the lower one first. */
 function mix(seed: number, seq: number, check: number, keyHash: number): number {
-  let hash = mixIn(seed, seq);
-  hash = mixIn(hash, seq / 2 ** 32);
-  hash = mixIn(hash, check);
-  hash = mixIn(hash, keyHash) ^ 16;
+  let hash = mixWord(seed, seq);
+  hash = mixWord(hash, seq / 2 ** 32);
+  hash = mixWord(hash, check);
+  hash = mixWord(hash, keyHash) ^ 16;
   hash = Math.imul(hash ^ (hash >>> 16), 0x85eb_ca6b);
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2_ae35);
   return hash ^ (hash >>> 16);
 }
 
-function mixIn(hash: number, word: number): number {
+function mixWord(hash: number, word: number): number {
   const scattered = Math.imul(word, 0xcc9e_2d51);
   const mixed = hash ^ Math.imul((scattered << 15) | (scattered >>> 17), 0x1b87_3593);
   return (Math.imul((mixed << 13) | (mixed >>> 19), 5) + 0xe654_6b64) | 0;

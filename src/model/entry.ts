@@ -1,5 +1,5 @@
 import type { BatchRange } from './atomic-batch.js';
-import { checkOf } from './checksum.js';
+import { computeChecksum } from './checksum.js';
 import type { Dot } from './vector/dot.js';
 import type { EntryMeta } from './entry-metadata.js';
 import type { Stamp } from './timestamp.js';
@@ -26,10 +26,10 @@ export interface Entry extends Dot {
 }
 
 /** What a write says, as it comes from its writer. */
-export type Write = Omit<Entry, 'check'>;
+export type UnsealedEntry = Omit<Entry, 'check'>;
 
-export function sealEntry({ key, origin, seq, stamp, value, context, meta, batch }: Write): Entry {
-  const check = checkOf(value, context, meta);
+export function sealEntry({ key, origin, seq, stamp, value, context, meta, batch }: UnsealedEntry): Entry {
+  const check = computeChecksum(value, context, meta);
   if (batch !== undefined) return { key, origin, seq, stamp, value, context, meta, batch, check };
   if (meta !== undefined) return { key, origin, seq, stamp, value, context, meta, check };
   if (context === undefined) return { key, origin, seq, stamp, value, check };
@@ -37,10 +37,10 @@ export function sealEntry({ key, origin, seq, stamp, value, context, meta, batch
 }
 
 /** Whether two things under one dot are the same write; a dot that was used twice names two. */
-export const isSameWrite = (a: Content, b: Content): boolean =>
+export const isSameWrite = (a: WriteIdentity, b: WriteIdentity): boolean =>
   a.check === b.check && a.stamp === b.stamp && a.key === b.key;
 
-type Content = Pick<Entry, 'key' | 'stamp' | 'check'>;
+type WriteIdentity = Pick<Entry, 'key' | 'stamp' | 'check'>;
 
 /**
  * The total order of all writes: stamp, origin, seq, and the content's check last, so that even a dot that

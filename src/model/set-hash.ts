@@ -1,12 +1,12 @@
 import { Buffer } from 'node:buffer';
 import { toHex } from './base/bytes.js';
-import type { Term } from './entry-hash.js';
+import type { Hash128 } from './entry-hash.js';
 
 /**
  * The order-independent hash of a set: the sum of its members' terms of 128 bits modulo 2^128 (AdHash, Bellare
  * and Micciancio 1997). Several of these change with every write, so that changing one allocates nothing.
  */
-export class Fingerprint {
+export class SetHash {
   /** Four words of 32 bits, the least first. As signed numbers: V8 keeps those without an object for each. */
   #a = 0;
   #b = 0;
@@ -18,13 +18,13 @@ export class Fingerprint {
     return this.#a === 0 && this.#b === 0 && this.#c === 0 && this.#d === 0;
   }
 
-  add(term: Term): void {
-    this.#addWords(term[0], term[1], term[2], term[3]);
+  add(hash: Hash128): void {
+    this.#addWords(hash[0], hash[1], hash[2], hash[3]);
   }
 
   /** Adds the two's complement: all bits turned over, and one more. */
-  remove(term: Term): void {
-    this.#addWords(~term[0], ~term[1], ~term[2], ~term[3], 1);
+  remove(hash: Hash128): void {
+    this.#addWords(~hash[0], ~hash[1], ~hash[2], ~hash[3], 1);
   }
 
   #addWords(a: number, b: number, c: number, d: number, carry = 0): void {
@@ -39,13 +39,13 @@ export class Fingerprint {
   }
 
   /** The sum as a term of another one. */
-  get term(): Term {
+  get words(): Hash128 {
     return [this.#a, this.#b, this.#c, this.#d];
   }
 
   toBytes(): Uint8Array {
     const bytes = Buffer.alloc(16);
-    this.term.forEach((word, i) => bytes.writeInt32LE(word, 4 * i));
+    this.words.forEach((word, i) => bytes.writeInt32LE(word, 4 * i));
     return bytes;
   }
 

@@ -1,6 +1,6 @@
 import { withoutShadowed } from './amendment.js';
 import { type Cell, isLive } from './cell.js';
-import { isCheckOfExpiring } from './checksum.js';
+import { isExpiringChecksum } from './checksum.js';
 import type { Entry } from './entry.js';
 
 /*
@@ -12,10 +12,10 @@ import type { Entry } from './entry.js';
 /** When a value ends, milliseconds since 1970; infinite where it does not. The value itself is not read. */
 export const endOf = (entry: Pick<Entry, 'check' | 'meta'>): number =>
   // The check is in memory, while the metadata may have to be read from the disk.
-  (isCheckOfExpiring(entry.check) ? entry.meta?.expiresAt : undefined) ?? Infinity;
+  (isExpiringChecksum(entry.check) ? entry.meta?.expiresAt : undefined) ?? Infinity;
 
 /** Whether a write has a value, even an expired one. */
-export const hasValue = (entry: Entry): boolean => isLive(entry) || isCheckOfExpiring(entry.check);
+export const hasValue = (entry: Entry): boolean => isLive(entry) || isExpiringChecksum(entry.check);
 
 /** Tells the time, milliseconds since 1970. It is asked only where a value ends. */
 export type Clock = () => number;
@@ -24,7 +24,7 @@ export type Clock = () => number;
 export function shownIn(stored: Cell, now: Clock): Cell {
   const cell = withoutShadowed(stored);
   if (cell.every(isLive)) return cell;
-  return cell.filter((entry) => isLive(entry) || isStill(endOf(entry), now));
+  return cell.filter((entry) => isLive(entry) || isUnexpired(endOf(entry), now));
 }
 
 /**
@@ -33,7 +33,7 @@ export function shownIn(stored: Cell, now: Clock): Cell {
 export const findLastExpiry = (values: Cell): number =>
   values.reduce((latest, value) => Math.max(latest, endOf(value)), 0);
 
-const isStill = (end: number, now: Clock): boolean => end < Infinity && end > now();
+const isUnexpired = (end: number, now: Clock): boolean => end < Infinity && end > now();
 
 /** How long an expired value is kept when all visible clocks agree that it has expired, in milliseconds. */
 export const MIN_RETENTION_MS = 60_000;

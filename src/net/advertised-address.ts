@@ -1,4 +1,4 @@
-import { isAnywhere } from '../model/base/addresses.js';
+import { isWildcardHost } from '../model/base/addresses.js';
 import type { ListenAddress } from './http/http-mux.js';
 
 /**
@@ -43,7 +43,7 @@ export class AdvertisedAddress {
   /** What other peers are told; `null` when we listen on every address and none is advertised, and while we do not listen. */
   get advertisedUrl(): string | null {
     const current = this.#current;
-    return this.#advertised ?? (current && !isAnywhere(current.host) ? formatUrl(current) : null);
+    return this.#advertised ?? (current && !isWildcardHost(current.host) ? formatUrl(current) : null);
   }
 }
 

@@ -1,7 +1,7 @@
 import type { IncomingMessage, Server } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import type { Proven } from '../protocol/peer-identity.js';
+import type { PeerIdentity } from '../protocol/peer-identity.js';
 
 /**
  * Upgrades peer connections to TLS and authenticates both sides. The link protocol inside the channel is the
@@ -16,7 +16,7 @@ export interface SecureChannelProvider {
   dial(url: string, signal: AbortSignal): Promise<Socket | undefined>;
   /** Takes over a connection that asks for the upgrade to TLS. @returns false where its address has failed too often */
   acceptUpgrade(request: IncomingMessage): boolean;
-  getIdentity(socket: Duplex): Proven | undefined;
+  getIdentity(socket: Duplex): PeerIdentity | undefined;
   /** Whether the key that was proven on it has not been evicted since. */
   isMemberConnection(socket: Duplex): boolean;
 }

@@ -1,5 +1,5 @@
 import type { LinkId } from '../model/base/ids.js';
-import type { Proven } from '../protocol/peer-identity.js';
+import type { PeerIdentity } from '../protocol/peer-identity.js';
 
 /** Who dialled: the other side (`in`) or we (`out`). */
 export type LinkDirection = 'in' | 'out';
@@ -7,7 +7,7 @@ export type LinkDirection = 'in' | 'out';
 /** What a transport reports. A link reports `opened` once, then messages in order, then `closed` once. */
 export interface TransportEvents {
   /** `url` is what was dialled, for links that we dialled. `remote` is the other side's network address, for logs. */
-  opened(link: LinkId, direction: LinkDirection, remote: string, url?: string, proven?: Proven): void;
+  opened(link: LinkId, direction: LinkDirection, remote: string, url?: string, proven?: PeerIdentity): void;
   received(link: LinkId, bytes: Uint8Array): void;
   closed(link: LinkId, reason: string): void;
   /** A dial that came to nothing; no link was opened. `url` as given to `dial`. */

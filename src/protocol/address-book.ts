@@ -29,13 +29,13 @@ export interface KnownAddress {
   /** It leads to ourselves: never dialled again in this run. */
   self: boolean;
   /** A dial of ours has found its peer there in this run: it is more than hearsay. */
-  proven: boolean;
+  isVerified: boolean;
   /** It came to us in this run, and no neighbour was told that its peer was met there. */
-  isUntold: boolean;
+  isUnannounced: boolean;
 }
 
 /** Where addresses make room for others. */
-export interface SampleBound {
+export interface SampleLimit {
   /** A bound below the book's own. */
   readonly capacity?: number;
   readonly isLinked?: (id: PeerId) => boolean;
@@ -60,7 +60,7 @@ export class AddressBook {
   readonly #random: Random;
   #changed = false;
   /** By the bucket that they vote in. */
-  readonly #needed = new Map<string, readonly Voter[]>();
+  readonly #pinned = new Map<string, readonly Voter[]>();
 
   constructor(
     configured: readonly string[],
@@ -89,8 +89,8 @@ export class AddressBook {
       failures: 0,
       dueAt: 0,
       self,
-      proven: false,
-      isUntold: false,
+      isVerified: false,
+      isUnannounced: false,
     };
     this.#known.set(record.url, known);
     return known;
@@ -125,12 +125,12 @@ export class AddressBook {
    * A dial has found this peer: an address that was added by hand lets it in, a removed one keeps it out by its id too.
    * @returns whether it is let in again
    */
-  met(url: string, id: PeerId, name: string): boolean {
+  identify(url: string, id: PeerId, name: string): boolean {
     const known = this.#known.get(url);
     if (!known) return false;
     // Whoever was removed after somebody had added it stays out.
     if (known.record.removed) {
-      this.#identify(known, id, name);
+      this.#setIdentity(known, id, name);
       return false;
     }
     const { readmits = false, ...record } = known.record;
@@ -145,7 +145,7 @@ export class AddressBook {
    * A peer that is linked to us says that this address is its own. If we have met somebody else there, nobody knows whose it is
    * now, and a dial will tell: else who lies could keep us from dialling the other.
    */
-  claimed(url: string, id: PeerId): void {
+  onClaimed(url: string, id: PeerId): void {
     const known = this.#known.get(url);
     if (!known || known.record.removed || known.record.id === undefined || known.record.id === id) return;
     known.record = { url, source: known.record.source };
@@ -161,7 +161,7 @@ export class AddressBook {
     }
   }
 
-  #identify(known: KnownAddress, id: PeerId, name: string): void {
+  #setIdentity(known: KnownAddress, id: PeerId, name: string): void {
     if (known.record.id === id && known.record.name === name) return;
     known.record = { ...known.record, id, name };
     this.#changed = true;
@@ -176,14 +176,14 @@ export class AddressBook {
   }
 
   /** From now on these are who we must be linked to for a bucket: they are dialled soon and often, and never forgotten. */
-  need(bucket: string, peers: readonly Voter[]): void {
-    this.#needed.set(bucket, peers);
+  pin(bucket: string, peers: readonly Voter[]): void {
+    this.#pinned.set(bucket, peers);
     for (const { url, peer, name } of peers)
       if (url !== null && isCanonicalUrl(url)) this.learn(url, peer, name);
   }
 
-  isNeeded(id: PeerId | undefined): boolean {
-    for (const peers of this.#needed.values()) if (peers.some(({ peer }) => peer === id)) return true;
+  isPinned(id: PeerId | undefined): boolean {
+    for (const peers of this.#pinned.values()) if (peers.some(({ peer }) => peer === id)) return true;
     return false;
   }
 
@@ -198,22 +198,22 @@ export class AddressBook {
     if (!known) return;
     known.dialing = false;
     known.failures++;
-    known.dueAt = now + this.#pause(this.isNeeded(known.record.id) ? 1 : known.failures);
+    known.dueAt = now + this.#computeBackoff(this.isPinned(known.record.id) ? 1 : known.failures);
   }
 
   /** A link that we dialled has finished its handshake: the address leads to this peer. */
-  reached(url: string, id: PeerId, name: string): void {
+  dialSucceeded(url: string, id: PeerId, name: string): void {
     const known = this.#known.get(url);
     if (!known) return;
     known.dialing = false;
     known.failures = 0;
-    known.proven = true;
-    known.isUntold ||= known.record.id === undefined;
-    this.#identify(known, id, name);
+    known.isVerified = true;
+    known.isUnannounced ||= known.record.id === undefined;
+    this.#setIdentity(known, id, name);
   }
 
   /** The address leads to ourselves. */
-  isSelf(url: string): void {
+  markSelf(url: string): void {
     const known = this.#known.get(url);
     if (!known) return;
     known.dialing = false;
@@ -224,16 +224,16 @@ export class AddressBook {
    * All addresses of a peer whose last link is gone are due again after a first, jittered pause; after the longest
    * one when that peer has refused us.
    */
-  lost(id: PeerId, now: number, refused: boolean): void {
+  onLinkLost(id: PeerId, now: number, refused: boolean): void {
     for (const known of this.active()) {
-      if (known.record.id === id) known.dueAt = now + this.#pause(refused ? Infinity : 1);
+      if (known.record.id === id) known.dueAt = now + this.#computeBackoff(refused ? Infinity : 1);
     }
   }
 
-  #pause(failures: number): number {
+  #computeBackoff(failures: number): number {
     const [first, longest] = this.#options.backoffMs;
-    const bound = Math.min(longest, first * 2 ** Math.min(failures, 20));
-    return Math.max(first / 2, bound / 4, this.#random.float() * bound);
+    const limit = Math.min(longest, first * 2 ** Math.min(failures, 20));
+    return Math.max(first / 2, limit / 4, this.#random.float() * limit);
   }
 
   /** Adds an address by hand: it is dialled at once, and no longer kept out, nor is the peer behind it. */
@@ -252,8 +252,8 @@ export class AddressBook {
   remove(urls: readonly string[], id: PeerId | undefined): void {
     const ofPeer = [...this.#known.values()].filter(({ record }) => id !== undefined && record.id === id);
     // A peer that only ever dialled us has no address; a placeholder keeps its id out.
-    const places = urls.length + ofPeer.length > 0 ? urls : [`id:${id}`];
-    const named = places.map(
+    const targets = urls.length + ofPeer.length > 0 ? urls : [`id:${id}`];
+    const named = targets.map(
       (url) => this.#known.get(url) ?? this.#insert({ url, source: 'added', ...(id ? { id } : {}) }),
     );
     for (const known of [...ofPeer, ...named]) known.record = { ...known.record, removed: true };
@@ -264,12 +264,12 @@ export class AddressBook {
    * Takes another peer's word for an address; returns whether it is news. The number kept is bounded. Of an address that
    * we know only who answers there says whose it is: else hearsay could keep us from dialling it.
    */
-  learn(url: string, id: PeerId, name: string, bound: SampleBound = {}): boolean {
+  learn(url: string, id: PeerId, name: string, limit: SampleLimit = {}): boolean {
     if (this.#known.has(url) || this.isRemoved(url, id)) return false;
-    const capacity = Math.min(this.#options.capacity, bound.capacity ?? Infinity);
+    const capacity = Math.min(this.#options.capacity, limit.capacity ?? Infinity);
     const isFull = this.#known.size >= capacity;
-    if (isFull && !this.#makeRoom(capacity, bound)) return false;
-    this.#insert({ url, id, name, source: 'gossip' }).isUntold = true;
+    if (isFull && !this.#evictOne(capacity, limit)) return false;
+    this.#insert({ url, id, name, source: 'gossip' }).isUnannounced = true;
     // Which part of all that there are a full book shows is not worth a write each time.
     if (!isFull) this.#changed = true;
     return true;
@@ -278,7 +278,7 @@ export class AddressBook {
   /** Hearsay that led nowhere is forgotten; what was named stays. */
   forget(url: string): void {
     const record = this.#known.get(url)?.record;
-    if (record?.source !== 'gossip' || this.isNeeded(record.id)) return;
+    if (record?.source !== 'gossip' || this.isPinned(record.id)) return;
     this.#known.delete(url);
     this.#changed = true;
   }
@@ -287,14 +287,14 @@ export class AddressBook {
    * Any learned address that is neither linked nor being tried goes, so that a sample stays random. One that was proven goes
    * only where these are more than half: made-up ones drive out no more than each other.
    */
-  #makeRoom(capacity: number, { isLinked = () => false }: SampleBound): boolean {
+  #evictOne(capacity: number, { isLinked = () => false }: SampleLimit): boolean {
     const idle = [...this.idle(isLinked)].filter(
-      ({ record }) => record.source === 'gossip' && !this.isNeeded(record.id),
+      ({ record }) => record.source === 'gossip' && !this.isPinned(record.id),
     );
-    const proven = idle.filter((known) => known.proven);
-    const pool = proven.length > capacity / 2 ? proven : idle.filter((known) => !known.proven);
-    const loser = this.#random.pick(pool);
-    return loser !== undefined && this.#known.delete(loser.record.url);
+    const proven = idle.filter((known) => known.isVerified);
+    const pool = proven.length > capacity / 2 ? proven : idle.filter((known) => !known.isVerified);
+    const victim = this.#random.pick(pool);
+    return victim !== undefined && this.#known.delete(victim.record.url);
   }
 
   /** The records to store, if anything changed since the last call. */

@@ -1,6 +1,17 @@
 import type { OriginId, PeerId } from '../model/base/ids.js';
-import { checked, inList, listOf, origin, orNull, peer, record, setOf, text, uint } from './codec/fields.js';
-import { MAX_RENEWALS, MAX_VOTERS } from './limits.js';
+import {
+  checked,
+  inList,
+  listOf,
+  origin,
+  orNull,
+  peer,
+  record,
+  uniqueList,
+  text,
+  uint,
+} from './codec/fields.js';
+import { MAX_RECOVERIES, MAX_VOTERS } from './limits.js';
 import { MalformedMessage } from './malformed.js';
 
 /** Who may vote in a bucket with a leader. */
@@ -13,7 +24,7 @@ export interface Voter {
 }
 
 /** How a bucket with a leader began. Peers replicate it only with those that have the same. */
-export interface Founding {
+export interface BootstrapConfig {
   /** Of all its writes; it belongs to no peer. */
   readonly origin: OriginId;
   /** Until a write names others. */
@@ -24,15 +35,15 @@ export interface Founding {
 
 const voter = record<Voter>({ peer, seat: text, name: text, url: orNull(text) });
 
-export const founding = inList(
-  record<Founding>({
+export const bootstrapConfig = inList(
+  record<BootstrapConfig>({
     origin,
     voters: checked(
-      setOf(voter, MAX_VOTERS, 'a voter', (one) => one.peer),
+      uniqueList(voter, MAX_VOTERS, 'a voter', (one) => one.peer),
       ({ length }) => {
         if (length === 0) throw new MalformedMessage('a founding without voters');
       },
     ),
-    renewals: listOf(record({ id: text, upTo: uint }), MAX_RENEWALS),
+    renewals: listOf(record({ id: text, upTo: uint }), MAX_RECOVERIES),
   }),
 );

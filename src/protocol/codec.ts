@@ -2,20 +2,22 @@ import { type Field, uint } from './codec/fields.js';
 import { pack } from './codec/pack.js';
 import { unpackList } from './codec/unpack.js';
 import { Frame } from './frame/frame.js';
-import { FRAME_KIND, HOPS_AT } from './frame/layout.js';
+import { FRAME_KIND, HOPS_OFFSET } from './frame/layout.js';
 import { MAX_HOPS, MAX_MESSAGE_BYTES } from './limits.js';
 import { MalformedMessage } from './malformed.js';
-import { type Message, type Packed, TABLE } from './messages.js';
+import { type Message, type PackedMessage, MESSAGE_TABLE } from './messages.js';
 import { decodePush, encodePush, listFrames } from './push.js';
 
 /** A message is one MessagePack array: its type's number, then its fields in order. See docs/PROTOCOL.md. */
 export function encodeMessage(message: Message): Uint8Array {
   if (message.type === 'push') return encodePush(listFrames(message), message.hops);
-  const [number, fields] = TABLE[message.type];
-  return pack(fields as Field<Packed>, message, number);
+  const [number, fields] = MESSAGE_TABLE[message.type];
+  return pack(fields as Field<PackedMessage>, message, number);
 }
 
-const TYPES = new Map(Object.entries(TABLE).map(([type, [number]]) => [number, type as Packed['type']]));
+const TYPES = new Map(
+  Object.entries(MESSAGE_TABLE).map(([type, [number]]) => [number, type as PackedMessage['type']]),
+);
 
 /**
  * @param open opens a frame
@@ -27,13 +29,13 @@ export function decodeMessage(
 ): Message {
   if (bytes.length > MAX_MESSAGE_BYTES) throw new MalformedMessage('too large');
   if (bytes[0] === FRAME_KIND) {
-    const hops = bytes[HOPS_AT] ?? 0;
+    const hops = bytes[HOPS_OFFSET] ?? 0;
     if (hops > MAX_HOPS) throw new MalformedMessage('a push of too many hops');
     return decodePush(bytes, hops, open);
   }
-  const places = unpackList(bytes);
-  const number = uint.read(places);
+  const reader = unpackList(bytes);
+  const number = uint.read(reader);
   const type = TYPES.get(number);
   if (type === undefined) throw new MalformedMessage(`unknown message type ${number}`);
-  return { type, ...TABLE[type][1].read(places) } as Message;
+  return { type, ...MESSAGE_TABLE[type][1].read(reader) } as Message;
 }

@@ -1,8 +1,8 @@
 import * as z from 'zod';
 import { type ErrorCode, RumeurError } from '../model/base/errors.js';
-import { fingerprintOf } from '../model/security/names.js';
-import type { Register } from '../model/security/trust-store.js';
-import { label, listOf, readAs } from '../model/security/signed-record.js';
+import { computeFingerprint } from '../model/security/names.js';
+import type { TrustStore } from '../model/security/trust-store.js';
+import { label, listOf, parseAs } from '../model/security/signed-record.js';
 
 /** Secrets that a peer has at a time. */
 export const MAX_SECRETS = 4;
@@ -24,10 +24,10 @@ const card = z.object({
   /** For who was invited: the names of the other members, and the buckets as a config has them. */
   welcome: z.object({ members: listOf(label), buckets: z.record(z.string(), z.unknown()) }).optional(),
 });
-export type Card = z.output<typeof card>;
+export type PeerProfile = z.output<typeof card>;
 
 /** Only the word travels: a stranger is to put no text into our log. */
-const REFUSALS = {
+const REJECTIONS = {
   malformed: ['PROTOCOL_MISMATCH', 'the handshake makes no sense', 'are both of the same version?'],
   unproven: ['PEER_REFUSED', 'a key was not proven', 'something between the two opens TLS, or replays'],
   stranger: [
@@ -55,19 +55,19 @@ const REFUSALS = {
   cluster: ['CLUSTER_MISMATCH', 'the two configs name different clusters', 'give both the same cluster'],
 } as const satisfies Record<string, readonly [ErrorCode, message: string, hint: string]>;
 
-export type Refusal = keyof typeof REFUSALS;
-const refusal = z.object({ refused: z.enum(Object.keys(REFUSALS) as Refusal[]) });
+export type HandshakeRejection = keyof typeof REJECTIONS;
+const refusal = z.object({ refused: z.enum(Object.keys(REJECTIONS) as HandshakeRejection[]) });
 
-export type Role = 'dialer' | 'listener';
+export type HandshakeRole = 'dialer' | 'listener';
 
 /** One side of a channel that is encrypted, and of whose other side nothing is known yet. */
-export interface Side {
-  readonly register: Register;
+export interface HandshakeContext {
+  readonly trustStore: TrustStore;
   /** Equal at the two ends of this channel, and at no other (RFC 9266): what is signed with it cannot be replayed or passed on. */
   readonly binding: string;
   /** Milliseconds since 1970. */
   readonly clock: number;
-  readonly card: Card;
+  readonly card: PeerProfile;
   /** A text under each secret of the cluster. */
   macs(text: string): readonly string[];
   /** Whether the config lets this key in: by its list, or by the certificate that came with it. */
@@ -75,16 +75,16 @@ export interface Side {
 }
 
 /** Who is at the other end: a member, by now. */
-export interface Met {
+export interface HandshakeResult {
   /** Its fingerprint. */
   readonly key: string;
-  readonly card: Card;
+  readonly card: PeerProfile;
   /** What it was let in by. */
   readonly by: 'record' | 'invitation' | 'secret' | 'config';
 }
 
 /** What a dialer holds that was invited. */
-export interface Invited {
+export interface HeldInvitation {
   readonly url: string;
   /** The fingerprint of who has invited. */
   readonly key: string;
@@ -93,115 +93,126 @@ export interface Invited {
 }
 
 /** What a listener needs for those that it has invited. */
-export interface Reception {
+export interface InvitationRedeemer {
   /** Spends an invitation on this key. @returns why it cannot be */
   redeem(secret: string, key: string): 'uninvited' | 'expired' | 'used' | undefined;
   readonly buckets: Readonly<Record<string, unknown>>;
 }
 
 /** Yields a line to say, or `undefined` to be given the next one that was heard. @throws RumeurError */
-export type Talk<T = Met> = Generator<string | undefined, T, string>;
+export type HandshakeSteps<T = HandshakeResult> = Generator<string | undefined, T, string>;
 
 /** Each proves its key; each shows why it belongs; only then each says who it is. docs/PROTOCOL.md has the lines. */
-export function* dial(side: Side, invited?: Invited): Talk {
+export function* dial(side: HandshakeContext, invited?: HeldInvitation): HandshakeSteps {
   const { key, clock } = yield* prove(side, 'dialer', 'listener');
   if (invited && key !== invited.key) return yield* refuse('impostor');
-  if (invited && Math.abs(side.clock - clock) > invited.maxClockDriftMs) throw drifted(side.clock - clock);
-  yield JSON.stringify({ ...claimOf(side, 'dialer', key), invitation: invited?.secret });
-  const claimed = yield* hear(claim);
-  const by = invited ? 'invitation' : yield* judge(side, 'listener', key, claimed);
+  if (invited && Math.abs(side.clock - clock) > invited.maxClockDriftMs)
+    throw createClockDriftError(side.clock - clock);
+  yield JSON.stringify({ ...buildClaim(side, 'dialer', key), invitation: invited?.secret });
+  const claimed = yield* receive(claim);
+  const by = invited ? 'invitation' : yield* authorize(side, 'listener', key, claimed);
   yield JSON.stringify(side.card);
-  return yield* admit(side, { key, by, card: yield* hear(card) }, invited?.url);
+  return yield* admit(side, { key, by, card: yield* receive(card) }, invited?.url);
 }
 
 /** It claims nothing before the dialer is let in: else anybody could fetch a MAC, and guess the secret at home. */
-export function* listen(side: Side, reception: Reception): Talk {
+export function* listen(side: HandshakeContext, redeemer: InvitationRedeemer): HandshakeSteps {
   const { key } = yield* prove(side, 'listener', 'dialer');
-  const claimed = yield* hear(claim);
+  const claimed = yield* receive(claim);
   const { invitation } = claimed;
-  const wrong = invitation === undefined ? undefined : reception.redeem(invitation, key);
+  const wrong = invitation === undefined ? undefined : redeemer.redeem(invitation, key);
   if (wrong) return yield* refuse(wrong);
-  const by = invitation === undefined ? yield* judge(side, 'dialer', key, claimed) : 'invitation';
-  yield JSON.stringify(claimOf(side, 'listener', key));
-  const met = yield* admit(side, { key, by, card: yield* hear(card) });
+  const by = invitation === undefined ? yield* authorize(side, 'dialer', key, claimed) : 'invitation';
+  yield JSON.stringify(buildClaim(side, 'listener', key));
+  const result = yield* admit(side, { key, by, card: yield* receive(card) });
   const welcome =
-    by === 'invitation' ? { members: othersThan(side, key), buckets: reception.buckets } : undefined;
-  yield JSON.stringify({ ...side.card, welcome } satisfies Card);
-  return met;
+    by === 'invitation' ? { members: listOtherMembers(side, key), buckets: redeemer.buckets } : undefined;
+  yield JSON.stringify({ ...side.card, welcome } satisfies PeerProfile);
+  return result;
 }
 
 /** With the role, so that nobody can hand our own words back to us. */
-const bound = ({ binding }: Side, role: Role): string => `rumeur ${role}\n${binding}`;
+const buildSignedText = ({ binding }: HandshakeContext, role: HandshakeRole): string =>
+  `rumeur ${role}\n${binding}`;
 
-function* prove(side: Side, ours: Role, theirs: Role): Talk<{ key: string; clock: number }> {
-  const { signer } = side.register;
+function* prove(
+  side: HandshakeContext,
+  ours: HandshakeRole,
+  theirs: HandshakeRole,
+): HandshakeSteps<{ key: string; clock: number }> {
+  const { signer } = side.trustStore;
   yield JSON.stringify({
     key: signer.publicKey,
-    signature: signer.sign(bound(side, ours)),
+    signature: signer.sign(buildSignedText(side, ours)),
     clock: side.clock,
   });
-  const said = yield* hear(proof);
-  if (!signer.verify(said.key, bound(side, theirs), said.signature)) return yield* refuse('unproven');
-  const key = fingerprintOf(said.key);
-  return side.register.standing.isEvicted(key) ? yield* refuse('evicted') : { key, clock: said.clock };
+  const received = yield* receive(proof);
+  if (!signer.verify(received.key, buildSignedText(side, theirs), received.signature))
+    return yield* refuse('unproven');
+  const key = computeFingerprint(received.key);
+  return side.trustStore.standing.isEvicted(key) ? yield* refuse('evicted') : { key, clock: received.clock };
 }
 
 /** A member that was away does not know who has come since: it is shown the way from itself to us. */
-function claimOf(side: Side, role: Role, to: string): z.output<typeof claim> {
-  const { standing, self } = side.register;
+function buildClaim(side: HandshakeContext, role: HandshakeRole, to: string): z.output<typeof claim> {
+  const { standing, self } = side.trustStore;
   const path = standing.isMember(to) ? standing.path(to, self) : [];
-  return { path: path.map(({ json }) => json), macs: [...side.macs(bound(side, role))] };
+  return { path: path.map(({ json }) => json), macs: [...side.macs(buildSignedText(side, role))] };
 }
 
-function* judge(
-  side: Side,
-  role: Role,
+function* authorize(
+  side: HandshakeContext,
+  role: HandshakeRole,
   key: string,
   { path, macs }: z.output<typeof claim>,
-): Talk<Met['by']> {
-  const { register } = side;
-  if (!register.standing.isMember(key)) register.follow(path);
-  if (register.standing.isMember(key)) return 'record';
+): HandshakeSteps<HandshakeResult['by']> {
+  const { trustStore } = side;
+  if (!trustStore.standing.isMember(key)) trustStore.addAdmissionPath(path);
+  if (trustStore.standing.isMember(key)) return 'record';
   if (side.trusts(key)) return 'config';
   // How long this takes tells nothing: each channel has other MACs, and one try.
-  if (side.macs(bound(side, role)).some((mac) => macs.includes(mac))) return 'secret';
+  if (side.macs(buildSignedText(side, role)).some((mac) => macs.includes(mac))) return 'secret';
   return yield* refuse('stranger');
 }
 
-function* admit({ register, card: { cluster } }: Side, met: Met, url?: string): Talk {
-  const { key, by, card: theirs } = met;
+function* admit(
+  { trustStore, card: { cluster } }: HandshakeContext,
+  result: HandshakeResult,
+  url?: string,
+): HandshakeSteps {
+  const { key, by, card: theirs } = result;
   if (cluster !== null && (theirs.cluster ?? cluster) !== cluster) return yield* refuse('cluster');
   // An invitation counts whatever is known: it is also what joins again the parts that an eviction has left apart.
-  if (by === 'invitation' || (by !== 'record' && !register.standing.isMember(key)))
-    register.declare({ kind: 'admit', subject: key, name: theirs.name, url });
+  if (by === 'invitation' || (by !== 'record' && !trustStore.standing.isMember(key)))
+    trustStore.declare({ kind: 'admit', subject: key, name: theirs.name, url });
   // An eviction may have come while the two talked.
-  return register.standing.isMember(key) ? met : yield* refuse('evicted');
+  return trustStore.standing.isMember(key) ? result : yield* refuse('evicted');
 }
 
-const othersThan = ({ register }: Side, key: string): string[] =>
-  [...register.standing.members].flatMap(([other, name]) => (other === key ? [] : name));
+const listOtherMembers = ({ trustStore }: HandshakeContext, key: string): string[] =>
+  [...trustStore.standing.members].flatMap(([other, name]) => (other === key ? [] : name));
 
-function* hear<T>(shape: z.ZodType<T>): Talk<T> {
+function* receive<T>(shape: z.ZodType<T>): HandshakeSteps<T> {
   const line = yield undefined;
-  const heard = readAs(shape, line);
-  if (heard) return heard;
-  const refused = readAs(refusal, line)?.refused;
-  if (refused) throw errorOf(refused, 'there');
+  const received = parseAs(shape, line);
+  if (received) return received;
+  const refused = parseAs(refusal, line)?.refused;
+  if (refused) throw createRejectionError(refused, 'there');
   return yield* refuse('malformed');
 }
 
-function* refuse(refused: Refusal): Talk<never> {
+function* refuse(refused: HandshakeRejection): HandshakeSteps<never> {
   yield JSON.stringify({ refused });
-  throw errorOf(refused, 'here');
+  throw createRejectionError(refused, 'here');
 }
 
-function errorOf(refused: Refusal, where: 'here' | 'there'): RumeurError {
-  const [code, message, hint] = REFUSALS[refused];
+function createRejectionError(refused: HandshakeRejection, where: 'here' | 'there'): RumeurError {
+  const [code, message, hint] = REJECTIONS[refused];
   return new RumeurError(code, `refused ${where}: ${message}`, { hint, details: { refused } });
 }
 
 /** Keys have no date, but writes do: it would be a member that can write nothing. */
-const drifted = (leadMs: number): RumeurError =>
+const createClockDriftError = (leadMs: number): RumeurError =>
   new RumeurError(
     'CLOCK_DRIFT',
     `the clock here is ${Math.round(Math.abs(leadMs) / 1000)} s ${leadMs > 0 ? 'ahead of' : 'behind'} that of who has invited`,

@@ -17,12 +17,12 @@ export const SECRET_BYTES = 16;
 /** In characters: secret and fingerprint together; and the check, by which a mistake in copying is told from an attack. */
 const [BODY, CHECK] = [64, 4];
 
-const checkOf = (body: string): string => digestOf(body).slice(0, CHECK);
+const computeChecksum = (body: string): string => digestOf(body).slice(0, CHECK);
 
 export const isInvitation = (text: string): boolean => /^\s*rumeurs?:\/\//.test(text);
 
 /** Whether more of it has to come. */
-export const isCut = (invitation: string): boolean =>
+export const isTruncated = (invitation: string): boolean =>
   (invitation.replace(/\s/g, '').split('#')[1] ?? '').length < BODY + CHECK;
 
 /** `rumeur://host:port/#...`; `rumeurs://` stands for `https://`. */
@@ -30,25 +30,26 @@ export function writeInvitation({ url, key, secret }: ParsedInvitation): string 
   const body = Buffer.concat([secret, key].map((part) => Buffer.from(part, 'base64url'))).toString(
     'base64url',
   );
-  return `${url.replace(/^http/, 'rumeur')}/#${body}${checkOf(body)}`;
+  return `${url.replace(/^http/, 'rumeur')}/#${body}${computeChecksum(body)}`;
 }
 
 /** White space, as where a terminal has folded it, does not matter. @throws RumeurError `ARGUMENT_INVALID`, never with the secret in it */
-export function readInvitation(invitation: string): ParsedInvitation {
-  const [, place, code = ''] = /^rumeur(s?:\/\/[^/#]*)\/?#([\w-]*)/.exec(invitation.replace(/\s/g, '')) ?? [];
+export function parseInvitation(invitation: string): ParsedInvitation {
+  const [, address, code = ''] =
+    /^rumeur(s?:\/\/[^/#]*)\/?#([\w-]*)/.exec(invitation.replace(/\s/g, '')) ?? [];
   const body = code.slice(0, BODY);
-  if (code.length < BODY + CHECK || place === undefined)
-    throw damaged(`is cut: ${code.length} of the ${BODY + CHECK} characters after # are there`);
-  if (code.slice(BODY) !== checkOf(body)) throw damaged('has a wrong character after #');
+  if (code.length < BODY + CHECK || address === undefined)
+    throw createInvalidError(`is cut: ${code.length} of the ${BODY + CHECK} characters after # are there`);
+  if (code.slice(BODY) !== computeChecksum(body)) throw createInvalidError('has a wrong character after #');
   const bytes = Buffer.from(body, 'base64url');
   return {
-    url: parsePeerUrl(`http${place}`),
+    url: parsePeerUrl(`http${address}`),
     secret: bytes.toString('base64url', 0, SECRET_BYTES),
     key: bytes.toString('base64url', SECRET_BYTES),
   };
 }
 
-const damaged = (how: string): RumeurError =>
+const createInvalidError = (how: string): RumeurError =>
   new RumeurError('ARGUMENT_INVALID', `the invitation ${how}`, {
     hint: 'copy the whole invitation again, and put it in quotes: it is still good',
   });

@@ -1,4 +1,4 @@
-import { MOST_INTERVALS } from '../model/policies/causal.js';
+import { MAX_CAUSAL_INTERVALS } from '../model/policies/causal.js';
 
 /** The protocol versions that this build speaks, lowest and highest. */
 export const PROTOCOL_MIN = 5;
@@ -21,7 +21,7 @@ export const MAX_ELEMENTS = 2 ** 20;
 /** Operations in one message. */
 export const MAX_OPERATIONS = 2 ** 16;
 /** Intervals, over all origins, of one context; see `isContextTooLarge` for contexts with many origins. */
-export const MAX_CONTEXT_INTERVALS = MOST_INTERVALS;
+export const MAX_CONTEXT_INTERVALS = MAX_CAUSAL_INTERVALS;
 /** Blocks of dots in one `compare`. */
 export const MAX_BLOCKS = 4096;
 /** Entries in one `listing`. */
@@ -67,7 +67,7 @@ export const MAX_ORIGINS = 2 ** 16;
 
 /** Voters of a bucket with a leader, and how often its quorum may be recovered. */
 export const MAX_VOTERS = 15;
-export const MAX_RENEWALS = 1024;
+export const MAX_RECOVERIES = 1024;
 /** Holders and waiters of locks in one answer. */
 export const MAX_LOCK_ROWS = 2000;
 

@@ -3,8 +3,8 @@ import type { BucketName, LinkId, PeerId, SessionId } from '../model/base/ids.js
 import type { VersionVector } from '../model/vector/version-vector.js';
 import { MAX_ADDRESSES, MAX_ORIGINS, PUSH_WINDOW_BYTES } from './limits.js';
 import type { Hello } from './messages.js';
-import { RoundTrips } from './round-trips.js';
-import type { Proven } from './peer-identity.js';
+import { RttEstimator } from './round-trips.js';
+import type { PeerIdentity } from './peer-identity.js';
 import type { LinkPatches } from './vector-patches.js';
 
 /** One connection to another peer, from its opening to its end. */
@@ -17,27 +17,27 @@ export interface Link {
   readonly remote: string;
   readonly openedAt: number;
   /** Absent between peers with security off. */
-  proven: Proven | undefined;
+  proven: PeerIdentity | undefined;
   /** The other side's HELLO, once it has come. */
   hello: Hello | undefined;
   /** It has ended, or we asked for its end; nothing more is sent or heeded. */
   closing: boolean;
-  /** When anything last came, on the clock of our own waking hours (`OwnDelay`). */
+  /** When anything last came, on the clock of our own waking hours (`PauseDetector`). */
   heardAt: number;
   /** When a ping was last sent, and which one waits for its answer. */
   pingSentAt: number;
-  ping: OpenPing | undefined;
+  ping: PendingPing | undefined;
   rttMs: number | null;
-  readonly roundTrips: RoundTrips;
-  /** Operations that had come here otherwise when the last ping was sent that was answered (`newsBeside`). */
-  confirmedNews: number | undefined;
+  readonly roundTrips: RttEstimator;
+  /** Operations that had come here otherwise when the last ping was sent that was answered (`countWritesFromOthers`). */
+  confirmedWrites: number | undefined;
   /**
    * The other side's wall clock minus our monotonic one, as our own wall clock may jump at any time; and how far that was from
    * our monotonic one when this was measured. Milliseconds.
    */
   clock: { readonly lead: number; readonly gap: number };
-  readonly flow: Flow;
-  readonly traffic: Traffic;
+  readonly flow: FlowControl;
+  readonly traffic: LinkTraffic;
   /** What the other side is known to cover. */
   readonly vectors: Map<BucketName, VersionVector>;
   /** Absent until a large version vector is involved. */
@@ -51,27 +51,27 @@ export interface Link {
   /** Buckets that are not replicated over this link, as the two configs disagree about them, and how. */
   readonly refused: Map<BucketName, string>;
   /** How many peers its other side knows, as it last said, if it keeps links to a few of them only; else 0. */
-  crowd: number;
+  partialViewPeers: number;
   /** Questions about others that it was asked and has not answered. */
-  probesOpen: number;
+  pendingProbes: number;
   /** What the other side may still do of what a sound peer does rarely, if at all. */
-  readonly leniency: Allowance;
+  readonly violationBudget: Allowance;
   readonly quotas: Quotas;
 }
 
 /** A ping that was not answered yet. */
-export interface OpenPing {
+export interface PendingPing {
   readonly id: number;
   readonly sentAt: number;
   /** When it was sent, and sent again because nothing came in time, on the clock of our own waking hours. */
   readonly awakeAt: number;
   repeatedAt: number | undefined;
   /** Operations that had come here otherwise when it was sent first. */
-  readonly news: number;
+  readonly writeCount: number;
 }
 
 /** Byte credits in both directions: see ACK in docs/PROTOCOL.md. */
-export interface Flow {
+export interface FlowControl {
   sent: number;
   acknowledged: number;
   received: number;
@@ -81,10 +81,10 @@ export interface Flow {
 }
 
 /** Whether the other side has taken enough of what was sent that more may be pushed. */
-export const hasPushRoom = ({ flow }: Link): boolean => flow.sent - flow.acknowledged < PUSH_WINDOW_BYTES;
+export const canPush = ({ flow }: Link): boolean => flow.sent - flow.acknowledged < PUSH_WINDOW_BYTES;
 
 /** Operations that crossed a link, pushes and deltas apart. */
-export interface Traffic {
+export interface LinkTraffic {
   pushesSent: number;
   pushesReceived: number;
   deltasSent: number;
@@ -97,7 +97,7 @@ export interface Traffic {
  * The misdeeds on one link that end it: a hundred at once; one a minute is forgiven. A link lives for months, and messages
  * cross now and then; whoever does it more often than that, for hours, is not sound.
  */
-const MISDEEDS: Rate = { most: 100, perMs: 1 / 60_000 };
+const VIOLATION_RATE: Rate = { most: 100, perMs: 1 / 60_000 };
 
 /** What the other side of a link may ask and tell, and what we send it. A unit is a question, an address, a mark, a row, a byte. */
 const QUOTAS = {
@@ -107,19 +107,19 @@ const QUOTAS = {
    * Questions about others that we send it, well below what it takes: who comes and goes has us ask our neighbours, and none of
    * them is to end its link with us for it.
    */
-  asked: { most: 32, perMs: 1 / 400 },
+  probesSent: { most: 32, perMs: 1 / 400 },
   /** A sound neighbour's own, and those that it passes on: about one in 20 s. */
   shuffles: { most: 32, perMs: 1 / 1_000 },
   /** Shuffles that we send it, well below that: what somebody sends without end is not passed on without end. */
-  walked: { most: 16, perMs: 1 / 2_000 },
+  shufflesSent: { most: 16, perMs: 1 / 2_000 },
   /** All that anybody keeps, twice; then as many as peers ever join in a second. */
   addresses: { most: 2 * MAX_ADDRESSES, perMs: 1 / 50 },
   /** Changes of records, which are then written whole: all members that anybody keeps, then as many as ever go down in a second. */
   marks: { most: 1024, perMs: 1 / 100 },
   /** Addresses that we tell it: with what a new neighbour is told at once, well below what it takes. */
-  told: { most: MAX_ADDRESSES / 2, perMs: 1 / 100 },
+  addressesSent: { most: MAX_ADDRESSES / 2, perMs: 1 / 100 },
   /** See `affords`. Of pings that is one in 10 ms at the utmost, of acknowledgements one for 256 KiB that came. */
-  chatter: { most: 4_096, perMs: 4 },
+  control: { most: 4_096, perMs: 4 },
   /** What we pass on of that for others, well below what it takes: who floods us does not make us flood it. */
   relayed: { most: 2_048, perMs: 2 },
   /** A sound peer tells of each origin that writes a few times a second. */
@@ -129,16 +129,16 @@ const QUOTAS = {
    * to one that was cut off or stalled (4 MiB): 64 MiB at once, and then as many in a second as a neighbour that floods all writes of
    * a busy cluster.
    */
-  stale: { most: 2 ** 16, perMs: 4 },
+  duplicates: { most: 2 ** 16, perMs: 4 },
   /** Rows of grafts and prunes: a sound peer asks for little, and leaves each tree once. */
   grafts: { most: 2 ** 16, perMs: 10 },
   /** Bytes that it gets by grafts: what is lost in a second of a fast link, then 2 MB a second. */
-  answers: { most: 4 * 2 ** 20, perMs: 2_000 },
+  graftBytes: { most: 4 * 2 ** 20, perMs: 2_000 },
 } satisfies Record<string, Rate>;
 
 type Quotas = Readonly<Record<keyof typeof QUOTAS, Allowance>>;
 
-const quotasFrom = (now: number): Quotas =>
+const createQuotas = (now: number): Quotas =>
   Object.fromEntries(
     Object.entries(QUOTAS).map(([name, rate]) => [name, new Allowance(now, rate)]),
   ) as Quotas;
@@ -164,8 +164,8 @@ export function openLink(
     pingSentAt: 0,
     ping: undefined,
     rttMs: null,
-    roundTrips: new RoundTrips(),
-    confirmedNews: undefined,
+    roundTrips: new RttEstimator(),
+    confirmedWrites: undefined,
     clock: { lead: 0, gap: NaN },
     flow: { sent: 0, acknowledged: 0, received: 0, receivedAcknowledged: 0, lagging: false },
     traffic: { pushesSent: 0, pushesReceived: 0, deltasSent: 0, deltasReceived: 0, rounds: 0 },
@@ -175,10 +175,10 @@ export function openLink(
     goodbye: undefined,
     apartSince: new Map(),
     refused: new Map(),
-    crowd: 0,
-    probesOpen: 0,
-    leniency: new Allowance(now, MISDEEDS),
-    quotas: quotasFrom(now),
+    partialViewPeers: 0,
+    pendingProbes: 0,
+    violationBudget: new Allowance(now, VIOLATION_RATE),
+    quotas: createQuotas(now),
   };
 }
 
@@ -193,7 +193,7 @@ const SAME_TIME_MS = 5_000;
  *   the younger, as nobody dials a peer to whom it still has a link: the older one is half dead;
  * - of two that we dialled, the older stays. (Of two dialled to us the other side will close one.)
  */
-export function rivalsToClose(link: Link, others: readonly Link[], self: PeerId): Link[] {
+export function findDuplicateLinks(link: Link, others: readonly Link[], self: PeerId): Link[] {
   const hello = link.hello;
   if (!hello) return [];
   const losers: Link[] = [];
@@ -210,25 +210,25 @@ export function rivalsToClose(link: Link, others: readonly Link[], self: PeerId)
 }
 
 /** Of several links to one session, the one that carries our gossip: the youngest, as older ones may be half dead. */
-export const youngest = (links: readonly Link[]): Link | undefined =>
-  links.reduce<Link | undefined>((best, link) => (best ? younger(best, link) : link), undefined);
+export const findNewestLink = (links: readonly Link[]): Link | undefined =>
+  links.reduce<Link | undefined>((best, link) => (best ? pickNewerLink(best, link) : link), undefined);
 
 /** Of two opened at the same time the second one. */
-export const younger = (a: Link, b: Link): Link => (a.openedAt > b.openedAt ? a : b);
+export const pickNewerLink = (a: Link, b: Link): Link => (a.openedAt > b.openedAt ? a : b);
 
-export interface Self {
+export interface LocalIdentity {
   readonly peer: PeerId;
   readonly session: SessionId;
   readonly cluster: string;
   readonly protocol: readonly [min: number, max: number];
 }
 
-export type Verdict =
+export type HelloCheck =
   { accept: true } | { accept: false; self: boolean; code: string; reason: string; hint?: string };
 
 /** Whether to go on with a peer that has introduced itself. */
-export function judgeHello(hello: Hello, self: Self): Verdict {
-  const refuse = (code: string, reason: string): Verdict => ({ accept: false, self: false, code, reason });
+export function checkHello(hello: Hello, self: LocalIdentity): HelloCheck {
+  const refuse = (code: string, reason: string): HelloCheck => ({ accept: false, self: false, code, reason });
   const [min, max] = hello.protocol;
   if (max < self.protocol[0] || min > self.protocol[1]) {
     const theirs = `${min} to ${max}`;
@@ -251,7 +251,7 @@ export function judgeHello(hello: Hello, self: Self): Verdict {
 }
 
 /** A bucket that two peers have under different policies, or that only one of them has. */
-export interface BucketGap {
+export interface BucketMismatch {
   readonly bucket: BucketName;
   /** The policies; `undefined` where there is no such bucket. */
   readonly ours: string | undefined;
@@ -259,10 +259,10 @@ export interface BucketGap {
 }
 
 /** The buckets in which we and who has sent this HELLO cannot be in sync; under two policies they would diverge. */
-export function bucketGaps(
+export function findBucketMismatches(
   hello: Hello,
   buckets: ReadonlyMap<BucketName, { readonly policy: { readonly name: string } }>,
-): BucketGap[] {
+): BucketMismatch[] {
   const theirs = new Map(hello.buckets.map(({ bucket, policy }) => [bucket, policy]));
   return [...new Set([...buckets.keys(), ...theirs.keys()])]
     .map((bucket) => ({ bucket, ours: buckets.get(bucket)?.policy.name, theirs: theirs.get(bucket) }))

@@ -33,18 +33,23 @@ export interface MemberRecord {
 }
 
 /** What others decide about a member; of each the latest word counts. */
-export const WORDS = ['evictedUpTo', 'downUpTo', 'barredAt', 'readmittedAt'] as const;
+export const STATUS_FIELDS = ['evictedUpTo', 'downUpTo', 'barredAt', 'readmittedAt'] as const;
 
-export type Words = Pick<MemberRecord, (typeof WORDS)[number]>;
+export type StatusStamps = Pick<MemberRecord, (typeof STATUS_FIELDS)[number]>;
 
-export const NO_WORDS: Words = {
+export const NO_STATUS_STAMPS: StatusStamps = {
   evictedUpTo: STAMP_ZERO,
   downUpTo: STAMP_ZERO,
   barredAt: STAMP_ZERO,
   readmittedAt: STAMP_ZERO,
 };
 
-export const wordsOf = ({ evictedUpTo, downUpTo, barredAt, readmittedAt }: Words): Words => ({
+export const pickStatusStamps = ({
+  evictedUpTo,
+  downUpTo,
+  barredAt,
+  readmittedAt,
+}: StatusStamps): StatusStamps => ({
   evictedUpTo,
   downUpTo,
   barredAt,
@@ -52,31 +57,33 @@ export const wordsOf = ({ evictedUpTo, downUpTo, barredAt, readmittedAt }: Words
 });
 
 /** What a roster says of a member: what two peers must agree about, as the rest follows from it. */
-export type MemberMark = Pick<MemberRecord, 'peer' | 'number'> & Words;
+export type MemberVersion = Pick<MemberRecord, 'peer' | 'number'> & StatusStamps;
 
 /** Whether the member does not count: it was evicted by hand, or for its silence and has announced nothing since. */
-export const isEvicted = (mark: MemberMark): boolean => mark.number <= mark.evictedUpTo || isBarred(mark);
+export const isEvicted = (mark: MemberVersion): boolean => mark.number <= mark.evictedUpTo || isBanned(mark);
 
 /** Whether nobody is to let it in. */
-export const isBarred = ({ barredAt, readmittedAt }: MemberMark): boolean => barredAt > readmittedAt;
+export const isBanned = ({ barredAt, readmittedAt }: MemberVersion): boolean => barredAt > readmittedAt;
 
 /** Whether the member was confirmed down, and has announced nothing since. */
-export const isDown = ({ number, downUpTo }: MemberMark): boolean => number <= downUpTo;
+export const isDown = ({ number, downUpTo }: MemberVersion): boolean => number <= downUpTo;
 
-export const markOf = (mark: MemberMark): MemberMark => ({
+export const toMemberVersion = (mark: MemberVersion): MemberVersion => ({
   peer: mark.peer,
   number: mark.number,
-  ...wordsOf(mark),
+  ...pickStatusStamps(mark),
 });
 
 /** Whether `ours` says something that who knows `theirs` does not. */
-export const isNews = (ours: MemberMark, theirs: MemberMark | undefined): boolean =>
-  !theirs || ours.number > theirs.number || WORDS.some((word) => ours[word] > theirs[word]);
+export const hasNewerStamps = (ours: MemberVersion, theirs: MemberVersion | undefined): boolean =>
+  !theirs || ours.number > theirs.number || STATUS_FIELDS.some((field) => ours[field] > theirs[field]);
 
 /** What a mark counts for in the hash of all records: 16 bytes over `peer:number:evictedUpTo:downUpTo:barredAt:readmittedAt`. */
-export const markDigest = (mark: MemberMark): Buffer =>
+export const hashMemberVersion = (mark: MemberVersion): Buffer =>
   digest128(
-    utf8([mark.peer, ...[mark.number, ...WORDS.map((word) => mark[word])].map(stampToText)].join(':')),
+    utf8(
+      [mark.peer, ...[mark.number, ...STATUS_FIELDS.map((field) => mark[field])].map(stampToText)].join(':'),
+    ),
   );
 
 /**
@@ -85,36 +92,40 @@ export const markDigest = (mark: MemberMark): Buffer =>
  */
 export function mergeRecord(a: MemberRecord, b: MemberRecord): MemberRecord {
   assert(a.peer === b.peer, 'records of two members are merged');
-  return isLater(b, a) ? withMarks(b, a) : withMarks(a, b);
+  return isLater(b, a) ? mergeStatusStamps(b, a) : mergeStatusStamps(a, b);
 }
 
 /** What others say of a member without having it from itself: that it was evicted, let in again, or is down. */
-export function withMarks(record: MemberRecord, said: MemberMark): MemberRecord {
-  const later = WORDS.filter((word) => said[word] > record[word]).map((word) => [word, said[word]]);
-  return later.length === 0 ? record : { ...record, ...(Object.fromEntries(later) as Partial<Words>) };
+export function mergeStatusStamps(record: MemberRecord, update: MemberVersion): MemberRecord {
+  const later = STATUS_FIELDS.filter((field) => update[field] > record[field]).map((field) => [
+    field,
+    update[field],
+  ]);
+  return later.length === 0 ? record : { ...record, ...(Object.fromEntries(later) as Partial<StatusStamps>) };
 }
 
 /**
  * A down mark as it is taken by who knows the announcement with this number: of that one, or of an earlier one. So who is
  * down already cannot be marked any further.
  */
-export const upTo = <M extends MemberMark>(mark: M, number: Stamp): M =>
+export const clampDownStamp = <M extends MemberVersion>(mark: M, number: Stamp): M =>
   mark.downUpTo > number ? { ...mark, downUpTo: number } : mark;
 
-export const latest = (...stamps: readonly Stamp[]): Stamp =>
+export const maxStamp = (...stamps: readonly Stamp[]): Stamp =>
   stamps.reduce((last, stamp) => (stamp > last ? stamp : last), STAMP_ZERO);
 
 /** The latest of the stamps of a record. */
-export const lastOf = (mark: MemberMark): Stamp => latest(mark.number, ...WORDS.map((word) => mark[word]));
+export const getLatestStamp = (mark: MemberVersion): Stamp =>
+  maxStamp(mark.number, ...STATUS_FIELDS.map((field) => mark[field]));
 
 /** Honest members never give one number to two announcements; should it happen all the same, all must choose alike. */
 function isLater(a: MemberRecord, b: MemberRecord): boolean {
   if (a.number !== b.number) return a.number > b.number;
-  return a !== b && contentOf(a) > contentOf(b);
+  return a !== b && formatAnnouncement(a) > formatAnnouncement(b);
 }
 
 /** All that an announcement says, in a form that does not depend on the order of its vectors. */
-export function contentOf({ name, url, origins, vectors }: MemberRecord): string {
+export function formatAnnouncement({ name, url, origins, vectors }: MemberRecord): string {
   const rows = vectors.map(([bucket, vector]) => `${bucket} ${vector.toText()}`).sort();
   return JSON.stringify([name, url, origins, rows]);
 }

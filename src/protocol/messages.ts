@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import type { BucketName, OriginId } from '../model/base/ids.js';
 import { dotToText } from '../model/vector/dot.js';
 import { count } from '../model/vector/intervals.js';
-import { blocksOf } from './codec/blocks.js';
+import { blockList } from './codec/blocks.js';
 import {
   bucket,
   checked,
@@ -13,25 +13,25 @@ import {
   inList,
   key,
   listOf,
-  mark,
+  compactStamp,
   orElse,
   origin,
   orNull,
   pair,
   peer,
-  places,
+  indexList,
   reason,
   record,
   seq,
   session,
-  setOf,
+  uniqueList,
   stamp,
   text,
   uint,
   vector,
-  vectorOf,
+  vectorField,
   withOrigins,
-  word,
+  uint32,
 } from './codec/fields.js';
 import { frames } from './codec/frames.js';
 import type { Frame } from './frame/frame.js';
@@ -52,18 +52,18 @@ import {
 } from './limits.js';
 import { MalformedMessage } from './malformed.js';
 import type { MemberRecord } from './member-records.js';
-import { deed, ruling } from './proposal-codec.js';
-import { founding } from './bootstrap-config.js';
+import { command, commandResponse } from './proposal-codec.js';
+import { bootstrapConfig } from './bootstrap-config.js';
 import type { VersionVector } from '../model/vector/version-vector.js';
 
 const eachBucket = <T extends { readonly bucket: string }>(item: Field<T>): Field<readonly T[]> =>
-  setOf(item, MAX_BUCKETS, 'a bucket', ({ bucket: name }) => name);
+  uniqueList(item, MAX_BUCKETS, 'a bucket', ({ bucket: name }) => name);
 const byBucket = <T>(item: Field<T>): Field<readonly (readonly [BucketName, T])[]> =>
-  setOf(pair(bucket, item), MAX_BUCKETS, 'a bucket', ([name]) => name);
+  uniqueList(pair(bucket, item), MAX_BUCKETS, 'a bucket', ([name]) => name);
 const eachMember = <T extends { readonly peer: string }>(item: Field<T>): Field<readonly T[]> =>
-  setOf(item, MAX_MEMBERS, 'a member', (member) => member.peer);
+  uniqueList(item, MAX_MEMBERS, 'a member', (member) => member.peer);
 const eachOrigin = (name: Field<OriginId>, most: number): Field<readonly OriginId[]> =>
-  setOf(name, most, 'an origin', (each) => each);
+  uniqueList(name, most, 'an origin', (each) => each);
 
 const vectors = byBucket(vector);
 /** How a bucket stood where a comparison began. */
@@ -75,7 +75,7 @@ export interface Start {
 }
 
 /** Says that one vector of a message holds only the rows that differ from the link's previous vector. */
-export interface Patch {
+export interface PatchRef {
   /** Which vector of the message, counted from 0. */
   readonly index: number;
   /** The hash of the previous vector. */
@@ -95,39 +95,44 @@ const withLast = <T extends object, K extends string, V>(
   },
   read(from) {
     const value = fields.read(from);
-    return (from.more ? { ...value, [name]: last.read(from) } : value) as T & Partial<Record<K, V>>;
+    return (from.hasMore ? { ...value, [name]: last.read(from) } : value) as T & Partial<Record<K, V>>;
   },
 });
 
 const patches = listOf(
-  record<Patch>({ index: uint, base: hash, removed: eachOrigin(origin, MAX_ORIGINS) }),
+  record<PatchRef>({ index: uint, base: hash, removed: eachOrigin(origin, MAX_ORIGINS) }),
   MAX_ORIGINS,
 );
 const withPatches = <T extends object>(fields: Field<T>) => withLast(fields, 'patches', patches);
 
 const digest = record({ bucket, vectorHash: hash, stateHash: orNull(hash) });
 const address = record({ url: text, id: peer, name: text });
-const listedBy = (name: Field<OriginId>) => record({ origin: name, seq, stamp, key, check: word });
+const listedEntry = (name: Field<OriginId>) => record({ origin: name, seq, stamp, key, check: uint32 });
 
 /** What others decide about a member. */
-const words = { evictedUpTo: mark, downUpTo: mark, barredAt: mark, readmittedAt: mark };
+const statusStamps = {
+  evictedUpTo: compactStamp,
+  downUpTo: compactStamp,
+  barredAt: compactStamp,
+  readmittedAt: compactStamp,
+};
 
-const memberBy = (name: Field<OriginId>): Field<MemberRecord> =>
+const memberRecord = (name: Field<OriginId>): Field<MemberRecord> =>
   record<MemberRecord>({
     peer,
     name: text,
     number: stamp,
     origins: eachOrigin(name, MAX_MEMBER_ORIGINS),
-    vectors: byBucket(vectorOf(name)),
+    vectors: byBucket(vectorField(name)),
     url: orNull(text),
-    ...words,
+    ...statusStamps,
   });
 
 /** What a message carries that goes to everybody: who has sent it, in which of its runs, and the links that it has come over. */
-const wave = { peer, sender: session, n: seq, hops: uint };
+const ephemeralHeader = { peer, sender: session, n: seq, hops: uint };
 
 /** Writes of an origin in a bucket, from one on. */
-const asked = setOf(
+const asked = uniqueList(
   record({ bucket, origin, from: seq }),
   MAX_BUCKETS,
   'an origin of a bucket',
@@ -150,7 +155,7 @@ const reported = checked(content, (json) => {
  * All messages but `push`: their numbers on the wire, and their fields in their order. docs/PROTOCOL.md says what each means. Numbers
  * are never used again for something else; 3 was one.
  */
-export const TABLE = {
+export const MESSAGE_TABLE = {
   hello: [
     1,
     withLast(
@@ -169,7 +174,7 @@ export const TABLE = {
         crowd: orElse(uint, 0),
       }),
       'large',
-      setOf(bucket, MAX_BUCKETS, 'a bucket', (name) => name),
+      uniqueList(bucket, MAX_BUCKETS, 'a bucket', (name) => name),
     ),
   ],
   goodbye: [2, record({ code: text, reason })],
@@ -216,13 +221,13 @@ export const TABLE = {
   pong: [13, record({ id: uint, clock: uint })],
   peers: [14, record({ addresses: listOf(address, MAX_ADDRESSES) })],
   ack: [15, record({ bytes: uint })],
-  compare: [16, record({ request: uint, n: uint, bucket, blocks: withOrigins(blocksOf) })],
+  compare: [16, record({ request: uint, n: uint, bucket, blocks: withOrigins(blockList) })],
   differ: [
     17,
     record({
       request: uint,
       n: uint,
-      blocks: places(MAX_BLOCKS),
+      blocks: indexList(MAX_BLOCKS),
       start: orNull(inList(record<Start>({ vector, floor: vector, wholeFrom: orElse(uint, undefined) }))),
     }),
   ],
@@ -232,18 +237,18 @@ export const TABLE = {
       request: uint,
       n: uint,
       bucket,
-      items: withOrigins((name) => setOf(listedBy(name), MAX_LISTED, 'a dot', dotToText)),
+      items: withOrigins((name) => uniqueList(listedEntry(name), MAX_LISTED, 'a dot', dotToText)),
     }),
   ],
-  answer: [19, record({ request: uint, n: uint, drop: places(MAX_LISTED), frames, answered: uint })],
+  answer: [19, record({ request: uint, n: uint, drop: indexList(MAX_LISTED), frames, answered: uint })],
   roster: [
     20,
     record({
       full: flag,
-      members: eachMember(record({ peer, number: stamp, ...words })),
+      members: eachMember(record({ peer, number: stamp, ...statusStamps })),
     }),
   ],
-  members: [21, withPatches(record({ records: withOrigins((name) => eachMember(memberBy(name))) }))],
+  members: [21, withPatches(record({ records: withOrigins((name) => eachMember(memberRecord(name))) }))],
   have: [22, record({ buckets: vectors, onRequest: flag, patienceMs: uint })],
   graft: [23, record({ buckets: wanted, eager: flag })],
   prune: [24, record({ origins: eachOrigin(origin, MAX_ORIGINS) })],
@@ -251,13 +256,16 @@ export const TABLE = {
   probed: [26, record({ id: uint, peer, heardMsAgo: orNull(uint) })],
   shuffle: [27, record({ id: uint, hops: uint, crowd: uint, addresses: listOf(address, MAX_SHUFFLED) })],
   shuffled: [28, record({ id: uint, crowd: uint, addresses: listOf(address, MAX_SHUFFLED) })],
-  topic: [29, record({ ...wave, topic: key, message: content })],
-  ackRequest: [30, record({ ...wave, writes: asked, patienceMs: uint })],
+  topic: [29, record({ ...ephemeralHeader, topic: key, message: content })],
+  ackRequest: [30, record({ ...ephemeralHeader, writes: asked, patienceMs: uint })],
   ackResponse: [31, record({ to: session, peer, buckets: vectors })],
-  seenSeqs: [32, record({ senders: setOf(pair(session, seq), MAX_SENDERS, 'a sender', ([name]) => name) })],
+  seenSeqs: [
+    32,
+    record({ senders: uniqueList(pair(session, seq), MAX_SENDERS, 'a sender', ([name]) => name) }),
+  ],
   subscribeSender: [
     33,
-    record({ senders: setOf(session, MAX_SENDERS, 'a sender', (name) => name), wanted: flag }),
+    record({ senders: uniqueList(session, MAX_SENDERS, 'a sender', (name) => name), wanted: flag }),
   ],
   voterHello: [
     34,
@@ -265,7 +273,7 @@ export const TABLE = {
       bucket,
       seat: text,
       wish: listOf(peer, MAX_VOTERS),
-      founding: orNull(founding),
+      founding: orNull(bootstrapConfig),
       isLeader: flag,
     }),
   ],
@@ -273,8 +281,8 @@ export const TABLE = {
   vote: [36, record({ bucket, term: uint, preVote: flag, granted: flag })],
   append: [37, record({ bucket, term: uint, round: uint, decided: uint, base: uint, frames })],
   appendAck: [38, record({ bucket, term: uint, round: uint, last: uint })],
-  forward: [39, record({ bucket, request: uint, withinMs: uint, deed })],
-  forwardResult: [40, record({ bucket, request: uint, upTo: uint, ruling })],
+  forward: [39, record({ bucket, request: uint, withinMs: uint, deed: command })],
+  forwardResult: [40, record({ bucket, request: uint, upTo: uint, ruling: commandResponse })],
   statusRequest: [
     41,
     record({ sender: session, round: uint, hops: uint, traced: listOf(traced, MAX_TRACED_WRITES) }),
@@ -283,12 +291,12 @@ export const TABLE = {
   pastWriters: [43, record({ bucket, hash: orNull(hash), except: eachOrigin(origin, MAX_ORIGINS) })],
 } satisfies Record<string, [number, unknown]>;
 
-type Table = typeof TABLE;
+type Table = typeof MESSAGE_TABLE;
 type In<F> = F extends Field<infer T> ? T : never;
 type Of<T extends keyof Table> = { readonly type: T } & In<Table[T][1]>;
 
 /** All messages but the frames of news, which travel as they are. */
-export type Packed = { [T in keyof Table]: Of<T> }[keyof Table];
+export type PackedMessage = { [T in keyof Table]: Of<T> }[keyof Table];
 
 /** New writes of one origin, in the order of their seqs. */
 export interface Push {
@@ -301,7 +309,7 @@ export interface Push {
   readonly moreFrames?: readonly Frame[];
 }
 
-export type Message = Packed | Push;
+export type Message = PackedMessage | Push;
 
 export type Hello = Of<'hello'>;
 export type Goodbye = Of<'goodbye'>;
@@ -313,11 +321,11 @@ export type DeltaRequest = Of<'deltaRequest'>;
 export type Chunk = Of<'chunk'>;
 export type Compare = Of<'compare'>;
 export type Differ = Of<'differ'>;
-export type ListedEntry = In<ReturnType<typeof listedBy>>;
+export type ListedEntry = In<ReturnType<typeof listedEntry>>;
 export type Listing = Of<'listing'>;
 export type Answer = Of<'answer'>;
-export type Roster = Of<'roster'>;
-export type Members = Of<'members'>;
+export type RosterMessage = Of<'roster'>;
+export type MembersMessage = Of<'members'>;
 export type Have = Of<'have'>;
 export type Graft = Of<'graft'>;
 export type Prune = Of<'prune'>;
@@ -325,7 +333,7 @@ export type Ping = Of<'ping'>;
 export type Pong = Of<'pong'>;
 export type Probe = Of<'probe'>;
 export type Probed = Of<'probed'>;
-export type Address = In<typeof address>;
+export type PeerAddress = In<typeof address>;
 export type Shuffle = Of<'shuffle'>;
 export type Shuffled = Of<'shuffled'>;
 export type AckRequest = Of<'ackRequest'>;
@@ -341,4 +349,4 @@ export type TracedWrite = In<typeof traced>;
 export type StatusRequest = Of<'statusRequest'>;
 export type StatusResponse = Of<'statusResponse'>;
 export type PastWritersMessage = Of<'pastWriters'>;
-export type Wave = Pick<AckRequest, keyof typeof wave>;
+export type EphemeralHeader = Pick<AckRequest, keyof typeof ephemeralHeader>;

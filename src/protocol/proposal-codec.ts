@@ -11,7 +11,7 @@ import { MalformedMessage } from './malformed.js';
 /* What is forwarded to a leader, and what comes back, travels as JSON. The schemas are made when the first one comes. */
 
 /** Ops in a transaction, and members in an op. */
-const MOST_LISTED = 1000;
+const MAX_LIST_LENGTH = 1000;
 
 const asJson = <T>(what: string, schema: z.ZodType<T>): Field<T> => ({
   write: (value, to) => void to.push(Buffer.from(JSON.stringify(value))),
@@ -29,17 +29,17 @@ const asJson = <T>(what: string, schema: z.ZodType<T>): Field<T> => ({
 export const boundedList = <T>(item: z.ZodType<T>, most: number): z.ZodType<T[]> =>
   z.custom<unknown[]>((list) => Array.isArray(list) && list.length <= most).pipe(z.array(item));
 
-export const lockMode = (): z.ZodType<LockMode> => z.enum(['exclusive', 'shared']);
+export const createLockModeSchema = (): z.ZodType<LockMode> => z.enum(['exclusive', 'shared']);
 
-export function answerRows(): z.ZodType<AnswerRow[]> {
+export function createResultRowsSchema(): z.ZodType<AnswerRow[]> {
   const text = z.string().exactOptional();
   return boundedList(
     z.object({ found: z.boolean(), version: text, timestamp: text, sum: z.number().exactOptional() }),
-    MOST_LISTED,
+    MAX_LIST_LENGTH,
   );
 }
 
-function deedSchema(): z.ZodType<Deed> {
+function createCommandSchema(): z.ZodType<Deed> {
   const word = z.string().max(MAX_KEY_BYTES);
   const ms = z.number().min(0).max(Number.MAX_SAFE_INTEGER);
   // The leader needs `ttlMs` only for the fingerprint of an idempotent request.
@@ -63,12 +63,12 @@ function deedSchema(): z.ZodType<Deed> {
     }),
     z.object({ ...about, increment: z.int(), endsAt }),
     z.object({ ...about, touch: z.literal(true), endsAt }),
-    z.object({ ...about, members: boundedList(word, MOST_LISTED), areIn: z.boolean() }),
+    z.object({ ...about, members: boundedList(word, MAX_LIST_LENGTH), areIn: z.boolean() }),
   ]);
   const lock = { name: word, id: word };
-  const mode = lockMode();
+  const mode = createLockModeSchema();
   return z.discriminatedUnion('do', [
-    z.object({ do: z.literal('write'), ops: boundedList(op, MOST_LISTED), isHasty: z.boolean() }),
+    z.object({ do: z.literal('write'), ops: boundedList(op, MAX_LIST_LENGTH), isHasty: z.boolean() }),
     z.object({ do: z.literal('read') }),
     z.object({
       do: z.literal('lock'),
@@ -90,24 +90,24 @@ function deedSchema(): z.ZodType<Deed> {
 }
 
 /** A verdict, or why there is none. */
-export type Ruling = Verdict & { readonly error?: ErrorBody };
+export type CommandResponse = Verdict & { readonly error?: ErrorBody };
 
-function rulingSchema(): z.ZodType<Ruling> {
+function createResponseSchema(): z.ZodType<CommandResponse> {
   const [text, number] = [z.string().exactOptional(), z.number().exactOptional()];
   const lock = z.object({
     name: z.string(),
-    mode: lockMode(),
+    mode: createLockModeSchema(),
     by: z.string(),
     fencingToken: number,
   });
   const details = z.record(z.string(), z.unknown()).exactOptional();
   return z.object({
-    rows: answerRows().exactOptional(),
+    rows: createResultRowsSchema().exactOptional(),
     held: z.object({ fencingToken: z.number(), ttlMs: z.number() }).exactOptional(),
     locks: boundedList(lock, MAX_LOCK_ROWS).exactOptional(),
     error: z.object({ code: z.enum(ERROR_CODES), message: z.string(), hint: text, details }).exactOptional(),
   });
 }
 
-export const deed = asJson('a deed', z.lazy(deedSchema));
-export const ruling = asJson('a verdict', z.lazy(rulingSchema));
+export const command = asJson('a deed', z.lazy(createCommandSchema));
+export const commandResponse = asJson('a verdict', z.lazy(createResponseSchema));

@@ -5,7 +5,7 @@
 import { Buffer } from 'node:buffer';
 import { type Intervals, NO_INTERVALS, union } from '../model/vector/intervals.js';
 import type { Frame } from './frame/frame.js';
-import { FIXED } from './frame/layout.js';
+import { FIXED_HEAD_BYTES } from './frame/layout.js';
 import { MAX_OPERATIONS, MAX_PUSH_FRAMES } from './limits.js';
 import { MalformedMessage } from './malformed.js';
 import type { Push } from './messages.js';
@@ -37,7 +37,7 @@ export function groupIntoPushes(frames: Iterable<Frame>): PushFrames[] {
 }
 
 export function encodePush(frames: PushFrames, hops: number): Uint8Array {
-  const first = frames[0].after(hops);
+  const first = frames[0].withHops(hops);
   return frames.length === 1 ? first : Buffer.concat([first, ...frames.slice(1).map(({ bytes }) => bytes)]);
 }
 
@@ -64,7 +64,7 @@ export function decodePush(bytes: Uint8Array, hops: number, open: (frame: Uint8A
 /** Returns the length of the frame that begins at `at`, limited to the rest of the message. */
 function readFrameLength(bytes: Uint8Array, at: number): number {
   const rest = bytes.length - at;
-  if (rest <= FIXED) return rest;
+  if (rest <= FIXED_HEAD_BYTES) return rest;
   let length = 0;
   for (let i = 11; i >= 8; i--) length = 256 * length + (bytes[at + i] as number);
   return Math.min(length, rest);

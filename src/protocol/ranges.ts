@@ -22,7 +22,7 @@ export interface RangeBlock {
 const BLOCK_SIZES = RANGE_SHIFTS.map((shift) => 2 ** shift);
 
 /** The block of a level that holds this seq. Not by shifting: that ends at 32 bits. */
-export const blockOf = (seq: number, level: RangeLevel): number =>
+export const getBlockIndex = (seq: number, level: RangeLevel): number =>
   Math.floor(seq / (BLOCK_SIZES[level] as number));
 
 /** Whether there is such a block: one whose seqs are safe integers. */

@@ -1,4 +1,4 @@
-import type { Write } from '../model/entry.js';
+import type { UnsealedEntry } from '../model/entry.js';
 import { formatMeta } from '../model/entry-metadata.js';
 
 /** Rough bytes of an operation beside its key, value and context: seq, stamp and what a frame says of it. */
@@ -8,10 +8,10 @@ const CONTEXT_ORIGIN = 8;
 const CONTEXT_INTERVAL = 6;
 
 /** The fields of a write that determine its size. */
-export type Sized = Pick<Write, 'key' | 'value' | 'context' | 'meta'>;
+export type SizedWrite = Pick<UnsealedEntry, 'key' | 'value' | 'context' | 'meta'>;
 
 /** About how many bytes an operation takes in a message, at most three times as many: to pack messages to a size. */
-export function roughSize({ key, value, context, meta }: Sized): number {
+export function roughSize({ key, value, context, meta }: SizedWrite): number {
   const bytes = OVERHEAD + key.length + (value?.length ?? 0) + (meta ? formatMeta(meta).length : 0);
   if (context === undefined) return bytes;
   return bytes + context.size * CONTEXT_ORIGIN + context.intervalCount() * CONTEXT_INTERVAL;

@@ -10,9 +10,9 @@ import type { BucketName } from '../model/base/ids.js';
 import type { VersionVector } from '../model/vector/version-vector.js';
 import { MAX_ELEMENTS } from './limits.js';
 import { MalformedMessage } from './malformed.js';
-import type { DeltaRequest, Members, Message, Patch, Vectors } from './messages.js';
+import type { DeltaRequest, MembersMessage, Message, PatchRef, Vectors } from './messages.js';
 
-export type VectorMessage = Vectors | DeltaRequest | Members;
+export type VectorMessage = Vectors | DeltaRequest | MembersMessage;
 
 /** The previous large vector of each bucket, in one direction of a link. */
 export type PatchBases = Map<BucketName, VersionVector>;
@@ -57,7 +57,7 @@ export function compress(
   bases: PatchBases,
   receiverHas: (bucket: BucketName) => boolean,
 ): VectorMessage {
-  const patches: Patch[] = [];
+  const patches: PatchRef[] = [];
   const compressed = mapVectors(message, (bucket, vector, index) => {
     if (!vector.isLarge || !receiverHas(bucket)) return vector;
     const base = bases.get(bucket);

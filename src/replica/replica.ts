@@ -7,41 +7,41 @@ import { AddressBook } from '../protocol/address-book.js';
 import { MAX_ORIGINS, PROTOCOL_MAX, PROTOCOL_MIN } from '../protocol/limits.js';
 import type { StoredState } from './state/batch.js';
 import { type Bucket, openBucket } from './core/bucket.js';
-import { Clock } from './core/clock.js';
-import { type Core, newCounters, NOBODY, type ReplicaOptions } from './core/core.js';
+import { HybridClock } from './core/clock.js';
+import { type Core, createCounters, NO_MEMBERS, type ReplicaOptions } from './core/core.js';
 import { Deltas } from './anti-entropy/deltas.js';
 import { IdempotencyTable } from './state/idempotency-table.js';
-import { MAX_FORGOTTEN } from './state/recent-tombstones.js';
-import { Links } from './overlay/links.js';
-import type { Parting } from './overlay/last-seen-state.js';
+import { MAX_RECENT_TOMBSTONES } from './state/recent-tombstones.js';
+import { Overlay } from './overlay/links.js';
+import type { LastSeenState } from './overlay/last-seen-state.js';
 import type { Liveness } from './overlay/suspicions.js';
 import type { Members } from './membership/members.js';
-import { Retention } from './membership/retention.js';
-import type { Broadcast } from './broadcast/broadcast-strategy.js';
+import { Membership } from './membership/retention.js';
+import type { BroadcastStrategy } from './broadcast/broadcast-strategy.js';
 import { MemoryPressure } from './core/memory-pressure.js';
-import { isMesh } from './core/mesh.js';
-import { News } from './broadcast/broadcast.js';
+import { isFullMesh } from './core/mesh.js';
+import { Broadcast } from './broadcast/broadcast.js';
 import { Plumtree } from './broadcast/plumtree.js';
-import { OwnDelay } from './core/pause-detector.js';
-import { Parts } from './core/parts.js';
-import { Receiver } from './sync/receiver.js';
+import { PauseDetector } from './core/pause-detector.js';
+import { ComponentHost } from './core/parts.js';
+import { MessageReceiver } from './sync/receiver.js';
 import { Reconciliation } from './repair/repair.js';
-import { RetiredWriters } from './retired/retired-writers.js';
+import { PastWriters } from './retired/retired-writers.js';
 import type { Input, Now, Step } from './core/step.js';
 import { Trace } from './trace/trace.js';
 import { Turn } from './core/turn.js';
 import type { View } from './core/store-view.js';
-import { Quorums } from './ephemeral/quorums.js';
+import { AckCollector } from './ephemeral/quorums.js';
 import { ScatterGather } from './ephemeral/scatter-gather.js';
-import { Topics } from './ephemeral/topics.js';
-import { Waves } from './ephemeral/ephemeral-broadcast.js';
-import { Writes } from './writes/writes.js';
+import { PubSub } from './ephemeral/topics.js';
+import { EphemeralBroadcast } from './ephemeral/ephemeral-broadcast.js';
+import { WritePath } from './writes/writes.js';
 import type { Assembly } from './consensus/raft-group.js';
-import type { LeaderOptions } from './consensus/group-context.js';
-import { Leaders } from './consensus/consensus.js';
+import type { ConsensusOptions } from './consensus/group-context.js';
+import { Consensus } from './consensus/consensus.js';
 import { TRUST_BUCKET } from '../model/security/names.js';
-import { MAX_RECORDS } from '../model/security/trust-store.js';
-import { Admission } from './admission/admission.js';
+import { MAX_TRUST_RECORDS } from '../model/security/trust-store.js';
+import { TrustReplication } from './admission/admission.js';
 
 export interface BucketSettings {
   readonly policy: PolicyName;
@@ -53,18 +53,18 @@ export interface BucketSettings {
 export interface ReplicaSettings extends ReplicaOptions {
   readonly cluster: string;
   readonly buckets: Readonly<Record<string, BucketSettings>>;
-  readonly leader: Pick<LeaderOptions, 'heartbeatMs' | 'electionTimeoutMs'>;
+  readonly leader: Pick<ConsensusOptions, 'heartbeatMs' | 'electionTimeoutMs'>;
   /** Canonical urls of the config's peers. */
   readonly peers: readonly string[];
   readonly addresses: number;
   /**
    * Makes what decides where news goes; default: broadcast trees.
-   * @param isMesh whether all peers that are known are probably linked to each other
+   * @param isFullMesh whether all peers that are known are probably linked to each other
    */
-  readonly broadcast?: (isMesh: () => boolean) => Broadcast;
+  readonly broadcast?: (isFullMesh: () => boolean) => BroadcastStrategy;
 }
 
-const plumtree = (isMesh: () => boolean): Broadcast => new Plumtree(isMesh);
+const plumtree = (isFullMesh: () => boolean): BroadcastStrategy => new Plumtree(isFullMesh);
 
 /**
  * The whole of a peer's logic as a deterministic state machine: `handle(input, now)` gives the step to perform. It does
@@ -77,10 +77,10 @@ export class Replica {
   readonly trace = new Trace();
   /** The buckets that have a leader. */
   readonly assemblies: ReadonlyMap<BucketName, Assembly>;
-  readonly #links: Links;
-  readonly #retention: Retention;
-  readonly #parts: Parts;
-  readonly #receiver: Receiver;
+  readonly #overlay: Overlay;
+  readonly #membership: Membership;
+  readonly #components: ComponentHost;
+  readonly #receiver: MessageReceiver;
 
   /**
    * @param stored what the store held when it was opened
@@ -93,64 +93,64 @@ export class Replica {
     seed: readonly [number, number, number, number],
   ) {
     const core = openCore(settings, stored, view, new Random(seed));
-    const broadcast = (settings.broadcast ?? plumtree)(() => !core.isCrowded && isMesh(core));
-    const waves = new Waves(core);
-    const leaders = new Leaders(
+    const broadcast = (settings.broadcast ?? plumtree)(() => !core.isPartialView && isFullMesh(core));
+    const ephemeral = new EphemeralBroadcast(core);
+    const consensus = new Consensus(
       core,
       stored,
-      (bucket) => leaderOptions(settings, bucket),
+      (bucket) => buildConsensusOptions(settings, bucket),
       (peer) => this.liveness.isSuspect(peer),
     );
     this.core = core;
     registerCoreTables(core, settings);
-    this.assemblies = leaders.assemblies;
-    this.#links = new Links(core);
-    this.#retention = new Retention(core, stored.members);
-    this.#parts = new Parts([
-      this.#links,
-      new RetiredWriters(core),
+    this.assemblies = consensus.groups;
+    this.#overlay = new Overlay(core);
+    this.#membership = new Membership(core, stored.members);
+    this.#components = new ComponentHost([
+      this.#overlay,
+      new PastWriters(core),
       // Before all that sends writes: a new link hears first under which founding they are.
-      ...(leaders.assemblies.size > 0 ? [leaders] : []),
+      ...(consensus.groups.size > 0 ? [consensus] : []),
       new Deltas(core),
-      new News(core, broadcast),
+      new Broadcast(core, broadcast),
       new Reconciliation(core),
-      this.#retention,
-      new Writes(core),
-      waves,
-      new Topics(core, waves),
-      new Quorums(core, waves),
+      this.#membership,
+      new WritePath(core),
+      ephemeral,
+      new PubSub(core, ephemeral),
+      new AckCollector(core, ephemeral),
       new ScatterGather(core),
       new MemoryPressure(core),
       this.trace,
-      ...admissionOf(core),
+      ...createTrustReplication(core),
     ]);
-    this.#receiver = new Receiver(core, this.#parts);
+    this.#receiver = new MessageReceiver(core, this.#components);
   }
 
   /** The peers that tombstones wait for. */
   get members(): Members {
-    return this.#retention.members;
+    return this.#membership.members;
   }
 
   /** Who is suspected of being gone, and who is held for down. */
   get liveness(): Liveness {
-    return this.#links.suspicions;
+    return this.#overlay.failureDetector;
   }
 
   /** What was known of peers when their last links ended. */
-  get partings(): Pick<RecentMap<PeerId, Parting>, 'get'> {
-    return this.#links.partings;
+  get partings(): Pick<RecentMap<PeerId, LastSeenState>, 'get'> {
+    return this.#overlay.lastSeen;
   }
 
   /** Whether there are too many peers to be linked to all. */
   get isCrowded(): boolean {
-    return this.core.isCrowded;
+    return this.core.isPartialView;
   }
 
   /** How many links are wanted, if not one to each. */
   get activeView(): { readonly min: number; readonly max: number } | undefined {
-    const { least, degree } = this.#links.views;
-    return this.core.isCrowded ? { min: least, max: degree } : undefined;
+    const { minLinks, degree } = this.#overlay.views;
+    return this.core.isPartialView ? { min: minLinks, max: degree } : undefined;
   }
 
   get peerId(): PeerId {
@@ -161,16 +161,16 @@ export class Replica {
     const { core } = this;
     const { origin } = core;
     const { last } = core.clock;
-    const turn = new Turn(now, core.view, core.counters, this.#parts.tell);
-    core.delay.handling(now.mono);
-    this.#parts.begin(turn);
+    const turn = new Turn(now, core.view, core.counters, this.#components.emit);
+    core.pauses.beforeInput(now.mono);
+    this.#components.begin(turn);
     if (input.kind === 'received')
       for (const message of input.messages) this.#receiver.receive(turn, message);
-    else if (input.kind === 'wake') this.#parts.wake(turn);
-    else this.#parts.input(turn, input);
-    this.#parts.end(turn);
-    const wakeAt = this.#parts.nextWakeAt(now.mono);
-    core.delay.handled(wakeAt);
+    else if (input.kind === 'wake') this.#components.wake(turn);
+    else this.#components.input(turn, input);
+    this.#components.end(turn);
+    const wakeAt = this.#components.nextWakeAt(now.mono);
+    core.pauses.afterInput(wakeAt);
     return turn.finish(wakeAt, {
       clock: core.clock.last === last ? undefined : core.clock.last,
       origin: core.origin === origin ? undefined : core.origin,
@@ -183,27 +183,30 @@ function registerCoreTables({ tables, buckets, addresses }: Core, settings: Repl
   const findLargestBucket = (readSize: (bucket: Bucket) => number): number =>
     findLargest(buckets.values(), readSize);
   tables.register('writers', MAX_ORIGINS, () => findLargestBucket(({ vector }) => vector.size));
-  tables.register('collected_tombstones', MAX_FORGOTTEN, () =>
+  tables.register('collected_tombstones', MAX_RECENT_TOMBSTONES, () =>
     findLargestBucket(({ forgotten }) => forgotten.size),
   );
   tables.register('addresses', settings.addresses, () => addresses.size);
-  const { register } = settings;
-  if (register) tables.register('trust_records', MAX_RECORDS, () => register.records.length);
+  const { trustStore } = settings;
+  if (trustStore) tables.register('trust_records', MAX_TRUST_RECORDS, () => trustStore.records.length);
 }
 
-function admissionOf(core: Core): Admission[] {
-  const [{ register }, bucket] = [core.options, core.buckets.get(TRUST_BUCKET)];
-  return register && bucket ? [new Admission(core, register, bucket)] : [];
+function createTrustReplication(core: Core): TrustReplication[] {
+  const [{ trustStore }, bucket] = [core.options, core.buckets.get(TRUST_BUCKET)];
+  return trustStore && bucket ? [new TrustReplication(core, trustStore, bucket)] : [];
 }
 
-function leaderOptions({ leader, buckets, peers }: ReplicaSettings, bucket: BucketName): LeaderOptions {
+function buildConsensusOptions(
+  { leader, buckets, peers }: ReplicaSettings,
+  bucket: BucketName,
+): ConsensusOptions {
   const { voters, forward = false } = buckets[bucket] ?? {};
-  return { ...leader, forward, founders: voters ?? peers, areNamed: voters !== undefined };
+  return { ...leader, forward, initialVoters: voters ?? peers, hasExplicitVoters: voters !== undefined };
 }
 
 function openCore(settings: ReplicaSettings, stored: StoredState, view: View, random: Random): Core {
   const backoff = { ownUrl: settings.url, capacity: settings.addresses, backoffMs: settings.dialBackoffMs };
-  const founders = Object.values(settings.buckets).flatMap(({ voters = [] }) => voters);
+  const initialVoters = Object.values(settings.buckets).flatMap(({ voters = [] }) => voters);
   return {
     options: settings,
     self: {
@@ -214,33 +217,36 @@ function openCore(settings: ReplicaSettings, stored: StoredState, view: View, ra
     },
     random,
     view,
-    clock: new Clock(stored.clock, settings.maxClockDriftMs),
-    delay: new OwnDelay(),
+    clock: new HybridClock(stored.clock, settings.maxClockDriftMs),
+    pauses: new PauseDetector(),
     buckets: openBuckets(settings, stored),
     links: new Map(),
     addresses: new AddressBook(
-      [...settings.peers, ...founders, ...(settings.register?.inviters ?? [])],
+      [...settings.peers, ...initialVoters, ...(settings.trustStore?.inviters ?? [])],
       stored.addresses,
       backoff,
       random,
     ),
-    counters: newCounters(),
+    counters: createCounters(),
     idempotency: new IdempotencyTable(settings.idempotencyBytes),
     tables: new TableRegistry(),
     origin: stored.origin,
     burnt: undefined,
-    members: NOBODY,
+    members: NO_MEMBERS,
     memory: 'ok',
-    isCrowded: false,
+    isPartialView: false,
     flushes: 0,
     isWhole: !stored.isPartial,
   };
 }
 
-const openBuckets = ({ buckets, register }: ReplicaSettings, stored: StoredState): Map<BucketName, Bucket> =>
+const openBuckets = (
+  { buckets, trustStore }: ReplicaSettings,
+  stored: StoredState,
+): Map<BucketName, Bucket> =>
   new Map(
     Object.entries<BucketSettings>(
-      register ? { [TRUST_BUCKET]: { policy: 'fww' }, ...buckets } : buckets,
+      trustStore ? { [TRUST_BUCKET]: { policy: 'fww' }, ...buckets } : buckets,
     ).map(([name, { policy }]) => {
       const bucket = name as BucketName;
       return [bucket, openBucket(bucket, policy, stored.buckets.get(bucket))];

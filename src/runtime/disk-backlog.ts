@@ -1,4 +1,4 @@
-import type { Batch } from '../replica/state/batch.js';
+import type { StoreBatch } from '../replica/state/batch.js';
 import type { Store } from '../storage/store.js';
 
 /** What may be on its way to the store before nothing more is handled, in bytes. */
@@ -41,7 +41,7 @@ export class DiskBacklog {
   }
 
   /** @throws what the store throws: then nothing of the batch was taken */
-  commit(batch: Batch): void {
+  commit(batch: StoreBatch): void {
     this.#store.commit(batch);
     this.#timer ??= this.#scheduleCheck(SLOW_MS);
     if (this.isFull) this.#awaitDrain();

@@ -1,5 +1,5 @@
 import type { LinkId } from '../model/base/ids.js';
-import type { AskedDeed, Input, LocalWrite, Received } from '../replica/core/step.js';
+import type { SubmittedCommand, Input, LocalWrite, ReceivedMessage } from '../replica/core/step.js';
 import type { Transport } from '../net/transport.js';
 import { findLargest, type TableRegistry } from '../model/base/table-registry.js';
 
@@ -23,7 +23,7 @@ interface LinkQueue {
   /** In the queue. */
   queued: number;
   /** Behind the queue, oldest first; a message of it, or that the link is closed. */
-  overflow: (Received | Input)[];
+  overflow: (ReceivedMessage | Input)[];
   /** How many of those have moved on. */
   moved: number;
   /** It is not read from. */
@@ -87,11 +87,11 @@ export class Inbox {
   }
 
   /** Deeds that come in a row are proposed together. */
-  deed(asked: AskedDeed): void {
+  deed(asked: SubmittedCommand): void {
     const last = this.#inputs.at(-1);
-    if (last?.kind === 'deeds' && last.deeds.length < MAX_TURN_WRITES)
-      (last.deeds as AskedDeed[]).push(asked);
-    else this.#inputs.push({ kind: 'deeds', deeds: [asked] });
+    if (last?.kind === 'deeds' && last.commands.length < MAX_TURN_WRITES)
+      (last.commands as SubmittedCommand[]).push(asked);
+    else this.#inputs.push({ kind: 'deeds', commands: [asked] });
   }
 
   /** What is written from now on is not of one turn with what was written before. */
@@ -99,7 +99,7 @@ export class Inbox {
     this.#turnWrites = MAX_TURN_WRITES;
   }
 
-  received(message: Received): void {
+  received(message: ReceivedMessage): void {
     const { link } = message;
     let waiting = this.#waiting.get(link);
     if (!waiting)
@@ -116,12 +116,12 @@ export class Inbox {
     }
   }
 
-  #queue(message: Received, waiting: LinkQueue): void {
+  #queue(message: ReceivedMessage, waiting: LinkQueue): void {
     const bytes = estimateCost(message);
     waiting.queued += bytes;
     const last = this.#inputs[this.#inputs.length - 1];
     if (last?.kind === 'received' && this.#turnBytes < MAX_TURN_BYTES) {
-      (last.messages as Received[]).push(message);
+      (last.messages as ReceivedMessage[]).push(message);
       this.#turnBytes += bytes;
     } else {
       this.#turnBytes = bytes;
@@ -136,7 +136,7 @@ export class Inbox {
     return input;
   }
 
-  #release(message: Received): void {
+  #release(message: ReceivedMessage): void {
     const waiting = this.#waiting.get(message.link);
     if (!waiting) return;
     const bytes = estimateCost(message);
@@ -155,7 +155,7 @@ export class Inbox {
     if (!waiting || waiting.queued > 0) return;
     const { overflow } = waiting;
     while (waiting.moved < overflow.length && waiting.queued < SHARE_BYTES) {
-      const next = overflow[waiting.moved++] as Received | Input;
+      const next = overflow[waiting.moved++] as ReceivedMessage | Input;
       if ('kind' in next) this.#inputs.push(next);
       else this.#queue(next, waiting);
     }
@@ -175,4 +175,4 @@ export class Inbox {
   }
 }
 
-const estimateCost = ({ bytes }: Received): number => bytes.length + MESSAGE_BYTES;
+const estimateCost = ({ bytes }: ReceivedMessage): number => bytes.length + MESSAGE_BYTES;

@@ -9,7 +9,7 @@ import { processHeap } from './js-heap.js';
 import type { ReplicaLoop } from './replica-loop.js';
 import type { AdvertisedAddress } from '../net/advertised-address.js';
 import { VERSION } from './version.js';
-import type { Register } from '../model/security/trust-store.js';
+import type { TrustStore } from '../model/security/trust-store.js';
 import type { MemoryStatus } from '../model/memory-state.js';
 
 /** One opened handle of the store. */
@@ -39,7 +39,7 @@ export interface Incarnation {
 export interface IncarnationOptions {
   readonly config: Config;
   readonly ownAddress: Pick<AdvertisedAddress, 'advertisedUrl'>;
-  readonly register?: Register | undefined;
+  readonly register?: TrustStore | undefined;
 }
 
 /** Creates an incarnation that serves only reads. Its replica never receives an input. */
@@ -76,7 +76,7 @@ export function createReplica(
     // Deletes write idempotency records too, so the records must fit even in a heap that is `critical`.
     idempotencyBytes: Math.min(config.limits.idempotencyBytes, Math.floor(processHeap.maxBytes / 16)),
     cluster: config.cluster.name,
-    register,
+    trustStore: register,
     version: VERSION,
     durable: config.storage !== 'memory',
     // A server that we share may listen only later: who is met from then on is told where.

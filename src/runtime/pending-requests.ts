@@ -1,5 +1,5 @@
 import { RumeurError } from '../model/base/errors.js';
-import type { Input, OpResult, Outcome, Reply, Written } from '../replica/core/step.js';
+import type { Input, OpResult, RequestOutcome, ReplicaReply, WriteOutcome } from '../replica/core/step.js';
 import type { TableRegistry } from '../model/base/table-registry.js';
 import { processHeap } from './js-heap.js';
 
@@ -20,18 +20,21 @@ interface ReplyKinds {
   deed: 'ruled';
 }
 
-export type ReplyTo<K> = Extract<Outcome, { kind: K extends keyof ReplyKinds ? ReplyKinds[K] : 'done' }>;
+export type ReplyTo<K> = Extract<
+  RequestOutcome,
+  { kind: K extends keyof ReplyKinds ? ReplyKinds[K] : 'done' }
+>;
 
 interface PendingRequest {
-  readonly resolve: (outcome: Outcome) => void;
+  readonly resolve: (outcome: RequestOutcome) => void;
   readonly reject: (error: RumeurError) => void;
 }
 
 /** Writes that are handled in one turn, and wait for one flush: to have a promise for each of them would cost more than to write them. */
 export class WriteGroup {
   /** By the place of the write in the group. */
-  readonly written: Written[] = [];
-  readonly settled: Promise<readonly Written[]>;
+  readonly written: WriteOutcome[] = [];
+  readonly settled: Promise<readonly WriteOutcome[]>;
   writes = 0;
   bytes = 0;
   /** Who wants to read what is written; `undefined` when that can be read, or nobody will ever be answered. */
@@ -73,7 +76,7 @@ export class PendingRequests {
   }
 
   /** Opens a request that is no write. @param begin is called with its number */
-  open(begin: (request: number) => void): Promise<Outcome> {
+  open(begin: (request: number) => void): Promise<RequestOutcome> {
     const request = ++this.#last;
     return new Promise((resolve, reject) => {
       this.#open.set(request, { resolve, reject });
@@ -104,7 +107,7 @@ export class PendingRequests {
     this.#writes++;
     this.#bytes += bytes;
     return group.settled.then((all) => {
-      const written = all[index] as Written;
+      const written = all[index] as WriteOutcome;
       if (written instanceof RumeurError) throw written;
       return read(written);
     });
@@ -117,7 +120,7 @@ export class PendingRequests {
   }
 
   /** The replica has answered the writes of a turn, in their order. @returns whom the disk is to be waited for */
-  answered(written: readonly Written[]): WriteGroup | undefined {
+  answered(written: readonly WriteOutcome[]): WriteGroup | undefined {
     const group = this.#groups.find((one) => one.written.length === 0);
     group?.written.push(...written);
     group?.notifyReaders();
@@ -129,7 +132,7 @@ export class PendingRequests {
     if (this.#take(group)) group.resolve();
   }
 
-  reply({ request, outcome }: Reply): void {
+  reply({ request, outcome }: ReplicaReply): void {
     const open = this.#open.get(request);
     this.#open.delete(request);
     if (outcome instanceof RumeurError) open?.reject(outcome);

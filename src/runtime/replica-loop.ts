@@ -11,9 +11,9 @@ import type {
   Note,
   Now,
   OpResult,
-  Received,
+  ReceivedMessage,
   Step,
-  Written,
+  WriteOutcome,
 } from '../replica/core/step.js';
 import type { Store } from '../storage/store.js';
 import type { Transport } from '../net/transport.js';
@@ -156,9 +156,9 @@ export class ReplicaLoop {
   }
 
   /** Asks the leader of a bucket, wherever it is. */
-  deed(bucket: BucketName, deed: Deed, withinMs: number): Promise<ReplyTo<'deed'>> {
+  deed(bucket: BucketName, command: Deed, withinMs: number): Promise<ReplyTo<'deed'>> {
     return this.#request((request) => {
-      this.#inbox.deed({ request, bucket, deed, withinMs });
+      this.#inbox.deed({ request, bucket, command, withinMs });
       this.#schedule();
     });
   }
@@ -168,7 +168,7 @@ export class ReplicaLoop {
     return rejection ? Promise.reject(rejection) : (this.#requests.open(enqueue) as Promise<T>);
   }
 
-  received(message: Received): void {
+  received(message: ReceivedMessage): void {
     if (this.#failure) return;
     this.#inbox.received(message);
     this.#schedule();
@@ -262,7 +262,7 @@ export class ReplicaLoop {
     for (const reply of step.replies) this.#requests.reply(reply);
     for (const change of step.changes) this.#options.onChange(change, wall);
     for (const delivery of step.deliveries ?? []) this.#options.onDelivery(delivery);
-    for (const note of step.notes) this.#options.onLog(note);
+    for (const note of step.logEvents) this.#options.onLog(note);
     this.#wakeAt = step.wakeAt;
     if (step.persist) this.#options.memory?.update();
   }
@@ -275,7 +275,7 @@ export class ReplicaLoop {
   }
 
   /** Writes are answered when they are as durable as configured. */
-  #acknowledge(written: readonly Written[]): void {
+  #acknowledge(written: readonly WriteOutcome[]): void {
     const group = this.#requests.answered(written);
     if (!group) return;
     const { durability } = this.#options;

@@ -131,8 +131,8 @@ function openTransport(
     return transport;
   };
   const events: TransportEvents = {
-    opened: (link, direction, remote, url, proven) =>
-      loop.enqueue({ kind: 'linkOpened', link, direction, remote, url, proven }),
+    opened: (link, direction, remote, url, identity) =>
+      loop.enqueue({ kind: 'linkOpened', link, direction, remote, url, identity }),
     received: (link, bytes) => loop.received({ link, bytes }),
     closed: (link, reason) => loop.enqueue({ kind: 'linkClosed', link, reason }),
     dialFailed: (url, reason) => loop.enqueue({ kind: 'dialFailed', url, reason }),

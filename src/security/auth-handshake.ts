@@ -1,7 +1,13 @@
 import { createHmac } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import { RumeurError } from '../model/base/errors.js';
-import { type Card, MAX_HANDSHAKE_BYTES, type Met, type Side, type Talk } from '../protocol/handshake.js';
+import {
+  type PeerProfile,
+  MAX_HANDSHAKE_BYTES,
+  type HandshakeResult,
+  type HandshakeContext,
+  type HandshakeSteps,
+} from '../protocol/handshake.js';
 import { DIAL_FAILURES } from '../net/disconnect-reasons.js';
 import type { Keyring } from './keyring.js';
 
@@ -14,9 +20,9 @@ const NEWLINE = 0x0a;
 export async function runAuthHandshake(
   keyring: Keyring,
   socket: TLSSocket,
-  card: Card,
-  start: (side: Side) => Talk,
-): Promise<Met> {
+  card: PeerProfile,
+  start: (side: HandshakeContext) => HandshakeSteps,
+): Promise<HandshakeResult> {
   const { register } = keyring;
   const handshake = start(buildSide(keyring, socket, card));
   const lines = new LineReader(socket);
@@ -31,7 +37,11 @@ export async function runAuthHandshake(
   }
 }
 
-function logAdmission({ hooks }: Keyring, met: Met, { remoteAddress: from }: TLSSocket): Met {
+function logAdmission(
+  { hooks }: Keyring,
+  met: HandshakeResult,
+  { remoteAddress: from }: TLSSocket,
+): HandshakeResult {
   const { key: fingerprint, by, card } = met;
   const fields = { fingerprint, by, from };
   if (by !== 'record')
@@ -44,9 +54,13 @@ function logAdmission({ hooks }: Keyring, met: Met, { remoteAddress: from }: TLS
   return met;
 }
 
-function buildSide({ register, credentials, config, hooks }: Keyring, socket: TLSSocket, card: Card): Side {
+function buildSide(
+  { register, credentials, config, hooks }: Keyring,
+  socket: TLSSocket,
+  card: PeerProfile,
+): HandshakeContext {
   return {
-    register,
+    trustStore: register,
     card,
     binding: socket
       .exportKeyingMaterial(32, 'EXPORTER-Channel-Binding', Buffer.alloc(0))

@@ -1,7 +1,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
-import { isAnywhere } from '../model/base/addresses.js';
+import { isWildcardHost } from '../model/base/addresses.js';
 import type { Config } from '../config/config.js';
 
 const DAY_MS = 86_400_000;
@@ -19,7 +19,7 @@ export const listOwnAddresses = (): string[] =>
 /** What the config calls this peer, of what a certificate can hold. */
 function listConfiguredNames({ host, advertise, allowedHosts }: Config): string[] {
   const advertised = advertise === undefined ? [] : [new URL(advertise).hostname.replace(/^\[|\]$/g, '')];
-  return [...(isAnywhere(host) ? [] : [host]), ...advertised, ...allowedHosts].filter(isName);
+  return [...(isWildcardHost(host) ? [] : [host]), ...advertised, ...allowedHosts].filter(isName);
 }
 
 const isName = (name: string): boolean => /^[\w.:-]+$/.test(name);

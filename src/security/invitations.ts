@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { RecentMap } from '../model/base/lru-map.js';
 import { digestOf } from '../model/security/names.js';
-import type { Reception } from '../protocol/handshake.js';
+import type { InvitationRedeemer } from '../protocol/handshake.js';
 import { SECRET_BYTES } from '../protocol/invitation.js';
 
 interface Issued {
@@ -27,7 +27,7 @@ export class Invitations {
   }
 
   /** The same key may come again: the answer may have been lost. */
-  readonly redeem: Reception['redeem'] = (secret, key) => {
+  readonly redeem: InvitationRedeemer['redeem'] = (secret, key) => {
     const issued = this.#issued.get(digestOf(secret));
     if (!issued) return 'uninvited';
     if ((issued.usedBy ?? key) !== key) return 'used';

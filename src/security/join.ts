@@ -1,6 +1,6 @@
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
-import type { Card } from '../protocol/handshake.js';
-import { readInvitation } from '../protocol/invitation.js';
+import type { PeerProfile } from '../protocol/handshake.js';
+import { parseInvitation } from '../protocol/invitation.js';
 import { dialMember } from './secure-dial.js';
 import type { Keyring } from './keyring.js';
 import type { JoinResult } from './joined.js';
@@ -13,10 +13,10 @@ import type { JoinResult } from './joined.js';
 export async function join(
   keyring: Keyring,
   invitation: string,
-  cluster: Card['cluster'],
+  cluster: PeerProfile['cluster'],
 ): Promise<JoinResult> {
   const { name, gossip } = keyring.config;
-  const invited = { ...readInvitation(invitation), maxClockDriftMs: gossip.maxClockDriftMs };
+  const invited = { ...parseInvitation(invitation), maxClockDriftMs: gossip.maxClockDriftMs };
   const { url } = invited;
   if (invited.key === keyring.register.self)
     throw new RumeurError('ARGUMENT_INVALID', 'this peer has made that invitation itself', {

@@ -7,7 +7,7 @@ import {
   verify,
 } from 'node:crypto';
 import { RecentMap } from '../model/base/lru-map.js';
-import { fingerprintOf } from '../model/security/names.js';
+import { computeFingerprint } from '../model/security/names.js';
 import type { Signer } from '../model/security/signer.js';
 
 /** The one way to write a key of P-256: in another an evicted key would have another fingerprint. */
@@ -63,6 +63,6 @@ export function generateKey(): string {
       publicKeyEncoding: { type: 'spki', format: 'der' },
       privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
     });
-    if (!fingerprintOf(publicKey.toString('base64url')).startsWith('-')) return privateKey;
+    if (!computeFingerprint(publicKey.toString('base64url')).startsWith('-')) return privateKey;
   }
 }

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
-import type { Register } from '../model/security/trust-store.js';
-import type { Statement } from '../model/security/signed-record.js';
+import type { TrustStore } from '../model/security/trust-store.js';
+import type { TrustStatement } from '../model/security/signed-record.js';
 import { toDiskError } from '../storage/disk-errors.js';
 import type { Config } from '../config/config.js';
 import { writeGitignore } from '../storage/open-store.js';
@@ -21,7 +21,7 @@ interface Parts {
 export class Keyring {
   readonly config: Config;
   readonly hooks: SecurityHooks;
-  readonly register: Register;
+  readonly register: TrustStore;
   readonly credentials: Credentials;
   readonly invitations: Invitations;
   /** What the command line on this machine proves itself by. */
@@ -60,7 +60,7 @@ export class Keyring {
   }
 
   /** It holds here at once, and spreads. @throws RumeurError `OVERLOADED`; `DISK_FULL`, `DISK_FAILED` where it may not outlast a restart */
-  async declare(statement: Statement): Promise<void> {
+  async declare(statement: TrustStatement): Promise<void> {
     this.register.declare(statement);
     await this.save();
   }

@@ -4,8 +4,13 @@ import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { toRumeurError } from '../model/base/errors.js';
 import { Complaints } from '../replica/core/log-throttle.js';
-import { type Card, listen, MAX_HANDSHAKE_BYTES, type Met } from '../protocol/handshake.js';
-import type { Proven } from '../protocol/peer-identity.js';
+import {
+  type PeerProfile,
+  listen,
+  MAX_HANDSHAKE_BYTES,
+  type HandshakeResult,
+} from '../protocol/handshake.js';
+import type { PeerIdentity } from '../protocol/peer-identity.js';
 import { TLS_UPGRADE } from '../net/paths.js';
 import type { SecureChannelProvider } from '../net/secure-channel-provider.js';
 import { acceptTls } from './inbound-tls.js';
@@ -31,7 +36,7 @@ export class PeerAuthenticator implements SecureChannelProvider {
   readonly #keyring: Keyring;
   readonly #secureListener: SecureListener;
   readonly #port: () => number | undefined;
-  readonly #identities = new WeakMap<Duplex, Proven>();
+  readonly #identities = new WeakMap<Duplex, PeerIdentity>();
   readonly #deadlines = new WeakMap<Duplex, NodeJS.Timeout>();
   readonly #complaints = new Complaints();
 
@@ -44,12 +49,12 @@ export class PeerAuthenticator implements SecureChannelProvider {
     this.innerServer.on('upgrade', (_request, socket) => clearTimeout(this.#deadlines.get(socket)));
   }
 
-  get #card(): Card {
+  get #card(): PeerProfile {
     const { name, cluster } = this.#keyring.config;
     return { name, cluster: cluster.name, port: this.#port() };
   }
 
-  getIdentity(socket: Duplex): Proven | undefined {
+  getIdentity(socket: Duplex): PeerIdentity | undefined {
     return this.#identities.get(socket);
   }
 
@@ -117,6 +122,6 @@ function closeAfterRejection(socket: TLSSocket): void {
   socket.once('end', () => socket.destroy()).resume();
 }
 
-function toIdentity({ key, card: { port } }: Met, host: string): Proven {
+function toIdentity({ key, card: { port } }: HandshakeResult, host: string): PeerIdentity {
   return { key, url: port === undefined ? null : `http://${isIPv6(host) ? `[${host}]` : host}:${port}` };
 }

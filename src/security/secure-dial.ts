@@ -3,7 +3,7 @@ import https from 'node:https';
 import type { Socket } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import { RumeurError } from '../model/base/errors.js';
-import { type Card, dial, type Invited, type Met } from '../protocol/handshake.js';
+import { type PeerProfile, dial, type HeldInvitation, type HandshakeResult } from '../protocol/handshake.js';
 import { PEERS_PATH, TLS_UPGRADE } from '../net/paths.js';
 import { DIAL_FAILURES, describeDialFailure } from '../net/disconnect-reasons.js';
 import { runAuthHandshake, waitForEvent } from './auth-handshake.js';
@@ -11,10 +11,10 @@ import type { Keyring } from './keyring.js';
 
 export interface MemberDialOptions {
   readonly url: string;
-  readonly card: Card;
+  readonly card: PeerProfile;
   /** Gives it up; without effect once it has come about. */
   readonly signal: AbortSignal;
-  readonly invited?: Invited;
+  readonly invited?: HeldInvitation;
 }
 
 /**
@@ -25,7 +25,7 @@ export interface MemberDialOptions {
 export async function dialMember(
   keyring: Keyring,
   { url, card, signal, invited }: MemberDialOptions,
-): Promise<Met & { socket: TLSSocket }> {
+): Promise<HandshakeResult & { socket: TLSSocket }> {
   let socket: TLSSocket | undefined;
   const abort = (): unknown => socket?.destroy();
   signal.addEventListener('abort', abort);

@@ -1,6 +1,6 @@
 import { appendFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { Register } from '../model/security/trust-store.js';
+import { TrustStore } from '../model/security/trust-store.js';
 import type { Signer } from '../model/security/signer.js';
 import { toDiskError } from '../storage/disk-errors.js';
 import { PRIVATE_FILE, readOrCreate } from './key-files.js';
@@ -10,12 +10,12 @@ import { PRIVATE_FILE, readOrCreate } from './key-files.js';
  * needs it to authenticate members and to remember evictions. The signatures serve as checksums.
  */
 export class TrustStoreFile {
-  readonly register: Register;
+  readonly register: TrustStore;
   readonly #path: string;
   #saved: number;
   #saving: Promise<unknown> = Promise.resolve();
 
-  private constructor(path: string, register: Register) {
+  private constructor(path: string, register: TrustStore) {
     this.register = register;
     this.#path = path;
     this.#saved = register.records.length;
@@ -23,7 +23,7 @@ export class TrustStoreFile {
 
   static async open(path: string, signer: Signer, onGrowth: () => void): Promise<TrustStoreFile> {
     const lines = (await readOrCreate(path, () => '')).split('\n').filter((line) => line !== '');
-    return new TrustStoreFile(path, new Register(signer, lines, onGrowth));
+    return new TrustStoreFile(path, new TrustStore(signer, lines, onGrowth));
   }
 
   /** Resolves when all records so far are on the disk. @throws RumeurError `DISK_FULL`, `DISK_FAILED`; the next call tries again */

@@ -3,10 +3,10 @@ import type { BucketName, OriginId, PeerId } from '../model/base/ids.js';
 import { hasLive, isLive, keyOf } from '../model/cell.js';
 import { isIdempotencyRecordKey } from '../model/idempotency.js';
 import type { StoredBucket, StoredState } from '../replica/state/batch.js';
-import { Sums } from '../replica/state/range-hash-tree.js';
+import { RangeHashTree } from '../replica/state/range-hash-tree.js';
 import type { LogIndex } from './index/log-index.js';
 import type { LogContents } from './log/replay.js';
-import { FIRST_KEY } from '../model/policies/leader.js';
+import { FIRST_USER_KEY } from '../model/policies/leader.js';
 
 /** Keys that are counted in one go. */
 const KEYS_PER_YIELD = 1024;
@@ -18,15 +18,15 @@ export function* loadStoredState(
 ): Generator<undefined, StoredState, undefined> {
   const buckets = new Map<BucketName, StoredBucket>();
   for (const [name, { vector, floor, recentWriters, droppedUpTo, ledger }] of state.buckets) {
-    const counts = yield* countEntries(index, name, ledger ? FIRST_KEY : '');
+    const counts = yield* countEntries(index, name, ledger ? FIRST_USER_KEY : '');
     buckets.set(name, {
       vector: vector.clone(),
-      floor: floor.clone(),
+      gcWatermark: floor.clone(),
       recentWriters: recentWriters.newest(Infinity),
       droppedUpTo,
       ...counts,
-      crowded: () => index.crowded(name),
-      ...(ledger && { ledger }),
+      findSiblingCells: () => index.crowded(name),
+      ...(ledger && { raftLog: ledger }),
     });
   }
   return {
@@ -45,7 +45,7 @@ function* countEntries(
   name: BucketName,
   firstKey: string,
 ): Generator<undefined, Pick<StoredBucket, 'keys' | 'tombstones' | 'sums'>, undefined> {
-  const sums = new Sums();
+  const sums = new RangeHashTree();
   let [cells, keys, tombstones] = [0, 0, 0];
   for (const cell of index.all(name)) {
     if (hasLive(withoutShadowed(cell)) && keyOf(cell) >= firstKey && !isIdempotencyRecordKey(keyOf(cell)))

@@ -1,6 +1,6 @@
 import { assert } from '../model/base/assert.js';
 import type { RumeurError } from '../model/base/errors.js';
-import type { Batch, StoredState } from '../replica/state/batch.js';
+import type { StoreBatch, StoredState } from '../replica/state/batch.js';
 import type { View } from '../replica/core/store-view.js';
 import { toDiskError } from './disk-errors.js';
 import type { Log } from './log/log.js';
@@ -58,7 +58,7 @@ export class LogStore implements Store {
     return this.#log.index;
   }
 
-  commit(batch: Batch): void {
+  commit(batch: StoreBatch): void {
     assert(this.#closing === undefined, 'a closed store takes no batch');
     if (this.#failure !== undefined) throw this.#failure;
     this.#log.commit(batch);

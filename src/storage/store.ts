@@ -1,5 +1,5 @@
 import type { RumeurError } from '../model/base/errors.js';
-import type { Batch, StoredState } from '../replica/state/batch.js';
+import type { StoreBatch, StoredState } from '../replica/state/batch.js';
 import type { View } from '../replica/core/store-view.js';
 import type { Salvage } from './log/salvage.js';
 
@@ -49,7 +49,7 @@ export interface Store {
   readonly provenance: Provenance;
   /** What was stored when the store was opened, ids of this run included. */
   readonly initial: StoredState;
-  commit(batch: Batch): void;
+  commit(batch: StoreBatch): void;
   /** Bytes that were committed and have not been handed to the operating system. */
   readonly backlog: number;
   /** Estimated heap bytes of the index. */

@@ -2,13 +2,19 @@ import { Buffer } from 'node:buffer';
 import type { BucketName, OriginId } from '../../src/model/base/ids.js';
 import { type Cell, isLive } from '../../src/model/cell.js';
 import { compareEntries, type Entry, sealEntry } from '../../src/model/entry.js';
-import { termOf } from '../../src/model/entry-hash.js';
-import { Fingerprint } from '../../src/model/set-hash.js';
+import { hashEntry } from '../../src/model/entry-hash.js';
+import { SetHash } from '../../src/model/set-hash.js';
 import type { Stamp } from '../../src/model/timestamp.js';
 import { VersionVector } from '../../src/model/vector/version-vector.js';
 import { RANGE_SHIFTS } from '../../src/protocol/ranges.js';
-import type { Batch, DroppedRow, Put, StoredBucket, VectorRow } from '../../src/replica/state/batch.js';
-import { type BlockSum, Sums } from '../../src/replica/state/range-hash-tree.js';
+import type {
+  StoreBatch,
+  DroppedRow,
+  CellChange,
+  StoredBucket,
+  VectorRow,
+} from '../../src/replica/state/batch.js';
+import { type BlockHash, RangeHashTree } from '../../src/replica/state/range-hash-tree.js';
 import type { RangeLevel } from '../../src/protocol/ranges.js';
 import type { IndexRange } from '../../src/model/key-range.js';
 import type { DotOrder } from '../../src/replica/core/store-view.js';
@@ -61,19 +67,19 @@ export class StoreModel {
   clock = 0n as Stamp;
 
   /** Takes the writes into the model and gives the batch that does the same to a store. */
-  batch(ops: readonly Op[]): Batch {
+  batch(ops: readonly Op[]): StoreBatch {
     const touched = new Set(ops.map((op) => op.bucket));
     return {
       puts: oneForEachKey(ops.map((op) => this.#put(op))),
       vectors: [...touched].flatMap((bucket) => this.#vectorRows(bucket)),
-      floors: [...touched].flatMap((bucket) => this.#floorRows(bucket)),
+      gcWatermarks: [...touched].flatMap((bucket) => this.#floorRows(bucket)),
       dropped: [...touched].map((bucket) => this.#droppedRow(bucket)),
       members: [],
       clock: this.clock,
     };
   }
 
-  #put(op: Op): Put {
+  #put(op: Op): CellChange {
     const { bucket, key, kind = 'replace' } = op;
     const model = this.#bucket(bucket);
     const before = this.get(bucket, key);
@@ -138,14 +144,14 @@ export class StoreModel {
     return reverse ? rows.reverse() : rows;
   }
 
-  #blocks(bucket: BucketName, origin: OriginId, level: RangeLevel, from: number, to: number): BlockSum[] {
-    const sums = new Map<number, Fingerprint>();
+  #blocks(bucket: BucketName, origin: OriginId, level: RangeLevel, from: number, to: number): BlockHash[] {
+    const sums = new Map<number, SetHash>();
     const live = this.#entries(bucket).filter((entry) => entry.origin === origin && isLive(entry));
     for (const entry of live.sort((a, b) => a.seq - b.seq)) {
       const index = Number(BigInt(entry.seq) >> BigInt(RANGE_SHIFTS[level]));
       if (index < from || index > to) continue;
-      const sum = sums.get(index) ?? new Fingerprint();
-      sum.add(termOf(entry));
+      const sum = sums.get(index) ?? new SetHash();
+      sum.add(hashEntry(entry));
       sums.set(index, sum);
     }
     return [...sums].map(([index, sum]) => ({ index, sum: sum.toBytes() }));
@@ -168,7 +174,7 @@ export class StoreModel {
             droppedUpTo,
             sums: this.#sums(name),
             vector: new VersionVector(vector),
-            floor: new VersionVector(floor),
+            gcWatermark: new VersionVector(floor),
           },
         ] as const;
       }),
@@ -178,8 +184,8 @@ export class StoreModel {
 
   /** All that the sums of a bucket say: in all, and by origin and level, `index: sum`, rising. */
   #sums(bucket: BucketName): SumsText {
-    const total = new Fingerprint();
-    for (const entry of this.#entries(bucket)) if (isLive(entry)) total.add(termOf(entry));
+    const total = new SetHash();
+    for (const entry of this.#entries(bucket)) if (isLive(entry)) total.add(hashEntry(entry));
     return {
       total: total.toText(),
       blocks: blocksText((...range) => this.#blocks(bucket, ...range)),
@@ -233,16 +239,16 @@ export function comparable({
   readonly clock: Stamp;
   readonly buckets: ReadonlyMap<BucketName, StoredBucket | ComparableBucket>;
 }): ComparableState {
-  const rows = [...buckets].map(([name, { sums, vector, floor, ...counts }]) => ({
+  const rows = [...buckets].map(([name, { sums, vector, gcWatermark, ...counts }]) => ({
     name,
     ...counts,
     // A way to search the cells, which are compared by themselves.
-    crowded: undefined,
+    findSiblingCells: undefined,
     // Only a hint.
     recentWriters: undefined,
-    sums: sums instanceof Sums ? sumsText(sums) : sums,
+    sums: sums instanceof RangeHashTree ? sumsText(sums) : sums,
     vector: vector.toText(),
-    floor: floor.toText(),
+    floor: gcWatermark.toText(),
   }));
   return { clock, buckets: rows.sort((a, b) => byBytes(a.name, b.name)) };
 }
@@ -252,12 +258,12 @@ interface SumsText {
   readonly blocks: string;
 }
 
-const sumsText = (sums: Sums): SumsText => ({
+const sumsText = (sums: RangeHashTree): SumsText => ({
   total: sums.total.toText(),
   blocks: blocksText((...range) => sums.blocks(...range)),
 });
 
-type Blocks = (origin: OriginId, level: RangeLevel, from: number, to: number) => Iterable<BlockSum>;
+type Blocks = (origin: OriginId, level: RangeLevel, from: number, to: number) => Iterable<BlockHash>;
 
 function blocksText(blocks: Blocks): string {
   const rows = ORIGINS.flatMap((origin) =>
@@ -289,8 +295,8 @@ export const plainRow = ({ seq, stamp, key }: DotRow): DotRow => ({ seq, stamp, 
 const byBytes = (a: string, b: string): number => Buffer.compare(Buffer.from(a), Buffer.from(b));
 
 /** What stood under a key before the first of its puts, and what stands after the last. */
-function oneForEachKey(puts: readonly Put[]): Put[] {
-  const places = new Map<string, Put>();
+function oneForEachKey(puts: readonly CellChange[]): CellChange[] {
+  const places = new Map<string, CellChange>();
   for (const put of puts) {
     const place = `${put.bucket} ${put.key}`;
     places.set(place, { ...put, before: (places.get(place) ?? put).before });

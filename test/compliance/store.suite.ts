@@ -4,7 +4,7 @@ import { DEFAULT_BUCKET, type BucketName, type OriginId, type PeerId } from '../
 import type { Stamp } from '../../src/model/timestamp.js';
 import { VersionVector } from '../../src/model/vector/version-vector.js';
 import type { MemberRecord } from '../../src/protocol/member-records.js';
-import type { Batch } from '../../src/replica/state/batch.js';
+import type { StoreBatch } from '../../src/replica/state/batch.js';
 import type { Store } from '../../src/storage/store.js';
 import { BUCKETS, expectSame, KEYS } from './store.checks.js';
 import { comparable, type Op, ORIGINS, StoreModel } from './store.model.js';
@@ -30,7 +30,7 @@ const op = (key: string, value: string | null, more: Partial<Op> = {}): Op => ({
   value,
   ...more,
 });
-const NOTHING: Batch = { puts: [], vectors: [], floors: [], dropped: [], members: [] };
+const NOTHING: StoreBatch = { puts: [], vectors: [], gcWatermarks: [], dropped: [], members: [] };
 
 /**
  * Everything that a Store promises, wherever it keeps its files.
@@ -246,7 +246,7 @@ export function storeCompliance(
       store.commit({
         ...NOTHING,
         vectors: rows([1, 5]),
-        floors: rows([2, 3]),
+        gcWatermarks: rows([2, 3]),
         dropped: [{ bucket: BUCKET, upTo }],
         members: [{ ...record, number: 1n as Stamp }, record, { ...record, peer: 'Q'.repeat(21) as PeerId }],
       });
@@ -254,10 +254,10 @@ export function storeCompliance(
       record.vectors[0]?.[1].add(OTHER, 1, 100_000);
       store = await under.reopen(store);
       const storedRows = (): object => {
-        const { vector: covered, floor, droppedUpTo } = store.initial.buckets.get(BUCKET) ?? {};
+        const { vector: covered, gcWatermark, droppedUpTo } = store.initial.buckets.get(BUCKET) ?? {};
         return {
           vector: covered && [...covered.entries()],
-          floor: floor && [...floor.entries()],
+          floor: gcWatermark && [...gcWatermark.entries()],
           droppedUpTo,
         };
       };
@@ -277,7 +277,7 @@ export function storeCompliance(
       store.commit({
         ...NOTHING,
         vectors: rows([]),
-        forgotten: [record.peer],
+        removedMembers: [record.peer],
       });
       store = await under.reopen(store);
       // Floors only rise.

@@ -8,7 +8,7 @@ import type { Message } from '../../src/protocol/messages.js';
 import { eventually } from '../tools/eventually.js';
 import { BUCKET, HIGHEST, HostileScene, vector } from '../tools/hostile-scene.js';
 import { longTest } from '../tools/long.js';
-import { NO_WORDS } from '../../src/protocol/member-records.js';
+import { NO_STATUS_STAMPS } from '../../src/protocol/member-records.js';
 
 const HOUR = 3_600_000;
 /** What a flood may leave in the victim's memory, garbage not counted: a small part of what was sent, or asked for. */
@@ -23,7 +23,7 @@ function record(changes: Partial<MemberRecord> = {}): MemberRecord {
     number: stampAt(Date.now()),
     origins: [nanoid<OriginId>()],
     vectors: [[BUCKET, vector([nanoid<OriginId>(), 1, HIGHEST])]],
-    ...NO_WORDS,
+    ...NO_STATUS_STAMPS,
     ...changes,
   };
 }

@@ -7,14 +7,14 @@ import { VersionVector } from '../../src/model/vector/version-vector.js';
 import { encodeMessage } from '../../src/protocol/codec.js';
 import { packList } from '../../src/protocol/codec/pack.js';
 import { Frame } from '../../src/protocol/frame/frame.js';
-import type { MemberMark } from '../../src/protocol/member-records.js';
+import type { MemberVersion } from '../../src/protocol/member-records.js';
 import type { Compare, Message } from '../../src/protocol/messages.js';
 import { eventually } from '../tools/eventually.js';
 import { BUCKET, FAST_GOSSIP, HIGHEST, HostileScene, op, push, vector } from '../tools/hostile-scene.js';
 import type { Cluster, PeerProcess } from '../tools/peer-process.js';
 import type { Ack } from '../tools/socket-client.js';
 import { RawPeer } from '../tools/raw-peer.js';
-import { NO_WORDS } from '../../src/protocol/member-records.js';
+import { NO_STATUS_STAMPS } from '../../src/protocol/member-records.js';
 
 const CARTS = 'carts' as BucketName;
 const HOUR = 3_600_000;
@@ -26,10 +26,10 @@ const block = (origin: OriginId): Compare['blocks'][number] => ({
   sum: randomBytes(8),
 });
 
-const mark = (): MemberMark => ({
+const mark = (): MemberVersion => ({
   peer: nanoid<PeerId>(),
   number: 1n as Stamp,
-  ...NO_WORDS,
+  ...NO_STATUS_STAMPS,
 });
 
 const compare = (blocks: Compare['blocks']): Compare => ({
@@ -113,7 +113,7 @@ describe('a hostile peer', () => {
           number: 1n as Stamp,
           origins: [nanoid<OriginId>()],
           vectors: [[BUCKET, vector([nanoid<OriginId>(), 1, 3])]],
-          ...NO_WORDS,
+          ...NO_STATUS_STAMPS,
         },
       ],
     },

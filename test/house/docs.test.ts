@@ -7,7 +7,7 @@ import { commandEntries } from '../../cli/command-registry.js';
 import { ERROR_CODES } from '../../src/model/base/errors.js';
 import { parseConfig } from '../../src/config/config.js';
 import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../src/protocol/limits.js';
-import { newCounters } from '../../src/replica/core/core.js';
+import { createCounters } from '../../src/replica/core/core.js';
 import { blocksOf, proseOf, readPage, readPages, ROOT, rowsOf, type Page } from '../tools/markdown.js';
 import { longTest } from '../tools/long.js';
 import ts from 'typescript';
@@ -116,7 +116,7 @@ describe('docs/OPERATIONS.md', () => {
       ...['LatencyStats', 'Percentiles'].flatMap((name) => membersOf('contract/types/latency.ts', name)),
     ];
     expect(fields).toEqual(expect.arrayContaining(['inSync', 'rttMs', 'behind', 'successRate']));
-    expect([...fields, ...Object.keys(newCounters())].filter((name) => !isNamed(name))).toEqual([]);
+    expect([...fields, ...Object.keys(createCounters())].filter((name) => !isNamed(name))).toEqual([]);
   });
 });
 

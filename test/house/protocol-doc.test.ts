@@ -3,14 +3,14 @@ import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import { toHex } from '../../src/model/base/bytes.js';
-import { sealEntry, type Write } from '../../src/model/entry.js';
-import { termOf as termOfEntry, termOfHash } from '../../src/model/entry-hash.js';
-import { Fingerprint } from '../../src/model/set-hash.js';
+import { sealEntry, type UnsealedEntry } from '../../src/model/entry.js';
+import { hashEntry as termOfEntry, readHash128 } from '../../src/model/entry-hash.js';
+import { SetHash } from '../../src/model/set-hash.js';
 import { POLICIES } from '../../src/model/policies/policy.js';
 import { decodeMessage } from '../../src/protocol/codec.js';
 import { FRAME_KIND } from '../../src/protocol/frame/layout.js';
 import * as limits from '../../src/protocol/limits.js';
-import { markDigest } from '../../src/protocol/member-records.js';
+import { hashMemberVersion } from '../../src/protocol/member-records.js';
 import type { Message } from '../../src/protocol/messages.js';
 import { RANGE_SHIFTS, type RangeBlock } from '../../src/protocol/ranges.js';
 import { blocksOf, proseOf, readPage, rowsOf } from '../tools/markdown.js';
@@ -147,9 +147,9 @@ describe('docs/PROTOCOL.md', () => {
     // By the page alone, so that the page is tried, not the code against itself.
     const bySha = text.split('\n').map((row) => createHash('sha256').update(row).digest().subarray(0, 16));
     expect(digests).toBe(bySha.map(hexOf).join('\n'));
-    expect(records.map((record) => toHex(markDigest(record)))).toEqual(bySha.map(toHex));
-    const total = new Fingerprint();
-    for (const digest of bySha) total.add(termOfHash(digest));
+    expect(records.map((record) => toHex(hashMemberVersion(record)))).toEqual(bySha.map(toHex));
+    const total = new SetHash();
+    for (const digest of bySha) total.add(readHash128(digest));
     expect(hash).toBe(hexOf(total.toBytes()));
   });
 
@@ -180,10 +180,10 @@ describe('docs/PROTOCOL.md', () => {
   });
 });
 
-const workedExample = (): Write[] =>
+const workedExample = (): UnsealedEntry[] =>
   (JSON.parse(under('State hashes', 'json')[0] ?? '') as Record<string, unknown>[]).map(reviveEntry);
 
-function preimageOf({ value, seq, key, context }: Write): Buffer {
+function preimageOf({ value, seq, key, context }: UnsealedEntry): Buffer {
   const bytes = Buffer.alloc(16);
   bytes.writeBigUInt64LE(BigInt(seq));
   const contextHash = context && createHash('sha256').update(context.toText()).digest().subarray(0, 16);
@@ -218,8 +218,8 @@ function murmur3(bytes: Buffer, seed: number): number {
   return Number(hash ^ (hash >> 16n));
 }
 
-function sum(entries: readonly Write[]): Uint8Array {
-  const fingerprint = new Fingerprint();
+function sum(entries: readonly UnsealedEntry[]): Uint8Array {
+  const fingerprint = new SetHash();
   for (const entry of entries) fingerprint.add(termOfEntry(sealEntry(entry)));
   return fingerprint.toBytes();
 }

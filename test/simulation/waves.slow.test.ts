@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test } from '@jest/globals';
 import type { LinkId, SessionId } from '../../src/model/base/ids.js';
 import { highest } from '../../src/model/vector/intervals.js';
 import { VersionVector } from '../../src/model/vector/version-vector.js';
-import type { Outcome, Quorum } from '../../src/replica/core/step.js';
+import type { RequestOutcome, Quorum } from '../../src/replica/core/step.js';
 import { encodeMessage } from '../../src/protocol/codec.js';
 import type { Message } from '../../src/protocol/messages.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
@@ -12,7 +12,7 @@ import { isLong } from '../tools/long.js';
 let world: World;
 /** By peer, what it has heard, in order. */
 let heard: Map<SimPeer, string[]>;
-let outcomes: Map<number, Outcome>;
+let outcomes: Map<number, RequestOutcome>;
 
 function open(seed: number, count: number, fullMeshMaxPeers = 50): SimPeer[] {
   world = new World(seed);
@@ -98,7 +98,7 @@ describe('topics', () => {
 
 describe('who has a write on the disk', () => {
   let requests = 1000;
-  function confirm(peer: SimPeer, wanted: Quorum, withinMs = 5_000): () => Outcome | undefined {
+  function confirm(peer: SimPeer, wanted: Quorum, withinMs = 5_000): () => RequestOutcome | undefined {
     peer.set(`k${++requests}`, 'v');
     const request = requests;
     const { origin } = peer.replica.core;
@@ -125,7 +125,7 @@ describe('who has a write on the disk', () => {
     const peers = open(4, 5);
     const outcome = confirm(peers[0] as SimPeer, wanted);
     expect(world.run(world.now + 1_000, () => outcome() !== undefined)).toBe(true);
-    const found = outcome() as Extract<Outcome, { kind: 'confirmed' }>;
+    const found = outcome() as Extract<RequestOutcome, { kind: 'confirmed' }>;
     expect(found).toMatchObject({ isReached: true, members: 5 });
     expect(found.holders).toHaveLength(holders);
   });
@@ -160,14 +160,14 @@ describe('who has a write on the disk', () => {
     (peers[4] as SimPeer).crash();
     const asked = (): number => world.network.sent.get('ackRequest') ?? 0;
     const told = (): number => world.network.sent.get('ackResponse') ?? 0;
-    const waits: (() => Outcome | undefined)[] = [];
+    const waits: (() => RequestOutcome | undefined)[] = [];
     const before = { asked: asked(), told: told() };
     for (let i = 0; i < 1_000; i++) {
       waits.push(confirm(peers[0] as SimPeer, i % 2 === 0 ? 'all' : 4, 10_000));
       world.run(world.now + 3);
     }
     world.run(world.now + 1_000);
-    const isReached = (wait: () => Outcome | undefined): boolean => wait()?.kind === 'confirmed';
+    const isReached = (wait: () => RequestOutcome | undefined): boolean => wait()?.kind === 'confirmed';
     expect(waits.filter(isReached)).toHaveLength(500);
     expect(asked() - before.asked).toBeLessThanOrEqual(5 * 4);
     expect(told() - before.told).toBeLessThanOrEqual(3 * 1_100);
@@ -185,7 +185,7 @@ describe('who has a write on the disk', () => {
     expect(outcome()).not.toMatchObject({ holders: expect.arrayContaining([holder.replica.peerId]) });
   });
 
-  function confirmDots(peer: SimPeer, dots: VersionVector, wanted: Quorum): Outcome | undefined {
+  function confirmDots(peer: SimPeer, dots: VersionVector, wanted: Quorum): RequestOutcome | undefined {
     const request = ++requests;
     peer.take({ kind: 'confirm', request, bucket: BUCKET, dots, wanted, withinMs: 3_000 });
     world.run(world.now + 4_000, () => outcomes.has(request));

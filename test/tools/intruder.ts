@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import tls, { type ConnectionOptions, TLSSocket } from 'node:tls';
-import { Register } from '../../src/model/security/trust-store.js';
+import { TrustStore } from '../../src/model/security/trust-store.js';
 import { KeyPair, generateKey } from '../../src/security/key-pair.js';
 import { createSelfSignedCertificate } from '../../src/security/self-signed-certificate.js';
-import type { Role } from '../../src/protocol/handshake.js';
+import type { HandshakeRole } from '../../src/protocol/handshake.js';
 
 type Fields = Readonly<Record<string, string>>;
 type Line = Record<string, unknown>;
@@ -37,10 +37,10 @@ export function statusOf(socket: Socket, request: string): Promise<number> {
 /** The lines of a handshake, said by hand as docs/PROTOCOL.md has them. */
 export class Channel {
   readonly socket: TLSSocket;
-  readonly #role: Role;
+  readonly #role: HandshakeRole;
   readonly #lines: AsyncIterator<string, undefined>;
 
-  constructor(socket: TLSSocket, role: Role) {
+  constructor(socket: TLSSocket, role: HandshakeRole) {
     this.socket = socket;
     this.#role = role;
     this.#lines = createInterface(socket)
@@ -53,7 +53,7 @@ export class Channel {
     return `rumeur ${this.#role}\n${binding.toString('base64url')}`;
   }
 
-  proofOf({ signer }: Register): Line {
+  proofOf({ signer }: TrustStore): Line {
     return { key: signer.publicKey, signature: signer.sign(this.#bound), clock: Date.now() };
   }
 
@@ -72,14 +72,14 @@ export class Channel {
   }
 
   /** Proves a key, and makes a claim. @returns the answer to that */
-  async claim(as: Register, claim: Line = {}): Promise<Line | null> {
+  async claim(as: TrustStore, claim: Line = {}): Promise<Line | null> {
     await this.say(this.proofOf(as));
     return this.say({ path: [], macs: [], ...claim });
   }
 }
 
 /** A key that nobody knows yet, with what it has signed. */
-export const newcomer = (): Register => new Register(new KeyPair());
+export const newcomer = (): TrustStore => new TrustStore(new KeyPair());
 
 /** Somebody at another address of loopback, who keeps to no rule, and never hangs up by himself. */
 export class Intruder {

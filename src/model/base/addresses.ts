@@ -7,7 +7,7 @@ const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|::1)$/i;
 export const isLoopbackHost = (host: string): boolean => LOOPBACK.test(host);
 
 /** Whether what listens on `host` does so on every address of this machine. */
-export const isAnywhere = (host: string): boolean => host === '0.0.0.0' || host === '::';
+export const isWildcardHost = (host: string): boolean => host === '0.0.0.0' || host === '::';
 
 /** A host name or IP address, IPv6 without brackets, as one gives it to `listen`. */
 export function isHost(host: string): boolean {
@@ -16,10 +16,10 @@ export function isHost(host: string): boolean {
 }
 
 /** A web origin exactly as browsers send it: scheme and host, the port only where it is not the usual one. */
-export const isOrigin = (text: string): boolean => URL.canParse(text) && new URL(text).origin === text;
+export const isWebOrigin = (text: string): boolean => URL.canParse(text) && new URL(text).origin === text;
 
 /** What is wrong with a peer's address, `undefined` when nothing is. */
-export function urlProblem(input: string): string | undefined {
+export function findUrlProblem(input: string): string | undefined {
   try {
     parsePeerUrl(input);
     return undefined;

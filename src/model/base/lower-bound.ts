@@ -1,9 +1,9 @@
 /** The first of `length` places at which something holds that holds of all after it as well. */
-export function firstWhere(length: number, holds: (i: number) => boolean): number {
+export function firstWhere(length: number, predicate: (i: number) => boolean): number {
   let [low, high] = [0, length];
   while (low < high) {
     const middle = (low + high) >> 1;
-    if (holds(middle)) high = middle;
+    if (predicate(middle)) high = middle;
     else low = middle + 1;
   }
   return low;

@@ -4,12 +4,12 @@
  * all that was taken out before.
  */
 export class RecentMap<K, V> {
-  readonly #least: number;
+  readonly #minSize: number;
   #young = new Map<K, V>();
   #old = new Map<K, V>();
 
-  constructor(least: number) {
-    this.#least = least;
+  constructor(minSize: number) {
+    this.#minSize = minSize;
   }
 
   /** Keys kept; some of them may be counted twice. */
@@ -31,7 +31,7 @@ export class RecentMap<K, V> {
   }
 
   set(key: K, value: V): void {
-    if (this.#young.size >= this.#least && !this.#young.has(key)) {
+    if (this.#young.size >= this.#minSize && !this.#young.has(key)) {
       this.#old = this.#young;
       this.#young = new Map();
     }

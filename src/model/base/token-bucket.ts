@@ -10,34 +10,34 @@ export interface Rate {
  */
 export class Allowance {
   readonly #rate: Rate;
-  #left: number;
-  #at: number;
+  #tokens: number;
+  #updatedAt: number;
 
   constructor(now: number, rate: Rate) {
     this.#rate = rate;
-    this.#left = rate.most;
-    this.#at = now;
+    this.#tokens = rate.most;
+    this.#updatedAt = now;
   }
 
-  #leftAt(now: number): number {
-    return Math.min(this.#rate.most, this.#left + (now - this.#at) * this.#rate.perMs);
+  #countTokens(now: number): number {
+    return Math.min(this.#rate.most, this.#tokens + (now - this.#updatedAt) * this.#rate.perMs);
   }
 
   /** The first moment, not before `now`, at which a unit is left. */
   readyAt(now: number): number {
-    if (this.#leftAt(now) >= 1) return now;
-    return Math.ceil(this.#at + (1 - this.#left) / this.#rate.perMs);
+    if (this.#countTokens(now) >= 1) return now;
+    return Math.ceil(this.#updatedAt + (1 - this.#tokens) / this.#rate.perMs);
   }
 
   /** Whether nothing of what was used counts any more. */
   isFull(now: number): boolean {
-    return this.#leftAt(now) >= this.#rate.most;
+    return this.#countTokens(now) >= this.#rate.most;
   }
 
   /** @returns whether a unit is left after that */
   spend(now: number, units: number): boolean {
-    this.#left = this.#leftAt(now) - units;
-    this.#at = now;
-    return this.#left >= 1;
+    this.#tokens = this.#countTokens(now) - units;
+    this.#updatedAt = now;
+    return this.#tokens >= 1;
   }
 }

@@ -7,7 +7,7 @@ import { RumeurError } from './errors.js';
 export const CLIENTS_PATH = '/rumeur/socket.io/';
 
 /** A DNS name has at most 253 characters; with scheme, brackets and port this is plenty. */
-const LONGEST_URL = 300;
+const MAX_URL_LENGTH = 300;
 const SHAPE = /^(?:([a-z][a-z0-9+.-]*):\/\/)?([^/]+)\/*$/i;
 /** The URL class silently drops or rewrites these, so that two readers could see two different addresses. */
 const UNSAFE = /[\s\\\p{Cc}]/u;
@@ -23,9 +23,9 @@ const FORMS = 'write http://host:port, host:port, or just the port of a peer on 
  */
 export function parsePeerUrl(input: string | number): string {
   const text = typeof input === 'number' ? String(input) : input.trim();
-  if (typeof input === 'number' || /^\d+$/.test(text)) return `http://127.0.0.1:${portOf(text, text)}`;
-  if (text.length > LONGEST_URL)
-    throw invalid(`${text.slice(0, 40)}...`, `longer than ${LONGEST_URL} characters`);
+  if (typeof input === 'number' || /^\d+$/.test(text)) return `http://127.0.0.1:${parsePort(text, text)}`;
+  if (text.length > MAX_URL_LENGTH)
+    throw invalid(`${text.slice(0, 40)}...`, `longer than ${MAX_URL_LENGTH} characters`);
   if (UNSAFE.test(text)) throw invalid(text, 'white space, a control character or a backslash in it');
   if (text.includes('?') || text.includes('#')) throw invalid(text, 'a query or fragment');
   if (text.includes('@')) throw invalid(text, 'a user name or password');
@@ -36,7 +36,7 @@ export function parsePeerUrl(input: string | number): string {
   if (scheme !== undefined && scheme !== 'http' && scheme !== 'https') {
     throw invalid(text, `the scheme ${scheme}://, which peers do not speak`);
   }
-  return canonical(text, scheme, authority);
+  return canonicalize(text, scheme, authority);
 }
 
 /** Whether this is what `parsePeerUrl` makes of it. */
@@ -48,20 +48,20 @@ export function isCanonicalUrl(url: string): boolean {
   }
 }
 
-function canonical(text: string, scheme: 'http' | 'https' | undefined, authority: string): string {
+function canonicalize(text: string, scheme: 'http' | 'https' | undefined, authority: string): string {
   if (!authority.startsWith('[') && authority.split(':').length > 2) {
     throw invalid(text, 'more than one colon', 'an IPv6 address goes in brackets: [::1]:3001');
   }
   const written = /:([^:\]]*)$/.exec(authority)?.[1];
   if (written === undefined && scheme === undefined)
     throw invalid(text, 'no port', `for example ${authority}:3001`);
-  const port = written === undefined ? (scheme === 'https' ? 443 : 80) : portOf(text, written);
+  const port = written === undefined ? (scheme === 'https' ? 443 : 80) : parsePort(text, written);
   const url = `${scheme ?? 'http'}://${authority}`;
   if (!URL.canParse(url)) throw invalid(text, 'no valid host name or IP address');
   return `${scheme ?? 'http'}://${new URL(url).hostname}:${port}`;
 }
 
-function portOf(text: string, digits: string): number {
+function parsePort(text: string, digits: string): number {
   const port = /^\d{1,9}$/.test(digits) ? Number(digits) : 0;
   if (port < 1 || port > 65_535) {
     throw invalid(text, 'no valid port', 'a port is a whole number from 1 to 65535');
@@ -80,12 +80,12 @@ const invalid = (text: string, what: string, hint: string = FORMS): RumeurError 
   );
 
 /** Three names of this machine: who asks for one of them may mean a peer that is known by another. */
-const THIS_MACHINE: ReadonlySet<string> = new Set(['localhost', '127.0.0.1', '[::1]']);
+const LOCAL_HOSTS: ReadonlySet<string> = new Set(['localhost', '127.0.0.1', '[::1]']);
 
 /** Whether two canonical urls lead to the same port, as far as can be told without a network. */
 export function isSamePlace(a: string, b: string): boolean {
   if (a === b) return true;
   const [one, other] = [new URL(a), new URL(b)];
-  const isHere = THIS_MACHINE.has(one.hostname) && THIS_MACHINE.has(other.hostname);
+  const isHere = LOCAL_HOSTS.has(one.hostname) && LOCAL_HOSTS.has(other.hostname);
   return isHere && one.protocol === other.protocol && one.port === other.port;
 }

@@ -66,7 +66,7 @@ export interface QuorumRecoveryResult {
 }
 
 /** `undefined` of an odd number. */
-export function evenVotersWarning(count: number): string | undefined {
+export function describeEvenVoters(count: number): string | undefined {
   if (count % 2 === 1) return undefined;
   const rows = [count - 1, count, count + 1].map(
     (n) => `of ${n}, ${(n >> 1) + 1} needed, ${(n - 1) >> 1} may fail`,

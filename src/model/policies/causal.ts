@@ -1,16 +1,16 @@
 import { RumeurError } from '../base/errors.js';
 import { firstWhere } from '../base/lower-bound.js';
 import { type Cell, hasLive, isLive, standing, without } from '../cell.js';
-import { compareEntries, compareWrites, type Entry, type Write } from '../entry.js';
+import { compareEntries, compareWrites, type Entry, type UnsealedEntry } from '../entry.js';
 import { atMost, highest, subtract } from '../vector/intervals.js';
 import type { PutOp, WriteContext } from '../write-op.js';
-import type { Content, WriterState } from './policy.js';
+import type { WriteContent, WriterState } from './policy.js';
 import { type Stamp, STAMP_ZERO } from '../timestamp.js';
 import { VersionVector } from '../vector/version-vector.js';
 import { greatestStamp, resolveContext } from './read-context.js';
 
 /** Intervals, over all origins, in the context of one write: what peers take. */
-export const MOST_INTERVALS = 4096;
+export const MAX_CAUSAL_INTERVALS = 4096;
 
 /** Equals the maximum number of origins in a bucket. */
 const MAX_CONTEXT_ORIGINS = 2 ** 16;
@@ -20,7 +20,7 @@ const MAX_FEW_ORIGINS = 256;
 /** Whether peers reject this context. Past writers alone never make a context too large: only gaps do. */
 export function isContextTooLarge(context: VersionVector): boolean {
   const perOrigin = context.size > MAX_FEW_ORIGINS ? Math.min(context.size, MAX_CONTEXT_ORIGINS) : 0;
-  return context.intervalCount() > MOST_INTERVALS + perOrigin;
+  return context.intervalCount() > MAX_CAUSAL_INTERVALS + perOrigin;
 }
 
 const NOTHING = new VersionVector();
@@ -31,52 +31,52 @@ const NOTHING = new VersionVector();
  * stands elsewhere. So what stands never depends on the order of arrival, and a write that goes leaves none uncovered
  * that only it had superseded.
  */
-export const hasSeenAllOf = (later: Entry, earlier: Entry): boolean =>
+export const includesContext = (later: Entry, earlier: Entry): boolean =>
   earlier.context === undefined || earlier.context.within(later.context ?? NOTHING);
 
 /** The rule of `siblings` and `set` (rule 16): a write supersedes the older ones that it has seen. */
-export const supersedesSeen = (later: Entry, earlier: Entry): boolean =>
+export const supersedesCausally = (later: Entry, earlier: Entry): boolean =>
   later.context !== undefined &&
   later.context.covers(earlier) &&
   // Honest writes are above all that they have seen. Deltas rely on it: superseders are sent first.
   compareWrites(later, earlier) > 0 &&
-  hasSeenAllOf(later, earlier);
+  includesContext(later, earlier);
 
 /**
  * `admit` of a policy under which several writes may stand. `supersedes` must be transitive and never hold both ways.
  * Of two contents of one dot the greater stands, never both.
  */
-export function admitBy(
+export function createAdmit(
   supersedes: (later: Entry, earlier: Entry) => boolean,
 ): (cell: Cell, next: Entry) => Cell | undefined {
   return (cell, next) => {
-    const twin = standing(cell, next);
-    if (twin && compareEntries(next, twin) <= 0) return undefined;
-    if (cell.some((entry) => entry !== twin && supersedes(entry, next))) return undefined;
-    const rest = cell.filter((entry) => entry !== twin && !supersedes(next, entry));
-    const place = firstWhere(rest.length, (i) => compareEntries(rest[i] as Entry, next) >= 0);
-    rest.splice(place, 0, next);
+    const sameDot = standing(cell, next);
+    if (sameDot && compareEntries(next, sameDot) <= 0) return undefined;
+    if (cell.some((entry) => entry !== sameDot && supersedes(entry, next))) return undefined;
+    const rest = cell.filter((entry) => entry !== sameDot && !supersedes(next, entry));
+    const index = firstWhere(rest.length, (i) => compareEntries(rest[i] as Entry, next) >= 0);
+    rest.splice(index, 0, next);
     return rest;
   };
 }
 
 /** Writes of one origin that stand beside each other under one key: no config lets a peer write more of them. */
-const MOST_BESIDE = 1_000;
+const MAX_SIBLINGS_PER_WRITER = 1_000;
 
 /**
  * Whether among the writes of one origin, oldest first, so many leave each other standing under one key as no sound peer
  * makes. Each costs as much as all that stand there.
  */
-export function areTooManyBeside(writes: readonly Write[]): boolean {
-  if (writes.length <= MOST_BESIDE) return false;
-  const beside = new Map<string, Write[]>();
+export function hasTooManySiblings(writes: readonly UnsealedEntry[]): boolean {
+  if (writes.length <= MAX_SIBLINGS_PER_WRITER) return false;
+  const siblings = new Map<string, UnsealedEntry[]>();
   for (const write of writes) {
     const { context } = write;
-    const others = beside.get(write.key) ?? [];
+    const others = siblings.get(write.key) ?? [];
     const left = context ? others.filter((other) => !context.covers(other)) : others;
     left.push(write);
-    if (left.length > MOST_BESIDE) return true;
-    beside.set(write.key, left);
+    if (left.length > MAX_SIBLINGS_PER_WRITER) return true;
+    siblings.set(write.key, left);
   }
   return false;
 }
@@ -85,28 +85,28 @@ export function areTooManyBeside(writes: readonly Write[]): boolean {
  * `prepare` of `siblings` and `set`.
  * @throws RumeurError `INVALID_STATE` for a delete that cannot remove every value; the errors of `resolveContext`
  */
-export function prepareSeen(cell: Cell, op: PutOp, vector: VersionVector): Content | undefined {
+export function prepareCausalWrite(cell: Cell, op: PutOp, vector: VersionVector): WriteContent | undefined {
   const replaced = op.context ? resolveContext(op.key, op.context, cell, vector) : cell;
   if (op.value === null && !hasLive(replaced)) return undefined;
-  const seen = seenOf(replaced, op.context ? without(cell, replaced) : [], vector);
+  const seen = buildContext(replaced, op.context ? without(cell, replaced) : [], vector);
   if (op.value === null) checkDelete(replaced, op.key, seen);
-  return contentOf(op, seen);
+  return buildContent(op, seen);
 }
 
 /** Who deletes is told that it is gone: so a value may not stay for want of room in the context. */
 function checkDelete(replaced: Cell, key: string, { dots }: WriteContext): void {
   const isGone = (entry: Entry): boolean => dots.covers(entry) && (entry.context ?? NOTHING).within(dots);
-  if (replaced.some((entry) => isLive(entry) && !isGone(entry))) throw tooMuchHistory(key);
+  if (replaced.some((entry) => isLive(entry) && !isGone(entry))) throw createHistoryError(key);
 }
 
-const tooMuchHistory = (key: string): RumeurError =>
-  new RumeurError('INVALID_STATE', `the history of '${key}' has more than ${MOST_INTERVALS} gaps`, {
+const createHistoryError = (key: string): RumeurError =>
+  new RumeurError('INVALID_STATE', `the history of '${key}' has more than ${MAX_CAUSAL_INTERVALS} gaps`, {
     hint: 'wait until this peer is in sync, which closes gaps, or write another key',
   });
 
 /** @throws `INVALID_STATE` when no peer would take so large a context */
-export function contentOf({ key, value }: PutOp, { dots, stamp }: WriteContext): Content {
-  if (isContextTooLarge(dots)) throw tooMuchHistory(key);
+export function buildContent({ key, value }: PutOp, { dots, stamp }: WriteContext): WriteContent {
+  if (isContextTooLarge(dots)) throw createHistoryError(key);
   return dots.size === 0 ? { value } : { value, context: dots, above: stamp };
 }
 
@@ -117,11 +117,11 @@ export function contentOf({ key, value }: PutOp, { dots, stamp }: WriteContext):
  * safe because `vector` covers them: if such a dot belongs to this key, it is in the cell or in an entry's
  * context.
  */
-function seenOf(seen: Cell, unseen: Cell, vector: VersionVector): WriteContext {
-  const dots = dotsSeenIn(seen);
+function buildContext(seen: Cell, unseen: Cell, vector: VersionVector): WriteContext {
+  const dots = collectSeenDots(seen);
   // Neither what the client has not seen nor what only that had seen: its context may be unknown to us.
-  widen(dots, vector, dotsSeenIn(unseen));
-  return isContextTooLarge(dots) ? seenInPart(seen) : { dots, stamp: greatestStamp(seen) };
+  widen(dots, vector, collectSeenDots(unseen));
+  return isContextTooLarge(dots) ? buildPartialContext(seen) : { dots, stamp: greatestStamp(seen) };
 }
 
 /**
@@ -130,24 +130,24 @@ function seenOf(seen: Cell, unseen: Cell, vector: VersionVector): WriteContext {
  * in this way is that of a writer who has not seen them: it supersedes less, never more, and whatever an entry in it had
  * superseded it supersedes too, so nothing of that comes back. Without widening, which would take in dots of the others.
  */
-function seenInPart(seen: Cell): WriteContext {
+function buildPartialContext(seen: Cell): WriteContext {
   let dots = new VersionVector();
   let stamp = STAMP_ZERO;
-  const byHistory = [...seen].sort((a, b) => historyOf(a) - historyOf(b) || compareEntries(a, b));
+  const byHistory = [...seen].sort((a, b) => measureHistory(a) - measureHistory(b) || compareEntries(a, b));
   for (const entry of byHistory) {
-    const fits = dots.intervalCount() + historyOf(entry) < MOST_INTERVALS;
+    const fits = dots.intervalCount() + measureHistory(entry) < MAX_CAUSAL_INTERVALS;
     const wider = fits ? dots : dots.clone();
     addSeen(wider, entry);
     if (!fits && isContextTooLarge(wider)) break;
     dots = wider;
-    stamp = greaterOf(stamp, entry.stamp);
+    stamp = maxStamp(stamp, entry.stamp);
   }
   return { dots, stamp };
 }
 
-const historyOf = ({ context }: Entry): number => context?.intervalCount() ?? 0;
+const measureHistory = ({ context }: Entry): number => context?.intervalCount() ?? 0;
 
-function dotsSeenIn(cell: Cell): VersionVector {
+function collectSeenDots(cell: Cell): VersionVector {
   const dots = new VersionVector();
   for (const entry of cell) addSeen(dots, entry);
   return dots;
@@ -165,7 +165,7 @@ function widen(dots: VersionVector, vector: VersionVector, except: VersionVector
   }
 }
 
-const greaterOf = (a: Stamp, b: Stamp): Stamp => (a > b ? a : b);
+const maxStamp = (a: Stamp, b: Stamp): Stamp => (a > b ? a : b);
 
 /**
  * The context of a write of a burnt origin without the dots that this store gave away since it was opened: elsewhere
@@ -177,7 +177,7 @@ export function contextWithoutOwn(entry: Entry, { firstSeq }: WriterState): Vers
   return context;
 }
 
-export function renewSeen(entry: Entry, writer: WriterState): Content {
+export function rewriteCausalEntry(entry: Entry, writer: WriterState): WriteContent {
   const context = contextWithoutOwn(entry, writer);
   return { value: entry.value, above: entry.stamp, ...(context.size > 0 ? { context } : {}) };
 }

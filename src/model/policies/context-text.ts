@@ -9,7 +9,7 @@ import { VersionVector } from '../vector/version-vector.js';
 import { MAX_LISTED_SIBLINGS } from './read-context.js';
 
 /** Room for `MAX_LISTED_SIBLINGS` dots with the longest sequence numbers. */
-const MOST_CHARACTERS = 2560;
+const MAX_CONTEXT_LENGTH = 2560;
 const HASH = /^[0-9a-f]{32}$/;
 const CHECK_DIGITS = 8;
 
@@ -28,7 +28,7 @@ export function contextToText({ dots, stamp, hash }: WriteContext): string {
 /** @throws `ARGUMENT_INVALID` for anything that `contextToText` does not make */
 export function contextFromText(text: unknown): WriteContext {
   if (typeof text !== 'string') throw invalid('it is not a text');
-  if (text.length > MOST_CHARACTERS) throw invalid(`it has more than ${MOST_CHARACTERS} characters`);
+  if (text.length > MAX_CONTEXT_LENGTH) throw invalid(`it has more than ${MAX_CONTEXT_LENGTH} characters`);
   const [stampText = '', ...rows] = Buffer.from(text, 'base64url').toString('latin1').split(';').slice(0, -1);
   const stamp = stampFromText(stampText);
   if (stamp === undefined) throw invalid('no peer has made it');

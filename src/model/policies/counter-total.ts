@@ -25,7 +25,7 @@ export interface OriginTotal {
 
 const ZERO: CounterTotal = { total: 0, base: 0, takenOver: [] };
 /** Far above what a store takes over that was restored a hundred times; longer ones are not worth parsing. */
-const LONGEST = 16_384;
+const MAX_TOTAL_LENGTH = 16_384;
 
 export const formatTotal = ({ total, base, takenOver }: CounterTotal): string =>
   JSON.stringify(
@@ -36,7 +36,7 @@ export const formatTotal = ({ total, base, takenOver }: CounterTotal): string =>
 
 /** Values come from peers too: what is not a total counts as 0, everywhere alike. */
 export function parseTotal(value: string): CounterTotal {
-  const list = value.length > LONGEST ? undefined : parseJson(value);
+  const list = value.length > MAX_TOTAL_LENGTH ? undefined : parseJson(value);
   if (!Array.isArray(list) || list.length < 2 || list.length > 3) return ZERO;
   const [total, base, formers = []] = list as unknown[];
   if (!isSafe(total) || !isSafe(base) || !Array.isArray(formers)) return ZERO;
@@ -67,14 +67,14 @@ function parseJson(value: string): unknown {
   }
 }
 
-export const totalIn = (entry: Entry | undefined): CounterTotal =>
+export const readTotal = (entry: Entry | undefined): CounterTotal =>
   entry?.value ? parseTotal(entry.value) : ZERO;
 
 /** The sum over the origins, each with the latest total of it that any write names. */
 export function exactSum(cell: Cell): bigint {
   const latest = new Map<OriginId, OriginTotal>();
   for (const entry of cell.filter(hasValue)) {
-    const { total, takenOver } = totalIn(entry);
+    const { total, takenOver } = readTotal(entry);
     for (const named of [{ origin: entry.origin, seq: entry.seq, total }, ...takenOver]) {
       const known = latest.get(named.origin);
       if (!known || isLater(named, known)) latest.set(named.origin, named);

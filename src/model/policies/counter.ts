@@ -6,12 +6,18 @@ import { highest } from '../vector/intervals.js';
 import { buildMeta } from '../entry-metadata.js';
 import { findLastExpiry, hasValue } from '../ttl.js';
 import type { IncrementOp, PutOp } from '../write-op.js';
-import { BASIC_CAPABILITIES, type Content, type Policy, type WriterState } from './policy.js';
+import { BASIC_CAPABILITIES, type WriteContent, type Policy, type WriterState } from './policy.js';
 import { VersionVector } from '../vector/version-vector.js';
-import { admitBy, contentOf, contextWithoutOwn, hasSeenAllOf, renewSeen } from './causal.js';
-import { exactSum, formatTotal, type OriginTotal, parseTotal, totalIn } from './counter-total.js';
+import {
+  createAdmit,
+  buildContent,
+  contextWithoutOwn,
+  includesContext,
+  rewriteCausalEntry,
+} from './causal.js';
+import { exactSum, formatTotal, type OriginTotal, parseTotal, readTotal } from './counter-total.js';
 import { greatestStamp } from './read-context.js';
-import { asPut, refuseContext } from './errors.js';
+import { asPut, rejectContext } from './errors.js';
 
 /**
  * Each origin keeps one running total under a key, whose value is their sum. Of one origin's totals the greatest seq
@@ -26,26 +32,26 @@ export const counter: Policy = {
   canExpire: true,
   aggregate: {
     combine: (current) => String(counterValue(current)),
-    decodeWrite: (value) => String(totalOf(value)),
+    decodeWrite: (value) => String(parseTotalValue(value)),
   },
   superseder: 'newer',
-  admit: admitBy(supersedes),
-  prepare: (cell, op, writer, shown = cell) =>
-    'increment' in op ? increment(cell, shown.filter(hasValue), op, writer) : remove(cell, asPut(op)),
-  renew,
+  admit: createAdmit(supersedes),
+  prepare: (cell, op, writer, visible = cell) =>
+    'increment' in op ? increment(cell, visible.filter(hasValue), op, writer) : remove(cell, asPut(op)),
+  rewrite: rewriteTotal,
 };
 
 /**
  * The value of the key; 0 without a total. Concurrent increments may take it beyond the safe integers.
- * @param shown the cell without its expired totals
+ * @param visible the cell without its expired totals
  */
-export const counterValue = (shown: Cell): number => Number(exactSum(shown));
+export const counterValue = (visible: Cell): number => Number(exactSum(visible));
 
 /** What one write says that its origin has counted; 0 for what is no total. */
-export const totalOf = (value: string): number => parseTotal(value).total;
+export const parseTotalValue = (value: string): number => parseTotal(value).total;
 
 function supersedes(later: Entry, earlier: Entry): boolean {
-  return comesAfter(later, earlier) && compareWrites(later, earlier) > 0 && hasSeenAllOf(later, earlier);
+  return comesAfter(later, earlier) && compareWrites(later, earlier) > 0 && includesContext(later, earlier);
 }
 
 /**
@@ -60,16 +66,16 @@ function comesAfter(later: Entry, earlier: Entry): boolean {
 
 function increment(
   cell: Cell,
-  shown: Cell,
+  visible: Cell,
   { key, increment: by, endsAt }: IncrementOp,
   writer: WriterState,
-): Content {
-  const previous = ownTotal(shown, writer.origin);
-  const before = totalIn(previous);
+): WriteContent {
+  const previous = findOwnTotal(visible, writer.origin);
+  const before = readTotal(previous);
   const isOfThisSession = previous !== undefined && previous.seq >= writer.firstSeq;
   const next = { ...before, total: before.total + by, base: isOfThisSession ? before.base : before.total };
   const isSafe = [by, next.total, next.total - next.base].every(Number.isSafeInteger);
-  if (!isSafe || !isSafeSum(exactSum(shown) + BigInt(by))) {
+  if (!isSafe || !isSafeSum(exactSum(visible) + BigInt(by))) {
     throw new RumeurError(
       'VALUE_INVALID',
       `'${key}' cannot be changed by ${by}: it counts in safe integers`,
@@ -79,8 +85,8 @@ function increment(
     );
   }
   // What a renewed total has taken over goes on with it.
-  const context = ownTotal(cell, writer.origin)?.context;
-  const meta = buildMeta(findWindowEnd(previous ? [previous] : shown, endsAt));
+  const context = findOwnTotal(cell, writer.origin)?.context;
+  const meta = buildMeta(findWindowEnd(previous ? [previous] : visible, endsAt));
   return { value: formatTotal(next), ...(context && { context }), ...(meta && { meta }) };
 }
 
@@ -97,7 +103,7 @@ function findWindowEnd(totals: Cell, requested: number | undefined): number | un
 const isSafeSum = (sum: bigint): boolean => Number.isSafeInteger(Number(sum));
 
 /** The latest total of this origin. */
-function ownTotal(cell: Cell, origin: OriginId): Entry | undefined {
+function findOwnTotal(cell: Cell, origin: OriginId): Entry | undefined {
   let latest: Entry | undefined;
   for (const entry of cell) {
     if (entry.origin === origin && hasValue(entry) && !(latest && latest.seq > entry.seq)) latest = entry;
@@ -105,20 +111,20 @@ function ownTotal(cell: Cell, origin: OriginId): Entry | undefined {
   return latest;
 }
 
-function remove(cell: Cell, op: PutOp): Content | undefined {
+function remove(cell: Cell, op: PutOp): WriteContent | undefined {
   if (op.value !== null) {
     throw new RumeurError('UNSUPPORTED_BY_POLICY', `'${op.key}' is a counter and takes no values`, {
       hint: 'use incr and decr',
     });
   }
-  refuseContext(op);
+  rejectContext(op);
   if (!cell.some(hasValue)) return undefined;
   const dots = new VersionVector();
   for (const { origin, seq, context } of cell) {
     dots.add(origin, 1, seq);
     if (context) dots.merge(context);
   }
-  return contentOf(op, { dots, stamp: greatestStamp(cell) });
+  return buildContent(op, { dots, stamp: greatestStamp(cell) });
 }
 
 /**
@@ -126,10 +132,10 @@ function remove(cell: Cell, op: PutOp): Content | undefined {
  * may stand elsewhere, may have been counted on, and may, its row replaced by the burnt total, stand nowhere but here:
  * so the new total takes it over as the former origin's, for as long as no later one of that origin is known.
  */
-function renew(entry: Entry, writer: WriterState): Content {
-  if (!hasValue(entry)) return renewSeen(entry, writer);
+function rewriteTotal(entry: Entry, writer: WriterState): WriteContent {
+  if (!hasValue(entry)) return rewriteCausalEntry(entry, writer);
   const context = contextWithoutOwn(entry, writer);
-  const { total, base, takenOver } = totalIn(entry);
+  const { total, base, takenOver } = readTotal(entry);
   const last = writer.firstSeq - 1;
   if (last > 0) context.add(entry.origin, 1, last);
   const former: OriginTotal = { origin: entry.origin, seq: last, total: base };

@@ -18,7 +18,7 @@ export function asPut(op: LocalOp): PutOp {
 }
 
 /** @throws `UNSUPPORTED_BY_POLICY` when `op` has a context, which would be ignored where writes are not held beside each other */
-export function refuseContext(op: PutOp): void {
+export function rejectContext(op: PutOp): void {
   if (op.context === undefined) return;
   throw new RumeurError(
     'UNSUPPORTED_BY_POLICY',

@@ -1,7 +1,7 @@
 import { RumeurError } from '../base/errors.js';
 import { compareEntries } from '../entry.js';
 import { BASIC_CAPABILITIES, type Policy } from './policy.js';
-import { asPut, refuseContext } from './errors.js';
+import { asPut, rejectContext } from './errors.js';
 
 /** First writer wins: the least write stands, and nothing is written over or deleted. */
 export const fww: Policy = {
@@ -13,7 +13,7 @@ export const fww: Policy = {
 
   prepare(cell, op) {
     const put = asPut(op);
-    refuseContext(put);
+    rejectContext(put);
     const { key, value } = put;
     if (value === null) {
       throw new RumeurError(
@@ -33,5 +33,5 @@ export const fww: Policy = {
     return { value };
   },
 
-  renew: ({ value }) => ({ value }),
+  rewrite: ({ value }) => ({ value }),
 };

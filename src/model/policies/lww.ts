@@ -5,11 +5,11 @@ import { compareEntries, compareWrites, type Entry } from '../entry.js';
 import { buildMeta } from '../entry-metadata.js';
 import { hasValue } from '../ttl.js';
 import type { InvalidateOp, TouchOp } from '../write-op.js';
-import { BASIC_CAPABILITIES, type Content, type Policy, type WriterState } from './policy.js';
-import { admitBy } from './causal.js';
-import { asPut, refuseContext } from './errors.js';
+import { BASIC_CAPABILITIES, type WriteContent, type Policy, type WriterState } from './policy.js';
+import { createAdmit } from './causal.js';
+import { asPut, rejectContext } from './errors.js';
 
-const admitByPrecedence = admitBy(supersedesByPrecedence);
+const admitByPrecedence = createAdmit(supersedesByPrecedence);
 
 /** Last writer wins: readers see the greatest set or delete, with its amendments applied (`amendment.ts`). */
 export const lww: Policy = {
@@ -34,22 +34,22 @@ export const lww: Policy = {
       return amendment && { ...amendment, above };
     }
     const put = asPut(op);
-    refuseContext(put);
+    rejectContext(put);
     if (put.value === null && !(cell[0] && hasValue(cell[0]))) return undefined;
     const meta = buildMeta(put.endsAt, put.tags);
     return meta ? { value: put.value, above, meta } : { value: put.value, above };
   },
 
-  renew: rewriteUnderNewOrigin,
+  rewrite: rewriteUnderNewOrigin,
 };
 
-function prepareRenewal([current]: Cell, { endsAt }: TouchOp): Content | undefined {
+function prepareRenewal([current]: Cell, { endsAt }: TouchOp): WriteContent | undefined {
   if (!current || !hasValue(current)) return undefined;
   const meta = { ...buildMeta(endsAt, current.meta?.tags), amends: toVersionRef(getVersion(current)) };
   return { value: current.value, meta };
 }
 
-function prepareInvalidation(cell: Cell, { invalidates }: InvalidateOp): Content | undefined {
+function prepareInvalidation(cell: Cell, { invalidates }: InvalidateOp): WriteContent | undefined {
   const isObsolete = (entry: Entry): boolean => {
     const order = compareWrites(getVersion(entry), invalidates);
     return order > 0 || (order === 0 && !hasValue(entry));
@@ -65,7 +65,7 @@ function prepareInvalidation(cell: Cell, { invalidates }: InvalidateOp): Content
  * A renewal of a version that was itself written under the reused origin becomes a set. Other peers use that
  * version's dot for another write, and the renewal holds the only copy of the value.
  */
-function rewriteUnderNewOrigin(entry: Entry, { firstSeq }: WriterState, cell: Cell = [entry]): Content {
+function rewriteUnderNewOrigin(entry: Entry, { firstSeq }: WriterState, cell: Cell = [entry]): WriteContent {
   const { value, stamp: above, meta } = entry;
   const version = getVersion(entry);
   const isOwnVersion = version.origin === entry.origin && version.seq >= firstSeq;

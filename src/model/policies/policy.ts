@@ -1,6 +1,6 @@
 import type { OriginId } from '../base/ids.js';
 import type { Cell } from '../cell.js';
-import type { Entry, Write } from '../entry.js';
+import type { Entry, UnsealedEntry } from '../entry.js';
 import type { EntryMeta } from '../entry-metadata.js';
 import type { LocalOp } from '../write-op.js';
 import type { Stamp } from '../timestamp.js';
@@ -55,21 +55,21 @@ export interface Policy extends PolicyCapabilities {
   /** Where a bucket has keys of its own, which nobody is shown: whether this is one. */
   isReserved?(key: string): boolean;
   /** Where several writes may stand: whether these, of one origin, are more under one key than a sound peer writes. */
-  areTooMany?(writes: readonly Write[]): boolean;
+  hasTooManySiblings?(writes: readonly UnsealedEntry[]): boolean;
   /** The cell once `next` has come, ascending; `undefined` when `next` is superseded by what stands, or stands already. */
   admit(cell: Cell, next: Entry): Cell | undefined;
   /**
    * The content of the write that `op` makes; `undefined` when there is nothing to write.
-   * @param shown the values of the cell that have not expired; default: the whole cell
+   * @param visible the values of the cell that have not expired; default: the whole cell
    * @throws RumeurError `UNSUPPORTED_BY_POLICY`, `INVALID_STATE`, `EXISTS`, `VALUE_INVALID`
    */
-  prepare(cell: Cell, op: LocalOp, writer: WriterState, shown?: Cell): Content | undefined;
+  prepare(cell: Cell, op: LocalOp, writer: WriterState, visible?: Cell): WriteContent | undefined;
   /**
    * Returns the content for rewriting an entry under a new origin, after its origin was found to be reused.
    * The caller removes the old entry.
    * @param cell the cell that held the entry; default: the entry alone
    */
-  renew(entry: Entry, writer: WriterState, cell?: Cell): Content;
+  rewrite(entry: Entry, writer: WriterState, cell?: Cell): WriteContent;
 }
 
 /** Who writes. */
@@ -84,7 +84,7 @@ export interface WriterState {
 }
 
 /** What a write says, before it gets its dot and stamp. */
-export interface Content {
+export interface WriteContent {
   /** JSON text; `null` is a tombstone. */
   readonly value: string | null;
   /** The dots that it supersedes, and all that those superseded (rule 16); only under policies that need it. */

@@ -1,6 +1,12 @@
 import { RumeurError } from '../base/errors.js';
 import { BASIC_CAPABILITIES, type Policy } from './policy.js';
-import { admitBy, areTooManyBeside, prepareSeen, renewSeen, supersedesSeen } from './causal.js';
+import {
+  createAdmit,
+  hasTooManySiblings,
+  prepareCausalWrite,
+  rewriteCausalEntry,
+  supersedesCausally,
+} from './causal.js';
 import { asPut } from './errors.js';
 
 /** Stands between a set's key and the member; a key may not contain it, a member may. */
@@ -19,8 +25,8 @@ export const set: Policy = {
   features: new Set(['sets']),
   storesMembers: true,
   superseder: 'newer',
-  areTooMany: areTooManyBeside,
-  admit: admitBy(supersedesSeen),
+  hasTooManySiblings,
+  admit: createAdmit(supersedesCausally),
 
   prepare(cell, op, { vector }) {
     const put = asPut(op);
@@ -32,10 +38,10 @@ export const set: Policy = {
         { hint: 'use sadd and srem' },
       );
     }
-    return prepareSeen(cell, put, vector);
+    return prepareCausalWrite(cell, put, vector);
   },
 
-  renew: renewSeen,
+  rewrite: rewriteCausalEntry,
 };
 
 /**

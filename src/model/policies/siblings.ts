@@ -1,5 +1,11 @@
 import { BASIC_CAPABILITIES, type Policy } from './policy.js';
-import { admitBy, areTooManyBeside, prepareSeen, renewSeen, supersedesSeen } from './causal.js';
+import {
+  createAdmit,
+  hasTooManySiblings,
+  prepareCausalWrite,
+  rewriteCausalEntry,
+  supersedesCausally,
+} from './causal.js';
 import { asPut } from './errors.js';
 
 /**
@@ -12,8 +18,8 @@ export const siblings: Policy = {
   features: new Set(['siblings']),
   keepsSiblings: true,
   superseder: 'newer',
-  areTooMany: areTooManyBeside,
-  admit: admitBy(supersedesSeen),
-  prepare: (cell, op, { vector }) => prepareSeen(cell, asPut(op), vector),
-  renew: renewSeen,
+  hasTooManySiblings,
+  admit: createAdmit(supersedesCausally),
+  prepare: (cell, op, { vector }) => prepareCausalWrite(cell, asPut(op), vector),
+  rewrite: rewriteCausalEntry,
 };

@@ -10,4 +10,5 @@ export const DIGEST = /^[\w-]{43}$/;
 export const digestOf = (data: string | Uint8Array): string => hash('sha256', data, 'base64url');
 
 /** Names a member: the digest of its public key, as pins have it (RFC 7469, 2.4). @param publicKey SubjectPublicKeyInfo in base64url */
-export const fingerprintOf = (publicKey: string): string => digestOf(Buffer.from(publicKey, 'base64url'));
+export const computeFingerprint = (publicKey: string): string =>
+  digestOf(Buffer.from(publicKey, 'base64url'));

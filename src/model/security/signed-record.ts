@@ -6,7 +6,7 @@ import { DIGEST } from './names.js';
 const digest = z.string().regex(DIGEST);
 /** It ends in logs and on terminals. */
 export const label = z.string().regex(/^[^\p{Cc}]{1,64}$/u);
-const moment = z.int().nonnegative();
+const epochMs = z.int().nonnegative();
 
 /** Gives up at the first item that is wrong. `z.array` describes each, and a stranger can put 100,000 into one line. */
 export const listOf = (item: z.ZodString): z.ZodType<string[]> =>
@@ -30,18 +30,18 @@ const statement = z.discriminatedUnion('kind', [
     subject: digest,
     name: label,
     grants: listOf(z.string()),
-    createdAt: moment,
-    expiresAt: moment.nullable(),
+    createdAt: epochMs,
+    expiresAt: epochMs.nullable(),
   }),
   z.object({ kind: z.literal('revoke'), subject: digest }),
 ]);
 
 /** What a member can declare. Nothing is ever taken back: an eviction or a revocation is one statement more. */
-export type Statement = z.output<typeof statement>;
-export type StatementOf<K extends Statement['kind']> = Extract<Statement, { kind: K }>;
+export type TrustStatement = z.output<typeof statement>;
+export type StatementOf<K extends TrustStatement['kind']> = Extract<TrustStatement, { kind: K }>;
 
 /** What this JSON holds, if it has that shape. */
-export function readAs<T>(shape: z.ZodType<T>, json: string): T | undefined {
+export function parseAs<T>(shape: z.ZodType<T>, json: string): T | undefined {
   try {
     return shape.safeParse(JSON.parse(json)).data;
   } catch {
@@ -52,8 +52,10 @@ export function readAs<T>(shape: z.ZodType<T>, json: string): T | undefined {
 const envelope = z.strictObject({ says: z.string(), key: z.string(), signature: z.string() });
 
 /** A statement as it is kept and sent: `says` is its JSON, and these very characters are signed. Not verified yet. */
-export function readRecord(json: string): (z.output<typeof envelope> & { statement: Statement }) | undefined {
-  const record = readAs(envelope, json);
-  const said = record && readAs(statement, record.says);
-  return said && { ...record, statement: said };
+export function readRecord(
+  json: string,
+): (z.output<typeof envelope> & { statement: TrustStatement }) | undefined {
+  const record = parseAs(envelope, json);
+  const parsed = record && parseAs(statement, record.says);
+  return parsed && { ...record, statement: parsed };
 }

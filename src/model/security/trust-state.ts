@@ -1,8 +1,8 @@
 import { getOrMake } from '../base/get-or-make.js';
-import type { Statement, StatementOf } from './signed-record.js';
+import type { TrustStatement, StatementOf } from './signed-record.js';
 
 /** A statement whose signature is good. Whether its signer counts is another question. */
-export interface Signed<S extends Statement = Statement> {
+export interface SignedRecord<S extends TrustStatement = TrustStatement> {
   /** The same for the same words of the same key. */
   readonly id: string;
   /** The fingerprint of who has signed. */
@@ -12,7 +12,7 @@ export interface Signed<S extends Statement = Statement> {
   readonly json: string;
 }
 
-export type Admission = Signed<StatementOf<'admit'>>;
+export type AdmissionRecord = SignedRecord<StatementOf<'admit'>>;
 export type Token = StatementOf<'token'>;
 
 /**
@@ -22,20 +22,20 @@ export type Token = StatementOf<'token'>;
  * members, and there is no founder whose key would be worth more than others. What an evicted key has granted counts only where
  * each of its evictions keeps it: behind a cut it cannot leave a second key, or a token, in its place.
  */
-export class Standing {
+export class TrustState {
   /** By fingerprint, with the name that each was admitted under; without ourselves. */
   readonly members = new Map<string, string>();
   /** By digest: those that are not revoked, expired or not. */
   readonly tokens = new Map<string, Token>();
   /** By peer id; `undefined` where several claim it. */
   readonly #keys = new Map<string, string | undefined>();
-  readonly #records: readonly Signed[];
-  readonly #admissionsBy = new Map<string, Admission[]>();
+  readonly #records: readonly SignedRecord[];
+  readonly #admissionsBy = new Map<string, AdmissionRecord[]>();
   /** By evicted key, what stays of it. */
   readonly #kept = new Map<string, ReadonlySet<string>>();
-  readonly #reached: ReadonlyMap<string, Admission | undefined>;
+  readonly #reached: ReadonlyMap<string, AdmissionRecord | undefined>;
 
-  constructor(self: string, records: readonly Signed[]) {
+  constructor(self: string, records: readonly SignedRecord[]) {
     this.#records = records;
     for (const record of this.all('admit')) getOrMake(this.#admissionsBy, record.by, () => []).push(record);
     // No eviction is known yet. What takes away counts from whoever was ever admitted: else one eviction could undo another.
@@ -55,8 +55,10 @@ export class Standing {
       if (ever.has(by)) this.#keys.set(subject, this.#keys.has(subject) ? undefined : by);
   }
 
-  all<K extends Statement['kind']>(kind: K): Signed<StatementOf<K>>[] {
-    return this.#records.filter((record): record is Signed<StatementOf<K>> => record.statement.kind === kind);
+  all<K extends TrustStatement['kind']>(kind: K): SignedRecord<StatementOf<K>>[] {
+    return this.#records.filter(
+      (record): record is SignedRecord<StatementOf<K>> => record.statement.kind === kind,
+    );
   }
 
   /** The key that says that it runs under this peer id, if just one does. */
@@ -78,9 +80,9 @@ export class Standing {
   }
 
   /** The fewest admissions that lead from one key to another, in their order; none where there is no way. */
-  path(from: string, to: string): Admission[] {
+  path(from: string, to: string): AdmissionRecord[] {
     const reached = this.#walk(from);
-    const path: Admission[] = [];
+    const path: AdmissionRecord[] = [];
     for (let step = reached.get(to); step; step = reached.get(step.by)) path.unshift(step);
     return path;
   }
@@ -106,8 +108,8 @@ export class Standing {
   }
 
   /** Breadth first. @returns for each key that is reached, the admission that leads to it */
-  #walk(from: string): Map<string, Admission | undefined> {
-    const reached = new Map<string, Admission | undefined>([[from, undefined]]);
+  #walk(from: string): Map<string, AdmissionRecord | undefined> {
+    const reached = new Map<string, AdmissionRecord | undefined>([[from, undefined]]);
     for (const key of reached.keys())
       for (const admission of this.#admissionsBy.get(key) ?? []) {
         const { subject } = admission.statement;

@@ -1,7 +1,7 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { isAnywhere, isLoopbackHost } from '../../model/base/addresses.js';
+import { isWildcardHost, isLoopbackHost } from '../../model/base/addresses.js';
 import { RumeurError } from '../../model/base/errors.js';
 import {
   type ListenAddress,
@@ -54,7 +54,7 @@ export class AttachedHttpServer extends HttpMux {
     const address = this.#server.address();
     if (address === null || typeof address === 'string') return undefined;
     const { port, address: host } = address;
-    const isLoopbackOnly = !this.#servesRemoteCallers && isAnywhere(host);
+    const isLoopbackOnly = !this.#servesRemoteCallers && isWildcardHost(host);
     return { scheme: getScheme(this.#server), host: isLoopbackOnly ? '127.0.0.1' : host, port };
   }
 

@@ -3,18 +3,18 @@ import type { OriginId } from '../../model/base/ids.js';
 import { MAX_BLOCKS } from '../limits.js';
 import { MalformedMessage } from '../malformed.js';
 import { isBlock, type RangeBlock, SUM_BYTES } from '../ranges.js';
-import { bytes, checked, checkOnce, type Field, inList, type Places, uint } from './fields.js';
+import { bytes, checked, checkUnique, type Field, inList, type FieldReader, uint } from './fields.js';
 
 /** `sum`: the first bytes of the block's sum. */
 type Block = RangeBlock & { readonly sum: Uint8Array };
 type Run = [Block, ...Block[]];
 
 /** `[origin, level, first index, sums, ...]`: blocks next to each other need their place only once. */
-export const blocksOf = (origin: Field<OriginId>): Field<readonly Block[]> =>
+export const blockList = (origin: Field<OriginId>): Field<readonly Block[]> =>
   checked(
     inList({
       write(blocks, to) {
-        for (const run of runsOf(blocks)) {
+        for (const run of splitIntoRuns(blocks)) {
           const { level, index } = run[0];
           origin.write(run[0].origin, to);
           to.push(level, index, Buffer.concat(run.map(({ sum }) => sum)));
@@ -22,19 +22,19 @@ export const blocksOf = (origin: Field<OriginId>): Field<readonly Block[]> =>
       },
       read(from) {
         const blocks: Block[] = [];
-        while (from.more) readRun(from, origin, blocks);
+        while (from.hasMore) readRun(from, origin, blocks);
         return blocks;
       },
     }),
     (blocks) =>
-      checkOnce(
+      checkUnique(
         blocks.map(({ origin: name, level, index }) => `${name}/${level}/${index}`),
         'a block',
       ),
   );
 
 /** Splits blocks, in the order given, into runs of consecutive ones of one origin and level. */
-function runsOf(blocks: readonly Block[]): Run[] {
+function splitIntoRuns(blocks: readonly Block[]): Run[] {
   const runs: Run[] = [];
   let before: Block | undefined;
   for (const block of blocks) {
@@ -47,7 +47,7 @@ function runsOf(blocks: readonly Block[]): Run[] {
   return runs;
 }
 
-function readRun(from: Places, name: Field<OriginId>, blocks: Block[]): void {
+function readRun(from: FieldReader, name: Field<OriginId>, blocks: Block[]): void {
   const [origin, level, first, sums] = [name.read(from), uint.read(from), uint.read(from), bytes.read(from)];
   const count = sums.length / SUM_BYTES;
   if (!Number.isInteger(count) || count === 0) throw new MalformedMessage('sums of a wrong size');

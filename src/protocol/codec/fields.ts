@@ -15,7 +15,7 @@ import { MalformedMessage } from '../malformed.js';
 import { clipText, isPrintable } from './text.js';
 
 /** The places of a list that was received, read one after the other. What is left over is for later versions. */
-export class Places {
+export class FieldReader {
   readonly #list: readonly unknown[];
   #at = 0;
 
@@ -24,17 +24,17 @@ export class Places {
     this.#list = value;
   }
 
-  get more(): boolean {
+  get hasMore(): boolean {
     return this.#at < this.#list.length;
   }
 
   next(): unknown {
-    if (!this.more) throw new MalformedMessage('a field is missing');
+    if (!this.hasMore) throw new MalformedMessage('a field is missing');
     return this.#list[this.#at++];
   }
 
   /** Passes over a nil. @returns whether there was one */
-  passNil(): boolean {
+  skipNil(): boolean {
     if (this.#list[this.#at] !== null) return false;
     this.#at++;
     return true;
@@ -45,18 +45,18 @@ export class Places {
 export interface Field<T> {
   write(value: T, to: unknown[]): void;
   /** @throws MalformedMessage */
-  read(from: Places): T;
+  read(from: FieldReader): T;
 }
 
 /** One place. @param take checks what came, and makes the value of it */
-const one = <T>(take: (found: unknown) => T): Field<T> => ({
+const scalar = <T>(take: (found: unknown) => T): Field<T> => ({
   write: (value, to) => void to.push(value),
   read: (from) => take(from.next()),
 });
 
 /** One place that holds the value as it is. @param what for the error */
 const plain = <T>(what: string, isOne: (found: unknown) => boolean): Field<T> =>
-  one((found) => {
+  scalar((found) => {
     if (!isOne(found)) throw new MalformedMessage(what);
     return found as T;
   });
@@ -72,14 +72,14 @@ export const checked = <T>(field: Field<T>, check: (value: T) => void): Field<T>
 });
 
 /** An unsigned integer up to 2^53 - 1. */
-export const uint = one((found) => {
+export const uint = scalar((found) => {
   const number = typeof found === 'bigint' ? Number(found) : found;
   if (!Number.isSafeInteger(number) || (number as number) < 0) throw new MalformedMessage('expected a count');
   return number as number;
 });
 
 /** An unsigned integer of 32 bits. */
-export const word = checked(uint, (number) => {
+export const uint32 = checked(uint, (number) => {
   if (number > 0xffff_ffff) throw new MalformedMessage('expected 32 bits');
 });
 
@@ -87,14 +87,14 @@ export const seq = checked(uint, (number) => {
   if (number === 0) throw new MalformedMessage('a seq of zero');
 });
 
-export const stamp = one((found): Stamp => {
+export const stamp = scalar((found): Stamp => {
   if (typeof found === 'bigint' && found >= 0n) return found as Stamp;
   if (typeof found === 'number' && Number.isSafeInteger(found) && found >= 0) return BigInt(found) as Stamp;
   throw new MalformedMessage('expected a stamp');
 });
 
 /** A stamp that is mostly zero, which takes one byte then instead of nine. */
-export const mark: Field<Stamp> = {
+export const compactStamp: Field<Stamp> = {
   write: (value, to) => void to.push(value === STAMP_ZERO ? 0 : value),
   read: (from) => stamp.read(from),
 };
@@ -140,13 +140,13 @@ export const reason: Field<string> = {
 /** Nil in the place of a `null`. */
 export const orNull = <T>(field: Field<T>): Field<T | null> => ({
   write: (value, to) => (value === null ? void to.push(null) : field.write(value, to)),
-  read: (from) => (from.passNil() ? null : field.read(from)),
+  read: (from) => (from.skipNil() ? null : field.read(from)),
 });
 
 /** At the end of a message: it may be missing there. */
 export const orElse = <T, E>(field: Field<T>, otherwise: E): Field<T | E> => ({
   write: (value, to) => (value === undefined ? undefined : field.write(value as T, to)),
-  read: (from) => (from.more ? field.read(from) : otherwise),
+  read: (from) => (from.hasMore ? field.read(from) : otherwise),
 });
 
 /** Its members, one after the other, in the order in which they are given here. */
@@ -181,7 +181,7 @@ export const inList = <T>(field: Field<T>): Field<T> => ({
     field.write(value, list);
     to.push(list);
   },
-  read: (from) => field.read(new Places(from.next())),
+  read: (from) => field.read(new FieldReader(from.next())),
 });
 
 /** Items one after the other in a list of their own, at most so many. */
@@ -192,7 +192,7 @@ export const listOf = <T>(item: Field<T>, most: number): Field<readonly T[]> =>
     },
     read(from) {
       const items: T[] = [];
-      while (from.more) {
+      while (from.hasMore) {
         if (items.length === most) throw new MalformedMessage('a list that is too long');
         items.push(item.read(from));
       }
@@ -204,20 +204,20 @@ export const listOf = <T>(item: Field<T>, most: number): Field<readonly T[]> =>
  * The same of items that may come only once by name: else one small message could make us answer with many large ones.
  * @param what an item is, for the error
  */
-export const setOf = <T>(
+export const uniqueList = <T>(
   item: Field<T>,
   most: number,
   what: string,
-  nameOf: (item: T) => string,
-): Field<readonly T[]> => checked(listOf(item, most), (items) => checkOnce(items.map(nameOf), what));
+  getName: (item: T) => string,
+): Field<readonly T[]> => checked(listOf(item, most), (items) => checkUnique(items.map(getName), what));
 
 /** @throws MalformedMessage when two of the names are the same */
-export function checkOnce(names: readonly string[], what: string): void {
+export function checkUnique(names: readonly string[], what: string): void {
   if (new Set(names).size < names.length) throw new MalformedMessage(`${what} that is named twice`);
 }
 
 /** Rising numbers, each but the first as its difference to the one before: small ones. */
-const rising = (most: number): Field<readonly number[]> => {
+const deltaEncoded = (most: number): Field<readonly number[]> => {
   const steps = listOf(uint, most);
   return {
     write: (numbers, to) =>
@@ -233,19 +233,19 @@ const rising = (most: number): Field<readonly number[]> => {
 };
 
 /** Places in a list of at most `most` items, ascending. */
-export const places = (most: number): Field<readonly number[]> =>
-  checked(rising(most), (numbers) => {
+export const indexList = (most: number): Field<readonly number[]> =>
+  checked(deltaEncoded(most), (numbers) => {
     const rise = numbers.every((number, i) => i === 0 || number > (numbers[i - 1] as number));
     if (!rise || (numbers.at(-1) ?? 0) >= most) throw new MalformedMessage('not a list of places');
   });
 
 /** `[lo, length - 1, gap, length - 1, ...]`. */
-const intervals: Field<Intervals> = checked(rising(MAX_ELEMENTS), (set) => {
+const intervals: Field<Intervals> = checked(deltaEncoded(MAX_ELEMENTS), (set) => {
   if (!isIntervals(set)) throw new MalformedMessage('not a list of intervals');
 });
 
 /** `[origin, intervals, origin, intervals, ...]`. */
-export const vectorOf = (name: Field<OriginId>): Field<VersionVector> => {
+export const vectorField = (name: Field<OriginId>): Field<VersionVector> => {
   const list = listOf(pair(name, intervals), MAX_ELEMENTS);
   return {
     write: (value, to) => list.write([...value.entries()], to),
@@ -258,19 +258,19 @@ export const vectorOf = (name: Field<OriginId>): Field<VersionVector> => {
   };
 };
 
-export const vector = vectorOf(origin);
+export const vector = vectorField(origin);
 
 const ORIGINS = listOf(origin, MAX_ELEMENTS);
 
 /** An origin by its place in a list, to whose end new ones come. */
-function placeIn(known: OriginId[]): Field<OriginId> {
-  let placed: Map<OriginId, number> | undefined;
+function originIndex(known: OriginId[]): Field<OriginId> {
+  let indexes: Map<OriginId, number> | undefined;
   return {
     write(each, to) {
-      placed ??= new Map(known.map((one, at) => [one, at]));
-      let place = placed.get(each);
-      if (place === undefined) placed.set(each, (place = known.push(each) - 1));
-      to.push(place);
+      indexes ??= new Map(known.map((one, at) => [one, at]));
+      let index = indexes.get(each);
+      if (index === undefined) indexes.set(each, (index = known.push(each) - 1));
+      to.push(index);
     },
     read(from) {
       const each = known[uint.read(from)];
@@ -290,12 +290,12 @@ export const withOrigins = <T>(
 ): Field<T> => ({
   write(value, to) {
     const [known, rest]: [OriginId[], unknown[]] = [[...first], []];
-    field(placeIn(known)).write(value, rest);
+    field(originIndex(known)).write(value, rest);
     to.push(known.slice(first.length), ...rest);
   },
   read(from) {
     const known = [...first, ...ORIGINS.read(from)];
-    checkOnce(known, 'an origin');
-    return field(placeIn(known)).read(from);
+    checkUnique(known, 'an origin');
+    return field(originIndex(known)).read(from);
   },
 });

@@ -1,5 +1,5 @@
 import type { OriginId } from '../../model/base/ids.js';
-import { examine } from '../frame/validate.js';
+import { validateFrame } from '../frame/validate.js';
 import { Frame } from '../frame/frame.js';
 import { MAX_OPERATIONS } from '../limits.js';
 import { MalformedMessage } from '../malformed.js';
@@ -12,7 +12,7 @@ export const frames: Field<readonly Frame[]> = {
     const latest = new Map<OriginId, number>();
     let count = 0;
     const next = (opened: Frame): Frame => {
-      examine(opened);
+      validateFrame(opened);
       count += opened.count;
       if (count > MAX_OPERATIONS) throw new MalformedMessage('too many operations');
       if (opened.first <= (latest.get(opened.origin) ?? 0)) throw new MalformedMessage('frames out of order');

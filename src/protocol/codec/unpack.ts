@@ -1,7 +1,7 @@
 import { Buffer, isUtf8 } from 'node:buffer';
 import { MAX_DEPTH, MAX_ELEMENTS } from '../limits.js';
 import { MalformedMessage } from '../malformed.js';
-import { Places } from './fields.js';
+import { FieldReader } from './fields.js';
 
 /**
  * Reads the part of MessagePack that peers use: nil, booleans, unsigned integers, valid UTF-8, bytes and arrays. Their depth and
@@ -24,40 +24,40 @@ class Unpacker {
 
   /** @param depth how many lists are around it */
   next(depth: number): unknown {
-    const tag = this.#bytes[this.#pass(1)] as number;
+    const tag = this.#bytes[this.#skip(1)] as number;
     if (tag <= 0x7f) return tag;
-    if (tag >= 0x90 && tag <= 0x9f) return this.#list(tag & 0x0f, depth);
-    if (tag >= 0xa0 && tag <= 0xbf) return this.#text(tag & 0x1f);
+    if (tag >= 0x90 && tag <= 0x9f) return this.#readList(tag & 0x0f, depth);
+    if (tag >= 0xa0 && tag <= 0xbf) return this.#readText(tag & 0x1f);
     if (tag === 0xc0) return null;
     if (tag === 0xc2 || tag === 0xc3) return tag === 0xc3;
     // The tags of a kind follow each other, with one, two, four and eight bytes for a number or length.
-    if (tag >= 0xc4 && tag <= 0xc6) return this.#take(this.#count(2 ** (tag - 0xc4)));
-    if (tag >= 0xcc && tag <= 0xce) return this.#count(2 ** (tag - 0xcc));
-    if (tag === 0xcf) return this.#bytes.readBigUInt64BE(this.#pass(8));
-    if (tag >= 0xd9 && tag <= 0xdb) return this.#text(this.#count(2 ** (tag - 0xd9)));
-    if (tag === 0xdc || tag === 0xdd) return this.#list(this.#count(2 ** (tag - 0xdb)), depth);
+    if (tag >= 0xc4 && tag <= 0xc6) return this.#readBytes(this.#readUint(2 ** (tag - 0xc4)));
+    if (tag >= 0xcc && tag <= 0xce) return this.#readUint(2 ** (tag - 0xcc));
+    if (tag === 0xcf) return this.#bytes.readBigUInt64BE(this.#skip(8));
+    if (tag >= 0xd9 && tag <= 0xdb) return this.#readText(this.#readUint(2 ** (tag - 0xd9)));
+    if (tag === 0xdc || tag === 0xdd) return this.#readList(this.#readUint(2 ** (tag - 0xdb)), depth);
     throw new MalformedMessage(`unexpected MessagePack type 0x${tag.toString(16)}`);
   }
 
   /** @returns where the bytes begin that it passes over */
-  #pass(length: number): number {
+  #skip(length: number): number {
     const at = this.#at;
     if (at + length > this.#bytes.length) throw new MalformedMessage('truncated');
     this.#at += length;
     return at;
   }
 
-  #take(length: number): Uint8Array {
+  #readBytes(length: number): Uint8Array {
     const { buffer, byteOffset } = this.#bytes;
-    return new Uint8Array(buffer, byteOffset + this.#pass(length), length);
+    return new Uint8Array(buffer, byteOffset + this.#skip(length), length);
   }
 
-  #count(size: number): number {
-    return this.#bytes.readUIntBE(this.#pass(size), size);
+  #readUint(size: number): number {
+    return this.#bytes.readUIntBE(this.#skip(size), size);
   }
 
-  #text(length: number): string {
-    const at = this.#pass(length);
+  #readText(length: number): string {
+    const at = this.#skip(length);
     const text = this.#bytes.toString('utf8', at, this.#at);
     // That stands for whatever is no UTF-8, and for itself.
     if (text.includes('\ufffd') && !isUtf8(this.#bytes.subarray(at, this.#at)))
@@ -65,7 +65,7 @@ class Unpacker {
     return text;
   }
 
-  #list(length: number, depth: number): unknown[] {
+  #readList(length: number, depth: number): unknown[] {
     this.#budget -= length;
     if (this.#budget < 0 || (length > 0 && depth >= MAX_DEPTH))
       throw new MalformedMessage('nested too deep or too long');
@@ -76,9 +76,9 @@ class Unpacker {
 }
 
 /** Opens a MessagePack array from another peer. @throws MalformedMessage */
-export function unpackList(bytes: Uint8Array): Places {
+export function unpackList(bytes: Uint8Array): FieldReader {
   const unpacker = new Unpacker(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength));
   const value = unpacker.next(0);
   if (!unpacker.isAtEnd) throw new MalformedMessage('wrong length');
-  return new Places(value);
+  return new FieldReader(value);
 }

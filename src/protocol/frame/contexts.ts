@@ -1,7 +1,7 @@
 import type { OriginId } from '../../model/base/ids.js';
 import { isContextTooLarge } from '../../model/policies/causal.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
-import { checked, type Field, listOf, orNull, vectorOf, withOrigins } from '../codec/fields.js';
+import { checked, type Field, listOf, orNull, vectorField, withOrigins } from '../codec/fields.js';
 import { pack } from '../codec/pack.js';
 import { unpackList } from '../codec/unpack.js';
 import { MAX_OPERATIONS } from '../limits.js';
@@ -14,8 +14,8 @@ function checkSize(context: VersionVector): void {
 }
 
 /** The other origins that the contexts of an origin's writes name, then for each write its context or nil. */
-const contextsOf = (origin: OriginId): Field<readonly (VersionVector | null)[]> =>
-  withOrigins((name) => listOf(orNull(checked(vectorOf(name), checkSize)), MAX_OPERATIONS), [origin]);
+const contextList = (origin: OriginId): Field<readonly (VersionVector | null)[]> =>
+  withOrigins((name) => listOf(orNull(checked(vectorField(name), checkSize)), MAX_OPERATIONS), [origin]);
 
 /** No bytes where no write has one. */
 export function packContexts(
@@ -24,13 +24,13 @@ export function packContexts(
 ): Uint8Array {
   if (writes.every(({ context }) => context === undefined)) return NONE;
   return pack(
-    contextsOf(origin),
+    contextList(origin),
     writes.map(({ context }) => context ?? null),
   );
 }
 
 /** @throws MalformedMessage */
 export const unpackContexts = (origin: OriginId, bytes: Uint8Array): (VersionVector | undefined)[] =>
-  contextsOf(origin)
+  contextList(origin)
     .read(unpackList(bytes))
     .map((context) => context ?? undefined);

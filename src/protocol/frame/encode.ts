@@ -5,17 +5,17 @@ import type { Entry } from '../../model/entry.js';
 import { findBatchRuns, measureBatchTable, writeBatchTable } from './batches.js';
 import { packContexts } from './contexts.js';
 import {
-  CHECKED_FROM,
-  FIXED,
+  CHECKSUM_START,
+  FIXED_HEAD_BYTES,
   FRAME_KIND,
   HAS_BATCHES,
   HAS_META,
-  HOPS_AT,
+  HOPS_OFFSET,
   LISTED,
-  LISTED_ROW,
+  LISTED_ROW_BYTES,
   META_PREFIX,
   ONE_STAMP,
-  ROW,
+  ROW_BYTES,
 } from './layout.js';
 import { packMetas } from './meta.js';
 
@@ -30,8 +30,8 @@ export function encodeFrame(bucket: BucketName, writes: readonly Entry[], hops: 
     !writes.every(({ seq, stamp }, i) => seq === first.seq + i && stamp === first.stamp + BigInt(i));
   const keys = JSON.stringify(writes.map(({ key }) => key));
   const contexts = packContexts(first.origin, writes);
-  const rowsAt = FIXED + bucket.length;
-  const rowsEnd = rowsAt + (isListed ? ROW + LISTED_ROW : ROW) * count;
+  const rowsAt = FIXED_HEAD_BYTES + bucket.length;
+  const rowsEnd = rowsAt + (isListed ? ROW_BYTES + LISTED_ROW_BYTES : ROW_BYTES) * count;
   const keysAt = runs.length === 0 ? rowsEnd : rowsEnd + measureBatchTable(runs.length);
   const keysEnd = keysAt + Buffer.byteLength(keys);
   const metas = packMetas(writes);
@@ -44,7 +44,7 @@ export function encodeFrame(bucket: BucketName, writes: readonly Entry[], hops: 
 
   const bytes = Buffer.allocUnsafe(length);
   bytes.writeUInt32LE(FRAME_KIND, 0);
-  bytes[HOPS_AT] = hops;
+  bytes[HOPS_OFFSET] = hops;
   bytes.writeUInt32LE(length, 8);
   bytes.writeUInt32LE(valuesAt, 12);
   bytes.writeUInt32LE(keysEnd, 16);
@@ -58,15 +58,15 @@ export function encodeFrame(bucket: BucketName, writes: readonly Entry[], hops: 
     (runs.length === 0 ? 0 : HAS_BATCHES) |
     (hasOneStamp ? ONE_STAMP : 0);
   bytes[62] = bucket.length;
-  bytes.write(bucket, FIXED, 'latin1');
+  bytes.write(bucket, FIXED_HEAD_BYTES, 'latin1');
   let end = 0;
-  for (let i = 0, at = rowsAt; i < count; i++, at += ROW) {
+  for (let i = 0, at = rowsAt; i < count; i++, at += ROW_BYTES) {
     const value = values[i] as string;
     end += isAscii ? value.length : Buffer.byteLength(value);
     bytes.writeUInt32LE(end, at);
     bytes.writeUInt32LE((writes[i] as Entry).check, at + 4);
   }
-  for (let i = 0, at = rowsAt + ROW * count; isListed && i < count; i++, at += LISTED_ROW) {
+  for (let i = 0, at = rowsAt + ROW_BYTES * count; isListed && i < count; i++, at += LISTED_ROW_BYTES) {
     const { seq, stamp } = writes[i] as Entry;
     bytes.writeUInt32LE(seq - first.seq, at);
     bytes.writeBigUInt64LE(stamp, at + 4);
@@ -76,6 +76,6 @@ export function encodeFrame(bucket: BucketName, writes: readonly Entry[], hops: 
   if (metas !== '') bytes.writeUInt32LE(bytes.write(metas, keysEnd + META_PREFIX), keysEnd);
   bytes.set(contexts, contextsAt);
   bytes.write(text, valuesAt);
-  bytes.writeUInt32LE(crc32(bytes.subarray(CHECKED_FROM, valuesAt)), 4);
+  bytes.writeUInt32LE(crc32(bytes.subarray(CHECKSUM_START, valuesAt)), 4);
   return bytes;
 }

@@ -2,7 +2,7 @@ import { firstWhere } from '../../model/base/lower-bound.js';
 import { Buffer, isAscii } from 'node:buffer';
 import type { BatchRange } from '../../model/atomic-batch.js';
 import type { BucketName, OriginId } from '../../model/base/ids.js';
-import { checkOf } from '../../model/checksum.js';
+import { computeChecksum } from '../../model/checksum.js';
 import type { Entry } from '../../model/entry.js';
 import { fromAscending, type Intervals } from '../../model/vector/intervals.js';
 import type { EntryMeta } from '../../model/entry-metadata.js';
@@ -12,25 +12,25 @@ import { MAX_OPERATIONS } from '../limits.js';
 import { type BatchRun, findBatch, measureBatchTable, readBatchTable } from './batches.js';
 import { unpackContexts } from './contexts.js';
 import { encodeFrame } from './encode.js';
-import type { Shelf } from './frame-source.js';
+import type { FrameSource } from './frame-source.js';
 import {
-  FIXED,
+  FIXED_HEAD_BYTES,
   HAS_BATCHES,
   HAS_META,
-  headSize,
-  HOPS_AT,
-  isHeadSound,
+  readHeadSize,
+  HOPS_OFFSET,
+  isHeadValid,
   LISTED,
-  LISTED_ROW,
+  LISTED_ROW_BYTES,
   malformed,
   META_PREFIX,
   ONE_STAMP,
-  ROW,
+  ROW_BYTES,
 } from './layout.js';
 import { unpackMetas } from './meta.js';
 
 /** Of a frame up to this size all is read at once, in bytes. */
-const MOST_AT_HAND = 2 ** 18;
+const MAX_LOADED_BYTES = 2 ** 18;
 
 /**
  * Writes of one bucket and origin, encoded once: the same bytes on every link and in every peer's log. The layout is in
@@ -45,7 +45,7 @@ export class Frame {
   /** All of it, in bytes. */
   readonly length: number;
   /** `examine` has found nothing wrong in it. */
-  isExamined = false;
+  isValidated = false;
   readonly #stamp: Stamp;
   readonly #flags: number;
   readonly #keysEnd: number;
@@ -54,7 +54,7 @@ export class Frame {
   readonly #seqs: Uint32Array | undefined;
   readonly #stamps: BigUint64Array | undefined;
   #bytes: Buffer | undefined;
-  #shelf: Shelf | undefined;
+  #source: FrameSource | undefined;
   #at = 0;
   #keys: readonly string[] | undefined;
   #entries: readonly Entry[] | undefined;
@@ -74,10 +74,14 @@ export class Frame {
     this.first = bytes.readDoubleLE(24);
     this.#stamp = bytes.readBigUInt64LE(32) as Stamp;
     this.origin = bytes.toString('latin1', 40, 61) as OriginId;
-    this.bucket = bytes.toString('latin1', FIXED, FIXED + (bytes[62] as number)) as BucketName;
+    this.bucket = bytes.toString(
+      'latin1',
+      FIXED_HEAD_BYTES,
+      FIXED_HEAD_BYTES + (bytes[62] as number),
+    ) as BucketName;
     if (((bytes[61] as number) & LISTED) === 0) return;
     const [seqs, stamps] = [new Uint32Array(this.count), new BigUint64Array(this.count)];
-    for (let i = 0, at = this.#rowAt(this.count); i < this.count; i++, at += LISTED_ROW) {
+    for (let i = 0, at = this.#getRowOffset(this.count); i < this.count; i++, at += LISTED_ROW_BYTES) {
       seqs[i] = bytes.readUInt32LE(at);
       stamps[i] = bytes.readBigUInt64LE(at + 4);
     }
@@ -99,48 +103,48 @@ export class Frame {
    */
   static open(message: Uint8Array): Frame {
     const bytes = Buffer.from(message.buffer, message.byteOffset, message.byteLength);
-    const size = headSize(bytes);
+    const size = readHeadSize(bytes);
     if (size === undefined || size > bytes.length || bytes.readUInt32LE(8) !== bytes.length)
       throw malformed('cut');
-    const frame = Frame.ofHead(bytes);
+    const frame = Frame.fromHead(bytes);
     frame.#checkSeqs();
     return frame;
   }
 
   /** Also of a frame without news they are noted: as what its sender has. */
   #checkSeqs(): void {
-    const isSound = Number.isSafeInteger(this.first) && this.first > 0 && Number.isSafeInteger(this.last);
-    if (!isSound || this.seq(0) !== this.first) throw malformed('a wrong seq');
+    const isValid = Number.isSafeInteger(this.first) && this.first > 0 && Number.isSafeInteger(this.last);
+    if (!isValid || this.seq(0) !== this.first) throw malformed('a wrong seq');
     for (let i = 1; i < this.count && !this.isDense; i++)
       if (this.seq(i) <= this.seq(i - 1)) throw malformed('writes out of order');
   }
 
   /**
-   * Opens a frame of which the head at least is at hand (see `headSize`): with that alone its values can be read when it has
+   * Opens a frame of which the head at least is at hand (see `readHeadSize`): with that alone its values can be read when it has
    * been shelved. @throws MalformedMessage when it is damaged
    */
-  static ofHead(bytes: Buffer): Frame {
+  static fromHead(bytes: Buffer): Frame {
     const valuesAt = bytes.readUInt32LE(12);
-    if (!isHeadSound(bytes, valuesAt)) throw malformed('a wrong checksum');
+    if (!isHeadValid(bytes, valuesAt)) throw malformed('a wrong checksum');
     const [keysEnd, count] = [bytes.readUInt32LE(16), bytes.readUInt32LE(20)];
-    const isSound =
+    const isValid =
       count > 0 && count <= MAX_OPERATIONS && findKeys(bytes) < keysEnd && findContexts(bytes) <= valuesAt;
-    if (!isSound) throw malformed('a wrong layout');
+    if (!isValid) throw malformed('a wrong layout');
     return new Frame(bytes);
   }
 
   /** The same with another number of links that it has crossed; in the same bytes where nothing changes. */
-  after(hops: number): Buffer {
+  withHops(hops: number): Buffer {
     const { bytes } = this;
-    if (bytes[HOPS_AT] === hops) return bytes;
+    if (bytes[HOPS_OFFSET] === hops) return bytes;
     const copy = Buffer.from(bytes);
-    copy[HOPS_AT] = hops;
+    copy[HOPS_OFFSET] = hops;
     return copy;
   }
 
   /** Gives its bytes up: what is asked for from now on is read there. */
-  shelve(shelf: Shelf, at: number): void {
-    this.#shelf = shelf;
+  unload(source: FrameSource, at: number): void {
+    this.#source = source;
     this.#at = at;
     this.#bytes = undefined;
     this.#keys = undefined;
@@ -155,12 +159,13 @@ export class Frame {
   }
 
   /** The frame with all its bytes at hand; one that is too large for that as it is. */
-  atHand(): Frame {
-    if (this.#bytes !== undefined || this.length > MOST_AT_HAND) return this;
-    const [bytes, shelf] = [this.bytes, this.#shelf as Shelf];
-    if (!isHeadSound(bytes, this.#valuesAt)) shelf.damaged(`the head of a frame at byte ${this.#at}`);
-    const frame = Frame.ofHead(bytes);
-    if (!frame.isSound()) shelf.damaged(`a value of the frame at byte ${this.#at}`);
+  load(): Frame {
+    if (this.#bytes !== undefined || this.length > MAX_LOADED_BYTES) return this;
+    const [bytes, source] = [this.bytes, this.#source as FrameSource];
+    if (!isHeadValid(bytes, this.#valuesAt))
+      source.reportCorruption(`the head of a frame at byte ${this.#at}`);
+    const frame = Frame.fromHead(bytes);
+    if (!frame.verifyChecksums()) source.reportCorruption(`a value of the frame at byte ${this.#at}`);
     return frame;
   }
 
@@ -186,7 +191,7 @@ export class Frame {
 
   /** All of it. */
   get bytes(): Buffer {
-    return this.#bytes ?? (this.#shelf as Shelf).read(this.#at, this.length);
+    return this.#bytes ?? (this.#source as FrameSource).read(this.#at, this.length);
   }
 
   /** Whether its seqs follow each other. */
@@ -204,7 +209,7 @@ export class Frame {
   }
 
   /** The place of the first write with this seq or a greater one. */
-  firstFrom(seq: number): number {
+  findIndex(seq: number): number {
     if (this.#seqs === undefined) return Math.min(Math.max(0, seq - this.first), this.count);
     return firstWhere(this.count, (i) => this.seq(i) >= seq);
   }
@@ -230,14 +235,14 @@ export class Frame {
   }
 
   check(i: number): number {
-    return this.#head().readUInt32LE(this.#rowAt(i) + 4);
+    return this.#head().readUInt32LE(this.#getRowOffset(i) + 4);
   }
 
   /** Of all writes, in their order. */
   checks(): Uint32Array {
     const head = this.#head();
     const checks = new Uint32Array(this.count);
-    for (let i = 0, at = this.#rowAt(0) + 4; i < this.count; i++, at += ROW)
+    for (let i = 0, at = this.#getRowOffset(0) + 4; i < this.count; i++, at += ROW_BYTES)
       checks[i] = head.readUInt32LE(at);
     return checks;
   }
@@ -264,8 +269,8 @@ export class Frame {
    * nearly all are: they are parts of one string.
    */
   value(i: number): string | null {
-    const [head, row] = [this.#head(), this.#rowAt(i)];
-    const [start, end] = [i === 0 ? 0 : head.readUInt32LE(row - ROW), head.readUInt32LE(row)];
+    const [head, row] = [this.#head(), this.#getRowOffset(i)];
+    const [start, end] = [i === 0 ? 0 : head.readUInt32LE(row - ROW_BYTES), head.readUInt32LE(row)];
     if (start === end) return null;
     if (this.#bytes === undefined) return this.#read(i, start, end).toString();
     if (this.#texts === undefined) {
@@ -277,15 +282,15 @@ export class Frame {
   }
 
   valueBytes(i: number): number {
-    const [head, row] = [this.#head(), this.#rowAt(i)];
-    return head.readUInt32LE(row) - (i === 0 ? 0 : head.readUInt32LE(row - ROW));
+    const [head, row] = [this.#head(), this.#getRowOffset(i)];
+    return head.readUInt32LE(row) - (i === 0 ? 0 : head.readUInt32LE(row - ROW_BYTES));
   }
 
   #read(i: number, start: number, end: number): Buffer {
-    const shelf = this.#shelf as Shelf;
-    const value = shelf.read(this.#at + this.#valuesAt + start, end - start);
-    if (checkOf(value, this.context(i), this.meta(i)) !== this.check(i))
-      shelf.damaged(`the value of ${this.origin}.${this.seq(i)}`);
+    const source = this.#source as FrameSource;
+    const value = source.read(this.#at + this.#valuesAt + start, end - start);
+    if (computeChecksum(value, this.context(i), this.meta(i)) !== this.check(i))
+      source.reportCorruption(`the value of ${this.origin}.${this.seq(i)}`);
     return value;
   }
 
@@ -323,29 +328,30 @@ export class Frame {
   }
 
   /** Whether all values, which are at hand, are what was written. */
-  isSound(): boolean {
+  verifyChecksums(): boolean {
     const { bytes } = this;
     let start = this.#valuesAt;
     return this.checks().every((check, i) => {
-      const end = this.#valuesAt + bytes.readUInt32LE(this.#rowAt(i));
+      const end = this.#valuesAt + bytes.readUInt32LE(this.#getRowOffset(i));
       const isSame =
-        end >= start && checkOf(bytes.subarray(start, end), this.context(i), this.meta(i)) === check;
+        end >= start && computeChecksum(bytes.subarray(start, end), this.context(i), this.meta(i)) === check;
       start = end;
       return isSame;
     });
   }
 
-  #rowAt(i: number): number {
-    return FIXED + this.bucket.length + ROW * i;
+  #getRowOffset(i: number): number {
+    return FIXED_HEAD_BYTES + this.bucket.length + ROW_BYTES * i;
   }
 
   /** All before the values, and perhaps more: as it was written, wherever it is. */
   #head(): Buffer {
     if (this.#bytes !== undefined) return this.#bytes;
     if (lastHead?.frame === this) return lastHead.head;
-    const shelf = this.#shelf as Shelf;
-    const head = shelf.read(this.#at, this.#valuesAt);
-    if (!isHeadSound(head, this.#valuesAt)) shelf.damaged(`the head of a frame at byte ${this.#at}`);
+    const source = this.#source as FrameSource;
+    const head = source.read(this.#at, this.#valuesAt);
+    if (!isHeadValid(head, this.#valuesAt))
+      source.reportCorruption(`the head of a frame at byte ${this.#at}`);
     lastHead = { frame: this, head };
     return head;
   }
@@ -363,8 +369,8 @@ let lastMetas: { readonly frame: Frame; readonly metas: readonly (EntryMeta | un
 const NONE: readonly undefined[] = [];
 
 function findRowsEnd(head: Buffer): number {
-  const row = (head[61] as number) & LISTED ? ROW + LISTED_ROW : ROW;
-  return FIXED + (head[62] as number) + row * head.readUInt32LE(20);
+  const row = (head[61] as number) & LISTED ? ROW_BYTES + LISTED_ROW_BYTES : ROW_BYTES;
+  return FIXED_HEAD_BYTES + (head[62] as number) + row * head.readUInt32LE(20);
 }
 
 /**

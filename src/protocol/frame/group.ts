@@ -8,7 +8,7 @@ import { Frame, FrameEntry } from './frame.js';
 import { FRAME_SPAN } from './layout.js';
 
 /** Makes frames of writes that come in any order. */
-export class Grouped {
+export class FrameBuilder {
   readonly #buckets = new Map<BucketName, Map<OriginId, Entry[]>>();
 
   add(bucket: BucketName, entry: Entry): void {
@@ -25,14 +25,15 @@ export class Grouped {
     for (const [bucket, origins] of this.#buckets)
       for (const entries of origins.values()) {
         entries.sort((a, b) => a.seq - b.seq);
-        for (const part of parts(entries)) frames.push(wholeFrame(part) ?? Frame.of(bucket, part));
+        for (const part of splitIntoFrames(entries))
+          frames.push(findSourceFrame(part) ?? Frame.of(bucket, part));
       }
     return frames;
   }
 }
 
 /** The frame that these writes were read from, if they are all of it and it is at hand: its bytes are good for others too. */
-function wholeFrame(part: readonly Entry[]): Frame | undefined {
+function findSourceFrame(part: readonly Entry[]): Frame | undefined {
   const [first] = part;
   const frame = first instanceof FrameEntry ? first.frame : undefined;
   const isWhole =
@@ -43,9 +44,9 @@ function wholeFrame(part: readonly Entry[]): Frame | undefined {
 }
 
 export function framesOf(bucket: BucketName, entries: readonly Entry[]): Frame[] {
-  const grouped = new Grouped();
-  for (const entry of entries) grouped.add(bucket, entry);
-  return grouped.frames();
+  const builder = new FrameBuilder();
+  for (const entry of entries) builder.add(bucket, entry);
+  return builder.frames();
 }
 
 /** A batch with this many writes gets frames of its own: they need not list seqs and stamps. */
@@ -56,7 +57,7 @@ const MIN_SEPARATE_BATCH_WRITES = 64;
  * its own.
  * @param writes ascending by seq
  */
-export function* parts(writes: readonly Entry[]): Iterable<Entry[]> {
+export function* splitIntoFrames(writes: readonly Entry[]): Iterable<Entry[]> {
   let part: Entry[] = [];
   let size = 0;
   let batch = NO_BATCH;

@@ -1,22 +1,22 @@
 import { isJson } from '../../model/base/is-json.js';
 import { Buffer, isUtf8 } from 'node:buffer';
 import { type BucketName, isBucketName, isId } from '../../model/base/ids.js';
-import { checkOf } from '../../model/checksum.js';
+import { computeChecksum } from '../../model/checksum.js';
 import { MAX_KEY_BYTES, MAX_KEYS_BYTES, MAX_VALUE_BYTES } from '../limits.js';
 import type { Frame } from './frame.js';
-import { FIXED, malformed, ROW } from './layout.js';
+import { FIXED_HEAD_BYTES, malformed, ROW_BYTES } from './layout.js';
 import { validateMetas } from './meta.js';
 
 /** Looks, once, for all that a peer could have got wrong on purpose. @throws MalformedMessage */
-export function examine(frame: Frame): void {
-  if (frame.isExamined) return;
+export function validateFrame(frame: Frame): void {
+  if (frame.isValidated) return;
   if (!isId(frame.origin) || !isBucketName(frame.bucket)) throw malformed('wrong names');
   if (frame.stamp(frame.count - 1) >= 1n << 64n) throw malformed('a wrong stamp');
   // Reading one batch validates the whole table.
   frame.batch(0);
   checkKeys(frame);
   checkValues(frame);
-  frame.isExamined = true;
+  frame.isValidated = true;
 }
 
 /** News comes in the order in which it was written; what stands of an origin that was used twice need not. @throws MalformedMessage */
@@ -65,13 +65,13 @@ function checkValues(frame: Frame): void {
   const values = bytes.subarray(bytes.readUInt32LE(12));
   if (!isUtf8(values)) throw malformed('a value that is not UTF-8');
   let start = 0;
-  for (let i = 0, at = FIXED + frame.bucket.length; i < count; i++, at += ROW) {
+  for (let i = 0, at = FIXED_HEAD_BYTES + frame.bucket.length; i < count; i++, at += ROW_BYTES) {
     const end = bytes.readUInt32LE(at);
     if (end < start || end > values.length || end - start > MAX_VALUE_BYTES)
       throw malformed('a value of a wrong size');
     const value = frame.value(i);
     if (value !== null && !isJson(value)) throw malformed('a value that is not JSON');
-    if (checkOf(value, contexts[i], metas[i]) !== bytes.readUInt32LE(at + 4))
+    if (computeChecksum(value, contexts[i], metas[i]) !== bytes.readUInt32LE(at + 4))
       throw malformed('a value with a wrong checksum');
     start = end;
   }

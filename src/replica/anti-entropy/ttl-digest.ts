@@ -3,17 +3,21 @@ import { MIN_RETENTION_MS } from '../../model/ttl.js';
 import type { Link } from '../../protocol/link.js';
 import type { Digest } from '../../protocol/messages.js';
 import type { Bucket } from '../core/bucket.js';
-import type { Times } from '../core/clock-offset.js';
+import type { ClockReading } from '../core/clock-offset.js';
 import { toCutoff } from '../state/ttl-hash.js';
 
 const EMPTY_HASH = new Uint8Array(16);
 
 /** Returns a cutoff that is in the future at both ends of the link. */
-const chooseCutoff = ({ now, wall }: Times, link: Link): number =>
+const chooseCutoff = ({ now, wall }: ClockReading, link: Link): number =>
   toCutoff(Math.max(wall, link.clock.lead + now));
 
 /** Builds the `ttl` field of a digest. The field is absent if no bucket stores a value with a TTL. */
-export function buildTtlDigest(times: Times, link: Link, buckets: readonly Bucket[]): Pick<Digest, 'ttl'> {
+export function buildTtlDigest(
+  times: ClockReading,
+  link: Link,
+  buckets: readonly Bucket[],
+): Pick<Digest, 'ttl'> {
   const cutoff = chooseCutoff(times, link);
   const hashes = buckets
     .filter(({ sums }) => !sums.ttl.isEmpty)
@@ -25,7 +29,12 @@ export function buildTtlDigest(times: Times, link: Link, buckets: readonly Bucke
  * Returns whether the sender of a digest stores other unexpired values with a TTL than this peer.
  * The caller must have checked that the version vectors are equal.
  */
-export function differsInTtlValues(times: Times, link: Link, bucket: Bucket, { ttl }: Digest): boolean {
+export function differsInTtlValues(
+  times: ClockReading,
+  link: Link,
+  bucket: Bucket,
+  { ttl }: Digest,
+): boolean {
   const cutoff = ttl?.cutoff ?? chooseCutoff(times, link);
   // After a long delay or a clock jump, this peer may have collected values that the sender has counted.
   if (cutoff < toCutoff(times.wall - MIN_RETENTION_MS)) return false;

@@ -4,7 +4,7 @@ import type { LinkId, OriginId } from '../../model/base/ids.js';
  * Decides where news goes. A state machine without time or I/O, so that another strategy can take its place;
  * correctness never rests on it, as anti-entropy repairs whatever it misses.
  */
-export interface Broadcast {
+export interface BroadcastStrategy {
   linkUp(link: LinkId): void;
   linkDown(link: LinkId): void;
   /**
@@ -14,7 +14,7 @@ export interface Broadcast {
    */
   targets(origin: OriginId, from: LinkId | undefined, hops: number): Iterable<LinkId>;
   /** A frame with news came over a link. */
-  news(origin: OriginId, link: LinkId): void;
+  delivered(origin: OriginId, link: LinkId): void;
   /** A frame without news came over a link. @returns whether the other side is to be told to send no more of them */
   duplicate(origin: OriginId, link: LinkId): boolean;
   /** The other side wants no more frames of this origin from us. */

@@ -1,41 +1,41 @@
 import type { Core } from '../core/core.js';
 import type { Handlers, Listeners, Part } from '../core/part.js';
 import type { Turn } from '../core/turn.js';
-import { Announcements } from './lazy-push.js';
-import { Answers } from './graft-handler.js';
-import type { Broadcast } from './broadcast-strategy.js';
-import { Grafts } from './grafts.js';
-import { Pushes } from './pushes.js';
-import { Sent } from './sent.js';
+import { LazyPush } from './lazy-push.js';
+import { GraftHandler } from './graft-handler.js';
+import type { BroadcastStrategy } from './broadcast-strategy.js';
+import { GraftRequester } from './grafts.js';
+import { EagerPush } from './pushes.js';
+import { SentFrames } from './sent.js';
 
 /** All that carries news from peer to peer: what is pushed, what is announced, what is asked for, and what is answered. */
-export class News implements Part {
+export class Broadcast implements Part {
   readonly name = 'news';
-  readonly #grafts: Grafts;
-  readonly #answers: Answers;
-  readonly #announcements: Announcements;
+  readonly #grafts: GraftRequester;
+  readonly #graftHandler: GraftHandler;
+  readonly #lazyPush: LazyPush;
   readonly handlers: Handlers;
   readonly on: Listeners;
 
-  constructor(core: Core, broadcast: Broadcast) {
-    const sent = new Sent();
-    const announcements = new Announcements(core);
-    const grafts = new Grafts(core, broadcast);
-    const answers = new Answers(core, broadcast, sent);
-    const pushes = new Pushes(core, broadcast, announcements, grafts, sent);
-    this.#announcements = announcements;
+  constructor(core: Core, broadcast: BroadcastStrategy) {
+    const sent = new SentFrames();
+    const lazyPush = new LazyPush(core);
+    const grafts = new GraftRequester(core, broadcast);
+    const graftHandler = new GraftHandler(core, broadcast, sent);
+    const pushes = new EagerPush(core, broadcast, lazyPush, grafts, sent);
+    this.#lazyPush = lazyPush;
     this.#grafts = grafts;
-    this.#answers = answers;
+    this.#graftHandler = graftHandler;
     this.handlers = {
       push: (turn, link, message) => pushes.receive(turn, link, message),
       // We ask for what is missing here, and send what is missing there.
       have: (turn, link, message) => {
-        if (!grafts.announced(turn, link, message) || message.onRequest) return;
-        const lacking = announcements.lackedBy(turn, link, message.patienceMs);
-        for (const [bucket, dots] of sent.without(link, lacking)) answers.owe(link, bucket, dots);
+        if (!grafts.onHave(turn, link, message) || message.onRequest) return;
+        const lacking = lazyPush.findLostDots(turn, link, message.patienceMs);
+        for (const [bucket, dots] of sent.without(link, lacking)) graftHandler.enqueue(link, bucket, dots);
       },
-      graft: (turn, link, message) => answers.graft(turn, link, message),
-      prune: (turn, link, message) => answers.prune(turn, link, message),
+      graft: (turn, link, message) => graftHandler.graft(turn, link, message),
+      prune: (turn, link, message) => graftHandler.prune(turn, link, message),
     };
     this.on = {
       wrote: (turn, { bucket, entries }) => pushes.publish(turn, bucket, entries),
@@ -51,15 +51,15 @@ export class News implements Part {
   }
 
   wake(turn: Turn): void {
-    if (!turn.wrote) this.#answers.serve(turn);
-    this.#announcements.wake(turn);
+    if (!turn.wrote) this.#graftHandler.serve(turn);
+    this.#lazyPush.wake(turn);
     this.#grafts.wake(turn);
   }
 
   nextWakeAt(now: number): number {
     return Math.min(
-      this.#answers.nextWakeAt(now),
-      this.#announcements.nextWakeAt(),
+      this.#graftHandler.nextWakeAt(now),
+      this.#lazyPush.nextWakeAt(),
       this.#grafts.nextWakeAt(),
     );
   }

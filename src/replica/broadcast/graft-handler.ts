@@ -3,39 +3,39 @@ import type { OriginId } from '../../model/base/ids.js';
 import type { Entry } from '../../model/entry.js';
 import { atMost, type Intervals, pairs } from '../../model/vector/intervals.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { Broadcast } from './broadcast-strategy.js';
+import type { BroadcastStrategy } from './broadcast-strategy.js';
 import { BatchCutter } from '../../protocol/batch-size.js';
 import { roughSize } from '../../protocol/rough-size.js';
 import { Frame } from '../../protocol/frame/frame.js';
-import { parts } from '../../protocol/frame/group.js';
+import { splitIntoFrames } from '../../protocol/frame/group.js';
 import { MAX_EXACT_INTERVALS, TARGET_FRAME_BYTES } from '../../protocol/limits.js';
-import { hasPushRoom, type Link } from '../../protocol/link.js';
+import { canPush, type Link } from '../../protocol/link.js';
 import type { Graft, Prune } from '../../protocol/messages.js';
 import { countWrites, encodePush, groupIntoPushes, listSeqs } from '../../protocol/push.js';
 import type { Bucket } from '../core/bucket.js';
 import { bucketOn, type Core } from '../core/core.js';
-import { know } from '../sync/remote-vectors.js';
-import { spend } from '../core/quotas.js';
+import { addRemoteDots } from '../sync/remote-vectors.js';
+import { trySpend } from '../core/quotas.js';
 import type { Turn } from '../core/turn.js';
-import { vectorIn } from './recent.js';
-import type { Sent } from './sent.js';
+import { getOrCreateVector } from './recent.js';
+import type { SentFrames } from './sent.js';
 
 /** What a message costs as such, in rows of it. */
-const ROWS_OF_A_GRAFT = 16;
+const GRAFT_BASE_COST = 16;
 /** Rows beyond the bound that weigh as a misdeed: to read them all is work too. */
-const MUCH = 1_000;
+const ROWS_PER_VIOLATION = 1_000;
 
 /** What a link has asked for and not got yet. */
 type Pending = Map<Bucket, VersionVector>;
 
 /** Answers grafts, by pushes of what still stands, and heeds what the other side wants to be pushed. */
-export class Answers {
+export class GraftHandler {
   readonly #core: Core;
-  readonly #broadcast: Broadcast;
-  readonly #sent: Sent;
+  readonly #broadcast: BroadcastStrategy;
+  readonly #sent: SentFrames;
   readonly #pending = new Map<Link, Pending>();
 
-  constructor(core: Core, broadcast: Broadcast, sent: Sent) {
+  constructor(core: Core, broadcast: BroadcastStrategy, sent: SentFrames) {
     this.#sent = sent;
     this.#core = core;
     this.#broadcast = broadcast;
@@ -43,7 +43,7 @@ export class Answers {
 
   prune(turn: Turn, link: Link, { origins }: Prune): void {
     this.#core.counters.prunesReceived++;
-    if (!this.#mayAsk(turn, link, origins.length)) return;
+    if (!this.#chargeQuota(turn, link, origins.length)) return;
     const buckets = [...this.#core.buckets.values()];
     for (const origin of origins) {
       // Whoever makes origins up does not push out the trees of real ones.
@@ -55,35 +55,35 @@ export class Answers {
   graft(turn: Turn, link: Link, { buckets, eager }: Graft): void {
     this.#core.counters.graftsReceived++;
     const intervals = buckets.reduce((sum, [, vector]) => sum + vector.intervalCount(), 0);
-    if (!this.#mayAsk(turn, link, intervals)) return;
+    if (!this.#chargeQuota(turn, link, intervals)) return;
     for (const [name, vector] of buckets) {
       const bucket = bucketOn(this.#core, link, name);
       if (!bucket) continue;
       if (eager) for (const [origin] of vector.entries()) this.#broadcast.graft(origin, link.id);
-      this.owe(link, bucket, vector.intersect(bucket.vector));
+      this.enqueue(link, bucket, vector.intersect(bucket.vector));
     }
   }
 
   /** It counts; who asks for far too much is not heeded. */
-  #mayAsk(turn: Turn, link: Link, rows: number): boolean {
-    if (spend(link.quotas.grafts, turn.now, ROWS_OF_A_GRAFT + rows)) return true;
-    turn.suspect(link, 'endless grafts and prunes', 1 + Math.floor(rows / MUCH));
+  #chargeQuota(turn: Turn, link: Link, rows: number): boolean {
+    if (trySpend(link.quotas.grafts, turn.now, GRAFT_BASE_COST + rows)) return true;
+    turn.reportViolation(link, 'endless grafts and prunes', 1 + Math.floor(rows / ROWS_PER_VIOLATION));
     return false;
   }
 
   /** It is to be sent these. */
-  owe(link: Link, bucket: Bucket, asked: VersionVector): void {
-    if (asked.size === 0) return;
-    const owed = vectorIn(
+  enqueue(link: Link, bucket: Bucket, requested: VersionVector): void {
+    if (requested.size === 0) return;
+    const queued = getOrCreateVector(
       getOrMake(this.#pending, link, () => new Map()),
       bucket,
     );
-    if (owed.intervalCount() + asked.intervalCount() <= MAX_EXACT_INTERVALS) owed.merge(asked);
+    if (queued.intervalCount() + requested.intervalCount() <= MAX_EXACT_INTERVALS) queued.merge(requested);
   }
 
   nextWakeAt(now: number): number {
     let next = Infinity;
-    for (const { quotas } of this.#pending.keys()) next = Math.min(next, quotas.answers.readyAt(now));
+    for (const { quotas } of this.#pending.keys()) next = Math.min(next, quotas.graftBytes.readyAt(now));
     return next;
   }
 
@@ -92,27 +92,29 @@ export class Answers {
     for (const [link, pending] of this.#pending) {
       const [first] = pending;
       // Who has no room has more under way than what it asks for: anti-entropy brings the rest.
-      if (link.closing || !first || !hasPushRoom(link)) this.#pending.delete(link);
-      else if (link.quotas.answers.readyAt(turn.now) <= turn.now)
+      if (link.closing || !first || !canPush(link)) this.#pending.delete(link);
+      else if (link.quotas.graftBytes.readyAt(turn.now) <= turn.now)
         this.#serveOne(turn, link, pending, ...first);
     }
   }
 
-  #serveOne(turn: Turn, link: Link, pending: Pending, bucket: Bucket, asked: VersionVector): void {
-    const [first] = asked.entries();
+  #serveOne(turn: Turn, link: Link, pending: Pending, bucket: Bucket, requested: VersionVector): void {
+    const [first] = requested.entries();
     if (!first) return void pending.delete(bucket);
     const [origin, set] = first;
     const { entries, upTo } = this.#read(bucket, origin, set);
-    asked.removeAll(origin, [set[0] as number, upTo]);
+    requested.removeAll(origin, [set[0] as number, upTo]);
     // Also of what stands no more: else it would be looked for again and again.
     this.#sent.add(link, bucket, origin, atMost(set, upTo));
-    for (const frames of groupIntoPushes(Array.from(parts(entries), (part) => Frame.of(bucket.name, part)))) {
+    for (const frames of groupIntoPushes(
+      Array.from(splitIntoFrames(entries), (part) => Frame.of(bucket.name, part)),
+    )) {
       const [bytes, count] = [encodePush(frames, 0), countWrites(frames)];
       turn.sendBytes(link, bytes);
-      know(link, bucket, origin, listSeqs(frames));
+      addRemoteDots(link, bucket, origin, listSeqs(frames));
       link.traffic.pushesSent += count;
       this.#core.counters.pushesSent += count;
-      link.quotas.answers.spend(turn.now, bytes.length);
+      link.quotas.graftBytes.spend(turn.now, bytes.length);
     }
   }
 

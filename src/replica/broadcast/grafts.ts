@@ -10,10 +10,10 @@ import { activeLinks, bucketOn, type Core } from '../core/core.js';
 import { hasTooManyGaps, learn } from '../sync/remote-vectors.js';
 import { isReplicationPaused } from '../core/memory-pressure.js';
 import { withoutRoom } from '../state/writer-limit.js';
-import { spend } from '../core/quotas.js';
+import { trySpend } from '../core/quotas.js';
 import type { Turn } from '../core/turn.js';
-import type { Broadcast } from './broadcast-strategy.js';
-import { vectorIn } from './recent.js';
+import type { BroadcastStrategy } from './broadcast-strategy.js';
+import { getOrCreateVector } from './recent.js';
 
 /** What was told is mostly under way: it is asked for after this and a round trip, milliseconds. What is large is not. */
 const GRACE_MS = 150;
@@ -23,64 +23,65 @@ const LARGE = { answerMs: 5_000, tries: 1 };
 /** Who newly tells of something large that another one should have sent by now is asked for it after this, milliseconds. */
 const LATE_MS = 1_000;
 /** Origins of which something is remembered that one link has told. */
-const MOST_TOLD = 1_024;
+const MAX_MISSING_PER_LINK = 1_024;
 
 /** What a message costs as such, in rows of it. */
-const ROWS_OF_A_HAVE = 16;
+const HAVE_BASE_COST = 16;
 /** Rows beyond the bound that weigh as a misdeed: to read them all is work too. */
-const MUCH = 1_000;
+const ROWS_PER_VIOLATION = 1_000;
 
 /** Writes of one origin, in one bucket. */
-interface Some {
+interface WriteRange {
   readonly bucket: Bucket;
   readonly origin: OriginId;
   set: Intervals;
 }
 
 /** What a link has told, and we lack. */
-interface Told extends Some {
+interface Missing extends WriteRange {
   readonly isLarge: boolean;
   dueAt: number;
   tries: number;
 }
 
 /** What a link was asked for. */
-interface Asked extends Some {
+interface PendingGraft extends WriteRange {
   readonly link: Link;
   readonly askedAt: number;
   until: number;
 }
 
 /** What one link is asked for in one turn. */
-type Question = Map<Bucket, VersionVector>;
+type GraftRequest = Map<Bucket, VersionVector>;
 
-const isAbout = (a: Some, b: Some): boolean => a.bucket === b.bucket && a.origin === b.origin;
+const isSameSource = (a: WriteRange, b: WriteRange): boolean =>
+  a.bucket === b.bucket && a.origin === b.origin;
 
 /**
  * Asks for what was told and does not come, of one neighbour at a time, and makes the link that brings it a part of the origin's tree. What each
  * link has told counts for itself: who tells of what it does not send keeps nobody else from being asked.
  */
-export class Grafts {
+export class GraftRequester {
   readonly #core: Core;
-  readonly #broadcast: Broadcast;
-  readonly #told = new Map<Link, Told[]>();
-  #asked: Asked[] = [];
+  readonly #broadcast: BroadcastStrategy;
+  readonly #missing = new Map<Link, Missing[]>();
+  #pending: PendingGraft[] = [];
   /** Questions in a row that a link has left without an answer. */
   readonly #unanswered = new WeakMap<Link, number>();
   #dueAt = Infinity;
 
-  constructor(core: Core, broadcast: Broadcast) {
+  constructor(core: Core, broadcast: BroadcastStrategy) {
     this.#core = core;
     this.#broadcast = broadcast;
   }
 
   /** The other side has these. @returns whether it may say so */
-  announced(turn: Turn, link: Link, { buckets, onRequest: isLarge }: Have): boolean {
+  onHave(turn: Turn, link: Link, { buckets, onRequest: isLarge }: Have): boolean {
     this.#core.counters.havesReceived++;
-    const rows = buckets.reduce((sum, [, vector]) => sum + vector.intervalCount(), ROWS_OF_A_HAVE);
+    const rows = buckets.reduce((sum, [, vector]) => sum + vector.intervalCount(), HAVE_BASE_COST);
     const isTooMuch = buckets.some(([, vector]) => hasTooManyGaps(vector));
-    if (isTooMuch || !spend(link.quotas.haves, turn.now, rows)) {
-      turn.suspect(link, 'endless announcements', 1 + Math.floor(rows / MUCH));
+    if (isTooMuch || !trySpend(link.quotas.haves, turn.now, rows)) {
+      turn.reportViolation(link, 'endless announcements', 1 + Math.floor(rows / ROWS_PER_VIOLATION));
       return false;
     }
     for (const [name, vector] of buckets) {
@@ -88,92 +89,94 @@ export class Grafts {
       if (!bucket) continue;
       learn(link, name, vector);
       if (isReplicationPaused(this.#core, bucket)) continue;
-      const news = vector.minus(bucket.vector);
-      const missing = news.size === 0 ? news : news.minus(withoutRoom(bucket.vector, news));
+      const fresh = vector.minus(bucket.vector);
+      const missing = fresh.size === 0 ? fresh : fresh.minus(withoutRoom(bucket.vector, fresh));
       for (const [origin, set] of missing.entries())
-        this.#note(turn, link, { bucket, origin, set, isLarge, dueAt: Infinity, tries: 0 });
+        this.#addMissing(turn, link, { bucket, origin, set, isLarge, dueAt: Infinity, tries: 0 });
     }
     return true;
   }
 
-  #note({ now }: Turn, link: Link, news: Told): void {
+  #addMissing({ now }: Turn, link: Link, fresh: Missing): void {
     const { rttMs } = link;
-    const all = getOrMake(this.#told, link, () => []);
-    let told = all.find((one) => one.isLarge === news.isLarge && isAbout(one, news));
-    if (told) told.set = union(told.set, news.set);
-    else if (all.length < MOST_TOLD) all.push((told = news));
+    const all = getOrMake(this.#missing, link, () => []);
+    let announced = all.find((one) => one.isLarge === fresh.isLarge && isSameSource(one, fresh));
+    if (announced) announced.set = union(announced.set, fresh.set);
+    else if (all.length < MAX_MISSING_PER_LINK) all.push((announced = fresh));
     else return;
-    const graceMs = news.isLarge ? 0 : GRACE_MS + (rttMs ?? 0);
-    told.dueAt = Math.min(told.dueAt, now + graceMs);
-    this.#dueAt = Math.min(this.#dueAt, told.dueAt);
-    for (const one of news.isLarge ? this.#asked : [])
-      if (isAbout(one, news) && one.askedAt + LATE_MS + 4 * (rttMs ?? 0) <= now) one.until = now;
+    const graceMs = fresh.isLarge ? 0 : GRACE_MS + (rttMs ?? 0);
+    announced.dueAt = Math.min(announced.dueAt, now + graceMs);
+    this.#dueAt = Math.min(this.#dueAt, announced.dueAt);
+    for (const one of fresh.isLarge ? this.#pending : [])
+      if (isSameSource(one, fresh) && one.askedAt + LATE_MS + 4 * (rttMs ?? 0) <= now) one.until = now;
   }
 
   /** A push over this link has brought news. */
-  pushed(link: Link): void {
+  onPush(link: Link): void {
     this.#unanswered.delete(link);
   }
 
   wake(turn: Turn): void {
     if (turn.now < this.#dueAt) return;
-    this.#endQuestions(turn.now);
+    this.#expireRequests(turn.now);
     const links = activeLinks(this.#core);
     // Another link to the same peer has taken its place.
-    for (const link of this.#told.keys()) if (!links.includes(link)) this.#told.delete(link);
-    for (const link of links.sort((a, b) => this.#costOf(a) - this.#costOf(b))) {
-      const eager: Question = new Map<Bucket, VersionVector>();
-      const once: Question = new Map<Bucket, VersionVector>();
-      const left = (this.#told.get(link) ?? []).filter(
-        (told) => told.dueAt > turn.now || this.#pursue(turn, link, told, told.isLarge ? once : eager),
+    for (const link of this.#missing.keys()) if (!links.includes(link)) this.#missing.delete(link);
+    for (const link of links.sort((a, b) => this.#rankLink(a) - this.#rankLink(b))) {
+      const eager: GraftRequest = new Map<Bucket, VersionVector>();
+      const once: GraftRequest = new Map<Bucket, VersionVector>();
+      const left = (this.#missing.get(link) ?? []).filter(
+        (announced) =>
+          announced.dueAt > turn.now ||
+          this.#requestMissing(turn, link, announced, announced.isLarge ? once : eager),
       );
-      if (left.length > 0) this.#told.set(link, left);
-      else this.#told.delete(link);
-      this.#ask(turn, link, eager, true);
-      this.#ask(turn, link, once, false);
+      if (left.length > 0) this.#missing.set(link, left);
+      else this.#missing.delete(link);
+      this.#sendGraft(turn, link, eager, true);
+      this.#sendGraft(turn, link, once, false);
     }
-    const dues = [...this.#told.values()].flatMap((all) => all.map(({ dueAt }) => dueAt));
+    const dues = [...this.#missing.values()].flatMap((all) => all.map(({ dueAt }) => dueAt));
     this.#dueAt = dues.reduce((least, dueAt) => Math.min(least, dueAt), Infinity);
   }
 
-  #endQuestions(now: number): void {
-    for (const { bucket, origin, set, link, until } of this.#asked)
+  #expireRequests(now: number): void {
+    for (const { bucket, origin, set, link, until } of this.#pending)
       if (until <= now && subtract(set, bucket.vector.get(origin)).length > 0)
         this.#unanswered.set(link, (this.#unanswered.get(link) ?? 0) + 1);
-    this.#asked = this.#asked.filter(({ until }) => until > now);
+    this.#pending = this.#pending.filter(({ until }) => until > now);
   }
 
   /** Who answers goes first, then who is near. */
-  #costOf(link: Link): number {
+  #rankLink(link: Link): number {
     return (this.#unanswered.get(link) ?? 0) * 1e6 + Math.min(link.rttMs ?? 1e5, 1e5);
   }
 
   /** @returns whether there is anything left to ask this link for later */
-  #pursue(turn: Turn, link: Link, told: Told, question: Question): boolean {
-    const { bucket, origin, isLarge } = told;
-    const held = bucket.held.get(link.id)?.dots.get(origin) ?? NO_INTERVALS;
-    told.set = subtract(subtract(told.set, bucket.vector.get(origin)), held);
-    if (told.set.length === 0) return false;
-    if (count(told.set) > MAX_GRAFT_DOTS) {
+  #requestMissing(turn: Turn, link: Link, announced: Missing, request: GraftRequest): boolean {
+    const { bucket, origin, isLarge } = announced;
+    const deferred = bucket.held.get(link.id)?.dots.get(origin) ?? NO_INTERVALS;
+    announced.set = subtract(subtract(announced.set, bucket.vector.get(origin)), deferred);
+    if (announced.set.length === 0) return false;
+    if (count(announced.set) > MAX_GRAFT_DOTS) {
       turn.tell({ kind: 'mayFetch' });
       return false;
     }
-    const underWay = this.#asked.filter((one) => isAbout(one, told) && !one.link.closing);
-    const free = underWay.reduce((rest, { set }) => subtract(rest, set), told.set);
+    const inFlight = this.#pending.filter((one) => isSameSource(one, announced) && !one.link.closing);
+    const free = inFlight.reduce((rest, { set }) => subtract(rest, set), announced.set);
     const { answerMs, tries } = isLarge ? LARGE : SMALL;
     const until = turn.now + answerMs + 4 * (link.rttMs ?? 0);
     if (free.length > 0) {
-      vectorIn(question, bucket).addAll(origin, free);
-      this.#asked.push({ bucket, origin, set: free, link, askedAt: turn.now, until });
-      told.tries++;
+      getOrCreateVector(request, bucket).addAll(origin, free);
+      this.#pending.push({ bucket, origin, set: free, link, askedAt: turn.now, until });
+      announced.tries++;
     }
-    told.dueAt = underWay.reduce((least, one) => Math.min(least, one.until), until);
-    return told.tries < tries;
+    announced.dueAt = inFlight.reduce((least, one) => Math.min(least, one.until), until);
+    return announced.tries < tries;
   }
 
-  #ask(turn: Turn, link: Link, question: Question, eager: boolean): void {
-    if (question.size === 0) return;
-    const buckets = [...question].map(([{ name }, vector]) => [name, vector] as const);
+  #sendGraft(turn: Turn, link: Link, request: GraftRequest, eager: boolean): void {
+    if (request.size === 0) return;
+    const buckets = [...request].map(([{ name }, vector]) => [name, vector] as const);
     this.#core.counters.graftsSent++;
     turn.send(link, { type: 'graft', buckets, eager });
     for (const [, vector] of eager ? buckets : [])

@@ -2,16 +2,16 @@ import { getOrMake } from '../../model/base/get-or-make.js';
 import type { OriginId } from '../../model/base/ids.js';
 import { type Intervals, NO_INTERVALS, subtract } from '../../model/vector/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
-import { hasPushRoom, type Link } from '../../protocol/link.js';
+import { canPush, type Link } from '../../protocol/link.js';
 import type { Bucket } from '../core/bucket.js';
 import { activeLinks, type Core } from '../core/core.js';
 import type { Turn } from '../core/turn.js';
-import { type News, Recent, unknownTo } from './recent.js';
+import { type DotsByBucket, RecentDots, filterUnknown } from './recent.js';
 
 /** What others have for longer than this, and we do not, is lost: at first, and at most, milliseconds. */
-const PATIENCE_MS = { least: 20, most: 1_000 };
+const LOSS_TIMEOUT_MS = { min: 20, max: 1_000 };
 /** What is missing for longer is left to anti-entropy, milliseconds; and what answers have brought counts for so long as theirs. */
-const REMEMBERED_MS = 2_000;
+const HISTORY_MS = 2_000;
 /** Losses come in bursts: who has missed something tells what it has twice as often for this long, milliseconds. */
 const ALERT_MS = 2_000;
 
@@ -20,79 +20,79 @@ const ALERT_MS = 2_000;
  * late. Whoever hears that sees what is missing here, and sends it. (Push-pull gossip: Demers et al. 1987.) With it goes that we want
  * no more of an origin from somebody.
  */
-export class Announcements {
+export class LazyPush {
   readonly #core: Core;
-  readonly #recent: Recent;
+  readonly #recent: RecentDots;
   /** What others have sent because we seemed to lack it. */
-  readonly #helped = new Recent(REMEMBERED_MS / 10, REMEMBERED_MS);
+  readonly #repaired = new RecentDots(HISTORY_MS / 10, HISTORY_MS);
   readonly #prunes = new Map<Link, Set<OriginId>>();
-  #patienceMs = PATIENCE_MS.least;
+  #lossTimeoutMs = LOSS_TIMEOUT_MS.min;
   #alertUntil = -Infinity;
   /** When each link was told last. */
-  readonly #toldAt = new WeakMap<Link, number>();
+  readonly #sentAt = new WeakMap<Link, number>();
   /** When it was last looked up what the other side of a link lacks. */
-  readonly #lookedAt = new WeakMap<Link, number>();
-  #newsAt = -Infinity;
+  readonly #checkedAt = new WeakMap<Link, number>();
+  #lastWriteAt = -Infinity;
   #dueAt = Infinity;
 
   constructor(core: Core) {
     this.#core = core;
     const { lazyPushIntervalMs, activeViewSize } = core.options;
     // Until the turn of each listener has come.
-    this.#recent = new Recent(
+    this.#recent = new RecentDots(
       lazyPushIntervalMs / 5,
-      Math.max(REMEMBERED_MS, (1.5 * activeViewSize + 2) * lazyPushIntervalMs),
+      Math.max(HISTORY_MS, (1.5 * activeViewSize + 2) * lazyPushIntervalMs),
     );
   }
 
   /** News that came in or was written here: whoever is not known to have it when the time has come is told. */
   announce(turn: Turn, bucket: Bucket, origin: OriginId, seqs: Intervals): void {
     this.#recent.add(turn.now, bucket, origin, seqs);
-    this.#newsAt = turn.now;
-    this.#collect(turn.now);
+    this.#lastWriteAt = turn.now;
+    this.#scheduleRound(turn.now);
   }
 
   /** What is too large to be pushed unasked: whoever is not known to have it is told at once. */
   offer(turn: Turn, bucket: Bucket, origin: OriginId, seqs: Intervals): void {
-    const news = new Map([[bucket, new VersionVector([[origin, seqs]])]]);
-    for (const link of activeLinks(this.#core)) this.#tell(turn, link, news, true);
+    const dots = new Map([[bucket, new VersionVector([[origin, seqs]])]]);
+    for (const link of activeLinks(this.#core)) this.#sendHave(turn, link, dots, true);
   }
 
   /** The other side of the link is to push no more of this origin's writes. */
   prune(turn: Turn, link: Link, origin: OriginId): void {
     getOrMake(this.#prunes, link, () => new Set()).add(origin);
-    this.#collect(turn.now);
+    this.#scheduleRound(turn.now);
   }
 
-  #collect(now: number): void {
+  #scheduleRound(now: number): void {
     const { lazyPushIntervalMs } = this.#core.options;
     if (this.#dueAt === Infinity)
       this.#dueAt = now + (now < this.#alertUntil ? lazyPushIntervalMs / 2 : lazyPushIntervalMs);
   }
 
   /** Somebody has sent what we lacked. */
-  helped({ now }: Turn, bucket: Bucket, origin: OriginId, seqs: Intervals): void {
+  onRepaired({ now }: Turn, bucket: Bucket, origin: OriginId, seqs: Intervals): void {
     this.#alertUntil = now + ALERT_MS;
-    this.#patienceMs = Math.max(PATIENCE_MS.least, 0.8 * this.#patienceMs);
-    this.#helped.add(now, bucket, origin, seqs);
+    this.#lossTimeoutMs = Math.max(LOSS_TIMEOUT_MS.min, 0.8 * this.#lossTimeoutMs);
+    this.#repaired.add(now, bucket, origin, seqs);
   }
 
   /** Somebody has sent what had come by itself: we were too hasty. That two of them help is as it should be. */
-  hadIt({ now }: Turn, bucket: Bucket, origin: OriginId, seqs: Intervals): void {
-    const helped = this.#helped.between(now - REMEMBERED_MS, now).get(bucket);
+  onNeedlessRepair({ now }: Turn, bucket: Bucket, origin: OriginId, seqs: Intervals): void {
+    const helped = this.#repaired.between(now - HISTORY_MS, now).get(bucket);
     if (subtract(seqs, helped?.get(origin) ?? NO_INTERVALS).length > 0)
-      this.#patienceMs = Math.min(PATIENCE_MS.most, 1.5 * this.#patienceMs);
+      this.#lossTimeoutMs = Math.min(LOSS_TIMEOUT_MS.max, 1.5 * this.#lossTimeoutMs);
   }
 
   /** What the other side lacks by what it has just told, although we have had it for as long as it says. */
-  lackedBy({ now }: Turn, link: Link, patienceMs: number): News {
+  findLostDots({ now }: Turn, link: Link, patienceMs: number): DotsByBucket {
     const { lazyPushIntervalMs } = this.#core.options;
     // Nobody tells us more often than that, unless it wants to keep us busy.
-    if (link.rttMs === null || now - (this.#lookedAt.get(link) ?? -Infinity) < lazyPushIntervalMs / 4)
+    if (link.rttMs === null || now - (this.#checkedAt.get(link) ?? -Infinity) < lazyPushIntervalMs / 4)
       return new Map();
-    this.#lookedAt.set(link, now);
+    this.#checkedAt.set(link, now);
     const until = now - link.rttMs / 2 - patienceMs;
-    return unknownTo(link, this.#recent.between(until - 1.5 * lazyPushIntervalMs, until));
+    return filterUnknown(link, this.#recent.between(until - 1.5 * lazyPushIntervalMs, until));
   }
 
   wake(turn: Turn): void {
@@ -103,28 +103,28 @@ export class Announcements {
       turn.send(link, { type: 'prune', origins: [...origins] });
     }
     this.#prunes.clear();
-    const toldOf = (link: Link): number => this.#toldAt.get(link) ?? -1;
+    const getSentAt = (link: Link): number => this.#sentAt.get(link) ?? -1;
     // Whoever was told longest ago hears of all that has come since.
-    const links = listeners(this.#core).sort((a, b) => toldOf(a) - toldOf(b));
+    const links = selectTargets(this.#core).sort((a, b) => getSentAt(a) - getSentAt(b));
     const [next] = links;
     if (!next) return;
-    this.#tell(turn, next, this.#recent.between(toldOf(next), turn.now), false);
-    this.#toldAt.set(next, turn.now);
-    if (links.some((link) => toldOf(link) < this.#newsAt)) this.#collect(turn.now);
+    this.#sendHave(turn, next, this.#recent.between(getSentAt(next), turn.now), false);
+    this.#sentAt.set(next, turn.now);
+    if (links.some((link) => getSentAt(link) < this.#lastWriteAt)) this.#scheduleRound(turn.now);
   }
 
   /** All of it, so that the other side sees what is missing; but only who does not know all of it already. */
-  #tell(turn: Turn, link: Link, news: News, onRequest: boolean): void {
-    if (unknownTo(link, news).size === 0) return;
-    if (!hasPushRoom(link)) {
+  #sendHave(turn: Turn, link: Link, dots: DotsByBucket, onRequest: boolean): void {
+    if (filterUnknown(link, dots).size === 0) return;
+    if (!canPush(link)) {
       link.flow.lagging = true;
       return;
     }
     this.#core.counters.havesSent++;
-    const buckets = [...news].flatMap(([{ name }, vector]) =>
+    const buckets = [...dots].flatMap(([{ name }, vector]) =>
       link.refused.has(name) ? [] : [[name, vector] as const],
     );
-    turn.send(link, { type: 'have', buckets, onRequest, patienceMs: Math.round(this.#patienceMs) });
+    turn.send(link, { type: 'have', buckets, onRequest, patienceMs: Math.round(this.#lossTimeoutMs) });
   }
 
   nextWakeAt(): number {
@@ -137,7 +137,7 @@ export class Announcements {
  * so in a mesh everybody is told by as many, and the bytes of announcements do not grow with it. A chance of its own would
  * leave some peers without any.
  */
-function listeners(core: Core): Link[] {
+function selectTargets(core: Core): Link[] {
   const links = activeLinks(core);
   const { activeViewSize } = core.options;
   if (links.length <= 1.5 * activeViewSize) return links;

@@ -1,7 +1,7 @@
 import { getOrMake } from '../../model/base/get-or-make.js';
 import type { LinkId, OriginId } from '../../model/base/ids.js';
 import { RecentMap } from '../../model/base/lru-map.js';
-import type { Broadcast } from './broadcast-strategy.js';
+import type { BroadcastStrategy } from './broadcast-strategy.js';
 
 /**
  * So many frames that were no news, more than those that were, and a link leaves the tree of their origin. At the first one
@@ -11,7 +11,7 @@ const PRUNE_AFTER = 2;
 /** Frames with news in a row over links that left the tree: they were not told, or have nobody else to tell them. */
 const REJOIN_AFTER = 8;
 /** Trees that are remembered at least: those of the origins that wrote last. */
-const MOST_TREES = 4096;
+const MIN_TRACKED_TREES = 4096;
 
 /** What was learned about the way of one origin's writes through us. */
 interface Tree {
@@ -20,16 +20,16 @@ interface Tree {
   /** Frames without news that came over a link, less those with news. */
   readonly duplicates: Map<LinkId, number>;
   /** The link to its writer, who is linked to everybody: nobody gets it from us, and new links are lazy too, while that is so. */
-  readonly writer: LinkId | undefined;
+  readonly directLink: LinkId | undefined;
   /** Frames with news in a row that came over a lazy link. */
-  strays: number;
+  lazyDeliveries: number;
 }
 
-const newTree = (lazy: Iterable<LinkId>, writer: LinkId | undefined): Tree => ({
+const createTree = (lazy: Iterable<LinkId>, directLink: LinkId | undefined): Tree => ({
   lazy: new Set(lazy),
   duplicates: new Map(),
-  writer,
-  strays: 0,
+  directLink,
+  lazyDeliveries: 0,
 });
 
 /**
@@ -38,18 +38,18 @@ const newTree = (lazy: Iterable<LinkId>, writer: LinkId | undefined): Tree => ({
  * which something had to be asked for becomes eager. As each tree grows from what came first, it follows the shortest ways
  * from its origin, and finds new ones when they change. Where everybody is linked to everybody it is a star from the start.
  */
-export class Plumtree implements Broadcast {
+export class Plumtree implements BroadcastStrategy {
   readonly #links = new Set<LinkId>();
-  readonly #trees = new RecentMap<OriginId, Tree>(MOST_TREES);
-  readonly #isMesh: () => boolean;
+  readonly #trees = new RecentMap<OriginId, Tree>(MIN_TRACKED_TREES);
+  readonly #isFullMesh: () => boolean;
   readonly #pruneAfter: number;
 
   /**
-   * @param isMesh whether all peers are linked to each other, or soon will be
+   * @param isFullMesh whether all peers are linked to each other, or soon will be
    * @param pruneAfter frames without news, more than those with news, after which a link leaves a tree
    */
-  constructor(isMesh: () => boolean, pruneAfter = PRUNE_AFTER) {
-    this.#isMesh = isMesh;
+  constructor(isFullMesh: () => boolean, pruneAfter = PRUNE_AFTER) {
+    this.#isFullMesh = isFullMesh;
     this.#pruneAfter = pruneAfter;
   }
 
@@ -57,8 +57,8 @@ export class Plumtree implements Broadcast {
     // The heir of a younger link carries what it carried before.
     if (this.#links.has(link)) return;
     this.#links.add(link);
-    if (!this.#isMesh()) return;
-    for (const { writer, lazy } of this.#trees.values()) if (writer !== undefined) lazy.add(link);
+    if (!this.#isFullMesh()) return;
+    for (const { directLink, lazy } of this.#trees.values()) if (directLink !== undefined) lazy.add(link);
   }
 
   linkDown(link: LinkId): void {
@@ -71,40 +71,40 @@ export class Plumtree implements Broadcast {
 
   *targets(origin: OriginId, from: LinkId | undefined, hops: number): Iterable<LinkId> {
     const known = this.#trees.get(origin);
-    const tree = known?.writer !== undefined ? known : (this.#starOf(from, hops) ?? known);
+    const tree = known?.directLink !== undefined ? known : (this.#createStar(from, hops) ?? known);
     // What is used is not forgotten.
     if (tree) this.#trees.set(origin, tree);
     for (const link of this.#links)
-      if (link !== from && link !== tree?.writer && tree?.lazy.has(link) !== true) yield link;
+      if (link !== from && link !== tree?.directLink && tree?.lazy.has(link) !== true) yield link;
   }
 
-  #starOf(from: LinkId | undefined, hops: number): Tree | undefined {
-    if (hops > 1 || from === undefined || !this.#isMesh()) return undefined;
+  #createStar(from: LinkId | undefined, hops: number): Tree | undefined {
+    if (hops > 1 || from === undefined || !this.#isFullMesh()) return undefined;
     const others = [...this.#links].filter((link) => link !== from);
-    return newTree(others, from);
+    return createTree(others, from);
   }
 
   /** To note something in it; of origins without a tree all links are eager. */
-  #treeOf(origin: OriginId): Tree {
-    return getOrMake(this.#trees, origin, () => newTree([], undefined));
+  #getTree(origin: OriginId): Tree {
+    return getOrMake(this.#trees, origin, () => createTree([], undefined));
   }
 
-  news(origin: OriginId, link: LinkId): void {
+  delivered(origin: OriginId, link: LinkId): void {
     const tree = this.#trees.get(origin);
     if (!tree) return;
     const { lazy, duplicates } = tree;
-    tree.strays = lazy.has(link) ? tree.strays + 1 : 0;
-    if (tree.strays >= REJOIN_AFTER) lazy.delete(link);
+    tree.lazyDeliveries = lazy.has(link) ? tree.lazyDeliveries + 1 : 0;
+    if (tree.lazyDeliveries >= REJOIN_AFTER) lazy.delete(link);
     const count = duplicates.get(link) ?? 0;
     if (count > 1) duplicates.set(link, count - 1);
     else duplicates.delete(link);
   }
 
   duplicate(origin: OriginId, link: LinkId): boolean {
-    const { duplicates, lazy, strays } = this.#treeOf(origin);
+    const { duplicates, lazy, lazyDeliveries } = this.#getTree(origin);
     const count = (duplicates.get(link) ?? 0) + 1;
     // While the last news came over a link that is leaving, this one may be the only one left.
-    if (count < this.#pruneAfter || strays > 0) {
+    if (count < this.#pruneAfter || lazyDeliveries > 0) {
       duplicates.set(link, Math.min(count, this.#pruneAfter));
       return false;
     }
@@ -115,7 +115,7 @@ export class Plumtree implements Broadcast {
   }
 
   prune(origin: OriginId, link: LinkId): void {
-    if (this.#links.has(link)) this.#treeOf(origin).lazy.add(link);
+    if (this.#links.has(link)) this.#getTree(origin).lazy.add(link);
   }
 
   graft(origin: OriginId, link: LinkId): void {

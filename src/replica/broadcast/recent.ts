@@ -5,51 +5,51 @@ import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link.js';
 import type { Bucket } from '../core/bucket.js';
 
-export type News = ReadonlyMap<Bucket, VersionVector>;
+export type DotsByBucket = ReadonlyMap<Bucket, VersionVector>;
 
 interface Slice {
-  readonly news: Map<Bucket, VersionVector>;
+  readonly dots: Map<Bucket, VersionVector>;
   readonly since: number;
   /** When the last of it came. */
   until: number;
 }
 
 /** What has come in of late, and when. */
-export class Recent {
+export class RecentDots {
   #slices: Slice[] = [];
   readonly #sliceMs: number;
-  readonly #rememberedMs: number;
+  readonly #historyMs: number;
 
-  /** @param sliceMs what comes within this time is remembered together; @param rememberedMs for how long */
-  constructor(sliceMs: number, rememberedMs: number) {
+  /** @param sliceMs what comes within this time is remembered together; @param historyMs for how long */
+  constructor(sliceMs: number, historyMs: number) {
     this.#sliceMs = sliceMs;
-    this.#rememberedMs = rememberedMs;
+    this.#historyMs = historyMs;
   }
 
   add(now: number, bucket: Bucket, origin: OriginId, seqs: Intervals): void {
     let last = this.#slices.at(-1);
     if (!last || now - last.since >= this.#sliceMs) {
-      this.#slices = this.#slices.filter(({ since }) => now - since < this.#rememberedMs);
-      this.#slices.push((last = { news: new Map<Bucket, VersionVector>(), since: now, until: now }));
+      this.#slices = this.#slices.filter(({ since }) => now - since < this.#historyMs);
+      this.#slices.push((last = { dots: new Map<Bucket, VersionVector>(), since: now, until: now }));
     }
     last.until = now;
-    vectorIn(last.news, bucket).addAll(origin, seqs);
+    getOrCreateVector(last.dots, bucket).addAll(origin, seqs);
   }
 
   /** What came after `from`, and a moment before perhaps, up to `to`. */
-  between(from: number, to: number): News {
+  between(from: number, to: number): DotsByBucket {
     const all = new Map<Bucket, VersionVector>();
-    for (const { news, until } of this.#slices)
+    for (const { dots, until } of this.#slices)
       if (until > from && until <= to)
-        for (const [bucket, vector] of news) vectorIn(all, bucket).merge(vector);
+        for (const [bucket, vector] of dots) getOrCreateVector(all, bucket).merge(vector);
     return all;
   }
 }
 
 /** What of this the other side of a link is not known to have. */
-export function unknownTo(link: Link, news: News): News {
+export function filterUnknown(link: Link, dots: DotsByBucket): DotsByBucket {
   const rest = new Map<Bucket, VersionVector>();
-  for (const [bucket, vector] of news) {
+  for (const [bucket, vector] of dots) {
     if (link.refused.has(bucket.name)) continue;
     const known = link.vectors.get(bucket.name);
     const unknown = known ? vector.minus(known) : vector;
@@ -58,5 +58,5 @@ export function unknownTo(link: Link, news: News): News {
   return rest;
 }
 
-export const vectorIn = (vectors: Map<Bucket, VersionVector>, bucket: Bucket): VersionVector =>
+export const getOrCreateVector = (vectors: Map<Bucket, VersionVector>, bucket: Bucket): VersionVector =>
   getOrMake(vectors, bucket, () => new VersionVector());

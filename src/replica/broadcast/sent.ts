@@ -3,33 +3,33 @@ import type { OriginId } from '../../model/base/ids.js';
 import type { Intervals } from '../../model/vector/intervals.js';
 import type { Link } from '../../protocol/link.js';
 import type { Bucket } from '../core/bucket.js';
-import type { News } from './recent.js';
+import type { DotsByBucket } from './recent.js';
 
 /** Frames that are remembered of a link, at least: more than go over one while news is young. */
-const REMEMBERED = 2_048;
+const MIN_TRACKED = 2_048;
 
-interface Frame {
+interface SentFrame {
   readonly bucket: Bucket;
   readonly origin: OriginId;
   readonly seqs: Intervals;
 }
 
-const none = (): Frame[] => [];
+const none = (): SentFrame[] => [];
 
 /** What has lately gone over each link: on a link nothing is lost without its end, so it never has to go there again. */
-export class Sent {
-  readonly #frames = new WeakMap<Link, Frame[]>();
+export class SentFrames {
+  readonly #frames = new WeakMap<Link, SentFrame[]>();
 
   add(link: Link, bucket: Bucket, origin: OriginId, seqs: Intervals): void {
     const frames = getOrMake(this.#frames, link, none);
-    if (frames.length === 2 * REMEMBERED) frames.splice(0, REMEMBERED);
+    if (frames.length === 2 * MIN_TRACKED) frames.splice(0, MIN_TRACKED);
     frames.push({ bucket, origin, seqs });
   }
 
   /** What of this news has not gone over the link. */
-  without(link: Link, news: News): News {
-    for (const { bucket, origin, seqs } of news.size > 0 ? (this.#frames.get(link) ?? []) : [])
-      news.get(bucket)?.removeAll(origin, seqs);
-    return news;
+  without(link: Link, dots: DotsByBucket): DotsByBucket {
+    for (const { bucket, origin, seqs } of dots.size > 0 ? (this.#frames.get(link) ?? []) : [])
+      dots.get(bucket)?.removeAll(origin, seqs);
+    return dots;
   }
 }

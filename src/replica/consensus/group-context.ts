@@ -1,25 +1,25 @@
 import type { PeerId } from '../../model/base/ids.js';
 import type { Core } from '../core/core.js';
-import type { Company } from './group-peers.js';
-import type { Ledger } from './raft-log.js';
+import type { GroupPeers } from './group-peers.js';
+import type { RaftLog } from './raft-log.js';
 
 /** How a bucket with a leader is configured: docs/CONFIG.md tells what each does. */
-export interface LeaderOptions {
+export interface ConsensusOptions {
   /** Canonical urls of those who found it. */
-  readonly founders: readonly string[];
+  readonly initialVoters: readonly string[];
   /** Whether the config names them as voters; else they are its peers, and this one is among them. */
-  readonly areNamed: boolean;
+  readonly hasExplicitVoters: boolean;
   readonly forward: boolean;
   readonly heartbeatMs: number;
   readonly electionTimeoutMs: number;
 }
 
 /** What all roles in one bucket share. */
-export interface Hall {
+export interface GroupContext {
   readonly core: Core;
-  readonly options: LeaderOptions;
-  readonly ledger: Ledger;
-  readonly company: Company;
+  readonly options: ConsensusOptions;
+  readonly ledger: RaftLog;
+  readonly peers: GroupPeers;
   /** Returns whether a peer has stopped responding. Only health reports use it. */
   readonly isSuspect: (peer: PeerId) => boolean;
 }

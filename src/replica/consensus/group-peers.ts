@@ -3,65 +3,66 @@ import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Link } from '../../protocol/link.js';
 import type { VoterHello } from '../../protocol/messages.js';
 import type { Core } from '../core/core.js';
-import type { Ledger } from './raft-log.js';
+import type { RaftLog } from './raft-log.js';
 
 /** The neighbours that have a bucket with a leader too, and what they have said of themselves. */
-export class Company {
+export class GroupPeers {
   readonly #core: Core;
-  readonly #ledger: Ledger;
-  readonly #said = new Map<Link, VoterHello>();
+  readonly #log: RaftLog;
+  readonly #hellos = new Map<Link, VoterHello>();
 
-  constructor(core: Core, ledger: Ledger) {
+  constructor(core: Core, log: RaftLog) {
     this.#core = core;
-    this.#ledger = ledger;
+    this.#log = log;
   }
 
-  meet(link: Link, said: VoterHello): void {
-    this.#said.set(link, said);
+  add(link: Link, hello: VoterHello): void {
+    this.#hellos.set(link, hello);
   }
 
-  part(link: Link): void {
-    this.#said.delete(link);
+  remove(link: Link): void {
+    this.#hellos.delete(link);
   }
 
-  saidOn(link: Link | undefined): VoterHello | undefined {
-    return link && this.#said.get(link);
+  getHello(link: Link | undefined): VoterHello | undefined {
+    return link && this.#hellos.get(link);
   }
 
   /** Of two the younger one: the other may be half dead. */
-  linkTo(peer: PeerId): Link | undefined {
+  findLink(peer: PeerId): Link | undefined {
     let found: Link | undefined;
-    for (const link of this.#said.keys()) if (link.hello?.peer === peer && !link.closing) found = link;
+    for (const link of this.#hellos.keys()) if (link.hello?.peer === peer && !link.closing) found = link;
     return found;
   }
 
-  isAt(link: Link, { seat }: Voter): boolean {
-    return this.#said.get(link)?.seat === seat;
+  isVoterLink(link: Link, { seat }: Voter): boolean {
+    return this.#hellos.get(link)?.seat === seat;
   }
 
-  linkToVoter(voter: Voter): Link | undefined {
-    const link = this.linkTo(voter.peer);
-    return link && this.isAt(link, voter) ? link : undefined;
+  findVoterLink(voter: Voter): Link | undefined {
+    const link = this.findLink(voter.peer);
+    return link && this.isVoterLink(link, voter) ? link : undefined;
   }
 
-  readonly isSelf = ({ seat }: Voter): boolean => seat === this.#ledger.seat;
+  readonly isSelf = ({ seat }: Voter): boolean => seat === this.#log.voterId;
 
-  readonly isPresent = (voter: Voter): boolean => this.isSelf(voter) || this.linkToVoter(voter) !== undefined;
+  readonly isConnected = (voter: Voter): boolean =>
+    this.isSelf(voter) || this.findVoterLink(voter) !== undefined;
 
   /** This peer or a neighbour, as it would be listed now. */
-  asVoter(peer: PeerId): Voter | undefined {
+  toVoter(peer: PeerId): Voter | undefined {
     const { self, options } = this.#core;
-    if (peer === self.peer) return { peer, seat: this.#ledger.seat, name: options.name, url: options.url };
-    const link = this.linkTo(peer);
-    const said = this.saidOn(link);
-    return link?.hello && said && { peer, seat: said.seat, name: link.hello.name, url: this.urlOf(peer) };
+    if (peer === self.peer) return { peer, seat: this.#log.voterId, name: options.name, url: options.url };
+    const link = this.findLink(peer);
+    const hello = this.getHello(link);
+    return link?.hello && hello && { peer, seat: hello.seat, name: link.hello.name, url: this.findUrl(peer) };
   }
 
   /** Where a peer says that it is, else where we have found it, else where it was when it was listed. */
-  urlOf(peer: PeerId): string | null {
+  findUrl(peer: PeerId): string | null {
     const { self, options, addresses } = this.#core;
-    const told = peer === self.peer ? options.url : this.linkTo(peer)?.hello?.url;
-    const found = told ?? [...addresses.active()].find(({ record }) => record.id === peer)?.record.url;
-    return found ?? this.#ledger.voters.find((voter) => voter.peer === peer)?.url ?? null;
+    const advertised = peer === self.peer ? options.url : this.findLink(peer)?.hello?.url;
+    const found = advertised ?? [...addresses.active()].find(({ record }) => record.id === peer)?.record.url;
+    return found ?? this.#log.voters.find((voter) => voter.peer === peer)?.url ?? null;
   }
 }

@@ -1,42 +1,44 @@
 import type { PeerId } from '../../model/base/ids.js';
 import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Turn } from '../core/turn.js';
-import type { Hall } from './group-context.js';
+import type { GroupContext } from './group-context.js';
 
 /** For so long after a request its link is kept, milliseconds: longer than one waits for a lock before asking again. */
-const KEPT_MS = 60_000;
+const PIN_MS = 60_000;
 
 /** Which links a bucket needs however large the cluster is: those between its voters, and those between its leader and who asks it. */
-export class Bonds {
-  readonly #hall: Hall;
+export class PinnedLinks {
+  readonly #context: GroupContext;
   readonly #recent = new Map<PeerId, { readonly other: Voter; until: number }>();
-  #told: readonly Voter[] = [];
+  #published: readonly Voter[] = [];
 
-  constructor(hall: Hall) {
-    this.#hall = hall;
+  constructor(context: GroupContext) {
+    this.#context = context;
   }
 
   /** We have business with this peer now. */
-  use({ now }: Turn, peer: PeerId): void {
-    const { ledger, company } = this.#hall;
+  pin({ now }: Turn, peer: PeerId): void {
+    const { ledger, peers } = this.#context;
     const other =
       this.#recent.get(peer)?.other ??
       ledger.voters.find((voter) => voter.peer === peer) ??
-      company.asVoter(peer);
-    if (other) this.#recent.set(peer, { other, until: now + KEPT_MS });
+      peers.toVoter(peer);
+    if (other) this.#recent.set(peer, { other, until: now + PIN_MS });
   }
 
   /** Tells those who look after links, if anything has changed. */
-  tell(turn: Turn): void {
-    const { ledger, company } = this.#hall;
-    const { lists, bucket } = ledger;
+  publish(turn: Turn): void {
+    const { ledger, peers: company } = this.#context;
+    const { voterSets, bucket } = ledger;
     const peers: Voter[] = [];
-    if (lists.some((list) => list.some(company.isSelf))) for (const list of lists) peers.push(...list);
+    if (voterSets.some((list) => list.some(company.isSelf)))
+      for (const list of voterSets) peers.push(...list);
     for (const [peer, { other, until }] of this.#recent)
       if (until > turn.now) peers.push(other);
       else this.#recent.delete(peer);
-    if (peers.length === this.#told.length && peers.every((voter, i) => voter === this.#told[i])) return;
-    this.#told = peers;
+    if (peers.length === this.#published.length && peers.every((voter, i) => voter === this.#published[i]))
+      return;
+    this.#published = peers;
     turn.tell({ kind: 'needed', bucket, peers });
   }
 }

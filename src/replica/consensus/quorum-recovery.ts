@@ -3,19 +3,19 @@ import type { OriginId } from '../../model/base/ids.js';
 import { type Entry, sealEntry } from '../../model/entry.js';
 import { highest, NO_INTERVALS, prefix } from '../../model/vector/intervals.js';
 import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
-import { stampOfWrite } from '../../model/policies/leader.js';
-import type { Founding, Voter } from '../../protocol/bootstrap-config.js';
+import { toIndexStamp } from '../../model/policies/leader.js';
+import type { BootstrapConfig, Voter } from '../../protocol/bootstrap-config.js';
 import { entriesIn, framesOf } from '../../protocol/frame/group.js';
-import { MAX_RENEWALS } from '../../protocol/limits.js';
+import { MAX_RECOVERIES } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link.js';
 import type { RequestVote } from '../../protocol/messages.js';
 import { activeLinks } from '../core/core.js';
 import { lacking } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn.js';
-import type { Founder } from './bootstrapper.js';
-import type { Hall } from './group-context.js';
-import { baseOf } from './raft-log.js';
-import { isMajority, votersIn } from './majority.js';
+import type { Bootstrapper } from './bootstrapper.js';
+import type { GroupContext } from './group-context.js';
+import { getBaseIndex } from './raft-log.js';
+import { isMajority, listVoters } from './majority.js';
 import { LEADER_KEY, VOTERS_KEY } from './system-keys.js';
 
 /** The voters are dialled and listened to for so many election time-outs, before they are taken for lost. */
@@ -24,89 +24,99 @@ const LISTEN_TIMEOUTS = 3;
 /** A majority is lost for good, says a person: unless it answers after all, the bucket goes on from what is here, with this peer as its only voter. */
 export class QuorumRecovery {
   readonly dueAt: number;
-  readonly #hall: Hall;
+  readonly #context: GroupContext;
   readonly #request: number;
   /** A voter that is left too, and has more. */
-  #better: string | undefined;
+  #newerVoter: string | undefined;
 
-  constructor(hall: Hall, { now }: Turn, request: number) {
-    this.#hall = hall;
+  constructor(context: GroupContext, { now }: Turn, request: number) {
+    this.#context = context;
     this.#request = request;
-    this.dueAt = now + LISTEN_TIMEOUTS * hall.options.electionTimeoutMs;
+    this.dueAt = now + LISTEN_TIMEOUTS * context.options.electionTimeoutMs;
   }
 
   /** Whoever is left stands for election again and again, and tells by that how much it has. */
-  hear(link: Link, ballot: RequestVote): void {
-    if (this.#hall.ledger.rank(ballot) > 0) this.#better = link.hello?.name;
+  onVoteRequest(link: Link, ballot: RequestVote): void {
+    if (this.#context.ledger.compareLog(ballot) > 0) this.#newerVoter = link.hello?.name;
   }
 
   /** Does it or refuses, and answers. @param hearsLeader whether one is alive for all that this peer can tell */
-  finish(turn: Turn, founder: Founder, hearsLeader: boolean): void {
-    const { ledger, company } = this.#hall;
-    const refusal = this.#refusal(hearsLeader);
-    if (refusal) return turn.reply(this.#request, refusal);
-    const [founding, kept] = [this.#successor(), this.#undecided(turn)];
-    const [{ origin }, base] = [founding, baseOf(founding)];
-    const missing = votersIn(ledger.lists).flatMap((voter) => (company.isPresent(voter) ? [] : voter.name));
-    const complete = ledger.pledge.founding ? ledger.isWhole : base === 0;
+  finish(turn: Turn, bootstrapper: Bootstrapper, hearsLeader: boolean): void {
+    const { ledger, peers } = this.#context;
+    const error = this.#findError(hearsLeader);
+    if (error) return turn.reply(this.#request, error);
+    const [config, kept] = [this.#buildNextConfig(), this.#listUncommitted(turn)];
+    const [{ origin }, base] = [config, getBaseIndex(config)];
+    const missing = listVoters(ledger.voterSets).flatMap((voter) =>
+      peers.isConnected(voter) ? [] : voter.name,
+    );
+    const complete = ledger.hardState.founding ? ledger.isWhole : base === 0;
     const result: QuorumRecoveryResult = {
-      commitIndex: founding.renewals.at(-1)?.upTo ?? 0,
+      commitIndex: config.renewals.at(-1)?.upTo ?? 0,
       uncommitted: kept.length,
       complete,
       missing,
     };
     const tail = kept.map(({ key, value, meta }, i) => {
       const seq = base + 1 + i;
-      return sealEntry({ key, value, meta, origin, seq, stamp: stampOfWrite(seq, i === kept.length - 1) });
+      return sealEntry({ key, value, meta, origin, seq, stamp: toIndexStamp(seq, i === kept.length - 1) });
     });
     if (base > 0) turn.cover(ledger.bucket, origin, [1, base]);
-    founder.found(turn, founding, framesOf(ledger.bucket.name, tail));
-    ledger.whenKept(turn, (later) => later.reply(this.#request, { kind: 'quorumRecovered', result }));
+    bootstrapper.bootstrap(turn, config, framesOf(ledger.bucket.name, tail));
+    ledger.whenDurable(turn, (later) => later.reply(this.#request, { kind: 'quorumRecovered', result }));
   }
 
   /** Its writes come after all that are here, also where damage has left nothing else of the former one. */
-  #successor(): Founding {
-    const { core, ledger, company } = this.#hall;
-    const former = ledger.pledge.founding;
+  #buildNextConfig(): BootstrapConfig {
+    const { core, ledger, peers } = this.#context;
+    const former = ledger.hardState.founding;
     const [[stored, covered] = [undefined, NO_INTERVALS]] = ledger.bucket.vector.entries();
     const origin = former?.origin ?? stored ?? (core.random.id() as OriginId);
     const renewals = [...(former?.renewals ?? [])];
-    const founding = { origin, renewals, voters: [company.asVoter(core.self.peer) as Voter] };
-    while (renewals.length === former?.renewals.length || baseOf(founding) < highest(covered))
+    const config = { origin, renewals, voters: [peers.toVoter(core.self.peer) as Voter] };
+    while (renewals.length === former?.renewals.length || getBaseIndex(config) < highest(covered))
       renewals.push({ id: core.random.id(), upTo: prefix(covered) });
-    return founding;
+    return config;
   }
 
   /** Some of the tail may have been acknowledged, so it is kept: unless later writes are known to have overtaken it. */
-  #undecided(turn: Turn): Entry[] {
-    const { bucket, tail, reign, pledge, isBelowFloor } = this.#hall.ledger;
-    if (isBelowFloor || (reign?.term ?? 0) > pledge.tailTerm) return [];
-    return entriesIn(tail)
+  #listUncommitted(turn: Turn): Entry[] {
+    const {
+      bucket,
+      uncommitted,
+      lastLeader: leaderRecord,
+      hardState,
+      isBehindGcWatermark,
+    } = this.#context.ledger;
+    if (isBehindGcWatermark || (leaderRecord?.term ?? 0) > hardState.tailTerm) return [];
+    return entriesIn(uncommitted)
       .filter(
         (entry) => !bucket.vector.covers(entry) && entry.seq > (turn.get(bucket, entry.key)[0]?.seq ?? 0),
       )
       .filter(({ key }) => key !== VOTERS_KEY && key !== LEADER_KEY);
   }
 
-  #refusal(hearsLeader: boolean): RumeurError | undefined {
-    const { core, ledger, company } = this.#hall;
-    const { bucket, lists, pledge } = ledger;
+  #findError(hearsLeader: boolean): RumeurError | undefined {
+    const { core, ledger, peers } = this.#context;
+    const { bucket, voterSets, hardState } = ledger;
     // The first election takes all of them.
     const canElect =
-      ledger.last === 0 ? ledger.voters.every(company.isPresent) : isMajority(lists, company.isPresent);
-    if (hearsLeader || (pledge.founding && canElect))
-      return refused(
+      ledger.lastIndex === 0
+        ? ledger.voters.every(peers.isConnected)
+        : isMajority(voterSets, peers.isConnected);
+    if (hearsLeader || (hardState.founding && canElect))
+      return createStateError(
         `a majority of the voters of '${bucket.name}' is there: nothing is lost`,
         `run \`rumeur <config> voters ${bucket.name} <peer>...\` instead, which loses no write`,
       );
-    if (this.#better !== undefined)
-      return refused(
-        `${this.#better} has later writes of '${bucket.name}'`,
+    if (this.#newerVoter !== undefined)
+      return createStateError(
+        `${this.#newerVoter} has later writes of '${bucket.name}'`,
         `run \`rumeur <config> voters ${bucket.name} --recover-quorum\` at that peer`,
       );
-    if (pledge.founding?.renewals.length === MAX_RENEWALS)
-      return refused(
-        `the quorum of '${bucket.name}' was recovered ${MAX_RENEWALS} times, which is the limit`,
+    if (hardState.founding?.renewals.length === MAX_RECOVERIES)
+      return createStateError(
+        `the quorum of '${bucket.name}' was recovered ${MAX_RECOVERIES} times, which is the limit`,
         'export it, and import it into a bucket of another name',
       );
     if (core.isWhole && activeLinks(core).every((link) => lacking(link, bucket).size === 0)) return undefined;
@@ -116,5 +126,5 @@ export class QuorumRecovery {
   }
 }
 
-const refused = (message: string, hint: string): RumeurError =>
+const createStateError = (message: string, hint: string): RumeurError =>
   new RumeurError('INVALID_STATE', message, { hint });

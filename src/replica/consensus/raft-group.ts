@@ -1,128 +1,134 @@
 import { RumeurError } from '../../model/base/errors.js';
 import type { Intervals } from '../../model/vector/intervals.js';
-import { evenVotersWarning, type Leadership, type Role } from '../../model/consensus/leadership.js';
+import { describeEvenVoters, type Leadership, type Role } from '../../model/consensus/leadership.js';
 import type { Link } from '../../protocol/link.js';
 import { MalformedMessage } from '../../protocol/malformed.js';
 import type { AppendAck, RequestVote, Forward, Append, Vote } from '../../protocol/messages.js';
 import type { Turn } from '../core/turn.js';
-import { Desk } from './proposals/proposal-queue.js';
+import { ProposalQueue } from './proposals/proposal-queue.js';
 import { Election } from './election.js';
 import { Follower } from './follower.js';
-import { Founder } from './bootstrapper.js';
-import type { Hall } from './group-context.js';
+import { Bootstrapper } from './bootstrapper.js';
+import type { GroupContext } from './group-context.js';
 import { Leader } from './leader.js';
-import { type Lists, votersIn } from './majority.js';
-import { Office } from './proposals/proposal-handler.js';
-import { Readers } from './read-barrier.js';
-import type { Reign } from './system-keys.js';
+import { type VoterSets, listVoters } from './majority.js';
+import { ProposalHandler } from './proposals/proposal-handler.js';
+import { ReadBarrier } from './read-barrier.js';
+import type { LeaderRecord } from './system-keys.js';
 import { QuorumRecovery } from './quorum-recovery.js';
-import { leadershipOf, notLeader } from './status.js';
+import { buildLeadership, createNotLeaderError } from './status.js';
 import { isStillLeader } from './voter-health.js';
-import { Bonds } from './pinned-links.js';
+import { PinnedLinks } from './pinned-links.js';
 
 /** No peer has missed so many elections: who says so would use up the terms. */
-const MOST_TERMS_AHEAD = 2 ** 32;
+const MAX_TERMS_AHEAD = 2 ** 32;
 
 /** One bucket with a leader at one peer: which role it has, and when that changes. The rules are in docs/LEADER.md. */
 export class Assembly {
-  readonly hall: Hall;
-  readonly founder: Founder;
-  readonly desk: Desk;
-  readonly readers: Readers;
+  readonly hall: GroupContext;
+  readonly bootstrapper: Bootstrapper;
+  readonly queue: ProposalQueue;
+  readonly readers: ReadBarrier;
   readonly #election: Election;
   /** At most one of the two. */
   #leader: Leader | undefined;
   #follower: Follower | undefined;
-  #office: Office | undefined;
+  #handler: ProposalHandler | undefined;
   #quorumRecovery: QuorumRecovery | undefined;
-  readonly #bonds: Bonds;
+  readonly #pinnedLinks: PinnedLinks;
   /** What the store covered when its records were last read. */
-  #seen: Intervals | undefined;
+  #lastCovered: Intervals | undefined;
   /** Something has happened here in this turn. */
-  isStirred = true;
+  isDirty = true;
   /** When something is due otherwise. */
   dueAt = 0;
 
-  constructor(hall: Hall) {
-    this.hall = hall;
-    this.#bonds = new Bonds(hall);
-    this.readers = new Readers(hall);
-    this.desk = new Desk(hall, this.readers, () => notLeader(hall.ledger.bucket.name, this.leadership));
-    this.#election = new Election(hall, (turn, lists) => this.#lead(turn, lists));
-    this.founder = new Founder(hall, (turn, isOurs) => {
-      this.resign(turn);
-      this.#seen = undefined;
+  constructor(context: GroupContext) {
+    this.hall = context;
+    this.#pinnedLinks = new PinnedLinks(context);
+    this.readers = new ReadBarrier(context);
+    this.queue = new ProposalQueue(context, this.readers, () =>
+      createNotLeaderError(context.ledger.bucket.name, this.leadership),
+    );
+    this.#election = new Election(context, (turn, voterSets) => this.#becomeLeader(turn, voterSets));
+    this.bootstrapper = new Bootstrapper(context, (turn, isOurs) => {
+      this.stepDown(turn);
+      this.#lastCovered = undefined;
       if (isOurs) this.#election.dueAt = turn.now;
     });
   }
 
   /** The number of held locks; 0 unless this peer leads. */
   get lockCount(): number {
-    return this.#office?.lockCount ?? 0;
+    return this.#handler?.lockCount ?? 0;
   }
 
   get role(): Role {
-    return this.#leader ? 'leader' : this.#election.isStanding ? 'candidate' : 'follower';
+    return this.#leader ? 'leader' : this.#election.isCandidate ? 'candidate' : 'follower';
   }
 
   /**
    * The leader to which this peer sends requests. A voter learns it from heartbeats. A non-voter reads it
    * from the bucket, so it may be stale.
    */
-  get reign(): Reign | undefined {
-    const { core, ledger, company } = this.hall;
-    const heard = (this.#leader ?? this.#hearing)?.reign;
-    if (heard ?? ledger.voters.some(company.isSelf)) return heard;
-    const { reign } = ledger;
-    return reign && reign.peer !== core.self.peer && !core.members.isDown(reign.peer) ? reign : undefined;
+  get knownLeader(): LeaderRecord | undefined {
+    const { core, ledger, peers } = this.hall;
+    const current = (this.#leader ?? this.#activeFollower)?.leaderRecord;
+    if (current ?? ledger.voters.some(peers.isSelf)) return current;
+    const { lastLeader: leaderRecord } = ledger;
+    return leaderRecord && leaderRecord.peer !== core.self.peer && !core.members.isDown(leaderRecord.peer)
+      ? leaderRecord
+      : undefined;
   }
 
   /** The leader that this peer reports: `reign`, unless there is no evidence that it still leads. */
-  get confirmedLeader(): Reign | undefined {
-    const { reign } = this;
-    return reign && ((this.#leader ?? this.#hearing) || isStillLeader(this.hall, reign)) ? reign : undefined;
+  get confirmedLeader(): LeaderRecord | undefined {
+    const { knownLeader: leaderRecord } = this;
+    return leaderRecord && ((this.#leader ?? this.#activeFollower) || isStillLeader(this.hall, leaderRecord))
+      ? leaderRecord
+      : undefined;
   }
 
   /** The follower, unless its leader was given up for gone. */
-  get #hearing(): Follower | undefined {
+  get #activeFollower(): Follower | undefined {
     return this.#follower?.heardAt === -Infinity ? undefined : this.#follower;
   }
 
   get leadership(): Leadership {
     return {
-      ...leadershipOf(this.hall, this.role, this.confirmedLeader, this.founder.obstacle),
-      ...this.#election.tally,
+      ...buildLeadership(this.hall, this.role, this.confirmedLeader, this.bootstrapper.blockedReason),
+      ...this.#election.progress,
     };
   }
 
   ballot(turn: Turn, link: Link, ballot: RequestVote): void {
-    const { company, options } = this.hall;
-    const seat = company.saidOn(link)?.seat;
-    this.#quorumRecovery?.hear(link, ballot);
+    const { peers, options } = this.hall;
+    const voterId = peers.getHello(link)?.seat;
+    this.#quorumRecovery?.onVoteRequest(link, ballot);
     // Rule 16.
     const hearsLeader =
       this.#leader !== undefined ||
       turn.now - (this.#follower?.heardAt ?? -Infinity) < options.electionTimeoutMs;
-    if (seat === undefined || hearsLeader) return;
-    if (!ballot.preVote) this.#enter(turn, ballot.term);
-    this.#election.vote(turn, link, seat, ballot);
+    if (voterId === undefined || hearsLeader) return;
+    if (!ballot.preVote) this.#observeTerm(turn, ballot.term);
+    this.#election.onVoteRequest(turn, link, voterId, ballot);
   }
 
   vote(turn: Turn, link: Link, vote: Vote): void {
-    this.#readRecords(turn);
-    if (vote.granted) this.#election.voted(turn, link, vote);
-    else if (this.#isVoterAt(link)) this.#enter(turn, vote.term);
+    this.#readSystemKeys(turn);
+    if (vote.granted) this.#election.onVote(turn, link, vote);
+    else if (this.#isVoterLink(link)) this.#observeTerm(turn, vote.term);
   }
 
   propose(turn: Turn, link: Link, proposal: Append): void {
     const { bucket, term } = proposal;
-    this.#enter(turn, term);
-    const own = this.hall.ledger.pledge.term;
+    this.#observeTerm(turn, term);
+    const own = this.hall.ledger.hardState.term;
     if (term < own || !link.hello)
       return turn.send(link, { type: 'appendAck', bucket, term: own, last: 0, round: 0 });
     const { peer, name } = link.hello;
-    if (this.#follower?.reign.term !== term) this.#follower = undefined;
-    if (((this.#leader ?? this.#follower)?.reign.peer ?? peer) !== peer)
+    if (this.#follower?.leaderRecord.term !== term) this.#follower = undefined;
+    if (((this.#leader ?? this.#follower)?.leaderRecord.peer ?? peer) !== peer)
       throw new MalformedMessage('a second leader of one term');
     if (!this.#follower)
       turn.note('info', 'leader-discovered', `${name} leads bucket '${bucket}' in term ${term}`, {
@@ -130,69 +136,69 @@ export class Assembly {
         term,
       });
     this.#follower ??= new Follower(this.hall, { term, peer, name });
-    this.#follower.take(turn, link, proposal);
-    this.#election.wait(turn);
+    this.#follower.onAppend(turn, link, proposal);
+    this.#election.resetTimer(turn);
   }
 
   accepted(turn: Turn, link: Link, accepted: AppendAck): void {
-    if (accepted.term === this.#leader?.reign.term) this.#leader.accepted(turn, link, accepted);
-    else if (this.#isVoterAt(link)) this.#enter(turn, accepted.term);
+    if (accepted.term === this.#leader?.leaderRecord.term) this.#leader.onAppendAck(turn, link, accepted);
+    else if (this.#isVoterLink(link)) this.#observeTerm(turn, accepted.term);
   }
 
-  #isVoterAt(link: Link): boolean {
-    return votersIn(this.hall.ledger.lists).some((voter) => this.hall.company.isAt(link, voter));
+  #isVoterLink(link: Link): boolean {
+    return listVoters(this.hall.ledger.voterSets).some((voter) => this.hall.peers.isVoterLink(link, voter));
   }
 
   /** A leader whose last link has ended is not waited for: if it lives, the others turn our ballot down. */
-  unlinked(turn: Turn, link: Link): void {
-    const { company } = this.hall;
-    company.part(link);
-    this.desk.forget(turn, link);
-    const follower = this.#hearing;
-    if (!follower || company.linkTo(follower.reign.peer)) return;
+  onLinkDown(turn: Turn, link: Link): void {
+    const { peers } = this.hall;
+    peers.remove(link);
+    this.queue.dropLink(turn, link);
+    const follower = this.#activeFollower;
+    if (!follower || peers.findLink(follower.leaderRecord.peer)) return;
     follower.heardAt = -Infinity;
-    this.#election.wait(turn, 1 / 8);
+    this.#election.resetTimer(turn, 1 / 8);
   }
 
   /** A higher term makes a follower of anybody. */
-  #enter(turn: Turn, term: number): void {
+  #observeTerm(turn: Turn, term: number): void {
     const { ledger } = this.hall;
-    if (term <= ledger.pledge.term) return;
-    if (term > ledger.pledge.term + MOST_TERMS_AHEAD) throw new MalformedMessage('a term out of reach');
-    ledger.promise(turn, { term, votedFor: null });
-    this.resign(turn);
+    if (term <= ledger.hardState.term) return;
+    if (term > ledger.hardState.term + MAX_TERMS_AHEAD) throw new MalformedMessage('a term out of reach');
+    ledger.saveHardState(turn, { term, votedFor: null });
+    this.stepDown(turn);
   }
 
-  #lead(turn: Turn, lists: Lists): void {
-    const { bucket, pledge } = this.hall.ledger;
-    this.desk.abandon(turn);
+  #becomeLeader(turn: Turn, voterSets: VoterSets): void {
+    const { bucket, hardState } = this.hall.ledger;
+    this.queue.failInFlight(turn);
     this.#follower = undefined;
-    this.#leader = new Leader(this.hall, turn, lists);
-    turn.note('info', 'elected', `this peer leads bucket '${bucket.name}' in term ${pledge.term}`, {
-      term: pledge.term,
+    this.#leader = new Leader(this.hall, turn, voterSets);
+    turn.note('info', 'elected', `this peer leads bucket '${bucket.name}' in term ${hardState.term}`, {
+      term: hardState.term,
     });
   }
 
   /** Neither leads, follows nor stands any more. */
-  resign(turn: Turn): void {
+  stepDown(turn: Turn): void {
     const leader = this.#leader;
-    this.#leader = this.#follower = this.#office = undefined;
-    this.#election.wait(turn);
+    this.#leader = this.#follower = this.#handler = undefined;
+    this.#election.resetTimer(turn);
     // What was forwarded goes on as long as the way is the same: a new voter enters the term of the leader that it had.
     if (!leader) return;
-    this.desk.abandon(turn);
+    this.queue.failInFlight(turn);
     turn.note('info', 'stepped-down', `this peer leads bucket '${this.hall.ledger.bucket.name}' no more`, {
-      term: leader.reign.term,
+      term: leader.leaderRecord.term,
     });
   }
 
-  forwarded(turn: Turn, link: Link, forward: Forward): void {
-    if (this.#leader && link.hello) this.#bonds.use(turn, link.hello.peer);
-    this.desk.forwarded(turn, link, forward);
+  onForward(turn: Turn, link: Link, forward: Forward): void {
+    if (this.#leader && link.hello) this.#pinnedLinks.pin(turn, link.hello.peer);
+    this.queue.submitForwarded(turn, link, forward);
   }
 
   recoverQuorum(turn: Turn, request: number): void {
-    for (const { peer } of this.hall.ledger.voters) this.#bonds.use(turn, peer);
+    for (const { peer } of this.hall.ledger.voters) this.#pinnedLinks.pin(turn, peer);
     if (this.#quorumRecovery)
       turn.reply(
         request,
@@ -205,29 +211,29 @@ export class Assembly {
   }
 
   /** After each input: whatever has happened, what follows from it is done here. */
-  settle(turn: Turn): void {
+  advance(turn: Turn): void {
     const { ledger, options } = this.hall;
-    if (!this.isStirred && turn.now < this.dueAt && ledger.covered === this.#seen) return;
-    this.isStirred = false;
+    if (!this.isDirty && turn.now < this.dueAt && ledger.covered === this.#lastCovered) return;
+    this.isDirty = false;
     // Should a mistake end this, it is not tried again at once.
     this.dueAt = turn.now + options.heartbeatMs;
-    if (ledger.pledge.seat !== ledger.seat) ledger.promise(turn, {});
-    if (!ledger.pledge.founding) this.founder.look(turn);
-    this.#readRecords(turn);
+    if (ledger.hardState.seat !== ledger.voterId) ledger.saveHardState(turn, {});
+    if (!ledger.hardState.founding) this.bootstrapper.tryBootstrap(turn);
+    this.#readSystemKeys(turn);
     if (!turn.wrote) this.#finishQuorumRecovery(turn);
-    this.desk.wake(turn, this.#leader !== undefined);
-    if (!this.#leader) this.#watchLeader(turn);
-    if (this.#leader) this.#govern(turn, this.#leader);
-    if (!this.#leader) this.#passOn(turn);
-    this.#readRecords(turn);
-    this.#bonds.tell(turn);
-    this.founder.announceRole(turn, this.#leader !== undefined);
-    this.readers.look(turn);
-    const workAt = this.#office?.dueAt ?? (this.#leader?.isEstablished === true ? turn.now : Infinity);
+    this.queue.wake(turn, this.#leader !== undefined);
+    if (!this.#leader) this.#checkElectionTimeout(turn);
+    if (this.#leader) this.#runLeader(turn, this.#leader);
+    if (!this.#leader) this.#forwardRequests(turn);
+    this.#readSystemKeys(turn);
+    this.#pinnedLinks.publish(turn);
+    this.bootstrapper.announceRole(turn, this.#leader !== undefined);
+    this.readers.advance(turn);
+    const workAt = this.#handler?.dueAt ?? (this.#leader?.hasCommittedInTerm === true ? turn.now : Infinity);
     this.dueAt = Math.min(
       workAt,
       (this.#leader ?? this.#election).dueAt,
-      this.desk.dueAt,
+      this.queue.dueAt,
       this.readers.dueAt,
       this.#quorumRecovery?.dueAt ?? Infinity,
     );
@@ -237,42 +243,43 @@ export class Assembly {
     const quorumRecovery = this.#quorumRecovery;
     if (!quorumRecovery || turn.now < quorumRecovery.dueAt) return;
     this.#quorumRecovery = undefined;
-    quorumRecovery.finish(turn, this.founder, (this.#leader ?? this.#hearing) !== undefined);
+    quorumRecovery.finish(turn, this.bootstrapper, (this.#leader ?? this.#activeFollower) !== undefined);
   }
 
-  #watchLeader(turn: Turn): void {
-    if (this.#election.dueAt === Infinity) this.#election.wait(turn);
+  #checkElectionTimeout(turn: Turn): void {
+    if (this.#election.dueAt === Infinity) this.#election.resetTimer(turn);
     if (turn.now < this.#election.dueAt) return;
     if (this.#follower) this.#follower.heardAt = -Infinity;
-    this.#election.stand(turn);
+    this.#election.campaign(turn);
   }
 
-  #passOn(turn: Turn): void {
-    const { reign } = this;
-    this.desk.passOn(turn, reign && this.hall.company.linkTo(reign.peer));
-    if (reign && !this.desk.isEmpty) this.#bonds.use(turn, reign.peer);
+  #forwardRequests(turn: Turn): void {
+    const { knownLeader: leaderRecord } = this;
+    this.queue.forward(turn, leaderRecord && this.hall.peers.findLink(leaderRecord.peer));
+    if (leaderRecord && !this.queue.isEmpty) this.#pinnedLinks.pin(turn, leaderRecord.peer);
   }
 
-  #govern(turn: Turn, leader: Leader): void {
-    if (this.hall.ledger.isBelowFloor) return this.resign(turn);
+  #runLeader(turn: Turn, leader: Leader): void {
+    if (this.hall.ledger.isBehindGcWatermark) return this.stepDown(turn);
     leader.advance(turn);
-    if (!leader.isBacked(turn)) return this.resign(turn);
-    if (leader.isEstablished && !turn.wrote) this.#office ??= new Office(this.hall, leader, turn);
-    if (this.#office) this.#office.work(turn, this.desk.next);
-    else leader.propose(turn);
+    if (!leader.checkQuorum(turn)) return this.stepDown(turn);
+    if (leader.hasCommittedInTerm && !turn.wrote)
+      this.#handler ??= new ProposalHandler(this.hall, leader, turn);
+    if (this.#handler) this.#handler.process(turn, this.queue.next);
+    else leader.replicate(turn);
     // A single voter is its own majority.
     leader.advance(turn);
   }
 
-  #readRecords(turn: Turn): void {
+  #readSystemKeys(turn: Turn): void {
     const { ledger } = this.hall;
-    if (ledger.covered === this.#seen) return;
-    this.#seen = ledger.covered;
+    if (ledger.covered === this.#lastCovered) return;
+    this.#lastCovered = ledger.covered;
     const before = ledger.voters.length;
     if (!ledger.refresh(turn)) return;
     const { voters, bucket } = ledger;
 
-    const warning = voters.length === before ? undefined : evenVotersWarning(voters.length);
+    const warning = voters.length === before ? undefined : describeEvenVoters(voters.length);
     if (warning !== undefined) turn.note('warn', 'even-voters', `bucket '${bucket.name}': ${warning}`);
   }
 }

@@ -2,74 +2,75 @@ import { RumeurError } from '../../model/base/errors.js';
 import { highest } from '../../model/vector/intervals.js';
 import { activeLinks } from '../core/core.js';
 import type { Turn } from '../core/turn.js';
-import { MOST_OPEN } from './limits.js';
-import type { Hall } from './group-context.js';
+import { MAX_PENDING_REQUESTS } from './limits.js';
+import type { GroupContext } from './group-context.js';
 
 /** What is missing for so long is asked for, milliseconds: until then it is probably on its way. */
-const PATIENCE_MS = 100;
+const FETCH_DELAY_MS = 100;
 
 /** Lets reads at this peer wait until it shows the bucket as it once was (rule 12), and no older than a leader has told it. */
-export class Readers {
+export class ReadBarrier {
   dueAt = Infinity;
-  readonly #hall: Hall;
+  readonly #context: GroupContext;
   #waiting: { readonly request: number; readonly upTo: number; readonly until: number }[] = [];
   /** What a leader had decided when it last answered a caller here. */
-  #expected = 0;
-  #askAt = Infinity;
+  #readIndex = 0;
+  #fetchAt = Infinity;
 
-  constructor(hall: Hall) {
-    this.#hall = hall;
+  constructor(context: GroupContext) {
+    this.#context = context;
   }
 
   get waitingCount(): number {
     return this.#waiting.length;
   }
 
-  expect(upTo: number): void {
-    this.#expected = Math.max(this.#expected, upTo);
+  raiseReadIndex(upTo: number): void {
+    this.#readIndex = Math.max(this.#readIndex, upTo);
   }
 
   /** Whether a read that begins now need not wait. */
   get isReady(): boolean {
-    const { ledger } = this.#hall;
-    return ledger.decided >= this.#expected && ledger.isWhole;
+    const { ledger } = this.#context;
+    return ledger.commitIndex >= this.#readIndex && ledger.isWhole;
   }
 
   wait(turn: Turn, request: number, withinMs: number): void {
-    if (this.#waiting.length >= MOST_OPEN) return turn.reply(request, this.#catchingUp());
-    this.#waiting.push({ request, upTo: this.#expected, until: turn.now + withinMs });
+    if (this.#waiting.length >= MAX_PENDING_REQUESTS)
+      return turn.reply(request, this.#createCatchingUpError());
+    this.#waiting.push({ request, upTo: this.#readIndex, until: turn.now + withinMs });
   }
 
   /** After each input. */
-  look(turn: Turn): void {
-    const { core, ledger } = this.#hall;
-    if (this.#waiting.length > 0 && !turn.wrote) this.#answer(turn);
-    if (this.#waiting.length === 0 && ledger.decided === highest(ledger.covered)) {
-      this.dueAt = this.#askAt = Infinity;
+  advance(turn: Turn): void {
+    const { core, ledger } = this.#context;
+    if (this.#waiting.length > 0 && !turn.wrote) this.#releaseReads(turn);
+    if (this.#waiting.length === 0 && ledger.commitIndex === highest(ledger.covered)) {
+      this.dueAt = this.#fetchAt = Infinity;
       return;
     }
     // What was replaced since comes with no push, and anti-entropy takes its time.
-    const isLate = turn.now >= this.#askAt;
+    const isLate = turn.now >= this.#fetchAt;
     const link = isLate && !ledger.bucket.occupancy ? core.random.pick(activeLinks(core)) : undefined;
     if (link) turn.tell({ kind: 'behind', link });
-    if (isLate || this.#askAt === Infinity) this.#askAt = turn.now + PATIENCE_MS;
-    this.dueAt = turn.wrote && this.#waiting.length > 0 ? turn.now : this.#askAt;
+    if (isLate || this.#fetchAt === Infinity) this.#fetchAt = turn.now + FETCH_DELAY_MS;
+    this.dueAt = turn.wrote && this.#waiting.length > 0 ? turn.now : this.#fetchAt;
   }
 
-  #answer(turn: Turn): void {
-    const { decided, isWhole } = this.#hall.ledger;
+  #releaseReads(turn: Turn): void {
+    const { commitIndex, isWhole } = this.#context.ledger;
     this.#waiting = this.#waiting.filter(({ request, upTo, until }) => {
-      const isReady = isWhole && decided >= upTo;
+      const isReady = isWhole && commitIndex >= upTo;
       if (!isReady && turn.now < until) return true;
-      turn.reply(request, isReady ? { kind: 'done' } : this.#catchingUp());
+      turn.reply(request, isReady ? { kind: 'done' } : this.#createCatchingUpError());
       return false;
     });
   }
 
-  #catchingUp(): RumeurError {
+  #createCatchingUpError(): RumeurError {
     return new RumeurError(
       'CATCHING_UP',
-      `this peer is fetching writes of '${this.#hall.ledger.bucket.name}', and would show some without those before`,
+      `this peer is fetching writes of '${this.#context.ledger.bucket.name}', and would show some without those before`,
       {
         hint: 'try again, or ask another peer',
       },

@@ -1,52 +1,60 @@
 import { RumeurError } from '../../model/base/errors.js';
 import {
-  evenVotersWarning,
+  describeEvenVoters,
   type Leadership,
   type Role,
   type VoterInfo,
 } from '../../model/consensus/leadership.js';
 import type { Voter } from '../../protocol/bootstrap-config.js';
-import type { Hall } from './group-context.js';
-import type { Reign } from './system-keys.js';
+import type { GroupContext } from './group-context.js';
+import type { LeaderRecord } from './system-keys.js';
 import { countFailureTolerance, describeMissingVoters, getVoterState } from './voter-health.js';
 
-const FLEETING = 'this voter keeps its data in memory: after a restart it is another peer, and votes no more';
+const IN_MEMORY_VOTER_WARNING =
+  'this voter keeps its data in memory: after a restart it is another peer, and votes no more';
 
-/** How a bucket stands, for people. @param obstacle what its founding waits for, as long as there is none */
-export function leadershipOf(hall: Hall, role: Role, reign: Reign | undefined, obstacle: string): Leadership {
-  const { core, ledger, company } = hall;
-  const infoOf = (voter: Voter): VoterInfo => ({
+/** How a bucket stands, for people. @param blockedReason what its founding waits for, as long as there is none */
+export function buildLeadership(
+  context: GroupContext,
+  role: Role,
+  leaderRecord: LeaderRecord | undefined,
+  blockedReason: string,
+): Leadership {
+  const { core, ledger, peers } = context;
+  const toVoterInfo = (voter: Voter): VoterInfo => ({
     id: voter.peer,
     name: voter.name,
-    url: company.urlOf(voter.peer),
-    linked: company.isPresent(voter),
-    state: getVoterState(hall, voter),
+    url: peers.findUrl(voter.peer),
+    linked: peers.isConnected(voter),
+    state: getVoterState(context, voter),
   });
-  const lists = ledger.lists.map((list) => list.map(infoOf));
-  const [voters = [], nextVoters] = lists;
-  const chosen = ledger.voters.find(({ seat }) => seat === ledger.pledge.votedFor);
-  const isFleeting = !core.options.durable && ledger.voters.some(company.isSelf);
-  const warning = ledger.pledge.founding
+  const voterSets = ledger.voterSets.map((list) => list.map(toVoterInfo));
+  const [voters = [], nextVoters] = voterSets;
+  const chosen = ledger.voters.find(({ seat }) => seat === ledger.hardState.votedFor);
+  const isInMemoryVoter = !core.options.durable && ledger.voters.some(peers.isSelf);
+  const warning = ledger.hardState.founding
     ? (describeMissingVoters(ledger.bucket.name, voters) ??
-      evenVotersWarning(voters.length) ??
-      (isFleeting ? FLEETING : undefined))
-    : `it is not founded yet: ${obstacle}`;
+      describeEvenVoters(voters.length) ??
+      (isInMemoryVoter ? IN_MEMORY_VOTER_WARNING : undefined))
+    : `it is not founded yet: ${blockedReason}`;
   return {
     role,
-    term: Math.max(ledger.pledge.term, reign?.term ?? 0),
-    leader: reign ? { id: reign.peer, name: reign.name, url: company.urlOf(reign.peer) } : null,
+    term: Math.max(ledger.hardState.term, leaderRecord?.term ?? 0),
+    leader: leaderRecord
+      ? { id: leaderRecord.peer, name: leaderRecord.name, url: peers.findUrl(leaderRecord.peer) }
+      : null,
     voters,
-    failureTolerance: countFailureTolerance(lists),
+    failureTolerance: countFailureTolerance(voterSets),
     ...(nextVoters ? { nextVoters } : {}),
     ...(chosen ? { votedFor: chosen.name } : {}),
-    commitIndex: ledger.decided,
-    uncommitted: ledger.last - ledger.decided,
+    commitIndex: ledger.commitIndex,
+    uncommitted: ledger.lastIndex - ledger.commitIndex,
     ...(warning === undefined ? {} : { warning }),
   };
 }
 
 /** In the words that readers of the classic exercise know. */
-export function notLeader(bucket: string, leadership: Leadership): RumeurError {
+export function createNotLeaderError(bucket: string, leadership: Leadership): RumeurError {
   const { role, term, leader } = leadership;
   const details = {
     currentRole: role,
@@ -54,10 +62,10 @@ export function notLeader(bucket: string, leadership: Leadership): RumeurError {
     leaderId: leader?.name ?? 'Unknown',
     leaderUrl: leader?.url ?? null,
   };
-  return new RumeurError('NOT_LEADER', 'Not the leader', { hint: hintOf(bucket, leadership), details });
+  return new RumeurError('NOT_LEADER', 'Not the leader', { hint: buildHint(bucket, leadership), details });
 }
 
-function hintOf(bucket: string, leadership: Leadership): string {
+function buildHint(bucket: string, leadership: Leadership): string {
   const { leader } = leadership;
   if (leader) return `ask ${leader.name}${leader.url === null ? '' : ` at ${leader.url}`}`;
   return explainMissingLeader(bucket, leadership);

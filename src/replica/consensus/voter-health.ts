@@ -6,49 +6,49 @@ import type { VoterInfo, VoterState } from '../../model/consensus/leadership.js'
 import type { Voter } from '../../protocol/bootstrap-config.js';
 import { activeLinks } from '../core/core.js';
 import { isReplaced } from '../core/peer-replacement.js';
-import type { Hall } from './group-context.js';
-import type { Reign } from './system-keys.js';
+import type { GroupContext } from './group-context.js';
+import type { LeaderRecord } from './system-keys.js';
 
 const countQuorum = (voters: readonly unknown[]): number => (voters.length >> 1) + 1;
 
 /** Returns the state of a voter as this peer sees it. */
-export function getVoterState(hall: Hall, voter: Voter): VoterState {
-  const { core, company } = hall;
-  if (company.isSelf(voter)) return 'up';
-  if (company.linkToVoter(voter)) return hall.isSuspect(voter.peer) ? 'down' : 'up';
+export function getVoterState(context: GroupContext, voter: Voter): VoterState {
+  const { core, peers } = context;
+  if (peers.isSelf(voter)) return 'up';
+  if (peers.findVoterLink(voter)) return context.isSuspect(voter.peer) ? 'down' : 'up';
   // The same peer id with another seat means that its store was damaged.
-  if (company.asVoter(voter.peer) || hasSuccessor(hall, voter)) return 'replaced';
+  if (peers.toVoter(voter.peer) || hasSuccessor(context, voter)) return 'replaced';
   const isGone = core.members.isDown(voter.peer) || core.members.isBarred(voter.peer);
-  return expectsLinks(hall) || isGone ? 'down' : 'up';
+  return expectsLinks(context) || isGone ? 'down' : 'up';
 }
 
 /** In a large cluster a non-voter keeps no links to the voters. It relies on the failure detector. */
-const expectsLinks = ({ core, ledger, company }: Hall): boolean =>
-  !core.isCrowded || ledger.voters.some(company.isSelf);
+const expectsLinks = ({ core, ledger, peers }: GroupContext): boolean =>
+  !core.isPartialView || ledger.voters.some(peers.isSelf);
 
-function hasSuccessor({ core, ledger, company }: Hall, voter: Voter): boolean {
+function hasSuccessor({ core, ledger, peers }: GroupContext, voter: Voter): boolean {
   const ids = new Set([core.self.peer, ...activeLinks(core).flatMap(({ hello }) => hello?.peer ?? [])]);
-  const running = [...ids].flatMap((peer) => company.asVoter(peer) ?? []);
+  const running = [...ids].flatMap((peer) => peers.toVoter(peer) ?? []);
   // Another voter with the same name or address is not a successor.
   const isAmbiguous = ledger.voters.some(
-    (other) => other.seat !== voter.seat && company.isPresent(other) && isReplaced(voter, [other]),
+    (other) => other.seat !== voter.seat && peers.isConnected(other) && isReplaced(voter, [other]),
   );
-  return !isAmbiguous && isReplaced({ name: voter.name, url: company.urlOf(voter.peer) }, running);
+  return !isAmbiguous && isReplaced({ name: voter.name, url: peers.findUrl(voter.peer) }, running);
 }
 
 /** Returns whether the leader that a non-voter has read from the bucket still leads. */
-export function isStillLeader(hall: Hall, { peer }: Reign): boolean {
-  const { ledger, company } = hall;
-  const said = company.saidOn(company.linkTo(peer));
-  if (said) return said.isLeader && !hall.isSuspect(peer);
-  if (expectsLinks(hall)) return false;
-  const up = ledger.voters.filter((voter) => getVoterState(hall, voter) === 'up');
+export function isStillLeader(context: GroupContext, { peer }: LeaderRecord): boolean {
+  const { ledger, peers } = context;
+  const said = peers.getHello(peers.findLink(peer));
+  if (said) return said.isLeader && !context.isSuspect(peer);
+  if (expectsLinks(context)) return false;
+  const up = ledger.voters.filter((voter) => getVoterState(context, voter) === 'up');
   return up.length >= countQuorum(ledger.voters) && up.some((voter) => voter.peer === peer);
 }
 
 /** Returns how many more voters may fail. During a change of voters, each of the lists needs a quorum. */
-export const countFailureTolerance = (lists: readonly (readonly VoterInfo[])[]): number =>
-  Math.min(...lists.map((list) => list.filter(({ state }) => state === 'up').length - countQuorum(list)));
+export const countFailureTolerance = (voterSets: readonly (readonly VoterInfo[])[]): number =>
+  Math.min(...voterSets.map((list) => list.filter(({ state }) => state === 'up').length - countQuorum(list)));
 
 /** Returns which voters are missing and the command that helps, or `undefined` if all voters are up. */
 export function describeMissingVoters(bucket: string, voters: readonly VoterInfo[]): string | undefined {

@@ -5,22 +5,23 @@ import { activeLinks, type Core } from './core.js';
 import type { Turn } from './turn.js';
 
 /** The two clocks of this machine, read at one moment. */
-export type Times = Pick<Turn, 'now' | 'wall'>;
+export type ClockReading = Pick<Turn, 'now' | 'wall'>;
 
 /** A clock that was set, or a machine that slept, shows in the distance of its two clocks: by more than this, milliseconds. */
-export const JUMP_MS = 1_000;
+export const CLOCK_JUMP_MS = 1_000;
 
 /**
  * How far each neighbour's clock is ahead of ours now, milliseconds. What was measured before ours jumped ahead proves nothing: the
  * machine may have slept. One that jumps back was set.
  */
-export const clocksOfOthers = (core: Core, { now, wall }: Times): number[] =>
+export const listClockOffsets = (core: Core, { now, wall }: ClockReading): number[] =>
   activeLinks(core)
-    .filter(({ clock }) => wall - now - clock.gap < JUMP_MS)
+    .filter(({ clock }) => wall - now - clock.gap < CLOCK_JUMP_MS)
     .map(({ clock }) => clock.lead + now - wall);
 
 /** How far our clock is off the cluster's now, milliseconds: above 0 when it is behind. */
-export const clockOffset = (core: Core, times: Times): number => ownClockOffset(clocksOfOthers(core, times));
+export const clockOffset = (core: Core, times: ClockReading): number =>
+  ownClockOffset(listClockOffsets(core, times));
 
 /**
  * How far our clock is off the cluster's, from the differences to our neighbours' clocks (theirs minus ours): the
@@ -35,7 +36,7 @@ export function ownClockOffset(neighbours: readonly number[]): number {
 }
 
 /** Returns the error with which local writes are rejected while the clock is wrong, or `undefined`. */
-export function findClockError(core: Core, times: Times): RumeurError | undefined {
+export function findClockError(core: Core, times: ClockReading): RumeurError | undefined {
   if (isExhausted(stampAt(times.wall))) {
     return new RumeurError('CLOCK_DRIFT', "this machine's clock is beyond the range of timestamps", {
       hint: 'set the clock right (NTP) and write again; reads go on',

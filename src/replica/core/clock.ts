@@ -20,15 +20,15 @@ export const isExhausted = (stamp: Stamp): boolean => stamp > MAX_STAMP;
  * The hybrid logical clock of one origin, and the bound on how far a stamp may lie in the future.
  * It never goes back: each stamp that it gives is greater than the last.
  */
-export class Clock {
+export class HybridClock {
   #last: Stamp;
   readonly #maxDriftMs: number;
   /** The least stamp of the moment at which the last one was made. */
   #earliest = STAMP_ZERO;
   #now = -1;
   /** The greatest stamp within the horizon of the moment that was asked for last. */
-  #utmost = STAMP_ZERO;
-  #askedFor = -1;
+  #horizonStamp = STAMP_ZERO;
+  #horizonComputedAt = -1;
 
   constructor(last: Stamp, maxDriftMs: number) {
     this.#last = last;
@@ -45,8 +45,9 @@ export class Clock {
   }
 
   isBeyond(stamp: Stamp, now: number): boolean {
-    if (now !== this.#askedFor) [this.#askedFor, this.#utmost] = [now, stampAt(this.horizon(now), 0xffff)];
-    return stamp > this.#utmost;
+    if (now !== this.#horizonComputedAt)
+      [this.#horizonComputedAt, this.#horizonStamp] = [now, stampAt(this.horizon(now), 0xffff)];
+    return stamp > this.#horizonStamp;
   }
 
   /** When a stamp from the future stops being one. */
@@ -77,10 +78,10 @@ export class Clock {
    * counter that overflows there may step over it by a millisecond, which must not fail a write half done.
    */
   next(now: number, replaced: Stamp | undefined): Stamp {
-    const floor = replaced !== undefined && replaced > this.#last ? replaced : this.#last;
+    const lowerBound = replaced !== undefined && replaced > this.#last ? replaced : this.#last;
     // All writes of a turn are made at one moment.
     if (now !== this.#now) [this.#now, this.#earliest] = [now, stampAt(now)];
-    this.#last = this.#earliest > floor ? this.#earliest : ((floor + 1n) as Stamp);
+    this.#last = this.#earliest > lowerBound ? this.#earliest : ((lowerBound + 1n) as Stamp);
     return this.#last;
   }
 }

@@ -1,17 +1,17 @@
 import { type BucketName, isId, type LinkId, type OriginId, type PeerId } from '../../model/base/ids.js';
 import type { Random } from '../../model/base/random.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
-import { type Link, type Self, younger, youngest } from '../../protocol/link.js';
+import { type Link, type LocalIdentity, pickNewerLink, findNewestLink } from '../../protocol/link.js';
 import type { AddressBook } from '../../protocol/address-book.js';
 import type { Frame } from '../../protocol/frame/frame.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
 import type { BucketDigest } from '../../protocol/messages.js';
 import { type Bucket, isAhead } from './bucket.js';
-import type { Clock } from './clock.js';
+import type { HybridClock } from './clock.js';
 import type { IdempotencyTable } from '../state/idempotency-table.js';
-import type { OwnDelay } from './pause-detector.js';
+import type { PauseDetector } from './pause-detector.js';
 import type { View } from './store-view.js';
-import type { Register } from '../../model/security/trust-store.js';
+import type { TrustStore } from '../../model/security/trust-store.js';
 import type { MemoryState } from '../../model/memory-state.js';
 
 /** What the replica is configured with; every number in milliseconds or bytes as its name says. docs/CONFIG.md tells what the first of them do. */
@@ -38,15 +38,15 @@ export interface ReplicaOptions {
   /** Whether the store outlives the process: only such peers are members, whom tombstones wait for (rule 10). */
   readonly durable: boolean;
   /** Of a secure cluster: who its members are. Records also come into it from outside, between two turns. */
-  readonly register?: Register | undefined;
+  readonly trustStore?: TrustStore | undefined;
   /** Opens frames, instead of `Frame.open`: a simulator opens once what comes to a thousand peers. */
   readonly open?: (message: Uint8Array) => Frame;
   /** The same record as it is held already: a simulator holds once what a thousand peers have heard. Default: itself. */
-  readonly held?: (record: MemberRecord) => MemberRecord;
+  readonly internRecord?: (record: MemberRecord) => MemberRecord;
 }
 
 /** Counters since the start, for `status`, tests and benchmarks. */
-export const newCounters = () => ({
+export const createCounters = () => ({
   /** Operations written here. */
   writes: 0,
   /** Operations of others that came and did not come to stand, as another one wins over them. */
@@ -92,10 +92,10 @@ export const newCounters = () => ({
   bytesReceived: 0,
 });
 
-export type Counters = ReturnType<typeof newCounters>;
+export type ReplicaCounters = ReturnType<typeof createCounters>;
 
 /** What is known of the members, for those who do not look after them. */
-export interface MemberBook {
+export interface MemberDirectory {
   get(peer: PeerId): MemberRecord | undefined;
   /** Whether this peer was confirmed down and has announced nothing since; never of who is no member. */
   isDown(peer: PeerId): boolean;
@@ -109,7 +109,7 @@ export interface MemberBook {
   counted(): readonly MemberRecord[];
 }
 
-export const NOBODY: MemberBook = {
+export const NO_MEMBERS: MemberDirectory = {
   get: () => undefined,
   isDown: () => false,
   isBarred: () => false,
@@ -121,15 +121,15 @@ export const NOBODY: MemberBook = {
 /** The state that the replica's parts share. */
 export interface Core {
   readonly options: ReplicaOptions;
-  readonly self: Self;
+  readonly self: LocalIdentity;
   readonly random: Random;
   readonly view: View;
-  readonly clock: Clock;
-  readonly delay: OwnDelay;
+  readonly clock: HybridClock;
+  readonly pauses: PauseDetector;
   readonly buckets: ReadonlyMap<BucketName, Bucket>;
   readonly links: Map<LinkId, Link>;
   readonly addresses: AddressBook;
-  readonly counters: Counters;
+  readonly counters: ReplicaCounters;
   readonly idempotency: IdempotencyTable;
   /** Parts register their growing tables here, for the metrics. */
   readonly tables: TableRegistry;
@@ -137,11 +137,11 @@ export interface Core {
   origin: OriginId;
   /** Why nothing may be written under it any more: a new one follows before the next input. */
   burnt: string | undefined;
-  members: MemberBook;
+  members: MemberDirectory;
   /** How full the heap is, as the shell last reported it. */
   memory: MemoryState;
   /** Whether there are too many peers to be linked to all. */
-  isCrowded: boolean;
+  isPartialView: boolean;
   /** Counts the flushes that were asked for. */
   flushes: number;
   /**
@@ -157,7 +157,7 @@ export function activeLinks(core: Core): Link[] {
   for (const link of core.links.values()) {
     if (!link.hello || link.closing) continue;
     const other = byPeer.get(link.hello.peer);
-    byPeer.set(link.hello.peer, other ? younger(other, link) : link);
+    byPeer.set(link.hello.peer, other ? pickNewerLink(other, link) : link);
   }
   return [...byPeer.values()];
 }
@@ -174,7 +174,7 @@ export function linkedPeers(core: Core): (id: PeerId) => boolean {
 
 export function linkTo(core: Core, id: PeerId): Link | undefined {
   const links = [...core.links.values()].filter((link) => link.hello?.peer === id && !link.closing);
-  return youngest(links);
+  return findNewestLink(links);
 }
 
 /** Whom a peer id or a canonical url names: that of a peer that was met, or of one that a link is to. */

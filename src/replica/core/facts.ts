@@ -12,7 +12,7 @@ import type { Frame } from '../../protocol/frame/frame.js';
 import type { LocalWrite } from './step.js';
 
 /** What a part has made true or found out: the others act upon it at once, in the same turn. */
-export type Fact =
+export type ReplicaEvent =
   /** A link carries gossip from now on, instead of any older one to the same peer; or it does no longer. */
   | { readonly kind: 'linked'; readonly link: Link; readonly hello: Hello }
   | { readonly kind: 'unlinked'; readonly link: Link }
@@ -82,4 +82,4 @@ export type Fact =
   /** Several have not heard this peer for long, and it cannot be reached. */
   | { readonly kind: 'down'; readonly peer: PeerId };
 
-export type FactOf<K extends Fact['kind']> = Extract<Fact, { kind: K }>;
+export type ReplicaEventOf<K extends ReplicaEvent['kind']> = Extract<ReplicaEvent, { kind: K }>;

@@ -1,19 +1,19 @@
 import { RecentMap } from '../../model/base/lru-map.js';
 
 /** A complaint is made again after this, milliseconds. */
-const AGAIN_MS = 600_000;
+const REPEAT_MS = 600_000;
 /** Complaints that are remembered, at least. */
-const REMEMBERED = 512;
+const MIN_TRACKED = 512;
 
 /** Keeps a peer that comes back again and again from filling the log with the same complaint. */
 export class Complaints {
-  readonly #madeAt = new RecentMap<string, number>(REMEMBERED);
+  readonly #loggedAt = new RecentMap<string, number>(MIN_TRACKED);
 
   /** `warn` for the first complaint of its kind about somebody, `debug` for those that follow it soon. */
   level(about: string, kind: string, now: number): 'warn' | 'debug' {
     const key = `${kind} ${about}`;
-    if (now - (this.#madeAt.get(key) ?? -Infinity) < AGAIN_MS) return 'debug';
-    this.#madeAt.set(key, now);
+    if (now - (this.#loggedAt.get(key) ?? -Infinity) < REPEAT_MS) return 'debug';
+    this.#loggedAt.set(key, now);
     return 'warn';
   }
 }

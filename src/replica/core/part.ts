@@ -1,6 +1,6 @@
 import type { Link } from '../../protocol/link.js';
 import type { Message } from '../../protocol/messages.js';
-import type { Fact, FactOf } from './facts.js';
+import type { ReplicaEvent, ReplicaEventOf } from './facts.js';
 import type { Input } from './step.js';
 import type { Turn } from './turn.js';
 
@@ -8,7 +8,7 @@ import type { Turn } from './turn.js';
  * Takes a message that has come. @param size in bytes
  * @returns `unasked` when it answers what nobody asked for
  */
-export type Handler<T extends Message['type']> = (
+export type MessageHandler<T extends Message['type']> = (
   turn: Turn,
   link: Link,
   message: Extract<Message, { type: T }>,
@@ -16,13 +16,15 @@ export type Handler<T extends Message['type']> = (
 ) => unknown;
 
 /** By type of message. Several parts may take the same. */
-export type Handlers = { readonly [T in Message['type']]?: Handler<T> };
+export type Handlers = { readonly [T in Message['type']]?: MessageHandler<T> };
 /** By kind of input. */
 export type Inputs = {
   readonly [K in Input['kind']]?: (turn: Turn, input: Extract<Input, { kind: K }>) => void;
 };
 /** By kind of fact, whoever tells it. */
-export type Listeners = { readonly [K in Fact['kind']]?: (turn: Turn, fact: FactOf<K>) => void };
+export type Listeners = {
+  readonly [K in ReplicaEvent['kind']]?: (turn: Turn, event: ReplicaEventOf<K>) => void;
+};
 
 /**
  * One job of the replica. It knows the core that all share, the turn, and the facts that others tell, and no other part. Each field

@@ -3,7 +3,7 @@ import type { Link } from '../../protocol/link.js';
 import type { Message } from '../../protocol/messages.js';
 
 /** They are short and soon dealt with, so that very many come before they take up much room. */
-const CHATTER: ReadonlySet<Message['type']> = new Set([
+const CONTROL_MESSAGES: ReadonlySet<Message['type']> = new Set([
   'ping',
   'pong',
   'ack',
@@ -28,18 +28,18 @@ const CHATTER: ReadonlySet<Message['type']> = new Set([
  * Whether the other side of a link may still ask or tell this; it counts. Everything that makes us ask others, dial or
  * remember addresses is bounded here, whoever it is about.
  */
-export function affords({ quotas }: Link, message: Message, now: number): boolean {
+export function chargeMessageQuota({ quotas }: Link, message: Message, now: number): boolean {
   const { type } = message;
-  if (CHATTER.has(type)) return spend(quotas.chatter, now, 1);
-  if (type === 'probe') return spend(quotas.probes, now, 1);
-  if (type === 'shuffle' && !spend(quotas.shuffles, now, 1)) return false;
-  const tellsAddresses = type === 'peers' || type === 'shuffle' || type === 'shuffled';
-  return !tellsAddresses || spend(quotas.addresses, now, message.addresses.length);
+  if (CONTROL_MESSAGES.has(type)) return trySpend(quotas.control, now, 1);
+  if (type === 'probe') return trySpend(quotas.probes, now, 1);
+  if (type === 'shuffle' && !trySpend(quotas.shuffles, now, 1)) return false;
+  const hasAddresses = type === 'peers' || type === 'shuffle' || type === 'shuffled';
+  return !hasAddresses || trySpend(quotas.addresses, now, message.addresses.length);
 }
 
 /** Takes units, or says that there are none left: what is refused costs nothing. */
-export function spend(allowance: Allowance, now: number, units: number): boolean {
-  if (allowance.readyAt(now) > now) return false;
-  allowance.spend(now, units);
+export function trySpend(budget: Allowance, now: number, units: number): boolean {
+  if (budget.readyAt(now) > now) return false;
+  budget.spend(now, units);
   return true;
 }

@@ -76,12 +76,12 @@ export interface ReconcileReport extends Readonly<Tally> {
 const MAX_EXAMPLES = 100;
 
 export function noteDifference(
-  tally: Tally,
+  stats: Tally,
   { origin, seq, key }: Dot & { key: string },
   kind: Difference['kind'],
 ): void {
-  tally.differences++;
-  if (tally.examples.length < MAX_EXAMPLES) tally.examples.push({ origin, seq, key, kind });
+  stats.differences++;
+  if (stats.examples.length < MAX_EXAMPLES) stats.examples.push({ origin, seq, key, kind });
 }
 
 /** What was found in one bucket between a linked peer and us. */

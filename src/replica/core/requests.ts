@@ -1,11 +1,11 @@
 import { toRumeurError } from '../../model/base/errors.js';
-import type { Outcome } from './step.js';
+import type { RequestOutcome } from './step.js';
 import type { Turn } from './turn.js';
 
-const DONE: Outcome = { kind: 'done' };
+const DONE: RequestOutcome = { kind: 'done' };
 
 /** An input that somebody waits for: says that it is done, or what it has thrown. */
-export const answering =
+export const withReply =
   <T extends { readonly request: number }>(perform: (turn: Turn, input: T) => void) =>
   (turn: Turn, input: T): void => {
     try {

@@ -5,12 +5,12 @@ import type { Entry } from '../../model/entry.js';
 import type { LocalOp } from '../../model/write-op.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Quorum } from '../../model/quorum.js';
-import type { Batch } from '../state/batch.js';
+import type { StoreBatch } from '../state/batch.js';
 import type { Comparison } from './repair-result.js';
 import type { Deed, Verdict } from '../../model/consensus/proposal.js';
 import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
 import type { TracedWrite, StatusResponse, StatusRequest } from '../../protocol/messages.js';
-import type { Proven } from '../../protocol/peer-identity.js';
+import type { PeerIdentity } from '../../protocol/peer-identity.js';
 import type { MemoryState } from '../../model/memory-state.js';
 
 /** One local write, or several in one commit: all of `ops` or, with an error, none. */
@@ -22,14 +22,14 @@ export interface LocalWrite {
 /** Everything that can happen to a replica. Inputs of the same kind that arrived together come together. */
 export type Input =
   | { readonly kind: 'writes'; readonly writes: readonly LocalWrite[] }
-  | { readonly kind: 'received'; readonly messages: readonly Received[] }
+  | { readonly kind: 'received'; readonly messages: readonly ReceivedMessage[] }
   | {
       readonly kind: 'linkOpened';
       readonly link: LinkId;
       readonly direction: 'in' | 'out';
       readonly remote: string;
       readonly url?: string | undefined;
-      readonly proven?: Proven | undefined;
+      readonly identity?: PeerIdentity | undefined;
     }
   | { readonly kind: 'linkClosed'; readonly link: LinkId; readonly reason: string }
   | { readonly kind: 'dialFailed'; readonly url: string; readonly reason: string }
@@ -77,7 +77,7 @@ export type Input =
   | { readonly kind: 'statusRequest'; readonly round: number; readonly traced: readonly TracedWrite[] }
   | { readonly kind: 'statusResponse'; readonly to: SessionId; readonly round: number; readonly text: string }
   /** For the leaders of buckets. */
-  | { readonly kind: 'deeds'; readonly deeds: readonly AskedDeed[] }
+  | { readonly kind: 'deeds'; readonly commands: readonly SubmittedCommand[] }
   /** Waits until a bucket with a leader may be read here. */
   | {
       readonly kind: 'catchUp';
@@ -96,14 +96,14 @@ export type Input =
   /** The process is about to leave. */
   | { readonly kind: 'leave' };
 
-export interface AskedDeed {
+export interface SubmittedCommand {
   readonly request: number;
   readonly bucket: BucketName;
-  readonly deed: Deed;
+  readonly command: Deed;
   readonly withinMs: number;
 }
 
-export interface Received {
+export interface ReceivedMessage {
   readonly link: LinkId;
   readonly bytes: Uint8Array;
 }
@@ -111,13 +111,13 @@ export interface Received {
 export type { Quorum };
 
 /** What a request has come to. */
-export interface Reply {
+export interface ReplicaReply {
   readonly request: number;
-  readonly outcome: Outcome | RumeurError;
+  readonly outcome: RequestOutcome | RumeurError;
 }
 
 /** What a request was for, or nothing but that it is done. */
-export type Outcome =
+export type RequestOutcome =
   | { readonly kind: 'restored'; readonly count: number }
   | { readonly kind: 'verified'; readonly comparisons: readonly Comparison[] }
   | { readonly kind: 'ruled'; readonly verdict: Verdict }
@@ -136,7 +136,7 @@ export type Outcome =
   | { readonly kind: 'done'; readonly timedOut?: number; readonly isUnconfirmed?: true };
 
 /** What a write has come to: one result for each op, or the reason why none of them was done. */
-export type Written = readonly OpResult[] | RumeurError;
+export type WriteOutcome = readonly OpResult[] | RumeurError;
 
 /** `found`: a live value stood there before. `entry` is absent when nothing was written. */
 export interface OpResult {
@@ -200,16 +200,16 @@ export interface Note {
  * configured), reply, tell watchers, log, and come back with `wake` at `wakeAt`.
  */
 export interface Step {
-  readonly persist: Batch | undefined;
+  readonly persist: StoreBatch | undefined;
   readonly sends: readonly { readonly link: LinkId; readonly bytes: Uint8Array }[];
   readonly closes: readonly { readonly link: LinkId; readonly reason: string }[];
   readonly dials: readonly string[];
-  readonly replies: readonly Reply[];
+  readonly replies: readonly ReplicaReply[];
   /** Of an input of writes, what each of them has come to. */
-  readonly written: readonly Written[] | undefined;
+  readonly written: readonly WriteOutcome[] | undefined;
   readonly changes: readonly Change[];
   readonly deliveries: readonly Delivery[] | undefined;
-  readonly notes: readonly Note[];
+  readonly logEvents: readonly Note[];
   /** When given, `flushed` with this mark is to follow once all that was persisted up to this step is on the disk. */
   readonly flushMark: number | undefined;
   /** On the monotonic clock; in the past means at once, infinite never. */

@@ -15,24 +15,24 @@ import type { MemberRecord } from '../../protocol/member-records.js';
 import type { Message } from '../../protocol/messages.js';
 import { compress, hasLargeVector, LinkPatches, mapVectors } from '../../protocol/vector-patches.js';
 import type { Stamp } from '../../model/timestamp.js';
-import type { Batch, Put, VectorRow } from '../state/batch.js';
+import type { StoreBatch, CellChange, VectorRow } from '../state/batch.js';
 import type { Bucket } from './bucket.js';
-import type { Counters } from './core.js';
-import type { Fact } from './facts.js';
-import type { Change, Delivery, Note, Now, Reply, Source, Step, Written } from './step.js';
+import type { ReplicaCounters } from './core.js';
+import type { ReplicaEvent } from './facts.js';
+import type { Change, Delivery, Note, Now, ReplicaReply, Source, Step, WriteOutcome } from './step.js';
 import type { View } from './store-view.js';
-import type { LedgerRow } from './hard-state.js';
+import type { RaftLogChange } from './hard-state.js';
 
 /** Entries of a cell from which on not every change of it is told to watchers. */
-const MANY = 64;
+const LARGE_CELL_ENTRIES = 64;
 /** Messages that may wait on a link for the bases of patches. */
 const MAX_QUEUED = 256;
 
 /** Tells the other parts. */
-export type Tell = (turn: Turn, fact: Fact) => void;
+export type Emit = (turn: Turn, event: ReplicaEvent) => void;
 
-type OpenPut = Omit<Put, 'after'> & { after: Cell };
-const noPuts = (): Map<string, OpenPut> => new Map();
+type OpenPut = Omit<CellChange, 'after'> & { after: Cell };
+const createPuts = (): Map<string, OpenPut> => new Map();
 
 /**
  * One call of `handle`: what it reads (the store and what this turn itself has written) and the step that it
@@ -44,13 +44,13 @@ export class Turn {
   /** The wall clock, for stamps: milliseconds since 1970. It may jump. */
   readonly wall: number;
   readonly #view: View;
-  readonly #counters: Counters;
-  readonly #tell: Tell;
+  readonly #counters: ReplicaCounters;
+  readonly #emit: Emit;
   // Most turns change little or nothing: what collects changes is made with the first of them.
   /** What this turn has put, one for each key; the cell may change once more. */
   #puts: Map<BucketName, Map<string, OpenPut>> | undefined;
   #vectors: Map<Bucket, Set<OriginId>> | undefined;
-  #floors: Map<Bucket, Set<OriginId>> | undefined;
+  #gcWatermarks: Map<Bucket, Set<OriginId>> | undefined;
   /** Buckets whose `droppedUpTo` has changed. */
   #dropped: Set<Bucket> | undefined;
   /** Records that changed; `undefined` where one is taken out. */
@@ -58,13 +58,13 @@ export class Turn {
   readonly #sends: { link: LinkId; bytes: Uint8Array }[] = [];
   readonly #closes: { link: LinkId; reason: string }[] = [];
   readonly #dials: string[] = [];
-  readonly #replies: Reply[] = [];
-  #written: Written[] | undefined;
-  #ledgers: LedgerRow[] | undefined;
+  readonly #replies: ReplicaReply[] = [];
+  #written: WriteOutcome[] | undefined;
+  #raftLogChanges: RaftLogChange[] | undefined;
   #deliveries: Delivery[] | undefined;
   /** What watchers are told. */
   readonly changes: Change[] = [];
-  readonly #notes: Note[] = [];
+  readonly #logEvents: Note[] = [];
   /** Frames of which all writes were applied, and how many those are. */
   readonly #frames: Frame[] = [];
   #framed = 0;
@@ -77,20 +77,20 @@ export class Turn {
   /** How what is applied from here on came to us; `undefined`: written here. */
   source: Source | undefined;
 
-  constructor(now: Now, view: View, counters: Counters, tell: Tell = () => undefined) {
+  constructor(now: Now, view: View, counters: ReplicaCounters, emit: Emit = () => undefined) {
     this.now = now.mono;
     this.wall = Math.max(0, Math.floor(now.wall));
     this.#view = view;
     this.#counters = counters;
-    this.#tell = tell;
+    this.#emit = emit;
   }
 
-  tell(fact: Fact): void {
-    this.#tell(this, fact);
+  tell(event: ReplicaEvent): void {
+    this.#emit(this, event);
   }
 
   /** Takes note of a misdeed of a link's other side. @param weight a hundred at once are too much */
-  suspect(link: Link, what: string, weight = 1): void {
+  reportViolation(link: Link, what: string, weight = 1): void {
     this.tell({ kind: 'misdeed', link, what, weight });
   }
 
@@ -116,23 +116,23 @@ export class Turn {
   /** Takes exactly this entry out, with nothing in its place; the dot stays covered. */
   remove(bucket: Bucket, entry: Entry): boolean {
     const before = this.get(bucket, entry.key);
-    const held = standing(before, entry);
-    if (!held || !isSameWrite(held, entry)) return false;
+    const stored = standing(before, entry);
+    if (!stored || !isSameWrite(stored, entry)) return false;
     this.#replace(
       bucket,
       entry,
       before,
-      before.filter((other) => other !== held),
+      before.filter((other) => other !== stored),
     );
     return true;
   }
 
   #replace(bucket: Bucket, entry: Entry, before: Cell, after: Cell): void {
-    const gone = without(before, after);
-    const come = without(after, before);
-    for (const old of gone) count(bucket, old, -1);
-    for (const now of come) count(bucket, now, 1);
-    if (come.length !== 1 || after.length !== 1) this.#others++;
+    const removed = without(before, after);
+    const added = without(after, before);
+    for (const old of removed) countEntry(bucket, old, -1);
+    for (const now of added) countEntry(bucket, now, 1);
+    if (added.length !== 1 || after.length !== 1) this.#others++;
     else if (before.length === 0) this.#inserted++;
     else this.#replaced++;
     this.#put(bucket, entry.key, before, after);
@@ -144,24 +144,25 @@ export class Turn {
     bucket.conflicts?.changed(before, after);
     // Readers do not see shadowed entries come and go.
     const isUnshadowed = was === before && is === after;
-    const [lost, gained] = isUnshadowed ? [gone, come] : [without(was, is), without(is, was)];
+    const [lost, gained] = isUnshadowed ? [removed, added] : [without(was, is), without(is, was)];
     if (lost.some(hasValue) || gained.some(hasValue))
-      this.#noteChange({ bucket: bucket.name, entry, before: was, cell: is, from: this.source });
+      this.#recordChange({ bucket: bucket.name, entry, before: was, cell: is, from: this.source });
   }
 
   #put(bucket: Bucket, key: string, before: Cell, after: Cell): void {
     this.#puts ??= new Map();
-    const puts = getOrMake(this.#puts, bucket.name, noPuts);
+    const puts = getOrMake(this.#puts, bucket.name, createPuts);
     const former = puts.get(key);
     if (former) former.after = after;
     else puts.set(key, { bucket: bucket.name, key, before, after });
   }
 
   /** Of a cell that has become large only its last change is told: each would hold all of it. */
-  #noteChange(change: Change): void {
+  #recordChange(change: Change): void {
     const last = this.changes.at(-1);
     const isSame = last?.entry.key === change.entry.key && last.bucket === change.bucket;
-    const { before } = (isSame && change.cell.length > MANY ? this.changes.pop() : undefined) ?? change;
+    const { before } =
+      (isSame && change.cell.length > LARGE_CELL_ENTRIES ? this.changes.pop() : undefined) ?? change;
     this.changes.push(before === change.before ? change : { ...change, before });
   }
 
@@ -190,15 +191,15 @@ export class Turn {
   #vectorChanged(bucket: Bucket, origin: OriginId): void {
     bucket.recentWriters.add(origin);
     this.#vectors ??= new Map();
-    noteOrigin(this.#vectors, bucket, origin);
+    markChanged(this.#vectors, bucket, origin);
   }
 
   /** Tombstones of these dots may be gone from here on (rule 11). */
   raiseFloor(bucket: Bucket, dots: VersionVector): void {
     for (const [origin, set] of dots.minus(bucket.floor).entries()) {
       bucket.floor.addAll(origin, set);
-      this.#floors ??= new Map();
-      noteOrigin(this.#floors, bucket, origin);
+      this.#gcWatermarks ??= new Map();
+      markChanged(this.#gcWatermarks, bucket, origin);
     }
   }
 
@@ -212,11 +213,11 @@ export class Turn {
     (this.#members ??= new Map()).set(record.peer, record);
   }
 
-  putLedger(row: LedgerRow): void {
-    (this.#ledgers ??= []).push(row);
+  putRaftLogChange(row: RaftLogChange): void {
+    (this.#raftLogChanges ??= []).push(row);
   }
 
-  forgetMember(peer: PeerId): void {
+  removeMember(peer: PeerId): void {
     (this.#members ??= new Map()).set(peer, undefined);
   }
 
@@ -287,20 +288,20 @@ export class Turn {
   }
 
   /** What the next write of the input has come to. */
-  answerWrite(written: Written): void {
+  addWriteOutcome(written: WriteOutcome): void {
     (this.#written ??= []).push(written);
   }
 
-  reply(request: number, outcome: Reply['outcome']): void {
+  reply(request: number, outcome: ReplicaReply['outcome']): void {
     this.#replies.push({ request, outcome });
   }
 
   note(level: Note['level'], event: string, message: string, fields?: Note['fields']): void {
-    this.#notes.push({ level, event, message, ...(fields ? { fields } : {}) });
+    this.#logEvents.push({ level, event, message, ...(fields ? { fields } : {}) });
   }
 
   /** @param more what else has changed */
-  finish(wakeAt: number, more: Pick<Batch, 'clock' | 'origin' | 'addresses'> = {}): Step {
+  finish(wakeAt: number, more: Pick<StoreBatch, 'clock' | 'origin' | 'addresses'> = {}): Step {
     return {
       persist: this.#batch(more),
       sends: this.#sends,
@@ -310,15 +311,22 @@ export class Turn {
       written: this.#written,
       changes: this.changes,
       deliveries: this.#deliveries,
-      notes: this.#notes,
+      logEvents: this.#logEvents,
       flushMark: this.#flushMark,
       wakeAt,
     };
   }
 
-  #batch(more: Pick<Batch, 'clock' | 'origin' | 'addresses'>): Batch | undefined {
+  #batch(more: Pick<StoreBatch, 'clock' | 'origin' | 'addresses'>): StoreBatch | undefined {
     const puts = this.#puts;
-    const changed = [puts, this.#vectors, this.#floors, this.#dropped, this.#members, this.#ledgers];
+    const changed = [
+      puts,
+      this.#vectors,
+      this.#gcWatermarks,
+      this.#dropped,
+      this.#members,
+      this.#raftLogChanges,
+    ];
     const isIdle = changed.every((part) => part === undefined);
     if (isIdle && (more.clock ?? more.origin ?? more.addresses) === undefined) return undefined;
     const members = [...(this.#members ?? [])];
@@ -331,23 +339,23 @@ export class Turn {
       },
       frames: isWhole ? this.#frames : undefined,
       areNew: isWhole && this.#replaced === 0,
-      vectors: rowsOf(this.#vectors, (bucket) => bucket.vector),
-      floors: rowsOf(this.#floors, (bucket) => bucket.floor),
+      vectors: buildRows(this.#vectors, (bucket) => bucket.vector),
+      gcWatermarks: buildRows(this.#gcWatermarks, (bucket) => bucket.floor),
       dropped: [...(this.#dropped ?? [])].map(({ name, droppedUpTo }) => ({
         bucket: name,
         upTo: droppedUpTo,
       })),
       members: members.flatMap(([, record]) => record ?? []),
-      forgotten: members.flatMap(([peer, record]) => (record ? [] : [peer])),
+      removedMembers: members.flatMap(([peer, record]) => (record ? [] : [peer])),
       clock: more.clock,
       origin: more.origin,
       addresses: more.addresses,
-      ledgers: this.#ledgers,
+      raftLogChanges: this.#raftLogChanges,
     };
   }
 }
 
-function count(bucket: Bucket, entry: Entry, by: 1 | -1): void {
+function countEntry(bucket: Bucket, entry: Entry, by: 1 | -1): void {
   if (isLive(entry)) {
     if (by > 0) bucket.sums.add(entry);
     else bucket.sums.remove(entry);
@@ -357,14 +365,14 @@ function count(bucket: Bucket, entry: Entry, by: 1 | -1): void {
   }
 }
 
-function noteOrigin(changed: Map<Bucket, Set<OriginId>>, bucket: Bucket, origin: OriginId): void {
+function markChanged(changed: Map<Bucket, Set<OriginId>>, bucket: Bucket, origin: OriginId): void {
   getOrMake(changed, bucket, () => new Set()).add(origin);
 }
 
-const rowsOf = (
+const buildRows = (
   changed: ReadonlyMap<Bucket, ReadonlySet<OriginId>> | undefined,
-  vectorOf: (bucket: Bucket) => VersionVector,
+  getVector: (bucket: Bucket) => VersionVector,
 ): VectorRow[] =>
   [...(changed ?? [])].flatMap(([bucket, origins]) =>
-    [...origins].map((origin) => ({ bucket: bucket.name, origin, intervals: vectorOf(bucket).get(origin) })),
+    [...origins].map((origin) => ({ bucket: bucket.name, origin, intervals: getVector(bucket).get(origin) })),
   );

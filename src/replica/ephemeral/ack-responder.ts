@@ -6,53 +6,53 @@ import type { Core } from '../core/core.js';
 import type { Turn } from '../core/turn.js';
 
 /** What may be asked at a time, of all askers together: an asker counts as one more. */
-const MOST_ASKED = 2 ** 16;
+const MAX_REQUESTED_ROWS = 2 ** 16;
 /** For so long at most, milliseconds: who still waits asks again. */
-const LONGEST_MS = 10_000;
+const MAX_REQUEST_TTL_MS = 10_000;
 /** In a crowd all answers come to one peer over few links: together so many in a millisecond. */
-const ANSWERS_PER_MS = 2;
+const ACKS_PER_MS = 2;
 
 /** Writes of one origin, from one on. */
 interface Row {
   readonly about: AckRequest['writes'][number];
   /** All that was covered when it was last looked at; `undefined` until the first response. */
   seen: Intervals | undefined;
-  told: Intervals;
+  acked: Intervals;
 }
 
-interface Asker {
+interface Requester {
   readonly rows: readonly Row[];
   readonly until: number;
-  restsUntil: number;
+  throttledUntil: number;
 }
 
-interface Finding {
+interface PendingAck {
   readonly to: SessionId;
   readonly row: Row;
-  readonly kept: Intervals;
+  readonly seqs: Intervals;
 }
 
 /** Tells whoever has asked which of their writes are on our disk, as they get there. */
-export class Witness {
+export class AckResponder {
   readonly #core: Core;
-  readonly #tell: (turn: Turn, holds: AckResponse) => void;
-  readonly #askers = new Map<SessionId, Asker>();
-  #asked = 0;
+  readonly #send: (turn: Turn, holds: AckResponse) => void;
+  readonly #requesters = new Map<SessionId, Requester>();
+  #rowCount = 0;
   /** What is told once it is on the disk. */
   #flushing:
-    | { readonly mark: number; readonly vectorRollbacks: number; readonly found: readonly Finding[] }
+    | { readonly mark: number; readonly vectorRollbacks: number; readonly found: readonly PendingAck[] }
     | undefined;
   /** When somebody who rests has news. */
   nextAt = Infinity;
 
-  constructor(core: Core, tell: (turn: Turn, holds: AckResponse) => void) {
+  constructor(core: Core, send: (turn: Turn, holds: AckResponse) => void) {
     this.#core = core;
-    this.#tell = tell;
-    core.tables.register('quorum_questions', MOST_ASKED, () => this.#asked);
+    this.#send = send;
+    core.tables.register('quorum_questions', MAX_REQUESTED_ROWS, () => this.#rowCount);
   }
 
   /** Takes the place of what the same peer has asked before. Who keeps nothing on a disk never answers. */
-  asked(
+  onRequest(
     { now }: Turn,
     { sender, writes, patienceMs }: Pick<AckRequest, 'sender' | 'writes' | 'patienceMs'>,
   ): void {
@@ -60,48 +60,48 @@ export class Witness {
     this.#forget(sender);
     const rows = writes
       .filter(({ bucket }) => this.#core.buckets.has(bucket))
-      .map((about) => ({ about, seen: undefined, told: NO_INTERVALS }));
-    if (this.#asked + 1 + rows.length > MOST_ASKED) return;
-    this.#asked += 1 + rows.length;
-    const until = now + Math.min(patienceMs, LONGEST_MS);
-    this.#askers.set(sender, { rows, until, restsUntil: now });
+      .map((about) => ({ about, seen: undefined, acked: NO_INTERVALS }));
+    if (this.#rowCount + 1 + rows.length > MAX_REQUESTED_ROWS) return;
+    this.#rowCount += 1 + rows.length;
+    const until = now + Math.min(patienceMs, MAX_REQUEST_TTL_MS);
+    this.#requesters.set(sender, { rows, until, throttledUntil: now });
   }
 
   #forget(sender: SessionId): void {
-    const former = this.#askers.get(sender);
-    if (former && this.#askers.delete(sender)) this.#asked -= 1 + former.rows.length;
+    const former = this.#requesters.get(sender);
+    if (former && this.#requesters.delete(sender)) this.#rowCount -= 1 + former.rows.length;
   }
 
   /** What has come in this turn may be all that was missing. */
   end(turn: Turn): void {
-    if (this.#askers.size === 0 || this.#flushing) return;
+    if (this.#requesters.size === 0 || this.#flushing) return;
     this.nextAt = Infinity;
-    const found: Finding[] = [];
-    for (const [to, asker] of this.#askers) {
-      if (asker.until <= turn.now) this.#forget(to);
-      else if (asker.restsUntil <= turn.now) this.#look(turn, to, asker, found);
-      else if (asker.rows.some((row) => this.#covered(row) !== row.seen))
-        this.nextAt = Math.min(this.nextAt, asker.restsUntil);
+    const found: PendingAck[] = [];
+    for (const [to, requester] of this.#requesters) {
+      if (requester.until <= turn.now) this.#forget(to);
+      else if (requester.throttledUntil <= turn.now) this.#collectAcks(turn, to, requester, found);
+      else if (requester.rows.some((row) => this.#covered(row) !== row.seen))
+        this.nextAt = Math.min(this.nextAt, requester.throttledUntil);
     }
     if (found.length === 0) return;
     const { vectorRollbacks } = this.#core.counters;
     this.#flushing = { mark: turn.requestFlush(this.#core), vectorRollbacks, found };
   }
 
-  #look({ now }: Turn, to: SessionId, asker: Asker, found: Finding[]): void {
+  #collectAcks({ now }: Turn, to: SessionId, requester: Requester, found: PendingAck[]): void {
     const before = found.length;
-    for (const row of asker.rows) {
+    for (const row of requester.rows) {
       const covered = this.#covered(row);
       if (covered === row.seen) continue;
       // The first response is sent even if it is empty: a write that changed nothing waits for it.
       const isFirst = row.seen === undefined;
       row.seen = covered;
-      const kept = subtract(atLeast(covered, row.about.from), row.told);
-      if (isFirst || kept.length > 0) found.push({ to, row, kept });
+      const seqs = subtract(atLeast(covered, row.about.from), row.acked);
+      if (isFirst || seqs.length > 0) found.push({ to, row, seqs });
     }
-    const isFar = this.#core.isCrowded && to !== this.#core.self.session;
+    const isFar = this.#core.isPartialView && to !== this.#core.self.session;
     if (found.length > before && isFar)
-      asker.restsUntil = now + this.#core.members.counted().length / ANSWERS_PER_MS;
+      requester.throttledUntil = now + this.#core.members.counted().length / ACKS_PER_MS;
   }
 
   /** The same list as long as nothing has changed. */
@@ -114,16 +114,16 @@ export class Witness {
     if (flushed?.mark !== mark) return;
     this.#flushing = undefined;
     // Where an origin was used twice, what is covered again by now need not be on the disk.
-    const isSound = flushed.vectorRollbacks === this.#core.counters.vectorRollbacks;
-    for (const { to, row, kept } of flushed.found) {
-      if (!isSound) {
+    const isValid = flushed.vectorRollbacks === this.#core.counters.vectorRollbacks;
+    for (const { to, row, seqs } of flushed.found) {
+      if (!isValid) {
         row.seen = undefined;
         continue;
       }
-      row.told = union(row.told, kept);
+      row.acked = union(row.acked, seqs);
       const { bucket, origin } = row.about;
-      const buckets = [[bucket, new VersionVector([[origin, kept]])]] as const;
-      this.#tell(turn, { type: 'ackResponse', to, peer: this.#core.self.peer, buckets });
+      const buckets = [[bucket, new VersionVector([[origin, seqs]])]] as const;
+      this.#send(turn, { type: 'ackResponse', to, peer: this.#core.self.peer, buckets });
     }
   }
 }

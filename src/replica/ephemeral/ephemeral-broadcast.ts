@@ -2,28 +2,28 @@ import type { SessionId } from '../../model/base/ids.js';
 import { add, has, type Intervals, NO_INTERVALS } from '../../model/vector/intervals.js';
 import { encodeMessage } from '../../protocol/codec.js';
 import { MAX_HOPS } from '../../protocol/limits.js';
-import { hasPushRoom, type Link } from '../../protocol/link.js';
-import type { Message, Wave } from '../../protocol/messages.js';
+import { canPush, type Link } from '../../protocol/link.js';
+import type { Message, EphemeralHeader } from '../../protocol/messages.js';
 import { activeLinks, type Core } from '../core/core.js';
-import { isMesh } from '../core/mesh.js';
+import { isFullMesh } from '../core/mesh.js';
 import type { Handlers, Listeners, Part } from '../core/part.js';
-import { spend } from '../core/quotas.js';
+import { trySpend } from '../core/quotas.js';
 import type { Turn } from '../core/turn.js';
 
 /**
  * Senders that are remembered. Nobody is forgotten while something that they sent may be under way, or it would be news once more, and go round for
  * ever: where there is no room for another one it is not heard.
  */
-const MOST_SENDERS = 4_096;
-const REMEMBERED_MS = 60_000;
+const MAX_TRACKED_SENDERS = 4_096;
+const SENDER_TTL_MS = 60_000;
 /** Gaps in what was heard of one sender: what lies below the latest ones counts as heard. */
-const MOST_GAPS = 64;
+const MAX_GAPS = 64;
 /** So often one neighbour is told what was heard, while there is anything to hear, milliseconds. */
 const COMPARE_MS = 500;
 /** Who has sent nothing for so long is not compared any more. */
 const QUIET_MS = 5_000;
 /** Senders in one comparison. */
-const MOST_COMPARED = 256;
+const MAX_COMPARED = 256;
 
 /** What was heard of one run of a peer, and the place here of the tree that its messages go down. */
 interface Sender {
@@ -36,19 +36,19 @@ interface Sender {
   parent: Link | undefined;
   level: number;
   /** Links that were told to send none of them. */
-  readonly refused: Set<Link>;
+  readonly pruned: Set<Link>;
   /** What the other sides of links have said: whether they want them. */
   readonly wanted: Map<Link, boolean>;
 }
 
-const newSender = (at: number): Sender => ({
+const createSender = (at: number): Sender => ({
   numbers: NO_INTERVALS,
   last: 0,
   settled: 0,
   at,
   parent: undefined,
   level: Infinity,
-  refused: new Set(),
+  pruned: new Set(),
   wanted: new Map(),
 });
 
@@ -57,7 +57,7 @@ const newSender = (at: number): Sender => ({
  * is shorter, and is sent no more over the other. As a parent is always nearer to the sender than its child, no part of the tree ever hangs
  * on itself. What is lost is lost; but who is told that a neighbour has heard more is sent what that one hears from then on.
  */
-export class Waves implements Part {
+export class EphemeralBroadcast implements Part {
   readonly name = 'waves';
   readonly #core: Core;
   readonly #senders = new Map<SessionId, Sender>();
@@ -82,48 +82,48 @@ export class Waves implements Part {
         for (const id of senders) this.#senders.get(id)?.wanted.set(link, wanted);
       },
     };
-    this.on = { unlinked: (turn, { link }) => this.#lost(turn, link) };
-    core.tables.register('message_senders', MOST_SENDERS, () => this.#senders.size);
+    this.on = { unlinked: (turn, { link }) => this.#onLinkDown(turn, link) };
+    core.tables.register('message_senders', MAX_TRACKED_SENDERS, () => this.#senders.size);
   }
 
   /** `undefined`: there is no room for another one. */
   #get(turn: Turn, id: SessionId): Sender | undefined {
     let sender = this.#senders.get(id);
     if (sender) return sender;
-    if (this.#senders.size >= MOST_SENDERS) this.#forgetQuiet(turn);
-    if (this.#senders.size >= MOST_SENDERS) return undefined;
-    this.#senders.set(id, (sender = newSender(turn.now)));
+    if (this.#senders.size >= MAX_TRACKED_SENDERS) this.#forgetQuiet(turn);
+    if (this.#senders.size >= MAX_TRACKED_SENDERS) return undefined;
+    this.#senders.set(id, (sender = createSender(turn.now)));
     return sender;
   }
 
   #forgetQuiet({ now }: Turn): void {
     if (now < this.#forgetAt) return;
     this.#forgetAt = now + COMPARE_MS;
-    for (const [id, { at }] of this.#senders) if (now - at > REMEMBERED_MS) this.#senders.delete(id);
+    for (const [id, { at }] of this.#senders) if (now - at > SENDER_TTL_MS) this.#senders.delete(id);
   }
 
   /** Names the next one that we send. */
-  next(): Wave {
+  next(): EphemeralHeader {
     const { peer, session } = this.#core.self;
     return { peer, sender: session, n: ++this.#sent, hops: 1 };
   }
 
   /** @returns whether it is heard for the first time */
-  isNews(turn: Turn, link: Link, { sender: id, n, hops }: Wave): boolean {
+  accept(turn: Turn, link: Link, { sender: id, n, hops }: EphemeralHeader): boolean {
     if (id === this.#core.self.session) return false;
     const sender = this.#get(turn, id);
     if (!sender) return false;
-    const isNews = !has(sender.numbers, n);
+    const accept = !has(sender.numbers, n);
     if (hops < sender.level || sender.parent?.closing !== false) {
       const former = sender.parent;
       [sender.parent, sender.level] = [link, hops];
       // What it was told last may still be on its way.
-      if (sender.refused.has(link)) this.#follow(turn, link, [id], true);
-      if (former && former !== link) this.#refuse(turn, former, id, sender);
-    } else if (!isNews && link !== sender.parent) this.#refuse(turn, link, id, sender);
-    if (!isNews) return false;
+      if (sender.pruned.has(link)) this.#follow(turn, link, [id], true);
+      if (former && former !== link) this.#prune(turn, former, id, sender);
+    } else if (!accept && link !== sender.parent) this.#prune(turn, link, id, sender);
+    if (!accept) return false;
     sender.numbers = add(sender.numbers, n, n);
-    if (sender.numbers.length > 2 * MOST_GAPS) sender.numbers = [1, ...sender.numbers.slice(3)];
+    if (sender.numbers.length > 2 * MAX_GAPS) sender.numbers = [1, ...sender.numbers.slice(3)];
     sender.last = Math.max(sender.last, n);
     sender.at = turn.now;
     this.#compareAt = Math.min(this.#compareAt, turn.now + COMPARE_MS);
@@ -131,50 +131,50 @@ export class Waves implements Part {
   }
 
   /** Once: what is under way comes all the same. */
-  #refuse(turn: Turn, link: Link, id: SessionId, { refused }: Sender): void {
-    if (refused.has(link)) return;
-    refused.add(link);
+  #prune(turn: Turn, link: Link, id: SessionId, { pruned }: Sender): void {
+    if (pruned.has(link)) return;
+    pruned.add(link);
     turn.send(link, { type: 'subscribeSender', senders: [id], wanted: false });
   }
 
   #follow(turn: Turn, link: Link, senders: readonly SessionId[], wanted: true): void {
     if (senders.length === 0) return;
-    for (const id of senders) this.#senders.get(id)?.refused.delete(link);
+    for (const id of senders) this.#senders.get(id)?.pruned.delete(link);
     turn.send(link, { type: 'subscribeSender', senders, wanted });
   }
 
   /** What came over it is to come from all others, until it is known who is nearest. */
-  #lost(turn: Turn, link: Link): void {
+  #onLinkDown(turn: Turn, link: Link): void {
     const orphans: SessionId[] = [];
     for (const [id, sender] of this.#senders) {
       sender.wanted.delete(link);
-      sender.refused.delete(link);
+      sender.pruned.delete(link);
       if (sender.parent !== link) continue;
       [sender.parent, sender.level] = [undefined, Infinity];
-      if (turn.now - sender.at <= QUIET_MS && orphans.length < MOST_COMPARED) orphans.push(id);
+      if (turn.now - sender.at <= QUIET_MS && orphans.length < MAX_COMPARED) orphans.push(id);
     }
     for (const other of activeLinks(this.#core)) this.#follow(turn, other, orphans, true);
   }
 
   /** Passes a message on, or sends one of ours. @param from over which link it came */
-  spread(turn: Turn, message: Extract<Message, Wave>, from?: Link): void {
+  forward(turn: Turn, message: Extract<Message, EphemeralHeader>, from?: Link): void {
     const wanted = this.#get(turn, message.sender)?.wanted;
     // Where all are linked to each other everybody gets it from the sender.
-    const isForAll = !from || message.hops > 1 || this.#core.isCrowded || !isMesh(this.#core);
+    const isForAll = !from || message.hops > 1 || this.#core.isPartialView || !isFullMesh(this.#core);
     const hops = message.hops + (from ? 1 : 0);
     if (hops > MAX_HOPS) return;
     let bytes: Uint8Array | undefined;
     for (const link of activeLinks(this.#core)) {
-      if (link === from || !(wanted?.get(link) ?? isForAll) || !hasPushRoom(link)) continue;
-      if (from && message.type === 'ackRequest' && !spend(link.quotas.relayed, turn.now, 1)) continue;
+      if (link === from || !(wanted?.get(link) ?? isForAll) || !canPush(link)) continue;
+      if (from && message.type === 'ackRequest' && !trySpend(link.quotas.relayed, turn.now, 1)) continue;
       turn.sendBytes(link, (bytes ??= encodeMessage({ ...message, hops })));
     }
   }
 
   /** Answers whoever sends messages to everybody, over the way that they come. */
   sendBack(turn: Turn, to: SessionId, answer: Message): void {
-    const way = this.#senders.get(to)?.parent;
-    if (way && !way.closing && spend(way.quotas.relayed, turn.now, 1)) turn.send(way, answer);
+    const route = this.#senders.get(to)?.parent;
+    if (route && !route.closing && trySpend(route.quotas.relayed, turn.now, 1)) turn.send(route, answer);
   }
 
   /** One neighbour after the other is told up to where we had heard each sender at the last comparison. */
@@ -183,15 +183,15 @@ export class Waves implements Part {
     const links = activeLinks(this.#core);
     const link = links[this.#turn++ % Math.max(1, links.length)];
     const senders: [SessionId, number][] = [];
-    let isLoud = false;
+    let isActive = false;
     for (const [id, sender] of this.#senders) {
       if (turn.now - sender.at > QUIET_MS || sender.last === 0) continue;
-      isLoud = true;
-      if (sender.settled > 0 && senders.length < MOST_COMPARED) senders.push([id, sender.settled]);
+      isActive = true;
+      if (sender.settled > 0 && senders.length < MAX_COMPARED) senders.push([id, sender.settled]);
       sender.settled = sender.last;
     }
     if (link && senders.length > 0) turn.send(link, { type: 'seenSeqs', senders });
-    this.#compareAt = isLoud ? turn.now + COMPARE_MS : Infinity;
+    this.#compareAt = isActive ? turn.now + COMPARE_MS : Infinity;
   }
 
   nextWakeAt(): number {

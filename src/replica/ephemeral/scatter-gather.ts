@@ -5,11 +5,11 @@ import type { LinkId, SessionId } from '../../model/base/ids.js';
 import { RecentMap } from '../../model/base/lru-map.js';
 import { encodeMessage } from '../../protocol/codec.js';
 import { MAX_HOPS, MAX_MEMBERS, MAX_SUMMARY_BYTES } from '../../protocol/limits.js';
-import { hasPushRoom, type Link } from '../../protocol/link.js';
+import { canPush, type Link } from '../../protocol/link.js';
 import type { StatusResponse, StatusRequest } from '../../protocol/messages.js';
 import { activeLinks, type Core } from '../core/core.js';
 import type { Handlers, Inputs, Part } from '../core/part.js';
-import { spend } from '../core/quotas.js';
+import { trySpend } from '../core/quotas.js';
 import type { Turn } from '../core/turn.js';
 
 /** New status requests that are taken from one link: more than where somebody looks at each peer of a cluster. */
@@ -23,11 +23,13 @@ export class ScatterGather implements Part {
   readonly name = 'scatter-gather';
   readonly #core: Core;
   /** The last round of each who has asked, and where it came from. */
-  readonly #askers = new RecentMap<SessionId, { readonly round: number; readonly from: LinkId }>(MAX_MEMBERS);
-  readonly #allowances = new WeakMap<Link, Allowance>();
+  readonly #requesters = new RecentMap<SessionId, { readonly round: number; readonly from: LinkId }>(
+    MAX_MEMBERS,
+  );
+  readonly #budgets = new WeakMap<Link, Allowance>();
 
   readonly handlers: Handlers = {
-    statusRequest: (turn, link, request) => this.#asked(turn, link, request),
+    statusRequest: (turn, link, request) => this.#onQuery(turn, link, request),
     statusResponse: (turn, _link, response) =>
       response.to === this.#core.self.session ? turn.deliver(response) : this.#sendBack(turn, response),
   };
@@ -47,12 +49,12 @@ export class ScatterGather implements Part {
     this.#core = core;
   }
 
-  #asked(turn: Turn, link: Link, request: StatusRequest): void {
+  #onQuery(turn: Turn, link: Link, request: StatusRequest): void {
     const { sender, round, hops } = request;
-    if (sender === this.#core.self.session || round <= (this.#askers.get(sender)?.round ?? 0)) return;
-    const allowance = getOrMake(this.#allowances, link, () => new Allowance(turn.now, REQUEST_RATE));
-    if (!spend(allowance, turn.now, 1)) return;
-    this.#askers.set(sender, { round, from: link.id });
+    if (sender === this.#core.self.session || round <= (this.#requesters.get(sender)?.round ?? 0)) return;
+    const budget = getOrMake(this.#budgets, link, () => new Allowance(turn.now, REQUEST_RATE));
+    if (!trySpend(budget, turn.now, 1)) return;
+    this.#requesters.set(sender, { round, from: link.id });
     turn.deliver(request);
     if (hops < MAX_HOPS) this.#flood(turn, { ...request, hops: hops + 1 }, link);
   }
@@ -60,14 +62,15 @@ export class ScatterGather implements Part {
   #flood(turn: Turn, request: StatusRequest, from?: Link): void {
     const bytes = encodeMessage(request);
     for (const link of activeLinks(this.#core))
-      if (link !== from && takes(link, turn)) turn.sendBytes(link, bytes);
+      if (link !== from && canRelay(link, turn)) turn.sendBytes(link, bytes);
   }
 
   #sendBack(turn: Turn, response: StatusResponse): void {
-    const asker = this.#askers.get(response.to);
-    const way = asker?.round === response.round ? this.#core.links.get(asker.from) : undefined;
-    if (way && takes(way, turn)) turn.send(way, response);
+    const requester = this.#requesters.get(response.to);
+    const route = requester?.round === response.round ? this.#core.links.get(requester.from) : undefined;
+    if (route && canRelay(route, turn)) turn.send(route, response);
   }
 }
 
-const takes = (link: Link, { now }: Turn): boolean => hasPushRoom(link) && spend(link.quotas.relayed, now, 1);
+const canRelay = (link: Link, { now }: Turn): boolean =>
+  canPush(link) && trySpend(link.quotas.relayed, now, 1);

@@ -3,19 +3,19 @@ import type { OriginId } from '../../model/base/ids.js';
 import { nextStamp, type Stamp, STAMP_ZERO, stampMillis } from '../../model/timestamp.js';
 import {
   isEvicted,
-  lastOf,
-  latest,
+  getLatestStamp,
+  maxStamp,
   type MemberRecord,
-  NO_WORDS,
-  wordsOf,
+  NO_STATUS_STAMPS,
+  pickStatusStamps,
 } from '../../protocol/member-records.js';
 import { Complaints } from '../core/log-throttle.js';
 import type { Bucket } from '../core/bucket.js';
 import type { Core } from '../core/core.js';
-import { MAX_RECORD_INTERVALS, weightOf } from './limits.js';
+import { MAX_RECORD_INTERVALS, countIntervals } from './limits.js';
 import { ANNOUNCEMENTS_BEFORE_EVICTION, type Members } from './members.js';
-import type { Roster } from './membership-sync.js';
-import { spend } from '../core/quotas.js';
+import type { MembershipSync } from './membership-sync.js';
+import { trySpend } from '../core/quotas.js';
 import type { Turn } from '../core/turn.js';
 
 /** Rough bytes of a record without vectors, and of an interval in one that comes with others, which name the same origins. */
@@ -24,7 +24,7 @@ const [RECORD_BYTES, INTERVAL_BYTES] = [120, 8];
  * Bytes a second of announcements that a peer gets to hear of all members together, about: where there are so many or so
  * large ones that it would be more, each announces itself more rarely.
  */
-const HEARD_PER_SECOND = 16 * 2 ** 10;
+const CLUSTER_BYTES_PER_SECOND = 16 * 2 ** 10;
 /**
  * Who is said to be down, or to have said what it has not, answers at once; should that go on, as rarely as it announces
  * itself otherwise: who is slandered does not flood the cluster.
@@ -38,22 +38,22 @@ const MAX_OWN_ORIGINS = 8;
  * Tells the cluster what of our data is on the disk (rule 10): from then on tombstones no longer wait for us. Only for
  * peers with a durable store, and always of a state that was flushed before.
  */
-export class Announcer {
+export class DurableWatermarkPublisher {
   readonly #core: Core;
   readonly #members: Members;
-  readonly #roster: Roster;
-  readonly #complaints = new Complaints();
-  #lookAt = 0;
+  readonly #roster: MembershipSync;
+  readonly #logThrottle = new Complaints();
+  #checkAt = 0;
   /** When the last announcement was begun. */
   #begunAt = -Infinity;
   /** It is due although nothing has changed: others say of us what is wrong. */
-  #isContradicted = false;
+  #mustRefute = false;
   readonly #refutations = new Allowance(0, REFUTATIONS);
   /** What is announced once it is on the disk. */
   #flushing:
     (Pick<MemberRecord, 'vectors'> & { readonly mark: number; readonly vectorRollbacks: number }) | undefined;
 
-  constructor(core: Core, members: Members, roster: Roster) {
+  constructor(core: Core, members: Members, roster: MembershipSync) {
     this.#core = core;
     this.#members = members;
     this.#roster = roster;
@@ -61,10 +61,10 @@ export class Announcer {
 
   wake(turn: Turn): void {
     if (this.#flushing || turn.now < this.nextWakeAt()) return;
-    this.#lookAt = turn.now + this.#core.options.durableWatermarkIntervalMs;
-    const isRested = turn.now - this.#begunAt >= this.pauseMs();
-    const hasNews = isRested && (this.#isContradicted || this.#hasChanged());
-    if (!hasNews && !this.#isUrgent(turn)) return;
+    this.#checkAt = turn.now + this.#core.options.durableWatermarkIntervalMs;
+    const isIntervalOver = turn.now - this.#begunAt >= this.getIntervalMs();
+    const hasUpdate = isIntervalOver && (this.#mustRefute || this.#hasChanged());
+    if (!hasUpdate && !this.#isUrgent(turn)) return;
     this.#begunAt = turn.now;
     this.#flushing = {
       mark: turn.requestFlush(this.#core),
@@ -77,7 +77,7 @@ export class Announcer {
   #isUrgent(turn: Turn): boolean {
     const { options, origin } = this.#core;
     const own = this.#members.own;
-    if (!own || isEvicted(own) || this.#members.isBeyond(own, turn.wall)) return true;
+    if (!own || isEvicted(own) || this.#members.isBeyondHorizon(own, turn.wall)) return true;
     if (own.number < this.#formerNumber(turn)) return true;
     if (own.origins[0] !== origin || own.name !== options.name || own.url !== options.url) return true;
     return turn.wall - stampMillis(own.number) >= options.evictAfterMs / ANNOUNCEMENTS_BEFORE_EVICTION;
@@ -86,28 +86,28 @@ export class Announcer {
   #hasChanged(): boolean {
     const { buckets } = this.#core;
     const announced = new Map(this.#members.own?.vectors);
-    const isNews = ({ name, vector }: Bucket): boolean => announced.get(name)?.equals(vector) !== true;
-    return announced.size !== buckets.size || [...buckets.values()].some(isNews);
+    const isChanged = ({ name, vector }: Bucket): boolean => announced.get(name)?.equals(vector) !== true;
+    return announced.size !== buckets.size || [...buckets.values()].some(isChanged);
   }
 
   /** The least time between two announcements that are not urgent, of ours and so about of any member, milliseconds. */
-  pauseMs(): number {
+  getIntervalMs(): number {
     const own = this.#members.own;
-    const bytes = own ? RECORD_BYTES + INTERVAL_BYTES * weightOf(own) : 0;
+    const bytes = own ? RECORD_BYTES + INTERVAL_BYTES * countIntervals(own) : 0;
     const ofAll = bytes * this.#members.counted().length;
-    return Math.max(this.#core.options.durableWatermarkIntervalMs, (1000 * ofAll) / HEARD_PER_SECOND);
+    return Math.max(this.#core.options.durableWatermarkIntervalMs, (1000 * ofAll) / CLUSTER_BYTES_PER_SECOND);
   }
 
   /** Others say of us what is wrong: they are to hear from ourselves soon. */
-  contradicted(now: number): void {
-    if (this.#isContradicted) return;
-    this.#isContradicted = true;
-    if (spend(this.#refutations, now, 1)) this.#hurry(now);
+  refute(now: number): void {
+    if (this.#mustRefute) return;
+    this.#mustRefute = true;
+    if (trySpend(this.#refutations, now, 1)) this.#publishSoon(now);
   }
 
-  #hurry(now: number): void {
+  #publishSoon(now: number): void {
     this.#begunAt = -Infinity;
-    this.#lookAt = now;
+    this.#checkAt = now;
   }
 
   /** All that was persisted up to the request with this mark is on the disk. */
@@ -117,26 +117,26 @@ export class Announcer {
     this.#flushing = undefined;
     if (flushed.vectorRollbacks !== this.#core.counters.vectorRollbacks) {
       // An origin was used twice: what is covered again by now need not be on the disk.
-      return this.#hurry(turn.now);
+      return this.#publishSoon(turn.now);
     }
     const own = this.#members.own;
-    const sound = own && !this.#members.isBeyond(own, turn.wall) ? own : undefined;
-    const last = latest(this.#formerNumber(turn), sound ? lastOf(sound) : STAMP_ZERO);
+    const valid = own && !this.#members.isBeyondHorizon(own, turn.wall) ? own : undefined;
+    const last = maxStamp(this.#formerNumber(turn), valid ? getLatestStamp(valid) : STAMP_ZERO);
     const record: MemberRecord = {
       peer: this.#core.self.peer,
       name: this.#core.options.name,
       url: this.#core.options.url,
       number: nextStamp(last, turn.wall),
-      origins: originsOf(this.#core.origin, own),
+      origins: listOwnOrigins(this.#core.origin, own),
       vectors: flushed.vectors,
-      ...wordsOf(sound ?? NO_WORDS),
+      ...pickStatusStamps(valid ?? NO_STATUS_STAMPS),
     };
-    if (weightOf(record) > MAX_RECORD_INTERVALS) {
+    if (countIntervals(record) > MAX_RECORD_INTERVALS) {
       const message = 'what this peer covers is too fragmented to be announced: tombstones wait for it';
-      const level = this.#complaints.level('us', 'too large', turn.now);
+      const level = this.#logThrottle.level('us', 'too large', turn.now);
       return turn.note(level, 'announcement-too-large', message);
     }
-    this.#isContradicted = false;
+    this.#mustRefute = false;
     this.#members.announce(turn, record);
     this.#roster.publish(turn, record);
   }
@@ -148,9 +148,9 @@ export class Announcer {
   }
 
   nextWakeAt(): number {
-    return this.#core.options.durable && !this.#flushing ? this.#lookAt : Infinity;
+    return this.#core.options.durable && !this.#flushing ? this.#checkAt : Infinity;
   }
 }
 
-const originsOf = (origin: OriginId, own: MemberRecord | undefined): OriginId[] =>
+const listOwnOrigins = (origin: OriginId, own: MemberRecord | undefined): OriginId[] =>
   [...new Set([origin, ...(own?.origins ?? [])])].slice(0, MAX_OWN_ORIGINS);

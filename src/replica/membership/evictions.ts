@@ -1,7 +1,7 @@
 import { RumeurError } from '../../model/base/errors.js';
 import type { PeerId } from '../../model/base/ids.js';
 import { STAMP_ZERO } from '../../model/timestamp.js';
-import { type MemberRecord, NO_WORDS } from '../../protocol/member-records.js';
+import { type MemberRecord, NO_STATUS_STAMPS } from '../../protocol/member-records.js';
 import { type Core, linkTo, peerIdOf } from '../core/core.js';
 import type { Members } from './members.js';
 import type { Turn } from '../core/turn.js';
@@ -13,7 +13,7 @@ import type { Turn } from '../core/turn.js';
  */
 export function evict(core: Core, members: Members, turn: Turn, target: string): MemberRecord {
   const peer = peerIdOf(core, target);
-  const record = peer && (members.get(peer) ?? strangerOf(core, peer));
+  const record = peer && (members.get(peer) ?? createEmptyRecord(core, peer));
   if (!record) {
     const hint = 'only who was met can be evicted; to forget an address, remove it without evicting';
     throw new RumeurError('NOT_FOUND', `no peer was ever met as '${target}'`, { hint });
@@ -22,11 +22,11 @@ export function evict(core: Core, members: Members, turn: Turn, target: string):
     const hint = 'stop it and evict it at another one';
     throw new RumeurError('ARGUMENT_INVALID', 'a peer cannot evict itself', { hint });
   }
-  return members.decide(turn, record, 'barredAt');
+  return members.setBanStamp(turn, record, 'barredAt');
 }
 
 /** A peer without a durable store announces nothing, and yet may be evicted. */
-function strangerOf(core: Core, peer: PeerId): MemberRecord | undefined {
+function createEmptyRecord(core: Core, peer: PeerId): MemberRecord | undefined {
   const known = [...core.addresses.active()].find(({ record }) => record.id === peer)?.record;
   const hello = linkTo(core, peer)?.hello;
   if (!known && !hello) return undefined;
@@ -37,6 +37,6 @@ function strangerOf(core: Core, peer: PeerId): MemberRecord | undefined {
     number: STAMP_ZERO,
     origins: [],
     vectors: [],
-    ...NO_WORDS,
+    ...NO_STATUS_STAMPS,
   };
 }

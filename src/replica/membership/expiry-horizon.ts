@@ -1,5 +1,5 @@
 import { MAX_RETENTION_MS, MIN_RETENTION_MS } from '../../model/ttl.js';
-import { clockOffset, clocksOfOthers, type Times } from '../core/clock-offset.js';
+import { clockOffset, listClockOffsets, type ClockReading } from '../core/clock-offset.js';
 import type { Core } from '../core/core.js';
 
 /**
@@ -21,7 +21,7 @@ export class ExpiryHorizon {
   }
 
   /** Records the clocks. Call it regularly, so that a forward jump of the wall clock is noticed. */
-  observe({ now, wall }: Times): void {
+  observe({ now, wall }: ClockReading): void {
     const gap = wall - now;
     if (gap <= this.#baseline.gap || now - this.#baseline.seenAt > MAX_RETENTION_MS)
       this.#baseline = { gap, seenAt: now };
@@ -31,11 +31,11 @@ export class ExpiryHorizon {
    * Returns the time up to which expired values may be collected, in milliseconds since 1970.
    * @param hasOtherMembers whether other peers exist whose clocks could contradict ours
    */
-  read(times: Times, hasOtherMembers: boolean): number {
+  read(times: ClockReading, hasOtherMembers: boolean): number {
     const offset = clockOffset(this.#core, times);
     if (Math.abs(offset) > this.#core.options.maxClockDriftMs) return -Infinity;
     const latest = times.wall + offset - MAX_RETENTION_MS;
-    const leads = clocksOfOthers(this.#core, times);
+    const leads = listClockOffsets(this.#core, times);
     if (leads.length === 0 && hasOtherMembers) return latest;
     const slowest = Math.min(times.wall + Math.min(0, ...leads), times.now + this.#baseline.gap);
     return Math.max(latest, slowest - MIN_RETENTION_MS);

@@ -1,43 +1,43 @@
 import type { BucketName, PeerId } from '../../model/base/ids.js';
-import { termOfHash } from '../../model/entry-hash.js';
-import { Fingerprint } from '../../model/set-hash.js';
+import { readHash128 } from '../../model/entry-hash.js';
+import { SetHash } from '../../model/set-hash.js';
 import { nextStamp, type Stamp, STAMP_ZERO, stampAt } from '../../model/timestamp.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link.js';
 import {
-  contentOf,
-  isBarred,
+  formatAnnouncement,
+  isBanned,
   isDown,
   isEvicted,
-  lastOf,
-  latest,
-  markDigest,
-  type MemberMark,
+  getLatestStamp,
+  maxStamp,
+  hashMemberVersion,
+  type MemberVersion,
   type MemberRecord,
   mergeRecord,
-  upTo,
-  withMarks,
+  clampDownStamp,
+  mergeStatusStamps,
 } from '../../protocol/member-records.js';
 import { clockOffset } from '../core/clock-offset.js';
 import { type Core, linkTo } from '../core/core.js';
-import { spend } from '../core/quotas.js';
+import { trySpend } from '../core/quotas.js';
 import {
-  bySilence,
-  largest,
+  compareByStaleness,
+  pickLargest,
   MAX_ALL_INTERVALS,
   MAX_KEPT_MEMBERS,
   MAX_RECORD_INTERVALS,
-  totalOf,
-  weightOf,
+  sumIntervals,
+  countIntervals,
 } from './limits.js';
-import { MemberNews } from './membership-log.js';
+import { MembershipLog } from './membership-log.js';
 import type { Turn } from '../core/turn.js';
 
 /** A member announces itself at least this often in the time after which it would be evicted. */
 export const ANNOUNCEMENTS_BEFORE_EVICTION = 8;
 
 /** What it weighs as a misdeed to tell of us what we have not announced: three in a row are too many. */
-const FORGERY = 34;
+const FORGERY_WEIGHT = 34;
 
 /** What the rest of the replica does about what is heard of members. */
 export interface MembersObserver {
@@ -56,36 +56,36 @@ export class Members {
   readonly #observer: MembersObserver;
   /** In the order in which they changed last. */
   readonly #records = new Map<PeerId, MemberRecord>();
-  readonly #news: MemberNews;
-  readonly #sum = new Fingerprint();
+  readonly #log: MembershipLog;
+  readonly #hash = new SetHash();
   #version = 0;
-  #weight = 0;
+  #intervalCount = 0;
   #ownUpTo: Stamp = STAMP_ZERO;
 
   /** @param stored the records that the store held when it was opened */
   constructor(core: Core, stored: readonly MemberRecord[], observer: MembersObserver) {
     this.#core = core;
     this.#observer = observer;
-    this.#news = new MemberNews(core.self.peer);
-    for (const record of stored) this.#keep(record);
+    this.#log = new MembershipLog(core.self.peer);
+    for (const record of stored) this.#store(record);
     core.tables.register('members', MAX_KEPT_MEMBERS, () => this.size);
-    core.tables.register('member_intervals', MAX_ALL_INTERVALS, () => this.#weight);
+    core.tables.register('member_intervals', MAX_ALL_INTERVALS, () => this.#intervalCount);
   }
 
-  #keep(record: MemberRecord): void {
+  #store(record: MemberRecord): void {
     this.#drop(this.#records.get(record.peer));
     this.#records.set(record.peer, record);
     this.#version++;
-    this.#sum.add(termOfHash(markDigest(record)));
-    this.#weight += weightOf(record);
-    if (record.peer === this.#core.self.peer) this.#ownUpTo = latest(this.#ownUpTo, lastOf(record));
+    this.#hash.add(readHash128(hashMemberVersion(record)));
+    this.#intervalCount += countIntervals(record);
+    if (record.peer === this.#core.self.peer) this.#ownUpTo = maxStamp(this.#ownUpTo, getLatestStamp(record));
   }
 
   #drop(record: MemberRecord | undefined): void {
     if (!record) return;
     this.#records.delete(record.peer);
-    this.#sum.remove(termOfHash(markDigest(record)));
-    this.#weight -= weightOf(record);
+    this.#hash.remove(readHash128(hashMemberVersion(record)));
+    this.#intervalCount -= countIntervals(record);
   }
 
   /** Rises whenever a record changes. */
@@ -143,12 +143,12 @@ export class Members {
 
   /** The sum of the digests of all marks: equal when two peers have heard the same of the same members. */
   hash(): Uint8Array {
-    return this.#sum.toBytes();
+    return this.#hash.toBytes();
   }
 
   /** Our own announcement. Its number is greater than any that was seen and is not from the future. */
   announce(turn: Turn, record: MemberRecord): void {
-    this.#keep(record);
+    this.#store(record);
     turn.putMember(record);
   }
 
@@ -158,19 +158,19 @@ export class Members {
   }
 
   /** Somebody decides for all about a peer, which need not be a member yet: it is kept out, or let in again. */
-  decide(turn: Turn, record: MemberRecord, word: 'barredAt' | 'readmittedAt'): MemberRecord {
+  setBanStamp(turn: Turn, record: MemberRecord, field: 'barredAt' | 'readmittedAt'): MemberRecord {
     const at = nextStamp(
-      latest(record.barredAt, record.readmittedAt),
+      maxStamp(record.barredAt, record.readmittedAt),
       turn.wall + clockOffset(this.#core, turn),
     );
-    const decided = { ...record, [word]: at };
+    const decided = { ...record, [field]: at };
     this.#replace(turn, this.#records.get(record.peer), decided);
     return decided;
   }
 
   isBarred(peer: PeerId): boolean {
     const record = this.#records.get(peer);
-    return record !== undefined && isBarred(record);
+    return record !== undefined && isBanned(record);
   }
 
   /**
@@ -182,7 +182,7 @@ export class Members {
     if (!record || isDown(record) || peer === this.#core.self.peer) return;
     const down = { ...record, downUpTo: record.number };
     // Whoever has found it out says so in the log, and how.
-    this.#keep(down);
+    this.#store(down);
     turn.putMember(down);
     this.#observer.markedDown(turn, down);
   }
@@ -194,64 +194,72 @@ export class Members {
   }
 
   /** What `link` says of a member that it has announced. */
-  take(turn: Turn, link: Link, told: MemberRecord): void {
-    const record = this.#core.options.held?.(told) ?? told;
+  mergeRecord(turn: Turn, link: Link, received: MemberRecord): void {
+    const record = this.#core.options.internRecord?.(received) ?? received;
     const former = this.#records.get(record.peer);
-    if (this.#isHearsay(link, record.peer) && (former || !isBarred(record)))
-      return this.mark(turn, link, record);
-    const said = this.isBeyond(record, turn.wall) ? record : upTo(record, record.number);
+    if (this.#isSecondHand(link, record.peer) && (former || !isBanned(record)))
+      return this.mergeVersion(turn, link, record);
+    const incoming = this.isBeyondHorizon(record, turn.wall) ? record : clampDownStamp(record, record.number);
     const isOurs = record.peer === this.#core.self.peer;
-    if (isOurs && !this.isBeyond(record, turn.wall)) this.#contest(turn, link, record, former);
-    const isOutdated = !former || this.isBeyond(former, turn.wall);
-    this.#take(turn, link, former, isOutdated ? said : mergeRecord(former, said));
+    if (isOurs && !this.isBeyondHorizon(record, turn.wall)) this.#checkOwnRecord(turn, link, record, former);
+    const isOutdated = !former || this.isBeyondHorizon(former, turn.wall);
+    this.#accept(turn, link, former, isOutdated ? incoming : mergeRecord(former, incoming));
   }
 
   /** What `link` says of a member without its announcement: what others decide about it. */
-  mark(turn: Turn, link: Link, mark: MemberMark): void {
+  mergeVersion(turn: Turn, link: Link, mark: MemberVersion): void {
     const former = this.#records.get(mark.peer);
     if (!former) return;
-    const raised = withMarks(former, mark);
-    const isBeyond = this.isBeyond(raised, turn.wall);
-    this.#take(turn, link, former, isBeyond ? raised : withMarks(former, upTo(mark, former.number)));
+    const raised = mergeStatusStamps(former, mark);
+    const isBeyondHorizon = this.isBeyondHorizon(raised, turn.wall);
+    this.#accept(
+      turn,
+      link,
+      former,
+      isBeyondHorizon ? raised : mergeStatusStamps(former, clampDownStamp(mark, former.number)),
+    );
   }
 
   /** Of a peer that we are linked to, only what it says itself counts, as nothing is signed. */
-  #isHearsay(link: Link, peer: PeerId): boolean {
+  #isSecondHand(link: Link, peer: PeerId): boolean {
     return (
       link.hello?.peer !== peer && peer !== this.#core.self.peer && linkTo(this.#core, peer) !== undefined
     );
   }
 
   /** What we announced before our clock lagged behind nobody has made up; but it is not what we say now. */
-  #contest(turn: Turn, link: Link, said: MemberRecord, own: MemberRecord | undefined): void {
+  #checkOwnRecord(turn: Turn, link: Link, incoming: MemberRecord, own: MemberRecord | undefined): void {
     const isForged =
-      said.number > this.#ownUpTo || (said.number === own?.number && contentOf(said) !== contentOf(own));
+      incoming.number > this.#ownUpTo ||
+      (incoming.number === own?.number && formatAnnouncement(incoming) !== formatAnnouncement(own));
     if (isForged) {
-      this.#news.forged(turn, link, said);
-      turn.suspect(link, 'an announcement of ours that we never made', FORGERY);
+      this.#log.forged(turn, link, incoming);
+      turn.reportViolation(link, 'an announcement of ours that we never made', FORGERY_WEIGHT);
     }
-    if (isForged || !own || said.number > own.number) this.#observer.contradicted(turn);
+    if (isForged || !own || incoming.number > own.number) this.#observer.contradicted(turn);
   }
 
   /** A record from the future, too large or for which there is no room is left aside, and one mark too many, for now. */
-  #take(turn: Turn, link: Link, former: MemberRecord | undefined, next: MemberRecord): void {
+  #accept(turn: Turn, link: Link, former: MemberRecord | undefined, next: MemberRecord): void {
     if (next === former) return;
     // The other side marks one more member by a later roster.
-    if (next.number === former?.number && !spend(link.quotas.marks, turn.now, 1)) return;
-    if (this.isBeyond(next, turn.wall)) return this.#news.refused(turn, link, next, 'is from the future');
-    if (weightOf(next) > MAX_RECORD_INTERVALS) return this.#news.refused(turn, link, next, 'is too large');
-    const losers = this.#losersFor(turn, former, next);
-    if (!losers) return this.#news.refused(turn, link, next, 'finds no room');
-    for (const loser of losers) this.#forget(turn, loser, next);
+    if (next.number === former?.number && !trySpend(link.quotas.marks, turn.now, 1)) return;
+    if (this.isBeyondHorizon(next, turn.wall))
+      return this.#log.refused(turn, link, next, 'is from the future');
+    if (countIntervals(next) > MAX_RECORD_INTERVALS)
+      return this.#log.refused(turn, link, next, 'is too large');
+    const victims = this.#pickVictims(turn, former, next);
+    if (!victims) return this.#log.refused(turn, link, next, 'finds no room');
+    for (const victim of victims) this.#forget(turn, victim, next);
     this.#replace(turn, former, next);
     if (next.peer === this.#core.self.peer && isDown(next)) this.#observer.contradicted(turn);
   }
 
   #replace(turn: Turn, former: MemberRecord | undefined, next: MemberRecord): void {
-    this.#keep(next);
+    this.#store(next);
     turn.putMember(next);
-    this.#news.changed(turn, former, next);
-    if (isBarred(next) && !(former && isBarred(former))) turn.tell({ kind: 'barred', peer: next.peer });
+    this.#log.changed(turn, former, next);
+    if (isBanned(next) && !(former && isBanned(former))) turn.tell({ kind: 'barred', peer: next.peer });
   }
 
   /**
@@ -260,41 +268,41 @@ export class Members {
    * all that a record may hold pushes out what it said before. For hearsay only one goes that was evicted long ago, and only
    * if the member announces itself now: so whoever makes up members cannot push out real ones.
    */
-  #losersFor(
+  #pickVictims(
     { wall }: Turn,
     former: MemberRecord | undefined,
     record: MemberRecord,
   ): readonly MemberRecord[] | undefined {
-    const growth = weightOf(record) - (former ? weightOf(former) : 0);
-    const excess = growth > 0 ? this.#weight + growth - MAX_ALL_INTERVALS : 0;
+    const growth = countIntervals(record) - (former ? countIntervals(former) : 0);
+    const excess = growth > 0 ? this.#intervalCount + growth - MAX_ALL_INTERVALS : 0;
     const isOneTooMany = !former && this.size >= MAX_KEPT_MEMBERS;
     if (!isOneTooMany && excess <= 0) return [];
     const silentSince = stampAt(wall - this.#core.options.evictAfterMs);
-    const isNeighbour = this.isFirm(record.peer);
+    const isNeighbour = this.isSelfOrLinked(record.peer);
     if (!isNeighbour && (excess > 0 || isEvicted(record) || record.number < silentSince)) return undefined;
     const others = [...this.#records.values()]
-      .filter(({ peer }) => !this.isFirm(peer))
+      .filter(({ peer }) => !this.isSelfOrLinked(peer))
       .filter((other) => isNeighbour || (isEvicted(other) && other.number < silentSince))
-      .sort(bySilence);
+      .sort(compareByStaleness);
     const silent = isOneTooMany ? others.splice(0, 1) : [];
     if (isOneTooMany && silent.length === 0) return undefined;
-    return [...silent, ...largest(others, excess - totalOf(silent))];
+    return [...silent, ...pickLargest(others, excess - sumIntervals(silent))];
   }
 
   /** Whether an announcement or a mark lies further in the future than any clock of the cluster may be ahead. */
-  isBeyond(record: MemberRecord, wall: number): boolean {
-    return this.#core.clock.isBeyond(lastOf(record), wall);
+  isBeyondHorizon(record: MemberRecord, wall: number): boolean {
+    return this.#core.clock.isBeyond(getLatestStamp(record), wall);
   }
 
   /** Ourselves and those we are linked to: nobody else takes their place. */
-  isFirm(peer: PeerId): boolean {
+  isSelfOrLinked(peer: PeerId): boolean {
     return peer === this.#core.self.peer || linkTo(this.#core, peer) !== undefined;
   }
 
-  #forget(turn: Turn, loser: MemberRecord, winner: MemberRecord): void {
-    this.#drop(loser);
+  #forget(turn: Turn, victim: MemberRecord, winner: MemberRecord): void {
+    this.#drop(victim);
     this.#version++;
-    turn.forgetMember(loser.peer);
-    this.#news.forgotten(turn, loser, winner);
+    turn.removeMember(victim.peer);
+    this.#log.forgotten(turn, victim, winner);
   }
 }

@@ -6,9 +6,9 @@ import { Complaints } from '../core/log-throttle.js';
 import type { Turn } from '../core/turn.js';
 
 /** Tells people what changes among the members. Whoever says such things again and again does not fill the log. */
-export class MemberNews {
+export class MembershipLog {
   readonly #self: PeerId;
-  readonly #complaints = new Complaints();
+  readonly #logThrottle = new Complaints();
 
   constructor(self: PeerId) {
     this.#self = self;
@@ -16,23 +16,23 @@ export class MemberNews {
 
   refused(turn: Turn, link: Link, record: MemberRecord, why: string): void {
     const from = link.hello?.peer ?? link.remote;
-    const level = this.#complaints.level(from, `member that ${why}`, turn.now);
-    const message = `what ${nameOf(link)} says of member ${record.name} ${why}`;
+    const level = this.#logThrottle.level(from, `member that ${why}`, turn.now);
+    const message = `what ${describeRemote(link)} says of member ${record.name} ${why}`;
     turn.note(level, 'member-refused', message, { peer: record.peer, from });
   }
 
-  forgotten(turn: Turn, loser: MemberRecord, winner: MemberRecord): void {
-    const message = `member ${loser.name} is forgotten to make room for ${winner.name}`;
-    turn.note('warn', 'member-forgotten', message, { peer: loser.peer });
+  forgotten(turn: Turn, victim: MemberRecord, winner: MemberRecord): void {
+    const message = `member ${victim.name} is forgotten to make room for ${winner.name}`;
+    turn.note('warn', 'member-forgotten', message, { peer: victim.peer });
   }
 
   /** An announcement of ours that we know nothing of. */
   forged(turn: Turn, link: Link, record: MemberRecord): void {
     const from = link.hello?.peer ?? link.remote;
-    const message = `${nameOf(link)} tells an announcement that this peer has not made: this store was restored from an older copy, or somebody made it up`;
+    const message = `${describeRemote(link)} tells an announcement that this peer has not made: this store was restored from an older copy, or somebody made it up`;
     const fields = { from, number: stampMillis(record.number) };
     turn.note(
-      this.#complaints.level(from, 'own record', turn.now),
+      this.#logThrottle.level(from, 'own record', turn.now),
       'unknown-own-announcement',
       message,
       fields,
@@ -40,11 +40,11 @@ export class MemberNews {
   }
 
   changed(turn: Turn, former: MemberRecord | undefined, next: MemberRecord): void {
-    const [before, after] = [former && stateOf(former), stateOf(next)];
+    const [before, after] = [former && getState(former), getState(next)];
     if (before === after || (next.peer === this.#self && after !== 'evicted')) return;
     const name = `member ${next.name}`;
     const fields = { peer: next.peer, number: stampMillis(next.number) };
-    const warn = (): 'warn' | 'debug' => this.#complaints.level(next.peer, after, turn.now);
+    const warn = (): 'warn' | 'debug' => this.#logThrottle.level(next.peer, after, turn.now);
     if (after === 'evicted')
       turn.note(warn(), 'member-evicted', `${name} was evicted: tombstones no longer wait for it`, fields);
     else if (!before)
@@ -57,7 +57,7 @@ export class MemberNews {
   }
 }
 
-const stateOf = (record: MemberRecord): 'evicted' | 'down' | 'up' =>
+const getState = (record: MemberRecord): 'evicted' | 'down' | 'up' =>
   isEvicted(record) ? 'evicted' : isDown(record) ? 'down' : 'up';
 
-const nameOf = ({ hello, remote }: Link): string => hello?.name ?? remote;
+const describeRemote = ({ hello, remote }: Link): string => hello?.name ?? remote;

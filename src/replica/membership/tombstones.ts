@@ -4,24 +4,24 @@ import { pairs } from '../../model/vector/intervals.js';
 import { endOf } from '../../model/ttl.js';
 import { type Stamp, stampAt } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
-import type { Announcer } from './durable-watermark-publisher.js';
+import type { DurableWatermarkPublisher } from './durable-watermark-publisher.js';
 import type { Bucket } from '../core/bucket.js';
 import { activeLinks, type Core } from '../core/core.js';
 import { invalidateShadowedBy } from '../state/stale-renewals.js';
 import { ExpiryHorizon } from './expiry-horizon.js';
 import type { Members } from './members.js';
-import type { Roster } from './membership-sync.js';
+import type { MembershipSync } from './membership-sync.js';
 import type { Turn } from '../core/turn.js';
 
 /** Tombstones looked at in one turn. */
-const SLICE = 1_000;
+const MAX_SCANNED_PER_TURN = 1_000;
 /** Looks for something to drop in the time between two announcements. */
-const LOOKS = 4;
+const SCANS_PER_ANNOUNCEMENT = 4;
 /** What was looked at is looked at again after this: reconciliation may have brought a tombstone back, milliseconds. */
-const SWEEP_AGAIN_MS = 60_000;
+const FULL_SCAN_MS = 60_000;
 
 /** What may go: tombstones of these dots, not above this stamp. */
-interface Consent {
+interface Collectable {
   readonly dots: VersionVector;
   readonly upTo: Stamp | undefined;
 }
@@ -33,9 +33,9 @@ interface Progress {
   /** but for these: they have to wait, until the next look. */
   readonly kept: VersionVector;
   /** Whether it was looked through before, since all of it was doubted. */
-  readonly isAgain: boolean;
+  readonly isIncremental: boolean;
   /** When all of it is doubted. */
-  readonly doubtAt: number;
+  readonly fullScanAt: number;
 }
 
 /**
@@ -43,30 +43,30 @@ interface Progress {
  * we ourselves cover all that members have announced. Else a write older than the tombstone, known to a member and not
  * yet to us, would come after the drop and stand up again. What may be missing here since is in the floor.
  */
-export class Tombstones {
+export class TombstoneCollector {
   readonly #core: Core;
   readonly #members: Members;
-  readonly #roster: Roster;
-  readonly #announcer: Announcer;
+  readonly #sync: MembershipSync;
+  readonly #publisher: DurableWatermarkPublisher;
   readonly #horizon: ExpiryHorizon;
   readonly #progress = new Map<Bucket, Progress>();
   /** Buckets that are being looked through. */
   readonly #due = new Set<Bucket>();
-  #lookAt = 0;
+  #scanAt = 0;
 
-  constructor(core: Core, members: Members, roster: Roster, announcer: Announcer) {
+  constructor(core: Core, members: Members, sync: MembershipSync, publisher: DurableWatermarkPublisher) {
     this.#core = core;
     this.#members = members;
-    this.#roster = roster;
-    this.#announcer = announcer;
+    this.#sync = sync;
+    this.#publisher = publisher;
     this.#horizon = new ExpiryHorizon(core);
   }
 
   /** The next slice. The store must show everything that the vectors cover: not in a turn with writes of its own. */
   wake(turn: Turn): void {
     this.#horizon.observe(turn);
-    if (turn.now >= this.#lookAt) {
-      this.#lookAt = turn.now + this.#announcer.pauseMs() / LOOKS;
+    if (turn.now >= this.#scanAt) {
+      this.#scanAt = turn.now + this.#publisher.getIntervalMs() / SCANS_PER_ANNOUNCEMENT;
       for (const bucket of this.#core.buckets.values())
         if (bucket.tombstones > 0 && !this.#due.has(bucket)) this.#begin(turn, bucket);
     }
@@ -78,18 +78,18 @@ export class Tombstones {
 
   nextWakeAt(now: number): number {
     if (this.#due.size > 0) return now;
-    for (const { tombstones } of this.#core.buckets.values()) if (tombstones > 0) return this.#lookAt;
+    for (const { tombstones } of this.#core.buckets.values()) if (tombstones > 0) return this.#scanAt;
     return Infinity;
   }
 
   #begin({ now }: Turn, bucket: Bucket): void {
     const former = this.#progress.get(bucket);
-    const isKnown = former !== undefined && now < former.doubtAt;
+    const isKnown = former !== undefined && now < former.fullScanAt;
     this.#progress.set(bucket, {
       seen: isKnown ? former.seen.minus(former.kept) : new VersionVector(),
       kept: new VersionVector(),
-      isAgain: isKnown,
-      doubtAt: isKnown ? former.doubtAt : now + SWEEP_AGAIN_MS,
+      isIncremental: isKnown,
+      fullScanAt: isKnown ? former.fullScanAt : now + FULL_SCAN_MS,
     });
     this.#due.add(bucket);
   }
@@ -98,11 +98,11 @@ export class Tombstones {
    * Rule 10. Where no peer has a durable store, nobody announces anything: those that we are linked to stand in, and
    * tombstones wait besides for as long as an absent member would be waited for.
    */
-  #consent(turn: Turn, bucket: Bucket): Consent | undefined {
-    if (!this.#roster.isSettled(turn.now)) return undefined;
+  #findCollectable(turn: Turn, bucket: Bucket): Collectable | undefined {
+    if (!this.#sync.isSettled(turn.now)) return undefined;
     const announced = [...this.#members.announced(bucket.name)].map(([, vector]) => vector);
     const isAlone = announced.length === 0;
-    const vectors = isAlone ? this.#linked(bucket) : announced;
+    const vectors = isAlone ? this.#listRemoteVectors(bucket) : announced;
     if (!vectors.every((vector) => vector.within(bucket.vector))) return undefined;
     return {
       dots: vectors.reduce((all, vector) => all.intersect(vector), bucket.vector.clone()),
@@ -110,7 +110,7 @@ export class Tombstones {
     };
   }
 
-  #linked(bucket: Bucket): VersionVector[] {
+  #listRemoteVectors(bucket: Bucket): VersionVector[] {
     return activeLinks(this.#core)
       .filter(({ refused }) => !refused.has(bucket.name))
       .map(({ vectors }) => vectors.get(bucket.name) ?? new VersionVector());
@@ -118,13 +118,13 @@ export class Tombstones {
 
   /** One slice of a bucket. @returns whether there may be more to do at once */
   #sweep(turn: Turn, bucket: Bucket): boolean {
-    const consent = this.#consent(turn, bucket);
+    const collectable = this.#findCollectable(turn, bucket);
     const progress = this.#progress.get(bucket);
-    if (!consent || !progress) return false;
-    let [looked, dropped, upTo] = [0, 0, bucket.droppedUpTo];
+    if (!collectable || !progress) return false;
+    let [scanned, dropped, upTo] = [0, 0, bucket.droppedUpTo];
     const expiredUpTo = this.#horizon.read(turn, this.#core.members.hasOthers || this.#core.links.size > 0);
-    for (const row of this.#candidates(bucket, progress, consent)) {
-      if (looked++ === SLICE) break;
+    for (const row of this.#candidates(bucket, progress, collectable)) {
+      if (scanned++ === MAX_SCANNED_PER_TURN) break;
       if (isIdempotencyRecordKey(row.key)) continue;
       const end = endOf(row);
       if (end < Infinity && end > expiredUpTo) continue;
@@ -142,24 +142,28 @@ export class Tombstones {
     }
     if (dropped > 0) {
       // Rule 11: the floor belongs to the transaction of the drop.
-      turn.raiseFloor(bucket, consent.dots);
+      turn.raiseFloor(bucket, collectable.dots);
       turn.setDropped(bucket, upTo);
       this.#core.counters.tombstonesDropped += dropped;
       const message = `${dropped} tombstones of bucket '${bucket.name}' are gone`;
       turn.note('debug', 'tombstones-dropped', message, { standing: bucket.tombstones });
     }
-    return looked > SLICE;
+    return scanned > MAX_SCANNED_PER_TURN;
   }
 
   /** Tombstones that were not looked at yet, by origin and seq. Those that were taken are noted. */
-  *#candidates(bucket: Bucket, { seen, kept, isAgain }: Progress, { dots, upTo }: Consent): Iterable<Entry> {
+  *#candidates(
+    bucket: Bucket,
+    { seen, kept, isIncremental }: Progress,
+    { dots, upTo }: Collectable,
+  ): Iterable<Entry> {
     for (const [origin, set] of dots.minus(seen).entries()) {
       for (const [lo, hi] of pairs(set)) {
         for (const row of this.#core.view.tombstones(bucket.name, origin, lo, hi)) {
           if (upTo !== undefined && row.stamp > upTo && endOf(row) === Infinity) {
             kept.add(origin, row.seq, hi);
             // Stamps rise with seq: what follows is too young as well, but for values that end. Those are looked for now and then.
-            if (isAgain) break;
+            if (isIncremental) break;
             continue;
           }
           yield row;
@@ -177,6 +181,6 @@ export class Tombstones {
   #isAwaited(bucket: Bucket, { context }: Entry): boolean {
     if (!context || context.within(bucket.vector)) return false;
     const missing = context.minus(bucket.vector);
-    return this.#linked(bucket).some((known) => known.intersect(missing).size > 0);
+    return this.#listRemoteVectors(bucket).some((known) => known.intersect(missing).size > 0);
   }
 }

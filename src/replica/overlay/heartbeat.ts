@@ -1,9 +1,9 @@
-import type { Link, OpenPing } from '../../protocol/link.js';
+import type { Link, PendingPing } from '../../protocol/link.js';
 import type { Ping, Pong } from '../../protocol/messages.js';
-import { clockOffset, JUMP_MS } from '../core/clock-offset.js';
+import { clockOffset, CLOCK_JUMP_MS } from '../core/clock-offset.js';
 import { activeLinks, type Core } from '../core/core.js';
 import type { Turn } from '../core/turn.js';
-import { newsBeside } from '../sync/unconfirmed.js';
+import { countWritesFromOthers } from '../sync/unconfirmed.js';
 
 /** Who is heard all the time is pinged all the same after so many times `pingMs`: for the round trip, and its clock. */
 const MEASURED_EVERY = 4;
@@ -17,21 +17,21 @@ const CLOCK_WARNING_MS = 60_000;
  */
 export class Heartbeat {
   readonly #core: Core;
-  readonly #onSilence: (turn: Turn, link: Link) => void;
+  readonly #onTimeout: (turn: Turn, link: Link) => void;
   #lastPing = 0;
   /** From our monotonic clock to our wall clock. */
   #gap = 0;
   #clockWarnedAt = -Infinity;
 
-  constructor(core: Core, onSilence: (turn: Turn, link: Link) => void) {
+  constructor(core: Core, onTimeout: (turn: Turn, link: Link) => void) {
     this.#core = core;
-    this.#onSilence = onSilence;
+    this.#onTimeout = onTimeout;
   }
 
   /** What was measured before our clock was set, or we slept, proves nothing: all are measured anew. @returns whether that was so */
-  watchJumps(turn: Turn): boolean {
+  detectClockJump(turn: Turn): boolean {
     const gap = turn.wall - turn.now;
-    const hasJumped = Math.abs(gap - this.#gap) >= JUMP_MS;
+    const hasJumped = Math.abs(gap - this.#gap) >= CLOCK_JUMP_MS;
     this.#gap = gap;
     if (hasJumped) for (const link of activeLinks(this.#core)) this.ping(turn, link);
     return hasJumped;
@@ -39,8 +39,8 @@ export class Heartbeat {
 
   /** @returns when there is more to do */
   wake(turn: Turn): number {
-    const { options, links, delay } = this.#core;
-    const awake = delay.awake(turn.now);
+    const { options, links, pauses } = this.#core;
+    const awake = pauses.toAwakeTime(turn.now);
     let next = Infinity;
     for (const link of links.values()) {
       if (!link.hello || link.closing) continue;
@@ -51,33 +51,37 @@ export class Heartbeat {
         turn.close(link, 'silent');
         continue;
       }
-      if (link.ping && awake >= this.#overdueAt(link, link.ping)) {
-        if (link.ping.repeatedAt !== undefined) this.#onSilence(turn, link);
+      if (link.ping && awake >= this.#getPongDeadline(link, link.ping)) {
+        if (link.ping.repeatedAt !== undefined) this.#onTimeout(turn, link);
         else {
           link.ping.repeatedAt = awake;
           this.ping(turn, link);
         }
       }
-      if (turn.now >= this.#dueAt(link)) this.ping(turn, link);
-      next = Math.min(next, this.#dueAt(link), delay.until(link.heardAt + options.pingTimeoutMs));
-      const overdueAt = link.ping ? this.#overdueAt(link, link.ping) : Infinity;
+      if (turn.now >= this.#getNextPingAt(link)) this.ping(turn, link);
+      next = Math.min(
+        next,
+        this.#getNextPingAt(link),
+        pauses.toMonotonicTime(link.heardAt + options.pingTimeoutMs),
+      );
+      const overdueAt = link.ping ? this.#getPongDeadline(link, link.ping) : Infinity;
       // Of a silence that was told there is nothing new to tell. What comes after all may leave this ping unanswered:
       // pushes do not have us look at all links again, and so the next silence is told by the next ping at the latest.
-      if (overdueAt > awake) next = Math.min(next, delay.until(overdueAt));
+      if (overdueAt > awake) next = Math.min(next, pauses.toMonotonicTime(overdueAt));
     }
-    this.#watchClock(turn);
+    this.#checkClockSkew(turn);
     return next;
   }
 
   /** Whoever has been heard since the last ping lives: of two sides that have nothing else to say one pings. */
-  #dueAt({ pingSentAt, heardAt }: Link): number {
-    const { options, delay } = this.#core;
-    const silentAt = Math.max(pingSentAt, delay.until(heardAt)) + options.pingMs;
+  #getNextPingAt({ pingSentAt, heardAt }: Link): number {
+    const { options, pauses } = this.#core;
+    const silentAt = Math.max(pingSentAt, pauses.toMonotonicTime(heardAt)) + options.pingMs;
     return Math.min(silentAt, pingSentAt + MEASURED_EVERY * options.pingMs);
   }
 
   /** When, by the clock of our waking hours, the answer to a ping is late. */
-  #overdueAt(link: Link, { awakeAt, repeatedAt }: OpenPing): number {
+  #getPongDeadline(link: Link, { awakeAt, repeatedAt }: PendingPing): number {
     return Math.max(link.heardAt, repeatedAt ?? awakeAt) + this.timeoutMs(link);
   }
 
@@ -90,28 +94,28 @@ export class Heartbeat {
   /** A ping that is still unanswered is sent again under its id: on a slow link the first answer tells the round trip. */
   ping(turn: Turn, link: Link): void {
     link.pingSentAt = turn.now;
-    const awakeAt = this.#core.delay.awake(turn.now);
-    const news = newsBeside(this.#core, link);
+    const awakeAt = this.#core.pauses.toAwakeTime(turn.now);
+    const writeCount = countWritesFromOthers(this.#core, link);
     // What it is to have is compared when a link begins.
-    link.confirmedNews ??= news;
-    link.ping ??= { id: ++this.#lastPing, sentAt: turn.now, awakeAt, repeatedAt: undefined, news };
+    link.confirmedWrites ??= writeCount;
+    link.ping ??= { id: ++this.#lastPing, sentAt: turn.now, awakeAt, repeatedAt: undefined, writeCount };
     turn.send(link, { type: 'ping', id: link.ping.id, clock: turn.wall });
   }
 
-  pinged(turn: Turn, link: Link, message: Ping): void {
+  onPing(turn: Turn, link: Link, message: Ping): void {
     turn.send(link, { type: 'pong', id: message.id, clock: turn.wall });
   }
 
-  ponged(turn: Turn, link: Link, message: Pong): void {
+  onPong(turn: Turn, link: Link, message: Pong): void {
     if (link.ping?.id !== message.id) return;
     link.rttMs = Math.max(0, turn.now - link.ping.sentAt);
-    link.roundTrips.measured(Math.max(0, this.#core.delay.awake(turn.now) - link.ping.awakeAt));
-    link.confirmedNews = link.ping.news;
+    link.roundTrips.addSample(Math.max(0, this.#core.pauses.toAwakeTime(turn.now) - link.ping.awakeAt));
+    link.confirmedWrites = link.ping.writeCount;
     link.ping = undefined;
     link.clock = { lead: message.clock + link.rttMs / 2 - turn.now, gap: turn.wall - turn.now };
   }
 
-  #watchClock(turn: Turn): void {
+  #checkClockSkew(turn: Turn): void {
     const { maxClockDriftMs } = this.#core.options;
     const offset = clockOffset(this.#core, turn);
     if (Math.abs(offset) <= maxClockDriftMs / 2 || turn.now - this.#clockWarnedAt < CLOCK_WARNING_MS) return;

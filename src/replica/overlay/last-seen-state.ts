@@ -7,7 +7,7 @@ import type { Turn } from '../core/turn.js';
 import { unconfirmedOn } from '../sync/unconfirmed.js';
 
 /** How things stood with a peer when its last link ended: what it announced may be much older. */
-export interface Parting {
+export interface LastSeenState {
   /** By our wall clock, milliseconds since 1970. */
   readonly at: number;
   /** What it covered of those buckets that it was compared in. */
@@ -17,7 +17,7 @@ export interface Parting {
 }
 
 /** What the other side of a link that has ended knew is ours to keep. */
-export function partingOf(core: Core, turn: Turn, link: Link): Parting {
+export function captureLastSeenState(core: Core, turn: Turn, link: Link): LastSeenState {
   const { vectors } = link;
   for (const bucket of core.buckets.values())
     if (isLevel(link, bucket)) vectors.get(bucket.name)?.merge(bucket.vector);

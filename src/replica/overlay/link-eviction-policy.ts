@@ -3,17 +3,17 @@ import type { PeerId } from '../../model/base/ids.js';
 import type { Link } from '../../protocol/link.js';
 import type { Hello } from '../../protocol/messages.js';
 import type { Core } from '../core/core.js';
-import { spend } from '../core/quotas.js';
+import { trySpend } from '../core/quotas.js';
 
 /** Who is so young was wanted just now, and is spared; and may be gone as fast as it came, milliseconds. */
-export const YOUNG_MS = 5_000;
+export const NEW_LINK_MS = 5_000;
 /** Links that make room for a peer which has none: a few at once, then one in two seconds. */
-const DISPLACED: Rate = { most: 16, perMs: 1 / 2_000 };
+const EVICTION_RATE: Rate = { most: 16, perMs: 1 / 2_000 };
 
 /** How many links a peer in a crowd wants, and how many it takes. */
-export interface Bounds {
+export interface ViewLimits {
   readonly degree: number;
-  readonly most: number;
+  readonly maxLinks: number;
 }
 
 /**
@@ -21,62 +21,65 @@ export interface Bounds {
  * stay, and pass nothing on: so age counts (as Bitcoin Core spares its oldest inbound connections), and what cannot be dialled
  * counts little, but may have nobody else.
  */
-export class Places {
+export class LinkEvictionPolicy {
   readonly #core: Core;
-  readonly #bounds: Bounds;
-  readonly #displaced = new Allowance(0, DISPLACED);
-  readonly #undialableDisplaced = new Allowance(0, DISPLACED);
+  readonly #limits: ViewLimits;
+  readonly #evictions = new Allowance(0, EVICTION_RATE);
+  readonly #undialableEvictions = new Allowance(0, EVICTION_RATE);
 
-  constructor(core: Core, bounds: Bounds) {
+  constructor(core: Core, limits: ViewLimits) {
     this.#core = core;
-    this.#bounds = bounds;
+    this.#limits = limits;
   }
 
   /** Those that a bucket with a leader needs come on top of the others. */
-  free(active: readonly Link[]): Link[] {
-    return active.filter(({ hello }) => !this.#core.addresses.isNeeded(hello?.peer));
+  listUnpinned(active: readonly Link[]): Link[] {
+    return active.filter(({ hello }) => !this.#core.addresses.isPinned(hello?.peer));
   }
 
   /** How many of these links count towards what is wanted: in a sparse cluster none that cannot be dialled. */
-  counted(all: readonly Link[]): number {
-    const active = this.free(all);
+  countLinks(all: readonly Link[]): number {
+    const active = this.listUnpinned(all);
     const undialable = active.filter((link) => !canBeDialled(link)).length;
-    return active.length - Math.max(0, undialable - Math.floor(this.#bounds.degree / 4));
+    return active.length - Math.max(0, undialable - Math.floor(this.#limits.degree / 4));
   }
 
   /** Who makes room for somebody who has just come, if anybody does. */
-  loserFor(link: Link, hello: Hello, active: readonly Link[], now: number): Link | undefined {
+  pickVictim(link: Link, hello: Hello, active: readonly Link[], now: number): Link | undefined {
     const { random } = this.#core;
-    const isPressing =
-      hello.links === 0 || link.direction === 'out' || this.#core.addresses.isNeeded(hello.peer);
-    const { dialable, undialable } = this.#displaceable(active);
-    if (undialable.length > 0 && (isPressing || canBeDialled(link, hello))) {
-      return spend(this.#undialableDisplaced, now, 1) ? random.pick(undialable) : undefined;
+    const isUrgent =
+      hello.links === 0 || link.direction === 'out' || this.#core.addresses.isPinned(hello.peer);
+    const { dialable, undialable } = this.#listEvictable(active);
+    if (undialable.length > 0 && (isUrgent || canBeDialled(link, hello))) {
+      return trySpend(this.#undialableEvictions, now, 1) ? random.pick(undialable) : undefined;
     }
-    const losers = this.#grown(dialable.length > 0 ? dialable : this.#unnamed(active).dialable, now);
-    return isPressing && losers.length > 0 && spend(this.#displaced, now, 1)
-      ? random.pick(losers)
+    const victims = this.#preferEstablished(
+      dialable.length > 0 ? dialable : this.#listDiscovered(active).dialable,
+      now,
+    );
+    return isUrgent && victims.length > 0 && trySpend(this.#evictions, now, 1)
+      ? random.pick(victims)
       : undefined;
   }
 
   /** A link that ends if there are too many, at random. */
-  surplus(active: readonly Link[], now: number): Link | undefined {
+  pickSurplus(active: readonly Link[], now: number): Link | undefined {
     const { random } = this.#core;
-    const { degree, most } = this.#bounds;
-    const { dialable, undialable } = this.#displaceable(active);
-    const isTooMany = this.counted(active) > degree && dialable.length > 0;
-    if (isTooMany) return random.pick(this.#grown(dialable, now));
-    return this.free(active).length > most ? random.pick(undialable) : undefined;
+    const { degree, maxLinks } = this.#limits;
+    const { dialable, undialable } = this.#listEvictable(active);
+    const isTooMany = this.countLinks(active) > degree && dialable.length > 0;
+    if (isTooMany) return random.pick(this.#preferEstablished(dialable, now));
+    return this.listUnpinned(active).length > maxLinks ? random.pick(undialable) : undefined;
   }
 
-  #grown(links: Link[], now: number): Link[] {
-    const grown = links.filter(({ openedAt }) => now - openedAt > YOUNG_MS);
-    return grown.length > 0 ? grown : links;
+  #preferEstablished(links: Link[], now: number): Link[] {
+    const established = links.filter(({ openedAt }) => now - openedAt > NEW_LINK_MS);
+    return established.length > 0 ? established : links;
   }
 
-  #displaceable(active: readonly Link[]): ByDialling {
-    const { degree } = this.#bounds;
-    const { dialable, undialable } = this.#unnamed(active);
+  #listEvictable(active: readonly Link[]): ByDialling {
+    const { degree } = this.#limits;
+    const { dialable, undialable } = this.#listDiscovered(active);
     return {
       dialable: dialable.slice(Math.floor(degree / 2)),
       undialable: undialable.slice(Math.max(1, Math.floor(degree / 4))),
@@ -84,9 +87,9 @@ export class Places {
   }
 
   /** Oldest first. */
-  #unnamed(active: readonly Link[]): ByDialling {
-    const named = this.#namedPeers();
-    const links = this.free(active).filter(({ hello }) => hello && !named.has(hello.peer));
+  #listDiscovered(active: readonly Link[]): ByDialling {
+    const named = this.#listSeedPeers();
+    const links = this.listUnpinned(active).filter(({ hello }) => hello && !named.has(hello.peer));
     links.sort((a, b) => a.openedAt - b.openedAt);
     return {
       dialable: links.filter((link) => canBeDialled(link)),
@@ -95,7 +98,7 @@ export class Places {
   }
 
   /** Peers behind the addresses that the config or an addPeer names. */
-  #namedPeers(): Set<PeerId> {
+  #listSeedPeers(): Set<PeerId> {
     const named = new Set<PeerId>();
     for (const { record } of this.#core.addresses.active()) {
       if (record.source !== 'gossip' && record.id !== undefined) named.add(record.id);

@@ -3,23 +3,23 @@ import type { Stamp } from '../../model/timestamp.js';
 import type { Link } from '../../protocol/link.js';
 import type { Probe, Probed } from '../../protocol/messages.js';
 import { activeLinks, type Core, linkTo } from '../core/core.js';
-import { spend } from '../core/quotas.js';
+import { trySpend } from '../core/quotas.js';
 import type { Turn } from '../core/turn.js';
 import type { Heartbeat } from './heartbeat.js';
-import { type Finding, findingOf, overAt, type Round } from './probes.js';
+import { type ProbeResult, evaluateRound, getRoundEnd, type ProbeRound } from './probes.js';
 
 /**
  * Neighbours that are asked about a peer (SWIM takes 1 to 3). Of three that know it a slow or lying one decides nothing. In
  * a crowd often only one of them has a link to it, and its word counts: a lie then delays a verdict, has a silent link
  * dialled anew, or makes a peer say that it is not down.
  */
-const WITNESSES = 3;
+const INDIRECT_PROBES = 3;
 /** The first pause between two questions about a peer, milliseconds; they grow up to `pingTimeoutMs`. */
 const FIRST_PAUSE_MS = 1_000;
 /** Who is asked pings the peer unless it has heard from it this lately, milliseconds: it knows more the next time. */
-const LATELY_MS = 1_000;
+const RECENT_MS = 1_000;
 /** Suspicions at a time: beyond, the oldest is forgotten. */
-const MOST = 1_024;
+const MAX_SUSPICIONS = 1_024;
 /** We alone hold a peer for down for so many times `pingTimeoutMs`: who is not dialled any more cannot prove that it is back. */
 const DOWN_TIMEOUTS = 4;
 
@@ -37,9 +37,9 @@ interface Suspicion {
   /** When we last heard it. */
   readonly heardAt: number;
   /** Not before then is it called down. */
-  ripeAt: number;
+  deadline: number;
   /** Neighbours are being asked; or when that was over, or they had been asked enough of late about whomever. */
-  round: Round | undefined;
+  round: ProbeRound | undefined;
   roundAt: number;
   /** How long the next pause is: it doubles with each round. */
   pauseMs: number;
@@ -48,7 +48,7 @@ interface Suspicion {
   /** Nothing answers a dial where our dials have found it before. */
   isGone: boolean;
   /** It is down: for us until then, or until it announces itself again. */
-  verdict: { readonly until: number; readonly number: Stamp | undefined } | undefined;
+  down: { readonly until: number; readonly number: Stamp | undefined } | undefined;
 }
 
 /**
@@ -58,7 +58,7 @@ interface Suspicion {
  *
  * After SWIM (Das, Gupta and Motivala, 2002), with suspicion and indirect probes, over links instead of datagrams.
  */
-export class Suspicions implements Liveness {
+export class FailureDetector implements Liveness {
   readonly #core: Core;
   readonly #heartbeat: Heartbeat;
   readonly #suspected = new Map<PeerId, Suspicion>();
@@ -67,57 +67,57 @@ export class Suspicions implements Liveness {
   constructor(core: Core, heartbeat: Heartbeat) {
     this.#core = core;
     this.#heartbeat = heartbeat;
-    core.tables.register('suspicions', MOST, () => this.#suspected.size);
+    core.tables.register('suspicions', MAX_SUSPICIONS, () => this.#suspected.size);
   }
 
   /** Its pings go unanswered, or its last link has ended. */
-  begin(turn: Turn, { hello, heardAt }: Link): void {
+  suspect(turn: Turn, { hello, heardAt }: Link): void {
     if (!hello) return;
     const { peer, name } = hello;
     const former = this.#suspected.get(peer);
     if (former && former.since > heardAt) return;
     this.#suspected.delete(peer);
     const [oldest] = this.#suspected.keys();
-    if (oldest !== undefined && this.#suspected.size >= MOST) this.#suspected.delete(oldest);
-    const since = this.#core.delay.awake(turn.now);
+    if (oldest !== undefined && this.#suspected.size >= MAX_SUSPICIONS) this.#suspected.delete(oldest);
+    const since = this.#core.pauses.toAwakeTime(turn.now);
     this.#suspected.set(peer, {
       peer,
       name,
       since,
       heardAt,
-      ripeAt: heardAt + this.#core.options.pingTimeoutMs,
+      deadline: heardAt + this.#core.options.pingTimeoutMs,
       round: undefined,
       roundAt: -Infinity,
       pauseMs: FIRST_PAUSE_MS / 2,
       closeAt: Infinity,
       isGone: false,
-      verdict: undefined,
+      down: undefined,
     });
   }
 
   /** It has said goodbye: nobody has to find out that it is gone. */
-  left(turn: Turn, link: Link): void {
-    this.begin(turn, link);
+  onLeave(turn: Turn, link: Link): void {
+    this.suspect(turn, link);
     const suspicion = this.#suspected.get(link.hello?.peer as PeerId);
-    if (suspicion) this.#condemn(suspicion, this.#core.delay.awake(turn.now));
+    if (suspicion) this.#markDown(suspicion, this.#core.pauses.toAwakeTime(turn.now));
   }
 
-  #condemn(suspicion: Suspicion, awake: number): void {
+  #markDown(suspicion: Suspicion, awake: number): void {
     const until = awake + DOWN_TIMEOUTS * this.#core.options.pingTimeoutMs;
-    suspicion.verdict = { until, number: this.#core.members.get(suspicion.peer)?.number };
+    suspicion.down = { until, number: this.#core.members.get(suspicion.peer)?.number };
   }
 
   isSuspect(peer: PeerId): boolean {
     const suspicion = this.#suspected.get(peer);
-    return suspicion !== undefined && !suspicion.verdict && !this.#isHeard(suspicion);
+    return suspicion !== undefined && !suspicion.down && !this.#isHeard(suspicion);
   }
 
   isDown(peer: PeerId): boolean {
     // Whoever has just come back may not have told the others yet.
     if (linkTo(this.#core, peer)) return false;
     const { members } = this.#core;
-    const verdict = this.#suspected.get(peer)?.verdict;
-    const isForUs = verdict !== undefined && verdict.number === members.get(peer)?.number;
+    const down = this.#suspected.get(peer)?.down;
+    const isForUs = down !== undefined && down.number === members.get(peer)?.number;
     return isForUs || members.isDown(peer);
   }
 
@@ -127,52 +127,52 @@ export class Suspicions implements Liveness {
 
   /** A neighbour asks whether we hear a peer. */
   probe(turn: Turn, link: Link, { id, peer }: Probe): void {
-    const awake = this.#core.delay.awake(turn.now);
+    const awake = this.#core.pauses.toAwakeTime(turn.now);
     const other = linkTo(this.#core, peer);
     const isSelf = peer === this.#core.self.peer;
     const heardAt = isSelf ? awake : (other?.heardAt ?? this.#suspected.get(peer)?.heardAt);
-    if (other && awake - other.heardAt > LATELY_MS) this.#heartbeat.ping(turn, other);
+    if (other && awake - other.heardAt > RECENT_MS) this.#heartbeat.ping(turn, other);
     const heardMsAgo = heardAt === undefined ? null : Math.max(0, Math.round(awake - heardAt));
     turn.send(link, { type: 'probed', id, peer, heardMsAgo });
   }
 
   /** It answers, perhaps so late that it does not count any more. */
   probed(turn: Turn, link: Link, { id, peer, heardMsAgo }: Probed): 'unasked' | undefined {
-    if (link.probesOpen === 0) return 'unasked';
-    link.probesOpen--;
+    if (link.pendingProbes === 0) return 'unasked';
+    link.pendingProbes--;
     const round = this.#suspected.get(peer)?.round;
     if (round?.id !== id || !round.waiting.delete(link.id)) return undefined;
     round.answers++;
-    if (heardMsAgo !== null) round.heardAt.push(this.#core.delay.awake(turn.now) - heardMsAgo);
+    if (heardMsAgo !== null) round.heardAt.push(this.#core.pauses.toAwakeTime(turn.now) - heardMsAgo);
     return undefined;
   }
 
   /** Nothing answers at an address. */
   dialFailed(url: string): void {
     const known = this.#core.addresses.get(url);
-    const peer = known?.proven === true ? known.record.id : undefined;
+    const peer = known?.isVerified === true ? known.record.id : undefined;
     const suspicion = peer === undefined ? undefined : this.#suspected.get(peer);
     if (suspicion) suspicion.isGone = true;
   }
 
   /** @returns when there is more to do */
   wake(turn: Turn): number {
-    const { delay } = this.#core;
-    const awake = delay.awake(turn.now);
+    const { pauses } = this.#core;
+    const awake = pauses.toAwakeTime(turn.now);
     let next = Infinity;
     for (const suspicion of this.#suspected.values()) {
-      const { peer, verdict } = suspicion;
-      const isOver = this.#isHeard(suspicion) || (verdict && verdict.until <= awake);
+      const { peer, down } = suspicion;
+      const isOver = this.#isHeard(suspicion) || (down && down.until <= awake);
       if (isOver) this.#suspected.delete(peer);
-      else next = Math.min(next, verdict?.until ?? this.#pursue(turn, suspicion, awake));
+      else next = Math.min(next, down?.until ?? this.#advance(turn, suspicion, awake));
     }
-    return delay.until(next);
+    return pauses.toMonotonicTime(next);
   }
 
-  #pursue(turn: Turn, suspicion: Suspicion, awake: number): number {
+  #advance(turn: Turn, suspicion: Suspicion, awake: number): number {
     const { peer, name, round } = suspicion;
-    if (round && overAt(round) <= awake) this.#judge(turn, suspicion, round, awake);
-    if (suspicion.verdict) return suspicion.verdict.until;
+    if (round && getRoundEnd(round) <= awake) this.#finishProbeRound(turn, suspicion, round, awake);
+    if (suspicion.down) return suspicion.down.until;
     const link = linkTo(this.#core, peer);
     if (link && suspicion.closeAt <= awake) {
       turn.note('info', 'link-broken', `others hear ${name}, we do not: it is dialled anew`, { peer });
@@ -180,12 +180,12 @@ export class Suspicions implements Liveness {
     }
     const closeAt = link ? suspicion.closeAt : Infinity;
     if (!suspicion.round) {
-      const askAt = this.#askAt(suspicion, awake);
+      const askAt = this.#getNextProbeAt(suspicion, awake);
       if (askAt > awake) return Math.min(askAt, closeAt);
-      suspicion.round = this.#ask(turn, peer);
+      suspicion.round = this.#startProbeRound(turn, peer);
       suspicion.roundAt = awake;
     }
-    return Math.min(suspicion.round ? overAt(suspicion.round) : awake + FIRST_PAUSE_MS, closeAt);
+    return Math.min(suspicion.round ? getRoundEnd(suspicion.round) : awake + FIRST_PAUSE_MS, closeAt);
   }
 
   /**
@@ -193,8 +193,8 @@ export class Suspicions implements Liveness {
    * @returns `undefined` if those whom we could ask were asked enough of late: who comes and goes without end is not to
    * make us a nuisance to them
    */
-  #ask(turn: Turn, peer: PeerId): Round | undefined {
-    const { delay, random } = this.#core;
+  #startProbeRound(turn: Turn, peer: PeerId): ProbeRound | undefined {
+    const { pauses, random } = this.#core;
     const id = ++this.#lastRound;
     const witnesses = activeLinks(this.#core).filter(
       ({ hello }) => hello && hello.peer !== peer && !this.#suspected.has(hello.peer),
@@ -202,37 +202,37 @@ export class Suspicions implements Liveness {
     random.shuffle(witnesses);
     const waiting = new Set<LinkId>();
     for (const link of witnesses) {
-      if (waiting.size === WITNESSES || !spend(link.quotas.asked, turn.now, 1)) continue;
-      link.probesOpen++;
+      if (waiting.size === INDIRECT_PROBES || !trySpend(link.quotas.probesSent, turn.now, 1)) continue;
+      link.pendingProbes++;
       waiting.add(link.id);
       turn.send(link, { type: 'probe', id, peer });
     }
     if (witnesses.length > 0 && waiting.size === 0) return undefined;
-    return { id, askedAt: delay.awake(turn.now), waiting, answers: 0, heardAt: [] };
+    return { id, askedAt: pauses.toAwakeTime(turn.now), waiting, answers: 0, heardAt: [] };
   }
 
   /** The verdict takes a round of its own, begun when the peer was silent for long enough. */
-  #askAt(suspicion: Suspicion, awake: number): number {
-    const { roundAt, pauseMs, ripeAt } = suspicion;
-    if (this.#isRipe(suspicion, awake)) return roundAt + FIRST_PAUSE_MS;
-    return ripeAt > awake ? Math.min(roundAt + pauseMs, ripeAt) : roundAt + pauseMs;
+  #getNextProbeAt(suspicion: Suspicion, awake: number): number {
+    const { roundAt, pauseMs, deadline } = suspicion;
+    if (this.#isExpired(suspicion, awake)) return roundAt + FIRST_PAUSE_MS;
+    return deadline > awake ? Math.min(roundAt + pauseMs, deadline) : roundAt + pauseMs;
   }
 
-  #judge(turn: Turn, suspicion: Suspicion, round: Round, awake: number): void {
+  #finishProbeRound(turn: Turn, suspicion: Suspicion, round: ProbeRound, awake: number): void {
     const { pingMs, pingTimeoutMs } = this.#core.options;
     suspicion.round = undefined;
     suspicion.roundAt = awake;
     suspicion.pauseMs = Math.min(2 * suspicion.pauseMs, pingTimeoutMs);
     // A neighbour of it hears its pings at least.
-    const finding = findingOf(round, awake - 2 * pingMs);
-    if (finding.kind === 'heard' || finding.kind === 'split')
-      suspicion.ripeAt = Math.max(suspicion.ripeAt, awake + pingMs);
-    if (finding.kind === 'heard') this.#doubtLink(suspicion, finding.heardAt, awake);
-    if (this.#isRipe(suspicion, round.askedAt)) this.#pronounce(turn, suspicion, finding, awake);
+    const result = evaluateRound(round, awake - 2 * pingMs);
+    if (result.kind === 'heard' || result.kind === 'split')
+      suspicion.deadline = Math.max(suspicion.deadline, awake + pingMs);
+    if (result.kind === 'heard') this.#scheduleLinkClose(suspicion, result.heardAt, awake);
+    if (this.#isExpired(suspicion, round.askedAt)) this.#declareDown(turn, suspicion, result, awake);
   }
 
   /** The peer lived when our ping should long have been answered. */
-  #doubtLink(suspicion: Suspicion, heardAt: number, awake: number): void {
+  #scheduleLinkClose(suspicion: Suspicion, heardAt: number, awake: number): void {
     const link = linkTo(this.#core, suspicion.peer);
     if (!link?.ping || suspicion.closeAt < Infinity) return;
     const timeoutMs = this.#heartbeat.timeoutMs(link);
@@ -241,39 +241,39 @@ export class Suspicions implements Liveness {
   }
 
   /** Silent for long, without a link, and not to be reached at any address that we know. */
-  #isRipe({ peer, ripeAt }: Suspicion, awake: number): boolean {
-    if (awake < ripeAt || linkTo(this.#core, peer)) return false;
-    if (awake >= ripeAt + this.#core.options.pingTimeoutMs) return true;
+  #isExpired({ peer, deadline }: Suspicion, awake: number): boolean {
+    if (awake < deadline || linkTo(this.#core, peer)) return false;
+    if (awake >= deadline + this.#core.options.pingTimeoutMs) return true;
     for (const { record, failures, dialing } of this.#core.addresses.active()) {
       if (record.id === peer && (dialing || failures === 0)) return false;
     }
     return true;
   }
 
-  #pronounce(turn: Turn, suspicion: Suspicion, finding: Finding, awake: number): void {
+  #declareDown(turn: Turn, suspicion: Suspicion, result: ProbeResult, awake: number): void {
     const { members } = this.#core;
     const { peer, name, heardAt, isGone } = suspicion;
-    const witnesses = finding.kind === 'silent' ? finding.witnesses : 0;
-    const isConfirmed = witnesses > 0 || (finding.kind === 'unknown' && isGone);
-    const wasTold = members.isDown(peer);
+    const witnesses = result.kind === 'silent' ? result.witnesses : 0;
+    const isConfirmed = witnesses > 0 || (result.kind === 'unknown' && isGone);
+    const wasKnown = members.isDown(peer);
     if (isConfirmed) turn.tell({ kind: 'down', peer });
-    this.#condemn(suspicion, awake);
+    this.#markDown(suspicion, awake);
     const message = `${name} is down: silent for ${Math.round((awake - heardAt) / 1000)} s`;
     const fields = { peer, witnesses };
     // The log has it already, and those that found it out may not remember any more when they heard the peer.
-    if (wasTold) turn.note('debug', 'peer-down', `${message}; others have said so before`, fields);
+    if (wasKnown) turn.note('debug', 'peer-down', `${message}; others have said so before`, fields);
     else if (isConfirmed) {
       const isMember = members.isDown(peer);
       const waiting = isMember ? '; tombstones wait for it' : '';
-      const why = `${whyConfirmed(witnesses)}${waiting}`;
+      const why = `${describeConfirmation(witnesses)}${waiting}`;
       turn.note(isMember ? 'warn' : 'info', 'peer-down', `${message}, ${why}`, fields);
-    } else if (finding.kind === 'unanswered') {
+    } else if (result.kind === 'unanswered') {
       turn.note('info', 'peer-down', `${message}, nobody is there to ask`, fields);
     } else turn.note('debug', 'peer-unreachable', `${message}, and nobody whom we asked knows it`, fields);
   }
 }
 
-const whyConfirmed = (witnesses: number): string =>
+const describeConfirmation = (witnesses: number): string =>
   witnesses > 0
     ? 'neighbours that were linked to it have not heard it either'
     : 'nothing answers where it was';

@@ -1,8 +1,8 @@
 import type { Link } from '../../protocol/link.js';
 import type { Hello } from '../../protocol/messages.js';
-import type { SampleBound } from '../../protocol/address-book.js';
+import type { SampleLimit } from '../../protocol/address-book.js';
 import { activeLinks, type Core, linkedPeers } from '../core/core.js';
-import { Places, YOUNG_MS } from './link-eviction-policy.js';
+import { LinkEvictionPolicy, NEW_LINK_MS } from './link-eviction-policy.js';
 import type { Liveness } from './suspicions.js';
 
 /** Below this part of `fullMeshMaxPeers` a crowd is none any more: who sits near the bound changes nothing for a while. */
@@ -14,10 +14,10 @@ const TRIM_MS = 1_000;
  * links, and a *passive view*, the addresses in its book: see docs/PROTOCOL.md#views. In HyParView (Leitão, Pereira and
  * Rodrigues, 2007) views are full at all times, and a join pushes somebody out; here most joins push out nobody.
  */
-export class Views {
+export class PartialView {
   readonly #core: Core;
   readonly #liveness: Liveness;
-  readonly #places: Places;
+  readonly #evictionPolicy: LinkEvictionPolicy;
   /** Live peers that we know, as far as we know. */
   #known = 0;
   #trimAt = 0;
@@ -25,43 +25,46 @@ export class Views {
   constructor(core: Core, liveness: Liveness) {
     this.#core = core;
     this.#liveness = liveness;
-    this.#places = new Places(core, this);
+    this.#evictionPolicy = new LinkEvictionPolicy(core, this);
   }
 
   /** What we tell neighbours: how many live peers we know, if we keep links to a few only. */
-  get crowd(): number {
-    return this.#core.isCrowded ? this.#known : 0;
+  get advertisedPeerCount(): number {
+    return this.#core.isPartialView ? this.#known : 0;
   }
 
   /** Up to so many other peers all are linked to all. */
-  get #bound(): number {
+  get #fullMeshLimit(): number {
     return Math.min(this.#core.options.fullMeshMaxPeers, this.#core.options.links);
   }
 
   /** Links at a time. */
-  get most(): number {
+  get maxLinks(): number {
     const { links, activeViewSize } = this.#core.options;
-    return this.#core.isCrowded ? Math.min(links, Math.ceil(1.5 * activeViewSize)) : links;
+    return this.#core.isPartialView ? Math.min(links, Math.ceil(1.5 * activeViewSize)) : links;
   }
 
   /** In a crowd, how many links are kept: below `most`, so that there is room for newcomers, unless that is next to none. */
   get degree(): number {
-    return Math.min(this.#core.options.activeViewSize, Math.max(this.most - 1, Math.min(2, this.most)));
+    return Math.min(
+      this.#core.options.activeViewSize,
+      Math.max(this.maxLinks - 1, Math.min(2, this.maxLinks)),
+    );
   }
 
   /** In a crowd, how many links are too few. */
-  get least(): number {
+  get minLinks(): number {
     return Math.ceil(0.75 * this.degree);
   }
 
   /** How many links we have that count towards what is wanted. */
-  get counted(): number {
-    return this.#places.counted(activeLinks(this.#core));
+  get linkCount(): number {
+    return this.#evictionPolicy.countLinks(activeLinks(this.#core));
   }
 
   /** How many addresses are kept, and which of them do not make room. */
-  sample(): SampleBound {
-    const capacity = this.#core.isCrowded ? 2 * this.#core.options.fullMeshMaxPeers : Infinity;
+  getSampleLimit(): SampleLimit {
+    const capacity = this.#core.isPartialView ? 2 * this.#core.options.fullMeshMaxPeers : Infinity;
     return { capacity, isLinked: linkedPeers(this.#core) };
   }
 
@@ -74,23 +77,23 @@ export class Views {
   #update(now: number): number {
     const links = activeLinks(this.#core);
     const isYoung = ({ direction, openedAt }: Link): boolean =>
-      direction === 'in' && now - openedAt <= YOUNG_MS;
+      direction === 'in' && now - openedAt <= NEW_LINK_MS;
     const settled = links.filter((link) => !isYoung(link));
-    const wasCrowded = this.#core.isCrowded;
+    const wasPartialView = this.#core.isPartialView;
     this.#known = this.#countLive(links, settled);
-    this.#core.isCrowded = this.#isCrowd(settled, this.#known);
+    this.#core.isPartialView = this.#needsPartialView(settled, this.#known);
     // Who is wanted now is not the first to go.
-    if (this.#core.isCrowded && !wasCrowded) this.#trimAt = now + TRIM_MS;
-    return Math.min(...links.filter(isYoung).map(({ openedAt }) => openedAt + YOUNG_MS + 1));
+    if (this.#core.isPartialView && !wasPartialView) this.#trimAt = now + TRIM_MS;
+    return Math.min(...links.filter(isYoung).map(({ openedAt }) => openedAt + NEW_LINK_MS + 1));
   }
 
-  #isCrowd(links: readonly Link[], known: number): boolean {
+  #needsPartialView(links: readonly Link[], known: number): boolean {
     if (!this.#core.options.discovery) return false;
-    const claimed = medianOf(links.map(({ crowd }) => crowd));
-    const bound = this.#bound;
-    const few = HYSTERESIS * bound;
-    if (this.#core.isCrowded) return Math.max(claimed, known) >= few;
-    return (claimed > 0 && claimed >= few) || (known > bound && links.length >= bound / 2);
+    const claimed = computeMedian(links.map(({ partialViewPeers }) => partialViewPeers));
+    const limit = this.#fullMeshLimit;
+    const few = HYSTERESIS * limit;
+    if (this.#core.isPartialView) return Math.max(claimed, known) >= few;
+    return (claimed > 0 && claimed >= few) || (known > limit && links.length >= limit / 2);
   }
 
   /** Of those that are linked to us only these may count. */
@@ -112,10 +115,14 @@ export class Views {
    * Whether there is room for the peer that has introduced itself; else which link makes room for it. Somebody who has no
    * other link always finds room, and whoever we dialled was wanted.
    */
-  roomFor(link: Link, hello: Hello, now: number): boolean | Link {
+  findSlot(link: Link, hello: Hello, now: number): boolean | Link {
     const active = activeLinks(this.#core);
-    if (active.length < this.#core.options.links && this.#places.free(active).length < this.most) return true;
-    return this.#core.isCrowded && (this.#places.loserFor(link, hello, active, now) ?? false);
+    if (
+      active.length < this.#core.options.links &&
+      this.#evictionPolicy.listUnpinned(active).length < this.maxLinks
+    )
+      return true;
+    return this.#core.isPartialView && (this.#evictionPolicy.pickVictim(link, hello, active, now) ?? false);
   }
 
   /**
@@ -124,7 +131,9 @@ export class Views {
    */
   wake(now: number, end: (link: Link) => void): number {
     const settledAt = this.#update(now);
-    const surplus = this.#core.isCrowded ? this.#places.surplus(activeLinks(this.#core), now) : undefined;
+    const surplus = this.#core.isPartialView
+      ? this.#evictionPolicy.pickSurplus(activeLinks(this.#core), now)
+      : undefined;
     if (!surplus) return settledAt;
     if (now >= this.#trimAt) {
       this.#trimAt = now + TRIM_MS * (0.5 + this.#core.random.float());
@@ -135,7 +144,7 @@ export class Views {
 }
 
 /** The middle one; of an even number, the lower of the two in the middle: more than half say as much. */
-function medianOf(numbers: number[]): number {
+function computeMedian(numbers: number[]): number {
   numbers.sort((a, b) => a - b);
   return numbers[(numbers.length - 1) >> 1] ?? 0;
 }

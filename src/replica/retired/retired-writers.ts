@@ -27,7 +27,7 @@ interface Negotiation {
   expects: 'writers' | 'hash';
 }
 
-export class RetiredWriters implements Part {
+export class PastWriters implements Part {
   readonly name = 'retired';
   readonly #core: Core;
   /** By the table under negotiation, which the link holds. */

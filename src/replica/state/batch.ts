@@ -6,13 +6,13 @@ import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { AddressRecord } from '../../protocol/address-book.js';
 import type { Frame } from '../../protocol/frame/frame.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
-import type { Sums } from './range-hash-tree.js';
-import type { LedgerRow, StoredLedger } from '../core/hard-state.js';
+import type { RangeHashTree } from './range-hash-tree.js';
+import type { RaftLogChange, StoredRaftLog } from '../core/hard-state.js';
 
 /** Everything one turn of the replica changes; the store applies it in one transaction, whole or not at all. */
-export interface Batch {
+export interface StoreBatch {
   /** Cells to write, one for each key. */
-  readonly puts: readonly Put[];
+  readonly puts: readonly CellChange[];
   /**
    * The same as frames, where that is all that the puts say: one after the other each write takes the place of all that stands
    * under its key.
@@ -23,13 +23,13 @@ export interface Batch {
   /** The new intervals of each origin that changed; an empty list takes the origin out. */
   readonly vectors: readonly VectorRow[];
   /** The same for the floors: what the bucket has dropped tombstones of (rule 11). */
-  readonly floors: readonly VectorRow[];
+  readonly gcWatermarks: readonly VectorRow[];
   /** The greatest stamp of a tombstone that was ever dropped, of each bucket in which it changed. */
   readonly dropped: readonly DroppedRow[];
   /** The member records that changed. */
   readonly members: readonly MemberRecord[];
   /** The members whose records are taken out, where there are any; none of them is in `members`. */
-  readonly forgotten?: readonly PeerId[] | undefined;
+  readonly removedMembers?: readonly PeerId[] | undefined;
   /** The clock's last stamp, when it changed. It goes back only together with a new `origin`. */
   readonly clock?: Stamp | undefined;
   /** The origin under which this store writes from now on, when it changed. */
@@ -37,14 +37,14 @@ export interface Batch {
   /** The whole address book, when it changed: a few hundred rows at most. */
   readonly addresses?: readonly AddressRecord[] | undefined;
   /** What has changed of the votes and undecided writes of buckets with a leader, in order. */
-  readonly ledgers?: readonly LedgerRow[] | undefined;
+  readonly raftLogChanges?: readonly RaftLogChange[] | undefined;
 }
 
 /**
  * What stands under a key after a change, and what stood before: the store keeps the cell (an empty one is removed) and
  * brings the index of dots up to date.
  */
-export interface Put {
+export interface CellChange {
   readonly bucket: BucketName;
   readonly key: string;
   readonly before: Cell;
@@ -78,17 +78,17 @@ export interface StoredBucket {
   /** Live keys, those with only tombstones not counted. */
   readonly keys: number;
   /** Looks for the cells in which several writes stand: the store does not know under which policy they matter. */
-  readonly crowded?: () => Iterable<Cell>;
+  readonly findSiblingCells?: () => Iterable<Cell>;
   /** Standing tombstones. */
   readonly tombstones: number;
   /** The greatest stamp of a tombstone that was ever dropped here; 0 when none was. */
   readonly droppedUpTo: Stamp;
   /** Of the live entries. The replica goes on with them. */
-  readonly sums: Sums;
+  readonly sums: RangeHashTree;
   readonly vector: VersionVector;
-  readonly floor: VersionVector;
+  readonly gcWatermark: VersionVector;
   /** The writers whose rows of `vector` changed last, newest first. */
   readonly recentWriters?: readonly OriginId[];
   /** Of a bucket with a leader. */
-  readonly ledger?: StoredLedger | undefined;
+  readonly raftLog?: StoredRaftLog | undefined;
 }

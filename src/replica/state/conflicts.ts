@@ -6,7 +6,7 @@ import type { IndexRange } from '../../model/key-range.js';
 const isConflict = (cell: Cell): boolean => cell.length > 1 && cell.filter(isLive).length > 1;
 
 /** The keys of a bucket under which several values stand: they are counted and listed without a look at any other. */
-export class Conflicts {
+export class ConflictIndex {
   readonly #keys = new KeyOrder();
   #count = 0;
 
@@ -28,9 +28,9 @@ export class Conflicts {
   }
 
   /** To be used up before anything is written. */
-  *cells(range: IndexRange, cellOf: (key: string) => Cell): Iterable<Cell> {
+  *cells(range: IndexRange, getCell: (key: string) => Cell): Iterable<Cell> {
     for (const key of this.#keys.within(range)) {
-      const cell = cellOf(key);
+      const cell = getCell(key);
       // A store that has failed did not take the last change.
       if (isConflict(cell)) yield cell;
     }

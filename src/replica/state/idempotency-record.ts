@@ -6,9 +6,9 @@ import type { Entry } from '../../model/entry.js';
 import { hashText, RECORD_TTL_MS } from '../../model/idempotency.js';
 import { buildMeta } from '../../model/entry-metadata.js';
 import type { LocalOp } from '../../model/write-op.js';
-import type { Content } from '../../model/policies/policy.js';
+import type { WriteContent } from '../../model/policies/policy.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
-import { answerRows } from '../../protocol/proposal-codec.js';
+import { createResultRowsSchema } from '../../protocol/proposal-codec.js';
 
 /** Rejections that depend on the request or on the data. All other errors are transient and not recorded. */
 const FINAL_CODES = [
@@ -58,7 +58,7 @@ function encodeField(_name: string, value: unknown): unknown {
  * Builds the entry content of a record.
  * @param now the cluster's time, in milliseconds since 1970
  */
-export function encodeRecord({ fingerprint, outcome }: IdempotencyRecord, now: number): Content {
+export function encodeRecord({ fingerprint, outcome }: IdempotencyRecord, now: number): WriteContent {
   const stored =
     outcome instanceof RumeurError
       ? { fingerprint, error: { code: outcome.code, message: outcome.message, hint: outcome.hint } }
@@ -73,7 +73,7 @@ const schema = z.lazy(() => {
     hint: z.string().exactOptional(),
   });
   return z.union([
-    z.object({ fingerprint: z.string(), rows: answerRows() }),
+    z.object({ fingerprint: z.string(), rows: createResultRowsSchema() }),
     z.object({ fingerprint: z.string(), error }),
   ]);
 });

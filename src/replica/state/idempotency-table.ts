@@ -10,7 +10,7 @@ import { readCaller, readRecordId } from '../../model/idempotency.js';
 const RECORD_OVERHEAD_BYTES = 768;
 
 /** A record that the store holds. */
-export interface HeldRecord {
+export interface IndexedRecord {
   readonly bucket: BucketName;
   /** Its store key. */
   readonly key: string;
@@ -29,8 +29,8 @@ export class IdempotencyTable {
   /**
    * By bucket and record id. A key has several records if peers executed it without knowing of each other.
    */
-  readonly #records = new Map<BucketName, Map<string, readonly HeldRecord[]>>();
-  readonly #deadlines = new Heap<HeldRecord>((a, b) => a.deleteAt < b.deleteAt);
+  readonly #records = new Map<BucketName, Map<string, readonly IndexedRecord[]>>();
+  readonly #deadlines = new Heap<IndexedRecord>((a, b) => a.deleteAt < b.deleteAt);
   readonly #shares: FairShare;
 
   constructor(maxBytes: number) {
@@ -49,7 +49,7 @@ export class IdempotencyTable {
     return this.#deadlines.peek()?.deleteAt ?? Infinity;
   }
 
-  find(bucket: BucketName, recordId: string): readonly HeldRecord[] {
+  find(bucket: BucketName, recordId: string): readonly IndexedRecord[] {
     return this.#records.get(bucket)?.get(recordId) ?? [];
   }
 
@@ -88,9 +88,9 @@ export class IdempotencyTable {
   }
 
   /** Removes and returns one record that is due for deletion, if there is one. */
-  takeExpired(now: number): HeldRecord | undefined {
+  takeExpired(now: number): IndexedRecord | undefined {
     while (this.nextDeleteAt <= now) {
-      const record = this.#deadlines.pop() as HeldRecord;
+      const record = this.#deadlines.pop() as IndexedRecord;
       // The heap still contains records that were removed or replaced.
       if (!this.find(record.bucket, readRecordId(record.key)).includes(record)) continue;
       this.remove(record.bucket, record.key);

@@ -3,13 +3,13 @@ import { firstWhere } from '../../model/base/lower-bound.js';
 import { boundsOf, type KeyBounds, type IndexRange } from '../../model/key-range.js';
 
 /** Keys in a block at most. */
-const MOST = 512;
+const MAX_BLOCK_KEYS = 512;
 
 interface Block {
   /** No key of the block is below it, and none of the next block's is. */
   readonly from: string;
   readonly keys: string[];
-  isInOrder: boolean;
+  isSorted: boolean;
 }
 
 /**
@@ -17,23 +17,23 @@ interface Block {
  * order when somebody reads it, or when it is full.
  */
 export class KeyOrder {
-  readonly #blocks: Block[] = [{ from: '', keys: [], isInOrder: true }];
+  readonly #blocks: Block[] = [{ from: '', keys: [], isSorted: true }];
   /** Where the last key belonged: others often do too. */
   #last = 0;
 
   /** @param key one that was not there */
   add(key: string): void {
-    const at = this.#blockOf(key);
+    const at = this.#findBlock(key);
     const block = this.#blocks[at] as Block;
-    block.isInOrder = false;
-    if (block.keys.push(key) <= MOST) return;
-    const keys = inOrder(block).splice(MOST >> 1);
-    this.#blocks.splice(at + 1, 0, { from: keys[0] as string, keys, isInOrder: true });
+    block.isSorted = false;
+    if (block.keys.push(key) <= MAX_BLOCK_KEYS) return;
+    const keys = sortBlock(block).splice(MAX_BLOCK_KEYS >> 1);
+    this.#blocks.splice(at + 1, 0, { from: keys[0] as string, keys, isSorted: true });
   }
 
   /** @param key one that is there */
   remove(key: string): void {
-    const at = this.#blockOf(key);
+    const at = this.#findBlock(key);
     const { keys } = this.#blocks[at] as Block;
     keys.splice(keys.indexOf(key), 1);
     if (keys.length === 0 && at > 0) this.#blocks.splice(at, 1);
@@ -42,19 +42,19 @@ export class KeyOrder {
   /** The keys of a range. Nothing may be added or removed meanwhile. */
   *within(range: IndexRange): Generator<string, undefined, undefined> {
     const { least, isBeyond } = boundsOf(range);
-    if (range.reverse === true) return yield* this.#down(least, isBeyond);
-    for (let at = this.#blockOf(least); at < this.#blocks.length; at++)
-      for (const key of inOrder(this.#blocks[at] as Block)) {
+    if (range.reverse === true) return yield* this.#descend(least, isBeyond);
+    for (let at = this.#findBlock(least); at < this.#blocks.length; at++)
+      for (const key of sortBlock(this.#blocks[at] as Block)) {
         if (isBeyond(key)) return undefined;
         if (key !== range.after && compareUtf8(key, least) >= 0) yield key;
       }
     return undefined;
   }
 
-  *#down(least: string, isBeyond: KeyBounds['isBeyond']): Generator<string, undefined, undefined> {
+  *#descend(least: string, isBeyond: KeyBounds['isBeyond']): Generator<string, undefined, undefined> {
     const end = firstWhere(this.#blocks.length, (at) => isBeyond((this.#blocks[at] as Block).from));
     for (let at = end - 1; at >= 0; at--)
-      for (const key of inOrder(this.#blocks[at] as Block).toReversed()) {
+      for (const key of sortBlock(this.#blocks[at] as Block).toReversed()) {
         if (compareUtf8(key, least) < 0) return undefined;
         if (!isBeyond(key)) yield key;
       }
@@ -62,7 +62,7 @@ export class KeyOrder {
   }
 
   /** The last block that does not begin above the key. */
-  #blockOf(key: string): number {
+  #findBlock(key: string): number {
     const isBehind = (at: number): boolean => {
       const block = this.#blocks[at];
       return block === undefined || compareUtf8(block.from, key) > 0;
@@ -73,8 +73,8 @@ export class KeyOrder {
   }
 }
 
-function inOrder(block: Block): string[] {
-  if (!block.isInOrder) block.keys.sort(compareUtf8);
-  block.isInOrder = true;
+function sortBlock(block: Block): string[] {
+  if (!block.isSorted) block.keys.sort(compareUtf8);
+  block.isSorted = true;
   return block.keys;
 }

@@ -1,56 +1,60 @@
 import { getOrMake } from '../../model/base/get-or-make.js';
 import type { OriginId } from '../../model/base/ids.js';
 import type { Entry } from '../../model/entry.js';
-import { termOf } from '../../model/entry-hash.js';
-import { Fingerprint } from '../../model/set-hash.js';
-import { blockOf, RANGE_SHIFTS, type RangeLevel } from '../../protocol/ranges.js';
+import { hashEntry } from '../../model/entry-hash.js';
+import { SetHash } from '../../model/set-hash.js';
+import { getBlockIndex, RANGE_SHIFTS, type RangeLevel } from '../../protocol/ranges.js';
 import { TtlHash } from './ttl-hash.js';
 
 /** The sum of the live entries whose dots lie in one block. */
-export interface BlockSum {
+export interface BlockHash {
   readonly index: number;
-  /** 16 bytes, as `Fingerprint.toBytes`. */
+  /** 16 bytes, as `SetHash.toBytes`. */
   readonly sum: Uint8Array;
 }
 
-/** Sums of the finest blocks, by index, in those of the coarsest. */
-type Blocks = Map<number, Map<number, Fingerprint>>;
+/** RangeHashTree of the finest blocks, by index, in those of the coarsest. */
+type Blocks = Map<number, Map<number, SetHash>>;
 
 /**
  * The sum of a bucket's live entries, and those of blocks of their dots, by which peers find out where they differ. Only the
  * finest blocks are kept: coarser ones are added up when somebody asks.
  */
-export class Sums {
-  readonly total = new Fingerprint();
+export class RangeHashTree {
+  readonly total = new SetHash();
   /** Values with a TTL are hashed separately. */
   readonly ttl = new TtlHash();
   readonly #origins = new Map<OriginId, Blocks>();
   /** The block that was changed last: writes mostly follow each other. */
-  #last: { readonly origin: OriginId; readonly index: number; readonly sum: Fingerprint } | undefined;
+  #last: { readonly origin: OriginId; readonly index: number; readonly sum: SetHash } | undefined;
 
   add(entry: Entry): void {
-    const term = termOf(entry);
-    this.total.add(term);
-    this.#blockAt(entry).add(term);
+    const hash = hashEntry(entry);
+    this.total.add(hash);
+    this.#getBlock(entry).add(hash);
   }
 
   remove(entry: Entry): void {
-    const term = termOf(entry);
-    this.total.remove(term);
-    const block = this.#blockAt(entry);
-    block.remove(term);
+    const hash = hashEntry(entry);
+    this.total.remove(hash);
+    const block = this.#getBlock(entry);
+    block.remove(hash);
     if (!block.isZero) return;
     this.#last = undefined;
-    const fine = this.#origins.get(entry.origin)?.get(blockOf(entry.seq, 2));
-    fine?.delete(blockOf(entry.seq, 0));
-    if (fine?.size === 0) this.#origins.get(entry.origin)?.delete(blockOf(entry.seq, 2));
+    const fine = this.#origins.get(entry.origin)?.get(getBlockIndex(entry.seq, 2));
+    fine?.delete(getBlockIndex(entry.seq, 0));
+    if (fine?.size === 0) this.#origins.get(entry.origin)?.delete(getBlockIndex(entry.seq, 2));
   }
 
-  #blockAt({ origin, seq }: Entry): Fingerprint {
-    const index = blockOf(seq, 0);
+  #getBlock({ origin, seq }: Entry): SetHash {
+    const index = getBlockIndex(seq, 0);
     if (this.#last?.index === index && this.#last.origin === origin) return this.#last.sum;
-    const fine = getOrMake(getOrMake(this.#origins, origin, noBlocks), blockOf(seq, 2), noSums);
-    this.#last = { origin, index, sum: getOrMake(fine, index, nothing) };
+    const fine = getOrMake(
+      getOrMake(this.#origins, origin, createBlocks),
+      getBlockIndex(seq, 2),
+      createHashes,
+    );
+    this.#last = { origin, index, sum: getOrMake(fine, index, createHash) };
     return this.#last.sum;
   }
 
@@ -60,30 +64,30 @@ export class Sums {
     level: RangeLevel,
     from: number,
     to: number,
-  ): Generator<BlockSum, undefined, undefined> {
+  ): Generator<BlockHash, undefined, undefined> {
     const all = this.#origins.get(origin);
     if (!all) return undefined;
-    const [first, last] = [from, to].map((index) => Math.floor(index * sizeIn(level, 2)));
+    const [first, last] = [from, to].map((index) => Math.floor(index * getSizeRatio(level, 2)));
     const coarse = [...all.keys()].filter((index) => index >= (first as number) && index <= (last as number));
     for (const index of coarse.sort(rising)) {
-      const sums = new Map<number, Fingerprint>();
+      const sums = new Map<number, SetHash>();
       for (const [fine, sum] of all.get(index) ?? []) {
-        const block = Math.floor(fine * sizeIn(0, level));
-        if (block >= from && block <= to) getOrMake(sums, block, nothing).add(sum.term);
+        const block = Math.floor(fine * getSizeRatio(0, level));
+        if (block >= from && block <= to) getOrMake(sums, block, createHash).add(sum.words);
       }
       for (const block of [...sums.keys()].sort(rising))
-        yield { index: block, sum: (sums.get(block) as Fingerprint).toBytes() };
+        yield { index: block, sum: (sums.get(block) as SetHash).toBytes() };
     }
     return undefined;
   }
 }
 
-const noBlocks = (): Blocks => new Map();
-const noSums = (): Map<number, Fingerprint> => new Map();
-const nothing = (): Fingerprint => new Fingerprint();
+const createBlocks = (): Blocks => new Map();
+const createHashes = (): Map<number, SetHash> => new Map();
+const createHash = (): SetHash => new SetHash();
 
 /** How much of a block of the coarser level one of the finer takes. */
-const sizeIn = (finer: RangeLevel, coarser: RangeLevel): number =>
+const getSizeRatio = (finer: RangeLevel, coarser: RangeLevel): number =>
   2 ** (RANGE_SHIFTS[finer] - RANGE_SHIFTS[coarser]);
 
 const rising = (a: number, b: number): number => a - b;

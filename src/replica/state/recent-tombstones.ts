@@ -4,8 +4,8 @@ import { atMost } from '../../model/vector/intervals.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 
 /** Deletes that are remembered at least, and no more than twice as many. */
-const LEAST = 5_000;
-export const MAX_FORGOTTEN = 2 * LEAST;
+const MIN_RECENT_TOMBSTONES = 5_000;
+export const MAX_RECENT_TOMBSTONES = 2 * MIN_RECENT_TOMBSTONES;
 
 /**
  * The tombstones of a bucket that were dropped lately, for those who ask what has changed: a floor says that there were some,
@@ -16,11 +16,11 @@ export class Forgotten {
   readonly unknown: VersionVector;
   #list: Entry[] = [];
   /** How many were taken off the list. */
-  #former = 0;
+  #discardedCount = 0;
 
-  /** @param floor of the bucket, as it was stored */
-  constructor(floor: VersionVector) {
-    this.unknown = floor.clone();
+  /** @param gcWatermark of the bucket, as it was stored */
+  constructor(gcWatermark: VersionVector) {
+    this.unknown = gcWatermark.clone();
   }
 
   /** The number of tombstones in the list. */
@@ -30,26 +30,26 @@ export class Forgotten {
 
   /** How many there ever were. */
   get count(): number {
-    return this.#former + this.#list.length;
+    return this.#discardedCount + this.#list.length;
   }
 
   /** Whether all but the first `count` are remembered. */
   remembersAfter(count: number): boolean {
-    return count >= this.#former;
+    return count >= this.#discardedCount;
   }
 
   /** Those that are remembered, without the first `count` that there were. */
   after(count: number): readonly Entry[] {
-    return this.#list.slice(Math.max(0, count - this.#former));
+    return this.#list.slice(Math.max(0, count - this.#discardedCount));
   }
 
-  /** @param floor of the bucket: it names what was dropped before */
-  add({ key, origin, seq, stamp, check }: Entry, floor: VersionVector): void {
+  /** @param gcWatermark of the bucket: it names what was dropped before */
+  add({ key, origin, seq, stamp, check }: Entry, gcWatermark: VersionVector): void {
     this.#list.push({ key: copyOf(key), origin, seq, stamp, check, value: null });
-    if (this.#list.length < MAX_FORGOTTEN) return;
+    if (this.#list.length < MAX_RECENT_TOMBSTONES) return;
     // One by one they would leave gaps without end.
-    for (const old of this.#list.splice(0, LEAST))
-      this.unknown.addAll(old.origin, atMost(floor.get(old.origin), old.seq));
-    this.#former += LEAST;
+    for (const old of this.#list.splice(0, MIN_RECENT_TOMBSTONES))
+      this.unknown.addAll(old.origin, atMost(gcWatermark.get(old.origin), old.seq));
+    this.#discardedCount += MIN_RECENT_TOMBSTONES;
   }
 }

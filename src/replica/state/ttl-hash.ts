@@ -1,7 +1,7 @@
 import { getOrMake } from '../../model/base/get-or-make.js';
 import type { Entry } from '../../model/entry.js';
-import { termOf } from '../../model/entry-hash.js';
-import { Fingerprint } from '../../model/set-hash.js';
+import { hashEntry } from '../../model/entry-hash.js';
+import { SetHash } from '../../model/set-hash.js';
 import { endOf } from '../../model/ttl.js';
 
 const MINUTE_MS = 60_000;
@@ -18,10 +18,10 @@ export const toCutoff = (wallMs: number): number => Math.ceil(wallMs / MINUTE_MS
  */
 export class TtlHash {
   /** The hash of the values that expire within each minute. */
-  readonly #byMinute = new Map<number, Fingerprint>();
+  readonly #byMinute = new Map<number, SetHash>();
   /** The last cutoff that was read, and the hash for it. Successive cutoffs are close together. */
   #cutoff = 0;
-  readonly #afterCutoff = new Fingerprint();
+  readonly #afterCutoff = new SetHash();
 
   /** Whether the bucket stores no value with a TTL, expired or not. */
   get isEmpty(): boolean {
@@ -32,11 +32,11 @@ export class TtlHash {
   update(change: 'add' | 'remove', entry: Entry): void {
     const minute = toCutoff(endOf(entry));
     if (minute === Infinity) return;
-    const term = termOf(entry);
+    const words = hashEntry(entry);
     const hash = getOrMake(this.#byMinute, minute, createHash);
-    hash[change](term);
+    hash[change](words);
     if (hash.isZero) this.#byMinute.delete(minute);
-    if (minute > this.#cutoff) this.#afterCutoff[change](term);
+    if (minute > this.#cutoff) this.#afterCutoff[change](words);
   }
 
   /**
@@ -52,11 +52,11 @@ export class TtlHash {
         : [...this.#byMinute.keys()].filter((minute) => minute > low && minute <= high);
     for (const minute of minutes) {
       const hash = this.#byMinute.get(minute);
-      if (hash) this.#afterCutoff[change](hash.term);
+      if (hash) this.#afterCutoff[change](hash.words);
     }
     this.#cutoff = cutoff;
     return this.#afterCutoff.toBytes();
   }
 }
 
-const createHash = (): Fingerprint => new Fingerprint();
+const createHash = (): SetHash => new SetHash();

@@ -4,7 +4,7 @@ import { MalformedMessage } from '../../protocol/malformed.js';
 import { MAX_EXACT_INTERVALS, MAX_ORIGINS } from '../../protocol/limits.js';
 
 /** Intervals that a vector may have beside one for each origin. */
-const MOST_GAPS = 2 * MAX_EXACT_INTERVALS;
+const MAX_GAPS = 2 * MAX_EXACT_INTERVALS;
 
 /** Whether a vector has so many gaps that exact dots are to leave no more of them. */
 export const isFragmented = (vector: VersionVector): boolean =>
@@ -18,10 +18,10 @@ export const isFragmented = (vector: VersionVector): boolean =>
  */
 export function checkCompact(vector: VersionVector, more: VersionVector): void {
   if (more.size > MAX_ORIGINS) throw new MalformedMessage('claims of too many origins');
-  if (vector.intervalCount() + more.intervalCount() <= MOST_GAPS + vector.size) return;
+  if (vector.intervalCount() + more.intervalCount() <= MAX_GAPS + vector.size) return;
   const whole = vector.clone();
   whole.merge(more);
-  if (whole.intervalCount() - whole.size > MOST_GAPS)
+  if (whole.intervalCount() - whole.size > MAX_GAPS)
     throw new MalformedMessage('claims that leave too many gaps');
 }
 
@@ -29,8 +29,12 @@ export function checkCompact(vector: VersionVector, more: VersionVector): void {
  * What to raise a floor by that is to name dots which are covered and gone. Where it is full of gaps: all that is covered of
  * their origins up to them. A floor may name whatever its vector covers; the worst of it is that others compare once more.
  */
-export function floorFor(floor: VersionVector, dots: VersionVector, vector: VersionVector): VersionVector {
-  if (!isFragmented(floor)) return dots;
+export function floorFor(
+  gcWatermark: VersionVector,
+  dots: VersionVector,
+  vector: VersionVector,
+): VersionVector {
+  if (!isFragmented(gcWatermark)) return dots;
   const wider = dots.clone();
   for (const [origin, set] of dots.entries()) wider.addAll(origin, atMost(vector.get(origin), highest(set)));
   return wider;

@@ -6,23 +6,23 @@ import type { Bucket } from '../core/bucket.js';
 import type { Turn } from '../core/turn.js';
 
 /** Origins that nobody else can take up: our store begins a new one after each crash. */
-const OWN_ROOM = 1024;
-const MOST_TAKEN = MAX_ORIGINS - OWN_ROOM;
+const RESERVED_OWN_WRITERS = 1024;
+const MAX_REMOTE_WRITERS = MAX_ORIGINS - RESERVED_OWN_WRITERS;
 /** People are told of it again after this, milliseconds. */
-const TELL_MS = 60_000;
+const LOG_INTERVAL_MS = 60_000;
 
 /** Whether writes of an origin of others may come into the vector. */
 export const hasRoomFor = (vector: VersionVector, origin: OriginId): boolean =>
-  vector.size < MOST_TAKEN || vector.get(origin).length > 0;
+  vector.size < MAX_REMOTE_WRITERS || vector.get(origin).length > 0;
 
 /** Of these dots, those of new origins for which the vector has no room. */
 export function withoutRoom(vector: VersionVector, more: VersionVector): VersionVector {
-  const aside = new VersionVector();
-  let room = MOST_TAKEN - vector.size;
-  if (more.size <= room) return aside;
+  const overLimit = new VersionVector();
+  let free = MAX_REMOTE_WRITERS - vector.size;
+  if (more.size <= free) return overLimit;
   for (const [origin, set] of more.entries())
-    if (vector.get(origin).length === 0 && --room < 0) aside.addAll(origin, set);
-  return aside;
+    if (vector.get(origin).length === 0 && --free < 0) overLimit.addAll(origin, set);
+  return overLimit;
 }
 
 /**
@@ -30,11 +30,11 @@ export function withoutRoom(vector: VersionVector, more: VersionVector): Version
  * any peer may have to begin an origin; who has filled the room is not to be told from others.
  */
 export function leaveAside(turn: Turn, link: Link, bucket: Bucket, more: VersionVector): VersionVector {
-  const aside = withoutRoom(bucket.vector, more);
-  if (aside.size > 0 && turn.now >= bucket.crowdedToldAt + TELL_MS) {
-    bucket.crowdedToldAt = turn.now;
+  const overLimit = withoutRoom(bucket.vector, more);
+  if (overLimit.size > 0 && turn.now >= bucket.writerLimitLoggedAt + LOG_INTERVAL_MS) {
+    bucket.writerLimitLoggedAt = turn.now;
     const message = `bucket '${bucket.name}' has no room for writes of more origins: those of new ones are left aside`;
     turn.note('error', 'too-many-writers', message, { peer: link.hello?.peer, origins: bucket.vector.size });
   }
-  return aside;
+  return overLimit;
 }

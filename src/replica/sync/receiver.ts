@@ -5,16 +5,16 @@ import { MalformedMessage } from '../../protocol/malformed.js';
 import type { Message } from '../../protocol/messages.js';
 import { expand, hasLargeVector, LinkPatches } from '../../protocol/vector-patches.js';
 import type { Core } from '../core/core.js';
-import { type Parts, reportFailure } from '../core/parts.js';
-import { affords } from '../core/quotas.js';
-import type { Received, Source } from '../core/step.js';
+import { type ComponentHost, reportFailure } from '../core/parts.js';
+import { chargeMessageQuota } from '../core/quotas.js';
+import type { ReceivedMessage, Source } from '../core/step.js';
 import type { Turn } from '../core/turn.js';
 
 /** What it weighs as a misdeed to send what we stumble over: ten in a row are too many. */
-const STUMBLE = 10;
+const HANDLER_ERROR_WEIGHT = 10;
 
 /** Messages with writes, and how these have come. */
-const BRINGS: Partial<Record<Message['type'], Source['via']>> = {
+const DELIVERY_PATHS: Partial<Record<Message['type'], Source['via']>> = {
   push: 'push',
   append: 'push',
   chunk: 'delta',
@@ -22,30 +22,30 @@ const BRINGS: Partial<Record<Message['type'], Source['via']>> = {
 };
 
 /** Opens what comes in on the links, and hands it to the parts that take it; who breaks the protocol is sent away. */
-export class Receiver {
+export class MessageReceiver {
   readonly #core: Core;
-  readonly #parts: Parts;
+  readonly #components: ComponentHost;
 
-  constructor(core: Core, parts: Parts) {
+  constructor(core: Core, components: ComponentHost) {
     this.#core = core;
-    this.#parts = parts;
+    this.#components = components;
   }
 
-  receive(turn: Turn, { link: id, bytes }: Received): void {
+  receive(turn: Turn, { link: id, bytes }: ReceivedMessage): void {
     const link = this.#core.links.get(id);
     if (!link || link.closing) return;
-    link.heardAt = this.#core.delay.awake(turn.now);
+    link.heardAt = this.#core.pauses.toAwakeTime(turn.now);
     this.#core.counters.bytesReceived += bytes.length;
     let what = 'a message';
     try {
       const message = decodeMessage(bytes, this.#core.options.open);
       what = message.type;
-      this.#take(turn, link, this.#expand(link, message), bytes.length);
+      this.#dispatch(turn, link, this.#expand(link, message), bytes.length);
     } catch (error) {
       if (error instanceof MalformedMessage)
         return turn.tell({ kind: 'malformed', link, why: error.message });
       reportFailure(turn, what, error);
-      turn.suspect(link, `a ${what} that we stumbled over`, STUMBLE);
+      turn.reportViolation(link, `a ${what} that we stumbled over`, HANDLER_ERROR_WEIGHT);
     } finally {
       turn.source = undefined;
     }
@@ -57,20 +57,21 @@ export class Receiver {
     return expand(message, received, (bucket) => this.#core.buckets.has(bucket));
   }
 
-  #take(turn: Turn, link: Link, message: Message, size: number): void {
+  #dispatch(turn: Turn, link: Link, message: Message, size: number): void {
     const { type } = message;
     if (!link.hello && type !== 'hello' && type !== 'goodbye')
       throw new MalformedMessage(`${type} before hello`);
     acknowledge(turn, link, size);
-    if (!affords(link, message, turn.now)) turn.suspect(link, `more ${type} than anybody needs`);
+    if (!chargeMessageQuota(link, message, turn.now))
+      turn.reportViolation(link, `more ${type} than anybody needs`);
     else if (type === 'ack')
       link.flow.acknowledged = Math.max(link.flow.acknowledged, Math.min(message.bytes, link.flow.sent));
     else {
-      const via = BRINGS[type];
+      const via = DELIVERY_PATHS[type];
       if (via && link.hello) turn.source = { peer: link.hello.peer, via };
       // Answers belong to a question of ours (rule 7).
-      if (!this.#parts.message(turn, link, message, size))
-        turn.suspect(link, `${type} that nobody asked for`);
+      if (!this.#components.message(turn, link, message, size))
+        turn.reportViolation(link, `${type} that nobody asked for`);
     }
   }
 }

@@ -10,12 +10,12 @@ import { withoutRoom } from '../state/writer-limit.js';
 /** Intervals in all that a sound peer can cover of one bucket, or say that it covers: there are no more in any vector. */
 export const MOST_KNOWN = MAX_ORIGINS + 2 * MAX_EXACT_INTERVALS;
 /** Gaps in it, likewise: a long list of one origin is copied whenever it changes. */
-const MOST_GAPS = 4 * MAX_EXACT_INTERVALS;
+const MAX_REMOTE_GAPS = 4 * MAX_EXACT_INTERVALS;
 
 const newVector = (): VersionVector => new VersionVector();
 
 export const hasTooManyGaps = (vector: VersionVector): boolean =>
-  vector.intervalCount() - vector.size > MOST_GAPS;
+  vector.intervalCount() - vector.size > MAX_REMOTE_GAPS;
 
 /**
  * The other side of a link says that it covers this too. Where it has said more than can be true, only what it says now
@@ -36,7 +36,7 @@ export function forget(link: Link, { name }: Bucket): void {
 }
 
 /** The other side of the link has these: no more than are, or come to be, covered here. */
-export function know(link: Link, { name }: Bucket, origin: OriginId, seqs: Intervals): void {
+export function addRemoteDots(link: Link, { name }: Bucket, origin: OriginId, seqs: Intervals): void {
   getOrMake(link.vectors, name, newVector).addAll(origin, seqs);
 }
 
@@ -48,16 +48,16 @@ export const isLevel = ({ vectors, apartSince, flow }: Link, { name }: Bucket): 
   vectors.has(name) && !apartSince.has(name) && !flow.lagging;
 
 /** Whether the other side of the link is known to have all of these. */
-export const isKnown = (link: Link, { name }: Bucket, origin: OriginId, seqs: Intervals): boolean =>
+export const remoteHas = (link: Link, { name }: Bucket, origin: OriginId, seqs: Intervals): boolean =>
   subtract(seqs, link.vectors.get(name)?.get(origin) ?? NO_INTERVALS).length === 0;
 
 /** What `link` has and we neither have nor hold back, nor leave aside. */
 export function lacking(link: Link, bucket: Bucket): VersionVector {
   const known = link.vectors.get(bucket.name);
   if (!known || known.within(bucket.vector)) return new VersionVector();
-  const news = known.minus(bucket.vector);
-  const aside = withoutRoom(bucket.vector, news);
-  const rest = aside.size === 0 ? news : news.minus(aside);
-  const held = bucket.held.get(link.id);
-  return held ? rest.minus(held.dots) : rest;
+  const missing = known.minus(bucket.vector);
+  const overLimit = withoutRoom(bucket.vector, missing);
+  const rest = overLimit.size === 0 ? missing : missing.minus(overLimit);
+  const deferred = bucket.held.get(link.id);
+  return deferred ? rest.minus(deferred.dots) : rest;
 }

@@ -1,11 +1,11 @@
 import type { Link } from '../../protocol/link.js';
 
 /** However slow, nobody is judged before this, milliseconds: a large chunk takes long over a poor line. */
-const PATIENCE_MS = 20_000;
+const GRACE_MS = 20_000;
 /** What is slower than this on the whole is slow, bytes a second: an eighth of a line of 64 kbit/s. */
-const LEAST_PACE = 1024;
+const MIN_BYTES_PER_SECOND = 1024;
 /** However fast, others have their turn after this, milliseconds. */
-const TURN_MS = 120_000;
+const MAX_SYNC_MS = 120_000;
 
 /** What keeps a bucket to itself: a delta or a session with one neighbour. Others wait meanwhile. */
 export interface Occupancy {
@@ -23,7 +23,7 @@ export interface Occupancy {
  */
 export function overstays({ startedAt, taken }: Occupancy, now: number): 'slow' | 'long' | undefined {
   const ms = now - startedAt;
-  if (ms < PATIENCE_MS) return undefined;
-  if (taken * 1000 < LEAST_PACE * ms) return 'slow';
-  return ms < TURN_MS ? undefined : 'long';
+  if (ms < GRACE_MS) return undefined;
+  if (taken * 1000 < MIN_BYTES_PER_SECOND * ms) return 'slow';
+  return ms < MAX_SYNC_MS ? undefined : 'long';
 }

@@ -2,14 +2,14 @@ import type { Link } from '../../protocol/link.js';
 import type { Core } from '../core/core.js';
 
 /** Operations that have come here since the start by other ways than this link: what its other side has to get from us. */
-export function newsBeside({ counters }: Core, { traffic }: Link): number {
+export function countWritesFromOthers({ counters }: Core, { traffic }: Link): number {
   const { writes, pushesReceived, pushesDuplicate, deltaEntriesReceived } = counters;
   const all = writes + pushesReceived - pushesDuplicate + deltaEntriesReceived;
   return all - traffic.pushesReceived - traffic.deltasReceived;
 }
 
 /** Whether a ping was sent again because nothing came in time, and nothing has come since. */
-const isSilent = ({ ping, heardAt }: Link): boolean =>
+const isUnresponsive = ({ ping, heardAt }: Link): boolean =>
   ping?.repeatedAt !== undefined && heardAt <= ping.repeatedAt;
 
 /**
@@ -18,4 +18,4 @@ const isSilent = ({ ping, heardAt }: Link): boolean =>
  * is not silent.
  */
 export const unconfirmedOn = (core: Core, link: Link): number =>
-  isSilent(link) ? Math.max(0, newsBeside(core, link) - (link.confirmedNews ?? 0)) : 0;
+  isUnresponsive(link) ? Math.max(0, countWritesFromOthers(core, link) - (link.confirmedWrites ?? 0)) : 0;

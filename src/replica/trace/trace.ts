@@ -5,7 +5,7 @@ import type { Source } from '../core/step.js';
 import type { Turn } from '../core/turn.js';
 
 /** Peers that are remembered, at least: those that brought something last. */
-const REMEMBERED = 256;
+const MIN_TRACKED = 256;
 
 /** Changes of what keys hold, by how they came. */
 export type Brought = Readonly<Record<Source['via'], number>>;
@@ -13,19 +13,19 @@ export type Brought = Readonly<Record<Source['via'], number>>;
 /** Counts who has brought what since the start. */
 export class Trace implements Part {
   readonly name = 'trace';
-  readonly #brought = new RecentMap<PeerId, Record<Source['via'], number>>(REMEMBERED);
+  readonly #counts = new RecentMap<PeerId, Record<Source['via'], number>>(MIN_TRACKED);
 
   of(peer: PeerId): Brought | undefined {
-    return this.#brought.get(peer);
+    return this.#counts.get(peer);
   }
 
   end(turn: Turn): void {
     for (const { from } of turn.changes) {
       // What was written here nobody has brought.
       if (!from) continue;
-      let brought = this.#brought.get(from.peer);
-      if (!brought) this.#brought.set(from.peer, (brought = { push: 0, delta: 0, repair: 0 }));
-      brought[from.via]++;
+      let counts = this.#counts.get(from.peer);
+      if (!counts) this.#counts.set(from.peer, (counts = { push: 0, delta: 0, repair: 0 }));
+      counts[from.via]++;
     }
   }
 }

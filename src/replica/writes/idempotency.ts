@@ -4,7 +4,7 @@ import { dotFromText, dotToText } from '../../model/vector/dot.js';
 import { compareWrites } from '../../model/entry.js';
 import { toRecordId } from '../../model/idempotency.js';
 import type { LocalOp } from '../../model/write-op.js';
-import type { Content } from '../../model/policies/policy.js';
+import type { WriteContent } from '../../model/policies/policy.js';
 import { stampFromText, stampToText, STAMP_ZERO } from '../../model/timestamp.js';
 import type { Bucket } from '../core/bucket.js';
 import { clockOffset } from '../core/clock-offset.js';
@@ -18,7 +18,7 @@ import {
   isFinalRejection,
   type RecordedOutcome,
 } from '../state/idempotency-record.js';
-import type { OpResult, Written } from '../core/step.js';
+import type { OpResult, WriteOutcome } from '../core/step.js';
 import type { Turn } from '../core/turn.js';
 
 /** A write with an idempotency key, in a bucket without a leader. */
@@ -27,23 +27,23 @@ export interface IdempotentWrite {
   readonly idempotencyKey: string;
   readonly ops: readonly LocalOp[];
   /** Applies the ops, or rejects all of them. */
-  readonly execute: () => Written;
+  readonly execute: () => WriteOutcome;
   /** Writes one more entry in the same atomic batch, directly after those of `execute`. */
-  readonly append: (key: string, content: Content) => void;
+  readonly append: (key: string, content: WriteContent) => void;
 }
 
 /**
  * Returns the recorded outcome if this peer has a record of the key. Otherwise executes the write and records
  * its outcome, which may be a no-op or a final rejection.
  */
-export function writeIdempotent(core: Core, turn: Turn, write: IdempotentWrite): Written {
+export function writeIdempotent(core: Core, turn: Turn, write: IdempotentWrite): WriteOutcome {
   const { bucket, ops } = write;
   const [recordId, fingerprint] = [toRecordId(write.idempotencyKey), fingerprintRequest(ops)];
   const known = findOutcome(readRecords(core, turn, bucket, recordId), fingerprint);
   if (known instanceof RumeurError) return known;
-  if (known) return known.map((row, i) => resultOf(row, ops[i]?.key ?? ''));
+  if (known) return known.map((row, i) => toResult(row, ops[i]?.key ?? ''));
   const written = core.idempotency.checkRoom(recordId) ?? write.execute();
-  const outcome = written instanceof RumeurError ? written : written.map(rowOf);
+  const outcome = written instanceof RumeurError ? written : written.map(toRow);
   if (written instanceof RumeurError && !isFinalRejection(written)) return written;
   // The dot makes the store key unique, so no record supersedes another one, whatever the policy is.
   const key = recordId + dotToText({ origin: core.origin, seq: bucket.ownSeq + 1 });
@@ -75,14 +75,14 @@ function findOutcome(
 const hasWritten = (outcome: RecordedOutcome): boolean =>
   !(outcome instanceof RumeurError) && outcome.some(({ version }) => version !== undefined);
 
-const rowOf = ({ found, entry, sum }: OpResult): AnswerRow => ({
+const toRow = ({ found, entry, sum }: OpResult): AnswerRow => ({
   found,
   ...(entry ? { version: dotToText(entry), timestamp: stampToText(entry.stamp) } : {}),
   ...(sum === undefined ? {} : { sum }),
 });
 
 /** As the write itself gave it, but for what stands under the key by now. */
-function resultOf({ found, version, timestamp, sum }: AnswerRow, key: string): OpResult {
+function toResult({ found, version, timestamp, sum }: AnswerRow, key: string): OpResult {
   const again = { found, cell: [], ...(sum === undefined ? {} : { sum }) };
   if (version === undefined) return again;
   const written = stampFromText(timestamp ?? '') ?? STAMP_ZERO;

@@ -8,16 +8,16 @@ import { activeLinks, type Core } from '../core/core.js';
 import type { Turn } from '../core/turn.js';
 
 /** What it weighs as a misdeed when a link's other side knows of our origin what we do not: three in a row are too many. */
-const ACCUSATION = 34;
+const ROLLBACK_CLAIM_WEIGHT = 34;
 
 /**
  * Looks for writes of our origin that we never made, in what others cover and have dropped: once in a store's life, when
  * it has gone back to an earlier state. The origin is burnt by that; who finds such writes again and again makes them up.
  */
-export class OwnOrigin {
+export class RollbackDetector {
   readonly #core: Core;
   /** What we wrote while nobody was linked to us, until a link has told what its other side covers. */
-  readonly #alone = new Map<Bucket, Intervals>();
+  readonly #offlineWrites = new Map<Bucket, Intervals>();
 
   constructor(core: Core) {
     this.#core = core;
@@ -26,36 +26,39 @@ export class OwnOrigin {
   }
 
   /** Only where our origin is older than this life: what is new has no other writes under its names. */
-  wrote(bucket: Bucket, entries: readonly Entry[]): void {
+  onLocalWrite(bucket: Bucket, entries: readonly Entry[]): void {
     const [first, last] = [entries[0], entries.at(-1)];
     if (bucket.ownSeqAtOpen === 0 || !first || !last || activeLinks(this.#core).length > 0) return;
-    this.#alone.set(bucket, add(this.#alone.get(bucket) ?? NO_INTERVALS, first.seq, last.seq));
+    this.#offlineWrites.set(
+      bucket,
+      add(this.#offlineWrites.get(bucket) ?? NO_INTERVALS, first.seq, last.seq),
+    );
   }
 
   /**
    * The other side of the link has told all that it covers of a bucket. If it is the first one that does, and covers what we wrote while we were
    * alone, it has other writes under these dots, of a time that our store has gone back behind (a snapshot of a machine or a disk).
    */
-  told(turn: Turn, link: Link, bucket: Bucket, covered: VersionVector): void {
-    const alone = this.#alone.get(bucket) ?? NO_INTERVALS;
-    this.forgetAlone(bucket);
+  onRemoteVector(turn: Turn, link: Link, bucket: Bucket, covered: VersionVector): void {
+    const offline = this.#offlineWrites.get(bucket) ?? NO_INTERVALS;
+    this.clearOfflineWrites(bucket);
     const { origin, burnt } = this.#core;
     if (bucket.ownSeqAtOpen === 0 || burnt !== undefined) return;
-    if (equal(subtract(alone, covered.get(origin)), alone)) return;
+    if (equal(subtract(offline, covered.get(origin)), offline)) return;
     this.#core.burnt = 'another peer knows other writes under the names of ours';
-    turn.suspect(link, 'other writes under the names of ours', ACCUSATION);
+    turn.reportViolation(link, 'other writes under the names of ours', ROLLBACK_CLAIM_WEIGHT);
   }
 
   /** Somebody asks for writes that he has not: from now on others may cover what we wrote while we were alone. */
-  spreads({ buckets }: Graft): void {
+  onGraft({ buckets }: Graft): void {
     for (const [name, wanted] of buckets) {
       const bucket = this.#core.buckets.get(name);
-      if (bucket && wanted.get(this.#core.origin).length > 0) this.forgetAlone(bucket);
+      if (bucket && wanted.get(this.#core.origin).length > 0) this.clearOfflineWrites(bucket);
     }
   }
 
-  forgetAlone(bucket: Bucket): void {
-    this.#alone.delete(bucket);
+  clearOfflineWrites(bucket: Bucket): void {
+    this.#offlineWrites.delete(bucket);
   }
 
   /** After a message of the link: what has come with it is its own affair. */
@@ -63,7 +66,7 @@ export class OwnOrigin {
     for (const bucket of this.#core.buckets.values()) {
       const known = [bucket.vector, bucket.floor, link.vectors.get(bucket.name)];
       if (known.some((dots) => dots && this.#check(bucket, dots)))
-        turn.suspect(link, 'writes of our origin that we never made', ACCUSATION);
+        turn.reportViolation(link, 'writes of our origin that we never made', ROLLBACK_CLAIM_WEIGHT);
     }
   }
 

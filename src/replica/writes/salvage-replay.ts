@@ -8,19 +8,19 @@ import { invalidateIfCollected } from '../state/stale-renewals.js';
 import type { Input } from '../core/step.js';
 import type { Turn } from '../core/turn.js';
 
-type Part = Extract<Input, { kind: 'restore' }>;
+type SalvagedBatch = Extract<Input, { kind: 'restore' }>;
 
 /** How long somebody who may come is waited for, milliseconds. */
-const ARRIVAL_MS = 5_000;
+const CONNECT_WAIT_MS = 5_000;
 /**
  * How long a neighbour is waited for that brings nothing more of what it has, milliseconds. Before it can, another may have to
  * be cut that keeps the bucket, and what is below its floor compared, at a round trip a level.
  */
-const HEADWAY_MS = 30_000;
+const STALL_MS = 30_000;
 
 /** How little has been left to come of a neighbour, and since when it is so little. */
 interface Awaited {
-  readonly least: number;
+  readonly remaining: number;
   readonly since: number;
 }
 
@@ -28,10 +28,10 @@ interface Awaited {
  * Puts back what only a former life of the store held, which had ended by damage: when the neighbours have brought what they have,
  * or there are none. Before that nobody knows what of it has been deleted since.
  */
-export class Restoration {
+export class SalvageReplay {
   readonly #core: Core;
   /** What waits for the neighbours, one part at a time. */
-  #part: Part | undefined;
+  #batch: SalvagedBatch | undefined;
   /** When there was last a neighbour, as far as somebody has looked. */
   #linkedAt: number | undefined;
   readonly #awaited = new WeakMap<Link, Awaited>();
@@ -41,29 +41,32 @@ export class Restoration {
   }
 
   /** Replies when it is back. */
-  take(turn: Turn, part: Part): void {
-    this.#part = part;
+  enqueue(turn: Turn, batch: SalvagedBatch): void {
+    this.#batch = batch;
     this.#linkedAt ??= turn.now;
     this.wake(turn);
   }
 
   wake(turn: Turn): void {
-    if (!this.#part || turn.now < this.#readyAt(turn.now)) return;
-    const { request, bucket: name, entries } = this.#part;
-    this.#part = undefined;
+    if (!this.#batch || turn.now < this.#readyAt(turn.now)) return;
+    const { request, bucket: name, entries } = this.#batch;
+    this.#batch = undefined;
     const bucket = this.#core.buckets.get(name);
-    turn.reply(request, { kind: 'restored', count: bucket ? putBack(this.#core, turn, bucket, entries) : 0 });
+    turn.reply(request, {
+      kind: 'restored',
+      count: bucket ? applySalvaged(this.#core, turn, bucket, entries) : 0,
+    });
   }
 
   nextWakeAt(now: number): number {
-    return this.#part ? this.#readyAt(now) : Infinity;
+    return this.#batch ? this.#readyAt(now) : Infinity;
   }
 
   #readyAt(now: number): number {
     const links = activeLinks(this.#core);
-    if (links.length === 0) return this.#knowsOthers ? (this.#linkedAt ?? now) + ARRIVAL_MS : now;
+    if (links.length === 0) return this.#knowsOthers ? (this.#linkedAt ?? now) + CONNECT_WAIT_MS : now;
     this.#linkedAt = now;
-    return links.reduce((ready, link) => Math.max(ready, this.#waitsUntil(link, now)), now);
+    return links.reduce((ready, link) => Math.max(ready, this.#getWaitDeadline(link, now)), now);
   }
 
   /** Who dials nobody may be dialled: it has members all the same. */
@@ -74,8 +77,8 @@ export class Restoration {
   }
 
   /** It ends in any case: what is left can only become less. */
-  #waitsUntil(link: Link, now: number): number {
-    const left = this.#leftAt(link);
+  #getWaitDeadline(link: Link, now: number): number {
+    const left = this.#countMissing(link);
     if (left === 0) return now;
     // The neighbour is not at fault while replication is paused, and it may hold deletes of the salvaged
     // values.
@@ -84,12 +87,13 @@ export class Restoration {
       return Infinity;
     }
     let awaited = this.#awaited.get(link);
-    if (!awaited || left < awaited.least) this.#awaited.set(link, (awaited = { least: left, since: now }));
-    return awaited.since + HEADWAY_MS;
+    if (!awaited || left < awaited.remaining)
+      this.#awaited.set(link, (awaited = { remaining: left, since: now }));
+    return awaited.since + STALL_MS;
   }
 
   /** How many writes there are to fetch; without end while the neighbour has not said what it has. */
-  #leftAt(link: Link): number {
+  #countMissing(link: Link): number {
     const buckets = (link.hello?.buckets ?? []).flatMap(
       ({ bucket }) => bucketOn(this.#core, link, bucket) ?? [],
     );
@@ -102,7 +106,7 @@ export class Restoration {
  * Under their own dots, as far as nothing covers them yet; exactly those are covered by that (rule 15).
  * @returns how many
  */
-function putBack(core: Core, turn: Turn, bucket: Bucket, entries: readonly Entry[]): number {
+function applySalvaged(core: Core, turn: Turn, bucket: Bucket, entries: readonly Entry[]): number {
   const lost = entries.filter((entry) => !bucket.vector.covers(entry));
   for (const entry of lost) {
     // One from the future was taken once, and must not draw our clock there.

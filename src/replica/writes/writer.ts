@@ -3,7 +3,7 @@ import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { getOrMake } from '../../model/base/get-or-make.js';
 import type { OriginId } from '../../model/base/ids.js';
 import { type Cell, EMPTY_CELL } from '../../model/cell.js';
-import { checkUnchanged } from '../../model/condition.js';
+import { checkPrecondition } from '../../model/condition.js';
 import { type Entry, sealEntry } from '../../model/entry.js';
 import { isIdempotencyRecordKey } from '../../model/idempotency.js';
 import {
@@ -16,10 +16,10 @@ import {
 import { shownIn } from '../../model/ttl.js';
 import type { LocalOp } from '../../model/write-op.js';
 import { counterValue } from '../../model/policies/counter.js';
-import type { Content, WriterState } from '../../model/policies/policy.js';
+import type { WriteContent, WriterState } from '../../model/policies/policy.js';
 import type { Stamp } from '../../model/timestamp.js';
 import { checkBatchSize } from '../../protocol/batch-size.js';
-import type { Sized } from '../../protocol/rough-size.js';
+import type { SizedWrite } from '../../protocol/rough-size.js';
 import { isSystemBucket } from '../../model/system-buckets.js';
 import type { Bucket } from '../core/bucket.js';
 import { isExhausted } from '../core/clock.js';
@@ -27,7 +27,7 @@ import { clockOffset, findClockError } from '../core/clock-offset.js';
 import { activeLinks, type Core } from '../core/core.js';
 import { checkMemory } from '../core/memory-pressure.js';
 import { reportFailure } from '../core/parts.js';
-import type { LocalWrite, OpResult, Written } from '../core/step.js';
+import type { LocalWrite, OpResult, WriteOutcome } from '../core/step.js';
 import type { Turn } from '../core/turn.js';
 import { writeIdempotent } from './idempotency.js';
 import { findGreatestAbove, type OpenBatch } from './open-batch.js';
@@ -37,11 +37,11 @@ interface Prepared {
   readonly cell: Cell;
   /** Whether the key has an unexpired value. */
   readonly found: boolean;
-  readonly content: Content | undefined;
+  readonly content: WriteContent | undefined;
 }
 
 /** An entry that a batch is about to write. */
-type Planned = Sized & { readonly above: Stamp | undefined };
+type Planned = SizedWrite & { readonly above: Stamp | undefined };
 
 /** Reserves the last entry of a write for its idempotency record. */
 interface RecordSlot {
@@ -50,16 +50,16 @@ interface RecordSlot {
 }
 
 /** New entries, by bucket. */
-type News = Map<Bucket, Entry[]>;
+type NewEntries = Map<Bucket, Entry[]>;
 
 /** Takes local writes: gives each a dot and a stamp, and hands what is new to gossip. */
-export class Writer {
+export class LocalWriter {
   readonly #core: Core;
   /**
    * Writes that are to be made once go out when they are on the disk, with what they have come to: would others bring them back after a crash, nobody here
    * knew that they had been made.
    */
-  readonly #promised: { readonly mark: number; readonly news: News }[] = [];
+  readonly #awaitingFlush: { readonly mark: number; readonly fresh: NewEntries }[] = [];
 
   constructor(core: Core) {
     this.#core = core;
@@ -76,47 +76,52 @@ export class Writer {
   }
 
   write(turn: Turn, writes: readonly LocalWrite[], isAwaited = true): void {
-    const news: News = new Map();
-    const promised: News = new Map();
-    const refusal = findClockError(this.#core, turn);
+    const fresh: NewEntries = new Map();
+    const delayed: NewEntries = new Map();
+    const rejection = findClockError(this.#core, turn);
     // While it is our clock that is off, a last stamp in the future proves nothing.
     const { clock } = this.#core;
-    if (!refusal && (!this.#isAlone || isExhausted(clock.last)) && clock.ranAhead(turn.wall)) {
+    if (!rejection && (!this.#isAlone || isExhausted(clock.last)) && clock.ranAhead(turn.wall)) {
       this.#changeOrigin(turn, 'the wall clock ran ahead and was set right');
     }
     for (const write of writes) {
       const isDelayed = write.ops[0]?.idempotencyKey !== undefined && activeLinks(this.#core).length > 0;
-      const written = this.#tryOne(turn, write, isDelayed ? promised : news, refusal);
-      if (isAwaited) turn.answerWrite(written);
+      const written = this.#tryOne(turn, write, isDelayed ? delayed : fresh, rejection);
+      if (isAwaited) turn.addWriteOutcome(written);
     }
-    for (const [bucket, entries] of news) publish(turn, bucket, entries);
-    if (promised.size === 0) return;
-    for (const [bucket, entries] of promised) cover(turn, bucket, entries);
-    this.#promised.push({ mark: turn.requestFlush(this.#core), news: promised });
+    for (const [bucket, entries] of fresh) publish(turn, bucket, entries);
+    if (delayed.size === 0) return;
+    for (const [bucket, entries] of delayed) cover(turn, bucket, entries);
+    this.#awaitingFlush.push({ mark: turn.requestFlush(this.#core), fresh: delayed });
   }
 
   /** All that was persisted up to the request with this mark is on the disk. */
   flushed(turn: Turn, upTo: number): void {
-    while ((this.#promised[0]?.mark ?? Infinity) <= upTo)
-      for (const [bucket, entries] of this.#promised.shift()?.news ?? [])
+    while ((this.#awaitingFlush[0]?.mark ?? Infinity) <= upTo)
+      for (const [bucket, entries] of this.#awaitingFlush.shift()?.fresh ?? [])
         turn.tell({ kind: 'wrote', bucket, entries, wasDelayed: true });
   }
 
   /** Also where a mistake of ours cuts it short, what has been written until then is covered and goes out. */
-  #tryOne(turn: Turn, write: LocalWrite, news: News, refusal: RumeurError | undefined): Written {
+  #tryOne(
+    turn: Turn,
+    write: LocalWrite,
+    fresh: NewEntries,
+    rejection: RumeurError | undefined,
+  ): WriteOutcome {
     try {
       const idempotencyKey = write.ops[0]?.idempotencyKey;
       const bucket = idempotencyKey === undefined ? undefined : this.#core.buckets.get(write.bucket);
-      if (idempotencyKey === undefined || !bucket) return refusal ?? this.#writeOne(turn, write, news);
+      if (idempotencyKey === undefined || !bucket) return rejection ?? this.#writeOne(turn, write, fresh);
       const slot: RecordSlot = {};
       return writeIdempotent(this.#core, turn, {
         bucket,
         idempotencyKey,
         ops: write.ops,
-        execute: () => refusal ?? this.#writeOne(turn, write, news, slot),
+        execute: () => rejection ?? this.#writeOne(turn, write, fresh, slot),
         append: (key, content) => {
           const record = this.#issue(turn, bucket, key, EMPTY_CELL, content, slot.batch);
-          getOrMake(news, bucket, () => []).push(record);
+          getOrMake(fresh, bucket, () => []).push(record);
         },
       });
     } catch (error) {
@@ -126,7 +131,7 @@ export class Writer {
   }
 
   /** All ops of a write or, with an error, none: what they are worth is found out before the first is applied. */
-  #writeOne(turn: Turn, write: LocalWrite, news: News, slot?: RecordSlot): Written {
+  #writeOne(turn: Turn, write: LocalWrite, fresh: NewEntries, slot?: RecordSlot): WriteOutcome {
     const bucket = this.#core.buckets.get(write.bucket);
     if (!bucket) return new RumeurError('BUCKET_UNKNOWN', `there is no bucket '${write.bucket}'`);
     const { ops } = write;
@@ -134,14 +139,14 @@ export class Writer {
     const prepared = new Array<Prepared | undefined>(ops.length);
     let batch: OpenBatch | undefined;
     try {
-      if (ops.length === 1 && !slot) prepared[0] = this.#rehearse(turn, bucket, ops[0] as LocalOp);
-      else batch = this.#rehearseBatch(turn, bucket, ops, prepared, slot ? [planRecord(ops.length)] : []);
+      if (ops.length === 1 && !slot) prepared[0] = this.#validateOp(turn, bucket, ops[0] as LocalOp);
+      else batch = this.#validateBatch(turn, bucket, ops, prepared, slot ? [planRecord(ops.length)] : []);
       if (slot) slot.batch = batch;
     } catch (error) {
       return toRumeurError(error);
     }
-    let entries = news.get(bucket);
-    if (!entries) news.set(bucket, (entries = []));
+    let entries = fresh.get(bucket);
+    if (!entries) fresh.set(bucket, (entries = []));
     const results = new Array<OpResult>(ops.length);
     for (let i = 0; i < ops.length; i++) {
       const op = ops[i] as LocalOp;
@@ -151,13 +156,13 @@ export class Writer {
       if (entry) entries.push(entry);
       const result = entry ? { found, entry, cell: turn.get(bucket, op.key) } : { found, cell };
       results[i] =
-        'increment' in op ? { ...result, sum: counterValue(this.#shownIn(turn, result.cell)) } : result;
+        'increment' in op ? { ...result, sum: counterValue(this.#filterVisible(turn, result.cell)) } : result;
     }
     return results;
   }
 
   /** @throws RumeurError when it must be refused */
-  #rehearse(turn: Turn, bucket: Bucket, op: LocalOp): Prepared {
+  #validateOp(turn: Turn, bucket: Bucket, op: LocalOp): Prepared {
     const prepared = this.#prepare(turn, bucket, op);
     this.#checkHorizon(turn, op.key, prepared.content?.above);
     return prepared;
@@ -170,17 +175,17 @@ export class Writer {
    * @returns `undefined` if the ops make fewer than two entries
    * @throws RumeurError
    */
-  #rehearseBatch(
+  #validateBatch(
     turn: Turn,
     bucket: Bucket,
     ops: readonly LocalOp[],
     prepared: (Prepared | undefined)[],
     planned: Planned[],
   ): OpenBatch | undefined {
-    if (hasKeyTwice(ops)) this.#rehearseInOrder(turn, bucket, ops, planned);
+    if (hasKeyTwice(ops)) this.#validateInOrder(turn, bucket, ops, planned);
     else
       for (const [i, op] of ops.entries()) {
-        const { content } = (prepared[i] = this.#rehearse(turn, bucket, op));
+        const { content } = (prepared[i] = this.#validateOp(turn, bucket, op));
         if (content) planned.push(plan(op.key, content));
       }
     if (planned.length < 2) return undefined;
@@ -193,34 +198,34 @@ export class Writer {
   }
 
   /** Goes through the ops as if each were written. @throws RumeurError of the first that must be refused */
-  #rehearseInOrder(turn: Turn, bucket: Bucket, ops: readonly LocalOp[], planned: Planned[]): void {
+  #validateInOrder(turn: Turn, bucket: Bucket, ops: readonly LocalOp[], planned: Planned[]): void {
     const { clock, origin } = this.#core;
-    const imagined = new Map<string, Cell>();
-    const imaginedStamps = new Map<string, Stamp>();
+    const simulated = new Map<string, Cell>();
+    const simulatedStamps = new Map<string, Stamp>();
     for (const [i, op] of ops.entries()) {
-      const { cell, content } = this.#prepare(turn, bucket, op, imagined.get(op.key));
+      const { cell, content } = this.#prepare(turn, bucket, op, simulated.get(op.key));
       if (!content) continue;
       // What this write itself puts there may step over the horizon by a moment.
       this.#checkHorizon(
         turn,
         op.key,
-        content.above === imaginedStamps.get(op.key) ? undefined : content.above,
+        content.above === simulatedStamps.get(op.key) ? undefined : content.above,
       );
       planned.push(plan(op.key, content));
       const seq = Number.MAX_SAFE_INTEGER - ops.length + i;
       const stamp = ((content.above ?? clock.last) + 1n) as Stamp;
       const entry = sealEntry({ origin, seq, stamp, key: op.key, ...content });
-      imaginedStamps.set(op.key, stamp);
-      imagined.set(op.key, bucket.policy.admit(cell, entry) ?? cell);
+      simulatedStamps.set(op.key, stamp);
+      simulated.set(op.key, bucket.policy.admit(cell, entry) ?? cell);
     }
   }
 
   /** @throws RumeurError */
   #prepare(turn: Turn, bucket: Bucket, op: LocalOp, cell = turn.get(bucket, op.key)): Prepared {
-    const shown = this.#shownIn(turn, cell);
-    if ('ifVersion' in op) checkUnchanged(shown, op);
-    const content = bucket.policy.prepare(cell, op, this.#stateIn(bucket), shown);
-    const found = shown.length > 0;
+    const visible = this.#filterVisible(turn, cell);
+    if ('ifVersion' in op) checkPrecondition(visible, op);
+    const content = bucket.policy.prepare(cell, op, this.#getWriterState(bucket), visible);
+    const found = visible.length > 0;
     // An expired value cannot be renewed. It can be deleted, which wins against a renewal at another peer.
     if ('touch' in op && !found) return { cell, found, content: undefined };
     if (typeof content?.value === 'string' && !isSystemBucket(bucket.name))
@@ -228,16 +233,16 @@ export class Writer {
     return { cell, found, content };
   }
 
-  #shownIn(turn: Turn, cell: Cell): Cell {
+  #filterVisible(turn: Turn, cell: Cell): Cell {
     return shownIn(cell, () => turn.wall + clockOffset(this.#core, turn));
   }
 
   #checkHorizon(turn: Turn, key: string, above: Stamp | undefined): void {
     if (above === undefined || (this.#isAlone && !isExhausted(above))) return;
-    if (this.#core.clock.isBeyond(above, turn.wall)) throw futureError(key);
+    if (this.#core.clock.isBeyond(above, turn.wall)) throw createFutureStampError(key);
   }
 
-  #stateIn(bucket: Bucket): WriterState {
+  #getWriterState(bucket: Bucket): WriterState {
     const { ownSeqAtOpen, vector, droppedUpTo } = bucket;
     return { origin: this.#core.origin, firstSeq: ownSeqAtOpen + 1, vector, droppedUpTo };
   }
@@ -248,7 +253,7 @@ export class Writer {
     bucket: Bucket,
     key: string,
     cell: Cell,
-    content: Content,
+    content: WriteContent,
     batch?: OpenBatch,
     formerStamp?: Stamp,
   ): Entry {
@@ -268,21 +273,21 @@ export class Writer {
    * take those dots for covered and have skipped them. What they know under those dots we in turn have skipped: the
    * dots are uncovered, to be fetched.
    */
-  renew(turn: Turn): void {
+  replaceRetiredWriter(turn: Turn): void {
     const { origin: former, burnt } = this.#core;
     if (burnt === undefined) return;
     const lost = [...this.#core.buckets.values()].map((bucket) => ({
       bucket,
-      writer: this.#stateIn(bucket),
-      ...this.#sinceOpen(turn, bucket, former),
+      writer: this.#getWriterState(bucket),
+      ...this.#listWritesSinceOpen(turn, bucket, former),
     }));
     this.#changeOrigin(turn, burnt);
     this.#core.burnt = undefined;
     for (const { bucket, writer, entries, dots } of lost) {
-      const news = splitIntoBatches(entries).flatMap((group) => this.#reissue(turn, bucket, group, writer));
+      const fresh = splitIntoBatches(entries).flatMap((group) => this.#reissue(turn, bucket, group, writer));
       // This includes the seqs of overwritten writes of batches.
       if (bucket.ownSeq > 0) turn.cover(bucket, this.#core.origin, [1, bucket.ownSeq]);
-      publish(turn, bucket, news);
+      publish(turn, bucket, fresh);
       if (dots.length > 0) turn.uncover(bucket, former, dots);
     }
   }
@@ -294,10 +299,10 @@ export class Writer {
    */
   #reissue(turn: Turn, bucket: Bucket, entries: readonly Entry[], writer: WriterState): Entry[] {
     const { stamp: formerStamp, batch: former } = entries[0] as Entry;
-    const contents = entries.map((entry): Content =>
+    const contents = entries.map((entry): WriteContent =>
       isIdempotencyRecordKey(entry.key)
         ? { value: entry.value, meta: entry.meta }
-        : bucket.policy.renew(entry, writer, turn.get(bucket, entry.key)),
+        : bucket.policy.rewrite(entry, writer, turn.get(bucket, entry.key)),
     );
     // Under first-writer-wins, a later stamp would make the write lose against writes that it had beaten.
     const stamp =
@@ -306,21 +311,21 @@ export class Writer {
         : this.#core.clock.next(turn.wall, findGreatestAbove(contents));
     const shift = former ? bucket.ownSeq + 1 - former.first : 0;
     const batch = former && { stamp, range: { first: former.first + shift, last: former.last + shift } };
-    const news = entries.map((entry, i) => {
+    const fresh = entries.map((entry, i) => {
       turn.remove(bucket, entry);
       if (batch) bucket.ownSeq = entry.seq + shift - 1;
       const cell = turn.get(bucket, entry.key);
-      return this.#issue(turn, bucket, entry.key, cell, contents[i] as Content, batch, stamp);
+      return this.#issue(turn, bucket, entry.key, cell, contents[i] as WriteContent, batch, stamp);
     });
     if (batch) bucket.ownSeq = batch.range.last;
-    return news;
+    return fresh;
   }
 
   /**
    * The dots that were given away since the opening, and what still stands of their writes, oldest first. What lies
    * beyond the horizon is left out of both: it cannot be replaced yet.
    */
-  #sinceOpen(turn: Turn, bucket: Bucket, origin: OriginId): { entries: Entry[]; dots: Intervals } {
+  #listWritesSinceOpen(turn: Turn, bucket: Bucket, origin: OriginId): { entries: Entry[]; dots: Intervals } {
     const { view, clock } = this.#core;
     const [first, last] = [bucket.ownSeqAtOpen + 1, bucket.ownSeq];
     if (last < first) return { entries: [], dots: NO_INTERVALS };
@@ -342,7 +347,7 @@ export class Writer {
   }
 }
 
-const plan = (key: string, { value, context, meta, above }: Content): Planned => ({
+const plan = (key: string, { value, context, meta, above }: WriteContent): Planned => ({
   key,
   value,
   context,
@@ -367,7 +372,7 @@ function cover(turn: Turn, bucket: Bucket, entries: readonly Entry[]): void {
   if (first) turn.cover(bucket, first.origin, fromAscending(entries.map(({ seq }) => seq)));
 }
 
-const futureError = (key: string): RumeurError =>
+const createFutureStampError = (key: string): RumeurError =>
   new RumeurError(
     'CLOCK_DRIFT',
     `what stands or was deleted under '${key}' may carry a stamp too far in the future to be replaced yet`,

@@ -2,30 +2,30 @@ import type { Link } from '../../protocol/link.js';
 import { bucketOn, type Core } from '../core/core.js';
 import type { Handlers, Inputs, Listeners, Part } from '../core/part.js';
 import type { Turn } from '../core/turn.js';
-import { OwnOrigin } from './rollback-detector.js';
+import { RollbackDetector } from './rollback-detector.js';
 import { RecordRetention } from './record-retention.js';
-import { Restoration } from './salvage-replay.js';
-import { Writer } from './writer.js';
+import { SalvageReplay } from './salvage-replay.js';
+import { LocalWriter } from './writer.js';
 
 /** What is written here, and the origin under which it is: no dot may ever name two writes (invariant 3). */
-export class Writes implements Part {
+export class WritePath implements Part {
   readonly name = 'writes';
   readonly #core: Core;
-  readonly #writer: Writer;
-  readonly #restoration: Restoration;
+  readonly #writer: LocalWriter;
+  readonly #salvage: SalvageReplay;
   readonly #records: RecordRetention;
   readonly handlers: Handlers;
   readonly inputs: Inputs;
   readonly on: Listeners;
 
   constructor(core: Core) {
-    const writer = new Writer(core);
-    const ownOrigin = new OwnOrigin(core);
-    const restoration = new Restoration(core);
-    const check = (turn: Turn, link: Link): void => ownOrigin.check(turn, link);
+    const writer = new LocalWriter(core);
+    const rollbackDetector = new RollbackDetector(core);
+    const salvage = new SalvageReplay(core);
+    const check = (turn: Turn, link: Link): void => rollbackDetector.check(turn, link);
     this.#core = core;
     this.#writer = writer;
-    this.#restoration = restoration;
+    this.#salvage = salvage;
     this.#records = new RecordRetention(core);
     // Whatever tells what others cover may show writes of our origin that we never made.
     this.handlers = {
@@ -37,27 +37,27 @@ export class Writes implements Part {
       chunk: check,
       differ: check,
       answer: check,
-      graft: (_turn, _link, message) => ownOrigin.spreads(message),
+      graft: (_turn, _link, message) => rollbackDetector.onGraft(message),
       deltaRequest: (turn, link, { bucket: name, vector }) => {
         const bucket = bucketOn(core, link, name);
         // From the answer on it covers what is ours.
-        if (bucket) ownOrigin.told(turn, link, bucket, vector);
+        if (bucket) rollbackDetector.onRemoteVector(turn, link, bucket, vector);
       },
     };
     this.inputs = {
       writes: (turn, { writes }) => writer.write(turn, writes),
       flushed: (turn, { mark }) => writer.flushed(turn, mark),
-      restore: (turn, input) => restoration.take(turn, input),
+      restore: (turn, input) => salvage.enqueue(turn, input),
       restored: () => void (core.isWhole = true),
     };
     this.on = {
       unwritten: (turn, { write }) => writer.write(turn, [write], false),
       wrote: (_turn, { bucket, entries, wasDelayed }) => {
-        if (!wasDelayed) ownOrigin.wrote(bucket, entries);
+        if (!wasDelayed) rollbackDetector.onLocalWrite(bucket, entries);
       },
       recorded: (turn, { bucket, key, cell }) => this.#records.update(turn, bucket.name, key, cell),
-      told: (turn, { link, bucket, covered }) => ownOrigin.told(turn, link, bucket, covered),
-      same: (_turn, { bucket }) => ownOrigin.forgetAlone(bucket),
+      told: (turn, { link, bucket, covered }) => rollbackDetector.onRemoteVector(turn, link, bucket, covered),
+      same: (_turn, { bucket }) => rollbackDetector.clearOfflineWrites(bucket),
       reconciled: (turn, { link, report }) => {
         // The floor of the other side is ours too.
         if (report.mode === 'shed' && report.outcome === 'done') check(turn, link);
@@ -67,16 +67,16 @@ export class Writes implements Part {
 
   begin(turn: Turn): void {
     this.#records.load(turn);
-    this.#writer.renew(turn);
+    this.#writer.replaceRetiredWriter(turn);
   }
 
   wake(turn: Turn): void {
-    this.#restoration.wake(turn);
+    this.#salvage.wake(turn);
     this.#records.deleteExpired(turn);
   }
 
   nextWakeAt(now: number): number {
     if (this.#core.burnt !== undefined) return now;
-    return Math.min(this.#restoration.nextWakeAt(now), this.#core.idempotency.nextDeleteAt);
+    return Math.min(this.#salvage.nextWakeAt(now), this.#core.idempotency.nextDeleteAt);
   }
 }

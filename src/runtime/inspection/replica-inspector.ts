@@ -9,7 +9,7 @@ import type { MemoryState } from '../../model/memory-state.js';
 import { TRUST_BUCKET } from '../../model/security/names.js';
 import type { Link } from '../../protocol/link.js';
 import type { Bucket } from '../../replica/core/bucket.js';
-import { activeLinks, type Counters } from '../../replica/core/core.js';
+import { activeLinks, type ReplicaCounters } from '../../replica/core/core.js';
 import type { Replica } from '../../replica/replica.js';
 import { lacking } from '../../replica/sync/remote-vectors.js';
 import { unconfirmedOn } from '../../replica/sync/unconfirmed.js';
@@ -56,8 +56,8 @@ export class ReplicaInspector {
     return this.#supervisor.incarnation.failure ? [] : activeLinks(this.#replica.core);
   }
 
-  /** Counters since the start of the incarnation. */
-  get counters(): Readonly<Counters> {
+  /** ReplicaCounters since the start of the incarnation. */
+  get counters(): Readonly<ReplicaCounters> {
     return this.#replica.core.counters;
   }
 

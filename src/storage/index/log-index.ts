@@ -1,7 +1,7 @@
 import { firstWhere } from '../../model/base/lower-bound.js';
 import type { BucketName, OriginId } from '../../model/base/ids.js';
 import { type Cell, EMPTY_CELL } from '../../model/cell.js';
-import { isCheckOfValue } from '../../model/checksum.js';
+import { isValueChecksum } from '../../model/checksum.js';
 import { type Dot, isSameDot } from '../../model/vector/dot.js';
 import { compareEntries, type Entry } from '../../model/entry.js';
 import type { Frame } from '../../protocol/frame/frame.js';
@@ -72,7 +72,7 @@ export class LogIndex implements View {
     bucket.add(location);
     for (const check of checks) {
       this.#checks.push(check);
-      if (!isCheckOfValue(check)) location.tombstones++;
+      if (!isValueChecksum(check)) location.tombstones++;
     }
     location.liveCount = frame.count;
     this.#liveBytes += frame.length;
@@ -125,7 +125,7 @@ export class LogIndex implements View {
     const location = this.#find(slot);
     location.liveCount--;
     this.#liveBytes -= location.frame.length / location.frame.count;
-    if (!isCheckOfValue(this.#checks.get(slot))) location.tombstones--;
+    if (!isValueChecksum(this.#checks.get(slot))) location.tombstones--;
   }
 
   /** Whether the write at this place stands under the key. */
@@ -194,7 +194,7 @@ export class LogIndex implements View {
   #listLiveEntries(location: FrameLocation, lo: number, hi: number, deadOnly: boolean): Entry[] {
     if ((deadOnly ? location.tombstones : location.liveCount) === 0) return [];
     const { frame, base } = location;
-    const [from, to] = [frame.firstFrom(lo), frame.firstFrom(hi + 1)];
+    const [from, to] = [frame.findIndex(lo), frame.findIndex(hi + 1)];
     if (from === to) return [];
     const { whole, keys } = this.#openFrame(frame, deadOnly);
     const entries: Entry[] = [];
@@ -202,7 +202,7 @@ export class LogIndex implements View {
       const key = keys[i] as string;
       if (!this.isCurrent(frame.bucket, key, base + i)) continue;
       const check = this.#checks.get(base + i);
-      if (!deadOnly || !isCheckOfValue(check)) entries.push(whole.entry(i, key, check));
+      if (!deadOnly || !isValueChecksum(check)) entries.push(whole.entry(i, key, check));
     }
     return entries;
   }
@@ -211,7 +211,7 @@ export class LogIndex implements View {
   #openFrame(frame: Frame, deadOnly: boolean): { readonly whole: Frame; readonly keys: readonly string[] } {
     if (deadOnly) return { whole: frame, keys: frame.keys() };
     if (this.#lastOpened?.frame !== frame) {
-      const whole = frame.atHand();
+      const whole = frame.load();
       this.#lastOpened = { frame, whole, keys: whole.keys() };
     }
     return this.#lastOpened;

@@ -1,14 +1,14 @@
 import { without } from '../../model/cell.js';
 import type { Frame } from '../../protocol/frame/frame.js';
-import { Grouped } from '../../protocol/frame/group.js';
-import type { Put } from '../../replica/state/batch.js';
+import { FrameBuilder } from '../../protocol/frame/group.js';
+import type { CellChange } from '../../replica/state/batch.js';
 import type { LogIndex } from '../index/log-index.js';
 import type { FrameLocation } from '../index/origin-frames.js';
 import type { ChangeMetadata } from '../metadata/metadata-records.js';
 
 /** The frames and the note of a record that does to a store what these puts say. */
-export function buildChange(puts: readonly Put[]): { frames: Frame[]; metadata: ChangeMetadata } {
-  const [alone, beside] = [new Grouped(), new Grouped()];
+export function buildChange(puts: readonly CellChange[]): { frames: Frame[]; metadata: ChangeMetadata } {
+  const [alone, beside] = [new FrameBuilder(), new FrameBuilder()];
   const gone: ChangeMetadata['gone'] = [];
   for (const { bucket, key, before, after } of puts) {
     const added = without(after, before);

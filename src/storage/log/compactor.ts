@@ -2,7 +2,7 @@ import type { Frame } from '../../protocol/frame/frame.js';
 import { TARGET_FRAME_BYTES } from '../../protocol/limits.js';
 import type { LogIndex } from '../index/log-index.js';
 import type { FrameLocation } from '../index/origin-frames.js';
-import { Grouped } from '../../protocol/frame/group.js';
+import { FrameBuilder } from '../../protocol/frame/group.js';
 
 export interface CompactionLimits {
   /** Of a log up to this size nothing is compacted, in bytes. */
@@ -42,7 +42,7 @@ export class Compactor {
 
   /** What stands in the next piece of this segment, the oldest one; `undefined` when nothing is left there. */
   next(segment: number): Frame[] | undefined {
-    const copies = new Grouped();
+    const copies = new FrameBuilder();
     let bytes = 0;
     for (const location of this.#index.listFrames(segment)) {
       if (location.liveCount === 0) continue;
@@ -54,8 +54,8 @@ export class Compactor {
     return bytes === 0 ? undefined : copies.frames();
   }
 
-  #collect({ frame, base }: FrameLocation, copies: Grouped): void {
-    const whole = frame.atHand();
+  #collect({ frame, base }: FrameLocation, copies: FrameBuilder): void {
+    const whole = frame.load();
     for (const [i, key] of whole.keys().entries())
       if (this.#index.isCurrent(frame.bucket, key, base + i))
         copies.add(frame.bucket, whole.entry(i, key, whole.check(i)));

@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { type OriginId, type PeerId } from '../../model/base/ids.js';
-import type { Batch } from '../../replica/state/batch.js';
+import type { StoreBatch } from '../../replica/state/batch.js';
 import { FRAME_BYTES, type LogIndex } from '../index/log-index.js';
 import type { StoreMetadata } from '../metadata/store-metadata.js';
 import { LOG_FORMAT } from '../metadata/metadata-records.js';
@@ -114,7 +114,7 @@ export class Log {
   }
 
   /** Takes a batch: reads see it when this returns. @throws what has made the log fail */
-  commit(batch: Batch): void {
+  commit(batch: StoreBatch): void {
     if (this.#failure !== undefined) throw this.#failure;
     const { frames, metadata } = batch.frames
       ? { frames: batch.frames, metadata: {} }

@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
 import { Frame } from '../../protocol/frame/frame.js';
-import { headSize } from '../../protocol/frame/layout.js';
+import { readHeadSize } from '../../protocol/frame/layout.js';
 import { MalformedMessage } from '../../protocol/malformed.js';
 import type { ChangeMetadata, Checkpoint } from '../metadata/metadata-records.js';
 import type { FileSystem } from './file-system.js';
@@ -116,7 +116,7 @@ export class RecordReader {
   }
 
   #frame(at: number, checksValues: boolean): Frame | undefined {
-    const size = headSize(this.#bytes(at, 64));
+    const size = readHeadSize(this.#bytes(at, 64));
     if (size === undefined) return undefined;
     const head = this.#bytes(at, size);
     if (head.length < size) return undefined;
@@ -124,8 +124,8 @@ export class RecordReader {
     const bytes = checksValues ? this.#bytes(at, length) : head;
     if (checksValues && bytes.length < length) return undefined;
     try {
-      const frame = Frame.ofHead(bytes);
-      return checksValues && !frame.isSound() ? undefined : frame;
+      const frame = Frame.fromHead(bytes);
+      return checksValues && !frame.verifyChecksums() ? undefined : frame;
     } catch (error) {
       if (error instanceof MalformedMessage) return undefined;
       throw error;

@@ -14,7 +14,7 @@ import {
   SegmentFrameSource,
   unloadFrames,
 } from './segments.js';
-import { NO_PLEDGE } from '../../replica/core/hard-state.js';
+import { EMPTY_HARD_STATE } from '../../replica/core/hard-state.js';
 
 /** The state that a replay loads, and that a `Log` is opened with. */
 export interface LogContents {
@@ -111,7 +111,10 @@ export class Replay {
       const bucket = this.#state.bucket(name);
       bucket.policy = policy;
       // Nor are its votes: the last one may be what cannot be read.
-      bucket.ledger = ledger && { pledge: { ...NO_PLEDGE, founding: ledger.pledge.founding }, tail: [] };
+      bucket.ledger = ledger && {
+        pledge: { ...EMPTY_HARD_STATE, founding: ledger.pledge.founding },
+        tail: [],
+      };
     }
   }
 

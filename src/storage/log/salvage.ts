@@ -9,7 +9,7 @@ import { BatchCutter } from '../../protocol/batch-size.js';
 import { type Frame, FrameEntry } from '../../protocol/frame/frame.js';
 import { LogIndex } from '../index/log-index.js';
 import { CorruptionError, CorruptionHandler } from './corruption.js';
-import { Grouped } from '../../protocol/frame/group.js';
+import { FrameBuilder } from '../../protocol/frame/group.js';
 import { applyChange } from './change-records.js';
 import type { FileSystem } from './file-system.js';
 import { type LogRecord, RecordReader } from './record-codec.js';
@@ -83,7 +83,7 @@ export class Salvage {
   #findReadableFrames({ frames }: ChangeRecord, segment: number): Frame[] {
     const all = new LogIndex();
     applyChange(all, segment, frames, { beside: frames.length });
-    const readable = new Grouped();
+    const readable = new FrameBuilder();
     for (const bucket of all.buckets)
       for (const entry of [...all.all(bucket)].flat())
         if (isReadable(entry)) readable.add(bucket, entry);

@@ -1,5 +1,5 @@
 import type { Buffer } from 'node:buffer';
-import type { Shelf } from '../../protocol/frame/frame-source.js';
+import type { FrameSource } from '../../protocol/frame/frame-source.js';
 import { CorruptionError, type CorruptionHandler } from './corruption.js';
 import { FileRemovedError, type FileSystem } from './file-system.js';
 import type { LogRecord } from './record-codec.js';
@@ -13,7 +13,7 @@ export function parseSegmentNumber(name: string): number | undefined {
 }
 
 /** Reads the bytes of frames from one segment. A read error makes the store fail. */
-export class SegmentFrameSource implements Shelf {
+export class SegmentFrameSource implements FrameSource {
   readonly #fs: FileSystem;
   readonly #name: string;
   readonly #corruptionHandler: CorruptionHandler;
@@ -33,10 +33,12 @@ export class SegmentFrameSource implements Shelf {
       if (error instanceof FileRemovedError) throw error;
       return this.#corruptionHandler.raise(error);
     }
-    return bytes.length === length ? bytes : this.damaged(`byte ${at + bytes.length}, which is missing`);
+    return bytes.length === length
+      ? bytes
+      : this.reportCorruption(`byte ${at + bytes.length}, which is missing`);
   }
 
-  damaged(what: string): never {
+  reportCorruption(what: string): never {
     return this.#corruptionHandler.raise(new CorruptionError(`${this.#name} is damaged: ${what}`));
   }
 }
@@ -47,5 +49,5 @@ export function unloadFrames(
   source: SegmentFrameSource,
 ): void {
   let at = record.at + record.length;
-  for (const frame of record.frames.toReversed()) frame.shelve(source, (at -= frame.length));
+  for (const frame of record.frames.toReversed()) frame.unload(source, (at -= frame.length));
 }

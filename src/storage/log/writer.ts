@@ -186,7 +186,7 @@ export class LogWriter {
         this.#written = at;
         this.#writtenUpTo = upTo;
         this.segments.set(this.current, at);
-        for (const one of locations) one.frame.shelve(source, one.at);
+        for (const one of locations) one.frame.unload(source, one.at);
       },
     );
   }

@@ -3,8 +3,8 @@ import type { Intervals } from '../../model/vector/intervals.js';
 import { type Stamp, stampFromText, stampToText, STAMP_ZERO } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { AddressRecord } from '../../protocol/address-book.js';
-import { type MemberRecord, WORDS, type Words } from '../../protocol/member-records.js';
-import type { LedgerRow, StoredLedger } from '../../replica/core/hard-state.js';
+import { type MemberRecord, STATUS_FIELDS, type StatusStamps } from '../../protocol/member-records.js';
+import type { RaftLogChange, StoredRaftLog } from '../../replica/core/hard-state.js';
 
 /*
  * What records say beside their frames, as JSON: so that anybody can read a log. docs/LOG.md explains each field.
@@ -44,7 +44,7 @@ export interface ChangeMetadata {
   members?: readonly EncodedMember[];
   forgotten?: readonly PeerId[];
   /** Votes and undecided writes of buckets with a leader. */
-  ledgers?: readonly LedgerRow[];
+  ledgers?: readonly RaftLogChange[];
   /** All that was found in the segments that are set aside, and that nobody else had, is back. */
   restored?: true;
 }
@@ -57,7 +57,7 @@ export interface EncodedMember {
   readonly origins: readonly OriginId[];
   readonly vectors: readonly (readonly [BucketName, EncodedVector])[];
   /** The stamps of what others have decided about it; those that are absent are 0. */
-  readonly words?: Partial<Record<keyof Words, string>>;
+  readonly words?: Partial<Record<keyof StatusStamps, string>>;
 }
 
 export interface EncodedBucket {
@@ -68,7 +68,7 @@ export interface EncodedBucket {
   readonly recentWriters?: readonly OriginId[];
   readonly droppedUpTo: string;
   readonly policy?: string;
-  readonly ledger?: StoredLedger;
+  readonly ledger?: StoredRaftLog;
 }
 
 /**
@@ -119,7 +119,10 @@ export const encodeMember = (record: MemberRecord, getBase: BaseVectors): Encode
   origins: record.origins,
   vectors: record.vectors.map(([bucket, vector]) => [bucket, encodeVector(vector, getBase(bucket))]),
   words: Object.fromEntries(
-    WORDS.filter((word) => record[word] !== STAMP_ZERO).map((word) => [word, stampToText(record[word])]),
+    STATUS_FIELDS.filter((word) => record[word] !== STAMP_ZERO).map((word) => [
+      word,
+      stampToText(record[word]),
+    ]),
   ),
 });
 
@@ -140,7 +143,9 @@ export function decodeMember(
       ? []
       : vectors.map(([bucket, encoded]) => [bucket, decodeVector(encoded, getBase(bucket))]),
     number: (parseStamp(number) - (isLost ? 1n : 0n)) as Stamp,
-    ...(Object.fromEntries(WORDS.map((word) => [word, parseStamp(words[word])])) as unknown as Words),
+    ...(Object.fromEntries(
+      STATUS_FIELDS.map((word) => [word, parseStamp(words[word])]),
+    ) as unknown as StatusStamps),
   };
 }
 

@@ -5,7 +5,7 @@ import { type Stamp, STAMP_ZERO, stampToText } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { AddressRecord } from '../../protocol/address-book.js';
 import type { Frame } from '../../protocol/frame/frame.js';
-import type { Batch } from '../../replica/state/batch.js';
+import type { StoreBatch } from '../../replica/state/batch.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
 import {
   type BaseVectors,
@@ -18,7 +18,7 @@ import {
   decodeVector,
   encodeVector,
 } from './metadata-records.js';
-import { ledgerAfter, type StoredLedger } from '../../replica/core/hard-state.js';
+import { applyRaftLogChange, type StoredRaftLog } from '../../replica/core/hard-state.js';
 
 /** How many recent writers of a bucket the head of a log segment stores. */
 const MAX_STORED_WRITERS = 128;
@@ -31,7 +31,7 @@ export interface BucketMetadata {
   /** Under which its writes were taken; `undefined` where no config has named it yet. */
   policy: string | undefined;
   /** Of a bucket with a leader. */
-  ledger?: StoredLedger | undefined;
+  ledger?: StoredRaftLog | undefined;
 }
 
 /**
@@ -77,14 +77,14 @@ export class StoreMetadata {
   }
 
   /** Takes a batch whose frames are covered already. @returns what a replay could not know from the frames alone */
-  applyBatch(batch: Batch): ChangeMetadata {
+  applyBatch(batch: StoreBatch): ChangeMetadata {
     const metadata = this.#diff(batch);
     this.replay(metadata);
     return metadata;
   }
 
-  #diff(batch: Batch): ChangeMetadata {
-    const { vectors, floors, dropped, clock, origin, addresses, members, forgotten } = batch;
+  #diff(batch: StoreBatch): ChangeMetadata {
+    const { vectors, gcWatermarks, dropped, clock, origin, addresses, members, removedMembers } = batch;
     const metadata: ChangeMetadata = {};
     for (const { bucket, origin: writer, intervals } of vectors) {
       const known = this.bucket(bucket).vector.get(writer);
@@ -92,7 +92,7 @@ export class StoreMetadata {
       if (subtract(known, intervals).length > 0) (metadata.vectors ??= []).push([bucket, writer, intervals]);
       else (metadata.covers ??= []).push([bucket, writer, subtract(intervals, known)]);
     }
-    for (const { bucket, origin: writer, intervals } of floors) {
+    for (const { bucket, origin: writer, intervals } of gcWatermarks) {
       const more = subtract(intervals, this.bucket(bucket).floor.get(writer));
       if (more.length > 0) (metadata.floors ??= []).push([bucket, writer, more]);
     }
@@ -102,8 +102,8 @@ export class StoreMetadata {
     if (origin !== undefined) metadata.origin = origin;
     if (addresses !== undefined) metadata.addresses = addresses;
     if (members.length > 0) metadata.members = members.map((record) => encodeMember(record, this.#getBase));
-    if (forgotten !== undefined) metadata.forgotten = forgotten;
-    if (batch.ledgers !== undefined) metadata.ledgers = batch.ledgers;
+    if (removedMembers !== undefined) metadata.forgotten = removedMembers;
+    if (batch.raftLogChanges !== undefined) metadata.ledgers = batch.raftLogChanges;
     return metadata;
   }
 
@@ -127,7 +127,7 @@ export class StoreMetadata {
     if (metadata.addresses !== undefined) this.addresses = metadata.addresses;
     for (const peer of metadata.forgotten ?? []) this.members.delete(peer);
     for (const row of metadata.ledgers ?? [])
-      this.bucket(row.bucket).ledger = ledgerAfter(this.bucket(row.bucket).ledger, row);
+      this.bucket(row.bucket).ledger = applyRaftLogChange(this.bucket(row.bucket).ledger, row);
   }
 
   /** As a head tells it. */

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import type { Socket } from 'node:net';
-import { Register } from '../../../src/model/security/trust-store.js';
+import { TrustStore } from '../../../src/model/security/trust-store.js';
 import type { Peer } from '../../../src/index.js';
 import { KeyPair } from '../../../src/security/key-pair.js';
 import { SecurePeers, isLinked, linked } from '../../tools/secure-peers.js';
@@ -17,18 +17,18 @@ afterEach(() => {
   return peers.close();
 });
 
-const linesOf = ({ records }: Register): string[] => records.map(({ json }) => json);
+const linesOf = ({ records }: TrustStore): string[] => records.map(({ json }) => json);
 
 /** A peer, and the key of another member, `m`, which does not run. */
-async function robbed(): Promise<[Peer, Register]> {
+async function robbed(): Promise<[Peer, TrustStore]> {
   const a = await peers.open('a');
   const m = await peers.invited('m', a);
   await m.close();
-  return [a, new Register(new KeyPair(peers.read(m, 'key')))];
+  return [a, new TrustStore(new KeyPair(peers.read(m, 'key')))];
 }
 
 /** Has `m` bring these records in, by way of its file. */
-async function publish(to: Peer, register: Register): Promise<void> {
+async function publish(to: Peer, register: TrustStore): Promise<void> {
   const lines = linesOf(register);
   peers.write('m/keys/register.ndjson', [peers.read({ name: 'm' }, 'register'), ...lines].join('\n'));
   const m = await peers.open('m');
@@ -36,7 +36,7 @@ async function publish(to: Peer, register: Register): Promise<void> {
   await m.close();
 }
 
-async function proven(at: Peer, as: Register): Promise<Socket> {
+async function proven(at: Peer, as: TrustStore): Promise<Socket> {
   const channel = await intruder.dial(at);
   await channel.claim(as);
   await channel.say({ name: 'm', cluster: 'rumeur' });

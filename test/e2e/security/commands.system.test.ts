@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { createServer as createTlsServer } from 'node:tls';
 import type { ConfigInput } from '../../../src/index.js';
 import { getKeyFilePaths } from '../../../src/security/key-files.js';
-import { readInvitation } from '../../../src/protocol/invitation.js';
+import { parseInvitation } from '../../../src/protocol/invitation.js';
 import { extractRecords } from '../../tools/export-file.js';
 import { Authority } from '../../tools/authority.js';
 import { eventually } from '../../tools/eventually.js';
@@ -62,7 +62,7 @@ async function configure(name: string, config: Partial<ConfigInput> = {}): Promi
 async function invite(): Promise<string> {
   const line = await said(first.cli('invite'));
   // The last character has bits of what follows it in a line.
-  secrets.push(readInvitation(line).secret.slice(0, -1));
+  secrets.push(parseInvitation(line).secret.slice(0, -1));
   return line;
 }
 

@@ -4,7 +4,7 @@ import { dotToText } from '../../../src/model/vector/dot.js';
 import type { Entry } from '../../../src/model/entry.js';
 import { endOf } from '../../../src/model/ttl.js';
 import type { IncrementOp } from '../../../src/model/write-op.js';
-import { totalOf } from '../../../src/model/policies/counter.js';
+import { parseTotalValue } from '../../../src/model/policies/counter.js';
 import { Violation } from '../violation.js';
 
 /** The writer's idea of the time may differ from the true time by this much without a skewed clock, in milliseconds. */
@@ -26,8 +26,8 @@ export function checkIncrement(op: IncrementOp, before: Cell, entry: Entry, now:
       'window',
       `${dotToText(entry)} expires at ${endOf(entry)}, not at ${ends.join(' or ')}`,
     );
-  const expected = totalOf(own?.value ?? '') + op.increment;
-  if (totalOf(entry.value ?? '') !== expected)
+  const expected = parseTotalValue(own?.value ?? '') + op.increment;
+  if (parseTotalValue(entry.value ?? '') !== expected)
     throw new Violation('window', `${dotToText(entry)} has the total ${entry.value}, not ${expected}`);
 }
 

@@ -7,7 +7,7 @@ import {
   RECORD_PREFIX,
   toRecordId,
 } from '../../../src/model/idempotency.js';
-import type { Input, Step, Written } from '../../../src/replica/core/step.js';
+import type { Input, Step, WriteOutcome } from '../../../src/replica/core/step.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { EPOCH, type World } from '../../../simulator/world.js';
 import { QUIET_CALLER } from '../plan/retries.js';
@@ -35,7 +35,7 @@ interface Execution {
 interface Attempt {
   readonly idempotencyKey: string;
   readonly bucket: BucketName;
-  readonly written: Written;
+  readonly written: WriteOutcome;
   /** The record that the attempt added, if any. */
   readonly record: Entry | undefined;
 }
@@ -150,7 +150,7 @@ function listAttempts(input: Input, { persist, written = [] }: Step): Attempt[] 
   });
 }
 
-const describeOutcome = (written: Written): string =>
+const describeOutcome = (written: WriteOutcome): string =>
   written instanceof Error
     ? written.code
     : written.map(({ found, entry }) => `${entry ? dotToText(entry) : 'no-op'} (found: ${found})`).join(', ');

@@ -2,7 +2,7 @@ import type { BucketName } from '../../../src/model/base/ids.js';
 import { isLive } from '../../../src/model/cell.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import type { Put } from '../../../src/replica/state/batch.js';
+import type { CellChange } from '../../../src/replica/state/batch.js';
 import { activeLinks } from '../../../src/replica/core/core.js';
 import type { Step } from '../../../src/replica/core/step.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
@@ -64,7 +64,7 @@ export class PutBackWatch {
 function checkPut(
   peer: SimPeer,
   other: SimPeer,
-  { bucket, key, before, after }: Put,
+  { bucket, key, before, after }: CellChange,
   covered = new VersionVector(),
 ): void {
   const { policy, held } = peer.bucketNamed(bucket);

@@ -68,7 +68,7 @@ export class RoundWatch {
     this.#open.delete(peer);
   }
 
-  #noteFetches(peer: SimPeer, input: Input, { sends, notes }: Step, now: number): void {
+  #noteFetches(peer: SimPeer, input: Input, { sends, logEvents }: Step, now: number): void {
     const awaited = setOf(this.#awaited, peer);
     if (input.kind === 'received') {
       for (const { link, bytes } of input.messages) {
@@ -81,7 +81,7 @@ export class RoundWatch {
       if (kindOf(bytes) === 'cancel') awaited.delete(placeOf(peer, link, bytes));
       if (kindOf(bytes) === 'compare') awaited.add(sessionOf(peer, bucketIn(bytes)));
     }
-    for (const { event, fields } of notes) {
+    for (const { event, fields } of logEvents) {
       if (event !== 'reconciled') continue;
       awaited.delete(sessionOf(peer, String(fields?.['bucket'])));
       this.#fetchedAt.set(peer, now);

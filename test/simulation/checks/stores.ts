@@ -4,8 +4,8 @@ import type { BucketName, OriginId } from '../../../src/model/base/ids.js';
 import { hasLive, isLive } from '../../../src/model/cell.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import type { Entry } from '../../../src/model/entry.js';
-import { termOf } from '../../../src/model/entry-hash.js';
-import { Fingerprint } from '../../../src/model/set-hash.js';
+import { hashEntry } from '../../../src/model/entry-hash.js';
+import { SetHash } from '../../../src/model/set-hash.js';
 import { isIdempotencyRecordKey } from '../../../src/model/idempotency.js';
 import { RANGE_SHIFTS } from '../../../src/protocol/ranges.js';
 import type { RangeLevel } from '../../../src/protocol/ranges.js';
@@ -29,12 +29,12 @@ export function checkStore(peer: SimPeer): void {
     const tombstones = entries.filter((entry) => !isLive(entry) && !isIdempotencyRecordKey(entry.key)).length;
     if (keys !== bucket.keys) fail(`counts ${bucket.keys} keys of ${keys}`);
     if (tombstones !== bucket.tombstones) fail(`counts ${bucket.tombstones} tombstones of ${tombstones}`);
-    const sum = new Fingerprint();
-    for (const entry of entries) if (isLive(entry)) sum.add(termOf(entry));
+    const sum = new SetHash();
+    for (const entry of entries) if (isLive(entry)) sum.add(hashEntry(entry));
     if (sum.toText() !== bucket.fingerprint.toText()) fail('its hash is not that of its entries');
-    const ttlSum = new Fingerprint();
+    const ttlSum = new SetHash();
     for (const entry of entries)
-      if (endOf(entry) < Infinity && !isIdempotencyRecordKey(entry.key)) ttlSum.add(termOf(entry));
+      if (endOf(entry) < Infinity && !isIdempotencyRecordKey(entry.key)) ttlSum.add(hashEntry(entry));
     if (!equalBytes(ttlSum.toBytes(), bucket.sums.ttl.read(-1)))
       fail('its TTL hash is not that of its entries');
     const byOrigin = new Map<OriginId, Entry[]>();
@@ -83,12 +83,12 @@ function checkSums(
   entries: readonly Entry[],
   fail: (text: string) => never,
 ): void {
-  const expected = new Map<number, Fingerprint>();
+  const expected = new Map<number, SetHash>();
   for (const entry of entries) {
     if (!isLive(entry)) continue;
     const index = Math.floor(entry.seq / 2 ** RANGE_SHIFTS[level]);
-    const sum = expected.get(index) ?? new Fingerprint();
-    sum.add(termOf(entry));
+    const sum = expected.get(index) ?? new SetHash();
+    sum.add(hashEntry(entry));
     expected.set(index, sum);
   }
   for (const { index, sum } of sums.blocks(origin, level, 0, Number.MAX_SAFE_INTEGER)) {

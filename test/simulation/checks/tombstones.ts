@@ -4,7 +4,7 @@ import { dotToText } from '../../../src/model/vector/dot.js';
 import type { Entry } from '../../../src/model/entry.js';
 import { type Intervals, subtract } from '../../../src/model/vector/intervals.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import type { Put } from '../../../src/replica/state/batch.js';
+import type { CellChange } from '../../../src/replica/state/batch.js';
 import type { Input, Step } from '../../../src/replica/core/step.js';
 import { isEvicted, type MemberRecord } from '../../../src/protocol/member-records.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
@@ -12,7 +12,7 @@ import { Violation } from '../violation.js';
 import { type BucketLog, isSameDot } from './op-log.js';
 
 /** What went from a cell without anything that supersedes it in its place. */
-export function vanished({ before, after }: Put, log: BucketLog): Entry[] {
+export function vanished({ before, after }: CellChange, log: BucketLog): Entry[] {
   return before.filter(
     (entry) => !after.some((other) => isSameDot(other, entry) || log.supersedes(other, entry)),
   );
@@ -74,8 +74,8 @@ export class FloorWatch {
   }
 
   handled(peer: SimPeer, step: Step): void {
-    const isShed = step.notes.some(({ event }) => event === 'reconciled');
-    for (const { bucket: name, origin, intervals } of step.persist?.floors ?? []) {
+    const isShed = step.logEvents.some(({ event }) => event === 'reconciled');
+    for (const { bucket: name, origin, intervals } of step.persist?.gcWatermarks ?? []) {
       const id = `${peer.url} ${name} ${origin}`;
       const added = subtract(intervals, this.#floors.get(id) ?? []);
       this.#floors.set(id, intervals);

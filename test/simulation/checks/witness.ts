@@ -6,7 +6,7 @@ import { dotToText } from '../../../src/model/vector/dot.js';
 import type { Entry } from '../../../src/model/entry.js';
 import { has, type Intervals, subtract } from '../../../src/model/vector/intervals.js';
 import type { MemberRecord } from '../../../src/protocol/member-records.js';
-import type { Put, VectorRow } from '../../../src/replica/state/batch.js';
+import type { CellChange, VectorRow } from '../../../src/replica/state/batch.js';
 import type { Input, Step } from '../../../src/replica/core/step.js';
 import type { Damage } from '../../../simulator/disk/disk.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
@@ -149,7 +149,7 @@ export class Witness implements Observer {
     if (this.#world.steps > MOST_STEPS)
       throw new Violation('storm', `more than ${MOST_STEPS} steps: somebody is busy for nothing`);
     this.rounds.handled(peer, input, step, this.#world.now);
-    this.count('reconciliations', step.notes.filter(({ event }) => event === 'reconciled').length);
+    this.count('reconciliations', step.logEvents.filter(({ event }) => event === 'reconciled').length);
     const skew = Math.abs(peer.options.skewMs);
     if (skew > (this.#skews.get(peer) ?? 0)) this.#skews.set(peer, skew);
     const batch = step.persist;
@@ -177,9 +177,9 @@ export class Witness implements Observer {
     this.#putBack.handled(peer, step);
   }
 
-  #checkRevived(peer: SimPeer, input: Input, { persist, notes }: Step): void {
+  #checkRevived(peer: SimPeer, input: Input, { persist, logEvents }: Step): void {
     // Under a new origin what was written twice is fetched anew.
-    if (notes.some(({ event }) => event === 'writer-id-changed')) return;
+    if (logEvents.some(({ event }) => event === 'writer-id-changed')) return;
     for (const put of persist?.puts ?? []) {
       checkRevived(
         peer,
@@ -190,7 +190,7 @@ export class Witness implements Observer {
     }
   }
 
-  #checkAmendments(peer: SimPeer, put: Put): void {
+  #checkAmendments(peer: SimPeer, put: CellChange): void {
     const { bucket: name } = put;
     const log = this.log.of(peer, name);
     if (log.policy.name !== 'lww') return;
@@ -232,7 +232,7 @@ export class Witness implements Observer {
   }
 
   /** New writes are those of the peer's own origin that were not there before. */
-  #record(peer: SimPeer, { bucket: name, before, after }: Put): void {
+  #record(peer: SimPeer, { bucket: name, before, after }: CellChange): void {
     const log = this.log.of(peer, name);
     for (const entry of after) {
       if (entry.origin !== peer.replica.core.origin || before.some((former) => isSameDot(former, entry)))
@@ -286,7 +286,7 @@ export class Witness implements Observer {
   }
 
   /** @param isSweep whether the peer may have looked for tombstones to drop: else it was told what is to go */
-  #checkPut(peer: SimPeer, put: Put, isSweep: boolean): void {
+  #checkPut(peer: SimPeer, put: CellChange, isSweep: boolean): void {
     if (isIdempotencyRecordKey(put.key)) return;
     const { bucket: name } = put;
     const log = this.log.of(peer, name);

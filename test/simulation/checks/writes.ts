@@ -3,7 +3,7 @@ import { type Cell, isLive } from '../../../src/model/cell.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import { type Entry, isSameWrite } from '../../../src/model/entry.js';
 import { has, type Intervals } from '../../../src/model/vector/intervals.js';
-import type { Put } from '../../../src/replica/state/batch.js';
+import type { CellChange } from '../../../src/replica/state/batch.js';
 import type { Input } from '../../../src/replica/core/step.js';
 import { kindOf } from '../../../simulator/network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
@@ -35,7 +35,7 @@ export function checkSeen(entry: Entry, before: Cell, after: Cell): void {
 export function checkRevived(
   peer: SimPeer,
   input: Input,
-  { bucket, before, after }: Put,
+  { bucket, before, after }: CellChange,
   covered: (name: BucketName, entry: Entry) => Intervals,
 ): void {
   if (input.kind !== 'received' || input.messages.some(({ bytes }) => !CARRIERS.has(kindOf(bytes)))) return;

@@ -63,7 +63,7 @@ export class Callers {
 
   #dotOf(peer: SimPeer, key: string): string | null {
     const present = this.#history.valueAt(key, Infinity);
-    return present ? `${assemblyOf(peer).hall.ledger.pledge.founding?.origin}.${present.seq}` : null;
+    return present ? `${assemblyOf(peer).hall.ledger.hardState.founding?.origin}.${present.seq}` : null;
   }
 
   /** Now and then too large for one frame. */
@@ -162,10 +162,10 @@ export class Callers {
   }
 
   /** He counts from before he asked; then he renews it, gives it back, or dies. */
-  #hold(peer: SimPeer, deed: Deed & { readonly name: string; readonly id: string }, mode: LockMode): void {
+  #hold(peer: SimPeer, command: Deed & { readonly name: string; readonly id: string }, mode: LockMode): void {
     const { world } = this.#stage;
-    const [{ name, id }, until] = [deed, world.now + TTL_MS];
-    this.#stage.ask(peer, deed, (outcome) => {
+    const [{ name, id }, until] = [command, world.now + TTL_MS];
+    this.#stage.ask(peer, command, (outcome) => {
       if (outcome instanceof Error || !outcome.held || world.now >= until) return;
       const lease = { mode, token: outcome.held.fencingToken, until };
       for (const [other, held] of this.#leases) {

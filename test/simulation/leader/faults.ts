@@ -71,10 +71,10 @@ export class Faults {
     const [{ observer }, random] = [world, this.#random];
     const handled: Observer['handled'] = (peer, input, step) => {
       observer.handled?.(peer, input, step);
-      const hasPromised = step.persist?.ledgers?.some(({ pledge }) => pledge?.founding) === true;
+      const hasPromised = step.persist?.raftLogChanges?.some(({ pledge }) => pledge?.founding) === true;
       if (!hasPromised || world.now > FAULTS_MS - 100) return;
       const { role, hall } = assemblyOf(peer);
-      const isFounder = hall.ledger.pledge.term === 0 && peer.place === 0;
+      const isFounder = hall.ledger.hardState.term === 0 && peer.place === 0;
       if (random.float() > (role === 'leader' || isFounder ? 0.7 : 0.04)) return;
       world.after(random.integer(0, 40), () => {
         if (role !== 'leader' || random.float() < 0.3) return this.#crash(peer);
@@ -148,14 +148,14 @@ export class Faults {
   /** Under the seat of each voter it says yes to everything. */
   #lie(liar: SimPeer, to: SimPeer): void {
     const { world } = this.#stage;
-    const { pledge, voters, seat: own } = assemblyOf(liar).hall.ledger;
-    const term = Math.max(...world.peers.map((peer) => assemblyOf(peer).hall.ledger.pledge.term));
-    const seatOf = (seat: string): Message => ({
+    const { hardState, voters, voterId: own } = assemblyOf(liar).hall.ledger;
+    const term = Math.max(...world.peers.map((peer) => assemblyOf(peer).hall.ledger.hardState.term));
+    const seatOf = (voterId: string): Message => ({
       type: 'voterHello',
       bucket: BUCKET,
-      seat,
+      seat: voterId,
       wish: [],
-      founding: pledge.founding,
+      founding: hardState.founding,
       isLeader: false,
     });
     const lies = voters.flatMap(({ seat }): Message[] => [

@@ -42,8 +42,8 @@ export class History {
 
   #watch(peer: SimPeer): void {
     const { ledger } = assemblyOf(peer).hall;
-    const decide = ledger.decide.bind(ledger);
-    ledger.decide = (turn, frame, ...rest) => {
+    const decide = ledger.commit.bind(ledger);
+    ledger.commit = (turn, frame, ...rest) => {
       for (const entry of frame.entries) if (!ledger.bucket.vector.covers(entry)) this.#add(peer, entry);
       decide(turn, frame, ...rest);
     };
@@ -61,8 +61,8 @@ export class History {
       );
   }
 
-  #check(peer: SimPeer, { notes, persist }: Step): void {
-    for (const { level, event, message, fields } of notes) {
+  #check(peer: SimPeer, { logEvents, persist }: Step): void {
+    for (const { level, event, message, fields } of logEvents) {
       if (event === 'elected') this.#elected(peer, Number(fields?.['term']));
       const isRefusal = event === 'group-id-mismatch' || fields?.['code'] === 'PROTOCOL_MISMATCH';
       if (level === 'error' || (isRefusal && !message.includes('the seat of another')))

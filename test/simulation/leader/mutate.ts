@@ -1,6 +1,6 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
 import type { Mutant } from './mutants.js';
@@ -34,8 +34,12 @@ export async function mutate(root: string, mutant: Mutant): Promise<typeof play>
         {
           name: 'mutant',
           setup: (builder) =>
-            builder.onLoad({ filter: /replica[\\/]leader[\\/]/ }, ({ path }) => ({
-              contents: patched(root, mutant, basename(path, '.ts')),
+            builder.onLoad({ filter: /replica[\\/]consensus[\\/]/ }, ({ path }) => ({
+              contents: patched(
+                root,
+                mutant,
+                path.replaceAll('\\', '/').replace(/^.*\/replica\/consensus\/|\.ts$/g, ''),
+              ),
               loader: 'ts',
             })),
         },

@@ -52,9 +52,9 @@ const forgetfulWitness: Plot = (stage) => {
 };
 
 const hastyFounder: Plot = (stage) => {
-  const [founder, other] = [stage.add([0], { flushMs: [1, 60] }), stage.add([0])];
-  stage.world.run(1_000, () => assemblyOf(other).hall.ledger.pledge.founding !== null);
-  founder.crash();
+  const [bootstrapper, other] = [stage.add([0], { flushMs: [1, 60] }), stage.add([0])];
+  stage.world.run(1_000, () => assemblyOf(other).hall.ledger.hardState.founding !== null);
+  bootstrapper.crash();
 };
 
 /** A leader that is cut off makes itself the only voter, twice. */

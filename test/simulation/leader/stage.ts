@@ -5,7 +5,7 @@ import { BUCKET, urlOf, World } from '../../../simulator/world.js';
 import type { Deed, Verdict } from '../../../src/model/consensus/proposal.js';
 import type { RumeurError } from '../../../src/model/base/errors.js';
 import type { Assembly } from '../../../src/replica/consensus/raft-group.js';
-import type { Input, Reply } from '../../../src/replica/core/step.js';
+import type { Input, ReplicaReply } from '../../../src/replica/core/step.js';
 
 export const ELECTION_MS = 200;
 export const WITHIN_MS = 1_000;
@@ -15,7 +15,7 @@ export const assemblyOf = (peer: SimPeer): Assembly => peer.replica.assemblies.g
 /** A world whose one bucket has a leader, and callers who hear what becomes of their requests. */
 export class Stage {
   readonly world: World;
-  readonly #open = new Map<number, (outcome: Reply['outcome']) => void>();
+  readonly #open = new Map<number, (outcome: ReplicaReply['outcome']) => void>();
   /** Above those that a simulated peer makes by itself. */
   #lastRequest = 1_000_000;
 
@@ -47,13 +47,13 @@ export class Stage {
 
   /** Those who believe that they lead, the latest first. */
   get leaders(): SimPeer[] {
-    const termOf = (peer: SimPeer): number => assemblyOf(peer).hall.ledger.pledge.term;
+    const termOf = (peer: SimPeer): number => assemblyOf(peer).hall.ledger.hardState.term;
     return this.world.running
       .filter((peer) => assemblyOf(peer).role === 'leader')
       .sort((a, b) => termOf(b) - termOf(a));
   }
 
-  hear(replies: readonly Reply[]): void {
+  hear(replies: readonly ReplicaReply[]): void {
     for (const { request, outcome } of replies) {
       const then = this.#open.get(request);
       this.#open.delete(request);
@@ -64,30 +64,30 @@ export class Stage {
   request(
     peer: SimPeer,
     inputOf: (request: number) => Input,
-    then: (outcome: Reply['outcome']) => void,
+    then: (outcome: ReplicaReply['outcome']) => void,
   ): void {
     this.#open.set(++this.#lastRequest, then);
     peer.take(inputOf(this.#lastRequest));
   }
 
-  ask(peer: SimPeer, deed: Deed, then: (outcome: Verdict | RumeurError) => void = () => undefined): void {
+  ask(peer: SimPeer, command: Deed, then: (outcome: Verdict | RumeurError) => void = () => undefined): void {
     this.request(
       peer,
-      (request) => ({ kind: 'deeds', deeds: [{ request, bucket: BUCKET, deed, withinMs: WITHIN_MS }] }),
+      (request) => ({ kind: 'deeds', commands: [{ request, bucket: BUCKET, command, withinMs: WITHIN_MS }] }),
       (outcome) => then(outcome instanceof Error ? outcome : outcome.kind === 'ruled' ? outcome.verdict : {}),
     );
   }
 
   /** Lets time pass until it is answered. */
-  answerTo(peer: SimPeer, deed: Deed): Verdict | RumeurError | undefined {
+  answerTo(peer: SimPeer, command: Deed): Verdict | RumeurError | undefined {
     let answer: Verdict | RumeurError | undefined;
-    this.ask(peer, deed, (outcome) => (answer = outcome));
+    this.ask(peer, command, (outcome) => (answer = outcome));
     this.world.run(this.world.now + 2 * WITHIN_MS, () => answer !== undefined);
     return answer;
   }
 
-  recoverQuorum(peer: SimPeer): Reply['outcome'] | undefined {
-    let answer: Reply['outcome'] | undefined;
+  recoverQuorum(peer: SimPeer): ReplicaReply['outcome'] | undefined {
+    let answer: ReplicaReply['outcome'] | undefined;
     this.request(
       peer,
       (request) => ({ kind: 'recoverQuorum', request, bucket: BUCKET }),

@@ -4,7 +4,7 @@ import { BUCKET, urlOf } from '../../../simulator/world.js';
 import type { PeerId } from '../../../src/model/base/ids.js';
 import type { Deed, LeaderOp, LockWish, Verdict } from '../../../src/model/consensus/proposal.js';
 import { sealEntry } from '../../../src/model/entry.js';
-import { stampOfWrite } from '../../../src/model/policies/leader.js';
+import { toIndexStamp } from '../../../src/model/policies/leader.js';
 import { VOTERS_KEY } from '../../../src/replica/consensus/system-keys.js';
 import { Frame } from '../../../src/protocol/frame/frame.js';
 import { assemblyOf, Stage } from './stage.js';
@@ -144,7 +144,7 @@ describe('a voter', () => {
     const [one, ...others] = stage.world.peers as Peers;
     stage.within(30_000);
     const near = others
-      .filter(({ replica }) => assemblyOf(one).hall.company.linkTo(replica.peerId))
+      .filter(({ replica }) => assemblyOf(one).hall.peers.findLink(replica.peerId))
       .slice(0, 3);
     expect(stage.answerTo(one, { do: 'voters', peers: idsOf(...near) })).toEqual({});
     stage.within(20_000);
@@ -270,7 +270,7 @@ describe('at the bounds', () => {
     const [one, two] = open(1, 2);
     const { origin } = assemblyOf(two).hall.ledger;
     const { bytes } = Frame.of(BUCKET, [
-      sealEntry({ origin, seq: 99, stamp: stampOfWrite(99, true), key: VOTERS_KEY, value: '[null]' }),
+      sealEntry({ origin, seq: 99, stamp: toIndexStamp(99, true), key: VOTERS_KEY, value: '[null]' }),
     ]);
     for (const link of two.replica.core.links.keys()) stage.world.network.send(two, link, bytes);
     stage.within(500);

@@ -7,7 +7,7 @@ import { policyOf } from '../../../src/model/policies/registry.js';
 import type { AddressRecord } from '../../../src/protocol/address-book.js';
 import type { MemberRecord } from '../../../src/protocol/member-records.js';
 import { Frame } from '../../../src/protocol/frame/frame.js';
-import type { Batch } from '../../../src/replica/state/batch.js';
+import type { StoreBatch } from '../../../src/replica/state/batch.js';
 import type { View } from '../../../src/replica/core/store-view.js';
 import type { Ideal } from './ideal.js';
 import { Violation } from '../violation.js';
@@ -118,11 +118,11 @@ export class Turn {
   }
 
   /** @param keepsFrames the writes come in frames that can be kept as they are, where nothing else has changed */
-  batch(keepsFrames: boolean): Batch {
+  batch(keepsFrames: boolean): StoreBatch {
     const rows = (
       changed: ReadonlyMap<string, readonly [BucketName, OriginId]>,
       kind: 'vector' | 'floor',
-    ): Batch['vectors'] =>
+    ): StoreBatch['vectors'] =>
       [...changed.values()].map(([bucket, origin]) => ({
         bucket,
         origin,
@@ -132,10 +132,10 @@ export class Turn {
       puts: [...this.#puts.values()],
       ...(keepsFrames && !this.#isMixed ? { frames: this.#frames() } : {}),
       vectors: rows(this.#vectors, 'vector'),
-      floors: rows(this.#floors, 'floor'),
+      gcWatermarks: rows(this.#floors, 'floor'),
       dropped: [...this.#dropped].map((bucket) => ({ bucket, upTo: this.ideal.bucket(bucket).droppedUpTo })),
       members: this.#members,
-      forgotten: this.#forgotten,
+      removedMembers: this.#forgotten,
       clock: this.ideal.clock,
       ...(this.#addresses ? { addresses: this.#addresses } : {}),
       ...(this.#origin === undefined ? {} : { origin: this.#origin }),

@@ -5,12 +5,12 @@ import { type Cell, isLive } from '../../../src/model/cell.js';
 import { type Entry, sealEntry } from '../../../src/model/entry.js';
 import { fromAscending, highest } from '../../../src/model/vector/intervals.js';
 import type { LocalOp } from '../../../src/model/write-op.js';
-import type { Content } from '../../../src/model/policies/policy.js';
+import type { WriteContent } from '../../../src/model/policies/policy.js';
 import type { Stamp } from '../../../src/model/timestamp.js';
 import { Violation } from '../violation.js';
 import type { Ideal } from './ideal.js';
 import { policyIn, type Turn } from './turn.js';
-import { NO_WORDS } from '../../../src/protocol/member-records.js';
+import { NO_STATUS_STAMPS } from '../../../src/protocol/member-records.js';
 
 const BUCKETS = ['lww', 'fww', 'siblings', 'counter', 'set'] as BucketName[];
 /** Their order as UTF-8 is another one than as UTF-16. */
@@ -69,7 +69,7 @@ export class Writers {
     bucket: BucketName,
     key: string,
     origin: OriginId,
-    content: Content,
+    content: WriteContent,
     stamp?: Stamp,
   ): void {
     const { vector } = turn.ideal.bucket(bucket);
@@ -88,7 +88,7 @@ export class Writers {
     key: string,
     origin: OriginId,
     firstSeq: number,
-  ): Content | undefined {
+  ): WriteContent | undefined {
     const { vector, droppedUpTo } = ideal.bucket(bucket);
     try {
       return policyIn(bucket).prepare(ideal.get(bucket, key), this.#op(bucket, key), {
@@ -206,7 +206,7 @@ export class Writers {
       for (const { entry } of own) {
         turn.replace(bucket, entry);
         const stamp = bucket === 'fww' ? entry.stamp : undefined;
-        this.#issue(turn, bucket, entry.key, origin, policyIn(bucket).renew(entry, writer), stamp);
+        this.#issue(turn, bucket, entry.key, origin, policyIn(bucket).rewrite(entry, writer), stamp);
       }
       turn.uncover(bucket, former, [first, last]);
     }
@@ -227,7 +227,7 @@ export class Writers {
       number: BigInt(++this.#values) as Stamp,
       origins: [],
       vectors: this.buckets.map((bucket) => [bucket, turn.ideal.bucket(bucket).vector.clone()]),
-      ...NO_WORDS,
+      ...NO_STATUS_STAMPS,
     });
     const bucket = this.#pick(this.buckets);
     const covered = turn.ideal.bucket(bucket).vector.get(this.#pick(this.#others));

@@ -1,6 +1,6 @@
 import { comparePrecedence, withoutShadowed } from '../../../src/model/amendment.js';
 import { buildMeta } from '../../../src/model/entry-metadata.js';
-import { admitBy } from '../../../src/model/policies/causal.js';
+import { createAdmit } from '../../../src/model/policies/causal.js';
 import type { Policy } from '../../../src/model/policies/policy.js';
 import type { View } from '../../../src/replica/core/store-view.js';
 import type { World } from '../../../simulator/world.js';
@@ -125,7 +125,7 @@ export const AMENDMENT_MUTANTS: readonly Mutant[] = [
     name: 'amendments: a write supersedes an amendment with a higher stamp',
     faults: LINKS,
     draw: { keys: 2 },
-    sabotage: withPolicy(() => ({ admit: admitBy((a, b) => comparePrecedence(a, b) > 0) })),
+    sabotage: withPolicy(() => ({ admit: createAdmit((a, b) => comparePrecedence(a, b) > 0) })),
     found: LOST,
   },
   {

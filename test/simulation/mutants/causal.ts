@@ -1,7 +1,7 @@
 import { type Cell } from '../../../src/model/cell.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import { compareWrites, type Entry } from '../../../src/model/entry.js';
-import { admitBy } from '../../../src/model/policies/causal.js';
+import { createAdmit } from '../../../src/model/policies/causal.js';
 import type { Policy } from '../../../src/model/policies/policy.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { entriesIn } from '../../../src/protocol/frame/group.js';
@@ -48,7 +48,7 @@ function oneContextPerKey(world: World): void {
 function withoutTransitivePart(policy: Policy): Policy {
   return {
     ...policy,
-    admit: admitBy(
+    admit: createAdmit(
       (later, earlier) => later.context?.covers(earlier) === true && compareWrites(later, earlier) > 0,
     ),
     prepare: (cell, op, writer) => {

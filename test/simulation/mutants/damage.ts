@@ -2,7 +2,7 @@ import type { BucketName, PeerId } from '../../../src/model/base/ids.js';
 import type { StoredBucket, StoredState } from '../../../src/replica/state/batch.js';
 import type { Bucket } from '../../../src/replica/core/bucket.js';
 import type { Replica } from '../../../src/replica/replica.js';
-import { Sums } from '../../../src/replica/state/range-hash-tree.js';
+import { RangeHashTree } from '../../../src/replica/state/range-hash-tree.js';
 import type { Sabotage } from '../../../simulator/sim-peer-options.js';
 import type { Action } from '../plan/plan.js';
 import { around, cutOff, LOST, type Mutant, peers, planned, story } from './mutant.js';
@@ -15,8 +15,8 @@ const renewed = (change: (stored: StoredState) => StoredState): Mutant['sabotage
 function keepsVector(): Sabotage {
   const former = new Map<PeerId, ReadonlyMap<BucketName, Bucket>>();
   const emptied = ({ vector, floor, droppedUpTo }: Bucket): StoredBucket => ({
-    ...{ keys: 0, tombstones: 0, sums: new Sums(), droppedUpTo },
-    ...{ vector, floor },
+    ...{ keys: 0, tombstones: 0, sums: new RangeHashTree(), droppedUpTo },
+    ...{ vector, gcWatermark: floor },
   });
   return {
     opened: (stored) => {

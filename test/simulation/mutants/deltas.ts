@@ -5,7 +5,7 @@ import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
 import { entriesIn, framesOf } from '../../../src/protocol/frame/group.js';
 import type { Chunk } from '../../../src/protocol/messages.js';
-import type { Received } from '../../../src/replica/core/step.js';
+import type { ReceivedMessage } from '../../../src/replica/core/step.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { World } from '../../../simulator/world.js';
 import { around, bucketOf, chunks, claims, LINKS, LOST, lowestOf, type Mutant } from './mutant.js';
@@ -61,7 +61,7 @@ function claimsAbove(chunk: Chunk, from: SimPeer): VersionVector {
 function lateClaims(world: World): void {
   world.sabotage = {
     replica: (replica) => {
-      const later = ({ link, bytes }: Received): Received => {
+      const later = ({ link, bytes }: ReceivedMessage): ReceivedMessage => {
         const message = decodeMessage(bytes);
         const id = replica.core.links.get(link)?.hello?.peer;
         const from = world.running.find((peer) => peer.replica.peerId === id);

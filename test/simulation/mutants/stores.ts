@@ -1,6 +1,6 @@
 import type { Policy } from '../../../src/model/policies/policy.js';
 import { STAMP_ZERO } from '../../../src/model/timestamp.js';
-import type { Batch } from '../../../src/replica/state/batch.js';
+import type { StoreBatch } from '../../../src/replica/state/batch.js';
 import type { Replica } from '../../../src/replica/replica.js';
 import { kindOf } from '../../../simulator/network.js';
 import { around, LINKS, LOST, messages, type Mutant, peers } from './mutant.js';
@@ -27,10 +27,10 @@ function forwardsEverything(replica: Replica): void {
   });
 }
 
-const withoutFirstPut = ({ puts, vectors, floors, dropped, members }: Batch): Batch => ({
+const withoutFirstPut = ({ puts, vectors, gcWatermarks, dropped, members }: StoreBatch): StoreBatch => ({
   puts: puts.slice(1),
   vectors,
-  floors,
+  gcWatermarks,
   dropped,
   members,
 });

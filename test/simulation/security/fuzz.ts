@@ -4,10 +4,10 @@ import { RumeurError } from '../../../src/model/base/errors.js';
 import type { LinkId } from '../../../src/model/base/ids.js';
 import { Random } from '../../../src/model/base/random.js';
 import { digestOf } from '../../../src/model/security/names.js';
-import { Register } from '../../../src/model/security/trust-store.js';
+import { TrustStore } from '../../../src/model/security/trust-store.js';
 import { KeyPair } from '../../../src/security/key-pair.js';
 import { encodeMessage } from '../../../src/protocol/codec.js';
-import { dial, listen, type Talk } from '../../../src/protocol/handshake.js';
+import { dial, listen, type HandshakeSteps } from '../../../src/protocol/handshake.js';
 import { RawPeer } from '../../tools/raw-peer.js';
 import { SecureWorld, keyOf, registerAt } from './secure-world.js';
 import { RECEPTION, sideOf } from './meeting.js';
@@ -64,7 +64,7 @@ class Remembering extends KeyPair {
 /** A stranger with a key of its own, who has admitted itself in its own name and in that of the member. */
 export function fuzzHandshakes(seed: number, lines: number): Tally {
   const random = Random.fromNumber(seed);
-  const [member, stranger] = [new Register(new Remembering()), new Register(new KeyPair())];
+  const [member, stranger] = [new TrustStore(new Remembering()), new TrustStore(new KeyPair())];
   stranger.declare({ kind: 'admit', subject: stranger.self, name: 'stranger' });
   const own = stranger.records[0]?.json ?? '';
   const forged = own.replace(stranger.signer.publicKey, member.signer.publicKey);
@@ -90,7 +90,7 @@ export function fuzzHandshakes(seed: number, lines: number): Tally {
   return tally;
 }
 
-function refusalOf(talk: Talk, script: string[]): string {
+function refusalOf(talk: HandshakeSteps, script: string[]): string {
   try {
     for (let step = talk.next(); !step.done; step = talk.next(step.value ?? script.shift() ?? '')) {
       assert(step.value !== undefined || script.length > 0, 'a stranger is not asked for its card');
@@ -138,7 +138,7 @@ function fuzzWorld(world: SecureWorld): number {
         link,
         direction: 'in',
         remote: `host${link}`,
-        proven: { key: keyOf(member), url: null },
+        identity: { key: keyOf(member), url: null },
       });
       send(
         encodeMessage(RawPeer.introduction({ cluster: 'simulated', clock: Math.floor(world.time), buckets })),

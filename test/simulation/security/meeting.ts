@@ -1,19 +1,26 @@
 import { digestOf } from '../../../src/model/security/names.js';
-import { Register } from '../../../src/model/security/trust-store.js';
-import type { Reception, Side, Talk } from '../../../src/protocol/handshake.js';
+import { TrustStore } from '../../../src/model/security/trust-store.js';
+import type {
+  InvitationRedeemer,
+  HandshakeContext,
+  HandshakeSteps,
+} from '../../../src/protocol/handshake.js';
 
 /** With signatures that anybody could make and nobody here does: those of ECDSA draw chance, and a seed is to give one run. */
-export function registerOf(name: string, kept: readonly string[] = []): Register {
+export function registerOf(name: string, kept: readonly string[] = []): TrustStore {
   const publicKey = digestOf(name);
   const sign = (text: string): string => digestOf(publicKey + text);
-  return new Register(
+  return new TrustStore(
     { publicKey, sign, verify: (key, text, signature) => signature === digestOf(key + text) },
     kept,
   );
 }
 
-export const sideOf = (register: Register, changes: Partial<Side> = {}): Side => ({
-  register,
+export const sideOf = (
+  trustStore: TrustStore,
+  changes: Partial<HandshakeContext> = {},
+): HandshakeContext => ({
+  trustStore,
   binding: 'one channel',
   clock: 0,
   card: { name: 'peer', cluster: 'simulated' },
@@ -22,13 +29,17 @@ export const sideOf = (register: Register, changes: Partial<Side> = {}): Side =>
   ...changes,
 });
 
-export const RECEPTION: Reception = {
+export const RECEPTION: InvitationRedeemer = {
   redeem: (secret) => (secret === 'invited' ? undefined : 'uninvited'),
   buckets: {},
 };
 
 /** Holds a handshake to its end. @param said gets the lines of each side. @throws the first refusal */
-export function meet(dialer: Talk, listener: Talk, said: readonly [string[], string[]] = [[], []]): void {
+export function meet(
+  dialer: HandshakeSteps,
+  listener: HandshakeSteps,
+  said: readonly [string[], string[]] = [[], []],
+): void {
   const sides = [
     { talk: dialer, step: dialer.next(), says: said[0], hears: said[1], heard: 0 },
     { talk: listener, step: listener.next(), says: said[1], hears: said[0], heard: 0 },

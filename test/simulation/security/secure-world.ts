@@ -2,14 +2,14 @@ import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { urlOf, World } from '../../../simulator/world.js';
 import { assert } from '../../../src/model/base/assert.js';
 import { RumeurError } from '../../../src/model/base/errors.js';
-import type { Register } from '../../../src/model/security/trust-store.js';
-import type { Statement } from '../../../src/model/security/signed-record.js';
+import type { TrustStore } from '../../../src/model/security/trust-store.js';
+import type { TrustStatement } from '../../../src/model/security/signed-record.js';
 import { dial, listen } from '../../../src/protocol/handshake.js';
 import { meet, RECEPTION, registerOf, sideOf } from './meeting.js';
 
-export function registerAt({ options }: SimPeer): Register {
-  assert(options.settings.register !== undefined, 'all peers here are secure');
-  return options.settings.register;
+export function registerAt({ options }: SimPeer): TrustStore {
+  assert(options.settings.trustStore !== undefined, 'all peers here are secure');
+  return options.settings.trustStore;
 }
 
 export const keyOf = (peer: SimPeer): string => registerAt(peer).self;
@@ -35,16 +35,16 @@ export class SecureWorld extends World {
 
   /** A new peer, which joins before its first start. */
   admit(by?: SimPeer): SimPeer {
-    const register = registerOf(`${this.seed} ${urlOf(this.peers.length)}`);
+    const trustStore = registerOf(`${this.seed} ${urlOf(this.peers.length)}`);
     if (by) {
       const invited = { url: by.url, key: keyOf(by), secret: 'invited', maxClockDriftMs: 0 };
-      meet(dial(sideOf(register), invited), listen(sideOf(registerAt(by)), RECEPTION));
+      meet(dial(sideOf(trustStore), invited), listen(sideOf(registerAt(by)), RECEPTION));
       by.take({ kind: 'wake' });
     }
-    return this.addPeer({ settings: { register, deltaChunkBytes: 1000 } });
+    return this.addPeer({ settings: { trustStore, deltaChunkBytes: 1000 } });
   }
 
-  declare(at: SimPeer, statement: Statement): void {
+  declare(at: SimPeer, statement: TrustStatement): void {
     registerAt(at).declare(statement);
     at.take({ kind: 'wake' });
   }

@@ -11,7 +11,7 @@ import {
   type Entry,
   isSameWrite,
   sealEntry,
-  type Write,
+  type UnsealedEntry,
 } from '../../../src/model/entry.js';
 import { policyOf } from '../../../src/model/policies/registry.js';
 import { lww } from '../../../src/model/policies/lww.js';
@@ -79,7 +79,7 @@ describe('the order of writes', () => {
 });
 
 describe('the check of an entry', () => {
-  const base: Write = {
+  const base: UnsealedEntry = {
     key: 'Ville é',
     origin: 'V1StGXR8_Z5jdHi6B-myT' as OriginId,
     seq: 7,
@@ -87,7 +87,7 @@ describe('the check of an entry', () => {
     value: '123456789',
   };
   const context = new VersionVector([[base.origin, [1, 6]]]);
-  const checkOf = (change: Partial<Write>): number => sealEntry({ ...base, ...change }).check;
+  const checkOf = (change: Partial<UnsealedEntry>): number => sealEntry({ ...base, ...change }).check;
 
   /** All but the two lowest bits, which give the kind of the entry. */
   const above = (sum: number): number => sum >>> 2;
@@ -113,7 +113,7 @@ describe('the check of an entry', () => {
   });
 
   test('tells contents of one dot from each other, together with key and stamp', () => {
-    const changes: Partial<Write>[] = [
+    const changes: Partial<UnsealedEntry>[] = [
       { key: 'Ville e' },
       { stamp: stampAt(1_700_000_000_000, 4) },
       { value: '"Nice"' },

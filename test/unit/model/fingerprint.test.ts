@@ -2,8 +2,8 @@ import { describe, expect, test } from '@jest/globals';
 import fc from '../../tools/properties.js';
 import { toHex } from '../../../src/model/base/bytes.js';
 import type { OriginId } from '../../../src/model/base/ids.js';
-import { Fingerprint } from '../../../src/model/set-hash.js';
-import { termOf, termOfHash } from '../../../src/model/entry-hash.js';
+import { SetHash } from '../../../src/model/set-hash.js';
+import { hashEntry, readHash128 } from '../../../src/model/entry-hash.js';
 
 const digest = fc.uint8Array({ minLength: 16, maxLength: 16 });
 /** Words of ones make carries run through. */
@@ -14,9 +14,9 @@ const edge = fc.constantFrom(
 );
 const digests = fc.array(fc.oneof(digest, edge), { maxLength: 20 });
 
-function sum(list: readonly Uint8Array[]): Fingerprint {
-  const fingerprint = new Fingerprint();
-  for (const item of list) fingerprint.add(termOfHash(Buffer.from(item)));
+function sum(list: readonly Uint8Array[]): SetHash {
+  const fingerprint = new SetHash();
+  for (const item of list) fingerprint.add(readHash128(Buffer.from(item)));
   return fingerprint;
 }
 
@@ -32,11 +32,11 @@ const entry = fc.record({
   seq: fc.maxSafeNat(),
   check: fc.nat(0xffff_ffff),
 });
-type Summand = Parameters<typeof termOf>[0];
+type Summand = Parameters<typeof hashEntry>[0];
 
 function bytesOf(summand: Summand): Uint8Array {
-  const fingerprint = new Fingerprint();
-  fingerprint.add(termOf(summand));
+  const fingerprint = new SetHash();
+  fingerprint.add(hashEntry(summand));
   return fingerprint.toBytes();
 }
 
@@ -54,7 +54,7 @@ describe('a fingerprint', () => {
     fc.assert(
       fc.property(digests, digests, (stay, go) => {
         const fingerprint = sum([...go, ...stay]);
-        for (const item of go) fingerprint.remove(termOfHash(Buffer.from(item)));
+        for (const item of go) fingerprint.remove(readHash128(Buffer.from(item)));
         expect(fingerprint.toText()).toBe(sum(stay).toText());
       }),
     );
@@ -65,9 +65,9 @@ describe('a fingerprint', () => {
       fc.property(fc.array(entry), entry, (others, one) => {
         const fingerprint = sum(others.map(bytesOf));
         const before = fingerprint.toText();
-        fingerprint.add(termOf(one));
+        fingerprint.add(hashEntry(one));
         expect(fingerprint.toText()).toBe(sum([...others, one].map(bytesOf)).toText());
-        fingerprint.remove(termOf(one));
+        fingerprint.remove(hashEntry(one));
         expect(fingerprint.toText()).toBe(before);
       }),
     );

@@ -1,21 +1,21 @@
 import { beforeEach, expect, test } from '@jest/globals';
 import { digestOf } from '../../../src/model/security/names.js';
-import type { Register } from '../../../src/model/security/trust-store.js';
+import type { TrustStore } from '../../../src/model/security/trust-store.js';
 import { registerOf } from '../../simulation/security/meeting.js';
 
-let a: Register, b: Register, c: Register, d: Register;
+let a: TrustStore, b: TrustStore, c: TrustStore, d: TrustStore;
 
-function hear(one: Register, ...others: Register[]): void {
-  for (const { json } of others.flatMap(({ records }) => records)) one.take(json);
+function hear(one: TrustStore, ...others: TrustStore[]): void {
+  for (const { json } of others.flatMap(({ records }) => records)) one.add(json);
 }
 
-function introduce(one: Register, other: Register): void {
+function introduce(one: TrustStore, other: TrustStore): void {
   one.declare({ kind: 'admit', subject: other.self, name: 'peer' });
   other.declare({ kind: 'admit', subject: one.self, name: 'peer' });
 }
 
-const evict = (by: Register, whom: Register): void => by.declare(by.standing.evictionOf(whom.self));
-const membersAt = ({ standing }: Register): boolean[] =>
+const evict = (by: TrustStore, whom: TrustStore): void => by.declare(by.standing.evictionOf(whom.self));
+const membersAt = ({ standing }: TrustStore): boolean[] =>
   [a, b, c, d].map(({ self }) => standing.isMember(self));
 const token = (name: string) =>
   ({

@@ -45,7 +45,7 @@ describe('dialling', () => {
   test('not while an attempt is under way, nor while its peer is linked', () => {
     const book = bookOf(['a', 'b']);
     book.dialStarted(url('a'));
-    book.reached(url('b'), peer('b'), 'b');
+    book.dialSucceeded(url('b'), peer('b'), 'b');
     expect(due(book, 0, (id) => id === peer('b'))).toEqual([]);
     expect(due(book, 0)).toEqual([url('b')]);
   });
@@ -72,8 +72,8 @@ describe('dialling', () => {
   test('a success starts the pauses anew', () => {
     const book = bookOf(['a']);
     for (let i = 0; i < 10; i++) book.dialFailed(url('a'), 0);
-    book.reached(url('a'), peer('a'), 'a');
-    book.lost(peer('a'), 0, false);
+    book.dialSucceeded(url('a'), peer('a'), 'a');
+    book.onLinkLost(peer('a'), 0, false);
     expect(nextDueAt(book)).toBeLessThanOrEqual(400);
     book.dialFailed(url('a'), 0);
     expect(book.get(url('a'))?.failures).toBe(1);
@@ -81,8 +81,8 @@ describe('dialling', () => {
 
   test('after a refusal the pause is a long one, for all addresses of that peer', () => {
     const book = bookOf(['a', 'alias', 'b']);
-    for (const name of ['a', 'alias']) book.reached(url(name), peer('a'), 'a');
-    book.lost(peer('a'), 0, true);
+    for (const name of ['a', 'alias']) book.dialSucceeded(url(name), peer('a'), 'a');
+    book.onLinkLost(peer('a'), 0, true);
     expect(due(book, 1249)).toEqual([url('b')]);
     expect(due(book, 5000)).toEqual([url('a'), url('alias'), url('b')]);
   });
@@ -90,7 +90,7 @@ describe('dialling', () => {
   test('an address that leads to ourselves is not dialled again', () => {
     const book = bookOf(['localhost']);
     book.dialStarted(url('localhost'));
-    book.isSelf(url('localhost'));
+    book.markSelf(url('localhost'));
     book.dialFailed(url('localhost'), 0);
     expect(due(book, 1e9)).toEqual([]);
     expect(known(book)).toEqual([]);
@@ -101,18 +101,18 @@ describe('what is remembered', () => {
   test('whoever was met, over a restart; nothing new means nothing to store', () => {
     const book = bookOf(['a']);
     expect(book.takeChanges()).toBeUndefined();
-    book.reached(url('a'), peer('a'), 'first');
+    book.dialSucceeded(url('a'), peer('a'), 'first');
     expect(book.takeChanges()).toEqual([{ url: url('a'), source: 'config', id: peer('a'), name: 'first' }]);
-    book.reached(url('a'), peer('a'), 'first');
+    book.dialSucceeded(url('a'), peer('a'), 'first');
     expect(book.takeChanges()).toBeUndefined();
-    book.reached(url('a'), peer('b'), 'second');
+    book.dialSucceeded(url('a'), peer('b'), 'second');
     expect(book.takeChanges()?.[0]?.id).toBe(peer('b'));
   });
 
   test('a configured address that left the config is forgotten, an added one is not', () => {
     const book = bookOf(['a']);
     book.add(url('b'));
-    book.reached(url('a'), peer('a'), 'a');
+    book.dialSucceeded(url('a'), peer('a'), 'a');
     expect(known(restarted(book))).toEqual([url('b')]);
   });
 
@@ -127,7 +127,7 @@ describe('what is remembered', () => {
 describe('keeping a peer out', () => {
   test('by address and by id, over a restart, also against the config, until it is added again', () => {
     const book = bookOf(['a', 'alias']);
-    for (const name of ['a', 'alias']) book.reached(url(name), peer('a'), 'a');
+    for (const name of ['a', 'alias']) book.dialSucceeded(url(name), peer('a'), 'a');
     book.remove([url('a')], peer('a'));
     const next = restarted(book, ['a', 'alias']);
     expect(known(next)).toEqual([]);
@@ -150,7 +150,7 @@ describe('keeping a peer out', () => {
 
   test('hearsay does not bring it back', () => {
     const book = bookOf(['a']);
-    book.reached(url('a'), peer('a'), 'a');
+    book.dialSucceeded(url('a'), peer('a'), 'a');
     book.remove([url('a')], peer('a'));
     expect(book.learn(url('a'), peer('z'), 'z')).toBe(false);
     expect(book.learn(url('new'), peer('a'), 'a')).toBe(false);
@@ -161,7 +161,7 @@ describe('keeping a peer out', () => {
     const book = bookOf(['a']);
     book.dialStarted(url('a'));
     book.remove([url('a')], undefined);
-    book.met(url('a'), peer('a'), 'a');
+    book.identify(url('a'), peer('a'), 'a');
     expect(restarted(book).isRemoved(url('other'), peer('a'))).toBe(true);
   });
 
@@ -169,20 +169,20 @@ describe('keeping a peer out', () => {
     const book = bookOf([]);
     book.add(url('a'));
     book.remove([url('a')], undefined);
-    expect(book.met(url('a'), peer('a'), 'a')).toBe(false);
+    expect(book.identify(url('a'), peer('a'), 'a')).toBe(false);
     expect(book.isRemoved(null, peer('a'))).toBe(true);
   });
 
   test('another address of it that is added by hand lets it in, once and after a restart too; a configured one does not', () => {
     const book = bookOf(['b']);
     book.remove([], peer('a'));
-    book.met(url('b'), peer('a'), 'a');
+    book.identify(url('b'), peer('a'), 'a');
     expect(book.isRemoved(null, peer('a'))).toBe(true);
     book.add(url('c'));
     const later = restarted(book);
-    expect(later.met(url('c'), peer('a'), 'a')).toBe(true);
+    expect(later.identify(url('c'), peer('a'), 'a')).toBe(true);
     expect(later.isRemoved(null, peer('a'))).toBe(false);
-    expect(restarted(later).met(url('c'), peer('a'), 'a')).toBe(false);
+    expect(restarted(later).identify(url('c'), peer('a'), 'a')).toBe(false);
   });
 });
 
@@ -231,7 +231,7 @@ describe('hearsay', () => {
   test('of a full book one that no dial has proven makes room', () => {
     const book = bookOf([], [], { capacity: 3 });
     for (const name of ['a', 'b', 'c']) book.learn(url(name), peer(name), name);
-    book.reached(url('a'), peer('a'), 'a');
+    book.dialSucceeded(url('a'), peer('a'), 'a');
     book.dialStarted(url('b'));
     expect(book.learn(url('d'), peer('d'), 'd')).toBe(true);
     expect(known(book)).toEqual([url('a'), url('b'), url('d')]);

@@ -1,7 +1,7 @@
 import fc, { anyCharacter } from '../../tools/properties.js';
 import { Buffer } from 'node:buffer';
 import type { BucketName, OriginId, PeerId, SessionId } from '../../../src/model/base/ids.js';
-import { sealEntry, type Write } from '../../../src/model/entry.js';
+import { sealEntry, type UnsealedEntry } from '../../../src/model/entry.js';
 import type { Stamp } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { Frame } from '../../../src/protocol/frame/frame.js';
@@ -59,7 +59,7 @@ export const ops = origin.chain((own) =>
     .map((list) => {
       const stamps = [...new Set(list.map(([, s]) => s))].sort((a, b) => (a < b ? -1 : 1));
       const seqs = list.map(([s]) => s).sort((a, b) => a - b);
-      return stamps.map((s, i): Write => {
+      return stamps.map((s, i): UnsealedEntry => {
         const [, , k, v, context] = list[i] as (typeof list)[number];
         const op = { origin: own, seq: seqs[i] as number, stamp: s, key: k, value: v };
         return context === undefined ? op : { ...op, context };
@@ -294,7 +294,7 @@ export const MESSAGES: Readonly<Record<Message['type'], fc.Arbitrary<Message>>> 
 export const message = fc.oneof(...Object.values(MESSAGES));
 
 /** What a write says, without where it is read from. */
-export const plainWrite = ({ origin, seq, stamp, key, value, context }: Write): Write => ({
+export const plainWrite = ({ origin, seq, stamp, key, value, context }: UnsealedEntry): UnsealedEntry => ({
   ...{ origin, seq, stamp, key, context },
   value,
 });

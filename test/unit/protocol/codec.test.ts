@@ -3,7 +3,7 @@ import fc, { tries } from '../../tools/properties.js';
 import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
 import { packList } from '../../../src/protocol/codec/pack.js';
 import { MalformedMessage } from '../../../src/protocol/malformed.js';
-import { examine } from '../../../src/protocol/frame/validate.js';
+import { validateFrame } from '../../../src/protocol/frame/validate.js';
 import { MAX_MESSAGE_BYTES } from '../../../src/protocol/limits.js';
 import type { OriginId } from '../../../src/model/base/ids.js';
 import { message, MESSAGES, shown } from './arbitrary.js';
@@ -52,7 +52,7 @@ describe('texts', () => {
 function decodeOrRefuse(bytes: Uint8Array): void {
   try {
     const read = decodeMessage(bytes);
-    if (read.type === 'push') examine(read.frame);
+    if (read.type === 'push') validateFrame(read.frame);
   } catch (error) {
     expect(error).toBeInstanceOf(MalformedMessage);
   }

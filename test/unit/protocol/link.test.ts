@@ -2,13 +2,13 @@ import { describe, expect, test } from '@jest/globals';
 import fc from '../../tools/properties.js';
 import type { BucketName, LinkId, PeerId, SessionId } from '../../../src/model/base/ids.js';
 import {
-  bucketGaps,
-  judgeHello,
+  findBucketMismatches,
+  checkHello,
   type Link,
   openLink,
-  rivalsToClose,
-  type Self,
-  youngest,
+  findDuplicateLinks,
+  type LocalIdentity,
+  findNewestLink,
 } from '../../../src/protocol/link.js';
 import type { Hello } from '../../../src/protocol/messages.js';
 
@@ -45,7 +45,7 @@ function linkTo(peer: PeerId, direction: 'in' | 'out', openedAt: number, session
 function keeps(self: PeerId, links: readonly Link[]): Link[] {
   let open: Link[] = [];
   for (const link of links) {
-    const losers = rivalsToClose(link, open, self);
+    const losers = findDuplicateLinks(link, open, self);
     open = [...open, link].filter((l) => !losers.includes(l));
   }
   return open;
@@ -102,15 +102,15 @@ describe('two links to one peer', () => {
 
   test('the youngest carries gossip', () => {
     const links = [linkTo(HIGH, 'in', 5), linkTo(HIGH, 'in', 9), linkTo(HIGH, 'in', 7)];
-    expect(youngest(links)).toBe(links[1]);
-    expect(youngest([])).toBeUndefined();
+    expect(findNewestLink(links)).toBe(links[1]);
+    expect(findNewestLink([])).toBeUndefined();
   });
 });
 
 describe('judging a hello', () => {
-  const self: Self = { peer: LOW, session: NOW, cluster: 'c', protocol: [2, 3] };
-  const judge = (change: Partial<Hello>): ReturnType<typeof judgeHello> =>
-    judgeHello({ ...hello(HIGH), protocol: [3, 5], ...change }, self);
+  const self: LocalIdentity = { peer: LOW, session: NOW, cluster: 'c', protocol: [2, 3] };
+  const judge = (change: Partial<Hello>): ReturnType<typeof checkHello> =>
+    checkHello({ ...hello(HIGH), protocol: [3, 5], ...change }, self);
 
   test('a peer that speaks one of our versions, of our cluster', () => {
     expect(judge({})).toEqual({ accept: true });
@@ -143,7 +143,7 @@ test('buckets that only one has, or that are under different policies, are named
       { policy: { name: 'lww' } },
     ]),
   );
-  expect(bucketGaps({ ...hello(HIGH), buckets }, ours)).toEqual([
+  expect(findBucketMismatches({ ...hello(HIGH), buckets }, ours)).toEqual([
     { bucket: 'other', ours: 'lww', theirs: 'set' },
     { bucket: 'unknown', ours: 'lww', theirs: 'of-the-future' },
     { bucket: 'only_ours', ours: 'lww', theirs: undefined },

@@ -8,12 +8,12 @@ import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import {
   isDown,
   isEvicted,
-  isNews,
-  markDigest,
+  hasNewerStamps,
+  hashMemberVersion,
   type MemberRecord,
   mergeRecord,
-  NO_WORDS,
-  withMarks,
+  NO_STATUS_STAMPS,
+  mergeStatusStamps,
 } from '../../../src/protocol/member-records.js';
 import { record, shown } from './arbitrary.js';
 
@@ -32,7 +32,7 @@ const base: MemberRecord = {
   number: stampAt(2),
   origins: [],
   vectors: [],
-  ...NO_WORDS,
+  ...NO_STATUS_STAMPS,
 };
 
 describe('merging records of a member', () => {
@@ -105,27 +105,29 @@ describe('a member that is down', () => {
 
 describe('a mark', () => {
   test('is news when its number, its eviction or its down mark is later', () => {
-    expect(isNews(base, undefined)).toBe(true);
-    expect(isNews(base, base)).toBe(false);
+    expect(hasNewerStamps(base, undefined)).toBe(true);
+    expect(hasNewerStamps(base, base)).toBe(false);
     const later = [{ number: stampAt(3) }, { evictedUpTo: stampAt(1) }, { downUpTo: stampAt(1) }];
     for (const change of later) {
-      expect(isNews({ ...base, ...change }, base)).toBe(true);
-      expect(isNews(base, { ...base, ...change })).toBe(false);
+      expect(hasNewerStamps({ ...base, ...change }, base)).toBe(true);
+      expect(hasNewerStamps(base, { ...base, ...change })).toBe(false);
     }
   });
 
   test('takes nothing back when it is put on a record, and leaves the announcement as it is', () => {
     const record = { ...base, evictedUpTo: stampAt(5), downUpTo: stampAt(1) };
     const said = { ...base, number: stampAt(9), evictedUpTo: stampAt(4), downUpTo: stampAt(6) };
-    expect(withMarks(record, said)).toEqual({ ...record, downUpTo: stampAt(6) });
-    expect(withMarks(record, base)).toBe(record);
+    expect(mergeStatusStamps(record, said)).toEqual({ ...record, downUpTo: stampAt(6) });
+    expect(mergeStatusStamps(record, base)).toBe(record);
   });
 
   test('has the digest that docs/PROTOCOL.md describes, another one for each other mark', () => {
     const text = [P, '0000000000020000', ...Array<string>(4).fill('0000000000000000')].join(':');
-    expect(toHex(markDigest(base))).toBe(createHash('sha256').update(text).digest('hex').slice(0, 32));
+    expect(toHex(hashMemberVersion(base))).toBe(createHash('sha256').update(text).digest('hex').slice(0, 32));
     const changes = [{ number: stampAt(3) }, { evictedUpTo: stampAt(1) }, { downUpTo: stampAt(1) }];
-    const digests = [base, ...changes.map((change) => ({ ...base, ...change }))].map(markDigest).map(toHex);
+    const digests = [base, ...changes.map((change) => ({ ...base, ...change }))]
+      .map(hashMemberVersion)
+      .map(toHex);
     expect(new Set(digests).size).toBe(4);
   });
 });

@@ -1,14 +1,14 @@
 import { Buffer } from 'node:buffer';
 import { toHex } from '../../../src/model/base/bytes.js';
 import type { OriginId } from '../../../src/model/base/ids.js';
-import { sealEntry, type Write } from '../../../src/model/entry.js';
+import { sealEntry, type UnsealedEntry } from '../../../src/model/entry.js';
 import { stampFromText, stampToText } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
 import { Frame } from '../../../src/protocol/frame/frame.js';
 import type { MemberRecord } from '../../../src/protocol/member-records.js';
 import type { Message } from '../../../src/protocol/messages.js';
-import { WORDS } from '../../../src/protocol/member-records.js';
+import { STATUS_FIELDS } from '../../../src/protocol/member-records.js';
 
 /*
  * Messages as docs/PROTOCOL.md writes them: JSON with hashes in hex, stamps as 16 hex digits, values as text, version
@@ -65,13 +65,13 @@ function reviveFrame(described: unknown): Frame {
   const { bucket, origin, writes } = described as Record<'bucket' | 'origin', never> & {
     writes: Described[];
   };
-  const entries = writes.map((write) => sealEntry(revive('', { origin, ...write }) as Write));
+  const entries = writes.map((write) => sealEntry(revive('', { origin, ...write }) as UnsealedEntry));
   return Frame.of(bucket, entries);
 }
 
 const VECTORS = new Set(['vector', 'floor', 'claims', 'context']);
 const HASHES = new Set(['vectorHash', 'stateHash', 'membersHash', 'sum', 'hash']);
-const STAMPS = new Set(['stamp', 'number', 'seenUpTo', ...WORDS]);
+const STAMPS = new Set(['stamp', 'number', 'seenUpTo', ...STATUS_FIELDS]);
 
 function revive(name: string, value: unknown): unknown {
   if (VECTORS.has(name)) return reviveVector(value);
@@ -90,7 +90,7 @@ const isVectorRow = (item: unknown): item is [string, unknown] =>
   Array.isArray(item) && item.length === 2 && typeof item[0] === 'string' && typeof item[1] === 'object';
 
 /** An entry as the worked example of state hashes writes it. */
-export const reviveEntry = (described: Described): Write => revive('', described) as Write;
+export const reviveEntry = (described: Described): UnsealedEntry => revive('', described) as UnsealedEntry;
 
 /** A member's record as the example of their hash writes it. */
 export const reviveRecord = (described: Described): MemberRecord => revive('', described) as MemberRecord;

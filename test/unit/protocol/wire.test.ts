@@ -7,7 +7,7 @@ import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
 import { Frame } from '../../../src/protocol/frame/frame.js';
 import type { Message } from '../../../src/protocol/messages.js';
-import { NO_WORDS } from '../../../src/protocol/member-records.js';
+import { NO_STATUS_STAMPS } from '../../../src/protocol/member-records.js';
 
 const A = 'AAAAAAAAAAAAAAAAAAAAA' as OriginId;
 const B = 'BBBBBBBBBBBBBBBBBBBBB' as OriginId;
@@ -136,7 +136,7 @@ const WIRE: readonly (readonly [Message, string])[] = [
     {
       type: 'roster',
       full: true,
-      members: [{ peer: P, number: stampAt(NOW), ...NO_WORDS, downUpTo: stampAt(NOW) }],
+      members: [{ peer: P, number: stampAt(NOW), ...NO_STATUS_STAMPS, downUpTo: stampAt(NOW) }],
     },
     '9314c396b5505050505050505050505050505050505050505050cf018bcfe56800000000cf018bcfe5680000000000',
   ],
@@ -151,7 +151,7 @@ const WIRE: readonly (readonly [Message, string])[] = [
           number: stampAt(NOW),
           origins: [A, B],
           vectors: [[DEFAULT_BUCKET, vector]],
-          ...NO_WORDS,
+          ...NO_STATUS_STAMPS,
         },
       ],
     },

@@ -87,7 +87,7 @@ test('an answer that comes after its session was given up changes nothing, and a
   const subject = new Subject({ pingTimeoutMs: 3_600_000 });
   const link = subject.meet('A');
   const hasFault = (): boolean =>
-    subject.replica.core.links.get(link)?.leniency.isFull(subject.now) === false;
+    subject.replica.core.links.get(link)?.violationBudget.isFull(subject.now) === false;
   subject.say(link, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-5')]] });
   subject.pass(100);
   const late: Message[] = [

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import type { Write } from '../../../src/model/entry.js';
+import type { UnsealedEntry } from '../../../src/model/entry.js';
 import { entriesIn } from '../../../src/protocol/frame/group.js';
 import { EAGER_VALUE_BYTES, MAX_BATCH_BYTES } from '../../../src/protocol/limits.js';
 import type { Message } from '../../../src/protocol/messages.js';
@@ -7,7 +7,7 @@ import { listFrames } from '../../../src/protocol/push.js';
 import { BUCKET, chunk, dotsIn, op, push, request, shown, Subject, vector } from './builders.js';
 
 /** The writes of one batch of origin `o`, from seq `first` on. */
-function batchOf(o: string, first: number, at: number, keys: readonly string[]): Write[] {
+function batchOf(o: string, first: number, at: number, keys: readonly string[]): UnsealedEntry[] {
   const batch = { first, last: first + keys.length - 1 };
   return keys.map((key, i) => ({ ...op(o, first + i, at, key, o), batch }));
 }

@@ -6,8 +6,8 @@ import {
   type PeerId,
   type SessionId,
 } from '../../../src/model/base/ids.js';
-import { type Entry, type Write, sealEntry } from '../../../src/model/entry.js';
-import { termOf } from '../../../src/model/entry-hash.js';
+import { type Entry, type UnsealedEntry, sealEntry } from '../../../src/model/entry.js';
+import { hashEntry } from '../../../src/model/entry-hash.js';
 import { STAMP_ZERO, stampAt } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
@@ -20,7 +20,7 @@ import type { Bucket } from '../../../src/replica/core/bucket.js';
 import { activeLinks } from '../../../src/replica/core/core.js';
 import { Replica, type ReplicaSettings } from '../../../src/replica/replica.js';
 import type { LocalOp } from '../../../src/model/write-op.js';
-import type { Input, Step, Written } from '../../../src/replica/core/step.js';
+import type { Input, Step, WriteOutcome } from '../../../src/replica/core/step.js';
 import { TestStore } from './store.js';
 
 /** The wall clock at the beginning of every test. */
@@ -33,7 +33,13 @@ export const origin = (letter: string): OriginId => id(letter) as OriginId;
 export const peerId = (letter: string): PeerId => id(letter) as PeerId;
 
 /** A write of origin `o` with this seq, `at` milliseconds after the beginning. A `null` value deletes. */
-export function op(o: string, seq: number, at: number, key: string, value: string | null = key): Write {
+export function op(
+  o: string,
+  seq: number,
+  at: number,
+  key: string,
+  value: string | null = key,
+): UnsealedEntry {
   return {
     origin: origin(o),
     seq,
@@ -70,9 +76,9 @@ export const dotsOf = (list: readonly { origin: OriginId; seq: number }[]): stri
   list.map((e) => `${e.origin[0] as string}${e.seq}`).join(' ');
 
 /** These writes as they travel: of one origin, rising by seq. */
-export const frameOf = (...ops: Write[]): Frame => Frame.of(BUCKET, ops.map(sealEntry));
+export const frameOf = (...ops: UnsealedEntry[]): Frame => Frame.of(BUCKET, ops.map(sealEntry));
 
-export const push = (...ops: Write[]): Push => ({ type: 'push', hops: 1, frame: frameOf(...ops) });
+export const push = (...ops: UnsealedEntry[]): Push => ({ type: 'push', hops: 1, frame: frameOf(...ops) });
 
 /** `a1 b2`: the dots of what these messages bring, one text for each of them. */
 export const dotsIn = (messages: readonly (Push | Chunk | Answer)[]): string[] =>
@@ -90,7 +96,7 @@ export const request = (change: Partial<DeltaRequest> = {}): DeltaRequest => ({
 });
 
 /** What chunks and answers are made with: their writes, one by one, or as frames. */
-export type With<T> = Partial<T> & { readonly entries?: readonly Write[] };
+export type With<T> = Partial<T> & { readonly entries?: readonly UnsealedEntry[] };
 
 export const chunk = ({ entries = [], ...change }: With<Chunk>): Chunk => ({
   type: 'chunk',
@@ -192,8 +198,8 @@ export class Subject {
     this.#outbox.push(...step.sends.map(({ link, bytes }) => ({ link, message: decodeMessage(bytes) })));
     this.closes.push(...step.closes.map(({ link }) => link));
     this.dials.push(...step.dials);
-    this.notes.push(...step.notes.map(({ event }) => event));
-    this.told.push(...step.notes.flatMap(({ level, message }) => (level === 'debug' ? [] : [message])));
+    this.notes.push(...step.logEvents.map(({ event }) => event));
+    this.told.push(...step.logEvents.flatMap(({ level, message }) => (level === 'debug' ? [] : [message])));
     this.wakeAt = step.wakeAt;
     if (step.flushMark !== undefined) this.take({ kind: 'flushed', mark: step.flushMark });
     return step;
@@ -240,7 +246,7 @@ export class Subject {
     return this.take({ kind: 'received', messages: received });
   }
 
-  write(...ops: (readonly [key: string, value: string | null])[]): Written {
+  write(...ops: (readonly [key: string, value: string | null])[]): WriteOutcome {
     const list = ops.map(([key, value]): LocalOp => {
       return { key, value: value === null ? null : JSON.stringify(value) };
     });
@@ -248,7 +254,7 @@ export class Subject {
       kind: 'writes',
       writes: [{ bucket: BUCKET, ops: list }],
     });
-    return wrote.written?.[0] as Written;
+    return wrote.written?.[0] as WriteOutcome;
   }
 
   /** Makes separate writes in one turn, whereas `write` makes one atomic batch. */
@@ -261,7 +267,7 @@ export class Subject {
   }
 
   /** Takes writes of other origins, as if a peer had pushed them. */
-  learn(link: LinkId, ...ops: Write[]): void {
+  learn(link: LinkId, ...ops: UnsealedEntry[]): void {
     for (const one of ops) this.say(link, push(one));
   }
 
@@ -309,9 +315,9 @@ export const helloOf = (letter: string, change: Partial<Hello> = {}): Hello => (
 });
 
 /** The digest that a peer which covers this and holds these entries would send. */
-export function digestOf(covered: string, entries: readonly Write[] = []): Hello['buckets'][number] {
+export function digestOf(covered: string, entries: readonly UnsealedEntry[] = []): Hello['buckets'][number] {
   const other = new Subject();
-  for (const entry of entries) other.bucket.fingerprint.add(termOf(sealEntry(entry)));
+  for (const entry of entries) other.bucket.fingerprint.add(hashEntry(sealEntry(entry)));
   const stateHash = other.bucket.fingerprint.toBytes();
   return { bucket: BUCKET, policy: 'lww', vectorHash: vector(covered).hash(), stateHash };
 }

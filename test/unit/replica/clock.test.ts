@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from '../../tools/properties.js';
 import { STAMP_ZERO, stampAt, stampMillis } from '../../../src/model/timestamp.js';
-import { Clock } from '../../../src/replica/core/clock.js';
+import { HybridClock } from '../../../src/replica/core/clock.js';
 import { ownClockOffset } from '../../../src/replica/core/clock-offset.js';
 
 const DRIFT = 60_000;
@@ -11,7 +11,7 @@ describe('the clock', () => {
     const jumps = fc.array(fc.integer({ min: 0, max: 2 ** 42 }), { minLength: 1, maxLength: 50 });
     fc.assert(
       fc.property(jumps, (walls) => {
-        const clock = new Clock(STAMP_ZERO, DRIFT);
+        const clock = new HybridClock(STAMP_ZERO, DRIFT);
         let last = STAMP_ZERO;
         for (const wall of walls) {
           const next = clock.next(wall, undefined);
@@ -23,7 +23,7 @@ describe('the clock', () => {
   });
 
   test('exceeds what it replaces and what it has seen', () => {
-    const clock = new Clock(stampAt(100), DRIFT);
+    const clock = new HybridClock(stampAt(100), DRIFT);
     expect(clock.next(50, stampAt(200))).toBe(stampAt(200, 1));
     clock.observe(stampAt(300));
     clock.observe(stampAt(250));
@@ -32,13 +32,13 @@ describe('the clock', () => {
   });
 
   test('a full counter carries, even at the horizon', () => {
-    const clock = new Clock(stampAt(DRIFT, 0xfffe), DRIFT);
+    const clock = new HybridClock(stampAt(DRIFT, 0xfffe), DRIFT);
     expect(clock.next(0, undefined)).toBe(stampAt(DRIFT, 0xffff));
     expect(clock.next(0, undefined)).toBe(stampAt(DRIFT + 1));
   });
 
   test('a stamp is from the future beyond the drift bound', () => {
-    const clock = new Clock(STAMP_ZERO, DRIFT);
+    const clock = new HybridClock(STAMP_ZERO, DRIFT);
     expect(clock.isBeyond(stampAt(1000 + DRIFT, 0xffff), 1000)).toBe(false);
     expect(clock.isBeyond(stampAt(1001 + DRIFT), 1000)).toBe(true);
     expect(clock.isBeyond(stampAt(1001 + DRIFT), clock.dueAt(stampMillis(stampAt(1001 + DRIFT))))).toBe(
@@ -47,7 +47,7 @@ describe('the clock', () => {
   });
 
   test('ran ahead when its own last stamp is from the future', () => {
-    const clock = new Clock(stampAt(1000 + DRIFT), DRIFT);
+    const clock = new HybridClock(stampAt(1000 + DRIFT), DRIFT);
     expect(clock.ranAhead(0)).toBe(false);
     expect(clock.ranAhead(-1)).toBe(true);
     clock.restart(999);

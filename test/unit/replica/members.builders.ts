@@ -4,10 +4,10 @@ import {
   isDown,
   isEvicted,
   type MemberRecord,
-  markOf,
-  NO_WORDS,
+  toMemberVersion,
+  NO_STATUS_STAMPS,
 } from '../../../src/protocol/member-records.js';
-import type { Roster } from '../../../src/protocol/messages.js';
+import type { RosterMessage } from '../../../src/protocol/messages.js';
 import { BUCKET, EPOCH, origin, peerId, type Subject, vector } from './builders.js';
 
 /** What member `letter` announced `at` milliseconds after the beginning: that it has flushed `covered`. */
@@ -23,7 +23,7 @@ export const member = (
   number: stampAt(EPOCH + at),
   origins: [origin(letter.toLowerCase())],
   vectors: [[BUCKET, vector(covered)]],
-  ...NO_WORDS,
+  ...NO_STATUS_STAMPS,
   ...change,
 });
 
@@ -32,10 +32,10 @@ export const evicted = (record: MemberRecord): MemberRecord => ({ ...record, evi
 export const down = (record: MemberRecord): MemberRecord => ({ ...record, downUpTo: record.number });
 
 /** A neighbour says which announcements it has: all of them, or with `full: false` those that changed. */
-export const rosterOf = (records: Iterable<MemberRecord>, full = true): Roster => ({
+export const rosterOf = (records: Iterable<MemberRecord>, full = true): RosterMessage => ({
   type: 'roster',
   full,
-  members: [...records].map(markOf),
+  members: [...records].map(toMemberVersion),
 });
 
 /** A neighbour says what it knows of members. */

@@ -94,7 +94,7 @@ describe('what is known of members', () => {
     replica.core.links.set(link.id, link);
     // Not by messages, of which the encoding would take seconds.
     const turn = new Turn({ mono: 0, wall: EPOCH }, storage, replica.core.counters);
-    const hear = (record: MemberRecord): void => replica.members.take(turn, link, record);
+    const hear = (record: MemberRecord): void => replica.members.mergeRecord(turn, link, record);
     hear(member('Z', 1, 'a:1-3'));
     for (let n = 0; n < 20; n++) hear(largest(String.fromCharCode('b'.charCodeAt(0) + n)));
     expect(replica.members.size).toBe(16);
@@ -102,7 +102,7 @@ describe('what is known of members', () => {
     expect(replica.members.get(peerId('A'))).toBeDefined();
     expect(replica.members.get(peerId('Z'))).toBeDefined();
     expect(replica.members.size).toBe(16);
-    expect(turn.finish(0, undefined).persist?.forgotten).toEqual([peerId('b')]);
+    expect(turn.finish(0, undefined).persist?.removedMembers).toEqual([peerId('b')]);
   });
 });
 

@@ -4,7 +4,7 @@ import { answer, BUCKET, chunk, digestOf, op, origin, shown, Subject, vector } f
 import { NOTHING, TestStore } from './store.js';
 
 const hasFault = (subject: Subject, link: LinkId): boolean =>
-  subject.replica.core.links.get(link)?.leniency.isFull(subject.now) === false;
+  subject.replica.core.links.get(link)?.violationBudget.isFull(subject.now) === false;
 
 describe('writes of our origin that we never made', () => {
   test.each(['vectors', 'floors'] as const)('in our own stored %s: nobody is to blame', (which) => {

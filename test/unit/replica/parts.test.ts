@@ -3,17 +3,17 @@ import type { Message } from '../../../src/protocol/messages.js';
 import { AntiEntropy } from '../../../src/replica/anti-entropy/anti-entropy.js';
 import { Deltas } from '../../../src/replica/anti-entropy/deltas.js';
 import { Heartbeat } from '../../../src/replica/overlay/heartbeat.js';
-import { Links } from '../../../src/replica/overlay/links.js';
-import { Retention } from '../../../src/replica/membership/retention.js';
-import { Roster } from '../../../src/replica/membership/membership-sync.js';
-import { News } from '../../../src/replica/broadcast/broadcast.js';
-import { Pushes } from '../../../src/replica/broadcast/pushes.js';
+import { Overlay } from '../../../src/replica/overlay/links.js';
+import { Membership } from '../../../src/replica/membership/retention.js';
+import { MembershipSync } from '../../../src/replica/membership/membership-sync.js';
+import { Broadcast } from '../../../src/replica/broadcast/broadcast.js';
+import { EagerPush } from '../../../src/replica/broadcast/pushes.js';
 import type { Part } from '../../../src/replica/core/part.js';
-import { Parts } from '../../../src/replica/core/parts.js';
+import { ComponentHost } from '../../../src/replica/core/parts.js';
 import { Answerer } from '../../../src/replica/repair/responder.js';
 import { Reconciliation } from '../../../src/replica/repair/repair.js';
-import { OwnOrigin } from '../../../src/replica/writes/rollback-detector.js';
-import { Writes } from '../../../src/replica/writes/writes.js';
+import { RollbackDetector } from '../../../src/replica/writes/rollback-detector.js';
+import { WritePath } from '../../../src/replica/writes/writes.js';
 import { BUCKET, dotsIn, op, push, Subject, vector } from './builders.js';
 
 afterEach(() => void jest.restoreAllMocks());
@@ -43,10 +43,10 @@ describe('a mistake of ours', () => {
   test.each([
     ['links', Heartbeat.prototype, 'pinged', ping],
     ['deltas', AntiEntropy.prototype, 'digest', digest],
-    ['news', Pushes.prototype, 'receive', push(op('a', 1, 1, 'x'))],
+    ['news', EagerPush.prototype, 'receive', push(op('a', 1, 1, 'x'))],
     ['reconciliation', Answerer.prototype, 'ask', compare],
-    ['retention', Roster.prototype, 'roster', roster],
-    ['writes', OwnOrigin.prototype, 'check', vectors],
+    ['retention', MembershipSync.prototype, 'roster', roster],
+    ['writes', RollbackDetector.prototype, 'check', vectors],
   ])('in %s costs a message, and ten of them the link', (_name, prototype, method, message) => {
     const subject = new Subject();
     const link = subject.meet('A');
@@ -62,7 +62,7 @@ describe('a mistake of ours', () => {
     expectLife(subject);
   });
 
-  test.each([Links, Deltas, News, Reconciliation, Retention, Writes])(
+  test.each([Overlay, Deltas, Broadcast, Reconciliation, Membership, WritePath])(
     'in what is due costs that, for a second: %p',
     ({ prototype }) => {
       const subject = new Subject();
@@ -93,9 +93,13 @@ describe('a mistake of ours', () => {
   test('costs nobody else what another part tells', () => {
     const heard: string[] = [];
     const hears = (name: string): Part => ({ name, on: { mayFetch: () => void heard.push(name) } });
-    const parts = new Parts([hears('first'), { name: 'second', on: { mayFetch: broken } }, hears('third')]);
+    const parts = new ComponentHost([
+      hears('first'),
+      { name: 'second', on: { mayFetch: broken } },
+      hears('third'),
+    ]);
     const notes: string[] = [];
-    parts.tell({ note: (_level: string, event: string) => notes.push(event) } as never, { kind: 'mayFetch' });
+    parts.emit({ note: (_level: string, event: string) => notes.push(event) } as never, { kind: 'mayFetch' });
     expect([heard, notes]).toEqual([['first', 'third'], ['component-error']]);
   });
 });

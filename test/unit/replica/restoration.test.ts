@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
 import type { LinkId } from '../../../src/model/base/ids.js';
-import { sealEntry, type Write } from '../../../src/model/entry.js';
+import { sealEntry, type UnsealedEntry } from '../../../src/model/entry.js';
 import { stampAt } from '../../../src/model/timestamp.js';
-import type { Batch } from '../../../src/replica/state/batch.js';
-import type { Input, Reply, Step } from '../../../src/replica/core/step.js';
+import type { StoreBatch } from '../../../src/replica/state/batch.js';
+import type { Input, ReplicaReply, Step } from '../../../src/replica/core/step.js';
 import { BUCKET, chunk, digestOf, EPOCH, op, origin, push, shown, Subject, vector } from './builders.js';
 
 const HOUR = 3_600_000;
@@ -14,8 +14,8 @@ const HEADWAY = 30_000;
 
 /** A peer that begins anew after damage. */
 class Survivor extends Subject {
-  readonly replies: Reply[] = [];
-  readonly batches: Batch[] = [];
+  readonly replies: ReplicaReply[] = [];
+  readonly batches: StoreBatch[] = [];
 
   /** @param other an address that it knows */
   constructor(other: string | null = 'http://other:1') {
@@ -30,7 +30,7 @@ class Survivor extends Subject {
     return step;
   }
 
-  restore(...ops: Write[]): this {
+  restore(...ops: UnsealedEntry[]): this {
     this.take({ kind: 'restore', request: 1, bucket: BUCKET, entries: ops.map(sealEntry) });
     return this;
   }

@@ -2,7 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import type { LinkId } from '../../../src/model/base/ids.js';
 import type { Chunk } from '../../../src/protocol/messages.js';
 import { openLink } from '../../../src/protocol/link.js';
-import { Setbacks } from '../../../src/replica/sync/peer-backoff.js';
+import { PeerBackoff } from '../../../src/replica/sync/peer-backoff.js';
 import { BUCKET, chunk, EPOCH, helloOf, op, Subject, vector, type With } from './builders.js';
 
 const vectors = (text: string) =>
@@ -125,7 +125,7 @@ describe('another neighbour is asked first', () => {
   });
 
   test('for longer each time, up to a bound, and not for ever', () => {
-    const setbacks = new Setbacks();
+    const setbacks = new PeerBackoff();
     const link = openLink(1 as LinkId, 'in', 'remote', undefined, 0);
     link.hello = helloOf('A');
     const minutes: number[] = [];
@@ -142,7 +142,7 @@ describe('another neighbour is asked first', () => {
   });
 
   test('of very many peers the latest are remembered', () => {
-    const setbacks = new Setbacks();
+    const setbacks = new PeerBackoff();
     const link = openLink(1 as LinkId, 'in', 'remote', undefined, 0);
     const meet = (i: number): void => {
       link.hello = { ...helloOf('A'), peer: `peer ${i}` as ReturnType<typeof helloOf>['peer'] };

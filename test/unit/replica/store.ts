@@ -2,7 +2,7 @@ import { finish } from '../../../simulator/sim-store.js';
 import type { BucketName, OriginId, PeerId } from '../../../src/model/base/ids.js';
 import type { Cell } from '../../../src/model/cell.js';
 import type { Entry } from '../../../src/model/entry.js';
-import type { Batch, StoredState } from '../../../src/replica/state/batch.js';
+import type { StoreBatch, StoredState } from '../../../src/replica/state/batch.js';
 import type { IndexRange } from '../../../src/model/key-range.js';
 import type { DotOrder, View } from '../../../src/replica/core/store-view.js';
 import { LogIndex } from '../../../src/storage/index/log-index.js';
@@ -48,7 +48,7 @@ export class TestStore implements View {
     return this.#state.origin as OriginId;
   }
 
-  commit(batch: Batch): void {
+  commit(batch: StoreBatch): void {
     const { frames, metadata } = batch.frames
       ? { frames: batch.frames, metadata: {} }
       : buildChange(batch.puts);
@@ -75,4 +75,4 @@ export class TestStore implements View {
 }
 
 /** A change of nothing. */
-export const NOTHING: Batch = { puts: [], vectors: [], floors: [], dropped: [], members: [] };
+export const NOTHING: StoreBatch = { puts: [], vectors: [], gcWatermarks: [], dropped: [], members: [] };

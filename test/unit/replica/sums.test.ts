@@ -1,17 +1,17 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from '../../tools/properties.js';
 import { type Entry, sealEntry } from '../../../src/model/entry.js';
-import { termOf } from '../../../src/model/entry-hash.js';
-import { Fingerprint } from '../../../src/model/set-hash.js';
+import { hashEntry } from '../../../src/model/entry-hash.js';
+import { SetHash } from '../../../src/model/set-hash.js';
 import { RANGE_SHIFTS, type RangeLevel } from '../../../src/protocol/ranges.js';
-import { Sums } from '../../../src/replica/state/range-hash-tree.js';
+import { RangeHashTree } from '../../../src/replica/state/range-hash-tree.js';
 import { op, origin } from './builders.js';
 
 const LEVELS = Object.keys(RANGE_SHIFTS).map(Number) as RangeLevel[];
 
 const sumOf = (entries: Iterable<Entry>): Uint8Array => {
-  const sum = new Fingerprint();
-  for (const entry of entries) sum.add(termOf(entry));
+  const sum = new SetHash();
+  for (const entry of entries) sum.add(hashEntry(entry));
   return sum.toBytes();
 };
 
@@ -32,7 +32,7 @@ describe('the sums of a bucket', () => {
     const steps = fc.array(dot, { maxLength: 40 });
     fc.assert(
       fc.property(steps, dot, dot, (dots, [, one], [, other]) => {
-        const sums = new Sums();
+        const sums = new RangeHashTree();
         const held = new Map<string, Entry>();
         // What comes a second time goes.
         for (const [o, at] of dots) {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { RumeurError } from '../../../src/model/base/errors.js';
 import { type BucketName, DEFAULT_BUCKET, type LinkId, type OriginId } from '../../../src/model/base/ids.js';
-import { type Entry, type Write, sealEntry } from '../../../src/model/entry.js';
+import { type Entry, type UnsealedEntry, sealEntry } from '../../../src/model/entry.js';
 import { type Stamp, stampAt } from '../../../src/model/timestamp.js';
 import type { ReplicaSettings } from '../../../src/replica/replica.js';
 import type { Step } from '../../../src/replica/core/step.js';
@@ -57,7 +57,7 @@ const knows = ({ subject, link }: Scene, covered: string): void => {
 };
 
 /** A write that supersedes what `seen` says. */
-const causal = (write: Write, seen: string): Write => ({
+const causal = (write: UnsealedEntry, seen: string): UnsealedEntry => ({
   ...write,
   context: vector(seen),
 });
@@ -198,7 +198,7 @@ describe('the floor (rule 11)', () => {
     }
     const drop = steps.at(-1)?.persist;
     expect(drop?.puts.map(({ key, after }) => [key, after])).toEqual([['x', []]]);
-    expect(drop?.floors.map(({ origin: from, intervals }) => [from[0], intervals])).toEqual([
+    expect(drop?.gcWatermarks.map(({ origin: from, intervals }) => [from[0], intervals])).toEqual([
       ['a', [1, 1]],
       ['b', [4, 4]],
     ]);

@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
 import { type Entry, sealEntry } from '../../../src/model/entry.js';
-import { termOf } from '../../../src/model/entry-hash.js';
-import { Fingerprint } from '../../../src/model/set-hash.js';
+import { hashEntry } from '../../../src/model/entry-hash.js';
+import { SetHash } from '../../../src/model/set-hash.js';
 import { endOf } from '../../../src/model/ttl.js';
 import { TtlHash } from '../../../src/replica/state/ttl-hash.js';
 import { op } from './builders.js';
@@ -23,8 +23,8 @@ test('the TTL hash covers exactly the stored values that expire after the cutoff
         const entry = removed ?? sealEntry({ ...op('x', i + 1, i + 1, `k${i}`), meta: { expiresAt } });
         hash.update(removed ? 'remove' : 'add', entry);
         if (!removed) stored.push(entry);
-        const expected = new Fingerprint();
-        for (const value of stored) if (endOf(value) > cutoff * 60_000) expected.add(termOf(value));
+        const expected = new SetHash();
+        for (const value of stored) if (endOf(value) > cutoff * 60_000) expected.add(hashEntry(value));
         expect(hash.read(cutoff)).toEqual(expected.toBytes());
         expect(hash.isEmpty).toBe(stored.length === 0);
       }

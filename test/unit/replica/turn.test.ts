@@ -2,7 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import fc from '../../tools/properties.js';
 import { type Entry, sealEntry } from '../../../src/model/entry.js';
 import { entriesIn } from '../../../src/protocol/frame/group.js';
-import type { Batch } from '../../../src/replica/state/batch.js';
+import type { StoreBatch } from '../../../src/replica/state/batch.js';
 import { Turn } from '../../../src/replica/core/turn.js';
 import { EPOCH, frameOf, op, origin, Subject } from './builders.js';
 
@@ -24,7 +24,7 @@ const replaced = (entries: Iterable<Entry>, before: ReadonlyMap<string, string>)
   return after;
 };
 
-const put = ({ puts }: Batch, before: ReadonlyMap<string, string>): Map<string, string> => {
+const put = ({ puts }: StoreBatch, before: ReadonlyMap<string, string>): Map<string, string> => {
   const after = new Map(before);
   for (const { key, after: cell } of puts) {
     if (cell.length === 0) after.delete(key);

@@ -3,7 +3,7 @@ import type { RumeurError } from '../../../src/model/base/errors.js';
 import type { LinkId } from '../../../src/model/base/ids.js';
 import { isLive } from '../../../src/model/cell.js';
 import { STALL_MS } from '../../../src/replica/repair/limits.js';
-import type { Input, Reply, Step } from '../../../src/replica/core/step.js';
+import type { Input, ReplicaReply, Step } from '../../../src/replica/core/step.js';
 import type { Comparison } from '../../../src/replica/core/repair-result.js';
 import type { ReplicaSettings } from '../../../src/replica/replica.js';
 import { BUCKET, digestOf, helloOf, origin, peerId, Subject, vector } from './builders.js';
@@ -16,7 +16,7 @@ const ASKED = 1000;
 /** A replica that keeps what it sends and answers as it is. */
 class Talker extends Subject {
   readonly mail: Uint8Array[] = [];
-  readonly answers: Reply[] = [];
+  readonly answers: ReplicaReply[] = [];
 
   constructor(letter: string, settings: Partial<ReplicaSettings> = {}) {
     const ids = { peerId: peerId(letter), origin: origin(letter.toLowerCase()) };
@@ -42,7 +42,7 @@ class Talker extends Subject {
   }
 
   /** The last answer to `ask`. */
-  get answer(): Reply['outcome'] | undefined {
+  get answer(): ReplicaReply['outcome'] | undefined {
     return this.answers.findLast(({ request }) => request === ASKED)?.outcome;
   }
 

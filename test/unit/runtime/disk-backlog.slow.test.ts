@@ -3,7 +3,7 @@ import { nanoid } from 'nanoid';
 import { DEFAULT_BUCKET, type OriginId } from '../../../src/model/base/ids.js';
 import { sealEntry } from '../../../src/model/entry.js';
 import { stampAt } from '../../../src/model/timestamp.js';
-import type { Batch } from '../../../src/replica/state/batch.js';
+import type { StoreBatch } from '../../../src/replica/state/batch.js';
 import { DiskBacklog } from '../../../src/runtime/disk-backlog.js';
 import { openMemory } from '../../../src/storage/open-store.js';
 import { HeldDisk } from '../../tools/held-disk.js';
@@ -12,12 +12,12 @@ const MEBIBYTE = 2 ** 20;
 const ORIGIN = 'o'.repeat(21) as OriginId;
 
 let seq = 0;
-function batchOf(valueBytes: number): Batch {
+function batchOf(valueBytes: number): StoreBatch {
   const key = `k${++seq}`;
   const value = '1'.repeat(valueBytes);
   const entry = sealEntry({ key, origin: ORIGIN, seq, stamp: stampAt(seq), value });
   const puts = [{ bucket: DEFAULT_BUCKET, key, before: [], after: [entry] }];
-  return { puts, vectors: [], floors: [], dropped: [], members: [] };
+  return { puts, vectors: [], gcWatermarks: [], dropped: [], members: [] };
 }
 
 /** Lets all happen that is due. */

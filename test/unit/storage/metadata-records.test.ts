@@ -3,7 +3,7 @@ import type { OriginId } from '../../../src/model/base/ids.js';
 import { stampAt } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { decodeMember, encodeMember } from '../../../src/storage/metadata/metadata-records.js';
-import { type MemberRecord, NO_WORDS } from '../../../src/protocol/member-records.js';
+import { type MemberRecord, NO_STATUS_STAMPS } from '../../../src/protocol/member-records.js';
 import { BUCKET, peerId } from '../replica/builders.js';
 
 const writers = (from: number, to: number): VersionVector =>
@@ -13,7 +13,14 @@ const writers = (from: number, to: number): VersionVector =>
 
 describe('the large vector of a member in the log', () => {
   const [own, announced] = [writers(0, 1000), writers(2, 1003)];
-  const about = { peer: peerId('A'), name: 'a', url: null, number: stampAt(5), origins: [], ...NO_WORDS };
+  const about = {
+    peer: peerId('A'),
+    name: 'a',
+    url: null,
+    number: stampAt(5),
+    origins: [],
+    ...NO_STATUS_STAMPS,
+  };
   const record: MemberRecord = { ...about, vectors: [[BUCKET, announced]] };
   const metadata = encodeMember(record, () => own);
 

@@ -8,23 +8,23 @@ import {
   type Verdict,
 } from '../../../model/consensus/proposal.js';
 import type { Turn } from '../../core/turn.js';
-import { MOST_LOCKS, MOST_SHARING, MOST_WAITING, roughly } from '../limits.js';
-import type { Hall } from '../group-context.js';
+import { MAX_LOCKS, MAX_LOCK_HOLDERS, MAX_LOCK_WAITERS, roundDeadline } from '../limits.js';
+import type { GroupContext } from '../group-context.js';
 import type { Leader } from '../leader.js';
-import type { Petition } from './pending-proposal.js';
-import { type Holder, holdersIn, LOCK_PREFIX } from '../system-keys.js';
+import type { PendingProposal } from './pending-proposal.js';
+import { type LockHolder, parseLockHolders, LOCK_PREFIX } from '../system-keys.js';
 import { MAX_LOCK_ROWS } from '../../../protocol/limits.js';
 
 interface Waiter {
-  readonly wish: LockWish;
-  readonly petition: Petition;
+  readonly request: LockWish;
+  readonly proposal: PendingProposal;
   readonly since: number;
   readonly until: number;
 }
 
 interface Lock {
   /** With when their time is over. */
-  readonly holders: Map<Holder, number>;
+  readonly holders: Map<LockHolder, number>;
   /** Whoever has waited longest comes first. */
   waiters: Waiter[];
 }
@@ -33,17 +33,17 @@ interface Lock {
  * The locks of a bucket at its leader. Who holds one is written; its time runs on this peer's monotonic clock alone, and a new
  * leader starts it anew (rule 19). So a renewal writes nothing.
  */
-export class Locks {
+export class LockTable {
   /** When somebody's time may be over. */
   dueAt = 0;
   readonly #leader: Leader;
   readonly #locks = new Map<string, Lock>();
 
   /** The store must show all that is decided. */
-  constructor({ core, ledger }: Hall, leader: Leader, { now }: Turn) {
+  constructor({ core, ledger }: GroupContext, leader: Leader, { now }: Turn) {
     this.#leader = leader;
     for (const [entry] of core.view.cells(ledger.bucket.name, { prefix: LOCK_PREFIX })) {
-      const holders = holdersIn(entry);
+      const holders = parseLockHolders(entry);
       if (!entry || !holders) continue;
       const timed = new Map(holders.map((holder) => [holder, now + holder.ttlMs]));
       this.#locks.set(entry.key.slice(LOCK_PREFIX.length), { holders: timed, waiters: [] });
@@ -55,8 +55,8 @@ export class Locks {
   }
 
   /** Answers when he has it, or has waited as long as he would. @throws RumeurError `OVERLOADED`, `ARGUMENT_INVALID` */
-  request(turn: Turn, wish: LockWish, petition: Petition): void {
-    const { name, id, by, waitMs, waitedMs, requestId = '', caller = '' } = wish;
+  acquire(turn: Turn, request: LockWish, proposal: PendingProposal): void {
+    const { name, id, by, waitMs, waitedMs, requestId = '', caller = '' } = request;
     if (
       [name, id, by, requestId, caller].some(
         (text) => Buffer.byteLength(text) > MAX_LOCK_NAME_BYTES || !text.isWellFormed(),
@@ -67,22 +67,22 @@ export class Locks {
         `the name and the id of a lock are Unicode of at most ${MAX_LOCK_NAME_BYTES} bytes`,
       );
 
-    if (!this.#locks.has(name)) this.#checkCapacity(wish);
+    if (!this.#locks.has(name)) this.#checkCapacity(request);
     const lock = getOrMake(this.#locks, name, (): Lock => ({ holders: new Map(), waiters: [] }));
-    const holder = holderOf(lock, id);
-    if (holder?.mode === wish.mode) return this.#answer(petition, this.renew(turn, name, id));
+    const holder = findHolder(lock, id);
+    if (holder?.mode === request.mode) return this.#respond(proposal, this.renew(turn, name, id));
     if (holder)
       throw new RumeurError('ARGUMENT_INVALID', `this id holds the lock as ${holder.mode}`, {
         hint: 'release it first',
       });
-    this.#dismiss(lock, id);
-    if (lock.waiters.length >= MOST_WAITING)
-      throw new RumeurError('OVERLOADED', `${MOST_WAITING} wait for this lock, which is the limit`, {
+    this.#removeWaiter(lock, id);
+    if (lock.waiters.length >= MAX_LOCK_WAITERS)
+      throw new RumeurError('OVERLOADED', `${MAX_LOCK_WAITERS} wait for this lock, which is the limit`, {
         hint: 'try again later',
       });
-    lock.waiters.push({ wish, petition, since: turn.now - waitedMs, until: turn.now + waitMs });
+    lock.waiters.push({ request, proposal, since: turn.now - waitedMs, until: turn.now + waitMs });
     lock.waiters.sort((a, b) => a.since - b.since);
-    this.#settle(turn, name, lock);
+    this.#grantAndExpire(turn, name, lock);
   }
 
   /**
@@ -90,9 +90,9 @@ export class Locks {
    * @throws RumeurError `OVERLOADED`
    */
   #checkCapacity({ caller }: LockWish): void {
-    const [free, hint] = [MOST_LOCKS - this.#locks.size, 'wait until some are released'];
+    const [free, hint] = [MAX_LOCKS - this.#locks.size, 'wait until some are released'];
     if (free <= 0)
-      throw new RumeurError('OVERLOADED', `${MOST_LOCKS} locks are held, which is the limit`, { hint });
+      throw new RumeurError('OVERLOADED', `${MAX_LOCKS} locks are held, which is the limit`, { hint });
     if (caller === undefined || this.#locks.size < free) return;
     let held = 0;
     for (const { holders } of this.#locks.values())
@@ -103,29 +103,29 @@ export class Locks {
 
   renew({ now }: Turn, name: string, id: string): Verdict {
     const lock = this.#locks.get(name);
-    const holder = lock && holderOf(lock, id);
+    const holder = lock && findHolder(lock, id);
     if (holder) lock.holders.set(holder, now + holder.ttlMs);
-    return verdictOf(holder);
+    return toLockResult(holder);
   }
 
   /** Also of one that is only waited for. */
   release(turn: Turn, name: string, id: string): Verdict {
     const lock = this.#locks.get(name);
     if (!lock) return {};
-    const holder = holderOf(lock, id);
+    const holder = findHolder(lock, id);
     if (holder) lock.holders.set(holder, turn.now);
-    this.#dismiss(lock, id);
-    this.#settle(turn, name, lock);
-    return verdictOf(holder);
+    this.#removeWaiter(lock, id);
+    this.#grantAndExpire(turn, name, lock);
+    return toLockResult(holder);
   }
 
   /** Removes one request from the queue. Does nothing if it was already granted or replaced by a retry. */
   cancelWait(turn: Turn, name: string, requestId: string): void {
     const lock = this.#locks.get(name);
-    const waiter = lock?.waiters.find(({ wish }) => wish.requestId === requestId);
+    const waiter = lock?.waiters.find(({ request }) => request.requestId === requestId);
     if (!lock || !waiter) return;
-    this.#dismiss(lock, waiter.wish.id);
-    this.#settle(turn, name, lock);
+    this.#removeWaiter(lock, waiter.request.id);
+    this.#grantAndExpire(turn, name, lock);
   }
 
   /** Expires all holders now, and returns them. The waiters keep their places. */
@@ -134,17 +134,17 @@ export class Locks {
     if (!lock) return [];
     const holders = [...lock.holders.keys()];
     for (const holder of holders) lock.holders.set(holder, turn.now);
-    this.#settle(turn, name, lock);
+    this.#grantAndExpire(turn, name, lock);
     return holders.map(({ mode, by, token }) => ({ name, mode, by, fencingToken: token }));
   }
 
   /** The first 2,000. */
-  rows(): LockInfo[] {
+  list(): LockInfo[] {
     const rows: LockInfo[] = [];
     for (const [name, { holders, waiters }] of this.#locks) {
       if (rows.length >= MAX_LOCK_ROWS) break;
       for (const { mode, by, token } of holders.keys()) rows.push({ name, mode, by, fencingToken: token });
-      for (const { wish } of waiters) rows.push({ name, mode: wish.mode, by: wish.by });
+      for (const { request } of waiters) rows.push({ name, mode: request.mode, by: request.by });
     }
     return rows.slice(0, MAX_LOCK_ROWS);
   }
@@ -153,64 +153,64 @@ export class Locks {
     if (turn.now < this.dueAt) return;
     this.dueAt = Infinity;
     for (const [name, lock] of this.#locks) {
-      if (!this.#leader.hasRoom) return void (this.dueAt = turn.now);
-      this.#settle(turn, name, lock);
+      if (!this.#leader.hasCapacity) return void (this.dueAt = turn.now);
+      this.#grantAndExpire(turn, name, lock);
     }
   }
 
   /** Takes it from those whose time is over and gives it to those who are next, in one write. */
-  #settle({ now }: Turn, name: string, lock: Lock): void {
-    const { draft } = this.#leader;
+  #grantAndExpire({ now }: Turn, name: string, lock: Lock): void {
+    const { pending } = this.#leader;
     const { holders } = lock;
-    const over = [...holders].filter(([, until]) => until <= now);
-    for (const [holder] of over) holders.delete(holder);
-    const answers = new Map<Petition, Holder | undefined>();
+    const expired = [...holders].filter(([, until]) => until <= now);
+    for (const [holder] of expired) holders.delete(holder);
+    const answers = new Map<PendingProposal, LockHolder | undefined>();
     const waiting: Waiter[] = [];
-    for (const waiter of lock.waiters.filter(({ petition }) => petition.isOpen())) {
-      const { id, mode, ttlMs, by, caller } = waiter.wish;
-      if (waiting.length === 0 && admits(lock, waiter.wish)) {
+    for (const waiter of lock.waiters.filter(({ proposal }) => proposal.isPending())) {
+      const { id, mode, ttlMs, by, caller } = waiter.request;
+      if (waiting.length === 0 && canGrant(lock, waiter.request)) {
         const holder = {
           id,
           mode,
           ttlMs,
           by,
-          token: draft.last + 1,
+          token: pending.last + 1,
           ...(caller !== undefined && { caller }),
         };
         holders.set(holder, now + ttlMs);
-        answers.set(waiter.petition, holder);
-      } else if (waiter.until <= now) answers.set(waiter.petition, undefined);
+        answers.set(waiter.proposal, holder);
+      } else if (waiter.until <= now) answers.set(waiter.proposal, undefined);
       else waiting.push(waiter);
     }
     lock.waiters = waiting;
-    if (over.length > 0 || [...answers.values()].some(Boolean))
-      draft.record(LOCK_PREFIX + name, holders.size > 0 ? [...holders.keys()] : null);
-    for (const [petition, holder] of answers) this.#answer(petition, verdictOf(holder));
+    if (expired.length > 0 || [...answers.values()].some(Boolean))
+      pending.appendRecord(LOCK_PREFIX + name, holders.size > 0 ? [...holders.keys()] : null);
+    for (const [proposal, holder] of answers) this.#respond(proposal, toLockResult(holder));
     if (holders.size === 0) this.#locks.delete(name);
     this.dueAt = Math.min(
       this.dueAt,
-      roughly(Math.min(...holders.values(), ...waiting.map(({ until }) => until))),
+      roundDeadline(Math.min(...holders.values(), ...waiting.map(({ until }) => until))),
     );
   }
 
   /** Whoever waits under this id does so no longer, and does not get it. */
-  #dismiss({ waiters }: Lock, id: string): void {
-    const at = waiters.findIndex(({ wish }) => wish.id === id);
-    if (at >= 0) for (const { petition } of waiters.splice(at, 1)) this.#answer(petition, {});
+  #removeWaiter({ waiters }: Lock, id: string): void {
+    const at = waiters.findIndex(({ request }) => request.id === id);
+    if (at >= 0) for (const { proposal } of waiters.splice(at, 1)) this.#respond(proposal, {});
   }
 
-  #answer(petition: Petition, verdict: Verdict): void {
-    this.#leader.whenCertain((turn) => petition.answer(turn, verdict));
+  #respond(proposal: PendingProposal, result: Verdict): void {
+    this.#leader.whenConfirmed((turn) => proposal.respond(turn, result));
   }
 }
 
-const holderOf = ({ holders }: Lock, id: string): Holder | undefined =>
+const findHolder = ({ holders }: Lock, id: string): LockHolder | undefined =>
   [...holders.keys()].find((holder) => holder.id === id);
 
-const verdictOf = (holder: Holder | undefined): Verdict =>
+const toLockResult = (holder: LockHolder | undefined): Verdict =>
   holder ? { held: { fencingToken: holder.token, ttlMs: holder.ttlMs } } : {};
 
-function admits({ holders }: Lock, { mode }: LockWish): boolean {
+function canGrant({ holders }: Lock, { mode }: LockWish): boolean {
   const [first] = holders.keys();
-  return !first || (mode === 'shared' && first.mode === 'shared' && holders.size < MOST_SHARING);
+  return !first || (mode === 'shared' && first.mode === 'shared' && holders.size < MAX_LOCK_HOLDERS);
 }

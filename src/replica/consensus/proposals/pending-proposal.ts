@@ -3,10 +3,10 @@ import type { Deed, Verdict } from '../../../model/consensus/proposal.js';
 import type { Turn } from '../../core/turn.js';
 
 /** Somebody waits for what a leader makes of a deed. */
-export interface Petition {
-  readonly deed: Deed;
+export interface PendingProposal {
+  readonly command: Deed;
   /** Whether he is still there. */
-  readonly isOpen: () => boolean;
+  readonly isPending: () => boolean;
   /** Only the first answer counts. */
-  readonly answer: (turn: Turn, outcome: Verdict | RumeurError) => void;
+  readonly respond: (turn: Turn, outcome: Verdict | RumeurError) => void;
 }

@@ -2,37 +2,42 @@ import { Buffer } from 'node:buffer';
 import { RumeurError } from '../../../model/base/errors.js';
 import type { Cell } from '../../../model/cell.js';
 import { type Entry, sealEntry } from '../../../model/entry.js';
-import { stampOfWrite } from '../../../model/policies/leader.js';
-import type { Content } from '../../../model/policies/policy.js';
+import { toIndexStamp } from '../../../model/policies/leader.js';
+import type { WriteContent } from '../../../model/policies/policy.js';
 import type { Frame } from '../../../protocol/frame/frame.js';
 import { framesOf } from '../../../protocol/frame/group.js';
 import { MAX_KEY_BYTES } from '../../../protocol/limits.js';
 import type { Core } from '../../core/core.js';
 import { checkMemory } from '../../core/memory-pressure.js';
 import type { Turn } from '../../core/turn.js';
-import { MOST_TAIL_BYTES, MOST_VALUE_BYTES, tooLarge, weightOfWrite } from '../limits.js';
-import type { Ledger } from '../raft-log.js';
+import {
+  MAX_TRANSACTION_BYTES,
+  MAX_CONSENSUS_VALUE_BYTES,
+  createTooLargeError,
+  weighWrite,
+} from '../limits.js';
+import type { RaftLog } from '../raft-log.js';
 
 /** The bucket as it will be when all is decided that its leader has written. */
-export class Draft {
+export class PendingState {
   /** The number of the last write. */
   last: number;
   /** Of the writes that are not proposed yet. */
   bytes = 0;
-  readonly #ledger: Ledger;
+  readonly #log: RaftLog;
   readonly #core: Pick<Core, 'memory'>;
-  readonly #undecided = new Map<string, Entry>();
-  #fresh: Entry[] = [];
+  readonly #uncommitted = new Map<string, Entry>();
+  #unsent: Entry[] = [];
 
-  constructor(ledger: Ledger, core: Pick<Core, 'memory'>) {
+  constructor(log: RaftLog, core: Pick<Core, 'memory'>) {
     this.#core = core;
-    this.#ledger = ledger;
-    this.last = ledger.last;
+    this.#log = log;
+    this.last = log.lastIndex;
   }
 
   get(turn: Turn, key: string): Cell {
-    const entry = this.#undecided.get(key);
-    return entry ? [entry] : turn.get(this.#ledger.bucket, key);
+    const entry = this.#uncommitted.get(key);
+    return entry ? [entry] : turn.get(this.#log.bucket, key);
   }
 
   /** Checks that the leader has memory for a value under this key. @throws RumeurError `MEMORY_FULL` */
@@ -42,12 +47,12 @@ export class Draft {
   }
 
   /** A write of the next transaction. @param place in that, from 0 */
-  entry(place: number, key: string, { value, meta }: Pick<Content, 'value' | 'meta'>): Entry {
+  createEntry(place: number, key: string, { value, meta }: Pick<WriteContent, 'value' | 'meta'>): Entry {
     const seq = this.last + 1 + place;
     return sealEntry({
-      origin: this.#ledger.origin,
+      origin: this.#log.origin,
       seq,
-      stamp: stampOfWrite(seq, false),
+      stamp: toIndexStamp(seq, false),
       key,
       value,
       meta,
@@ -55,47 +60,48 @@ export class Draft {
   }
 
   /** One transaction, or with an error none of it. @throws RumeurError `VALUE_TOO_LARGE`, `KEY_INVALID` */
-  commit(entries: readonly Entry[]): void {
-    const bytes = entries.reduce((sum, entry) => sum + checkedSize(entry), 0);
-    if (bytes > MOST_TAIL_BYTES) throw tooLarge('transaction', bytes, MOST_TAIL_BYTES);
+  appendTransaction(entries: readonly Entry[]): void {
+    const bytes = entries.reduce((sum, entry) => sum + checkAndWeigh(entry), 0);
+    if (bytes > MAX_TRANSACTION_BYTES) throw createTooLargeError('transaction', bytes, MAX_TRANSACTION_BYTES);
     this.bytes += bytes;
     this.last += entries.length;
     // The feed needs the range: the stamp that ends a transaction is lost when that write is overwritten.
     const batch = entries.length > 1 ? { first: this.last - entries.length + 1, last: this.last } : undefined;
     for (const one of entries) {
       const member = batch ? { ...one, batch } : one;
-      const entry = one.seq === this.last ? { ...member, stamp: stampOfWrite(one.seq, true) } : member;
-      this.#undecided.set(entry.key, entry);
-      this.#fresh.push(entry);
+      const entry = one.seq === this.last ? { ...member, stamp: toIndexStamp(one.seq, true) } : member;
+      this.#uncommitted.set(entry.key, entry);
+      this.#unsent.push(entry);
     }
   }
 
   /** Writes a record of the bucket's own; `null` deletes it. */
-  record(key: string, record: object | null): void {
-    this.commit([this.entry(0, key, { value: record && JSON.stringify(record) })]);
+  appendRecord(key: string, record: object | null): void {
+    this.appendTransaction([this.createEntry(0, key, { value: record && JSON.stringify(record) })]);
   }
 
   /** What was written since the last call. */
   takeFrames(): Frame[] {
-    if (this.#fresh.length === 0) return [];
-    const frames = framesOf(this.#ledger.bucket.name, this.#fresh);
-    [this.#fresh, this.bytes] = [[], 0];
+    if (this.#unsent.length === 0) return [];
+    const frames = framesOf(this.#log.bucket.name, this.#unsent);
+    [this.#unsent, this.bytes] = [[], 0];
     return frames;
   }
 
   /** The store has these from now on. */
-  forget(frame: Frame): void {
+  removeCommitted(frame: Frame): void {
     for (const key of frame.keys())
-      if ((this.#undecided.get(key)?.seq ?? 0) <= frame.last) this.#undecided.delete(key);
+      if ((this.#uncommitted.get(key)?.seq ?? 0) <= frame.last) this.#uncommitted.delete(key);
   }
 }
 
 /** What no voter would take must not come into the tail: nothing behind it could ever be decided. */
-function checkedSize(entry: Entry): number {
+function checkAndWeigh(entry: Entry): number {
   const { key, value } = entry;
   const [keyBytes, valueBytes] = [Buffer.byteLength(key), Buffer.byteLength(value ?? '')];
   if (keyBytes > MAX_KEY_BYTES || !key.isWellFormed())
     throw new RumeurError('KEY_INVALID', 'a key, a name or an id is too long, or not well-formed Unicode');
-  if (valueBytes > MOST_VALUE_BYTES) throw tooLarge('value', valueBytes, MOST_VALUE_BYTES);
-  return weightOfWrite(entry);
+  if (valueBytes > MAX_CONSENSUS_VALUE_BYTES)
+    throw createTooLargeError('value', valueBytes, MAX_CONSENSUS_VALUE_BYTES);
+  return weighWrite(entry);
 }

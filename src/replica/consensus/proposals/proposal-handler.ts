@@ -5,27 +5,27 @@ import { count } from '../../../model/vector/intervals.js';
 import type { Voter } from '../../../protocol/bootstrap-config.js';
 import { clockOffset } from '../../core/clock-offset.js';
 import type { Turn } from '../../core/turn.js';
-import type { Hall } from '../group-context.js';
+import type { GroupContext } from '../group-context.js';
 import type { Leader } from '../leader.js';
-import { Locks } from './locks.js';
+import { LockTable } from './locks.js';
 import { isMajority } from '../majority.js';
-import type { Petition } from './pending-proposal.js';
-import { transact } from './transaction.js';
+import type { PendingProposal } from './pending-proposal.js';
+import { executeTransaction } from './transaction.js';
 
 /** Who lacks no more writes than this is up to date: it has them in a moment. */
-const NEAR = 10_000;
+const MAX_VOTER_LAG = 10_000;
 
 /** What an established leader does for those who ask. Each is judged by the draft at once, and answered when that is certain. */
-export class Office {
-  readonly #hall: Hall;
+export class ProposalHandler {
+  readonly #context: GroupContext;
   readonly #leader: Leader;
-  readonly #locks: Locks;
+  readonly #locks: LockTable;
 
   /** The store must show all that is decided. */
-  constructor(hall: Hall, leader: Leader, turn: Turn) {
-    this.#hall = hall;
+  constructor(context: GroupContext, leader: Leader, turn: Turn) {
+    this.#context = context;
     this.#leader = leader;
-    this.#locks = new Locks(hall, leader, turn);
+    this.#locks = new LockTable(context, leader, turn);
   }
 
   get lockCount(): number {
@@ -33,36 +33,36 @@ export class Office {
   }
 
   get dueAt(): number {
-    return this.#leader.hasRoom ? this.#locks.dueAt : Infinity;
+    return this.#leader.hasCapacity ? this.#locks.dueAt : Infinity;
   }
 
   /** Takes those who wait, as long as there is room, and proposes what comes of them. */
-  work(turn: Turn, next: () => Petition | undefined): void {
+  process(turn: Turn, next: () => PendingProposal | undefined): void {
     const leader = this.#leader;
-    const hasty: ((turn: Turn) => void)[] = [];
+    const leaderOnlyAcks: ((turn: Turn) => void)[] = [];
     this.#locks.wake(turn);
-    if (turn.now >= leader.dueAt) this.#relist(turn);
+    if (turn.now >= leader.dueAt) this.#readmitVoters(turn);
     // What cannot be decided is better not begun: its caller would not know what has become of it.
-    const canDecide = isMajority(leader.lists, this.#hall.company.isPresent);
-    while (canDecide && leader.hasRoom) {
-      const petition = next();
-      if (!petition) break;
-      const [{ deed }, { last }] = [petition, leader.draft];
-      const outcome = this.#attempt(turn, petition);
+    const canCommit = isMajority(leader.voterSets, this.#context.peers.isConnected);
+    while (canCommit && leader.hasCapacity) {
+      const proposal = next();
+      if (!proposal) break;
+      const [{ command }, { last }] = [proposal, leader.pending];
+      const outcome = this.#tryExecute(turn, proposal);
       if (!outcome) continue;
-      const answer = (later: Turn): void => petition.answer(later, outcome);
+      const answer = (later: Turn): void => proposal.respond(later, outcome);
       // A rejection writes an idempotency record, but is final only when that record is decided.
-      const hasWritten = leader.draft.last > last && !(outcome instanceof RumeurError);
-      if (deed.do === 'write' && deed.isHasty && hasWritten) hasty.push(answer);
-      else leader.whenCertain(answer);
+      const hasWritten = leader.pending.last > last && !(outcome instanceof RumeurError);
+      if (command.do === 'write' && command.isHasty && hasWritten) leaderOnlyAcks.push(answer);
+      else leader.whenConfirmed(answer);
     }
-    leader.propose(turn);
-    for (const answer of hasty) this.#hall.ledger.whenKept(turn, answer);
+    leader.replicate(turn);
+    for (const answer of leaderOnlyAcks) this.#context.ledger.whenDurable(turn, answer);
   }
 
-  #attempt(turn: Turn, petition: Petition): Verdict | RumeurError | undefined {
+  #tryExecute(turn: Turn, proposal: PendingProposal): Verdict | RumeurError | undefined {
     try {
-      return this.#judge(turn, petition);
+      return this.#execute(turn, proposal);
     } catch (error) {
       if (error instanceof RumeurError) return error;
       throw error;
@@ -70,52 +70,52 @@ export class Office {
   }
 
   /** @returns nothing where he is answered later */
-  #judge(turn: Turn, petition: Petition): Verdict | undefined {
-    const { deed } = petition;
-    switch (deed.do) {
+  #execute(turn: Turn, proposal: PendingProposal): Verdict | undefined {
+    const { command } = proposal;
+    switch (command.do) {
       case 'read':
         return {};
       case 'write':
         return {
-          rows: transact(
+          rows: executeTransaction(
             turn,
-            this.#leader.draft,
-            this.#hall.core.idempotency,
-            deed.ops,
-            () => turn.wall + clockOffset(this.#hall.core, turn),
+            this.#leader.pending,
+            this.#context.core.idempotency,
+            command.ops,
+            () => turn.wall + clockOffset(this.#context.core, turn),
           ),
         };
       case 'lock':
-        this.#locks.request(turn, deed, petition);
+        this.#locks.acquire(turn, command, proposal);
         return undefined;
       case 'renew':
-        return this.#locks.renew(turn, deed.name, deed.id);
+        return this.#locks.renew(turn, command.name, command.id);
       case 'unlock':
-        return this.#locks.release(turn, deed.name, deed.id);
+        return this.#locks.release(turn, command.name, command.id);
       case 'cancelWait':
-        this.#locks.cancelWait(turn, deed.name, deed.requestId);
+        this.#locks.cancelWait(turn, command.name, command.requestId);
         return {};
       case 'forceUnlock':
-        return { locks: this.#locks.forceRelease(turn, deed.name) };
+        return { locks: this.#locks.forceRelease(turn, command.name) };
       case 'locks':
-        return { locks: this.#locks.rows() };
+        return { locks: this.#locks.list() };
       case 'voters':
-        this.#leader.changeVoters(turn, this.#votersOf(deed.peers));
+        this.#leader.changeVoters(turn, this.#resolveVoters(command.peers));
         return {};
     }
   }
 
   /** @throws RumeurError `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `CONFIG_CHANGE_IN_PROGRESS`, `CATCHING_UP` */
-  #votersOf(peers: readonly PeerId[]): Voter[] {
-    const [listed = [], coming] = this.#leader.lists;
+  #resolveVoters(peers: readonly PeerId[]): Voter[] {
+    const [listed = [], next] = this.#leader.voterSets;
     if (peers.length === 0 || new Set(peers).size < peers.length)
       throw new RumeurError('ARGUMENT_INVALID', 'a bucket has one voter at least, and none of them twice');
-    if (coming)
+    if (next)
       throw new RumeurError('CONFIG_CHANGE_IN_PROGRESS', 'another change of the voters is under way', {
         hint: 'try again when it is decided',
       });
     const voters = peers.map((peer) => {
-      const voter = this.#hall.company.asVoter(peer) ?? listed.find((one) => one.peer === peer);
+      const voter = this.#context.peers.toVoter(peer) ?? listed.find((one) => one.peer === peer);
       if (voter) return voter;
       throw new RumeurError(
         'PEER_UNREACHABLE',
@@ -132,18 +132,21 @@ export class Office {
   }
 
   #isUpToDate(voter: Voter): boolean {
-    const { ledger, company } = this.#hall;
-    const link = company.linkToVoter(voter);
-    if (!link) return company.isSelf(voter);
-    return ledger.decided - count(link.vectors.get(ledger.bucket.name)?.get(ledger.origin) ?? []) <= NEAR;
+    const { ledger, peers } = this.#context;
+    const link = peers.findVoterLink(voter);
+    if (!link) return peers.isSelf(voter);
+    return (
+      ledger.commitIndex - count(link.vectors.get(ledger.bucket.name)?.get(ledger.origin) ?? []) <=
+      MAX_VOTER_LAG
+    );
   }
 
   /** A voter whose store was damaged is back under a new seat: it is listed again, by a change like any other. */
-  #relist(turn: Turn): void {
-    const [listed = [], coming] = this.#leader.lists;
-    if (coming) return;
+  #readmitVoters(turn: Turn): void {
+    const [listed = [], next] = this.#leader.voterSets;
+    if (next) return;
     const voters = listed.map((voter) => {
-      const present = this.#hall.company.asVoter(voter.peer);
+      const present = this.#context.peers.toVoter(voter.peer);
       return present && present.seat !== voter.seat && this.#isUpToDate(present) ? present : voter;
     });
     if (voters.some((voter, i) => voter !== listed[i])) this.#leader.changeVoters(turn, voters);

@@ -1,7 +1,7 @@
 import { compareUtf8 } from '../../../model/base/bytes.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import type { Cell } from '../../../model/cell.js';
-import { checkUnchanged } from '../../../model/condition.js';
+import { checkPrecondition } from '../../../model/condition.js';
 import type { AnswerRow, LeaderOp, MembersOp } from '../../../model/consensus/proposal.js';
 import { dotToText } from '../../../model/vector/dot.js';
 import type { Entry } from '../../../model/entry.js';
@@ -9,7 +9,7 @@ import { toRecordId } from '../../../model/idempotency.js';
 import { buildMeta } from '../../../model/entry-metadata.js';
 import { type Clock, hasValue, shownIn } from '../../../model/ttl.js';
 import type { IncrementOp } from '../../../model/write-op.js';
-import { FIRST_KEY, membersIn, stampOfWrite } from '../../../model/policies/leader.js';
+import { FIRST_USER_KEY, membersIn, toIndexStamp } from '../../../model/policies/leader.js';
 import { stampToText } from '../../../model/timestamp.js';
 import {
   createKeyReusedError,
@@ -21,8 +21,8 @@ import {
 } from '../../state/idempotency-record.js';
 import type { IdempotencyTable } from '../../state/idempotency-table.js';
 import type { Turn } from '../../core/turn.js';
-import type { Draft } from './pending-state.js';
-import { MOST_TAIL_BYTES, tooLarge } from '../limits.js';
+import type { PendingState } from './pending-state.js';
+import { MAX_TRANSACTION_BYTES, createTooLargeError } from '../limits.js';
 
 /** What an op makes of a key; without a `value` nothing is written. */
 interface Effect extends Partial<Pick<Entry, 'value' | 'meta'>> {
@@ -35,33 +35,33 @@ interface Effect extends Partial<Pick<Entry, 'value' | 'meta'>> {
  * @throws RumeurError `PRECONDITION_FAILED`, `KEY_INVALID`, `VALUE_INVALID`, `VALUE_TOO_LARGE`, `ARGUMENT_INVALID`,
  * `IDEMPOTENCY_LIMIT`
  */
-export function transact(
+export function executeTransaction(
   turn: Turn,
-  draft: Draft,
+  pending: PendingState,
   table: IdempotencyTable,
   ops: readonly LeaderOp[],
   now: Clock,
 ): readonly AnswerRow[] {
   const idempotencyKey = ops[0]?.idempotencyKey;
   if (idempotencyKey === undefined) {
-    const { entries, rowsUpTo } = rehearse(turn, draft, ops, now);
-    draft.commit(entries);
-    return rowsUpTo(draft.last);
+    const { entries, rowsUpTo } = dryRun(turn, pending, ops, now);
+    pending.appendTransaction(entries);
+    return rowsUpTo(pending.last);
   }
   const [key, fingerprint] = [toRecordId(idempotencyKey), fingerprintRequest(ops)];
-  const known = decodeRecord(draft.get(turn, key)[0]);
+  const known = decodeRecord(pending.get(turn, key)[0]);
   if (known && known.fingerprint !== fingerprint) throw createKeyReusedError();
   if (known?.outcome instanceof RumeurError) throw known.outcome;
   if (known) return known.outcome;
-  const refusal = table.checkRoom(key);
-  if (refusal) throw refusal;
+  const rejection = table.checkRoom(key);
+  if (rejection) throw rejection;
   const commit = (entries: readonly Entry[], outcome: RecordedOutcome): void =>
-    draft.commit([
+    pending.appendTransaction([
       ...entries,
-      draft.entry(entries.length, key, encodeRecord({ fingerprint, outcome }, now())),
+      pending.createEntry(entries.length, key, encodeRecord({ fingerprint, outcome }, now())),
     ]);
   try {
-    const { entries, rowsUpTo } = rehearse(turn, draft, ops, now);
+    const { entries, rowsUpTo } = dryRun(turn, pending, ops, now);
     const rows = rowsUpTo(Infinity);
     commit(entries, rows);
     return rows;
@@ -71,29 +71,30 @@ export function transact(
   }
 }
 
-interface Rehearsal {
+interface DryRun {
   readonly entries: readonly Entry[];
   /** @param last the write that ends the transaction */
   readonly rowsUpTo: (last: number) => AnswerRow[];
 }
 
 /** Each op meets what those before it have made. */
-function rehearse(turn: Turn, draft: Draft, ops: readonly LeaderOp[], now: Clock): Rehearsal {
+function dryRun(turn: Turn, pending: PendingState, ops: readonly LeaderOp[], now: Clock): DryRun {
   const entries: Entry[] = [];
   const written = new Map<string, Entry>();
   let read = 0;
   const outcomes = ops.map((op) => {
-    if (op.key < FIRST_KEY) throw reserved();
+    if (op.key < FIRST_USER_KEY) throw createReservedKeyError();
     const own = written.get(op.key);
-    const cell = own ? [own] : draft.get(turn, op.key);
+    const cell = own ? [own] : pending.get(turn, op.key);
     const shown = shownIn(cell, now);
-    if ('ifVersion' in op) checkUnchanged(shown, op);
+    if ('ifVersion' in op) checkPrecondition(shown, op);
     // A few short ops must not have large values read and written again without end.
     if (!('value' in op)) read += shown[0]?.value?.length ?? 0;
-    if (read > MOST_TAIL_BYTES) throw tooLarge('transaction', read, MOST_TAIL_BYTES);
-    const { value, meta, sum } = effectOf(op, cell, shown[0]);
-    if (typeof value === 'string') draft.checkMemory(turn, op.key);
-    const entry = value === undefined ? undefined : draft.entry(entries.length, op.key, { value, meta });
+    if (read > MAX_TRANSACTION_BYTES) throw createTooLargeError('transaction', read, MAX_TRANSACTION_BYTES);
+    const { value, meta, sum } = computeEffect(op, cell, shown[0]);
+    if (typeof value === 'string') pending.checkMemory(turn, op.key);
+    const entry =
+      value === undefined ? undefined : pending.createEntry(entries.length, op.key, { value, meta });
     if (entry) {
       entries.push(entry);
       written.set(op.key, entry);
@@ -106,7 +107,7 @@ function rehearse(turn: Turn, draft: Draft, ops: readonly LeaderOp[], now: Clock
         ? {
             found,
             version: dotToText(entry),
-            timestamp: stampToText(stampOfWrite(entry.seq, entry.seq === last)),
+            timestamp: stampToText(toIndexStamp(entry.seq, entry.seq === last)),
           }
         : { found };
       return sum === undefined ? row : { ...row, sum };
@@ -114,8 +115,8 @@ function rehearse(turn: Turn, draft: Draft, ops: readonly LeaderOp[], now: Clock
   return { entries, rowsUpTo };
 }
 
-function effectOf(op: LeaderOp, cell: Cell, present: Entry | undefined): Effect {
-  if ('increment' in op) return count(op, present);
+function computeEffect(op: LeaderOp, cell: Cell, present: Entry | undefined): Effect {
+  if ('increment' in op) return applyIncrement(op, present);
   if ('members' in op) return changeMembers(op, present);
   if ('touch' in op)
     return present ? { value: present.value, meta: buildMeta(op.endsAt, present.meta?.tags) } : {};
@@ -126,7 +127,7 @@ function effectOf(op: LeaderOp, cell: Cell, present: Entry | undefined): Effect 
 }
 
 /** A counter is a value that is a whole number; only the increment that creates it sets its TTL. */
-function count({ key, increment, endsAt }: IncrementOp, present: Entry | undefined): Effect {
+function applyIncrement({ key, increment, endsAt }: IncrementOp, present: Entry | undefined): Effect {
   const before = Number(present?.value ?? 0);
   const sum = before + increment;
   if (Number.isSafeInteger(before) && Number.isSafeInteger(sum))
@@ -152,7 +153,7 @@ function changeMembers({ key, members, areIn }: MembersOp, present: Entry | unde
   return { value: JSON.stringify([...set].sort(compareUtf8)), meta: present?.meta, sum };
 }
 
-const reserved = (): RumeurError =>
+const createReservedKeyError = (): RumeurError =>
   new RumeurError('KEY_INVALID', 'in a bucket with a leader no key may begin with U+0000', {
     hint: 'those are its own: begin with any other character',
   });

@@ -3,7 +3,7 @@ import fc from '../../../tools/properties.js';
 import type { OriginId } from '../../../../src/model/base/ids.js';
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import type { LocalOp } from '../../../../src/model/write-op.js';
-import { counter, counterValue, totalOf } from '../../../../src/model/policies/counter.js';
+import { counter, counterValue, parseTotalValue } from '../../../../src/model/policies/counter.js';
 import { formatTotal, parseTotal } from '../../../../src/model/policies/counter-total.js';
 import { type Stamp, STAMP_ZERO } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
@@ -19,7 +19,7 @@ const total = (value: string, origin = ORIGIN, seq = 1, context?: VersionVector)
     origin,
     seq,
     stamp: BigInt(seq) as Stamp,
-    value: value,
+    value,
     ...(context ? { context } : {}),
   });
 const refused = (code: string): object => expect.objectContaining({ code });
@@ -28,7 +28,7 @@ describe('a counter', () => {
   test('is the sum of what each origin has counted', () => {
     expect(counterValue([])).toBe(0);
     expect(counterValue([total('[3,0]'), total('[-1,5]', OTHER)])).toBe(2);
-    expect(totalOf('[3,0]')).toBe(3);
+    expect(parseTotalValue('[3,0]')).toBe(3);
   });
 
   test('notes what was counted before the store was opened', () => {
@@ -40,7 +40,7 @@ describe('a counter', () => {
   });
 
   test('a renewed total takes over what was counted before, as long as nothing later of that origin is known', () => {
-    const renewed = counter.renew(total('[7,4]', ORIGIN, 9), { ...STATE, firstSeq: 8 });
+    const renewed = counter.rewrite(total('[7,4]', ORIGIN, 9), { ...STATE, firstSeq: 8 });
     expect(renewed.context?.toText()).toBe(`${ORIGIN}:1-7;`);
     const cell = [total(renewed.value ?? '', OTHER, 1, renewed.context)];
     expect(counterValue(cell)).toBe(7);
@@ -123,7 +123,7 @@ describe('a counter', () => {
     }
     fc.assert(
       fc.property(fc.string(), (text) => {
-        expect(Number.isSafeInteger(totalOf(text))).toBe(true);
+        expect(Number.isSafeInteger(parseTotalValue(text))).toBe(true);
       }),
     );
   });

@@ -30,7 +30,7 @@ function write(policy: Policy, op: PutOp): Cell {
     value: op.value,
     context: content?.context,
   });
-  const [received] = Frame.open(Frame.of(DEFAULT_BUCKET, [entry]).after(1)).entries;
+  const [received] = Frame.open(Frame.of(DEFAULT_BUCKET, [entry]).withHops(1)).entries;
   return policy.admit(cell, received as Entry) ?? cell;
 }
 

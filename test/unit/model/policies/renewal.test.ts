@@ -54,7 +54,7 @@ function reopen(
     const renewed = world.issue(
       replica,
       entry.key,
-      world.policy.renew(entry, { origin, firstSeq, vector, droppedUpTo }),
+      world.policy.rewrite(entry, { origin, firstSeq, vector, droppedUpTo }),
     );
     const seen = [...world.knownTo(entry)].filter((other) => !burnt.includes(other));
     world.known.set(renewed, new Set(seen));

@@ -21,7 +21,7 @@ describe('lww', () => {
     expect(lww.prepare([], PUT, later)).toEqual({ value: PUT.value, above: 5n });
     expect(lww.prepare([write(3n, PUT.value)], PUT, later)).toEqual({ value: PUT.value, above: 3n });
     expect(lww.prepare([write(7n, null)], PUT, state)).toEqual({ value: PUT.value, above: 7n });
-    expect(lww.renew(write(7n, PUT.value), state)).toEqual({ value: PUT.value, above: 7n });
+    expect(lww.rewrite(write(7n, PUT.value), state)).toEqual({ value: PUT.value, above: 7n });
   });
 
   test('deletes only what is there', () => {
@@ -47,7 +47,7 @@ describe('fww', () => {
     const [early, late] = [write(1n, PUT.value), write(2n, PUT.value)];
     expect(fww.admit([late], early)).toEqual([early]);
     expect(fww.admit([early], late)).toBeUndefined();
-    expect(fww.renew(late, state)).toEqual({ value: PUT.value });
+    expect(fww.rewrite(late, state)).toEqual({ value: PUT.value });
   });
 });
 

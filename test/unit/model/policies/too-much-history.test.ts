@@ -3,7 +3,7 @@ import type { OriginId } from '../../../../src/model/base/ids.js';
 import type { Cell } from '../../../../src/model/cell.js';
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import type { PutOp } from '../../../../src/model/write-op.js';
-import { MOST_INTERVALS } from '../../../../src/model/policies/causal.js';
+import { MAX_CAUSAL_INTERVALS } from '../../../../src/model/policies/causal.js';
 import { buildReadContext } from '../../../../src/model/policies/read-context.js';
 import { siblings } from '../../../../src/model/policies/siblings.js';
 import { STAMP_ZERO, stampAt } from '../../../../src/model/timestamp.js';
@@ -26,7 +26,7 @@ function entry(origin: OriginId, seq: number, value: string | null, context?: Ve
 }
 
 const sound = entry(FRIEND, 2, '"sound"', new VersionVector([[FRIEND, [1, 1]]]));
-const forged = entry(LIAR, 1, '"forged"', madeUp(MOST_INTERVALS));
+const forged = entry(LIAR, 1, '"forged"', madeUp(MAX_CAUSAL_INTERVALS));
 const vector = new VersionVector([
   [OURS, [1, 9]],
   [FRIEND, [1, 2]],
@@ -72,7 +72,7 @@ describe('a key under which somebody has made up more history than a context hol
   });
 
   test('gives up what was made up as soon as there is room', () => {
-    const small = entry(LIAR, 1, '"forged"', madeUp(MOST_INTERVALS - 2));
+    const small = entry(LIAR, 1, '"forged"', madeUp(MAX_CAUSAL_INTERVALS - 2));
     expect(textsOf(after([sound, small], put))).toEqual(['new']);
     expect(textsOf(after([sound, small], remove))).toEqual([null]);
   });

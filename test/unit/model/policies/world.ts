@@ -4,7 +4,7 @@ import { dotToText } from '../../../../src/model/vector/dot.js';
 import { compareWrites, type Entry, sealEntry } from '../../../../src/model/entry.js';
 import { atLeast } from '../../../../src/model/vector/intervals.js';
 import type { LocalOp, WriteContext } from '../../../../src/model/write-op.js';
-import type { Content, Policy } from '../../../../src/model/policies/policy.js';
+import type { WriteContent, Policy } from '../../../../src/model/policies/policy.js';
 import { buildReadContext, hasReceived } from '../../../../src/model/policies/read-context.js';
 import { type Stamp, STAMP_ZERO } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
@@ -103,7 +103,7 @@ export class World {
     return new Set(own.filter((other) => other.key === entry.key && other !== entry));
   }
 
-  issue(replica: Replica, key: string, { value, context, above = 0n as Stamp }: Content): Entry {
+  issue(replica: Replica, key: string, { value, context, above = 0n as Stamp }: WriteContent): Entry {
     const seq = ++replica.written;
     replica.clock = (replica.clock > above ? replica.clock : above) + 1n;
     const stamp = replica.clock as Stamp;

@@ -1,23 +1,23 @@
 import { describe, expect, test } from '@jest/globals';
 import { Buffer } from 'node:buffer';
 import type { BatchRange } from '../../../../src/model/atomic-batch.js';
-import { sealEntry, type Write } from '../../../../src/model/entry.js';
+import { sealEntry, type UnsealedEntry } from '../../../../src/model/entry.js';
 import { BatchCutter } from '../../../../src/protocol/batch-size.js';
 import { decodeMessage } from '../../../../src/protocol/codec.js';
-import { checkStampsRise, examine } from '../../../../src/protocol/frame/validate.js';
+import { checkStampsRise, validateFrame } from '../../../../src/protocol/frame/validate.js';
 import { Frame } from '../../../../src/protocol/frame/frame.js';
 import { MAX_BATCH_BYTES, MAX_PUSH_FRAMES } from '../../../../src/protocol/limits.js';
 import { MalformedMessage } from '../../../../src/protocol/malformed.js';
 import { frameOf, op } from '../../replica/builders.js';
 
-const member = (seq: number, at: number, batch?: BatchRange): Write => ({
+const member = (seq: number, at: number, batch?: BatchRange): UnsealedEntry => ({
   ...op('a', seq, at, `k${seq}`),
   batch,
 });
 
-function receive(...writes: Write[]): Frame {
+function receive(...writes: UnsealedEntry[]): Frame {
   const frame = Frame.open(frameOf(...writes).bytes);
-  examine(frame);
+  validateFrame(frame);
   checkStampsRise(frame);
   return frame;
 }
@@ -29,13 +29,13 @@ describe('a frame', () => {
       { first: 6, last: 9 },
     ];
     const writes = [member(2, 0, one), member(4, 0, one), member(5, 1), member(6, 2, other)];
-    const fields = ({ seq, stamp, batch }: Write) => ({ seq, stamp, batch });
+    const fields = ({ seq, stamp, batch }: UnsealedEntry) => ({ seq, stamp, batch });
     expect(receive(...writes).entries.map(fields)).toEqual(writes.map(fields));
   });
 
   test('of one batch takes 16 bytes more than one of single writes', () => {
     const singles = Array.from({ length: 500 }, (_, i) => member(i + 1, 0)).map(
-      (write, i) => ({ ...write, stamp: write.stamp + BigInt(i) }) as Write,
+      (write, i) => ({ ...write, stamp: write.stamp + BigInt(i) }) as UnsealedEntry,
     );
     const batch = singles.map(({ seq }) => member(seq, 0, { first: 1, last: 500 }));
     expect(receive(...batch).length - receive(...singles).length).toBe(16);

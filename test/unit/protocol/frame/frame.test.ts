@@ -2,14 +2,14 @@ import { describe, expect, test } from '@jest/globals';
 import fc from '../../../tools/properties.js';
 import { Buffer } from 'node:buffer';
 import { DEFAULT_BUCKET, type OriginId } from '../../../../src/model/base/ids.js';
-import { sealEntry, type Write } from '../../../../src/model/entry.js';
-import { MOST_INTERVALS } from '../../../../src/model/policies/causal.js';
+import { sealEntry, type UnsealedEntry } from '../../../../src/model/entry.js';
+import { MAX_CAUSAL_INTERVALS } from '../../../../src/model/policies/causal.js';
 import { stampAt } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { roughSize } from '../../../../src/protocol/rough-size.js';
-import { examine } from '../../../../src/protocol/frame/validate.js';
+import { validateFrame } from '../../../../src/protocol/frame/validate.js';
 import { Frame } from '../../../../src/protocol/frame/frame.js';
-import type { Shelf } from '../../../../src/protocol/frame/frame-source.js';
+import type { FrameSource } from '../../../../src/protocol/frame/frame-source.js';
 import { entriesIn, framesOf } from '../../../../src/protocol/frame/group.js';
 import { MAX_CONTEXT_INTERVALS } from '../../../../src/protocol/limits.js';
 import { frame, ops, plainWrite, shown } from '../arbitrary.js';
@@ -18,11 +18,11 @@ import { forge } from './forge.js';
 const O = 'o'.repeat(21) as OriginId;
 const P = 'p'.repeat(21) as OriginId;
 
-const tombstone = (seq: number, context?: VersionVector): Write => ({
+const tombstone = (seq: number, context?: VersionVector): UnsealedEntry => ({
   ...{ origin: O, seq, stamp: stampAt(1, seq), key: 'k', value: null },
   ...(context === undefined ? {} : { context }),
 });
-const frameOf = (...writes: Write[]): Frame => Frame.of(DEFAULT_BUCKET, writes.map(sealEntry));
+const frameOf = (...writes: UnsealedEntry[]): Frame => Frame.of(DEFAULT_BUCKET, writes.map(sealEntry));
 
 describe('a frame', () => {
   test('gives back what it was made of, also when it was opened by somebody else', () => {
@@ -30,11 +30,11 @@ describe('a frame', () => {
       fc.property(ops, (list) => {
         const frames = framesOf(DEFAULT_BUCKET, list.map(sealEntry));
         const opened = frames.map(({ bytes }) => Frame.open(bytes));
-        opened.forEach(examine);
+        opened.forEach(validateFrame);
         for (const each of [frames, opened]) {
           expect(shown(entriesIn(each).map(plainWrite))).toEqual(shown(list.map(plainWrite)));
           expect(entriesIn(each).map(({ check }) => check)).toEqual(list.map((one) => sealEntry(one).check));
-          expect(each.every((one) => one.isSound())).toBe(true);
+          expect(each.every((one) => one.verifyChecksums())).toBe(true);
         }
       }),
     );
@@ -44,16 +44,16 @@ describe('a frame', () => {
     fc.assert(
       fc.property(frame, fc.nat(50), (one, at) => {
         const file = Buffer.concat([Buffer.alloc(at, 7), one.bytes]);
-        const shelf: Shelf = {
+        const shelf: FrameSource = {
           read: (from, length) => file.subarray(from, from + length),
-          damaged: (what) => {
+          reportCorruption: (what) => {
             throw new Error(what);
           },
         };
         const [shelved, damaged] = [Frame.open(one.bytes), Frame.open(one.bytes)];
-        shelved.shelve(shelf, at);
+        shelved.unload(shelf, at);
         expect(shown(shelved.entries.map(plainWrite))).toEqual(shown(one.entries.map(plainWrite)));
-        damaged.shelve(shelf, at);
+        damaged.unload(shelf, at);
         file[file.length - 1] = (file[file.length - 1] as number) ^ 1;
         expect(() => damaged.entries.map(plainWrite)).toThrow(/^the (value of|head of a frame)/);
       }),
@@ -66,9 +66,9 @@ describe('a frame', () => {
       { ...first, stamp: stampAt(0, 5) },
       { ...second, stamp: stampAt(0, 6), key: 'l' },
     ];
-    expect(Buffer.from(frameOf(...dense).after(1))).toEqual(forge());
-    const listed = [dense[0] as Write, { ...(dense[1] as Write), seq: 9 }];
-    expect(Buffer.from(frameOf(...listed).after(1))).toEqual(
+    expect(Buffer.from(frameOf(...dense).withHops(1))).toEqual(forge());
+    const listed = [dense[0] as UnsealedEntry, { ...(dense[1] as UnsealedEntry), seq: 9 }];
+    expect(Buffer.from(frameOf(...listed).withHops(1))).toEqual(
       forge({
         listed: [
           [0, 5n],
@@ -115,13 +115,13 @@ describe('a frame', () => {
   });
 
   test('has room for every context that a policy writes', () => {
-    expect(MAX_CONTEXT_INTERVALS).toBeGreaterThanOrEqual(MOST_INTERVALS);
+    expect(MAX_CONTEXT_INTERVALS).toBeGreaterThanOrEqual(MAX_CAUSAL_INTERVALS);
   });
 
   test('goes on in the same bytes but for its hops', () => {
     const one = frameOf(tombstone(1));
-    expect(one.after(0)).toBe(one.bytes);
-    const further = one.after(3);
+    expect(one.withHops(0)).toBe(one.bytes);
+    const further = one.withHops(3);
     expect([...further].filter((byte, i) => byte !== one.bytes[i])).toEqual([3]);
   });
 });

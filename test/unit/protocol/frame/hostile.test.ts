@@ -7,7 +7,7 @@ import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { decodeMessage } from '../../../../src/protocol/codec.js';
 import { packList } from '../../../../src/protocol/codec/pack.js';
 import { MalformedMessage } from '../../../../src/protocol/malformed.js';
-import { checkStampsRise, examine } from '../../../../src/protocol/frame/validate.js';
+import { checkStampsRise, validateFrame } from '../../../../src/protocol/frame/validate.js';
 import { Frame } from '../../../../src/protocol/frame/frame.js';
 import {
   MAX_CONTEXT_INTERVALS,
@@ -30,7 +30,7 @@ const WAYS: Readonly<Record<string, (frame: Uint8Array) => void>> = {
   push(frame) {
     const message = decodeMessage(frame);
     if (message.type !== 'push') throw new Error('not a push');
-    examine(message.frame);
+    validateFrame(message.frame);
     checkStampsRise(message.frame);
   },
   chunk: (frame) => void decodeMessage(packList([8, 1, 0, [frame], [], false, true, 0, 0n])),

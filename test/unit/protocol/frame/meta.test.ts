@@ -4,7 +4,7 @@ import { DEFAULT_BUCKET, type OriginId } from '../../../../src/model/base/ids.js
 import { sealEntry } from '../../../../src/model/entry.js';
 import { type EntryMeta, MAX_META_LENGTH } from '../../../../src/model/entry-metadata.js';
 import { stampAt } from '../../../../src/model/timestamp.js';
-import { examine } from '../../../../src/protocol/frame/validate.js';
+import { validateFrame } from '../../../../src/protocol/frame/validate.js';
 import { Frame } from '../../../../src/protocol/frame/frame.js';
 import { forge } from './forge.js';
 
@@ -19,7 +19,7 @@ function frameWith(...metas: (EntryMeta | undefined)[]): Frame {
 
 function receive(bytes: Uint8Array): Frame {
   const frame = Frame.open(bytes);
-  examine(frame);
+  validateFrame(frame);
   return frame;
 }
 

@@ -4,7 +4,7 @@ import { DEFAULT_BUCKET, type OriginId } from '../../../../src/model/base/ids.js
 import { sealEntry } from '../../../../src/model/entry.js';
 import type { Stamp } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import { examine } from '../../../../src/protocol/frame/validate.js';
+import { validateFrame } from '../../../../src/protocol/frame/validate.js';
 import { Frame } from '../../../../src/protocol/frame/frame.js';
 import { MalformedMessage } from '../../../../src/protocol/malformed.js';
 
@@ -38,7 +38,7 @@ const said = (frame: Frame): string =>
 function receive(bytes: Uint8Array): string | undefined {
   try {
     const frame = Frame.open(bytes);
-    examine(frame);
+    validateFrame(frame);
     return said(frame);
   } catch (error) {
     if (error instanceof MalformedMessage) return undefined;
@@ -65,11 +65,11 @@ describe.each(Object.entries(FRAMES))('a spoilt frame, %s', (_, frame) => {
       for (const mask of [1, 0x80, 0xff]) {
         const spoilt = Buffer.from(bytes);
         spoilt[at] = (spoilt[at] as number) ^ mask;
-        const shelved = Frame.ofHead(bytes);
-        shelved.shelve(
+        const shelved = Frame.fromHead(bytes);
+        shelved.unload(
           {
             read: (from, length) => spoilt.subarray(from, from + length),
-            damaged(what): never {
+            reportCorruption(what): never {
               throw new MalformedMessage(what);
             },
           },
@@ -77,7 +77,7 @@ describe.each(Object.entries(FRAMES))('a spoilt frame, %s', (_, frame) => {
         );
         let sent: string | undefined = 'found';
         try {
-          sent = receive(shelved.atHand().bytes);
+          sent = receive(shelved.load().bytes);
         } catch (error) {
           if (!(error instanceof MalformedMessage)) throw error;
         }

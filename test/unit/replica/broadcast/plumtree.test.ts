@@ -48,7 +48,7 @@ describe('a broadcast tree', () => {
     targets(tree, a, 1);
     for (let i = 0; i < 10; i++) {
       expect(tree.duplicate(a, link(2))).toBe(false);
-      tree.news(a, link(2));
+      tree.delivered(a, link(2));
     }
     expect(targets(tree, a, 1)).toEqual([2, 3, 4]);
   });
@@ -105,12 +105,12 @@ describe('a broadcast tree', () => {
   test('does not close the last way while news still comes over one that was closed', () => {
     const tree = treeOf4();
     targets(tree, a, 1);
-    tree.news(a, link(1));
+    tree.delivered(a, link(1));
     expect(duplicates(tree, a, 2, 2)).toEqual([false, true]);
     // The other side has not heard of it yet, and is faster now.
-    tree.news(a, link(2));
+    tree.delivered(a, link(2));
     expect(duplicates(tree, a, 1, 3)).toEqual([false, false, false]);
-    tree.news(a, link(1));
+    tree.delivered(a, link(1));
     expect(targets(tree, a, 3)).toEqual([1, 4]);
   });
 
@@ -120,7 +120,7 @@ describe('a broadcast tree', () => {
     duplicates(tree, a, 2, 2);
     for (let i = 0; i < 8; i++) {
       expect(targets(tree, a, 1)).toEqual([3, 4]);
-      tree.news(a, link(2));
+      tree.delivered(a, link(2));
     }
     expect(targets(tree, a, 1)).toEqual([2, 3, 4]);
   });

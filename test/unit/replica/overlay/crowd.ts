@@ -1,18 +1,18 @@
 import type { PeerId } from '../../../../src/model/base/ids.js';
 import { activeLinks } from '../../../../src/replica/core/core.js';
-import type { Address } from '../../../../src/protocol/messages.js';
+import type { PeerAddress } from '../../../../src/protocol/messages.js';
 import { EPOCH, peerId, Subject } from '../builders.js';
 
 export const LETTERS = Array.from('ABCDEFGHIJKLNOPQRSTUVWXYZ');
 
-export const addressOf = (name: string): Address => ({
+export const addressOf = (name: string): PeerAddress => ({
   url: `http://${name.toLowerCase()}:1`,
   id: peerId(name),
   name,
 });
 
 /** Made up: such addresses lead nowhere. */
-export const madeUp = (from: number, count: number): Address[] =>
+export const madeUp = (from: number, count: number): PeerAddress[] =>
   Array.from({ length: count }, (_, i) => ({
     url: `http://10.0.${(from + i) >> 8}.${(from + i) & 255}:1`,
     id: String(from + i).padStart(21, 'x') as PeerId,

@@ -1,16 +1,16 @@
 import { describe, expect, test } from '@jest/globals';
 import { RumeurError } from '../../../../src/model/base/errors.js';
-import type { Reply } from '../../../../src/replica/core/step.js';
+import type { ReplicaReply } from '../../../../src/replica/core/step.js';
 import { goodbyes, helloOf, linked, peerId, Subject } from '../builders.js';
 
 const A = 'http://a:1';
 
-function requested(subject: Subject, kind: 'addPeer' | 'removePeer', what: string): Reply['outcome'] {
+function requested(subject: Subject, kind: 'addPeer' | 'removePeer', what: string): ReplicaReply['outcome'] {
   const step =
     kind === 'addPeer'
       ? subject.take({ kind, request: 1, url: what })
       : subject.take({ kind, request: 1, target: what });
-  return (step.replies[0] as Reply).outcome;
+  return (step.replies[0] as ReplicaReply).outcome;
 }
 
 describe('removing a peer', () => {

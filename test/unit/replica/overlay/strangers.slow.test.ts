@@ -27,7 +27,7 @@ describe('a crowd', () => {
         const url = addressOf(LETTERS[i] as string).url;
         subject.meet(LETTERS[i] as string, { direction: 'out', url, hello: { crowd } });
       }
-      return subject.replica.core.isCrowded;
+      return subject.replica.core.isPartialView;
     };
     expect(isCrowdedBy(0, 100)).toBe(false);
     expect(isCrowdedBy(0, 100, 100)).toBe(true);
@@ -41,15 +41,15 @@ describe('a crowd', () => {
     for (const { id } of activeLinks(subject.replica.core).slice(4, 8))
       subject.say(id, { type: 'shuffle', id: 1, hops: 0, crowd: 100, addresses: [] });
     subject.pass(4_900);
-    expect(subject.replica.core.isCrowded).toBe(false);
+    expect(subject.replica.core.isPartialView).toBe(false);
     for (const link of links.slice(0, 15)) subject.take({ kind: 'linkClosed', link, reason: 'gone' });
     subject.pass(200);
-    expect(subject.replica.core.isCrowded).toBe(false);
+    expect(subject.replica.core.isPartialView).toBe(false);
     for (let i = 0; i < 20; i++) join(subject, 100 + i);
     subject.pass(4_900);
-    expect(subject.replica.core.isCrowded).toBe(false);
+    expect(subject.replica.core.isPartialView).toBe(false);
     subject.pass(200);
-    expect(subject.replica.core.isCrowded).toBe(true);
+    expect(subject.replica.core.isPartialView).toBe(true);
   });
 });
 

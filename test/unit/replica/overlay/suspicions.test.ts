@@ -140,7 +140,8 @@ describe('a question', () => {
     const hood = new Neighbourhood('A');
     const [link] = hood.others as [LinkId];
     const { subject } = hood;
-    const isGood = (): boolean => subject.replica.core.links.get(link)?.leniency.isFull(subject.now) === true;
+    const isGood = (): boolean =>
+      subject.replica.core.links.get(link)?.violationBudget.isFull(subject.now) === true;
     hood.lose();
     subject.pass(0);
     const [probe] = subject.sent('probe', link);

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import type { LinkId } from '../../../../src/model/base/ids.js';
-import { type Round, findingOf } from '../../../../src/replica/overlay/probes.js';
+import { type ProbeRound, evaluateRound } from '../../../../src/replica/overlay/probes.js';
 import { peerId } from '../builders.js';
 import { down, member, rosterOf, tell } from '../members.builders.js';
 import { Neighbourhood, X } from './neighbourhood.js';
@@ -38,7 +38,7 @@ class DialledTown extends Town {
 
 describe('a neighbour that is asked', () => {
   const since = 100;
-  const round = (heardAt: readonly number[], answers = heardAt.length): Round => ({
+  const round = (heardAt: readonly number[], answers = heardAt.length): ProbeRound => ({
     id: 1,
     askedAt: 0,
     waiting: new Set(),
@@ -56,7 +56,7 @@ describe('a neighbour that is asked', () => {
     ['three, one of whom lies that it lives', round([50, 200, 60]), { kind: 'silent', witnesses: 3 }],
     ['three, one of whom lies that it does not', round([150, 0, 160]), { kind: 'heard', heardAt: 150 }],
   ])('the answers of %s', (_, answers, finding) => {
-    expect(findingOf(answers, since)).toEqual(finding);
+    expect(evaluateRound(answers, since)).toEqual(finding);
   });
 
   test('confirms that a peer is down when it was linked to it, not when it does not know it', () => {

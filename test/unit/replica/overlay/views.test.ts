@@ -10,7 +10,7 @@ describe('a crowd', () => {
   test('is what more than half of the neighbours say; more peers than links alone are none', () => {
     const subject = new Subject({ links: 64, addresses: 512, fullMeshMaxPeers: 10 });
     subject.meet('A', { direction: 'out', url: 'http://a:1', hello: { crowd: 100 } });
-    expect(subject.replica.core.isCrowded).toBe(true);
+    expect(subject.replica.core.isPartialView).toBe(true);
     const other = new Subject({ links: 64, addresses: 512, fullMeshMaxPeers: 10 });
     for (const letter of ['A', 'B', 'C'])
       other.meet(letter, {
@@ -20,14 +20,14 @@ describe('a crowd', () => {
       });
     const [a] = activeLinks(other.replica.core);
     other.say(a?.id as LinkId, { type: 'peers', addresses: madeUp(0, 100) });
-    expect(other.replica.core.isCrowded).toBe(false);
+    expect(other.replica.core.isPartialView).toBe(false);
   });
 
   test('is a mesh again when fewer than four fifths of the bound are left, not before', () => {
     const subject = new Subject({ links: 64, addresses: 512, fullMeshMaxPeers: 10 });
     const links = LETTERS.slice(0, 11).map((letter) => subject.meet(letter, { hello: addressOf(letter) }));
     subject.pass(5_001);
-    expect(subject.replica.core.isCrowded).toBe(true);
+    expect(subject.replica.core.isPartialView).toBe(true);
     const isCrowdAfter = (losses: number): boolean => {
       for (let i = 0; i < losses; i++) {
         const link = links.pop() as LinkId;
@@ -35,14 +35,14 @@ describe('a crowd', () => {
         subject.take({ kind: 'removePeer', request: 1, target: hello?.peer ?? '' });
         subject.take({ kind: 'linkClosed', link, reason: 'removed' });
       }
-      return subject.replica.core.isCrowded;
+      return subject.replica.core.isPartialView;
     };
     expect(isCrowdAfter(3)).toBe(true);
     expect(isCrowdAfter(1)).toBe(false);
   });
 
   test('never without discovery: links stay as people named them', () => {
-    expect(crowded(12, { discovery: false }).replica.core.isCrowded).toBe(false);
+    expect(crowded(12, { discovery: false }).replica.core.isPartialView).toBe(false);
   });
 });
 
@@ -103,7 +103,7 @@ describe('the active view', () => {
   test('is cut down to the degree by and by, at random, and nobody that people named goes', () => {
     const subject = crowded(12, { peers: ['http://a:1', 'http://b:1'] });
     for (const letter of ['A', 'B'])
-      subject.replica.core.addresses.reached(addressOf(letter).url, peerId(letter), letter);
+      subject.replica.core.addresses.dialSucceeded(addressOf(letter).url, peerId(letter), letter);
     expect(names(subject)).toHaveLength(12);
     subject.pass(20_000);
     expect(names(subject)).toHaveLength(8);
@@ -240,7 +240,7 @@ describe('the passive view', () => {
     const [a] = activeLinks(subject.replica.core).map(({ id }) => id) as [LinkId];
     const good = LETTERS.slice(10, 20).map(addressOf);
     subject.say(a, { type: 'peers', addresses: good });
-    for (const { url, id, name } of good) subject.replica.core.addresses.reached(url, id, name);
+    for (const { url, id, name } of good) subject.replica.core.addresses.dialSucceeded(url, id, name);
     for (let i = 0; i < 40; i++) subject.say(a, { type: 'peers', addresses: madeUp(50 * i, 50) });
     expect(known(subject)).toHaveLength(20);
     expect(known(subject)).toEqual(expect.arrayContaining(good.map(({ url }) => url)));

@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
-import { compareEntries, type Entry, sealEntry, type Write } from '../../../../src/model/entry.js';
+import { compareEntries, type Entry, sealEntry, type UnsealedEntry } from '../../../../src/model/entry.js';
 import type { PolicyName } from '../../../../src/model/policies/policy.js';
 import { op, vector } from '../builders.js';
 import { bothAsk, Side, talk } from './sides.js';
 
-type Op = Write;
+type Op = UnsealedEntry;
 const seen = (context: string, base: Op): Op => ({ ...base, context: vector(context) });
 const total = (base: Op, value: number): Op => ({ ...base, value: `[${value},0]` });
 

@@ -1,11 +1,11 @@
 import { describe, expect, test } from '@jest/globals';
-import type { Write } from '../../../../src/model/entry.js';
+import type { UnsealedEntry } from '../../../../src/model/entry.js';
 import { fromAscending } from '../../../../src/model/vector/intervals.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { BUCKET, op, shown, vector } from '../builders.js';
 import { Side, talk } from './sides.js';
 
-const bySeq = (a: Write, b: Write): number => a.seq - b.seq;
+const bySeq = (a: UnsealedEntry, b: UnsealedEntry): number => a.seq - b.seq;
 
 /**
  * `b` has dropped the tombstone y.1 of `k`; `a` has been away and still holds what it deleted, x.1, beside `m`, which
@@ -94,7 +94,7 @@ describe('a peer below the floor of another', () => {
 
   test('gives up without the other floor when things keep coming in', () => {
     const { a, b } = below();
-    const late: Write[] = [];
+    const late: UnsealedEntry[] = [];
     for (let seq = 1; seq <= 9; seq++) late.push(op('v', seq, seq, `q${seq}`));
     b.learn(...late);
     a.start('shed');

@@ -1,9 +1,9 @@
 import type { LinkId, OriginId, PeerId } from '../../../../src/model/base/ids.js';
 import { type Cell, isLive } from '../../../../src/model/cell.js';
 import { dotToText } from '../../../../src/model/vector/dot.js';
-import { sealEntry, type Write } from '../../../../src/model/entry.js';
-import { termOf } from '../../../../src/model/entry-hash.js';
-import { Fingerprint } from '../../../../src/model/set-hash.js';
+import { sealEntry, type UnsealedEntry } from '../../../../src/model/entry.js';
+import { hashEntry } from '../../../../src/model/entry-hash.js';
+import { SetHash } from '../../../../src/model/set-hash.js';
 import type { PolicyName } from '../../../../src/model/policies/policy.js';
 import type { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { decodeMessage, encodeMessage } from '../../../../src/protocol/codec.js';
@@ -63,12 +63,12 @@ export class Side {
     const step = turn.finish(Infinity, undefined);
     if (step.persist) this.storage.commit(step.persist);
     this.outbox.push(...step.sends.map(({ bytes }) => bytes));
-    this.notes.push(...step.notes.map(({ event }) => event));
+    this.notes.push(...step.logEvents.map(({ event }) => event));
     return step;
   }
 
   /** Takes writes as if peers had sent them, one after the other. */
-  learn(...ops: Write[]): void {
+  learn(...ops: UnsealedEntry[]): void {
     this.turn((turn) => {
       for (const op of ops) {
         turn.apply(this.bucket, sealEntry(op));
@@ -87,7 +87,7 @@ export class Side {
   }
 
   /** Makes entries stand whatever the policy says, as no sound store does. */
-  force(key: string, ...ops: Write[]): void {
+  force(key: string, ...ops: UnsealedEntry[]): void {
     const before = this.storage.get(BUCKET, key);
     this.turn((turn) => {
       for (const entry of before) turn.remove(this.bucket, entry);
@@ -180,9 +180,9 @@ export class Side {
 
   /** Whether the hash in memory is that of what stands. */
   get isHashRight(): boolean {
-    const sum = new Fingerprint();
+    const sum = new SetHash();
     for (const cell of this.storage.cells(BUCKET, {}))
-      for (const entry of cell) if (isLive(entry)) sum.add(termOf(entry));
+      for (const entry of cell) if (isLive(entry)) sum.add(hashEntry(entry));
     return sum.toText() === this.bucket.fingerprint.toText();
   }
 }

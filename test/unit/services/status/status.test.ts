@@ -3,7 +3,7 @@ import type { LinkId } from '../../../../src/model/base/ids.js';
 import type { PeerState, PeerSync } from '../../../../src/contract/types/status.js';
 import { syncOf } from '../../../../src/runtime/inspection/peer-sync.js';
 import { bucketsOf, peersOf, surroundingsOf } from '../../../../src/runtime/inspection/replica-status.js';
-import { YOUNG_MS } from '../../../../src/replica/overlay/link-eviction-policy.js';
+import { NEW_LINK_MS } from '../../../../src/replica/overlay/link-eviction-policy.js';
 import { activeLinks } from '../../../../src/replica/core/core.js';
 import { BUCKET, digestOf, EPOCH, op, peerId, push, Subject, vector } from '../../replica/builders.js';
 import { member, tell } from '../../replica/members.builders.js';
@@ -40,9 +40,9 @@ class Crowded extends Subject {
     for (const letter of ['A', 'B', 'C'])
       this.meet(letter, { hello: { url: `http://${letter}:1`, crowd: 8 } });
     // Who has only just come makes no crowd.
-    this.pass(YOUNG_MS + 1);
+    this.pass(NEW_LINK_MS + 1);
     tell(this, this.x, member('X', 0, '', { url: 'http://x:1' }));
-    expect(this.replica.core.isCrowded).toBe(true);
+    expect(this.replica.core.isPartialView).toBe(true);
   }
 
   stateOf(letter: string): PeerState | undefined {

@@ -11,7 +11,7 @@ import { stampAt } from '../../../../src/model/timestamp.js';
 import { WRITERS_BUCKET } from '../../../../src/model/system-buckets.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { type Bucket, openBucket } from '../../../../src/replica/core/bucket.js';
-import { newCounters } from '../../../../src/replica/core/core.js';
+import { createCounters } from '../../../../src/replica/core/core.js';
 import { Turn } from '../../../../src/replica/core/turn.js';
 import { BUCKET } from '../../replica/builders.js';
 import { TestStore } from '../../replica/store.js';
@@ -33,7 +33,7 @@ class Data implements TableStore {
   }
 
   put(n: number, key: string, value: string | null, at = ++this.#stamps, bucket = this.bucket): void {
-    const turn = new Turn({ mono: 0, wall: 0 }, this.store, newCounters());
+    const turn = new Turn({ mono: 0, wall: 0 }, this.store, createCounters());
     const [origin, seq] = [writer(n), highest(bucket.vector.get(writer(n))) + 1];
     turn.apply(bucket, sealEntry({ origin, seq, stamp: stampAt(at), key, value }));
     turn.cover(bucket, origin, [seq, seq]);

@@ -14,8 +14,8 @@ const A = 'A-origin_000000000000' as OriginId;
 const B = 'zzzzzzzzzzzzzzzzzzzzz' as OriginId;
 const EMPTY: View = { get: () => [], dots: () => [], tombstones: () => [], cells: () => [] };
 
-function presentOf(vector: VersionVector, floor = new VersionVector()): Present {
-  const stored = { vector, floor } as StoredBucket;
+function presentOf(vector: VersionVector, gcWatermark = new VersionVector()): Present {
+  const stored = { vector, gcWatermark } as StoredBucket;
   return {
     view: EMPTY,
     bucket: openBucket('b' as BucketName, 'lww', stored),
