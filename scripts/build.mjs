@@ -25,7 +25,7 @@ async function bundleCommands() {
     absWorkingDir: ROOT,
     entryPoints: {
       main: 'cli/main.ts',
-      actor: 'cli/demo/playground/peer-main.ts',
+      'playground-peer': 'cli/demo/playground/peer-main.ts',
       'watchdog-main': 'cli/lock/watchdog-main.ts',
     },
     outdir: BUNDLE,

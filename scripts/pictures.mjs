@@ -10,10 +10,10 @@ const inPackage = (path) => fileURLToPath(new URL(`../${path}`, import.meta.url)
 const CITIES = ['Lyon', 'Nice', 'Lille', 'Rennes', 'Metz', 'Brest', 'Nantes', 'Dijon'];
 
 const browser = await launchChromium();
-const steward = spawn(process.execPath, [inPackage('cli.js'), 'demo', '8', '--port', '0', '--json'], {
+const demo = spawn(process.execPath, [inPackage('cli.js'), 'demo', '8', '--port', '0', '--json'], {
   stdio: ['ignore', 'pipe', 'inherit'],
 });
-const { peers } = JSON.parse((await once(createInterface({ input: steward.stdout }), 'line'))[0]);
+const { peers } = JSON.parse((await once(createInterface({ input: demo.stdout }), 'line'))[0]);
 const clients = await Promise.all(peers.map(({ url }) => openConnection(url, 20_000)));
 const page = await browser.newPage({ viewport: { width: 1280, height: 892 }, reducedMotion: 'reduce' });
 
@@ -83,6 +83,6 @@ try {
   await take('simulate', { fullPage: true });
 } finally {
   for (const client of clients) client.close();
-  steward.kill();
+  demo.kill();
   await browser.close();
 }

@@ -1,88 +1,93 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
 import { RumeurError } from '../../src/model/base/errors.js';
-import { pc } from '../format/colors.js';
-import { type CommandModule, textOption, wholeNumber } from '../command.js';
-import { handleInterrupts } from '../signals.js';
-import { print } from '../output.js';
-import { MOST_PEERS, type Plan, planOf } from '../demo/playground/topology.js';
-import { DemoSteward } from '../demo/playground/controller.js';
-import type { Ward } from '../demo/playground/managed-peer.js';
+import { type CommandContext, type CommandModule, misuse, textOption, wholeNumber } from '../command.js';
+import { DemoCluster } from '../demo/cluster.js';
+import { MAX_DEMO_PEERS } from '../demo/playground/topology.js';
 import { freePorts } from '../free-ports.js';
-import { SELF } from '../program-name.js';
+
+/** The arguments and options that each scenario accepts. */
+const ACCEPTED = new Map([
+  ['playground', ['scenario', 'n', 'port', 'data', 'json']],
+  ['recovery', ['scenario', 'port', 'records', 'within']],
+  ['leader', ['scenario', 'port']],
+]);
 
 export const command: CommandModule = {
   usage: {
-    arguments: [['[n]', `how many peers, up to ${MOST_PEERS} (default: 3)`]],
+    arguments: [['[n]', `playground: how many peers, up to ${MAX_DEMO_PEERS} (default: 3)`]],
     options: [
-      ['--port <first>', 'that of peer1, the others follow; 0 lets the system choose (default: 3001)'],
+      ['--scenario <name>', 'playground, recovery or leader (default: playground)'],
       [
-        '--data <folder>',
-        'keeps the data there, for the next demo of as many peers (default: they end with it)',
+        '--port <first>',
+        'port of the first peer; 0 picks free ports (default: 3001, recovery 0, leader 4001)',
+      ],
+      ['--data <folder>', 'playground: keep the data there, for the next demo with as many peers'],
+      ['--records <n>', 'recovery: import at most this many cities (default: all)'],
+      ['--within <seconds>', 'recovery: how long the peers may take to converge (default: 120)'],
+      [
+        '--config <config>',
+        'run the peer of this config in place of a scenario; may be repeated',
+        'repeated',
       ],
     ],
-    details: `Runs peer1, peer2 and so on, each in a process of its own and with a bucket of each policy, and prints the
-address of the console. There, or with the command fault, links are cut, slowed and healed, and peers stopped and started.
-Up to five peers are all linked to each other, more to three or four each. Peers of other clusters are refused. Ctrl-C ends all.`,
-    examples: ['demo', 'demo 8', 'demo --port 0 --json'],
+    details: `Runs each peer in its own process. Ctrl-C stops them all.
+The playground has a bucket of each policy, and prints the address of the console. Use the console or the
+fault command to cut, slow and heal links, and to stop and start peers. Up to five peers form a full mesh;
+in a larger playground each peer has three or four links. It rejects peers of other clusters.
+The recovery scenario runs unattended: it imports real data, kills one peer, adds another, restarts the
+killed one, and checks that all four converge.
+The leader scenario runs three nodes with a leader bucket, which you stop and start from the keyboard.`,
+    examples: [
+      'demo',
+      'demo 8',
+      'demo --port 0 --json',
+      'demo --scenario leader',
+      'demo --config config1 --config config2',
+    ],
   },
 
   async run(context) {
-    const count = wholeNumber('demo', 'n', context.arguments[0] ?? '3', 1, MOST_PEERS);
-    const first = wholeNumber('demo', '--port', context.options['port'] ?? '3001', 0, 65_536 - count);
-    const kept = textOption(context, 'data');
-    const folder = resolve(kept ?? mkdtempSync(join(tmpdir(), 'rumeur-playground-')));
     try {
-      const plan = planOf(await freePorts(count, first), folder);
-      await keep(plan, (wards) =>
-        context.session.json ? addressesOf(wards, folder) : welcomeOf(wards, kept),
-      );
-      return undefined;
+      return await runDemo(context);
     } catch (error) {
       if (!(error instanceof RumeurError) || error.code !== 'IN_USE') throw error;
       const hint =
         'is a demo or a peer running already? End it, or give this one its own --port (0: any) and --data';
       throw new RumeurError('IN_USE', error.message, { hint, cause: error });
-    } finally {
-      if (kept === undefined) rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
     }
   },
 };
 
-/** Until Ctrl-C, which may come before all are ready. */
-async function keep(plan: Plan, greeting: (wards: readonly Ward[]) => string): Promise<void> {
-  let end: (why: 'interrupted' | 'deserted') => void;
-  const ended = new Promise<'interrupted' | 'deserted'>((resolve) => (end = resolve));
-  const faultInjector = new DemoSteward(plan, () => end('deserted'));
-  handleInterrupts({ onStop: () => end('interrupted'), onForce: () => void faultInjector.close('killed') });
-  try {
-    if ((await Promise.race([ended, faultInjector.open()])) === undefined)
-      await print(greeting(faultInjector.wards));
-    if ((await ended) === 'deserted')
-      throw new RumeurError('PEER_UNREACHABLE', 'no peer of the demo is left', { hint: 'start it again' });
-  } finally {
-    await faultInjector.close('stopped');
-  }
-}
+async function runDemo(context: CommandContext): Promise<number> {
+  const given: Record<string, unknown> = { ...context.options, n: context.arguments[0] };
+  const configs = given['config'] as string[] | undefined;
+  const scenario = textOption(context, 'scenario') ?? 'playground';
+  const accepted = configs ? ['config'] : ACCEPTED.get(scenario);
+  if (!accepted) throw misuse('demo', `--scenario must be one of ${[...ACCEPTED.keys()].join(', ')}`);
+  const extra = Object.keys(given).find((name) => given[name] !== undefined && !accepted.includes(name));
+  const label = (name: string): string => (name === 'n' ? name : `--${name}`);
+  if (extra !== undefined)
+    throw misuse(
+      'demo',
+      `${label(extra)} cannot be used with ${configs ? '--config' : `--scenario ${scenario}`}`,
+    );
 
-function addressesOf(wards: readonly Ward[], data: string): string {
-  const peers = wards.map(({ name, url, pid }) => ({ name, url, pid }));
-  return `${JSON.stringify({ ready: true, url: peers[0]?.url, peers, data })}\n`;
-}
+  const parse = (name: string, byDefault: number, min: number, max: number): number =>
+    wholeNumber('demo', label(name), given[name] ?? String(byDefault), min, max);
+  const findPorts = (count: number, first: number): Promise<number[]> =>
+    freePorts(count, parse('port', first, 0, 65_536 - count));
+  const dataFolder = textOption(context, 'data');
+  const cluster = new DemoCluster(dataFolder);
 
-function welcomeOf(wards: readonly Ward[], kept: string | undefined): string {
-  const ports = wards.map(({ url }) => new URL(url).port);
-  return `${wards.length === 1 ? 'One peer is' : `${wards.length} peers are`} running. Open
-
-  ${pc.bold(wards[0]?.url)}
-
-or type in another terminal:
-
-  ${SELF} --url ${ports[0]} set Ville Lyon
-  ${SELF} --url ${ports.at(-1)} get Ville
-  ${SELF} help fault
-
-Ctrl-C ends the demo${kept === undefined ? ', and removes its data' : `; its data stay in ${kept}`}.
-`;
+  if (configs) return (await import('../demo/run-configs.js')).runConfigs(cluster, configs);
+  if (scenario === 'leader')
+    return (await import('../demo/leader-scenario.js')).runLeaderScenario(cluster, await findPorts(3, 4001));
+  if (scenario === 'recovery')
+    return (await import('../demo/recovery/scenario.js')).runRecoveryScenario(cluster, {
+      maxRecords: parse('records', 1e9, 1, 1e9),
+      syncTimeoutMs: 1000 * parse('within', 120, 1, 86_400),
+      ports: await findPorts(4, 0),
+    });
+  const ports = await findPorts(parse('n', 3, 1, MAX_DEMO_PEERS), 3001);
+  const { runPlayground } = await import('../demo/playground/scenario.js');
+  return runPlayground(cluster, { ports, json: context.session.json, dataFolder });
 }

@@ -5,7 +5,7 @@ import type { Connection } from '../../src/client/connection.js';
 import { type CommandModule, misuse, required, rest, textOption } from '../command.js';
 import { millisOf } from '../format/units.js';
 import { print } from '../output.js';
-import { SEATS } from '../demo/playground/topology.js';
+import { LEADER_BUCKET } from '../demo/playground/topology.js';
 
 const OF_LINKS = ['cut', 'slow', 'heal'];
 const OF_PEERS = ['stop', 'kill', 'start'];
@@ -14,7 +14,7 @@ export const command: CommandModule = {
   usage: {
     arguments: [
       ['<action>', 'cut, slow or heal links; stop, kill or start a peer'],
-      ['[peer]', `its name, or leader for who leads ${SEATS} now`],
+      ['[peer]', `its name, or leader for who leads ${LEADER_BUCKET} now`],
       ['[other]', 'the other end of a link'],
     ],
     options: [['--by <time>', 'with slow: what each message takes longer, up to 2s (default: 100ms)']],
@@ -60,9 +60,11 @@ function delayOf(verb: string, by: string | undefined): { delayMs?: number } {
 async function nameOf(client: Connection, word: string): Promise<string> {
   if (word !== 'leader') return word;
   const { peers, demo } = (await client.call('clusterStatus', {})).value as ClusterStatus;
-  const leader = peers.find(({ status }) => status?.buckets[SEATS]?.leadership?.role === 'leader');
+  const leader = peers.find(({ status }) => status?.buckets[LEADER_BUCKET]?.leadership?.role === 'leader');
   if (leader || !demo) return leader?.name ?? word;
-  throw new RumeurError('NOT_FOUND', `nobody leads ${SEATS} now`, { hint: 'name a peer, or try again' });
+  throw new RumeurError('NOT_FOUND', `nobody leads ${LEADER_BUCKET} now`, {
+    hint: 'name a peer, or try again',
+  });
 }
 
 async function linksOf(

@@ -1,99 +1,94 @@
-import type { ChildProcess } from 'node:child_process';
-import { rmSync } from 'node:fs';
-import { mkdtemp, writeFile } from 'node:fs/promises';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { freePorts } from '../free-ports.js';
-import { PeerProcess } from './recovery/peer.js';
+import { note } from '../output.js';
+import { FORCED, handleInterrupts } from '../signals.js';
+import { PeerProcess, type ProcessOptions } from './peer-process.js';
 
-const DEATH_IS_KNOWN_WITHIN_MS = 500;
+const POLL_MS = 50;
 
-/** Who takes part: its name, and the names of those that its config names. */
-export interface Role {
-  readonly name: string;
-  readonly knows: readonly string[];
-}
+/**
+ * Owns the peer processes and the data folder of one demo. A scenario adds peers and starts them inside
+ * `run`. When the demo ends for any reason, the cluster stops them and removes a temporary folder.
+ */
+export class DemoCluster {
+  readonly #peers: PeerProcess[] = [];
+  readonly #abort = new AbortController();
+  readonly #dataFolder: string | undefined;
+  #temporaryFolder: string | undefined;
+  #exitCode = 0;
 
-/** A temporary folder with configs and data, the peers' processes, and the duty to leave nothing of it behind. */
-export class Stage {
-  readonly #folder: string;
-  readonly #children = new Set<ChildProcess>();
-  readonly #peers = new Map<string, PeerProcess>();
-  readonly #died: (error: Error) => void;
-  #cleared = false;
-  /** Rejects when a peer ends that nobody told to; never resolves. */
-  readonly accident: Promise<never>;
-
-  private constructor(folder: string) {
-    this.#folder = folder;
-    let died: (error: Error) => void = () => undefined;
-    this.accident = new Promise<never>((_resolve, reject) => (died = reject));
-    // Only raced with what is going on: when nothing is, there is nothing to tell.
-    this.accident.catch(() => undefined);
-    this.#died = died;
+  /** @param dataFolder keeps the data after the demo; without it, the data goes to a temporary folder */
+  constructor(dataFolder: string | undefined) {
+    this.#dataFolder = dataFolder;
   }
 
-  /** Makes the folder and in it a config for each role, with ports that are free now. */
-  static async set(roles: readonly Role[]): Promise<Stage> {
-    const stage = new Stage(await mkdtemp(join(tmpdir(), 'rumeur-demo-')));
-    const free = await freePorts(roles.length);
-    const ports = new Map(roles.map(({ name }, i) => [name, free[i]]));
-    for (const { name, knows } of roles) {
-      const peers = knows.map((other) => ports.get(other));
-      const config = {
-        name,
-        port: ports.get(name),
-        peers,
-        dataDir: join('data', name),
-        log: { level: 'warn' },
-      };
-      await writeFile(stage.#configPath(name), `${JSON.stringify(config, null, 2)}\n`);
-    }
-    return stage;
-  }
-
-  #configPath(name: string): string {
-    return join(this.#folder, `${name}.json`);
-  }
-
-  /** Starts a peer, or starts it again. */
-  async start(name: string): Promise<PeerProcess> {
-    const peer = await PeerProcess.start(
-      name,
-      this.#configPath(name),
-      (child) => {
-        if (this.#cleared) child.kill('SIGKILL');
-        this.#children.add(child);
-        child.once('exit', () => this.#children.delete(child));
-      },
-      this.#died,
+  get folder(): string {
+    return resolve(
+      this.#dataFolder ?? (this.#temporaryFolder ??= mkdtempSync(join(tmpdir(), 'rumeur-demo-'))),
     );
-    this.#peers.set(name, peer);
+  }
+
+  /** Aborts when the demo begins to end. */
+  get signal(): AbortSignal {
+    return this.#abort.signal;
+  }
+
+  /** Registers a peer without starting it. */
+  add(name: string, options: ProcessOptions): PeerProcess {
+    const peer = new PeerProcess(name, { ...options, signal: this.signal });
+    this.#peers.push(peer);
     return peer;
   }
 
-  /** The processes that run or ran last, in the order of their first start. */
-  get peers(): PeerProcess[] {
-    return [...this.#peers.values()];
+  /** Resolves with whether the condition held within the timeout. Rejects if the demo ends first. */
+  async waitUntil(condition: () => boolean | Promise<boolean>, timeoutMs = Infinity): Promise<boolean> {
+    const deadline = performance.now() + timeoutMs;
+    while (!(await condition())) {
+      if (performance.now() > deadline) return false;
+      await wait(POLL_MS, undefined, { signal: this.signal });
+    }
+    return true;
   }
 
-  /** A failed call may be the first sign of a death, which is then the better explanation. */
-  async causeOf(error: unknown): Promise<unknown> {
-    return Promise.race([this.accident, wait(DEATH_IS_KNOWN_WITHIN_MS, error)]).catch(
-      (death: unknown) => death,
-    );
+  /** Ends the demo and prints the message on stderr. Only the first call counts. */
+  end(exitCode: number, message?: string): void {
+    if (this.signal.aborted) return;
+    this.#exitCode = exitCode;
+    this.#abort.abort();
+    if (message !== undefined) note(message);
   }
 
-  /** Ends all peers in order. @throws Error when one does not end as it should */
-  async close(): Promise<void> {
-    await Promise.all(this.peers.filter(({ alive }) => alive).map((peer) => peer.stop()));
+  /**
+   * Runs a scenario until `end` is called or the scenario rejects, and then stops all peers.
+   * @param onInterrupt handles the first Ctrl-C, which may arrive while the peers still start
+   * @returns the exit code
+   */
+  async run(scenario: () => Promise<unknown>, onInterrupt = () => this.end(0)): Promise<number> {
+    const ended = once(this.signal, 'abort');
+    const onForce = (): void => {
+      this.#kill('SIGKILL');
+      process.exit(FORCED);
+    };
+    handleInterrupts({ onStop: onInterrupt, onForce });
+    // The process can also exit without returning from here, for example when its stdout is closed.
+    process.once('exit', () => {
+      this.#kill(this.#temporaryFolder === undefined ? 'SIGTERM' : 'SIGKILL');
+      if (this.#temporaryFolder)
+        rmSync(this.#temporaryFolder, { recursive: true, force: true, maxRetries: 5 });
+    });
+    try {
+      await Promise.race([ended, scenario().then(() => ended)]);
+      return this.#exitCode;
+    } finally {
+      this.#abort.abort();
+      await Promise.all(this.#peers.map((peer) => peer.stop()));
+    }
   }
 
-  /** Ends what still runs and removes the folder: at once, so that it may be called when this process ends. */
-  clear(): void {
-    this.#cleared = true;
-    for (const child of this.#children) child.kill('SIGKILL');
-    rmSync(this.#folder, { recursive: true, force: true, maxRetries: 5 });
+  #kill(signal: NodeJS.Signals): void {
+    for (const { child } of this.#peers) child?.kill(signal);
   }
 }

@@ -5,53 +5,95 @@ import { pc } from '../format/colors.js';
 import { PACKAGE_ROOT } from '../target-peer.js';
 
 /** A peer closes within two seconds, unless it hangs. */
-const STOP_WITHIN_MS = 5000;
+const STOP_TIMEOUT_MS = 5000;
 
-export interface ChildOptions {
-  readonly env?: NodeJS.ProcessEnv;
-  /** Whether there is a channel for messages to it. */
-  readonly ipc?: boolean;
-  /** Each line of its standard output. */
-  readonly onResult?: (line: string) => void;
-  /** Each line of its log, and why it cannot be started. */
-  readonly onLog: (line: string) => void;
-}
-
-export interface Ending {
-  /** `null` after a signal. */
+export interface ProcessExit {
+  /** `null` if a signal killed the process. */
   readonly code: number | null;
-  /** To follow its name in a sentence. */
-  readonly how: string;
+  /** Follows the peer's name in a sentence, such as `was killed by SIGKILL`. */
+  readonly description: string;
 }
 
-/** A peer in a process of its own. */
-export class PeerChild {
-  readonly process: ChildProcess;
-  /** When all that it has said was heard. */
-  readonly ended: Promise<Ending>;
+export interface ProcessOptions {
+  /** A file of this package. Default: `cli.js`. */
+  readonly program?: string;
+  readonly args: readonly string[];
+  readonly env?: NodeJS.ProcessEnv;
+  /** Whether to open an IPC channel to the process. */
+  readonly ipc?: boolean;
+  /** Receives each line of stdout. */
+  readonly onOutput?: (line: string) => void;
+  /** Receives each line of stderr, and spawn errors. */
+  readonly onLog: (line: string) => void;
+  /** Runs after the last line of output. `isExpected` is true if `stop` or `signal` came first. */
+  readonly onExit: (exit: ProcessExit, isExpected: boolean) => void;
+  /** After this signal has aborted, `start` throws. */
+  readonly signal?: AbortSignal;
+}
 
-  /** @param program a file of this package */
-  constructor(program: string, args: readonly string[], { env, ipc, onResult, onLog }: ChildOptions) {
-    const child = spawn(process.execPath, [join(PACKAGE_ROOT, program), ...args], {
-      env,
-      stdio: ['ignore', onResult ? 'pipe' : 'ignore', 'pipe', ipc ? 'ipc' : 'ignore'],
-    });
-    if (child.stdout && onResult) createInterface({ input: child.stdout }).on('line', onResult);
-    if (child.stderr) createInterface({ input: child.stderr }).on('line', onLog);
-    child.on('error', ({ message }) => onLog(message));
-    this.process = child;
-    this.ended = new Promise((resolve) =>
-      child.once('close', (code, signal) =>
-        resolve({ code, how: signal === null ? `ended with exit code ${code}` : `was killed by ${signal}` }),
-      ),
-    );
+/** Runs a peer in a child process. The peer can be stopped and started again. */
+export class PeerProcess {
+  readonly name: string;
+  readonly #options: ProcessOptions;
+  #child: ChildProcess | undefined;
+  #exited: Promise<ProcessExit> | undefined;
+  #isRunning = false;
+
+  constructor(name: string, options: ProcessOptions) {
+    this.name = name;
+    this.#options = options;
   }
 
-  /** One that does not obey is killed; one that is closing takes no harm from being told again. */
-  stop(signal: NodeJS.Signals): Promise<Ending> {
-    const overdue = setTimeout(() => this.process.kill('SIGKILL'), STOP_WITHIN_MS);
-    this.process.kill(signal);
-    return this.ended.finally(() => clearTimeout(overdue));
+  /** The most recent process. */
+  get child(): ChildProcess | undefined {
+    return this.#child;
+  }
+
+  /** True from `start` until `stop` or the exit of the process. */
+  get isRunning(): boolean {
+    return this.#isRunning;
+  }
+
+  /** Resolves with the ready line of `rumeur start`, or with `undefined` if the process exits without one. */
+  start(): Promise<{ url: string; id: string } | undefined> {
+    const { program = 'cli.js', args, env, ipc, onOutput, onLog, onExit, signal } = this.#options;
+    signal?.throwIfAborted();
+    const child = spawn(process.execPath, [join(PACKAGE_ROOT, program), ...args], {
+      env,
+      stdio: ['ignore', 'pipe', 'pipe', ipc ? 'ipc' : 'ignore'],
+    });
+    if (child.stderr) createInterface({ input: child.stderr }).on('line', onLog);
+    child.on('error', ({ message }) => onLog(message));
+    this.#child = child;
+    this.#isRunning = true;
+    this.#exited = new Promise((resolve) =>
+      child.once('close', (code, killedBy) => {
+        const description = killedBy === null ? `ended with exit code ${code}` : `was killed by ${killedBy}`;
+        const isExpected = !this.#isRunning || signal?.aborted === true;
+        this.#isRunning = false;
+        onExit({ code, description }, isExpected);
+        resolve({ code, description });
+      }),
+    );
+    return new Promise((resolve) => {
+      child.once('close', () => resolve(undefined));
+      if (!child.stdout) return;
+      createInterface({ input: child.stdout }).on('line', (line) => {
+        onOutput?.(line);
+        const [, url, id] = /^ready \S+ (\S+) (\S+)$/.exec(line) ?? [];
+        if (url !== undefined && id !== undefined) resolve({ url, id });
+      });
+    });
+  }
+
+  /** Sends a signal, and SIGKILL after five seconds. Resolves with `undefined` if the peer never ran. */
+  async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<ProcessExit | undefined> {
+    const timer = setTimeout(() => this.#child?.kill('SIGKILL'), STOP_TIMEOUT_MS);
+    this.#isRunning = false;
+    this.#child?.kill(signal);
+    const exit = await this.#exited;
+    clearTimeout(timer);
+    return exit;
   }
 }
 
@@ -61,8 +103,8 @@ const LEVELS: Readonly<Record<number, string>> = {
   60: pc.red('FATAL '),
 };
 
-/** A line of the log without what does not matter here; anything else as it is. */
-export function logLine(line: string): string {
+/** Reduces a JSON log line to its level and message. Returns any other line unchanged. */
+export function formatLogLine(line: string): string {
   let entry: unknown;
   try {
     entry = JSON.parse(line);

@@ -1,140 +1,70 @@
-import { setTimeout as wait } from 'node:timers/promises';
-import { pc } from '../format/colors.js';
-import { toRumeurError } from '../../src/model/base/errors.js';
 import type { PeerInfo } from '../../src/contract/types/status.js';
+import { toRumeurError } from '../../src/model/base/errors.js';
 import { openConnection } from '../client.js';
-import { EXIT } from '../exit-codes.js';
-import { FORCED, handleInterrupts } from '../signals.js';
-import { errorText } from '../output.js';
-import { type Ending, logLine, PeerChild } from './peer-process.js';
+import { pc } from '../format/colors.js';
+import { errorText, note } from '../output.js';
+import { SELF } from '../program-name.js';
 import { findConfig } from '../target-peer.js';
+import type { DemoCluster } from './cluster.js';
+import { formatLogLine } from './peer-process.js';
 
-interface Member {
-  /** The config as the user named it, without `.json`. */
-  readonly label: string;
-  readonly child: PeerChild;
-  /** From its ready line. */
-  place?: { readonly url: string; readonly id: string };
-}
-
-const COLOURS = [pc.cyan, pc.magenta, pc.yellow, pc.green, pc.blue, pc.red];
-const POLL_MS = 200;
-const UNEXPECTED = 1;
+const COLORS = [pc.cyan, pc.magenta, pc.yellow, pc.green, pc.blue, pc.red];
 
 /**
- * Runs peers as processes of their own in one terminal, each line with the name of its peer, until Ctrl-C.
- * @param configs as for the command line; when one ends by itself, all end
+ * Runs the peers of config files in one terminal, and prefixes each line with the name of its config.
+ * If one peer exits, the others are stopped.
  * @returns the exit code
- * @throws RumeurError `CONFIG_INVALID` for a config that does not exist
+ * @throws RumeurError `CONFIG_INVALID` if a config does not exist
  */
-export async function runLocalCluster(configs: readonly string[]): Promise<number> {
-  const paths = configs.map((name) => findConfig(name));
-  const labels = configs.map((name) => name.replace(/^.*[/\\]/, '').replace(/\.json$/i, ''));
-  const width = Math.max(...labels.map((label) => label.length));
-  return new Promise((resolve) => {
-    const cluster = new LocalCluster(width, resolve);
-    handleInterrupts({ onStop: () => cluster.stop(EXIT.done), onForce: () => cluster.kill() });
-    // Whoever read our output is gone.
-    process.stdout.on('error', () => cluster.stop(EXIT.done));
-    for (const [index, path] of paths.entries()) cluster.start(path, labels[index] ?? path);
+export function runConfigs(cluster: DemoCluster, configs: readonly string[]): Promise<number> {
+  const names = configs.map((config) => config.replace(/^.*[/\\]|\.json$/gi, ''));
+  const width = Math.max(...names.map((name) => name.length));
+  const peers = configs.map((config, i) => {
+    const name = names[i] ?? config;
+    const prefix = (COLORS[i % COLORS.length] ?? pc.cyan)(`${name.padEnd(width)} |`);
+    return cluster.add(name, {
+      args: [findConfig(config), 'start'],
+      onOutput: (line) => console.log(`${prefix} ${line}`),
+      onLog: (line) => console.log(`${prefix} ${formatLogLine(line)}`),
+      onExit: ({ code, description }) =>
+        cluster.end(code === 0 ? 0 : 1, `${name} ${description}; stopping the others`),
+    });
+  });
+  return cluster.run(async () => {
+    const ready = (await Promise.all(peers.map((peer) => peer.start()))).filter((peer) => peer !== undefined);
+    try {
+      for (const { url, id } of ready) {
+        const others = ready.map((other) => other.id).filter((other) => other !== id);
+        await waitForLinks(cluster, url, others);
+      }
+      if (!cluster.signal.aborted) console.log(formatInstructions(names));
+    } catch (error) {
+      if (!cluster.signal.aborted) note(errorText(toRumeurError(error)));
+    }
   });
 }
 
-class LocalCluster {
-  readonly #width: number;
-  readonly #resolve: (exitCode: number) => void;
-  readonly #members: Member[] = [];
-  #starting = true;
-  #stopping = false;
-
-  constructor(width: number, resolve: (exitCode: number) => void) {
-    this.#width = width;
-    this.#resolve = resolve;
-  }
-
-  start(config: string, label: string): void {
-    const colour = COLOURS[this.#members.length % COLOURS.length] ?? pc.cyan;
-    const prefix = colour(`${label.padEnd(this.#width)} |`);
-    const child = new PeerChild('cli.js', [config, 'start'], {
-      onResult: (line) => {
-        console.log(`${prefix} ${line}`);
-        this.#onResult(member, line);
-      },
-      onLog: (line) => console.log(`${prefix} ${logLine(line)}`),
+async function waitForLinks(cluster: DemoCluster, url: string, ids: readonly string[]): Promise<void> {
+  const client = await openConnection(url, 10_000);
+  try {
+    await cluster.waitUntil(async () => {
+      const known = (await client.call('getPeers', {})).value as readonly PeerInfo[];
+      return ids.every((id) => known.some((peer) => peer.id === id && peer.state === 'connected'));
     });
-    const member: Member = { label, child };
-    this.#members.push(member);
-    void child.ended.then((ending) => this.#onEnd(label, ending));
-  }
-
-  /** Ends all, and then the run; may be called again. */
-  stop(exitCode: number): void {
-    if (this.#stopping) return;
-    this.#stopping = true;
-    void Promise.all(this.#members.map(({ child }) => child.stop('SIGTERM'))).then(() =>
-      this.#resolve(exitCode),
-    );
-  }
-
-  kill(): void {
-    for (const { child } of this.#members) child.process.kill('SIGKILL');
-    process.exit(FORCED);
-  }
-
-  #onEnd(label: string, { code, how }: Ending): void {
-    if (this.#stopping) return;
-    console.error(`${label} ${how}; stopping the others`);
-    this.stop(code === 0 ? EXIT.done : UNEXPECTED);
-  }
-
-  #onResult(member: Member, line: string): void {
-    const [, url, id] = /^ready \S+ (\S+) (\S+)$/.exec(line) ?? [];
-    if (url === undefined || id === undefined) return;
-    member.place = { url, id };
-    if (!this.#starting || this.#members.some(({ place }) => place === undefined)) return;
-    this.#starting = false;
-    this.#untilConnected().then(
-      () => this.#sayWhatNext(),
-      (thrown: unknown) => {
-        // Of a peer that ends we hear anyway.
-        if (!this.#stopping) console.error(errorText(toRumeurError(thrown)));
-      },
-    );
-  }
-
-  async #untilConnected(): Promise<void> {
-    const places = this.#members.flatMap(({ place }) => place ?? []);
-    const ids = places.map(({ id }) => id);
-    await Promise.all(
-      places.map(async ({ url, id }) => {
-        const client = await openConnection(url, 10_000);
-        try {
-          while (!this.#stopping && !knowsAll(await client.call('getPeers', {}), ids, id))
-            await wait(POLL_MS);
-        } finally {
-          client.close();
-        }
-      }),
-    );
-  }
-
-  #sayWhatNext(): void {
-    if (this.#stopping) return;
-    const [first, ...others] = this.#members.map(({ label }) => label);
-    const last = others.at(-1) ?? first ?? '';
-    const state = others.length === 0 ? `${last} is running` : `all ${others.length + 1} peers are connected`;
-    console.log(`
-${pc.bold(`${state}.`)} In another terminal, type for example:
-  node cli.js ${first ?? ''} set Ville Lyon
-  node cli.js ${last} get Ville
-  node cli.js ${last} getPeers
-  node cli.js --help
-Ctrl-C ends ${others.length === 0 ? 'it' : 'them all'}.
-`);
+  } finally {
+    client.close();
   }
 }
 
-function knowsAll({ value }: { readonly value: unknown }, ids: readonly string[], self: string): boolean {
-  const connected = (value as readonly PeerInfo[]).filter(({ state }) => state === 'connected');
-  return ids.every((id) => id === self || connected.some((peer) => peer.id === id));
+function formatInstructions(names: readonly string[]): string {
+  const isAlone = names.length === 1;
+  const state = isAlone ? `${names[0]} is running` : `all ${names.length} peers are connected`;
+  return `
+${pc.bold(`${state}.`)} In another terminal, type for example:
+  ${SELF} ${names[0]} set Ville Lyon
+  ${SELF} ${names.at(-1)} get Ville
+  ${SELF} ${names.at(-1)} getPeers
+  ${SELF} --help
+Ctrl-C ends ${isAlone ? 'it' : 'them all'}.
+`;
 }

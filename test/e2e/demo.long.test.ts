@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { eventually } from '../tools/eventually.js';
 import { longTest } from '../tools/long.js';
 
-const DEMO = fileURLToPath(new URL('../../scripts/demo.mjs', import.meta.url));
+const DEMO = fileURLToPath(new URL('../../scripts/start.mjs', import.meta.url));
 
 class Demo {
   readonly #child: ChildProcess;
@@ -17,7 +17,7 @@ class Demo {
   stderr = '';
 
   constructor(tmp: string, argv: readonly string[]) {
-    const child = spawn(process.execPath, [DEMO, ...argv], {
+    const child = spawn(process.execPath, [DEMO, '--scenario', 'recovery', ...argv], {
       env: { ...process.env, TMPDIR: tmp },
       stdio: ['ignore', 'pipe', 'pipe'],
     });
@@ -87,7 +87,7 @@ describe('npm run demo', () => {
       await eventually('three peers run', () => demo.pids.length === 3);
       process.kill(demo.pids[1] ?? 0, 'SIGKILL');
       expect(await demo.code()).toBe(1);
-      expect(demo.stderr).toContain('demo: peer2 died unexpectedly (SIGKILL)');
+      expect(demo.stderr).toContain('demo: peer2 was killed by SIGKILL');
       await eventually('no peer is left', () => !demo.pids.some(isAlive));
       expect(await readdir(tmp)).toEqual([]);
     },

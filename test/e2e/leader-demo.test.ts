@@ -4,21 +4,26 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { eventually } from '../tools/eventually.js';
 import { ROOT } from '../tools/markdown.js';
-import { freePorts } from '../tools/ports.js';
 
 test('the demo tells who leads, lets a node go and come back, and ends all at Ctrl-C', async () => {
-  const ports = (await freePorts(3)).map(String);
   // Other tests may take the cores for longer than a leader may be silent by default.
   const env = { ...process.env, ELECTION_TIMEOUT_MS: '2000' };
-  const demo = spawn(process.execPath, [join(ROOT, 'dist/cli/leader-demo/main.js'), ...ports], { env });
+  const demo = spawn(
+    process.execPath,
+    [join(ROOT, 'cli.js'), 'demo', '--scenario', 'leader', '--port', '0'],
+    { env },
+  );
   const ended = once(demo, 'exit');
   let said = '';
   demo.stdout.setEncoding('utf8').on('data', (text: string) => (said += text));
   const says = (words: RegExp): Promise<boolean> => eventually(String(words), () => words.test(said));
   const seat = (port?: string, init?: RequestInit): Promise<Response> =>
     fetch(`http://127.0.0.1:${port}/key/seat`, init);
+  let ports: (string | undefined)[] = [];
   try {
     await says(/node1 \| this peer leads[^]*curl/);
+    await eventually('all three nodes run', () => said.match(/runs on port/g)?.length === 3);
+    ports = [1, 2, 3].map((n) => new RegExp(`node${n} \\| runs on port (\\d+)`).exec(said)?.[1]);
     const put = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: '"Ada"' };
     expect((await seat(ports[0], put)).status).toBe(200);
     expect((await seat(ports[1], put)).status).toBe(503);

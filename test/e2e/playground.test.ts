@@ -157,6 +157,16 @@ describe('rumeur demo', () => {
     SLOW_MS,
   );
 
+  test.each([
+    ['--scenario other', '--scenario must be one of playground, recovery, leader'],
+    ['--records 5', '--records cannot be used with --scenario playground'],
+    ['4 --scenario leader', 'n cannot be used with --scenario leader'],
+    ['--config config1 --port 0', '--port cannot be used with --config'],
+  ])('rejects %s', async (words, message) => {
+    const stderr = expect.stringContaining(message);
+    expect(await cli(['demo', ...words.split(' ')])).toMatchObject({ code: 2, stderr });
+  });
+
   test.each(['0', '13', 'three', '3 --port 65534'])('refuses %s', async (words) => {
     const stderr = expect.stringContaining('is not a whole number from');
     expect(await cli(['demo', ...words.split(' ')])).toMatchObject({ code: 2, stderr });

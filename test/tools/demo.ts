@@ -1,4 +1,4 @@
-import { type Ending, PeerChild } from '../../cli/demo/peer-process.js';
+import { PeerProcess, type ProcessExit } from '../../cli/demo/peer-process.js';
 
 export interface Demo {
   /** Of peer1, peer2 and so on. */
@@ -6,9 +6,9 @@ export interface Demo {
   /** Of the first process of each. */
   readonly pids: number[];
   readonly data: string;
-  /** Ends the steward, and so all. */
+  /** Stops the demo command, which stops its peers. */
   stop(signal?: NodeJS.Signals): Promise<void>;
-  readonly ended: Promise<Ending>;
+  readonly ended: Promise<ProcessExit>;
 }
 
 interface Ready {
@@ -20,21 +20,26 @@ interface Ready {
 export async function startDemo(n: number, ...options: readonly string[]): Promise<Demo> {
   return new Promise((resolve, reject) => {
     const log: string[] = [];
-    const faultInjector = new PeerChild('cli.js', ['demo', String(n), '--port', '0', '--json', ...options], {
+    let onExit: (exit: ProcessExit) => void = () => undefined;
+    const ended = new Promise<ProcessExit>((resolveExit) => (onExit = resolveExit));
+    const demo = new PeerProcess('demo', {
+      args: ['demo', String(n), '--port', '0', '--json', ...options],
       onLog: (line) => log.push(line),
-      onResult(line) {
+      onExit,
+      onOutput(line) {
         const { peers, data } = JSON.parse(line) as Ready;
         resolve({
           urls: peers.map(({ url }) => url),
           pids: peers.map(({ pid }) => pid),
           data,
-          ended: faultInjector.ended,
-          async stop(signal = 'SIGTERM') {
-            await faultInjector.stop(signal);
+          ended,
+          async stop(signal) {
+            await demo.stop(signal);
           },
         });
       },
     });
-    void faultInjector.ended.then(({ how }) => reject(new Error(`the demo ${how}: ${log.join('\n')}`)));
+    void demo.start();
+    void ended.then(({ description }) => reject(new Error(`the demo ${description}: ${log.join('\n')}`)));
   });
 }

@@ -3,33 +3,34 @@ import type { NodeSummary } from '../../../src/contract/types/diagnostics.js';
 import type { Fault, DemoTopology, DemoLink } from '../../../src/contract/types/demo-topology.js';
 import { RumeurError } from '../../../src/model/base/errors.js';
 import type { TracedWrite } from '../../../src/protocol/messages.js';
-import { START_WITHIN_MS, type StewardCalls } from './calls.js';
-import { joins, type Pair, type Plan, SEATS } from './topology.js';
-import { Ward } from './managed-peer.js';
-import type { Wires } from './faulty-transport.js';
+import type { DemoCluster } from '../cluster.js';
+import { type ControllerCalls, START_TIMEOUT_MS } from './ipc-channel.js';
+import { isSameLink, type LinkEnds, type PlaygroundPlan, LEADER_BUCKET } from './topology.js';
+import { ManagedPeer } from './managed-peer.js';
+import type { LinkDelays } from './faulty-transport.js';
 
-const POLL_MS = 50;
 /** A peer that was asked for its own end has so long to pass the answer on, milliseconds. */
-const LAST_WORDS_MS = 100;
-const WHOLE = { cut: false, delayMs: 0 };
+const REPLY_GRACE_MS = 100;
+const HEALTHY = { cut: false, delayMs: 0 };
 
-/** Keeps the peers of a demo, and does to them what any of them is asked for, one move at a time. */
-export class DemoSteward {
-  readonly wards: readonly Ward[];
+/** Runs the playground peers, and applies the faults that any of them receives, one at a time. */
+export class PlaygroundController {
+  readonly peers: readonly ManagedPeer[];
   #links: readonly DemoLink[];
   #faults: Promise<unknown> = Promise.resolve();
-  #isOver = false;
+  readonly #cluster: DemoCluster;
 
-  /** @param onDeserted no peer is left that could be asked to start another */
-  constructor({ roles, pairs }: Plan, onDeserted: () => void) {
-    this.#links = pairs.map((ends) => ({ ends, ...WHOLE }));
-    this.wards = roles.map((role) => {
-      const calls: StewardCalls = {
+  /** @param onAllExited no peer is left that could be asked to start another */
+  constructor(cluster: DemoCluster, { roles, pairs }: PlaygroundPlan, onAllExited: () => void) {
+    this.#cluster = cluster;
+    this.#links = pairs.map((ends) => ({ ends, ...HEALTHY }));
+    this.peers = roles.map((role) => {
+      const calls: ControllerCalls = {
         injectFault: (fault) => this.#injectFault(fault, role.name),
         gather: (traced) => this.#gather(traced),
       };
-      return new Ward(role, calls, () => {
-        if (this.wards.every(({ state }) => state === 'stopped' || state === 'killed')) onDeserted();
+      return new ManagedPeer(cluster, role, calls, () => {
+        if (this.peers.every(({ state }) => state === 'stopped' || state === 'killed')) onAllExited();
       });
     });
   }
@@ -41,20 +42,16 @@ export class DemoSteward {
   }
 
   async #open(): Promise<void> {
-    await Promise.all(this.wards.map((ward) => this.#start(ward)));
-    const lateAt = performance.now() + START_WITHIN_MS;
-    while (!this.#isOver && !(await this.#isReady())) {
-      if (performance.now() > lateAt)
-        throw new RumeurError('TIMEOUT', 'the peers have not linked up and elected a leader', {
-          hint: 'try fewer peers, or with --data an empty folder',
-        });
-      await wait(POLL_MS);
-    }
+    await Promise.all(this.peers.map((peer) => this.#start(peer)));
+    if (await this.#cluster.waitUntil(() => this.#isReady(), START_TIMEOUT_MS)) return;
+    throw new RumeurError('TIMEOUT', 'the peers have not linked up and elected a leader', {
+      hint: 'try fewer peers, or with --data an empty folder',
+    });
   }
 
   async #isReady(): Promise<boolean> {
     const all = (await this.#gather([])).reports.map((text) => (JSON.parse(text) as NodeSummary).status);
-    const views = all.map(({ buckets }) => buckets[SEATS]?.leadership);
+    const views = all.map(({ buckets }) => buckets[LEADER_BUCKET]?.leadership);
     const ends = all.flatMap(({ links }) => [...new Set(links.map(({ peer }) => peer))]);
     return (
       ends.length === 2 * this.#links.length &&
@@ -63,92 +60,87 @@ export class DemoSteward {
     );
   }
 
-  async close(how: 'stopped' | 'killed'): Promise<void> {
-    this.#isOver = true;
-    await Promise.all(this.wards.map((ward) => ward.end(how)));
+  get #topology(): DemoTopology {
+    return { peers: this.peers.map(({ name, url, state }) => ({ name, url, state })), links: this.#links };
   }
 
-  get #scene(): DemoTopology {
-    return { peers: this.wards.map(({ name, url, state }) => ({ name, url, state })), links: this.#links };
+  get #running(): ManagedPeer[] {
+    return this.peers.filter(({ state }) => state === 'running');
   }
 
-  get #running(): Ward[] {
-    return this.wards.filter(({ state }) => state === 'running');
-  }
-
-  async #gather(traced: readonly TracedWrite[]): ReturnType<StewardCalls['gather']> {
-    const demo = this.#scene;
-    const reports = await Promise.all(this.#running.map((ward) => ward.report(traced)));
+  async #gather(traced: readonly TracedWrite[]): ReturnType<ControllerCalls['gather']> {
+    const demo = this.#topology;
+    const reports = await Promise.all(this.#running.map((peer) => peer.report(traced)));
     return { demo, reports: reports.filter((report) => report !== undefined) };
   }
 
   #injectFault(fault: Fault, asked: string): Promise<DemoTopology> {
     return new Promise((resolve, reject) => {
-      const answer = (): void => resolve(this.#scene);
-      this.#faults = this.#faults.then(() => this.#make(fault, asked, answer)).then(answer, reject);
+      const answer = (): void => resolve(this.#topology);
+      this.#faults = this.#faults.then(() => this.#apply(fault, asked, answer)).then(answer, reject);
     });
   }
 
-  async #make(fault: Fault, asked: string, answerEarly: () => void): Promise<void> {
-    if (this.#isOver) throw new RumeurError('PEER_UNREACHABLE', 'the demo is ending');
-    if (fault.do === 'slow') return this.#rewire(fault.links, { delayMs: fault.delayMs });
-    if (!('peer' in fault)) return this.#rewire(fault.links, fault.do === 'cut' ? { cut: true } : WHOLE);
-    const ward = this.#wardOf(fault.peer);
-    const isSoAlready = (fault.do === 'start') === (ward.state === 'running');
-    if (isSoAlready) return;
-    if (fault.do === 'start') return this.#start(ward);
+  async #apply(fault: Fault, asked: string, answerEarly: () => void): Promise<void> {
+    if (this.#cluster.signal.aborted) throw new RumeurError('PEER_UNREACHABLE', 'the demo is ending');
+    if (fault.do === 'slow') return this.#setDelays(fault.links, { delayMs: fault.delayMs });
+    if (!('peer' in fault)) return this.#setDelays(fault.links, fault.do === 'cut' ? { cut: true } : HEALTHY);
+    const peer = this.#findPeer(fault.peer);
+    const isNoOp = (fault.do === 'start') === (peer.state === 'running');
+    if (isNoOp) return;
+    if (fault.do === 'start') return this.#start(peer);
     if (this.#running.length === 1)
       throw new RumeurError(
         'ARGUMENT_INVALID',
-        `${ward.name} is the last that runs: nobody could start it again`,
+        `${peer.name} is the last that runs: nobody could start it again`,
         {
           hint: 'start another one first, or end the demo with Ctrl-C',
         },
       );
     const state = fault.do === 'kill' ? 'killed' : 'stopped';
-    if (ward.name === asked) {
-      ward.state = state;
+    if (peer.name === asked) {
+      peer.state = state;
       answerEarly();
-      await wait(LAST_WORDS_MS);
+      await wait(REPLY_GRACE_MS);
     }
-    await ward.end(state);
+    await peer.stop(state);
   }
 
-  #start(ward: Ward): Promise<void> {
-    const urls = this.wards.map(({ url }) => url);
-    return ward.start(urls, this.#wiresOf(ward));
+  #start(peer: ManagedPeer): Promise<void> {
+    const urls = this.peers.map(({ url }) => url);
+    return peer.start(urls, this.#getDelays(peer));
   }
 
-  async #rewire(pairs: readonly Pair[] | undefined, change: Partial<DemoLink>): Promise<void> {
-    const meant = pairs?.map((pair) => this.#linkOf(pair)) ?? this.#links;
+  async #setDelays(pairs: readonly LinkEnds[] | undefined, change: Partial<DemoLink>): Promise<void> {
+    const meant = pairs?.map((pair) => this.#findLink(pair)) ?? this.#links;
     this.#links = this.#links.map((link) => (meant.includes(link) ? { ...link, ...change } : link));
-    await Promise.all(this.#running.map((ward) => ward.rewire(this.#wiresOf(ward))));
+    await Promise.all(this.#running.map((peer) => peer.setDelays(this.#getDelays(peer))));
   }
 
-  #wiresOf({ name }: Ward): Wires {
+  #getDelays({ name }: ManagedPeer): LinkDelays {
     const whole = this.#links.filter(({ ends, cut }) => !cut && ends.includes(name));
     return Object.fromEntries(
-      whole.map(({ ends, delayMs }) => [this.#wardOf(otherOf(ends, name)).url, delayMs]),
+      whole.map(({ ends, delayMs }) => [this.#findPeer(getOtherEnd(ends, name)).url, delayMs]),
     );
   }
 
-  #wardOf(name: string): Ward {
-    const ward = this.wards.find((one) => one.name === name);
-    if (ward) return ward;
+  #findPeer(name: string): ManagedPeer {
+    const peer = this.peers.find((one) => one.name === name);
+    if (peer) return peer;
     throw new RumeurError('NOT_FOUND', `this demo has no peer ${JSON.stringify(name)}`, {
-      hint: `it has ${this.wards.map((one) => one.name).join(', ')}`,
+      hint: `it has ${this.peers.map((one) => one.name).join(', ')}`,
     });
   }
 
-  #linkOf(pair: Pair): DemoLink {
-    const [one, other] = [this.#wardOf(pair[0]).name, this.#wardOf(pair[1]).name];
+  #findLink(pair: LinkEnds): DemoLink {
+    const [one, other] = [this.#findPeer(pair[0]).name, this.#findPeer(pair[1]).name];
     const own = this.#links.filter(({ ends }) => ends.includes(one));
-    const link = own.find(({ ends }) => joins(ends, pair));
+    const link = own.find(({ ends }) => isSameLink(ends, pair));
     if (link) return link;
     throw new RumeurError('NOT_FOUND', `there is no link between ${one} and ${other}`, {
-      hint: `${one} is wired to ${own.map(({ ends }) => otherOf(ends, one)).join(', ') || 'nobody'}`,
+      hint: `${one} is wired to ${own.map(({ ends }) => getOtherEnd(ends, one)).join(', ') || 'nobody'}`,
     });
   }
 }
 
-const otherOf = ([one, other]: Pair, name: string): string => (one === name ? other : one);
+const getOtherEnd = ([one, other]: LinkEnds, name: string): string => (one === name ? other : one);

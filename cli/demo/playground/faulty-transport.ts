@@ -1,24 +1,23 @@
 import type { LinkId } from '../../../src/model/base/ids.js';
 import type { TransportFactory, Transport, TransportEvents } from '../../../src/net/transport.js';
-import { DelayLine } from './delay-line.js';
 
 /** The urls that a peer reaches, each with its delay in milliseconds. */
-export type Wires = Readonly<Record<string, number>>;
+export type LinkDelays = Readonly<Record<string, number>>;
 
 const CUT = 'the link is cut';
 
 /** The network as one peer of a demo has it. It outlasts a transport: after a failure of the disk there is a new one. */
-export class Wiring {
-  #wires: Wires = {};
-  #transport: WiredTransport | undefined;
+export class LinkFaults {
+  #delays: LinkDelays = {};
+  #transport: FaultyTransport | undefined;
 
-  set(wires: Wires): void {
-    this.#wires = wires;
+  set(delays: LinkDelays): void {
+    this.#delays = delays;
     this.#transport?.closeCutLinks();
   }
 
   wrapTransport(open: TransportFactory, events: TransportEvents): Transport {
-    return (this.#transport = new WiredTransport(open, events, (url) => this.#wires[url]));
+    return (this.#transport = new FaultyTransport(open, events, (url) => this.#delays[url]));
   }
 }
 
@@ -30,7 +29,7 @@ interface Dialled {
 }
 
 /** Cuts and delays the links that it has dialled, both ways. Each link was dialled by one end, and only that knows where it leads. */
-class WiredTransport implements Transport {
+class FaultyTransport implements Transport {
   readonly #inner: Transport;
   readonly #events: TransportEvents;
   readonly #delayTo: (url: string) => number | undefined;
@@ -101,9 +100,33 @@ class WiredTransport implements Transport {
     });
   }
 
-  #delay(link: LinkId, deed: () => void): void {
+  #delay(link: LinkId, action: () => void): void {
     const dialled = this.#dialled.get(link);
-    if (dialled && !this.#isStopping) dialled.line.after(this.#delayTo(dialled.url) ?? 0, deed);
-    else deed();
+    if (dialled && !this.#isStopping) dialled.line.after(this.#delayTo(dialled.url) ?? 0, action);
+    else action();
+  }
+}
+
+/** Does things later, and in the order in which they came, also where the delay has become shorter between two. */
+export class DelayLine {
+  readonly #waiting: { readonly dueAt: number; readonly action: () => void }[] = [];
+  #timer: NodeJS.Timeout | undefined;
+
+  after(delayMs: number, action: () => void): void {
+    if (delayMs === 0 && this.#waiting.length === 0) return action();
+    this.#waiting.push({ dueAt: performance.now() + delayMs, action });
+    if (this.#waiting.length === 1) this.#runUntil(performance.now());
+  }
+
+  /** Does all that waits, now. */
+  flush(): void {
+    this.#runUntil(Infinity);
+  }
+
+  #runUntil(now: number): void {
+    while (this.#waiting[0] && this.#waiting[0].dueAt <= now) this.#waiting.shift()?.action();
+    clearTimeout(this.#timer);
+    const [next] = this.#waiting;
+    if (next) this.#timer = setTimeout(() => this.#runUntil(performance.now()), next.dueAt - now);
   }
 }

@@ -1,16 +1,33 @@
 import type { EventEmitter } from 'node:events';
 import { type ErrorBody, RumeurError, toRumeurError } from '../../../src/model/base/errors.js';
+import type { FaultInjector } from '../../../src/services/diagnostics/fault-injector.js';
+import type { ConfigInput } from '../../../src/config/config.js';
+import type { TracedWrite } from '../../../src/protocol/messages.js';
+import type { LinkDelays } from './faulty-transport.js';
+
+/** Twelve peers at once on a small machine take their time, milliseconds. */
+export const START_TIMEOUT_MS = 60_000;
+
+/** Calls from the controller to a playground peer. */
+export interface PeerCalls {
+  open(part: { config: ConfigInput; urls: readonly string[]; delays: LinkDelays }): Promise<void>;
+  setDelays(delays: LinkDelays): void;
+  report(traced: readonly TracedWrite[]): string | undefined;
+}
+
+/** Calls from a playground peer to the controller. */
+export type ControllerCalls = Pick<FaultInjector, 'injectFault' | 'gather'>;
 
 /** What one side does for the other. Arguments and results are JSON. */
 type Calls<T> = Record<keyof T, (argument: never) => unknown>;
 
-interface Question {
+interface IpcRequest {
   readonly id: number;
   readonly name: string;
   readonly argument: unknown;
 }
 
-interface Answer {
+interface IpcResponse {
   readonly id: number;
   readonly value?: unknown;
   readonly error?: ErrorBody;
@@ -22,17 +39,17 @@ interface Port extends Pick<EventEmitter, 'on'> {
 }
 
 /** Calls either way between a process and its child. */
-export class Channel<Ours extends Calls<Ours>, Theirs extends Calls<Theirs>> {
+export class IpcChannel<Ours extends Calls<Ours>, Theirs extends Calls<Theirs>> {
   readonly #port: Port;
   readonly #other: string;
-  readonly #open = new Map<number, (answer: Pick<Answer, 'value' | 'error'>) => void>();
+  readonly #open = new Map<number, (answer: Pick<IpcResponse, 'value' | 'error'>) => void>();
   #lastId = 0;
 
   /** @param other what errors call the other side */
   constructor(port: Port, other: string, ours: Ours) {
     this.#port = port;
     this.#other = other;
-    port.on('message', (message: Question | Answer) => {
+    port.on('message', (message: IpcRequest | IpcResponse) => {
       if ('name' in message) void this.#answer(message, ours);
       else this.#open.get(message.id)?.(message);
     });
@@ -59,7 +76,7 @@ export class Channel<Ours extends Calls<Ours>, Theirs extends Calls<Theirs>> {
     });
   }
 
-  async #answer({ id, name, argument }: Question, ours: Ours): Promise<void> {
+  async #answer({ id, name, argument }: IpcRequest, ours: Ours): Promise<void> {
     try {
       this.#send({ id, value: await ours[name as keyof Ours](argument as never) });
     } catch (thrown) {
@@ -67,7 +84,7 @@ export class Channel<Ours extends Calls<Ours>, Theirs extends Calls<Theirs>> {
     }
   }
 
-  #send(message: Question | Answer): void {
+  #send(message: IpcRequest | IpcResponse): void {
     this.#port.send?.(message, (error) => {
       if (error) this.#lost();
     });

@@ -1,80 +1,93 @@
+import type { ChildProcess } from 'node:child_process';
 import type { DemoPeer } from '../../../src/contract/types/demo-topology.js';
 import { toRumeurError } from '../../../src/model/base/errors.js';
 import type { TracedWrite } from '../../../src/protocol/messages.js';
 import { note } from '../../output.js';
-import { logLine, PeerChild } from '../peer-process.js';
-import { type ActorCalls, START_WITHIN_MS, type StewardCalls } from './calls.js';
-import { Channel } from './ipc-channel.js';
-import type { Role } from './topology.js';
-import type { Wires } from './faulty-transport.js';
+import type { DemoCluster } from '../cluster.js';
+import { formatLogLine, type PeerProcess } from '../peer-process.js';
+import { type ControllerCalls, IpcChannel, type PeerCalls, START_TIMEOUT_MS } from './ipc-channel.js';
+import type { PeerPlan } from './topology.js';
+import type { LinkDelays } from './faulty-transport.js';
 
-const ANSWER_WITHIN_MS = 1000;
+const CALL_TIMEOUT_MS = 1000;
 
-/** A peer of a demo as the steward keeps it: one process after the other, with the same port and data. */
-export class Ward implements DemoPeer {
+/** The controller's handle on one playground peer. It keeps its port and data across restarts. */
+export class ManagedPeer implements DemoPeer {
   readonly name: string;
   readonly url: string;
   state: DemoPeer['state'] = 'stopped';
-  readonly #config: Role['config'];
-  readonly #steward: StewardCalls;
-  readonly #onLost: () => void;
-  #child: PeerChild | undefined;
-  #channel: Channel<StewardCalls, ActorCalls> | undefined;
+  readonly #config: PeerPlan['config'];
+  readonly #controller: ControllerCalls;
+  readonly #process: PeerProcess;
+  #channel: IpcChannel<ControllerCalls, PeerCalls> | undefined;
 
-  /** @param onLost it has ended, and nobody here had told it to */
-  constructor({ name, url, config }: Role, faultInjector: StewardCalls, onLost: () => void) {
+  constructor(
+    cluster: DemoCluster,
+    { name, url, config }: PeerPlan,
+    controller: ControllerCalls,
+    onUnexpectedExit: () => void,
+  ) {
     this.name = name;
     this.url = url;
     this.#config = config;
-    this.#steward = faultInjector;
-    this.#onLost = onLost;
+    this.#controller = controller;
+    this.#process = cluster.add(name, {
+      program: 'dist/bin/playground-peer.js',
+      args: [name],
+      ipc: true,
+      onLog(line) {
+        // The user has caused the fault, so every peer's warning about it would be noise.
+        if (!line.includes('"event":"member-down"')) note(`${name} | ${formatLogLine(line)}`);
+      },
+      onExit: ({ code, description }, isExpected) => {
+        if (isExpected || this.state !== 'running') return;
+        this.state = code === 0 ? 'stopped' : 'killed';
+        note(`${name} ${description}`);
+        onUnexpectedExit();
+      },
+    });
   }
 
   get pid(): number | undefined {
-    return this.#child?.process.pid;
+    return this.#process.child?.pid;
   }
 
-  /** @throws RumeurError why it cannot be opened */
-  async start(urls: readonly string[], wires: Wires): Promise<void> {
+  /** @throws RumeurError if the peer cannot be opened */
+  async start(urls: readonly string[], delays: LinkDelays): Promise<void> {
     this.state = 'starting';
-    const onLog = (line: string): void => {
-      // Who has cut or killed need not hear of it from each peer about each other.
-      if (!line.includes('"event":"member-down"')) note(`${this.name} | ${logLine(line)}`);
-    };
-    this.#child = new PeerChild('dist/bin/actor.js', [this.name], { ipc: true, onLog });
-    this.#channel = new Channel(this.#child.process, this.name, this.#steward);
-    void this.#child.ended.then(({ code, how }) => {
-      if (this.state !== 'running') return;
-      this.state = code === 0 ? 'stopped' : 'killed';
-      note(`${this.name} ${how}`);
-      this.#onLost();
-    });
+    void this.#process.start();
+    const channel = new IpcChannel<ControllerCalls, PeerCalls>(
+      this.#process.child as ChildProcess,
+      this.name,
+      this.#controller,
+    );
+    this.#channel = channel;
     try {
-      await this.#channel.call('open', { config: this.#config, urls, wires }, START_WITHIN_MS);
+      await channel.call('open', { config: this.#config, urls, delays }, START_TIMEOUT_MS);
       this.state = 'running';
     } catch (error) {
-      await this.end('stopped');
+      await this.stop('stopped');
       throw error;
     }
   }
 
-  async end(state: 'stopped' | 'killed'): Promise<void> {
+  async stop(state: 'stopped' | 'killed'): Promise<void> {
     this.state = state;
-    await this.#child?.stop(state === 'killed' ? 'SIGKILL' : 'SIGTERM');
+    await this.#process.stop(state === 'killed' ? 'SIGKILL' : 'SIGTERM');
   }
 
   /** One that hangs finds the message when it wakes. */
-  async rewire(wires: Wires): Promise<void> {
-    await this.#channel?.call('rewire', wires, ANSWER_WITHIN_MS).catch(asSilence);
+  async setDelays(delays: LinkDelays): Promise<void> {
+    await this.#channel?.call('setDelays', delays, CALL_TIMEOUT_MS).catch(ignoreUnreachable);
   }
 
   /** `undefined` of one that hangs, or ends. */
   async report(traced: readonly TracedWrite[]): Promise<string | undefined> {
-    return this.#channel?.call('report', traced, ANSWER_WITHIN_MS).catch(asSilence);
+    return this.#channel?.call('report', traced, CALL_TIMEOUT_MS).catch(ignoreUnreachable);
   }
 }
 
-function asSilence(thrown: unknown): undefined {
+function ignoreUnreachable(thrown: unknown): undefined {
   const { code } = toRumeurError(thrown);
   if (code !== 'TIMEOUT' && code !== 'PEER_UNREACHABLE') throw thrown;
 }

@@ -1,36 +1,35 @@
-// The program of each peer of a demo: a peer like any other, but that it has a steward, and wires that he can cut.
+// Entry point of a playground peer: a normal peer whose links the controller can cut and delay.
 import { once } from 'node:events';
 import { PeerNode } from '../../../src/node/node.js';
 import { parseConfig } from '../../../src/config/config.js';
 import { untilStopped } from '../../shutdown.js';
-import { type ActorCalls, START_WITHIN_MS, type StewardCalls } from './calls.js';
-import { Channel } from './ipc-channel.js';
-import { Wiring } from './faulty-transport.js';
+import { type ControllerCalls, IpcChannel, type PeerCalls, START_TIMEOUT_MS } from './ipc-channel.js';
+import { LinkFaults } from './faulty-transport.js';
 
-const wiring = new Wiring();
+const faults = new LinkFaults();
 let node: PeerNode | undefined;
 
-const channel: Channel<ActorCalls, StewardCalls> = new Channel<ActorCalls, StewardCalls>(
+const channel: IpcChannel<PeerCalls, ControllerCalls> = new IpcChannel<PeerCalls, ControllerCalls>(
   process,
-  'the steward',
+  'the demo controller',
   {
-    async open({ config, urls, wires }) {
-      wiring.set(wires);
+    async open({ config, urls, delays }) {
+      faults.set(delays);
       node = await PeerNode.open(parseConfig(config), Date.now, {
-        wrapTransport: (open, events) => wiring.wrapTransport(open, events),
+        wrapTransport: (open, events) => faults.wrapTransport(open, events),
         faultInjector: {
           urls,
-          injectFault: (fault) => channel.call('injectFault', fault, START_WITHIN_MS),
-          gather: (traced) => channel.call('gather', traced, START_WITHIN_MS),
+          injectFault: (fault) => channel.call('injectFault', fault, START_TIMEOUT_MS),
+          gather: (traced) => channel.call('gather', traced, START_TIMEOUT_MS),
         },
       });
     },
-    rewire: (wires) => wiring.set(wires),
+    setDelays: (delays) => faults.set(delays),
     report: (traced) => node?.services.diagnostics.monitor.nodeSummary(traced),
   },
 );
 
-// However the steward ends, the system closes his end of the channel.
+// The operating system closes the channel when the controller exits, even after kill -9.
 if (process.connected) await untilStopped(once(process, 'disconnect'));
 await node?.close();
 process.exit();

@@ -2,49 +2,49 @@ import { join } from 'node:path';
 import type { DemoPeer, DemoLink } from '../../../src/contract/types/demo-topology.js';
 import type { ConfigInput } from '../../../src/config/config.js';
 
-export const MOST_PEERS = 12;
+export const MAX_DEMO_PEERS = 12;
 /** The bucket with a leader. */
-export const SEATS = 'seats';
-const MOST_IN_MESH = 5;
+export const LEADER_BUCKET = 'seats';
+const MAX_MESH_PEERS = 5;
 const VOTERS = 3;
 
-export type Pair = DemoLink['ends'];
+export type LinkEnds = DemoLink['ends'];
 
-export interface Role extends Pick<DemoPeer, 'name' | 'url'> {
+export interface PeerPlan extends Pick<DemoPeer, 'name' | 'url'> {
   readonly config: ConfigInput;
 }
 
 /** What never changes in a demo: its peers, and which of them are wired to each other. */
-export interface Plan {
-  readonly roles: readonly Role[];
-  readonly pairs: readonly Pair[];
+export interface PlaygroundPlan {
+  readonly roles: readonly PeerPlan[];
+  readonly pairs: readonly LinkEnds[];
 }
 
-const nameOf = (place: number): string => `peer${place + 1}`;
+const formatName = (place: number): string => `peer${place + 1}`;
 
 /** A mesh of a few. Of more a ring, as the map draws them, with a chord or two for each: so a write takes several hops. */
-export function pairsOf(count: number): Pair[] {
+export function buildLinks(count: number): LinkEnds[] {
   const places = Array.from({ length: count }, (_, i) => i);
   // The first and the third have their chord, as voters need a link to each other.
   const others = places.filter((place) => place !== 0 && place !== VOTERS - 1);
   const across = new Map(others.map((place, i) => [place, others[i + (others.length >> 1)]]));
   const isWired = (a: number, b: number): boolean =>
-    count <= MOST_IN_MESH || b < VOTERS || b - a === 1 || b - a === count - 1 || across.get(a) === b;
+    count <= MAX_MESH_PEERS || b < VOTERS || b - a === 1 || b - a === count - 1 || across.get(a) === b;
   return places.flatMap((a) =>
-    places.filter((b) => a < b && isWired(a, b)).map((b): Pair => [nameOf(a), nameOf(b)]),
+    places.filter((b) => a < b && isWired(a, b)).map((b): LinkEnds => [formatName(a), formatName(b)]),
   );
 }
 
-export const joins = ([one, other]: Pair, [a, b]: Pair): boolean =>
+export const isSameLink = ([one, other]: LinkEnds, [a, b]: LinkEnds): boolean =>
   (one === a && other === b) || (one === b && other === a);
 
-export function planOf(ports: readonly number[], folder: string): Plan {
-  const pairs = pairsOf(ports.length);
-  const all = ports.map((port, i) => ({ name: nameOf(i), port, url: `http://127.0.0.1:${port}` }));
+export function buildPlan(ports: readonly number[], folder: string): PlaygroundPlan {
+  const pairs = buildLinks(ports.length);
+  const all = ports.map((port, i) => ({ name: formatName(i), port, url: `http://127.0.0.1:${port}` }));
   const voters = all.slice(0, all.length < VOTERS ? 1 : VOTERS).map(({ url }) => url);
-  const roles = all.map(({ name, port, url }): Role => {
+  const roles = all.map(({ name, port, url }): PeerPlan => {
     const peers = all
-      .filter((other) => pairs.some((pair) => joins(pair, [name, other.name])))
+      .filter((other) => pairs.some((pair) => isSameLink(pair, [name, other.name])))
       .map((other) => other.url);
     const reachesVoters = voters.every((at) => at === url || peers.includes(at));
     const config: ConfigInput = {
@@ -62,7 +62,7 @@ export function planOf(ports: readonly number[], folder: string): Plan {
         tags: { policy: 'set' },
         orders: { policy: 'fww' },
         // The others learn from the founding who votes, and say at once where to write.
-        [SEATS]: { policy: 'leader', ...(reachesVoters && { voters, forward: true }) },
+        [LEADER_BUCKET]: { policy: 'leader', ...(reachesVoters && { voters, forward: true }) },
       },
       gossip: { discovery: false, dialBackoffMs: [100, 300] },
       // No room for the address of a leader that it is not wired to: it would dial in vain, and call him down.

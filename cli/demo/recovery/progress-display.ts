@@ -6,15 +6,15 @@ const FORMAT = '{name} {bar} {percentage}%  {keys} keys  {note}';
 const LINE_EVERY_MS = 2000;
 
 /** What is known of a peer right now. */
-export interface Progress {
+export interface PeerProgress {
   readonly name: string;
   readonly keys: number;
   /** Empty, or why it does not move. */
   readonly note: string;
 }
 
-/** The story goes to stdout; on a terminal bars run below it on stderr, elsewhere there is a plain line now and then. */
-export class Screen {
+/** Prints the steps on stdout, and progress on stderr: bars on a terminal, otherwise a periodic line. */
+export class ProgressDisplay {
   readonly #total: number;
   readonly #begin = performance.now();
   readonly #bars = new Map<string, SingleBar>();
@@ -26,8 +26,8 @@ export class Screen {
     this.#total = total;
   }
 
-  /** A line of the story, with the time since the beginning. */
-  say(text: string): void {
+  /** Prints a step with the elapsed time. */
+  log(text: string): void {
     const seconds = ((performance.now() - this.#begin) / 1000).toFixed(1).padStart(5);
     this.print(`${pc.dim(`[${seconds} s]`)} ${text}`);
   }
@@ -41,23 +41,23 @@ export class Screen {
     } else process.stdout.write(`${text}\n`);
   }
 
-  show(peers: readonly Progress[]): void {
+  show(peers: readonly PeerProgress[]): void {
     if (process.stderr.isTTY) this.#draw(peers);
     else if (performance.now() - this.#lastLine >= LINE_EVERY_MS) {
       this.#lastLine = performance.now();
-      const parts = peers.map(({ name, keys, note }) => `${name} ${note === '' ? count(keys) : note}`);
-      process.stderr.write(`${parts.join(', ')} of ${count(this.#total)} keys\n`);
+      const parts = peers.map(({ name, keys, note }) => `${name} ${note === '' ? formatCount(keys) : note}`);
+      process.stderr.write(`${parts.join(', ')} of ${formatCount(this.#total)} keys\n`);
     }
   }
 
-  #draw(peers: readonly Progress[]): void {
+  #draw(peers: readonly PeerProgress[]): void {
     // All of it again: lines of the story move the bars down. What to do at an interrupt is not theirs to say.
     const options = { forceRedraw: true, hideCursor: true, gracefulExit: false };
     this.#multi ??= new MultiBar({ format: FORMAT, stream: process.stderr, ...options });
     for (const { name, keys, note } of peers) {
       let bar = this.#bars.get(name);
       if (!bar) this.#bars.set(name, (bar = this.#multi.create(this.#total, 0)));
-      bar.update(Math.min(keys, this.#total), { name, keys: count(keys), note });
+      bar.update(Math.min(keys, this.#total), { name, keys: formatCount(keys), note });
     }
   }
 
@@ -69,4 +69,4 @@ export class Screen {
   }
 }
 
-export const count = (number: number): string => number.toLocaleString('en-US');
+export const formatCount = (number: number): string => number.toLocaleString('en-US');

@@ -1,178 +1,208 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as wait } from 'node:timers/promises';
+import { RumeurError } from '../../../src/model/base/errors.js';
+import { openConnection } from '../../client.js';
 import { pc } from '../../format/colors.js';
 import { BatchSender, type Sink } from '../../import-export/batch-sender.js';
 import type { Entry } from '../../import-export/record-format.js';
-import type { DataSet } from './cities.js';
-import type { Observer } from './sync-monitor.js';
-import type { PeerProcess } from './peer.js';
-import { reportOf, type Outcome } from '../report.js';
-import { count, type Screen } from './progress-display.js';
-import type { Role, Stage } from '../cluster.js';
+import { errorText } from '../../output.js';
+import { FORCED } from '../../signals.js';
+import type { DemoCluster } from '../cluster.js';
+import type { PeerProcess } from '../peer-process.js';
+import { type DataSet, loadCities } from './cities.js';
+import { formatCount, ProgressDisplay } from './progress-display.js';
+import { type ConnectedPeer, SyncMonitor } from './sync-monitor.js';
 
-/** Nobody's config names peer4. */
-export const ROLES: readonly Role[] = [
-  { name: 'peer1', knows: ['peer2', 'peer3'] },
-  { name: 'peer2', knows: ['peer1', 'peer3'] },
-  { name: 'peer3', knows: ['peer1', 'peer2'] },
-  { name: 'peer4', knows: ['peer2'] },
-];
-
-/** Parts of the import after which things happen. */
+/** For each peer, the indexes of the peers that its config lists. No config lists peer4. */
+const SEEDS = [[1, 2], [0, 2], [0, 1], [1]];
+/** peer3 is killed, and peer4 joins, after these fractions of the import. */
 const CRASH_AT = 0.4;
-const NEWCOMER_AT = 0.6;
-/** One key in so many is deleted again. */
-const DELETED = 1000;
-const PATIENCE_MS = 20_000;
+const JOIN_AT = 0.6;
+const DELETE_EVERY = 1000;
+const TIMEOUT_MS = 20_000;
+/** A failed call may be the first sign that a peer has died. Its exit is then the better explanation. */
+const EXIT_GRACE_MS = 500;
+const MAX_LOG_LINES = 10;
 
-export interface StoryOptions {
-  /** How long the peers may take to agree after the last write. */
-  readonly agreeWithinMs: number;
+export interface RecoveryOptions {
+  readonly ports: readonly number[];
+  readonly maxRecords: number;
+  /** How long the peers may take to converge after the last write. */
+  readonly syncTimeoutMs: number;
 }
 
-/** The acts in order. What is under way when one fails is ended by clearing the stage. */
-export class Story {
-  readonly #stage: Stage;
-  readonly #screen: Screen;
-  readonly #observer: Observer;
+/**
+ * Imports real data through one peer, kills another during the import, adds a fourth, restarts the killed
+ * one, and checks that all four converge.
+ * @returns the exit code: 0 if they converged, 1 if not, 130 after Ctrl-C
+ */
+export async function runRecoveryScenario(cluster: DemoCluster, options: RecoveryOptions): Promise<number> {
+  const scenario = new RecoveryScenario(cluster, await loadCities(options.maxRecords), options);
+  const onError = async (error: Error): Promise<void> => {
+    await wait(EXIT_GRACE_MS);
+    cluster.end(1, `demo: ${error instanceof RumeurError ? errorText(error) : error.message}`);
+  };
+  return cluster.run(
+    () => scenario.run().then(() => cluster.end(0), onError),
+    () => cluster.end(FORCED, 'demo: interrupted; ending all peers'),
+  );
+}
+
+class RecoveryScenario {
+  readonly #cluster: DemoCluster;
   readonly #data: DataSet;
-  readonly #options: StoryOptions;
+  readonly #ports: readonly number[];
+  readonly #display: ProgressDisplay;
+  readonly #monitor: SyncMonitor;
 
-  constructor(stage: Stage, screen: Screen, observer: Observer, data: DataSet, options: StoryOptions) {
-    this.#stage = stage;
-    this.#screen = screen;
-    this.#observer = observer;
+  constructor(cluster: DemoCluster, data: DataSet, { ports, syncTimeoutMs }: RecoveryOptions) {
+    this.#cluster = cluster;
     this.#data = data;
-    this.#options = options;
+    this.#ports = ports;
+    this.#display = new ProgressDisplay(data.entries.length);
+    this.#monitor = new SyncMonitor(cluster, syncTimeoutMs);
+    cluster.signal.addEventListener('abort', () => this.#endDisplay());
   }
 
-  /** @throws Error when something does not come out as it must */
-  async play(): Promise<void> {
-    const { entries } = this.#data;
-    const [first, second, third] = await this.#threePeers();
-    const crash = this.#at(CRASH_AT, (written) => this.#crash(third, written));
-    const newcomer = this.#at(NEWCOMER_AT, () => this.#newcomer());
-    this.#screen.say(`writing ${count(entries.length)} cities through ${first.name}`);
+  async run(): Promise<void> {
+    const [peers] = await Promise.all([this.#runSteps(), this.#monitor.run(this.#display)]);
+    for (const { name, process } of peers) {
+      const exit = await process.stop();
+      if (exit?.code !== 0) throw new Error(`${name} did not shut down cleanly: it ${exit?.description}`);
+    }
+  }
+
+  async #runSteps(): Promise<ConnectedPeer[]> {
+    const { entries, credit } = this.#data;
+    const [display, monitor] = [this.#display, this.#monitor];
+    const total = formatCount(entries.length);
+    display.print(`Four peers and ${total} cities: a write to any peer reaches all, whatever happens.\n`);
+    const [first, second, third] = [await this.#start(0), await this.#start(1), await this.#start(2)];
+    display.log(`writing ${total} cities through peer1`);
+    let crashed: Promise<void> | undefined;
+    let joined: Promise<ConnectedPeer> | undefined;
     await this.#import(first, (written) => {
-      crash.reached(written);
-      newcomer.reached(written);
+      // A failure of these steps is reported after the import, where they are awaited.
+      if (written >= CRASH_AT * entries.length) void (crashed ??= this.#crash(third, written)).catch(ignore);
+      if (written >= JOIN_AT * entries.length) void (joined ??= this.#join()).catch(ignore);
     });
-    await crash.done;
-    const fourth = await newcomer.done;
-    const deleted = await this.#delete(second);
-    const lastWrite = performance.now();
-    const back = await this.#comeBack();
-    const backSince = performance.now();
-    await this.#observer.agreement(entries.length - deleted.length, this.#options.agreeWithinMs);
-    this.#screen.say(pc.green('all four hold the same'));
-    await this.#proof(back, deleted);
-    this.#report([
-      { peer: first, countedFrom: lastWrite, role: 'took the writes' },
-      { peer: second, countedFrom: lastWrite, role: 'followed, deleted' },
-      { peer: back, countedFrom: backSince, role: 'killed, came back' },
-      { peer: fourth, countedFrom: lastWrite, role: 'joined, named by nobody' },
+    await crashed;
+    const fourth = await (joined ?? this.#join());
+
+    const deleted = entries.filter((_, index) => index % DELETE_EVERY === 0).map(({ key }) => key);
+    await monitor.waitForKeys(entries.length, ['peer2']);
+    await Promise.all(deleted.map((key) => second.client.call('delete', key)));
+    display.log(`peer2 deletes ${formatCount(deleted.length)} of them, while peer3 is dead`);
+    const lastWriteAt = performance.now();
+
+    const restarted = await this.#connect(third.process);
+    const restartedAt = performance.now();
+    const keys = formatCount(await monitor.add(restarted));
+    display.log(`peer3 is back on the disk it died with: ${keys} keys at first sight`);
+    await monitor.waitForKeys(entries.length - deleted.length, ['peer1', 'peer2', 'peer3', 'peer4']);
+    display.log(pc.green('all four hold the same'));
+    await this.#verify(restarted, deleted);
+
+    this.#endDisplay();
+    const report = monitor.formatReport([
+      ['peer1', lastWriteAt, 'took the writes'],
+      ['peer2', lastWriteAt, 'followed, deleted'],
+      ['peer3', restartedAt, 'killed, came back'],
+      ['peer4', lastWriteAt, 'joined, in no config'],
     ]);
+    display.print(`\n${report}\nData: ${credit}.`);
+    return [first, second, restarted, fourth];
   }
 
-  async #threePeers(): Promise<[PeerProcess, PeerProcess, PeerProcess]> {
-    const start = async (name: string): Promise<PeerProcess> => {
-      const peer = await this.#stage.start(name);
-      this.#screen.say(`${name} runs at ${peer.url}, process ${peer.pid}`);
-      return peer;
-    };
-    return [await start('peer1'), await start('peer2'), await start('peer3')];
+  /** Writes the config of a peer and registers its process. */
+  #create(index: number): PeerProcess {
+    const name = `peer${index + 1}`;
+    const path = join(this.#cluster.folder, `${name}.json`);
+    const peers = SEEDS[index]?.map((seed) => this.#ports[seed]);
+    const config = { name, port: this.#ports[index], peers, dataDir: name, log: { level: 'warn' } };
+    writeFileSync(path, JSON.stringify(config));
+    const log: string[] = [];
+    return this.#cluster.add(name, {
+      args: [path, 'start'],
+      onLog(line) {
+        if (log.push(`  ${line}`) > MAX_LOG_LINES) log.shift();
+      },
+      onExit: ({ description }, isExpected) => {
+        if (!isExpected) this.#cluster.end(1, [`demo: ${name} ${description}`, ...log].join('\n'));
+      },
+    });
   }
 
-  /** An act that happens once, when this part of the records is written. */
-  #at<T>(
-    part: number,
-    act: (written: number) => Promise<T>,
-  ): { reached(written: number): void; done: Promise<T> } {
-    const due = Math.floor(part * this.#data.entries.length);
-    let begin: (done: Promise<T>) => void = () => undefined;
-    const done = new Promise<T>((resolve) => (begin = resolve));
-    // It is awaited only after the import; a failure is told then.
-    done.catch(() => undefined);
-    let begun = false;
-    const reached = (written: number): void => {
-      if (begun || written < due) return;
-      begun = true;
-      begin(act(written));
-    };
-    return { reached, done };
+  async #connect(process: PeerProcess): Promise<ConnectedPeer> {
+    const { name } = process;
+    const ready = await Promise.race([process.start(), wait(TIMEOUT_MS, undefined, { ref: false })]);
+    if (!ready) throw new Error(`${name} was not ready within ${TIMEOUT_MS} ms`);
+    const client = await openConnection(ready.url, TIMEOUT_MS);
+    return { name, url: ready.url, process, pid: process.child?.pid, client };
   }
 
-  async #import(peer: PeerProcess, written: (count: number) => void): Promise<void> {
+  async #start(index: number): Promise<ConnectedPeer> {
+    const peer = await this.#connect(this.#create(index));
+    await this.#monitor.add(peer);
+    this.#display.log(`${peer.name} runs at ${peer.url}, process ${peer.pid}`);
+    return peer;
+  }
+
+  async #join(): Promise<ConnectedPeer> {
+    const peer = await this.#connect(this.#create(3));
+    await this.#monitor.add(peer);
+    this.#display.log(`peer4 joins at ${peer.url}: it names peer2, and no config names it`);
+    return peer;
+  }
+
+  async #crash({ name, process, client }: ConnectedPeer, written: number): Promise<void> {
+    await process.stop('SIGKILL');
+    client.close();
+    this.#display.log(pc.red(`kill -9 ${name} after ${formatCount(written)} cities; the others go on`));
+  }
+
+  async #import({ name, client }: ConnectedPeer, onProgress: (written: number) => void): Promise<void> {
     const sink: Sink = {
       async setMany(entries) {
-        await peer.client.call(
-          'setMany',
-          entries.map(({ key, value }) => [key, value]),
-          { raw: true },
-        );
+        const pairs = entries.map(({ key, value }) => [key, value]);
+        await client.call('setMany', pairs, { raw: true });
       },
       async set({ key, value }) {
-        await peer.client.call('set', key, value, { raw: true });
+        await client.call('set', key, value, { raw: true });
       },
     };
     const onBad = ({ key }: Entry, error: Error): void => {
-      throw new Error(`${peer.name} refused ${key}`, { cause: error });
+      throw new Error(`${name} refused ${key}`, { cause: error });
     };
-    const sender = new BatchSender(sink, { onBad, patienceMs: PATIENCE_MS });
+    const sender = new BatchSender(sink, { onBad, patienceMs: TIMEOUT_MS });
     for (const entry of this.#data.entries) {
       await sender.add(entry);
-      written(sender.written);
+      onProgress(sender.written);
     }
     await sender.finish();
-    written(sender.written);
-    this.#screen.say(`all cities are written and on ${peer.name}'s disk`);
+    onProgress(sender.written);
+    this.#display.log(`all cities are written and on ${name}'s disk`);
   }
 
-  async #crash(peer: PeerProcess, written: number): Promise<void> {
-    await peer.crash();
-    const text = `kill -9 ${peer.name} after ${count(written)} cities; the others go on`;
-    this.#screen.say(pc.red(text));
-  }
-
-  async #newcomer(): Promise<PeerProcess> {
-    const peer = await this.#stage.start('peer4');
-    this.#screen.say(`peer4 joins at ${peer.url}: it names peer2, and no config names it`);
-    return peer;
-  }
-
-  /** @returns the keys */
-  async #delete(peer: PeerProcess): Promise<string[]> {
-    const keys = this.#data.entries.filter((_, index) => index % DELETED === 0).map(({ key }) => key);
-    await this.#observer.holds(peer, this.#data.entries.length, this.#options.agreeWithinMs);
-    await Promise.all(keys.map((key) => peer.client.call('delete', key)));
-    this.#screen.say(`${peer.name} deletes ${count(keys.length)} of them, while peer3 is dead`);
-    return keys;
-  }
-
-  async #comeBack(): Promise<PeerProcess> {
-    const peer = await this.#stage.start('peer3');
-    const { buckets } = await peer.status();
-    this.#screen.say(
-      `peer3 is back on the disk it died with: ${count(buckets['default']?.keys ?? 0)} keys at first sight`,
-    );
-    return peer;
-  }
-
-  /** Reads at the peer that was dead what happened meanwhile. */
-  async #proof(peer: PeerProcess, deleted: readonly string[]): Promise<void> {
+  /** Checks that the restarted peer has the writes and deletes that it missed. */
+  async #verify({ name, client }: ConnectedPeer, deleted: readonly string[]): Promise<void> {
     const last = this.#data.entries.findLast(({ key }) => !deleted.includes(key));
     if (last !== undefined) {
-      const { value } = await peer.client.call('get', last.key, { raw: true });
-      if (value !== last.value) throw new Error(`${peer.name} holds ${String(value)} under ${last.key}`);
-      this.#screen.say(`written while ${peer.name} was dead, read there: ${last.key}`);
+      const { value } = await client.call('get', last.key, { raw: true });
+      if (value !== last.value) throw new Error(`${name} holds ${String(value)} under ${last.key}`);
+      this.#display.log(`written while ${name} was dead, read there: ${last.key}`);
     }
     for (const key of deleted) {
-      const { found } = await peer.client.call('get', key);
-      if (found !== false) throw new Error(`${peer.name} still holds ${key}, which was deleted`);
+      const { found } = await client.call('get', key);
+      if (found !== false) throw new Error(`${name} still holds ${key}, which was deleted`);
     }
   }
 
-  #report(outcomes: readonly Outcome[]): void {
-    this.#observer.stop();
-    this.#screen.end();
-    this.#screen.print(`\n${reportOf(outcomes, this.#observer)}\nData: ${this.#data.credit}.`);
+  #endDisplay(): void {
+    this.#monitor.stop();
+    this.#display.end();
   }
 }
+
+const ignore = (): undefined => undefined;

@@ -1,102 +1,117 @@
-import { setTimeout as wait } from 'node:timers/promises';
 import type { Status } from '../../../src/contract/types/status.js';
-import { RumeurError } from '../../../src/model/base/errors.js';
-import type { PeerProcess } from './peer.js';
-import type { Progress } from './progress-display.js';
-import type { Stage } from '../cluster.js';
+import type { Connection } from '../../../src/client/connection.js';
+import { table } from '../../format/table.js';
+import type { DemoCluster } from '../cluster.js';
+import type { PeerProcess } from '../peer-process.js';
+import { formatCount, type ProgressDisplay } from './progress-display.js';
 
-const EVERY_MS = 50;
+const REPORT_HEAD = ['peer', 'keys', 'state hash', 'in sync after', 'pulled', 'pushed to it', 'role'];
 
-export interface Sight {
-  readonly keys: number;
-  readonly hash: string;
-  /** When the peer was first seen with this hash, by `performance.now()`. */
-  readonly since: number;
-  readonly counters: Readonly<Record<string, number>>;
+export interface ConnectedPeer {
+  readonly name: string;
+  readonly url: string;
+  readonly process: PeerProcess;
+  readonly pid: number | undefined;
+  readonly client: Connection;
 }
 
-/** Asks all peers for their status again and again, and remembers since when each shows what it shows. */
-export class Observer {
-  readonly #stage: Stage;
-  readonly #show: (peers: readonly Progress[]) => void;
-  readonly #sights = new Map<PeerProcess, Sight>();
-  readonly #stopping = new AbortController();
+/** A restarted peer has a new process, and needs a new client. */
+const isAlive = ({ process, pid }: ConnectedPeer): boolean => process.isRunning && process.child?.pid === pid;
 
-  constructor(stage: Stage, show: (peers: readonly Progress[]) => void) {
-    this.#stage = stage;
-    this.#show = show;
+interface Sample {
+  readonly keys: number;
+  readonly hash: string;
+  /** When the peer first reported this hash, by `performance.now()`. */
+  readonly since: number;
+  readonly counters: Status['counters'];
+}
+
+/** Polls the status of all peers, and records since when each peer has had its current state hash. */
+export class SyncMonitor {
+  readonly #cluster: DemoCluster;
+  readonly #timeoutMs: number;
+  readonly #peers = new Map<string, ConnectedPeer>();
+  readonly #samples = new Map<string, Sample>();
+  #isStopped = false;
+
+  constructor(cluster: DemoCluster, timeoutMs: number) {
+    this.#cluster = cluster;
+    this.#timeoutMs = timeoutMs;
   }
 
-  /** Looks until `stop`. @throws Error when a peer that should run does not answer */
-  async run(): Promise<void> {
-    while (!this.#stopping.signal.aborted) {
-      await Promise.all(this.#stage.peers.filter(({ alive }) => alive).map((peer) => this.#look(peer)));
-      this.#show(this.#stage.peers.map((peer) => this.#progressOf(peer)));
-      await wait(EVERY_MS);
-    }
+  /** Adds a peer, or replaces it after a restart. Resolves with its number of keys. */
+  async add(peer: ConnectedPeer): Promise<number> {
+    this.#samples.delete(peer.name);
+    await this.#poll(peer);
+    this.#peers.set(peer.name, peer);
+    return this.#samples.get(peer.name)?.keys ?? 0;
+  }
+
+  /** Polls until `stop`. Rejects if a running peer does not respond. */
+  async run(display: ProgressDisplay): Promise<void> {
+    await this.#cluster.waitUntil(async () => {
+      const peers = [...this.#peers.values()];
+      await Promise.all(peers.filter(isAlive).map((peer) => this.#poll(peer)));
+      if (this.#isStopped) return true;
+      display.show(
+        peers.map((peer) => ({
+          name: peer.name,
+          keys: this.#samples.get(peer.name)?.keys ?? 0,
+          note: isAlive(peer) ? '' : 'killed',
+        })),
+      );
+      return false;
+    });
   }
 
   stop(): void {
-    this.#stopping.abort();
+    this.#isStopped = true;
   }
 
-  /** What a peer showed last. */
-  sight(peer: PeerProcess): Sight | undefined {
-    return this.#sights.get(peer);
+  /** Resolves when these peers have this many keys and the same state hash. Rejects after the timeout. */
+  async waitForKeys(keys: number, names: readonly string[]): Promise<void> {
+    const isInSync = (): boolean => {
+      const samples = names.map((name) => this.#samples.get(name));
+      return samples.every((sample) => sample?.keys === keys && sample.hash === samples[0]?.hash);
+    };
+    if (await this.#cluster.waitUntil(isInSync, this.#timeoutMs)) return;
+    const lines = [...this.#samples].map(
+      ([name, sample]) => `  ${name}: ${sample.keys} keys, hash ${sample.hash}`,
+    );
+    throw new Error(`the peers are not in sync after ${this.#timeoutMs / 1000} s:\n${lines.join('\n')}`);
   }
 
-  /** Resolves when one peer shows so many keys. @throws Error when it does not in time */
-  holds(peer: PeerProcess, keys: number, withinMs: number): Promise<void> {
-    return this.#until(() => this.#sights.get(peer)?.keys === keys, withinMs);
+  /** Formats the final table. The convergence time of a peer counts from its `startedAt`. */
+  formatReport(peers: readonly (readonly [name: string, startedAt: number, role: string])[]): string {
+    const rows = peers.map(([name, startedAt, role]) => {
+      const sample = this.#samples.get(name);
+      if (!sample) throw new Error(`${name} never reported its status`);
+      const { bytesReceived = 0, deltaBytesReceived: pulled = 0 } = sample.counters;
+      const time = `${(Math.max(0, sample.since - startedAt) / 1000).toFixed(1)} s`;
+      const bytes = [pulled, bytesReceived - pulled].map(formatBytes);
+      return [name, formatCount(sample.keys), sample.hash, time, ...bytes, role];
+    });
+    return `${table(REPORT_HEAD, rows)}
+In sync after: since the last write, or since the peer's (last) start where that is later.
+`;
   }
 
-  /** Resolves when all peers show so many keys and one hash. @throws Error when they do not in time */
-  agreement(keys: number, withinMs: number): Promise<void> {
-    return this.#until(() => this.#agree(keys), withinMs);
-  }
-
-  async #until(reached: () => boolean, withinMs: number): Promise<void> {
-    const until = performance.now() + withinMs;
-    while (!reached()) {
-      if (performance.now() > until) {
-        throw new Error(`not all there after ${withinMs / 1000} s:\n${this.#differences()}`);
-      }
-      await wait(EVERY_MS);
-    }
-  }
-
-  #agree(keys: number): boolean {
-    const sights = this.#stage.peers.map((peer) => this.#sights.get(peer));
-    const [first] = sights;
-    return sights.every((sight) => sight?.keys === keys && sight.hash === first?.hash);
-  }
-
-  #differences(): string {
-    return this.#stage.peers
-      .map((peer) => {
-        const sight = this.#sights.get(peer);
-        return `  ${peer.name}: ${sight ? `${sight.keys} keys, hash ${sight.hash}` : 'not seen'}`;
-      })
-      .join('\n');
-  }
-
-  async #look(peer: PeerProcess): Promise<void> {
-    let status: Status;
+  async #poll(peer: ConnectedPeer): Promise<void> {
+    const { name, client } = peer;
     try {
-      status = await peer.status();
+      const { buckets, counters } = (await client.call('status', {})).value as Status;
+      const { keys = 0, hash = '' } = buckets['default'] ?? {};
+      const previous = this.#samples.get(name);
+      const since = previous?.hash === hash ? previous.since : performance.now();
+      this.#samples.set(name, { keys, hash, since, counters });
     } catch (error) {
-      // It was killed while it was asked.
-      if (!peer.alive && error instanceof RumeurError) return;
-      throw error;
+      // The scenario may kill the peer during the call.
+      if (isAlive(peer)) throw error;
     }
-    const { keys = 0, hash = '' } = status.buckets['default'] ?? {};
-    const former = this.#sights.get(peer);
-    const since = former?.hash === hash ? former.since : performance.now();
-    this.#sights.set(peer, { keys, hash, since, counters: status.counters });
   }
+}
 
-  #progressOf(peer: PeerProcess): Progress {
-    const note = peer.alive ? '' : 'killed';
-    return { name: peer.name, keys: this.#sights.get(peer)?.keys ?? 0, note };
-  }
+function formatBytes(size: number): string {
+  if (size >= 1e6) return `${(size / 1e6).toFixed(1)} MB`;
+  return size >= 1000 ? `${(size / 1000).toFixed(1)} kB` : `${size} B`;
 }

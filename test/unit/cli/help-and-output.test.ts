@@ -3,7 +3,7 @@ import { type Explained, explainedJson, explainedText } from '../../../cli/comma
 import { statusText } from '../../../cli/commands/status.js';
 import { duration } from '../../../cli/format/units.js';
 import { changeJson, changeLine } from '../../../cli/commands/watch.js';
-import { logLine } from '../../../cli/demo/peer-process.js';
+import { formatLogLine } from '../../../cli/demo/peer-process.js';
 import { helpText, parseCommand } from '../../../cli/help-and-options.js';
 import { COMMANDS, commandEntries } from '../../../cli/command-registry.js';
 import { shownSeconds } from '../../../cli/import-export/progress.js';
@@ -318,7 +318,7 @@ test('the format of a file', () => {
 });
 
 test('log lines of several peers in one terminal', () => {
-  expect(logLine('{"level":30,"time":1,"name":"a","msg":"hello"}')).toBe('hello');
-  expect(logLine('{"level":50,"msg":"bad"}')).toContain('bad');
-  for (const other of ['plain', '{"a":1}', '5', 'null']) expect(logLine(other)).toBe(other);
+  expect(formatLogLine('{"level":30,"time":1,"name":"a","msg":"hello"}')).toBe('hello');
+  expect(formatLogLine('{"level":50,"msg":"bad"}')).toContain('bad');
+  for (const other of ['plain', '{"a":1}', '5', 'null']) expect(formatLogLine(other)).toBe(other);
 });

@@ -1,13 +1,13 @@
 import { expect, test } from '@jest/globals';
-import { DelayLine } from '../../../cli/demo/playground/delay-line.js';
-import { pairsOf } from '../../../cli/demo/playground/topology.js';
+import { DelayLine } from '../../../cli/demo/playground/faulty-transport.js';
+import { buildLinks } from '../../../cli/demo/playground/topology.js';
 
 test.each([1, 2, 3, 4, 5])('%i peers are a mesh', (count) => {
-  expect(pairsOf(count)).toHaveLength((count * (count - 1)) / 2);
+  expect(buildLinks(count)).toHaveLength((count * (count - 1)) / 2);
 });
 
 test.each([6, 7, 8, 9, 10, 11, 12])('%i peers are a ring with a few chords, one between voters', (count) => {
-  const pairs = pairsOf(count);
+  const pairs = buildLinks(count);
   expect(pairs).toContainEqual(['peer1', 'peer3']);
   for (let peer = 1; peer <= count; peer++) {
     const own = pairs.filter((pair) => pair.includes(`peer${peer}`));

@@ -1,0 +1,63 @@
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import type { DemoCluster } from './cluster.js';
+import { formatLogLine } from './peer-process.js';
+
+/** Matches leader changes, errors, and lines that are not JSON, such as a start-up failure. */
+const RELEVANT_LOG = /"(elected|stepped-down|leader-discovered)"|"level":[56]0|^[^{]/;
+const COMMANDS =
+  'Type here: stop 1, kill 1, start 1, or the same with 2 or 3. Ctrl-C ends all, and removes their data.';
+
+const formatInstructions = ([first, second, third]: readonly number[]): string => `
+In another terminal:
+  curl localhost:${first}/status
+  curl -X PUT localhost:${first}/key/seat -H 'Content-Type: application/json' -d '"Ada"'
+  curl localhost:${third}/key/seat
+  curl -X DELETE localhost:${second}/key/seat   # 503 at a follower
+${COMMANDS}
+`;
+
+/**
+ * Runs the three nodes of `deploy/compose.yaml` without containers. As there, only environment variables
+ * configure them. Commands on stdin stop, kill and start a node.
+ * @returns the exit code
+ */
+export function runLeaderScenario(cluster: DemoCluster, ports: readonly number[]): Promise<number> {
+  let elections = 0;
+  const nodes = ports.map((port, i) => {
+    const name = `node${i + 1}`;
+    const log = (text: string): void => console.log(`${name} | ${text}`);
+    const node = cluster.add(name, {
+      args: ['start'],
+      env: {
+        ...process.env,
+        NODE_ID: name,
+        PORT: String(port),
+        PEERS: ports.flatMap((other) => (other === port ? [] : `127.0.0.1:${other}`)).join(),
+        RUMEUR_BUCKETS: '{"default":{"policy":"leader"}}',
+        RUMEUR_DATA_DIR: join(cluster.folder, name),
+      },
+      onOutput: () => log(`runs on port ${port}, as process ${node.child?.pid}`),
+      onLog(line) {
+        if (RELEVANT_LOG.test(line)) log(formatLogLine(line));
+        if (line.includes('"elected"') && ++elections === 1) console.log(formatInstructions(ports));
+      },
+      onExit({ code }) {
+        log('has stopped');
+        if (code) cluster.end(1);
+      },
+    });
+    return node;
+  });
+  return cluster.run(async () => {
+    for (const node of nodes) void node.start();
+    for await (const line of createInterface({ input: process.stdin, signal: cluster.signal })) {
+      const [, command, number] = /^(stop|kill|start) +(?:node)?(\d)$/.exec(line.trim()) ?? [];
+      const node = nodes[Number(number) - 1];
+      if (!node) console.log(COMMANDS);
+      else if (command !== 'start') await node.stop(command === 'kill' ? 'SIGKILL' : 'SIGTERM');
+      else if (node.isRunning) console.log(`${node.name} | runs already`);
+      else void node.start();
+    }
+  });
+}

@@ -1,0 +1,43 @@
+import { RumeurError } from '../../../src/model/base/errors.js';
+import { pc } from '../../format/colors.js';
+import { print } from '../../output.js';
+import { SELF } from '../../program-name.js';
+import type { DemoCluster } from '../cluster.js';
+import { PlaygroundController } from './controller.js';
+import { buildPlan } from './topology.js';
+
+export interface PlaygroundOptions {
+  readonly ports: readonly number[];
+  readonly json: boolean;
+  /** The value of `--data`. */
+  readonly dataFolder: string | undefined;
+}
+
+/** Runs peers whose links and processes the user can break, until Ctrl-C. @returns the exit code */
+export function runPlayground(cluster: DemoCluster, options: PlaygroundOptions): Promise<number> {
+  const scenario = async (onError: (error: Error) => void): Promise<void> => {
+    const controller = new PlaygroundController(cluster, buildPlan(options.ports, cluster.folder), () =>
+      onError(new RumeurError('PEER_UNREACHABLE', 'no peer of the demo is left', { hint: 'start it again' })),
+    );
+    await controller.open();
+    const peers = controller.peers.map(({ name, url, pid }) => ({ name, url, pid }));
+    const ready = { ready: true, url: peers[0]?.url, peers, data: cluster.folder };
+    await print(options.json ? `${JSON.stringify(ready)}\n` : formatInstructions(ready.url, options));
+  };
+  return cluster.run(() => new Promise((_resolve, reject) => void scenario(reject).catch(reject)));
+}
+
+function formatInstructions(url: string | undefined, { ports, dataFolder }: PlaygroundOptions): string {
+  return `${ports.length === 1 ? 'One peer is' : `${ports.length} peers are`} running. Open
+
+  ${pc.bold(url)}
+
+or type in another terminal:
+
+  ${SELF} --url ${ports[0]} set Ville Lyon
+  ${SELF} --url ${ports.at(-1)} get Ville
+  ${SELF} help fault
+
+Ctrl-C ends the demo${dataFolder === undefined ? ', and removes its data' : `; its data stay in ${dataFolder}`}.
+`;
+}
