@@ -1,15 +1,14 @@
 import type { LinkId } from '../src/model/base/ids.js';
 import type { Random } from '../src/model/base/random.js';
-import type { SimPeer } from './sim-peer.js';
 
 /** One connection between two processes. */
-export interface SimLink {
-  readonly ends: readonly [End, End];
+export interface SimLink<Peer> {
+  readonly ends: readonly [End<Peer>, End<Peer>];
 }
 
 /** One side of a link, with what is under way to it. */
-export interface End {
-  readonly peer: SimPeer;
+export interface End<Peer> {
+  readonly peer: Peer;
   readonly life: number;
   readonly link: LinkId;
   readonly random: Random;
@@ -31,18 +30,18 @@ export interface End {
 }
 
 /** A link as one of its sides sees it: that side, and the other one. */
-type Sides = readonly [here: End, there: End];
+type Sides<Peer> = readonly [here: End<Peer>, there: End<Peer>];
 
 /** The live links: those in which at least one side believes, in the order in which they were opened. */
-export class Links {
+export class Links<Peer> {
   /** By the number that the link has at that side; no number is given twice. */
-  readonly #sides = new Map<LinkId, Sides>();
-  readonly #all = new Set<SimLink>();
-  readonly #byPeer = new Map<SimPeer, Set<SimLink>>();
-  readonly #byEnd = new Map<LinkId, SimLink>();
+  readonly #sides = new Map<LinkId, Sides<Peer>>();
+  readonly #all = new Set<SimLink<Peer>>();
+  readonly #byPeer = new Map<Peer, Set<SimLink<Peer>>>();
+  readonly #byEnd = new Map<LinkId, SimLink<Peer>>();
   #last = 0;
 
-  get all(): SimLink[] {
+  get all(): SimLink<Peer>[] {
     return [...this.#all];
   }
 
@@ -51,7 +50,7 @@ export class Links {
   }
 
   /** The links that a peer has or had, and that have not ended on both sides. */
-  of(peer: SimPeer): SimLink[] {
+  of(peer: Peer): SimLink<Peer>[] {
     return [...(this.#byPeer.get(peer) ?? [])];
   }
 
@@ -59,7 +58,7 @@ export class Links {
     return ++this.#last as LinkId;
   }
 
-  add(link: SimLink): void {
+  add(link: SimLink<Peer>): void {
     const [a, b] = link.ends;
     this.#sides.set(a.link, [a, b]).set(b.link, [b, a]);
     this.#all.add(link);
@@ -72,7 +71,7 @@ export class Links {
   }
 
   /** This side no longer believes in its link. */
-  remove({ link: id }: End): void {
+  remove({ link: id }: End<Peer>): void {
     this.#sides.delete(id);
     const link = this.#byEnd.get(id);
     this.#byEnd.delete(id);
@@ -82,12 +81,12 @@ export class Links {
   }
 
   /** This end and the other one of a link in which this end still believes. */
-  ends(id: LinkId): Sides | undefined {
+  ends(id: LinkId): Sides<Peer> | undefined {
     return this.#sides.get(id);
   }
 
   /** The n-th link, counted round. */
-  nth(n: number): SimLink | undefined {
+  nth(n: number): SimLink<Peer> | undefined {
     const all = this.all;
     return all[n % Math.max(1, all.length)];
   }

@@ -7,9 +7,34 @@ import { listFrames } from '../src/protocol/push.js';
 import { FRAME_KIND } from '../src/protocol/frame/layout.js';
 import type { Message } from '../src/protocol/messages.js';
 import { type End, Links, type SimLink } from './links.js';
-import type { SimPeer } from './sim-peer.js';
-import type { World } from './world.js';
+import type { Input } from '../src/replica/core/step.js';
 import type { PeerIdentity } from '../src/protocol/peer-identity.js';
+
+/** The part of a simulated peer that the network uses. */
+interface NetworkPeer {
+  readonly url: string;
+  readonly life: number;
+  readonly running: boolean;
+  bytesSent: number;
+  take(input: Input): void;
+}
+
+export interface NetworkObserver<Peer> {
+  /** The same write is sent over one link again. */
+  pushedTwice?(from: Peer, to: Peer, dot: string): void;
+  /** A message is about to be taken by the peer it was sent to. */
+  delivered?(from: Peer, to: Peer, kind: string, bytes: Uint8Array): void;
+}
+
+/** The part of `World` that the network uses. */
+interface NetworkHost<Peer> {
+  readonly now: number;
+  readonly observer: NetworkObserver<Peer>;
+  peerAt(url: string): Peer | undefined;
+  stream(name: string): Random;
+  at(at: number, run: () => void): void;
+  after(delayMs: number, run: () => void): void;
+}
 
 export interface NetworkOptions {
   /** The least and the longest one-way delay of a message, milliseconds: each link's direction gets a range of its own. */
@@ -28,31 +53,31 @@ export const CUTS = ['drop', 'lose', 'hold'] as const;
 export type Cut = (typeof CUTS)[number];
 
 /** What a test may do to messages on their way, to see whether the checks find it: bytes in, bytes out, none to lose it. */
-export type Tamper = (from: SimPeer, to: SimPeer, bytes: Uint8Array) => Uint8Array | undefined;
+export type Tamper<Peer> = (from: Peer, to: Peer, bytes: Uint8Array) => Uint8Array | undefined;
 
 /** A dial into nothing is given up after this time, milliseconds. */
 const DIAL_TIMEOUT_MS = 3000;
 
 /** Carries messages between peers: in order on a link, not across links. Breaks what it is told to break. */
-export class Network {
-  readonly #world: World;
+export class Network<Peer extends NetworkPeer> {
+  readonly #world: NetworkHost<Peer>;
   readonly #random: Random;
   readonly #options: NetworkOptions;
-  readonly #links = new Links();
+  readonly #links = new Links<Peer>();
   /** The ways that are cut, `from to`. */
   readonly #cuts = new Map<string, Cut>();
   /** Connections between these and all others break. */
-  #half: ReadonlySet<SimPeer> | undefined;
-  tamper: Tamper | undefined;
+  #half: ReadonlySet<Peer> | undefined;
+  tamper: Tamper<Peer> | undefined;
   /** What comes before a link of a secure cluster. @returns what each has proven; `undefined` where one has refused the other */
-  gate: ((from: SimPeer, to: SimPeer) => ((peer: SimPeer) => PeerIdentity) | undefined) | undefined;
+  gate: ((from: Peer, to: Peer) => ((peer: Peer) => PeerIdentity) | undefined) | undefined;
   /** Messages sent so far, by type. */
   readonly sent = new Map<string, number>();
   /** Their bytes, by type. */
   readonly sentBytes = new Map<string, number>();
   dials = 0;
 
-  constructor(world: World, options: Partial<NetworkOptions>) {
+  constructor(world: NetworkHost<Peer>, options: Partial<NetworkOptions>) {
     this.#world = world;
     this.#random = world.stream('network');
     this.#options = { delayMs: [1, 40], duplicates: 0, lost: {}, ...options };
@@ -62,7 +87,7 @@ export class Network {
     return this.#links.size;
   }
 
-  dial(from: SimPeer, url: string): void {
+  dial(from: Peer, url: string): void {
     const { life } = from;
     this.dials++;
     this.#world.after(this.#between(this.#random, this.#options.delayMs), () => {
@@ -79,7 +104,7 @@ export class Network {
     });
   }
 
-  #open(from: SimPeer, to: SimPeer, url: string): void {
+  #open(from: Peer, to: Peer, url: string): void {
     const proofOf = this.gate?.(from, to);
     if (this.gate && !proofOf) return from.take({ kind: 'dialFailed', url, reason: 'no member' });
     const ends = [this.#end(from), this.#end(to)] as const;
@@ -101,7 +126,7 @@ export class Network {
     });
   }
 
-  #end(peer: SimPeer): End {
+  #end(peer: Peer): End<Peer> {
     const link = this.#links.nextId();
     const random = this.#world.stream(`link ${link}`);
     const [least, most] = this.#options.delayMs;
@@ -126,7 +151,7 @@ export class Network {
     return least + random.float() * (most - least);
   }
 
-  send(from: SimPeer, id: LinkId, sent: Uint8Array): void {
+  send(from: Peer, id: LinkId, sent: Uint8Array): void {
     const pair = this.#links.ends(id);
     if (!pair) return;
     const [, to] = pair;
@@ -141,14 +166,14 @@ export class Network {
   }
 
   /** How often a message arrives. */
-  #copiesOf(kind: Message['type'], { random }: End): 0 | 1 | 2 {
+  #copiesOf(kind: Message['type'], { random }: End<Peer>): 0 | 1 | 2 {
     const { lost, duplicates } = this.#options;
     const share = lost[kind] ?? 0;
     if (share > 0 && random.float() < share) return 0;
     return kind === 'push' && duplicates > 0 && random.float() < duplicates ? 2 : 1;
   }
 
-  #watchPush(from: SimPeer, to: End, bytes: Uint8Array): void {
+  #watchPush(from: Peer, to: End<Peer>, bytes: Uint8Array): void {
     const { observer } = this.#world;
     if (!observer.pushedTwice) return;
     const message = decodeMessage(bytes);
@@ -165,7 +190,7 @@ export class Network {
   }
 
   /** What the other end asks for did not come to it, or not yet: it may be sent again. */
-  #watchGraft(asked: End, bytes: Uint8Array): void {
+  #watchGraft(asked: End<Peer>, bytes: Uint8Array): void {
     const [, asker] = this.#links.ends(asked.link) ?? [];
     if (!asker || !this.#world.observer.pushedTwice) return;
     const message = decodeMessage(bytes);
@@ -179,7 +204,7 @@ export class Network {
           }
   }
 
-  #carry(from: SimPeer, to: End, kind: string, bytes: Uint8Array): void {
+  #carry(from: Peer, to: End<Peer>, kind: string, bytes: Uint8Array): void {
     const cut = this.#cutOf(from, to.peer);
     if (cut === 'hold') {
       to.held.push(() => this.#carry(from, to, kind, bytes));
@@ -198,7 +223,7 @@ export class Network {
   }
 
   /** Runs after everything that is under way to this end. */
-  #arrive(to: End, extraMs: number, run: () => void): void {
+  #arrive(to: End<Peer>, extraMs: number, run: () => void): void {
     const { now } = this.#world;
     const lag = now < to.lag.until ? to.lag.ms : 0;
     const delay = this.#between(to.random, to.delayMs) + lag + extraMs;
@@ -207,7 +232,7 @@ export class Network {
   }
 
   /** One side ends a link; what it sent before arrives first, as over TCP. */
-  close(from: SimPeer, id: LinkId, reason: string): void {
+  close(from: Peer, id: LinkId, reason: string): void {
     const pair = this.#links.ends(id);
     if (!pair) return;
     const [here, there] = pair;
@@ -219,7 +244,7 @@ export class Network {
     else if (cut === undefined && !there.holed) this.#arrive(there, 1, tell);
   }
 
-  #tellClosed(end: End, reason: string): void {
+  #tellClosed(end: End<Peer>, reason: string): void {
     if (!end.open) return;
     end.open = false;
     this.#links.remove(end);
@@ -228,7 +253,7 @@ export class Network {
     });
   }
 
-  #drop({ ends }: SimLink, reason: string): void {
+  #drop({ ends }: SimLink<Peer>, reason: string): void {
     for (const end of ends) this.#tellClosed(end, reason);
   }
 
@@ -236,7 +261,7 @@ export class Network {
    * A process died: its links break, with what was under way.
    * @param silent its machine died with it: nobody is told
    */
-  sever(peer: SimPeer, silent: boolean): void {
+  sever(peer: Peer, silent: boolean): void {
     for (const { ends } of this.#links.of(peer)) {
       for (const end of ends) {
         const isCut = end.peer !== peer && this.#cutOf(peer, end.peer) !== undefined;
@@ -246,7 +271,7 @@ export class Network {
   }
 
   /** A process has ended by itself: what it sent arrives, then its links end. */
-  hangUp(peer: SimPeer): void {
+  hangUp(peer: Peer): void {
     for (const { ends } of this.#links.of(peer)) {
       const own = ends.find((end) => end.peer === peer);
       if (own) this.close(peer, own.link, 'closed');
@@ -281,7 +306,7 @@ export class Network {
   }
 
   /** The same on every link between two peers. */
-  lagBetween(a: SimPeer, b: SimPeer, ms: number, forMs: number): void {
+  lagBetween(a: Peer, b: Peer, ms: number, forMs: number): void {
     for (const { ends } of this.#links.of(a)) {
       if (!ends.some(({ peer }) => peer === b)) continue;
       for (const end of ends) end.lag = { ms, until: this.#world.now + forMs };
@@ -289,7 +314,7 @@ export class Network {
   }
 
   /** Cuts the way from one peer to another; what is under way arrives unless connections break. */
-  cutWay(from: SimPeer, to: SimPeer, how: Cut): void {
+  cutWay(from: Peer, to: Peer, how: Cut): void {
     this.#cuts.set(wayOf(from, to), how);
     if (how !== 'drop') return;
     for (const link of this.#links.of(from)) {
@@ -298,13 +323,13 @@ export class Network {
   }
 
   /** Cuts both ways. */
-  cut(a: SimPeer, b: SimPeer, how: Cut = 'drop'): void {
+  cut(a: Peer, b: Peer, how: Cut = 'drop'): void {
     this.cutWay(a, b, how);
     this.cutWay(b, a, how);
   }
 
   /** Splits the network in two, both ways, until it is healed. */
-  split(half: ReadonlySet<SimPeer>): void {
+  split(half: ReadonlySet<Peer>): void {
     this.#half = half;
     for (const link of this.#links.all) {
       const [a, b] = link.ends;
@@ -321,20 +346,20 @@ export class Network {
     }
   }
 
-  #cutOf(from: SimPeer, to: SimPeer): Cut | undefined {
+  #cutOf(from: Peer, to: Peer): Cut | undefined {
     if (this.#half && this.#half.has(from) !== this.#half.has(to)) return 'drop';
     return this.#cuts.size === 0 ? undefined : this.#cuts.get(wayOf(from, to));
   }
 
   /** A connection nobody asked for, as of two that dial each other at once. */
-  dialTwice(from: SimPeer, url: string): boolean {
+  dialTwice(from: Peer, url: string): boolean {
     if (!from.running) return false;
     this.dial(from, url);
     return true;
   }
 }
 
-const wayOf = (from: SimPeer, to: SimPeer): string => `${from.url} ${to.url}`;
+const wayOf = (from: NetworkPeer, to: NetworkPeer): string => `${from.url} ${to.url}`;
 
 /** The types of messages that were seen, by their numbers. */
 const kinds: Message['type'][] = [];

@@ -1,5 +1,5 @@
 import type { Entry } from '../src/model/entry.js';
-import type { BucketName, OriginId, PeerId } from '../src/model/base/ids.js';
+import { type BucketName, DEFAULT_BUCKET, type OriginId, type PeerId } from '../src/model/base/ids.js';
 import type { Random } from '../src/model/base/random.js';
 import type { LocalOp } from '../src/model/write-op.js';
 import type { PolicyName } from '../src/model/policies/policy.js';
@@ -9,11 +9,14 @@ import type { Input, LocalWrite, Note, ReplicaReply, Step } from '../src/replica
 import type { View } from '../src/replica/core/store-view.js';
 import type { Salvage } from '../src/storage/log/salvage.js';
 import { AlarmClock } from './sim-timer.js';
-import { Disk, type FileCopy } from './disk/disk.js';
+import { type Damage, Disk, type FileCopy } from './disk/disk.js';
 import { KeptState } from './disk/durable-state.js';
+import type { Announcements } from './announcement-cache.js';
+import type { Frames } from './frame-cache.js';
 import { Inbox } from './sim-inbox.js';
 import { LightStore } from './memory-store.js';
 import {
+  type Acknowledged,
   acknowledgedOf,
   DEFAULTS,
   type Sabotage,
@@ -21,7 +24,40 @@ import {
   type SimPeerOptions,
 } from './sim-peer-options.js';
 import { SimLog, type SimStore } from './sim-store.js';
-import { BUCKET, type World } from './world.js';
+import type { Network, NetworkObserver } from './network.js';
+
+/** Hooks for checks and measurements. They may throw, and must not change the simulation. */
+export interface Observer extends NetworkObserver<SimPeer> {
+  /** A process has begun; nothing was handled yet. */
+  started?(peer: SimPeer): void;
+  /** An input is about to be handled. */
+  handling?(peer: SimPeer, input: Input): void;
+  /** The step's batch is committed; nothing of it is sent yet. */
+  handled?(peer: SimPeer, input: Input, step: Step): void;
+  /** Callers are told that these are done. */
+  acknowledged?(peer: SimPeer, writes: readonly Acknowledged[]): void;
+  /** The peer's disk gives other bytes from now on than were written there. */
+  damaged?(peer: SimPeer, damage: Damage): void;
+  /** The peer's disk was wiped, or an older copy put in its place. */
+  diskReplaced?(peer: SimPeer): void;
+}
+
+/** The part of `World` that a peer uses. */
+interface PeerHost {
+  readonly now: number;
+  readonly time: number;
+  readonly peers: readonly SimPeer[];
+  readonly policies: Readonly<Record<string, PolicyName>>;
+  readonly network: Network<SimPeer>;
+  readonly frames: Frames;
+  readonly announcements: Announcements;
+  readonly observer: Observer;
+  tainted: boolean;
+  steps: number;
+  stream(name: string): Random;
+  at(at: number, run: () => void): void;
+  after(delayMs: number, run: () => void): void;
+}
 
 /** One peer's process: a replica over a store whose unflushed tail is lost in a crash. */
 export class SimPeer {
@@ -43,7 +79,7 @@ export class SimPeer {
   readonly kept = new KeptState(this.disk);
   readonly notes: Note[] = [];
   sabotage: Sabotage = {};
-  readonly #world: World;
+  readonly #world: PeerHost;
   readonly #random: Random;
   #copy: ReadonlyMap<string, FileCopy> | undefined;
   readonly #alarm: AlarmClock;
@@ -54,7 +90,7 @@ export class SimPeer {
   #salvaged: ReturnType<Salvage['found']> | undefined;
   readonly #inbox: Inbox;
 
-  constructor(world: World, url: string, options: Partial<SimPeerOptions>) {
+  constructor(world: PeerHost, url: string, options: Partial<SimPeerOptions>) {
     this.#world = world;
     this.url = url;
     this.place = world.peers.length;
@@ -76,7 +112,7 @@ export class SimPeer {
 
   /** The bucket of worlds that have only one. */
   get bucket(): Bucket {
-    return this.bucketNamed(BUCKET);
+    return this.bucketNamed(DEFAULT_BUCKET);
   }
 
   /** What stands in its store. */
@@ -327,11 +363,11 @@ export class SimPeer {
   }
 
   setAll(keys: readonly string[], value: string): void {
-    this.write(BUCKET, ...keys.map((key) => ({ key, value: JSON.stringify(value) })));
+    this.write(DEFAULT_BUCKET, ...keys.map((key) => ({ key, value: JSON.stringify(value) })));
   }
 
   delete(key: string): void {
-    this.write(BUCKET, { key, value: null });
+    this.write(DEFAULT_BUCKET, { key, value: null });
   }
 
   /** A request that is not a write. */

@@ -1,37 +1,17 @@
 import { type BucketName, DEFAULT_BUCKET } from '../src/model/base/ids.js';
 import { Random } from '../src/model/base/random.js';
 import type { PolicyName } from '../src/model/policies/policy.js';
-import type { Input, Step } from '../src/replica/core/step.js';
 import { Agenda } from './event-queue.js';
 import { Announcements } from './announcement-cache.js';
 import { equalBytes } from '../src/model/base/bytes.js';
 import { toCutoff } from '../src/replica/state/ttl-hash.js';
 import { YEAR_2100 } from './state-dump.js';
-import type { Damage } from './disk/disk.js';
 import { Frames } from './frame-cache.js';
 import { Network, type NetworkOptions } from './network.js';
-import { SimPeer } from './sim-peer.js';
-import type { Acknowledged, Sabotage, SimPeerOptions } from './sim-peer-options.js';
+import { type Observer, SimPeer } from './sim-peer.js';
+import type { Sabotage, SimPeerOptions } from './sim-peer-options.js';
 
-/** Who looks on: may throw, and changes nothing. */
-export interface Observer {
-  /** A process has begun; nothing was handled yet. */
-  started?(peer: SimPeer): void;
-  /** An input is about to be handled. */
-  handling?(peer: SimPeer, input: Input): void;
-  /** The step's batch is committed; nothing of it is sent yet. */
-  handled?(peer: SimPeer, input: Input, step: Step): void;
-  /** Callers are told that these are done. */
-  acknowledged?(peer: SimPeer, writes: readonly Acknowledged[]): void;
-  /** The peer's disk gives other bytes from now on than were written there. */
-  damaged?(peer: SimPeer, damage: Damage): void;
-  /** The peer's disk was wiped, or an older copy put in its place. */
-  diskReplaced?(peer: SimPeer): void;
-  /** The same write is sent over one link again. */
-  pushedTwice?(from: SimPeer, to: SimPeer, dot: string): void;
-  /** A message is about to be taken by the peer it was sent to. */
-  delivered?(from: SimPeer, to: SimPeer, kind: string, bytes: Uint8Array): void;
-}
+export type { Observer };
 
 export const BUCKET = DEFAULT_BUCKET;
 /** The true time at which every world begins, milliseconds since 1970. */
@@ -49,7 +29,7 @@ export class World {
   /** For whoever plays with the world; links and peers draw from streams of their own. */
   readonly random: Random;
   readonly policies: Readonly<Record<string, PolicyName>>;
-  readonly network: Network;
+  readonly network: Network<SimPeer>;
   readonly frames = new Frames();
   readonly announcements = new Announcements();
   readonly peers: SimPeer[] = [];
@@ -69,7 +49,7 @@ export class World {
     this.seed = seed;
     this.random = Random.fromNumber(seed);
     this.policies = policies;
-    this.network = new Network(this, network);
+    this.network = new Network<SimPeer>(this, network);
   }
 
   /** Chance of its own for each name, so that what happens in one place changes nothing elsewhere. */

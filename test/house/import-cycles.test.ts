@@ -1,0 +1,33 @@
+import { expect, test } from '@jest/globals';
+import { readdirSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { ROOT } from '../tools/markdown.js';
+
+/** Maps each module of a folder, without its extension, to its static imports, including those of types. */
+function readImports(folder: string): Map<string, string[]> {
+  const files = readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' })
+    .filter((file) => /\.tsx?$/.test(file))
+    .map((file) => join(folder, file));
+  return new Map(
+    files.map((file) => [
+      file.replace(/\.tsx?$/, ''),
+      [...readFileSync(join(ROOT, file), 'utf8').matchAll(/ from '(\.[^']*)\.js';$/gm)].map(([, path = '']) =>
+        join(dirname(file), path),
+      ),
+    ]),
+  );
+}
+
+test.each(['simulator', 'cli', 'console', 'bench'])('%s has no import cycle', (folder) => {
+  const imports = readImports(folder);
+  const cycles: string[] = [];
+  const visited = new Set<string>();
+  const visit = (module: string, stack: readonly string[]): void => {
+    if (stack.includes(module)) cycles.push([...stack.slice(stack.indexOf(module)), module].join(' -> '));
+    if (visited.has(module)) return;
+    visited.add(module);
+    for (const imported of imports.get(module) ?? []) visit(imported, [...stack, module]);
+  };
+  for (const module of imports.keys()) visit(module, []);
+  expect(cycles).toEqual([]);
+});
