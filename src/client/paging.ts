@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { rangeIn, checkCount } from '../contract/arguments.js';
 import type { Gate } from './call-guard.js';
-import { readAt } from '../services/consensus/linearizable-read.js';
+import { readWithConsistency } from '../services/consensus/linearizable-read.js';
 import type { OptionName } from '../contract/options.js';
 import { bucketOf, READ_OPTIONS } from './peer-input.js';
 import type { ScanOptions, ReadOptions } from '../contract/types/options.js';
@@ -36,7 +36,7 @@ export async function* rowsIn(
     if (limit !== Infinity) checkCount(limit);
     const range = rangeIn({ ...options, ...above(after) });
     const page = { ...range, limit: Math.min(PAGE, left), maxBytes: PAGE_BYTES, keysOnly };
-    return readAt(service, rest, () => service.scan(bucket, page));
+    return readWithConsistency(service, rest, () => service.scan(bucket, page));
   });
   for await (const row of rows) {
     yield row;
@@ -54,7 +54,7 @@ export const membersIn = (
   paged(gate, undefined, (after) => {
     checkKey(key);
     const bucket = bucketOf(options, READ_OPTIONS);
-    return readAt(service, options, () => service.members(bucket, key, { limit: PAGE, ...above(after) }));
+    return readWithConsistency(service, options, () => service.members(bucket, key, { limit: PAGE, ...above(after) }));
   });
 
 async function* paged<T>(

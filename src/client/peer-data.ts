@@ -13,7 +13,7 @@ import { type BulkDeleteOptions, runInvalidate } from '../services/kv/writes/bul
 import { clearRange } from '../services/kv/writes/clear.js';
 import type { Gate } from './call-guard.js';
 import { type AsyncStream, itemsOf } from './async-stream.js';
-import { readAt } from '../services/consensus/linearizable-read.js';
+import { readWithConsistency } from '../services/consensus/linearizable-read.js';
 import { KEY_RANGE_OPTIONS } from './paging.js';
 import {
   bucketOf,
@@ -43,7 +43,7 @@ import type {
   WriteOptions,
   SetResult,
 } from '../contract/types/options.js';
-import { allWithQuorum, withQuorum } from '../services/kv/writes/quorum.js';
+import { awaitBatchQuorum, awaitQuorum } from '../services/kv/writes/quorum.js';
 import { PeerReads } from './peer-reads.js';
 import type { BucketInfo } from '../contract/types/status.js';
 import type { IncrementResult, WriteResult } from '../contract/types/rows.js';
@@ -53,7 +53,7 @@ import type { RowChange } from '../contract/types/events.js';
 import { checkKey, checkKeyPart, decodeValue, encodeValue, type ValueLimits } from '../contract/values.js';
 import { Bookmark } from './bookmark.js';
 import { feedItems } from './feed-stream.js';
-import { watchEnded } from '../services/watch/watchers.js';
+import { createWatchEndedError } from '../services/watch/watchers.js';
 import { WatchStream } from './watch-stream.js';
 
 /** The calls of a `Peer` that read and write its data. */
@@ -98,7 +98,7 @@ export class PeerData extends PeerReads {
     if ((options as CommitOptions | null)?.acks === undefined) return written;
     return written.then((one) =>
       this.#gate.attempt(options, () =>
-        withQuorum(this.#service.kv, bucketOf(options, WRITE_OPTIONS), key, one, options),
+        awaitQuorum(this.#service.kv, bucketOf(options, WRITE_OPTIONS), key, one, options),
       ),
     );
   }
@@ -124,7 +124,7 @@ export class PeerData extends PeerReads {
         options,
       );
       const written = results.map(({ version = '', timestamp = '' }) => ({ version, timestamp }));
-      return allWithQuorum(this.#service.kv, bucket, ops, written, options);
+      return awaitBatchQuorum(this.#service.kv, bucket, ops, written, options);
     });
   }
 
@@ -148,7 +148,7 @@ export class PeerData extends PeerReads {
         withIdempotencyKey(ops, options.idempotencyKey),
         options,
       );
-      return allWithQuorum(this.#service.kv, bucket, ops, results, options);
+      return awaitBatchQuorum(this.#service.kv, bucket, ops, results, options);
     });
   }
 
@@ -281,7 +281,7 @@ export class PeerData extends PeerReads {
     return this.#gate.attempt(options, async () => {
       checkKey(key);
       const bucket = bucketOf(options, READ_OPTIONS);
-      const { writes, ...about } = await readAt(this.#service.kv, options, () =>
+      const { writes, ...about } = await readWithConsistency(this.#service.kv, options, () =>
         this.#service.diagnostics.explain(bucket, key),
       );
       const shown = writes.map(({ value, ...write }) =>
@@ -347,7 +347,7 @@ export class PeerData extends PeerReads {
           stream.fail(toRumeurError(thrown));
         }
       };
-      const stop = this.#service.watch.watch(bucket, prefix, tell, (error) => stream.fail(watchEnded(error)));
+      const stop = this.#service.watch.watch(bucket, prefix, tell, (error) => stream.fail(createWatchEndedError(error)));
       return () => {
         forget();
         stop();

@@ -1,7 +1,7 @@
 import { signalIn } from './abort.js';
 import type { Gate } from './call-guard.js';
 import { type AsyncStream, itemsOf } from './async-stream.js';
-import { readAt } from '../services/consensus/linearizable-read.js';
+import { readWithConsistency } from '../services/consensus/linearizable-read.js';
 import { membersIn, rowsIn } from './paging.js';
 import { bucketOf, NO_OPTIONS, READ_OPTIONS } from './peer-input.js';
 import type { ReadOptions, Json, KeyValue, ScanOptions } from '../contract/types/options.js';
@@ -27,7 +27,7 @@ export class PeerReads {
     return this.#gate.attempt(options, async () => {
       checkKey(key);
       const bucket = bucketOf(options, READ_OPTIONS);
-      const text = await readAt(this.#service, options, () => this.#service.read(bucket, key));
+      const text = await readWithConsistency(this.#service, options, () => this.#service.read(bucket, key));
       return decoded(text) as T | undefined;
     });
   }
@@ -37,7 +37,7 @@ export class PeerReads {
     return this.#gate.attempt(options, async () => {
       checkKey(key);
       const bucket = bucketOf(options, READ_OPTIONS);
-      const row = await readAt(this.#service, options, () => this.#service.entry(bucket, key));
+      const row = await readWithConsistency(this.#service, options, () => this.#service.entry(bucket, key));
       return row && shown<T>(row);
     });
   }
@@ -52,7 +52,7 @@ export class PeerReads {
     return this.#gate.attempt(options, async () => {
       const [all, bucket] = [[...keys], bucketOf(options, READ_OPTIONS)];
       for (const key of all) checkKey(key);
-      const texts = await readAt(this.#service, options, () => this.#service.readMany(bucket, all));
+      const texts = await readWithConsistency(this.#service, options, () => this.#service.readMany(bucket, all));
       return texts.map(decoded) as (T | undefined)[];
     });
   }

@@ -1,13 +1,13 @@
 import type { Gate } from './call-guard.js';
 import { PeerReads } from './peer-reads.js';
-import type { Held } from '../contract/types/rows.js';
+import type { SnapshotHandle } from '../contract/types/rows.js';
 
 /** All buckets as they were at one moment, whatever is written meanwhile. Close it when it is read: until then it keeps what is replaced. */
 export class Snapshot extends PeerReads {
   readonly #end: () => void;
 
   /** @internal */
-  constructor({ reads, end }: Held, gate: Gate) {
+  constructor({ reads, end }: SnapshotHandle, gate: Gate) {
     super(reads, gate);
     this.#end = end;
   }

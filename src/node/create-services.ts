@@ -15,7 +15,7 @@ import type { Services } from '../services/services.js';
 import { LatencyTracker } from '../services/status/latency-tracker.js';
 import { StatusService } from '../services/status/status-service.js';
 import { WatchService } from '../services/watch/watch-service.js';
-import type { Enclosure } from './security-module.js';
+import type { SecurityModule } from './security-module.js';
 
 /** What the services of a peer are built from. */
 export interface ServiceEnvironment {
@@ -27,7 +27,7 @@ export interface ServiceEnvironment {
   /** Services register their growing tables here, for the metrics. */
   readonly tables: TableRegistry;
   /** Absent if security is off. */
-  readonly security: Enclosure | undefined;
+  readonly security: SecurityModule | undefined;
   /** Only in a demo. */
   readonly faultInjector: FaultInjector | undefined;
 }

@@ -19,9 +19,9 @@ import type { RumeurError } from '../model/base/errors.js';
 import { attachHttp } from '../server/http/attach.js';
 import { attachEvents, type EventsServer } from '../server/socketio/attach.js';
 import { Dispatcher } from '../services/dispatcher.js';
-import { enter } from './instance-registry.js';
+import { registerInstance } from './instance-registry.js';
 import type { FaultInjector } from '../services/diagnostics/fault-injector.js';
-import type { Enclosure } from './security-module.js';
+import type { SecurityModule } from './security-module.js';
 import type { Note } from '../replica/core/step.js';
 import { allowsUnauthenticated, isSecure } from '../config/security-mode.js';
 import { policyOf } from '../model/policies/registry.js';
@@ -34,7 +34,7 @@ import { createServices } from './create-services.js';
 const SPARE_CONNECTIONS = 200;
 
 /** What no config can give a peer, but only the program that opens it. */
-export interface Surroundings {
+export interface NodeEnvironment {
   /** To share, instead of a port of its own. */
   readonly server?: Server | undefined;
   /** Of a demo: who keeps it, and what cuts and slows its links. */
@@ -43,13 +43,13 @@ export interface Surroundings {
 }
 
 /** What is opened before there is a peer. */
-interface Opened {
+interface NodeResources {
   readonly logger: Logger;
   readonly opener: StoreOpener;
   readonly first: InitialStore;
   readonly http: HttpMux;
   readonly ownAddress: AdvertisedAddress;
-  readonly enclosure: Enclosure | undefined;
+  readonly enclosure: SecurityModule | undefined;
 }
 
 /** The parts of a running peer, opened in order and closed in the reverse. */
@@ -61,7 +61,7 @@ export class PeerNode {
   readonly logger: Logger;
   readonly #http: HttpMux;
   readonly #engine: LocalEngine;
-  readonly #enclosure: Enclosure | undefined;
+  readonly #enclosure: SecurityModule | undefined;
   readonly #events: EventsServer;
   readonly #prepareHttp: () => Promise<void>;
   #closed: Promise<void> | undefined;
@@ -70,9 +70,9 @@ export class PeerNode {
 
   private constructor(
     config: Config,
-    { logger, opener, first, http, ownAddress, enclosure }: Opened,
+    { logger, opener, first, http, ownAddress, enclosure }: NodeResources,
     clock: () => number,
-    { faultInjector, wrapTransport }: Surroundings,
+    { faultInjector, wrapTransport }: NodeEnvironment,
   ) {
     this.config = config;
     this.logger = logger;
@@ -133,8 +133,8 @@ export class PeerNode {
   }
 
   /** @throws RumeurError `IN_USE` for a taken port or data directory, `CONFIG_INVALID`, `DISK_FAILED` */
-  static async open(config: Config, clock: () => number, surroundings: Surroundings): Promise<PeerNode> {
-    const leave = enter(config);
+  static async open(config: Config, clock: () => number, surroundings: NodeEnvironment): Promise<PeerNode> {
+    const leave = registerInstance(config);
     try {
       const node = await PeerNode.#open(config, clock, surroundings);
       node.#leave = leave;
@@ -145,7 +145,7 @@ export class PeerNode {
     }
   }
 
-  static async #open(config: Config, clock: () => number, surroundings: Surroundings): Promise<PeerNode> {
+  static async #open(config: Config, clock: () => number, surroundings: NodeEnvironment): Promise<PeerNode> {
     const { server } = surroundings;
     // Set up by the first request HTTP would keep a leader silent, on a busy machine for long enough to be deposed.
     const mayLead = Object.values(config.buckets).some(({ policy }) => policyOf(policy).usesConsensus);
@@ -155,7 +155,7 @@ export class PeerNode {
     const opener = new ConfiguredStoreOpener(config, onLog);
     const ownAddress: AdvertisedAddress = new AdvertisedAddress(config.advertise, () => http.address);
     const enclosure = isSecure(config)
-      ? await (await import('./security-module.js')).openEnclosure(config, ownAddress, { clock, onLog })
+      ? await (await import('./security-module.js')).openSecurityModule(config, ownAddress, { clock, onLog })
       : undefined;
     const complaints = new Complaints();
     const options: StandaloneHttpServerOptions & AttachedHttpServerOptions = {
@@ -174,7 +174,7 @@ export class PeerNode {
     try {
       const first = await openInitialStore(opener, () => http.listen(config.host, config.port));
       const provenance = 'storage' in first ? first.storage.provenance : 'untouched';
-      if (provenance !== 'untouched') logger.info({ provenance }, PROVENANCE[provenance]);
+      if (provenance !== 'untouched') logger.info({ provenance }, PROVENANCE_MESSAGES[provenance]);
       const node = new PeerNode(
         config,
         { logger, opener, first, http, ownAddress, enclosure },
@@ -207,7 +207,7 @@ export class PeerNode {
   }
 }
 
-const PROVENANCE = {
+const PROVENANCE_MESSAGES = {
   new: 'a new store',
   unclean: 'the store was not closed cleanly or has been changed since: writing under a new origin',
   copied: 'the store is a copy: going on as a new peer',

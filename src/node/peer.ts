@@ -18,7 +18,7 @@ import { checkOptions, NO_OPTIONS } from '../client/peer-input.js';
 import type { AsValue, BucketOption, Json, Message, OpenOptions } from '../contract/types/options.js';
 import { checkSchema, type InputOf, type OutputOf, type StandardSchema } from '../client/bucket-schema.js';
 import type { AttachedServerConfig } from './shared-config.js';
-import { splitShared } from './split-shared.js';
+import { extractServer } from './split-shared.js';
 import type { PeerInfo, Status, SyncCheck } from '../contract/types/status.js';
 import type { RecentMetrics, ClusterStatus, Trace } from '../contract/types/diagnostics.js';
 import type { TopicMessage } from '../contract/types/events.js';
@@ -65,7 +65,7 @@ export class Peer extends PeerData {
     config: string | ConfigInput | AttachedServerConfig,
     options: OpenOptions = {},
   ): Promise<Peer> {
-    const { config: own, server } = splitShared(config);
+    const { config: own, server } = extractServer(config);
     return new Peer(await PeerNode.open(await loadConfig(own), options.clock ?? Date.now, { server }));
   }
 

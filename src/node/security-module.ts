@@ -14,7 +14,7 @@ import { Warden } from '../services/auth/authenticator.js';
 import type { TableRegistry } from '../model/base/table-registry.js';
 
 /** What only a secure peer has. Others do not load it. */
-export interface Enclosure {
+export interface SecurityModule {
   readonly keyring: Keyring;
   readonly secureListener: SecureListener;
   readonly secureChannels: SecureChannelProvider;
@@ -27,11 +27,11 @@ export interface Enclosure {
 }
 
 /** @throws RumeurError `CONFIG_INVALID`, `DISK_FULL`, `DISK_FAILED` */
-export async function openEnclosure(
+export async function openSecurityModule(
   config: Config,
   ownAddress: AdvertisedAddress,
   hooks: SecurityHooks,
-): Promise<Enclosure> {
+): Promise<SecurityModule> {
   const audit = new Audit(config, hooks);
   const keyring = await Keyring.open(config, {
     ...hooks,

@@ -5,11 +5,11 @@ import { describe } from '../contract/json.js';
 import type { AttachedServerConfig } from './shared-config.js';
 
 /** What `Peer.open` is given, as a config that any peer may have, and the server if there is one. @throws RumeurError `CONFIG_INVALID` */
-export function splitShared(given: string | ConfigInput | AttachedServerConfig): {
+export function extractServer(given: string | ConfigInput | AttachedServerConfig): {
   readonly config: string | ConfigInput;
   readonly server?: Server;
 } {
-  if (!isShared(given)) return { config: given };
+  if (!hasServer(given)) return { config: given };
   const { server, ...config } = given;
   const problems = ['port', 'host']
     .filter((name) => name in config)
@@ -25,7 +25,7 @@ export function splitShared(given: string | ConfigInput | AttachedServerConfig):
   throw configError('the config', problems);
 }
 
-const isShared = (given: string | ConfigInput | AttachedServerConfig): given is AttachedServerConfig =>
+const hasServer = (given: string | ConfigInput | AttachedServerConfig): given is AttachedServerConfig =>
   'server' in (Object(given) as object);
 
 const isServer = (given: unknown): given is Server => {

@@ -16,7 +16,7 @@ import type { ConsensusState, Engine, EngineListener, ReadableState } from './en
 import type { Incarnation } from './incarnation.js';
 import type { InitialStore } from './store-opener.js';
 import { ReplicaInspector } from './inspection/replica-inspector.js';
-import { shownBuckets } from './inspection/user-buckets.js';
+import { listUserBuckets } from './inspection/user-buckets.js';
 import { closedError, type ReplicaLoop } from './replica-loop.js';
 import type { ReplyTo, ReplicaRequest } from './pending-requests.js';
 import { Supervisor, type SupervisorOptions } from './supervisor.js';
@@ -98,7 +98,7 @@ export class LocalEngine implements Engine {
   }
 
   buckets(): Bucket[] {
-    return shownBuckets(this.#core);
+    return listUserBuckets(this.#core);
   }
 
   consensusState(bucket: BucketName): ConsensusState {

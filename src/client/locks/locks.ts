@@ -5,7 +5,7 @@ import type { Gate } from '../call-guard.js';
 import { describe } from '../../contract/json.js';
 import { checkOptions, NO_OPTIONS } from '../peer-input.js';
 import type { Services } from '../../services/services.js';
-import { lockWord } from '../../services/consensus/bucket-locks.js';
+import { parseLockIdentifier } from '../../services/consensus/bucket-locks.js';
 import { Holder } from './lock-session.js';
 import type { LeaderOption, Lock, LockOptions, LockState } from '../../contract/types/locks.js';
 
@@ -58,7 +58,7 @@ export class PeerLocks {
       );
     const holder = new Holder(
       this.#service.consensus.bucket(options.bucket).locks,
-      lockWord(name, 'name'),
+      parseLockIdentifier(name, 'name'),
       options,
     );
     const forget = this.#gate.whenShut(() => holder.shut());
@@ -74,7 +74,7 @@ export class PeerLocks {
   forceUnlock(name: string, options: LeaderOption = NO_OPTIONS): Promise<readonly LockInfo[]> {
     return this.#gate.attempt(options, () => {
       checkOptions(options, ['bucket']);
-      return this.#service.consensus.bucket(options.bucket).locks.forceUnlock(lockWord(name, 'name'));
+      return this.#service.consensus.bucket(options.bucket).locks.forceUnlock(parseLockIdentifier(name, 'name'));
     });
   }
 

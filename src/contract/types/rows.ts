@@ -86,7 +86,7 @@ export interface Reads {
 }
 
 /** What was here at one moment, for as long as somebody reads it. */
-export interface Held {
+export interface SnapshotHandle {
   readonly reads: Reads;
   /** Lets go of it. */
   readonly end: () => void;

@@ -2,7 +2,7 @@ import type { DiskState } from '../supervisor.js';
 import type { Status } from '../../contract/types/status.js';
 
 /** Nothing of a store without a disk; and why nothing can be written, where that is so. */
-export function diskOf({ error, since, sizes, salvaged }: DiskState): Pick<Status, 'disk' | 'failure'> {
+export function buildDiskStatus({ error, since, sizes, salvaged }: DiskState): Pick<Status, 'disk' | 'failure'> {
   const failure = error && { code: error.code, message: error.message, since };
   if (!sizes) return failure ? { failure } : {};
   const state = error?.code === 'DISK_FULL' ? 'full' : error?.code === 'DISK_FAILED' ? 'failed' : 'ok';

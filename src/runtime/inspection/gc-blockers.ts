@@ -7,26 +7,26 @@ import type { View } from '../../replica/core/store-view.js';
 import type { GcBlocker } from '../../contract/types/status.js';
 
 /** Members that are named at most. */
-const MAX_NAMED = 8;
+const MAX_GC_BLOCKERS = 8;
 /** Ranges of dots in which a tombstone is looked for at most, over all members: a few milliseconds. */
 const MAX_RANGES = 10_000;
 
 /** Who has not announced some of the tombstones that stand in a bucket, the longest silent first; nobody while the store cannot be read. */
 export function findGcBlockers(view: View, members: Members, bucket: Bucket): readonly GcBlocker[] {
   try {
-    return bucket.tombstones === 0 ? [] : holdersIn(view, members, bucket);
+    return bucket.tombstones === 0 ? [] : listGcBlockers(view, members, bucket);
   } catch (error) {
     if (error instanceof RumeurError) return [];
     throw error;
   }
 }
 
-function holdersIn(view: View, members: Members, bucket: Bucket): GcBlocker[] {
+function listGcBlockers(view: View, members: Members, bucket: Bucket): GcBlocker[] {
   const budget = { ranges: MAX_RANGES };
   const holders: GcBlocker[] = [];
   const announced = [...members.announced(bucket.name)].sort(([a], [b]) => (a.number < b.number ? -1 : 1));
   for (const [{ peer, name, number }, vector] of announced) {
-    if (holders.length === MAX_NAMED) break;
+    if (holders.length === MAX_GC_BLOCKERS) break;
     if (hasTombstone(view, bucket, bucket.vector.minus(vector), budget))
       holders.push({ peer, name, since: stampMillis(number) });
   }

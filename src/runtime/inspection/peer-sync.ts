@@ -8,27 +8,27 @@ import type { Core } from '../../replica/core/core.js';
 import type { Replica } from '../../replica/replica.js';
 import type { Trace } from '../../replica/trace/trace.js';
 import { unconfirmedOn } from '../../replica/sync/unconfirmed.js';
-import { aheadOf, behindOf } from './replication-lag.js';
+import { countAhead, countBehind } from './replication-lag.js';
 import type { BucketLag, PeerInfo, PeerSync } from '../../contract/types/status.js';
-import { type Health, peersOf } from './replica-status.js';
-import { refusedOn } from './user-buckets.js';
+import { type MembershipView, listPeers } from './replica-status.js';
+import { describeRefusedBuckets } from './user-buckets.js';
 
 /** What is known of peers that there is no link to. */
-export interface Memory {
+export interface PeerHistory {
   readonly partings: Replica['partings'];
   readonly trace: Pick<Trace, 'of'>;
 }
 
 /** What can be told of how far a peer is from us. */
-type Distance = Pick<PeerSync, 'buckets' | 'refused' | 'traffic' | 'unconfirmed' | 'asOf'>;
+type PeerLag = Pick<PeerSync, 'buckets' | 'refused' | 'traffic' | 'unconfirmed' | 'asOf'>;
 
 /** How far each known peer is from us, in operations; one without a link as far as it was last known to be. */
-export function syncOf(core: Core, links: readonly Link[], health: Health & Memory): PeerSync[] {
+export function listPeerLags(core: Core, links: readonly Link[], health: MembershipView & PeerHistory): PeerSync[] {
   const byId = new Map(links.map((link) => [link.hello?.peer, link]));
-  return peersOf(core, links, health).flatMap(({ id, url, name, state }: PeerInfo) => {
+  return listPeers(core, links, health).flatMap(({ id, url, name, state }: PeerInfo) => {
     if (id === null) return [];
     const link = byId.get(id);
-    const { buckets, ...more } = link ? linkedDistance(core, link) : lastDistance(core, id, health);
+    const { buckets, ...more } = link ? measureLinkLag(core, link) : findLastKnownLag(core, id, health);
     const lags = Object.values(buckets);
     const behind = lags.reduce((sum, lag) => sum + lag.behind, 0);
     const ahead = lags.reduce((sum, lag) => sum + lag.ahead, 0);
@@ -49,24 +49,24 @@ export function syncOf(core: Core, links: readonly Link[], health: Health & Memo
   });
 }
 
-function linkedDistance(core: Core, link: Link): Distance {
+function measureLinkLag(core: Core, link: Link): PeerLag {
   return {
-    buckets: lagsOf(core, link),
-    ...unconfirmedIn(unconfirmedOn(core, link)),
-    ...refusedOn(link),
+    buckets: measureBucketLags(core, link),
+    ...toUnconfirmedField(unconfirmedOn(core, link)),
+    ...describeRefusedBuckets(link),
     traffic: { ...link.traffic },
   };
 }
 
-const unconfirmedIn = (unconfirmed: number): Pick<PeerSync, 'unconfirmed'> =>
+const toUnconfirmedField = (unconfirmed: number): Pick<PeerSync, 'unconfirmed'> =>
   unconfirmed > 0 ? { unconfirmed } : {};
 
 /** The buckets in which we and the other side differ, of those that are replicated between us. */
-function lagsOf(core: Core, link: Link): Record<string, BucketLag> {
+function measureBucketLags(core: Core, link: Link): Record<string, BucketLag> {
   const lags: [string, BucketLag][] = [];
   for (const bucket of core.buckets.values()) {
     if (link.refused.has(bucket.name)) continue;
-    const lag = { behind: behindOf(bucket, link), ahead: aheadOf(bucket, link) };
+    const lag = { behind: countBehind(bucket, link), ahead: countAhead(bucket, link) };
     const since = link.apartSince.get(bucket.name) ?? null;
     if (lag.behind + lag.ahead > 0) lags.push([bucket.name, { ...lag, since }]);
   }
@@ -77,7 +77,7 @@ function lagsOf(core: Core, link: Link): Record<string, BucketLag> {
  * Of a peer that is away, what it had when its link ended or what it has announced, whichever is later. Nobody waits for
  * one that was evicted; of others that never announced anything nothing is known.
  */
-function lastDistance(core: Core, peer: PeerId, { members, partings }: Health & Memory): Distance {
+function findLastKnownLag(core: Core, peer: PeerId, { members, partings }: MembershipView & PeerHistory): PeerLag {
   const record = members.get(peer);
   if (record && isEvicted(record)) return { buckets: {} };
   const parting = partings.get(peer);
@@ -88,17 +88,17 @@ function lastDistance(core: Core, peer: PeerId, { members, partings }: Health & 
   // A bucket that it says nothing of is not in its config.
   const lags = [...core.buckets.values()].flatMap((bucket): [string, BucketLag][] => {
     const vector = last.vectors.get(bucket.name);
-    const lag = vector ? apart(bucket, vector) : { behind: 0, ahead: 0 };
+    const lag = vector ? compareVectors(bucket, vector) : { behind: 0, ahead: 0 };
     return lag.behind + lag.ahead > 0 ? [[bucket.name, { ...lag, since: last.at }]] : [];
   });
   return {
     buckets: Object.fromEntries(lags),
-    ...(isByLink ? unconfirmedIn(parting.unconfirmed) : {}),
+    ...(isByLink ? toUnconfirmedField(parting.unconfirmed) : {}),
     asOf: { at: last.at, by: isByLink ? 'link' : 'announcement' },
   };
 }
 
-const apart = ({ vector }: Bucket, other: VersionVector): Pick<BucketLag, 'behind' | 'ahead'> => ({
+const compareVectors = ({ vector }: Bucket, other: VersionVector): Pick<BucketLag, 'behind' | 'ahead'> => ({
   behind: other.minus(vector).count(),
   ahead: vector.minus(other).count(),
 });

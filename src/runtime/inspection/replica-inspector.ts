@@ -14,11 +14,11 @@ import type { Replica } from '../../replica/replica.js';
 import { lacking } from '../../replica/sync/remote-vectors.js';
 import { unconfirmedOn } from '../../replica/sync/unconfirmed.js';
 import type { Supervisor } from '../supervisor.js';
-import { diskOf } from './disk-status.js';
-import { syncOf } from './peer-sync.js';
-import { bucketsOf, heldOf, listReplacedMembers, peersOf, surroundingsOf } from './replica-status.js';
-import { aheadOf, behindOf, isInSync } from './replication-lag.js';
-import { refusedOn, shownBuckets } from './user-buckets.js';
+import { buildDiskStatus } from './disk-status.js';
+import { listPeerLags } from './peer-sync.js';
+import { buildBucketStatuses, findDeferredUntil, listReplacedMembers, listPeers, describeOverlay } from './replica-status.js';
+import { countAhead, countBehind, isInSync } from './replication-lag.js';
+import { describeRefusedBuckets, listUserBuckets } from './user-buckets.js';
 import { findWriteError } from './write-health.js';
 
 /** The parts of `Status` that describe replication. */
@@ -78,7 +78,7 @@ export class ReplicaInspector {
     const { incarnation, disk } = this.#supervisor;
     return {
       readOnly: incarnation.failure !== undefined || disk.error !== undefined,
-      ...diskOf(disk),
+      ...buildDiskStatus(disk),
       ...(incarnation.memory && { memory: incarnation.memory.status }),
     };
   }
@@ -130,13 +130,13 @@ export class ReplicaInspector {
 
   /** Returns one row for each linked or remembered peer. */
   peers(): PeerInfo[] {
-    return peersOf(this.#replica.core, this.#links, this.#replica);
+    return listPeers(this.#replica.core, this.#links, this.#replica);
   }
 
   /** Like `peers`, and also lists the members without a known address. */
   knownPeers(): KnownPeer[] {
     const { core, liveness, members, partings } = this.#replica;
-    return peersOf(core, this.#links, { liveness, members, isCrowded: true }).map((peer) => ({
+    return listPeers(core, this.#links, { liveness, members, isCrowded: true }).map((peer) => ({
       ...peer,
       disconnectedAt: peer.id === null ? undefined : partings.get(peer.id)?.at,
     }));
@@ -155,7 +155,7 @@ export class ReplicaInspector {
       return {
         peer: hello.peer,
         rttMs: rttMs === null ? null : Math.round(10 * rttMs) / 10,
-        ...refusedOn(link),
+        ...describeRefusedBuckets(link),
       };
     });
   }
@@ -167,10 +167,10 @@ export class ReplicaInspector {
   lagByName(): Record<string, number> {
     const { core } = this.#replica;
     const sum = (count: (bucket: Bucket) => number): number =>
-      shownBuckets(core).reduce((total, bucket) => total + count(bucket), 0);
-    const own = sum((bucket) => (bucket.occupancy ? behindOf(bucket, bucket.occupancy.link) : 0));
+      listUserBuckets(core).reduce((total, bucket) => total + count(bucket), 0);
+    const own = sum((bucket) => (bucket.occupancy ? countBehind(bucket, bucket.occupancy.link) : 0));
     const others = this.#links.map((link) => {
-      const unsent = link.flow.lagging ? sum((bucket) => aheadOf(bucket, link)) : 0;
+      const unsent = link.flow.lagging ? sum((bucket) => countAhead(bucket, link)) : 0;
       return [link.hello?.name ?? '', unsent + unconfirmedOn(core, link)] as const;
     });
     return Object.fromEntries(
@@ -206,17 +206,17 @@ export class ReplicaInspector {
     const isIsolated =
       links.length > 0 && links.every(({ hello }) => hello && replica.liveness.isSuspect(hello.peer));
     const hasStopped = failure !== undefined || !core.isWhole || isIsolated;
-    const buckets = bucketsOf(core, links, hasStopped, members, handle.closeReason ? undefined : core.view);
+    const buckets = buildBucketStatuses(core, links, hasStopped, members, handle.closeReason ? undefined : core.view);
     const trust = core.buckets.get(TRUST_BUCKET);
     const isLinkInSync = (link: Link): boolean =>
-      !refusedOn(link).refused && (!trust || !link.proven || isInSync(core, trust, link));
-    const deferredUntil = heldOf(core);
+      !describeRefusedBuckets(link).refused && (!trust || !link.proven || isInSync(core, trust, link));
+    const deferredUntil = findDeferredUntil(core);
     return {
       buckets,
-      peers: syncOf(core, links, replica),
+      peers: listPeerLags(core, links, replica),
       inSync: Object.values(buckets).every((bucket) => bucket.inSync) && links.every(isLinkInSync),
       ...listReplacedMembers(core, links),
-      ...surroundingsOf(core, links, replica),
+      ...describeOverlay(core, links, replica),
       ...(Object.keys(deferredUntil).length > 0 && { deferredUntil }),
     };
   }

@@ -12,17 +12,17 @@ import type { View } from '../../replica/core/store-view.js';
 import { isInSync } from './replication-lag.js';
 import { findGcBlockers } from './gc-blockers.js';
 import type { BucketInfo, BucketStatus, PeerInfo, PeerState, Status } from '../../contract/types/status.js';
-import { shownBuckets } from './user-buckets.js';
+import { listUserBuckets } from './user-buckets.js';
 
 /** Attempts that may fail before a peer counts as down. */
-const DOWN_AFTER = 3;
+const MAX_DIAL_FAILURES = 3;
 /** A status lists at most this many replaced members. */
 const MAX_REPLACED_MEMBERS = 16;
 /** Rows that `status` shows of a large version vector. */
 const MAX_SHOWN_WRITERS = 10;
 
 /** What a replica knows of the peers that there are. */
-export interface Health {
+export interface MembershipView {
   readonly liveness: Liveness;
   /** Whether there are too many to be linked to all. */
   readonly isCrowded: boolean;
@@ -30,97 +30,97 @@ export interface Health {
 }
 
 /** One row for each peer, linked or remembered. */
-export function peersOf(core: Core, links: readonly Link[], health: Health): PeerInfo[] {
+export function listPeers(core: Core, links: readonly Link[], health: MembershipView): PeerInfo[] {
   const byId = new Map(links.map((link) => [link.hello?.peer, link]));
   const rows: PeerInfo[] = [];
   const listed = new Set<PeerId>();
   // Who has dialled us before we found it there.
   const linkedAt = new Set<string | null | undefined>(links.flatMap(({ url, hello }) => [url, hello?.url]));
-  const addresses = [...core.addresses.active()].sort((a, b) => rank(b, byId) - rank(a, byId));
+  const addresses = [...core.addresses.active()].sort((a, b) => rankAddress(b, byId) - rankAddress(a, byId));
   for (const address of addresses) {
     const { id, url } = address.record;
     if (id === undefined ? linkedAt.has(url) : listed.has(id) || core.members.isBarred(id)) continue;
     if (id !== undefined) listed.add(id);
-    rows.push(rowOf(address, id === undefined ? undefined : byId.get(id), health));
+    rows.push(describeAddress(address, id === undefined ? undefined : byId.get(id), health));
   }
   for (const link of links) {
     if (!link.hello || listed.has(link.hello.peer)) continue;
     listed.add(link.hello.peer);
-    rows.push(dialedUs(link, health));
+    rows.push(describeInboundLink(link, health));
   }
   // In a crowd the addresses are a sample; the members are all that there are.
-  if (health.isCrowded) rows.push(...unlisted(core, listed, health));
-  return rows.sort((a, b) => naturally(a.url ?? '', b.url ?? ''));
+  if (health.isCrowded) rows.push(...listUnaddressedMembers(core, listed, health));
+  return rows.sort((a, b) => compareNaturally(a.url ?? '', b.url ?? ''));
 }
 
 /** Kept: `localeCompare` with options makes one for each comparison. */
 let collator: Intl.Collator | undefined;
-const naturally = (a: string, b: string): number =>
+const compareNaturally = (a: string, b: string): number =>
   (collator ??= new Intl.Collator('en', { numeric: true })).compare(a, b);
 
 /** Of several addresses of one peer the one in use is shown, or that it says is its own, else the one that people named. */
-function rank({ record }: KnownAddress, links: ReadonlyMap<PeerId | undefined, Link>): number {
+function rankAddress({ record }: KnownAddress, links: ReadonlyMap<PeerId | undefined, Link>): number {
   const link = record.id === undefined ? undefined : links.get(record.id);
   const isItsOwn = (link?.url ?? link?.hello?.url) === record.url;
   return (isItsOwn ? 2 : 0) + (record.source === 'gossip' ? 0 : 1);
 }
 
-function rowOf(address: KnownAddress, link: Link | undefined, health: Health): PeerInfo {
+function describeAddress(address: KnownAddress, link: Link | undefined, health: MembershipView): PeerInfo {
   const { record } = address;
   return {
     url: record.url,
     id: record.id ?? null,
     name: link?.hello?.name ?? record.name ?? null,
-    state: link ? linkedState(link, health) : absentState(address, health),
-    rttMs: roundTrip(link),
+    state: link ? getLinkedState(link, health) : getUnlinkedState(address, health),
+    rttMs: getRoundTripMs(link),
     direction: link?.direction ?? null,
     discoveredVia: record.source,
   };
 }
 
 /** Of a peer that we have been linked to a verdict is reached together with others; else dials tell. */
-function absentState({ record: { id }, failures }: KnownAddress, { liveness, isCrowded }: Health): PeerState {
-  const doubt = id === undefined ? undefined : doubtOf(id, liveness);
+function getUnlinkedState({ record: { id }, failures }: KnownAddress, { liveness, isCrowded }: MembershipView): PeerState {
+  const doubt = id === undefined ? undefined : getSuspicion(id, liveness);
   if (doubt) return doubt;
-  if (failures >= DOWN_AFTER) return 'down';
+  if (failures >= MAX_DIAL_FAILURES) return 'down';
   if (id === undefined) return 'connecting';
   return isCrowded ? 'alive' : 'suspect';
 }
 
-function doubtOf(peer: PeerId, liveness: Liveness): 'down' | 'suspect' | undefined {
+function getSuspicion(peer: PeerId, liveness: Liveness): 'down' | 'suspect' | undefined {
   if (liveness.isDown(peer)) return 'down';
   return liveness.isSuspect(peer) ? 'suspect' : undefined;
 }
 
-const linkedState = ({ hello }: Link, { liveness }: Health): PeerState =>
+const getLinkedState = ({ hello }: Link, { liveness }: MembershipView): PeerState =>
   hello && liveness.isSuspect(hello.peer) ? 'suspect' : 'connected';
 
-const dialedUs = (link: Link, health: Health): PeerInfo => ({
+const describeInboundLink = (link: Link, health: MembershipView): PeerInfo => ({
   url: link.hello?.url ?? null,
   id: link.hello?.peer ?? null,
   name: link.hello?.name ?? null,
-  state: linkedState(link, health),
-  rttMs: roundTrip(link),
+  state: getLinkedState(link, health),
+  rttMs: getRoundTripMs(link),
   direction: link.direction,
   discoveredVia: 'inbound',
 });
 
 /** Members that we have neither a link to nor the address of. */
-function unlisted(core: Core, listed: ReadonlySet<PeerId>, { members, liveness }: Health): PeerInfo[] {
+function listUnaddressedMembers(core: Core, listed: ReadonlySet<PeerId>, { members, liveness }: MembershipView): PeerInfo[] {
   return members.counted().flatMap(({ peer, name, url }): PeerInfo[] => {
     if (peer === core.self.peer || listed.has(peer) || core.addresses.isRemoved(null, peer)) return [];
-    const state = doubtOf(peer, liveness) ?? 'alive';
+    const state = getSuspicion(peer, liveness) ?? 'alive';
     return [{ url, id: peer, name, state, rttMs: null, direction: null, discoveredVia: 'gossip' }];
   });
 }
 
 /** What there is beside the peers that were ever met, and how many of them are to be linked to us. */
-export function surroundingsOf(
+export function describeOverlay(
   core: Core,
   links: readonly Link[],
-  health: Health & { readonly activeView: Status['activeView'] },
+  health: MembershipView & { readonly activeView: Status['activeView'] },
 ): Pick<Status, 'unreachedSeeds' | 'activeView'> {
-  const unreachedSeeds = peersOf(core, links, health).flatMap(({ id, url, state }) =>
+  const unreachedSeeds = listPeers(core, links, health).flatMap(({ id, url, state }) =>
     id !== null || url === null ? [] : [{ url, state }],
   );
   const { activeView } = health;
@@ -143,7 +143,7 @@ export function listReplacedMembers(core: Core, links: readonly Link[]): Pick<St
   return replacedMembers.length > 0 ? { replacedMembers } : {};
 }
 
-function roundTrip(link: Link | undefined): number | null {
+function getRoundTripMs(link: Link | undefined): number | null {
   const rtt = link?.rttMs ?? null;
   return rtt === null ? null : Math.round(rtt * 100) / 100;
 }
@@ -153,7 +153,7 @@ function roundTrip(link: Link | undefined): number | null {
  * can who has stopped, nor whose neighbour does not answer while there is news for it. A bucket that a neighbour has under another policy is not in sync with it.
  * @param view what is stored; without one nobody is named that holds tombstones
  */
-export function bucketsOf(
+export function buildBucketStatuses(
   core: Core,
   links: readonly Link[],
   hasStopped: boolean,
@@ -162,12 +162,12 @@ export function bucketsOf(
 ): Record<string, BucketStatus> {
   const isCutOff = hasStopped || (links.length === 0 && [...core.addresses.active()].length > 0);
   return Object.fromEntries(
-    shownBuckets(core).map((bucket) => {
+    listUserBuckets(core).map((bucket) => {
       const inSync = !isCutOff && links.every((link) => isInSync(core, bucket, link));
       return [
         bucket.name,
         {
-          ...infoOf(bucket),
+          ...buildBucketInfo(bucket),
           tombstones: bucket.tombstones,
           hash: bucket.fingerprint.toText(),
           ...describeVectors(bucket),
@@ -180,7 +180,7 @@ export function bucketsOf(
 }
 
 /** @param expiring values that will end: the replica does not count them as keys */
-export const infoOf = ({ policy, keys, conflicts }: Bucket, expiring = 0): BucketInfo => ({
+export const buildBucketInfo = ({ policy, keys, conflicts }: Bucket, expiring = 0): BucketInfo => ({
   policy: policy.name,
   keys: keys + expiring,
   ...(conflicts && conflicts.count > 0 && { conflicts: conflicts.count }),
@@ -194,7 +194,7 @@ function describeVectors({
 }: Bucket): Pick<BucketStatus, 'vector' | 'gcWatermark' | 'writers'> {
   const recent = vector.isLarge ? recentWriters.newest(MAX_SHOWN_WRITERS) : undefined;
   const show = (all: VersionVector): Record<string, string> =>
-    intervalsOf(recent ? new VersionVector(recent.map((origin) => [origin, all.get(origin)])) : all);
+    formatIntervals(recent ? new VersionVector(recent.map((origin) => [origin, all.get(origin)])) : all);
   return {
     vector: show(vector),
     ...(floor.size > 0 && { gcWatermark: show(floor) }),
@@ -202,7 +202,7 @@ function describeVectors({
   };
 }
 
-function intervalsOf(vector: VersionVector): Record<string, string> {
+function formatIntervals(vector: VersionVector): Record<string, string> {
   const rows = [...vector.entries()].map(([origin, set]) => {
     const parts: string[] = [];
     for (let i = 0; i < set.length; i += 2) parts.push(`${set[i] ?? 0}-${set[i + 1] ?? 0}`);
@@ -212,7 +212,7 @@ function intervalsOf(vector: VersionVector): Record<string, string> {
 }
 
 /** Until when writes from the future are held back, milliseconds since 1970, by bucket. */
-export function heldOf(core: Core): Record<BucketName, number> {
+export function findDeferredUntil(core: Core): Record<BucketName, number> {
   const held: Record<BucketName, number> = {};
   for (const { name, held: byLink } of core.buckets.values()) {
     if (byLink.size > 0) held[name] = Math.min(...[...byLink.values()].map(({ until }) => until));

@@ -5,13 +5,13 @@ import { isLevel } from '../../replica/sync/remote-vectors.js';
 import { unconfirmedOn } from '../../replica/sync/unconfirmed.js';
 
 /** Operations that the other side of a link is known to have and we have not. */
-export function behindOf(bucket: Bucket, link: Link): number {
+export function countBehind(bucket: Bucket, link: Link): number {
   const known = link.vectors.get(bucket.name);
   return !known || known.within(bucket.vector) ? 0 : known.minus(bucket.vector).count();
 }
 
 /** The other way round. */
-export function aheadOf(bucket: Bucket, link: Link): number {
+export function countAhead(bucket: Bucket, link: Link): number {
   const known = link.vectors.get(bucket.name);
   if (!known) return bucket.vector.count();
   return isLevel(link, bucket) || bucket.vector.within(known) ? 0 : bucket.vector.minus(known).count();
@@ -25,6 +25,6 @@ const isVectorPending = ({ name }: Bucket, { apartSince, told }: Link): boolean 
 export const isInSync = (core: Core, bucket: Bucket, link: Link): boolean =>
   !link.refused.has(bucket.name) &&
   !isVectorPending(bucket, link) &&
-  behindOf(bucket, link) === 0 &&
-  aheadOf(bucket, link) === 0 &&
+  countBehind(bucket, link) === 0 &&
+  countAhead(bucket, link) === 0 &&
   unconfirmedOn(core, link) === 0;

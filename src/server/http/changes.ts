@@ -1,6 +1,6 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
-import { contentOf } from '../../services/watch/change-content.js';
+import { formatChangeContent } from '../../services/watch/change-content.js';
 import { listedValue, renderLine } from '../../contract/json-text.js';
 import type { OperationSpec } from '../../contract/operation.js';
 import type { Services } from '../../services/services.js';
@@ -85,7 +85,7 @@ async function* eventsFrom(
 const shown = ({ bucket, key, version, timestamp, ...content }: RowChange): object => ({
   bucket,
   key,
-  ...contentOf({ bucket, key, version, timestamp, ...content }, (value) => listedValue(value, {})),
+  ...formatChangeContent({ bucket, key, version, timestamp, ...content }, (value) => listedValue(value, {})),
   version,
   timestamp,
 });

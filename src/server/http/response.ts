@@ -2,7 +2,7 @@ import accepts from 'accepts';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { RumeurError } from '../../model/base/errors.js';
 import type { Role } from '../../model/consensus/leadership.js';
-import type { LedBucket } from '../../services/consensus/consensus-bucket.js';
+import type { ConsensusBucket } from '../../services/consensus/consensus-bucket.js';
 import { JsonText, renderJson } from '../../contract/json-text.js';
 import type { OperationSpec, Reply } from '../../contract/operation.js';
 import { subjectNameOf } from './request.js';
@@ -43,7 +43,7 @@ export interface Subject {
   /** Whether the value under the key is that of one write, whose version tells it from others: counters and sets are made of several. */
   readonly isOneWrite: boolean;
   /** Its bucket, where that has a leader. */
-  readonly led: LedBucket | undefined;
+  readonly led: ConsensusBucket | undefined;
 }
 
 /** What an operation has answered, as HTTP. */

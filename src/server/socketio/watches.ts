@@ -4,8 +4,8 @@ import { type ErrorBody, RumeurError, toRumeurError } from '../../model/base/err
 import { Bookmark } from '../../client/bookmark.js';
 import type { Services } from '../../services/services.js';
 import type { RowChange, Told } from '../../contract/types/events.js';
-import { watchEnded } from '../../services/watch/watchers.js';
-import { contentOf } from '../../services/watch/change-content.js';
+import { createWatchEndedError } from '../../services/watch/watchers.js';
+import { formatChangeContent } from '../../services/watch/change-content.js';
 import { valueFor } from '../../contract/json-text.js';
 import type { Pass } from '../../services/dispatcher.js';
 import { type EventLimits, overloaded } from './limits.js';
@@ -49,7 +49,7 @@ export class Watches {
         bucket,
         prefix,
         (change) => this.#deliver(id, change, raw),
-        (error) => this.#end(id, this.#pass.told(watchEnded(error)).toBody()),
+        (error) => this.#end(id, this.#pass.told(createWatchEndedError(error)).toBody()),
       ),
     );
     this.#bookmarks.set(begun, bookmark);
@@ -140,7 +140,7 @@ export class Watches {
     const { bucket, key, version, timestamp } = change;
     const show = (value: string): object => ({ value: valueFor(value, { raw }) });
     try {
-      this.#listener.change({ id, bucket, key, ...contentOf(change, show), version, timestamp, ...more });
+      this.#listener.change({ id, bucket, key, ...formatChangeContent(change, show), version, timestamp, ...more });
     } catch (thrown) {
       this.#listener.broken(thrown, 'watch', id);
     }

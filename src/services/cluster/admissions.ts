@@ -12,7 +12,7 @@ import type { PeerAuthenticator } from '../../security/peer-authenticator.js';
 import { allowsUnauthenticated } from '../../config/security-mode.js';
 import type { PeerId } from '../../model/base/ids.js';
 
-const [USUAL_TTL_MS, LONGEST_TTL_MS] = [600_000, 86_400_000];
+const [DEFAULT_INVITATION_TTL_MS, MAX_INVITATION_TTL_MS] = [600_000, 86_400_000];
 
 /** Who comes into a secure cluster and who goes, as people ask for it. */
 export class Admissions {
@@ -26,8 +26,8 @@ export class Admissions {
     this.#peerAuthenticator = peerAuthenticator;
   }
 
-  invite({ ttlMs = USUAL_TTL_MS, url: given }: InviteOptions): InviteResult {
-    if (!Number.isInteger(ttlMs) || ttlMs < 1 || ttlMs > LONGEST_TTL_MS)
+  invite({ ttlMs = DEFAULT_INVITATION_TTL_MS, url: given }: InviteOptions): InviteResult {
+    if (!Number.isInteger(ttlMs) || ttlMs < 1 || ttlMs > MAX_INVITATION_TTL_MS)
       throw new RumeurError('ARGUMENT_INVALID', 'an invitation holds for 1 ms to a day', {
         hint: 'peers that come by themselves, at any time, are let in by cluster.secretFile',
       });
@@ -43,7 +43,7 @@ export class Admissions {
   }
 
   /** Gives the rows their fingerprints, and each member that has none a row: whoever may come in can be seen, and evicted. */
-  named(rows: readonly PeerInfo[], onLinks: ReadonlyMap<PeerId | undefined, string | undefined>): PeerInfo[] {
+  addFingerprints(rows: readonly PeerInfo[], onLinks: ReadonlyMap<PeerId | undefined, string | undefined>): PeerInfo[] {
     const { standing } = this.#keyring.register;
     const known = rows.flatMap((plain): PeerInfo[] => {
       const lastError = plain.direction === null && this.#peerAuthenticator.refusals.get(plain.url ?? '');
@@ -54,7 +54,7 @@ export class Admissions {
     });
     const listed = new Set(known.map(({ fingerprint }) => fingerprint));
     const unlisted = [...standing.members].filter(([fingerprint]) => !listed.has(fingerprint));
-    return [...known, ...unlisted.map(([fingerprint, name]) => ({ ...UNSEEN, name, fingerprint }))];
+    return [...known, ...unlisted.map(([fingerprint, name]) => ({ ...UNSEEN_MEMBER, name, fingerprint }))];
   }
 
   /** Evicts a key. @param row of the peer that was named so, if it has one */
@@ -74,7 +74,7 @@ export class Admissions {
   }
 }
 
-const UNSEEN = {
+const UNSEEN_MEMBER = {
   url: null,
   id: null,
   state: 'connecting',

@@ -10,8 +10,8 @@ import type { Engine } from '../../runtime/engine.js';
 import type { JoinResult } from '../../security/joined.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { Admissions } from './admissions.js';
-import { placeOf, targetOf } from './peer-target.js';
-import { comparisonOf } from './verify.js';
+import { getPeerTarget, resolvePeerTarget } from './peer-target.js';
+import { toBucketComparison } from './verify.js';
 
 /** Rounds of one `checkSync`. It needs more than one only while writes are in transit. */
 const MAX_SYNC_CHECK_ROUNDS = 3;
@@ -44,7 +44,7 @@ export class ClusterService {
   getPeers(): PeerInfo[] {
     const { inspector } = this.#engine;
     const rows = inspector.peers();
-    return this.#dependencies.admissions?.named(rows, inspector.linkFingerprints()) ?? rows;
+    return this.#dependencies.admissions?.addFingerprints(rows, inspector.linkFingerprints()) ?? rows;
   }
 
   /** @throws `ARGUMENT_INVALID` for an invalid url, or the url of this peer */
@@ -78,7 +78,7 @@ export class ClusterService {
   async removePeer(peer: string, evict: boolean): Promise<void> {
     const { engine, consensus, admissions } = this.#dependencies;
     const target = this.#resolveOther(peer);
-    const row = this.getPeers().find((one) => placeOf(one) === target);
+    const row = this.getPeers().find((one) => getPeerTarget(one) === target);
     // A fingerprint is unambiguous, and an attacker must not keep a stolen key valid by staying linked.
     if (evict && row?.fingerprint !== peer) consensus.checkEvictable(target);
     // The key of a replaced member is unknown, or now belongs to its successor. Only its id is evicted.
@@ -115,7 +115,7 @@ export class ClusterService {
     const peers = this.getPeers();
     return comparisons.map((one) => {
       const policy = engine.buckets().find((known) => known.name === one.bucket)?.policy;
-      return comparisonOf(one, policy, engine.inspector.identifyPeer(one.peer), peers);
+      return toBucketComparison(one, policy, engine.inspector.identifyPeer(one.peer), peers);
     });
   }
 
@@ -125,7 +125,7 @@ export class ClusterService {
    */
   resolvePeer(peer: string): string {
     const { name, address } = this.#dependencies;
-    return targetOf(peer, { id: this.peerId, name, url: address.url }, this.getPeers());
+    return resolvePeerTarget(peer, { id: this.peerId, name, url: address.url }, this.getPeers());
   }
 
   #resolveOther(peer: string): string {

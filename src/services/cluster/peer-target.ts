@@ -9,23 +9,23 @@ import { quote } from '../../contract/suggest.js';
  * @returns its id or, of one that was never met, its canonical url or its fingerprint
  * @throws RumeurError `ARGUMENT_INVALID` for what is none of these, and for a name that several have; `NOT_FOUND` for a name that nobody has
  */
-export function targetOf(
+export function resolvePeerTarget(
   given: string,
   self: { readonly id: PeerId; readonly name: string; readonly url: string },
   peers: readonly PeerInfo[],
 ): string {
   if (isId(given)) return given;
   const holder = peers.find(({ fingerprint }) => fingerprint === given);
-  if (holder) return placeOf(holder);
+  if (holder) return getPeerTarget(holder);
   const called = peers.filter(({ name }) => name === given);
   if (called.length > 1) {
     throw new RumeurError('ARGUMENT_INVALID', `several peers are called ${quote(given)}`, {
-      hint: `name one by its id: ${called.map(placeOf).join(', ')}`,
+      hint: `name one by its id: ${called.map(getPeerTarget).join(', ')}`,
     });
   }
-  if (called[0]) return placeOf(called[0]);
+  if (called[0]) return getPeerTarget(called[0]);
   if (given === self.name) return self.id;
-  if (NAME.test(given)) {
+  if (PEER_NAME.test(given)) {
     const hint = 'getPeers lists those that are';
     throw new RumeurError('NOT_FOUND', `no peer is known as ${quote(given)}`, { hint });
   }
@@ -33,10 +33,10 @@ export function targetOf(
   const there = peers.find((peer) => peer.url === url);
   if (!there && isSamePlace(url, self.url)) return self.id;
   const near = there ?? peers.find((peer) => peer.url !== null && isSamePlace(url, peer.url));
-  return near ? placeOf(near) : url;
+  return near ? getPeerTarget(near) : url;
 }
 
 /** What cannot be an address, as that has a port. */
-const NAME = /^(?!\d+$)[^\s/:]{1,64}$/;
+const PEER_NAME = /^(?!\d+$)[^\s/:]{1,64}$/;
 
-export const placeOf = ({ id, url, fingerprint }: PeerInfo): string => id ?? url ?? fingerprint ?? '';
+export const getPeerTarget = ({ id, url, fingerprint }: PeerInfo): string => id ?? url ?? fingerprint ?? '';

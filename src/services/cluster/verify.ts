@@ -7,26 +7,26 @@ import type { PeerInfo } from '../../contract/types/status.js';
 import type { Policy } from '../../model/policies/policy.js';
 
 /** A comparison for people and programs. @param peers the rows of `getPeers` */
-export function comparisonOf(
+export function toBucketComparison(
   compared: Comparison,
   policy: Policy | undefined,
   { name }: PeerRef,
   peers: readonly PeerInfo[],
 ): BucketComparison {
   const { peer, bucket, outcome, report } = compared;
-  const result = resultOf(outcome, report);
+  const result = classifyResult(outcome, report);
   return {
     peer,
     name,
     url: peers.find(({ id }) => id === peer)?.url ?? null,
     bucket,
     result,
-    reason: reasonOf(compared),
+    reason: explainOutcome(compared),
     behind: report?.lag?.behind ?? null,
     ahead: report?.lag?.ahead ?? null,
     blocks: report?.blocks ?? 0,
     differences: report?.differences ?? 0,
-    examples: (report?.examples ?? []).map((difference) => exampleOf(policy, difference)),
+    examples: (report?.examples ?? []).map((difference) => toDifferentWrite(policy, difference)),
     inconclusive: report?.inconclusive ?? 0,
     roundTrips: report?.roundTrips ?? 0,
     bytes: report?.bytes ?? 0,
@@ -34,7 +34,7 @@ export function comparisonOf(
   };
 }
 
-function resultOf(
+function classifyResult(
   outcome: Comparison['outcome'],
   report: ReconcileReport | undefined,
 ): BucketComparison['result'] {
@@ -45,7 +45,7 @@ function resultOf(
   return behind + ahead + report.inconclusive > 0 ? 'lagging' : 'equal';
 }
 
-function reasonOf({ outcome, report }: Comparison): string | null {
+function explainOutcome({ outcome, report }: Comparison): string | null {
   return outcome === 'cancelled' ? `the other peer gave up: ${report?.reason ?? ''}` : REASONS[outcome];
 }
 
@@ -61,14 +61,14 @@ const REASONS: Readonly<Record<Exclude<Comparison['outcome'], 'cancelled'>, stri
   restless: 'writes kept coming in',
 };
 
-const WHERE = {
+const DIFFERENCE_LABELS = {
   absent: 'only-here',
   superseded: 'replaced-there',
   missing: 'only-there',
   content: 'content',
 } as const satisfies Record<Difference['kind'], DifferentWrite['where']>;
 
-function exampleOf(policy: Policy | undefined, { key, origin, seq, kind }: Difference): DifferentWrite {
+function toDifferentWrite(policy: Policy | undefined, { key, origin, seq, kind }: Difference): DifferentWrite {
   const named = policy?.storesMembers ? splitMemberKey(key) : { key };
-  return { ...named, version: dotToText({ origin, seq }), where: WHERE[kind] };
+  return { ...named, version: dotToText({ origin, seq }), where: DIFFERENCE_LABELS[kind] };
 }

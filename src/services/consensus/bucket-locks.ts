@@ -19,28 +19,28 @@ import {
 } from '../../client/locks/lock-client.js';
 import type { LockState } from '../../contract/types/locks.js';
 
-interface Way {
-  readonly patienceMs: number;
+interface Proposer {
+  readonly defaultTimeoutMs: number;
   readonly isClosed: boolean;
-  ask(deed: Deed, withinMs?: number): Promise<Verdict>;
+  propose(deed: Deed, withinMs?: number): Promise<Verdict>;
 }
 
 /** The locks of one bucket, at any peer: a follower hands these deeds to its leader whatever its config says. */
 export class BucketLocks implements LockDoor {
   readonly patienceMs: number;
-  readonly #way: Way;
-  readonly #by: string;
+  readonly #proposer: Proposer;
+  readonly #peerName: string;
 
   /** @param by what people call this peer */
-  constructor(way: Way, by: string) {
-    this.patienceMs = way.patienceMs;
-    this.#way = way;
-    this.#by = by;
+  constructor(way: Proposer, by: string) {
+    this.patienceMs = way.defaultTimeoutMs;
+    this.#proposer = way;
+    this.#peerName = by;
   }
 
   async lock(wish: Wish): Promise<Grant> {
-    const deed = { do: 'lock', ...wish, by: this.#by } as const;
-    const { held } = await this.#way.ask(deed, wish.waitMs + this.patienceMs);
+    const deed = { do: 'lock', ...wish, by: this.#peerName } as const;
+    const { held } = await this.#proposer.propose(deed, wish.waitMs + this.patienceMs);
     if (held) return held;
     throw locked(wish.name);
   }
@@ -56,36 +56,36 @@ export class BucketLocks implements LockDoor {
     const requestId = randomUUID();
     // If the leader is unreachable, it has dropped the waiter together with the link.
     const cancel = (): void =>
-      void this.#way.ask({ do: 'cancelWait', name: wish.name, requestId }).catch(() => undefined);
+      void this.#proposer.propose({ do: 'cancelWait', name: wish.name, requestId }).catch(() => undefined);
     const forget = disconnected && whenAborted(disconnected, cancel);
     const ask = (): Promise<Grant> => {
       if (disconnected?.aborted === true) throw locked(wish.name);
       const [waitMs, waitedMs] = [Math.max(0, wish.waitMs - gone()), wish.waitedMs + gone()];
       return this.lock({ ...wish, requestId, waitMs, waitedMs });
     };
-    return insist(ask, () => !this.#way.isClosed && gone() < Math.max(wish.waitMs, this.patienceMs)).finally(
+    return insist(ask, () => !this.#proposer.isClosed && gone() < Math.max(wish.waitMs, this.patienceMs)).finally(
       forget,
     );
   }
 
   async renew(name: string, id: string): Promise<Grant> {
-    const { held } = await this.#way.ask({ do: 'renew', name, id });
+    const { held } = await this.#proposer.propose({ do: 'renew', name, id });
     if (held) return held;
     throw lockLost(name, 'it is not held under this id');
   }
 
   /** @returns whether it was held under this id */
   async unlock(name: string, id: string): Promise<boolean> {
-    return (await this.#way.ask({ do: 'unlock', name, id })).held !== undefined;
+    return (await this.#proposer.propose({ do: 'unlock', name, id })).held !== undefined;
   }
 
   /** Releases the lock for all holders, and returns them. */
   async forceUnlock(name: string): Promise<readonly LockInfo[]> {
-    return (await this.#way.ask({ do: 'forceUnlock', name })).locks ?? [];
+    return (await this.#proposer.propose({ do: 'forceUnlock', name })).locks ?? [];
   }
 
   async query(): Promise<LockState> {
-    const { locks = [] } = await this.#way.ask({ do: 'locks' });
+    const { locks = [] } = await this.#proposer.propose({ do: 'locks' });
     return {
       held: locks.filter(({ fencingToken }) => fencingToken !== undefined),
       pending: locks.filter(({ fencingToken }) => fencingToken === undefined),
@@ -94,7 +94,7 @@ export class BucketLocks implements LockDoor {
 }
 
 /** @throws `ARGUMENT_INVALID` */
-export function lockWord(given: unknown, what: 'name' | 'id'): string {
+export function parseLockIdentifier(given: unknown, what: 'name' | 'id'): string {
   checkString(given, `the ${what} of a lock`);
   if (given !== '' && given.isWellFormed() && Buffer.byteLength(given) <= MAX_LOCK_NAME_BYTES) return given;
   throw new RumeurError(

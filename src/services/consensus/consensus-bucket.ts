@@ -7,13 +7,13 @@ import type { Soon } from '../../contract/maybe-promise.js';
 import { BucketLocks } from './bucket-locks.js';
 import type { ConsensusState, Engine } from '../../runtime/engine.js';
 
-const READ: Deed = { do: 'read' };
+const READ_BARRIER: Deed = { do: 'read' };
 
 /** A bucket with a leader, over all lives of its peer. */
-export class LedBucket {
+export class ConsensusBucket {
   readonly name: BucketName;
   /** The default timeout of a request, in milliseconds. It covers several elections. */
-  readonly patienceMs: number;
+  readonly defaultTimeoutMs: number;
   readonly locks: BucketLocks;
   readonly #engine: Engine;
   readonly #state: ConsensusState;
@@ -22,7 +22,7 @@ export class LedBucket {
     this.name = name;
     this.#engine = engine;
     this.#state = engine.consensusState(name);
-    this.patienceMs = patienceMs;
+    this.defaultTimeoutMs = patienceMs;
     this.locks = new BucketLocks(this, peerName);
   }
 
@@ -59,13 +59,13 @@ export class LedBucket {
   }
 
   /** @throws `NOT_LEADER`, `OVERLOADED`, `TIMEOUT`: nothing was done; `OUTCOME_UNKNOWN`: it may still commit */
-  async ask(deed: Deed, withinMs = this.patienceMs): Promise<Verdict> {
+  async propose(deed: Deed, withinMs = this.defaultTimeoutMs): Promise<Verdict> {
     return (await this.#engine.propose(this.name, deed, withinMs)).verdict;
   }
 
   /** Resolves when reads at this peer include every write that the leader has acknowledged so far. */
   readBarrier(): Promise<unknown> {
-    return this.ask(READ);
+    return this.propose(READ_BARRIER);
   }
 
   /** Makes this peer the only voter. @throws `INVALID_STATE` while a majority is reachable, `CATCHING_UP` */
@@ -74,29 +74,29 @@ export class LedBucket {
   }
 
   /** Why it must not be read in this turn (rule 12). */
-  get refusal(): RumeurError | undefined {
-    return this.#engine.state.error ?? (this.#state.isConsistent ? undefined : catchingUp(this.name));
+  get readError(): RumeurError | undefined {
+    return this.#engine.state.error ?? (this.#state.isConsistent ? undefined : createCatchingUpError(this.name));
   }
 
   /** Runs `read` when the bucket is consistent, which is usually at once. @throws `CATCHING_UP` */
-  whenReady<T>(read: () => Soon<T>, withinMs = this.patienceMs): Soon<T> {
+  whenReadable<T>(read: () => Soon<T>, withinMs = this.defaultTimeoutMs): Soon<T> {
     const over = this.#engine.state.error;
     if (over) throw over;
-    return this.#state.isReadable ? read() : this.#later(read, performance.now() + withinMs);
+    return this.#state.isReadable ? read() : this.#readAfterCatchUp(read, performance.now() + withinMs);
   }
 
-  async #later<T>(read: () => Soon<T>, until: number): Promise<T> {
+  async #readAfterCatchUp<T>(read: () => Soon<T>, until: number): Promise<T> {
     for (;;) {
       await this.#engine.request({ kind: 'catchUp', bucket: this.name, withinMs: until - performance.now() });
       // The loop may have taken in half of the next transaction since it replied.
-      const { refusal } = this;
+      const { readError: refusal } = this;
       if (!refusal) return read();
       if (performance.now() >= until) throw refusal;
     }
   }
 }
 
-const catchingUp = (bucket: string): RumeurError =>
+const createCatchingUpError = (bucket: string): RumeurError =>
   new RumeurError('CATCHING_UP', `this peer would show some writes of '${bucket}' without those before`, {
     hint: 'try again, with a new snapshot if it is one, or ask another peer',
   });

@@ -2,8 +2,8 @@ import type { Config } from '../../config/config.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
 import type { Engine } from '../../runtime/engine.js';
-import { QUORUM_WITHIN_MS } from '../kv/writes/quorum.js';
-import { LedBucket } from './consensus-bucket.js';
+import { DEFAULT_ACK_TIMEOUT_MS } from '../kv/writes/quorum.js';
+import { ConsensusBucket } from './consensus-bucket.js';
 
 /** How long a snapshot waits for leader buckets to become readable, in milliseconds. */
 const MAX_SNAPSHOT_WAIT_MS = 250;
@@ -14,17 +14,17 @@ const EXAMPLE_CONFIG =
 /** Gives access to the leader buckets of this peer: their voters, locks and read barriers. */
 export class ConsensusService {
   /** By name. Empty if the config has no leader bucket. */
-  readonly buckets: ReadonlyMap<string, LedBucket>;
+  readonly buckets: ReadonlyMap<string, ConsensusBucket>;
   readonly #engine: Engine;
 
   constructor(engine: Engine, config: Config) {
-    const timeoutMs = Math.max(QUORUM_WITHIN_MS, 4 * config.leader.electionTimeoutMs);
+    const timeoutMs = Math.max(DEFAULT_ACK_TIMEOUT_MS, 4 * config.leader.electionTimeoutMs);
     this.#engine = engine;
     this.buckets = new Map(
       engine
         .buckets()
         .filter(({ policy }) => policy.usesConsensus)
-        .map(({ name }) => [name, new LedBucket(name, engine, config.name, timeoutMs)]),
+        .map(({ name }) => [name, new ConsensusBucket(name, engine, config.name, timeoutMs)]),
     );
   }
 
@@ -33,7 +33,7 @@ export class ConsensusService {
    * @param name default: the only leader bucket, else `locks`, else `default`
    * @throws RumeurError `BUCKET_UNKNOWN`; `UNSUPPORTED_BY_POLICY` if the bucket has no leader
    */
-  bucket(name = this.#findDefaultName()): LedBucket {
+  bucket(name = this.#findDefaultName()): ConsensusBucket {
     const bucket = name === undefined ? undefined : this.buckets.get(name);
     if (bucket) return bucket;
     const names = [...this.buckets.keys()].join(', ');
@@ -58,7 +58,7 @@ export class ConsensusService {
   waitUntilReadable(): Promise<unknown> {
     return Promise.allSettled(
       [...this.buckets.values()].map(async (bucket) =>
-        bucket.whenReady(() => undefined, MAX_SNAPSHOT_WAIT_MS),
+        bucket.whenReadable(() => undefined, MAX_SNAPSHOT_WAIT_MS),
       ),
     );
   }

@@ -14,7 +14,7 @@ import {
 } from '../../contract/parameters.js';
 import { LOCK_TTL_MS } from '../../client/locks/lock-client.js';
 import { defineOperation, type Operation } from '../operation.js';
-import { lockWord } from './bucket-locks.js';
+import { parseLockIdentifier } from './bucket-locks.js';
 import { recoverQuorum, setVoters } from './voters.js';
 
 const LOCK_NAME: Argument<string> = {
@@ -22,7 +22,7 @@ const LOCK_NAME: Argument<string> = {
   description: `the name of a lock: at most ${MAX_LOCK_NAME_BYTES} bytes of UTF-8`,
   example: 'backup',
   schema: () => boundedString(MAX_LOCK_NAME_BYTES),
-  parse: (given) => lockWord(given, 'name'),
+  parse: (given) => parseLockIdentifier(given, 'name'),
 };
 
 /** `setVoters` validates it. */
@@ -73,7 +73,7 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
       const { callerId } = caller.pass;
       const request = {
         name,
-        id: lockWord(id, 'id'),
+        id: parseLockIdentifier(id, 'id'),
         mode,
         ttlMs,
         waitMs: timeoutMs,
@@ -100,7 +100,7 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
     ignoresPendingLimit: true,
     http: { method: 'PUT', path: '/locks/{name}' },
     handler: async ({ service }, [name], { bucket, id }) => ({
-      value: await service.consensus.bucket(bucket).locks.renew(name, lockWord(id, 'id')),
+      value: await service.consensus.bucket(bucket).locks.renew(name, parseLockIdentifier(id, 'id')),
     }),
   }),
   defineOperation({
@@ -114,7 +114,7 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
     ignoresPendingLimit: true,
     http: { method: 'DELETE', path: '/locks/{name}' },
     handler: async ({ service }, [name], { bucket, id }) => ({
-      value: { released: await service.consensus.bucket(bucket).locks.unlock(name, lockWord(id, 'id')) },
+      value: { released: await service.consensus.bucket(bucket).locks.unlock(name, parseLockIdentifier(id, 'id')) },
     }),
   }),
   defineOperation({

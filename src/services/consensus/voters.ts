@@ -27,8 +27,8 @@ export async function setVoters(
   const twice = names.find((_, i) => peers.indexOf(peers[i] as PeerId) < i);
   if (twice !== undefined)
     throw new RumeurError('ARGUMENT_INVALID', `${quote(twice)} is named twice as a voter`);
-  await led.ask({ do: 'voters', peers });
-  return led.whenReady(() => led.leadership);
+  await led.propose({ do: 'voters', peers });
+  return led.whenReadable(() => led.leadership);
 }
 
 /** Nothing is guessed here: neither the bucket, nor that it is meant. */

@@ -6,7 +6,7 @@ import { type Clock, endOf, shownIn } from '../../model/ttl.js';
 import { memberKey } from '../../model/policies/set.js';
 import { stampMillis } from '../../model/timestamp.js';
 import type { Bucket } from '../../replica/core/bucket.js';
-import { contentOf, omittedOf } from '../kv/reads/cells.js';
+import { decodeWriteValue, measureOversizedValue } from '../kv/reads/cells.js';
 import type {
   ExplainedArrival,
   ExplainedWrite,
@@ -15,8 +15,8 @@ import type {
   CurrentWrite,
 } from '../../contract/types/explanation.js';
 import type { Arrival, ProvenanceLog, ReplacedEntry } from './provenance-log.js';
-import { contextTextOf, type Reader } from '../kv/reads/reader.js';
-import { namesOf } from '../kv/reads/rows.js';
+import { encodeReadContext, type Reader } from '../kv/reads/reader.js';
+import { formatWriteId } from '../kv/reads/rows.js';
 import type { ReplicaInspector } from '../../runtime/inspection/replica-inspector.js';
 
 /** Of a set, this many of its members are explained. */
@@ -42,7 +42,7 @@ export class Explainer {
     const about = { bucket: bucket.name, key, policy: bucket.policy.name };
     if (bucket.policy.storesMembers) return { ...about, ...this.#explainSet(bucket, key) };
     const cell = this.#reader.cell(bucket, key);
-    const context = contextTextOf(bucket, cell);
+    const context = encodeReadContext(bucket, cell);
     return {
       ...about,
       writes: this.#explainCurrent(bucket, withoutShadowed(cell), maxValueBytes),
@@ -76,12 +76,12 @@ export class Explainer {
     return withoutShadowed(cell).map((entry) => {
       // The store keeps an expired value for a while, but no reader may get it.
       const isVisible = visible.includes(entry);
-      const omitted = isVisible ? omittedOf(policy, entry, maxValueBytes) : undefined;
+      const omitted = isVisible ? measureOversizedValue(policy, entry, maxValueBytes) : undefined;
       const expiresAt = endOf(entry);
       const tags = entry.meta?.tags?.length ?? 0;
       return {
         ...(omitted === undefined
-          ? { value: isVisible ? contentOf(policy, entry) : null }
+          ? { value: isVisible ? decodeWriteValue(policy, entry) : null }
           : { value: '', omitted }),
         ...(expiresAt < Infinity && { expiresAt, ttlMs: Math.max(0, Math.ceil(expiresAt - this.#now())) }),
         ...(tags > 0 && { tags }),
@@ -93,7 +93,7 @@ export class Explainer {
   #explainReplaced(bucket: Bucket, replacedEntry: ReplacedEntry): ReplacedWrite {
     const { preview, bytes, replacedAt, arrival } = replacedEntry;
     const isWhole = preview && Buffer.byteLength(preview) === bytes;
-    const shown = isWhole ? contentOf(bucket.policy, { value: preview }) : preview;
+    const shown = isWhole ? decodeWriteValue(bucket.policy, { value: preview }) : preview;
     return {
       preview: shown === undefined ? '' : shown,
       bytes,
@@ -109,7 +109,7 @@ export class Explainer {
   ): ExplainedWrite {
     const usesConsensus = policy.usesConsensus;
     return {
-      ...namesOf(entry),
+      ...formatWriteId(entry),
       time: usesConsensus ? null : stampMillis(entry.stamp),
       writerId: entry.origin,
       peer: this.#names.identifyWriter(entry.origin),

@@ -6,7 +6,7 @@ import { getBucket, pickOptions } from '../../contract/options.js';
 import { defineArgument } from '../../contract/parameters.js';
 import { MAX_DELAY_MS, type Fault } from '../../contract/types/demo-topology.js';
 import type { CurrentWrite } from '../../contract/types/explanation.js';
-import { readAt } from '../consensus/linearizable-read.js';
+import { readWithConsistency } from '../consensus/linearizable-read.js';
 import { defineOperation, type Operation } from '../operation.js';
 
 const VERSION = defineArgument({
@@ -53,7 +53,7 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
           ? { deleted: true, ...rest }
           : { ...(rest.omitted === undefined && codec.decodeListed(value, options)), ...rest };
       return soon(
-        readAt(service.kv, options, () =>
+        readWithConsistency(service.kv, options, () =>
           service.diagnostics.explain(getBucket(options), key, options.maxValueBytes),
         ),
         ({ writes, ...rest }) => ({ value: { ...rest, writes: writes.map(format) } }),

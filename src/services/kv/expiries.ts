@@ -14,15 +14,15 @@ import type { Engine, EngineListener, ReadableState } from '../../runtime/engine
 import type { Change } from '../../replica/core/step.js';
 
 /** Ends that are told of, and tombstones that are looked at, in one turn of the event loop. */
-const AT_ONCE = 1_000;
+const MAX_KEYS_PER_TURN = 1_000;
 /** And for no longer than this, milliseconds: each end may take a read of the disk. */
 const SLICE_MS = 10;
 /** A machine may sleep, and its clock be set: the time is looked at so often at least, milliseconds. */
-const LONGEST_MS = 60_000;
+const MAX_TIMER_MS = 60_000;
 /** Ends that may be out of date, at least. */
-const MOST_STALE = 10_000;
+const MAX_STALE_EXPIRIES = 10_000;
 
-interface End {
+interface Expiry {
   readonly bucket: BucketName;
   readonly key: string;
   /** Milliseconds since 1970. */
@@ -36,130 +36,130 @@ interface End {
 const findKeyExpiry = (cell: Cell): number => findLastExpiry(withoutShadowed(cell).filter(hasValue));
 
 /** Of those that end at once, what was written together is told together: it lies together in the log. */
-interface Due extends End {
+interface QueuedExpiry extends Expiry {
   readonly order: number;
 }
 
-const newHeap = (): Heap<Due> => new Heap<Due>((a, b) => a.at < b.at || (a.at === b.at && a.order < b.order));
+const createHeap = (): Heap<QueuedExpiry> => new Heap<QueuedExpiry>((a, b) => a.at < b.at || (a.at === b.at && a.order < b.order));
 
 /**
  * Knows which values end, and when: counts those that are there, and says so when one has ended. Nothing is written or sent for that: each peer
  * stops showing a value by itself.
  */
-export class Expiries {
+export class ExpiryQueue {
   readonly #now: Clock;
-  readonly #onEnd: (bucket: BucketName, key: string, at: number) => void;
+  readonly #onExpiry: (bucket: BucketName, key: string, at: number) => void;
   /** By bucket and key, milliseconds since 1970. */
-  readonly #ends = new Map<BucketName, ShardedMap<number>>();
-  #due = newHeap();
+  readonly #expiryTimes = new Map<BucketName, ShardedMap<number>>();
+  #queue = createHeap();
   #timer: NodeJS.Timeout | undefined;
   #timerAt = Infinity;
-  #life = 0;
+  #generation = 0;
   #order = 0;
 
   constructor(now: Clock, onEnd: (bucket: BucketName, key: string, at: number) => void) {
     this.#now = now;
-    this.#onEnd = onEnd;
+    this.#onExpiry = onEnd;
   }
 
   /** Values of a bucket that have not ended yet. */
   count(bucket: BucketName): number {
-    return this.#ends.get(bucket)?.size ?? 0;
+    return this.#expiryTimes.get(bucket)?.size ?? 0;
   }
 
   /** What stands under a key now. */
-  note(bucket: BucketName, key: string, cell: Cell): void {
+  update(bucket: BucketName, key: string, cell: Cell): void {
     const at = findKeyExpiry(cell);
     if (at < Infinity && at > this.#now()) this.#add({ bucket, key: copyOf(key), at });
-    else this.#ends.get(bucket)?.delete(key);
+    else this.#expiryTimes.get(bucket)?.delete(key);
   }
 
-  #add(end: End): void {
-    let ends = this.#ends.get(end.bucket);
-    if (!ends) this.#ends.set(end.bucket, (ends = new ShardedMap<number>()));
+  #add(end: Expiry): void {
+    let ends = this.#expiryTimes.get(end.bucket);
+    if (!ends) this.#expiryTimes.set(end.bucket, (ends = new ShardedMap<number>()));
     ends.set(end.key, end.at);
-    this.#due.push({ bucket: end.bucket, key: end.key, at: end.at, order: this.#order++ });
-    if (this.#due.size > MOST_STALE && this.#due.size > 2 * this.#size) this.#tidy();
-    this.#wait();
+    this.#queue.push({ bucket: end.bucket, key: end.key, at: end.at, order: this.#order++ });
+    if (this.#queue.size > MAX_STALE_EXPIRIES && this.#queue.size > 2 * this.#size) this.#rebuildQueue();
+    this.#setTimer();
   }
 
   get #size(): number {
-    return [...this.#ends.values()].reduce((sum, { size }) => sum + size, 0);
+    return [...this.#expiryTimes.values()].reduce((sum, { size }) => sum + size, 0);
   }
 
   /** Each renewal leaves its former end behind. */
-  #tidy(): void {
-    this.#due = newHeap();
-    for (const [bucket, ends] of this.#ends)
-      for (const [key, at] of ends) this.#due.push({ bucket, key, at, order: this.#order++ });
+  #rebuildQueue(): void {
+    this.#queue = createHeap();
+    for (const [bucket, ends] of this.#expiryTimes)
+      for (const [key, at] of ends) this.#queue.push({ bucket, key, at, order: this.#order++ });
   }
 
   /** A store was opened: what ends in it is looked for, little by little. @throws what the store does when it cannot be read */
   async load(view: View, buckets: Iterable<Bucket>, isOver: () => boolean): Promise<void> {
-    const life = ++this.#life;
+    const life = ++this.#generation;
     // What was noted before the first look stays: it would count for nothing until it is found again.
     if (life > 1) {
-      this.#ends.clear();
-      this.#tidy();
+      this.#expiryTimes.clear();
+      this.#rebuildQueue();
     }
     for (const { name, policy, tombstones, vector } of [...buckets]) {
       if (!policy.canExpire || tombstones === 0) continue;
       for (const [origin] of vector.clone().entries())
         for (let next = 1; next > 0;) {
           await nextTurn();
-          if (life !== this.#life || isOver()) return;
-          next = this.#look(view, { name, policy }, origin, next);
+          if (life !== this.#generation || isOver()) return;
+          next = this.#loadSlice(view, { name, policy }, origin, next);
         }
     }
   }
 
   /** @returns the seq to go on from, 0 at the end */
-  #look(
+  #loadSlice(
     view: View,
     { name: bucket, policy }: Pick<Bucket, 'name' | 'policy'>,
     origin: OriginId,
     from: number,
   ): number {
-    let left = AT_ONCE;
+    let left = MAX_KEYS_PER_TURN;
     for (const entry of view.tombstones(bucket, origin, from, Number.MAX_SAFE_INTEGER)) {
       if (left-- === 0) return entry.seq;
       if (!hasValue(entry) || policy.isReserved?.(entry.key) === true || isIdempotencyRecordKey(entry.key))
         continue;
       const at = findKeyExpiry(view.get(bucket, entry.key));
-      if (this.#ends.get(bucket)?.get(entry.key) === at) continue;
+      if (this.#expiryTimes.get(bucket)?.get(entry.key) === at) continue;
       if (at < Infinity && at > this.#now()) this.#add({ bucket, key: copyOf(entry.key), at });
     }
     return 0;
   }
 
-  #wait(): void {
-    const next = this.#due.peek()?.at ?? Infinity;
+  #setTimer(): void {
+    const next = this.#queue.peek()?.at ?? Infinity;
     if (next >= this.#timerAt) return;
     clearTimeout(this.#timer);
     this.#timerAt = next;
-    this.#timer = setTimeout(() => this.#wake(), Math.min(LONGEST_MS, Math.max(0, next - this.#now())));
+    this.#timer = setTimeout(() => this.#expireDueKeys(), Math.min(MAX_TIMER_MS, Math.max(0, next - this.#now())));
     this.#timer.unref();
   }
 
-  #wake(): void {
+  #expireDueKeys(): void {
     this.#timerAt = Infinity;
     const now = this.#now();
     const until = performance.now() + SLICE_MS;
-    for (let left = AT_ONCE; left > 0 && performance.now() < until; left--) {
-      const end = this.#due.peek();
+    for (let left = MAX_KEYS_PER_TURN; left > 0 && performance.now() < until; left--) {
+      const end = this.#queue.peek();
       if (!end || end.at > now) break;
-      this.#due.pop();
-      const ends = this.#ends.get(end.bucket);
+      this.#queue.pop();
+      const ends = this.#expiryTimes.get(end.bucket);
       // It may have been replaced since.
       if (ends?.get(end.key) !== end.at) continue;
       ends.delete(end.key);
-      this.#onEnd(end.bucket, end.key, end.at);
+      this.#onExpiry(end.bucket, end.key, end.at);
     }
-    this.#wait();
+    this.#setTimer();
   }
 
   close(): void {
-    this.#life++;
+    this.#generation++;
     clearTimeout(this.#timer);
   }
 }
@@ -170,13 +170,13 @@ export type ExpiryListener = (bucket: BucketName, entry: Entry, expiresAt: numbe
 /** Keeps an `Expiries` queue in step with the engine: with its commits, and with each reopened store. */
 export class TtlTracker implements EngineListener {
   readonly #engine: Engine;
-  readonly #expiries: Expiries;
+  readonly #expiries: ExpiryQueue;
   readonly #listeners: ExpiryListener[] = [];
   #loaded: ReadableState | undefined;
 
   constructor(engine: Engine) {
     this.#engine = engine;
-    this.#expiries = new Expiries(
+    this.#expiries = new ExpiryQueue(
       () => engine.now(),
       (bucket, key, expiresAt) => this.#emitExpiry(bucket, key, expiresAt),
     );
@@ -204,7 +204,7 @@ export class TtlTracker implements EngineListener {
   }
 
   onChange({ bucket, entry, cell }: Change): void {
-    if (this.#engine.bucket(bucket).policy.canExpire) this.#expiries.note(bucket, entry.key, cell);
+    if (this.#engine.bucket(bucket).policy.canExpire) this.#expiries.update(bucket, entry.key, cell);
   }
 
   onClose(): void {

@@ -3,7 +3,7 @@ import type { Soon } from '../../contract/maybe-promise.js';
 import type { InvalidateFilter } from '../../contract/pattern.js';
 import type { CommitOptions, IncrementOptions } from '../../contract/types/options.js';
 import type {
-  Held,
+  SnapshotHandle,
   IncrementResult,
   MemberRange,
   Page,
@@ -24,7 +24,7 @@ import type { IncrementOp, WriteOp } from '../../model/write-op.js';
 import type { Bucket } from '../../replica/core/bucket.js';
 import type { Change, OpResult } from '../../replica/core/step.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
-import { infoOf } from '../../runtime/inspection/replica-status.js';
+import { buildBucketInfo } from '../../runtime/inspection/replica-status.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { LatencyTracker } from '../status/latency-tracker.js';
 import { type BucketEngine, type KvDependencies, requireFeature } from './engines/bucket-engine.js';
@@ -33,11 +33,11 @@ import { SetEngine } from './engines/set-engine.js';
 import { SiblingsEngine } from './engines/siblings-engine.js';
 import type { TtlTracker } from './expiries.js';
 import type { ReadContext } from './reads/read-context.js';
-import { namesOf, resultsOf } from './reads/rows.js';
+import { formatWriteId, toWriteResults } from './reads/rows.js';
 import { Snapshots } from './snapshots/snapshots.js';
 import { Invalidations } from './tags/invalidations.js';
 import { collectDots } from './writes/quorum-dots.js';
-import type { Confirmation, QuorumTarget } from './writes/quorum.js';
+import type { QuorumOutcome, QuorumTarget } from './writes/quorum.js';
 
 const USE_PLAIN_GET = 'a plain get reads this one';
 
@@ -68,12 +68,12 @@ export class KvService implements Reads, EngineListener {
     this.#bucketEngines = new Map(
       engine.buckets().map((bucket) => [bucket.name, createBucketEngine(bucket, dependencies)]),
     );
-    const source = { now: () => engine.now(), view: () => reads.reader.whole() };
+    const source = { now: () => engine.now(), view: () => reads.reader.completeView() };
     this.#snapshots = new Snapshots({ ...source, bucket: (name) => engine.bucket(name) });
     this.#invalidations = new Invalidations({
       ...source,
       tables,
-      handled: () => this.#whenApplied(),
+      whenApplied: () => this.#whenApplied(),
       scan: (bucket, range) => this.scan(bucket, range),
       write: (bucket, ops) => this.write(bucket, ops),
     });
@@ -87,7 +87,7 @@ export class KvService implements Reads, EngineListener {
 
   buckets(): Record<string, BucketInfo> {
     return Object.fromEntries(
-      this.#engine.buckets().map((bucket) => [bucket.name, infoOf(bucket, this.#ttl.count(bucket.name))]),
+      this.#engine.buckets().map((bucket) => [bucket.name, buildBucketInfo(bucket, this.#ttl.count(bucket.name))]),
     );
   }
 
@@ -131,11 +131,11 @@ export class KvService implements Reads, EngineListener {
   }
 
   /** Takes a snapshot of all buckets. The caller must end it. @throws `OVERLOADED` */
-  async snapshot(): Promise<Held> {
+  async snapshot(): Promise<SnapshotHandle> {
     await this.#whenApplied();
     if (this.#consensus.buckets.size > 0) await this.#consensus.waitUntilReadable();
     // A leader bucket that is still catching up fails its own reads, and does not affect the other buckets.
-    const errors = [...this.#consensus.buckets].map(([name, { refusal }]) => [name, refusal] as const);
+    const errors = [...this.#consensus.buckets].map(([name, { readError: refusal }]) => [name, refusal] as const);
     return this.#snapshots.take(new Map(errors));
   }
 
@@ -221,7 +221,7 @@ export class KvService implements Reads, EngineListener {
   }
 
   /** Waits until `wanted` peers, this one included, have all of `target` on disk, or for `withinMs`. */
-  async confirm(name: string, target: QuorumTarget, wanted: Quorum, withinMs: number): Promise<Confirmation> {
+  async confirm(name: string, target: QuorumTarget, wanted: Quorum, withinMs: number): Promise<QuorumOutcome> {
     const bucket = this.#engine.bucket(name);
     const collect = (): Promise<VersionVector> => collectDots(this.#reads.reader, bucket, target);
     // A follower must first catch up with the state on which the leader found nothing to change.
@@ -244,12 +244,12 @@ export class KvService implements Reads, EngineListener {
 
   onChange(change: Change): void {
     this.#reads.recordChange(change);
-    this.#invalidations.changed(change);
-    this.#snapshots.changed(change);
+    this.#invalidations.recordChange(change);
+    this.#snapshots.recordChange(change);
   }
 
   onCollect(change: Change): void {
-    this.#invalidations.changed(change);
+    this.#invalidations.recordChange(change);
   }
 
   /** Call an optional method of the result only after `requireFeature`. */
@@ -298,7 +298,7 @@ class GossipEngine implements BucketEngine {
   }
 
   write(ops: readonly WriteOp[]): Promise<WriteResult[]> {
-    return this.#latency.track(this.#engine.write(this.#bucket, ops, resultsOf));
+    return this.#latency.track(this.#engine.write(this.#bucket, ops, toWriteResults));
   }
 
   increment(op: IncrementOp, options?: CommitOptions): Promise<IncrementResult> {
@@ -316,5 +316,5 @@ class GossipEngine implements BucketEngine {
 function toIncrementResult([result]: readonly OpResult[]): IncrementResult {
   if (!result?.entry || result.sum === undefined)
     throw new RumeurError('INTERNAL', 'an increment without a result');
-  return { value: result.sum, ...namesOf(result.entry) };
+  return { value: result.sum, ...formatWriteId(result.entry) };
 }

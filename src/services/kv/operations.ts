@@ -20,14 +20,14 @@ import { soon } from '../../contract/maybe-promise.js';
 import type { Reply } from '../../contract/operation.js';
 import { getBucket, type Options, pickOptions } from '../../contract/options.js';
 import { bucketsFor } from '../auth/allow-all.js';
-import { readAt } from '../consensus/linearizable-read.js';
+import { readWithConsistency } from '../consensus/linearizable-read.js';
 import { type Caller, defineOperation, type Operation, type RowsReply } from '../operation.js';
 import type { Page, Row, WriteResult } from '../../contract/types/rows.js';
 import type { Soon } from '../../contract/maybe-promise.js';
 import type { WriteOp } from '../../model/write-op.js';
 import { runInvalidate } from './writes/bulk-delete.js';
 import { clearRange } from './writes/clear.js';
-import { allWithQuorum, withQuorum } from './writes/quorum.js';
+import { awaitBatchQuorum, awaitQuorum } from './writes/quorum.js';
 
 const RANGE = ['prefix', 'from', 'to'] as const;
 const PAGE = [...RANGE, 'after', 'reverse', 'limit'] as const;
@@ -51,7 +51,7 @@ const defineCounterOperation = (name: string, summary: string, sign: 1 | -1): Op
       const result = await caller.underWay(key.length, () =>
         service.kv.increment(bucket, key, sign * by, options),
       );
-      return { value: await withQuorum(service.kv, bucket, key, result, options) };
+      return { value: await awaitQuorum(service.kv, bucket, key, result, options) };
     },
   });
 
@@ -65,7 +65,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'key',
     handler: (caller, [key], options) =>
-      readAt(caller.service.kv, options, () => readValue(caller, key, options)),
+      readWithConsistency(caller.service.kv, options, () => readValue(caller, key, options)),
   }),
   defineOperation({
     name: 'set',
@@ -116,7 +116,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
       output: ({ row, nodeRole, siblings }) => z.union([row.extend({ nodeRole }), siblings]),
     },
     handler: (caller, [key], options) =>
-      readAt(caller.service.kv, options, () => readEntry(caller, key, options)),
+      readWithConsistency(caller.service.kv, options, () => readEntry(caller, key, options)),
   }),
   defineOperation({
     name: 'setMany',
@@ -238,7 +238,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
       const { after, limit = DEFAULT_PAGE_ROWS } = options;
       if (after !== undefined) checkMember(after);
       const range = after === undefined ? { limit } : { limit, after };
-      const page = readAt(service.kv, options, () => service.kv.members(getBucket(options), key, range));
+      const page = readWithConsistency(service.kv, options, () => service.kv.members(getBucket(options), key, range));
       return soon(page, (found) => toPageReply(found, (member) => member));
     },
   }),
@@ -319,7 +319,7 @@ function createEntryFormat({ service, codec }: Caller, options: Options): RowFor
 function readPage({ service }: Caller, options: Options, { keysOnly, format }: RowFormat): Soon<Reply> {
   const { limit = DEFAULT_PAGE_ROWS, conflicts, maxValueBytes } = options;
   const range = { ...rangeIn(options), limit, maxBytes: MAX_PAGE_BYTES, keysOnly, conflicts, maxValueBytes };
-  const page = readAt(service.kv, options, () => service.kv.scan(getBucket(options), range));
+  const page = readWithConsistency(service.kv, options, () => service.kv.scan(getBucket(options), range));
   return soon(page, (found) => toPageReply(found, format));
 }
 
@@ -346,7 +346,7 @@ async function readAllPages(
       ...(after !== undefined && { after }),
       limit: Math.min(DEFAULT_PAGE_ROWS, remaining),
     });
-  const first = await readAt(service.kv, options, () => read());
+  const first = await readWithConsistency(service.kv, options, () => read());
   async function* pages(): RowsReply['value'] {
     for (let page = first; ; page = await read(page.after)) {
       remaining -= page.rows.length;
@@ -374,7 +374,7 @@ function writeOne(
     if (result === undefined) throw new RumeurError('INTERNAL', 'the write returned no result');
     const value = show ? show(result) : result;
     if (options.acks === undefined) return { value };
-    return soon(withQuorum(caller.service.kv, bucket, op.key, value, options), (acked) => ({ value: acked }));
+    return soon(awaitQuorum(caller.service.kv, bucket, op.key, value, options), (acked) => ({ value: acked }));
   });
 }
 
@@ -386,7 +386,7 @@ async function writeAll(caller: Caller, ops: readonly WriteOp[], options: Option
     ops.length === 0
       ? []
       : await caller.write(bucket, withIdempotencyKey(ops, options.idempotencyKey), options);
-  await allWithQuorum(caller.service.kv, bucket, ops, results, options);
+  await awaitBatchQuorum(caller.service.kv, bucket, ops, results, options);
   return { value: { count: ops.length } };
 }
 

@@ -4,7 +4,7 @@ import type { RowChange } from '../../contract/types/events.js';
  * What a change tells of its key: of sets the member, of everything else the value, or that there is none any more.
  * @param show tells of a stored value
  */
-export function contentOf(
+export function formatChangeContent(
   { value, siblings, member, expiresAt, tags }: RowChange,
   show: (value: string) => object,
 ): object {

@@ -6,7 +6,7 @@ import type { VersionVector } from '../../model/vector/version-vector.js';
 import { decodeVector, encodeVector, readTableName, type WriterTable } from './vector-text.js';
 
 /** How far the reader of a bucket is: it is known as a peer is to another, by a version vector and a floor. */
-export interface Cursor {
+export interface FeedCursor {
   /** What it has been told, and what that replaces. */
   readonly covered: VersionVector;
   /** Deletes that may be missing there: they were forgotten before it began. */
@@ -34,13 +34,13 @@ export const MAX_SCANS = 2;
 export type TablesOfVectors = WeakMap<VersionVector, WriterTable>;
 
 /** What a feed is about. */
-export interface Subject {
+export interface FeedScope {
   readonly bucket: string;
   readonly prefix: string;
 }
 
 /** What comes from outside is bounded: more than any vector takes. */
-const MOST_CHARACTERS = 2 ** 22;
+const MAX_CURSOR_CHARACTERS = 2 ** 22;
 
 /** A longer floor is omitted from a compact cursor. That can only expire the cursor earlier. */
 const MAX_FLOOR_CHARACTERS = 120;
@@ -51,7 +51,7 @@ const MAX_FLOOR_CHARACTERS = 120;
  * accidents only. A forged cursor affects nothing but its own reader.
  * @param tables makes the cursor compact: vectors are named by their tables, and the floor is bounded
  */
-export function cursorToText(subject: Subject, cursor: Cursor, tables?: TablesOfVectors): string {
+export function cursorToText(subject: FeedScope, cursor: FeedCursor, tables?: TablesOfVectors): string {
   const { covered, former, scans = [] } = cursor;
   const encode = (vector: VersionVector): string => encodeVector(vector, tables?.get(vector));
   // Beyond what is covered there is next to nothing, once all is told.
@@ -63,7 +63,7 @@ export function cursorToText(subject: Subject, cursor: Cursor, tables?: TablesOf
     ...scans.flatMap(({ vector, last }) => [encode(vector), stampToText(last.stamp), dotToText(last)]),
   ];
   const body = parts.join('~');
-  return `${subject.bucket}~${checkOf(subject, body)}~${body}`;
+  return `${subject.bucket}~${computeChecksum(subject, body)}~${body}`;
 }
 
 /**
@@ -73,24 +73,24 @@ export function cursorToText(subject: Subject, cursor: Cursor, tables?: TablesOf
  * @throws `ARGUMENT_INVALID` for anything that `cursorToText` does not make for this subject
  */
 export function cursorFromText(
-  subject: Subject,
+  subject: FeedScope,
   text: string,
   findTable?: (name: string) => WriterTable | undefined,
   tables?: TablesOfVectors,
-): Cursor | undefined {
-  if (text.length > MOST_CHARACTERS) throw invalid('it is too long');
+): FeedCursor | undefined {
+  if (text.length > MAX_CURSOR_CHARACTERS) throw createInvalidCursorError('it is too long');
   const [bucket = '', check, ...parts] = text.split('~');
-  if (check === undefined) throw invalid('no peer has made it');
+  if (check === undefined) throw createInvalidCursorError('no peer has made it');
   if (bucket !== subject.bucket)
-    throw invalid(`it is one of the bucket ${JSON.stringify(bucket.slice(0, 64))}`);
-  if (check !== checkOf(subject, parts.join('~')))
-    throw invalid('it is cut or changed, or of another prefix');
+    throw createInvalidCursorError(`it is one of the bucket ${JSON.stringify(bucket.slice(0, 64))}`);
+  if (check !== computeChecksum(subject, parts.join('~')))
+    throw createInvalidCursorError('it is cut or changed, or of another prefix');
   const decode = (i: number): VersionVector | undefined => {
     const name = readTableName(parts[i] ?? '');
     const table = name === undefined ? undefined : findTable?.(name);
     if (name !== undefined && !table) return undefined;
     const vector = decodeVector(parts[i] ?? '', table);
-    if (!vector) throw invalid('no peer has made it');
+    if (!vector) throw createInvalidCursorError('no peer has made it');
     if (table) tables?.set(vector, table);
     return vector;
   };
@@ -100,7 +100,7 @@ export function cursorFromText(
   for (let i = 3; i < parts.length; i += 3) {
     const [stamp, dot = ''] = [stampFromText(parts[i + 1] ?? ''), parts[i + 2]];
     if (stamp === undefined || !isDotText(dot) || scans.length === MAX_SCANS)
-      throw invalid('no peer has made it');
+      throw createInvalidCursorError('no peer has made it');
     const vector = decode(i);
     if (!vector) return undefined;
     scans.push({ vector, last: { ...dotFromText(dot), stamp } });
@@ -108,9 +108,9 @@ export function cursorFromText(
   return { covered, floor, former, scans };
 }
 
-const checkOf = ({ prefix }: Subject, body: string): string => crc32(`${prefix}~${body}`).toString(36);
+const computeChecksum = ({ prefix }: FeedScope, body: string): string => crc32(`${prefix}~${body}`).toString(36);
 
-const invalid = (what: string): RumeurError =>
+const createInvalidCursorError = (what: string): RumeurError =>
   new RumeurError('ARGUMENT_INVALID', `this is no cursor of this feed: ${what}`, {
     hint: 'give back the last cursor that came with a change, as it is, or "start", or "now"',
   });

@@ -5,11 +5,11 @@ import type { Bucket } from '../../replica/core/bucket.js';
 import type { View } from '../../replica/core/store-view.js';
 import {
   MAX_SCANS,
-  type Cursor,
+  type FeedCursor,
   cursorFromText,
   cursorToText,
   type ScanProgress,
-  type Subject,
+  type FeedScope,
   type TablesOfVectors,
 } from './cursor-codec.js';
 import type { WriterTables } from './writer-tables.js';
@@ -28,21 +28,21 @@ const NOTHING = new VersionVector();
  * scan that takes several reads; a reader that resumes there receives some of those writes again.
  */
 export class FeedProgress {
-  readonly #subject: Subject;
+  readonly #scope: FeedScope;
   readonly #tables: WriterTables | undefined;
   readonly #tableOf: TablesOfVectors = new WeakMap();
   /** The cursor of the client, until this peer has the writer tables that it names. */
   #unresolved: string | undefined;
-  #compact: Cursor = { covered: NOTHING, floor: NOTHING, former: NOTHING };
+  #compact: FeedCursor = { covered: NOTHING, floor: NOTHING, former: NOTHING };
   /**
    * The exact cursor. `Reading` adds delivered writes to `covered`. `scans` is set only until `resume` has
    * merged the scans into `covered`.
    */
-  at: Cursor = this.#compact;
+  at: FeedCursor = this.#compact;
 
   /** @param since `now`, `start` or a cursor. @throws `ARGUMENT_INVALID` */
-  constructor(subject: Subject, bucket: Bucket, since: string, tables?: WriterTables) {
-    this.#subject = subject;
+  constructor(subject: FeedScope, bucket: Bucket, since: string, tables?: WriterTables) {
+    this.#scope = subject;
     this.#tables = tables;
     if (since !== 'now' && since !== 'start') {
       this.#unresolved = since;
@@ -55,7 +55,7 @@ export class FeedProgress {
     );
   }
 
-  #begin(cursor: Cursor): void {
+  #begin(cursor: FeedCursor): void {
     this.#compact = cursor;
     this.at = { ...cursor, covered: cursor.covered.clone() };
   }
@@ -63,8 +63,8 @@ export class FeedProgress {
   /** @returns `false` while this peer lacks a writer table that the cursor names */
   resolve(): boolean {
     if (this.#unresolved === undefined) return true;
-    const findTable = (name: string) => this.#tables?.resolve(this.#subject.bucket, name);
-    const cursor = cursorFromText(this.#subject, this.#unresolved, findTable, this.#tableOf);
+    const findTable = (name: string) => this.#tables?.resolve(this.#scope.bucket, name);
+    const cursor = cursorFromText(this.#scope, this.#unresolved, findTable, this.#tableOf);
     if (!cursor) return false;
     this.#unresolved = undefined;
     this.#begin(cursor);
@@ -103,8 +103,8 @@ export class FeedProgress {
     if (this.#unresolved !== undefined) return this.#unresolved;
     const { covered, former, floor, scans = [] } = this.at;
     const writers = Math.max(covered.size, former.size, floor.size);
-    if (writers <= MAX_LISTED_WRITERS && scans.length === 0) return cursorToText(this.#subject, this.at);
-    return cursorToText(this.#subject, this.#compact, this.#tableOf);
+    if (writers <= MAX_LISTED_WRITERS && scans.length === 0) return cursorToText(this.#scope, this.at);
+    return cursorToText(this.#scope, this.#compact, this.#tableOf);
   }
 }
 

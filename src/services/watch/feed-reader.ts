@@ -12,31 +12,31 @@ import { scan } from '../../replica/anti-entropy/scan.js';
 import type { Forgotten } from '../../replica/state/recent-tombstones.js';
 import type { View } from '../../replica/core/store-view.js';
 import { BatchCutter } from '../../protocol/batch-size.js';
-import { rowChange } from './row-change.js';
+import { toRowChange } from './row-change.js';
 import { measureTags } from '../kv/reads/rows.js';
 import type { RowChange } from '../../contract/types/events.js';
-import type { Meanwhile } from './dirty-key-buffer.js';
-import type { Cursor, Subject } from './cursor-codec.js';
+import type { BufferedChanges } from './dirty-key-buffer.js';
+import type { FeedCursor, FeedScope } from './cursor-codec.js';
 import { FeedProgress } from './feed-progress.js';
 import type { WriterTables } from './writer-tables.js';
 
 /** What is read in one turn of the event loop: writes that are looked at, and characters of what is told. */
-const [MOST_WRITES, MOST_CHARACTERS] = [1000, 2 ** 16];
+const [MAX_PAGE_WRITES, MAX_PAGE_CHARACTERS] = [1000, 2 ** 16];
 const CHANGE_CHARACTERS = 100;
 
 /** What can be read in this turn. */
-export interface Present {
+export interface FeedState {
   readonly view: View;
   readonly bucket: Bucket;
   /** How often dots were uncovered here: they may come to name other writes. */
   readonly vectorRollbacks: number;
   /** How many values were taken out here because others had forgotten their deletes. */
-  readonly shed: number;
+  readonly repairRemoved: number;
   readonly now: Clock;
 }
 
 /** The changes of one turn, in the order of their writes. */
-export interface Read {
+export interface FeedPage {
   readonly rows: readonly RowChange[];
   /** There is nothing more. */
   readonly isLast: boolean;
@@ -47,27 +47,27 @@ export interface Read {
  * version vector, writes come superseders first, and it is told nothing where deletes may be gone that it has not heard of
  * (rules 1 to 6). So it needs no list of changes, here or anywhere, and a slow one takes no memory.
  */
-export class Reading {
-  readonly #subject: Subject;
+export class FeedReader {
+  readonly #scope: FeedScope;
   readonly #progress: FeedProgress;
   readonly #tables: WriterTables | undefined;
   /** Where the last read left nothing. A store that is opened anew has other buckets. */
-  #toldAllOf: Bucket | undefined;
+  #caughtUpWith: Bucket | undefined;
   #vectorRollbacks: number | undefined;
   /** Deletes whose tombstones were gone when it read last. */
-  #heard: { readonly of: Forgotten; readonly count: number; readonly shed: number } | undefined;
+  #lastRead: { readonly of: Forgotten; readonly count: number; readonly shed: number } | undefined;
 
   /** Deletes whose tombstones are gone and that belong to a later page. */
-  #forgotten: readonly Entry[] = [];
+  #deferredDeletes: readonly Entry[] = [];
 
   /** @param since `now`, `start` or a cursor. @throws `ARGUMENT_INVALID` */
   constructor(bucket: Bucket, prefix: string, since: string, tables?: WriterTables) {
-    this.#subject = { bucket: bucket.name, prefix };
+    this.#scope = { bucket: bucket.name, prefix };
     this.#tables = tables;
-    this.#progress = new FeedProgress(this.#subject, bucket, since, tables);
+    this.#progress = new FeedProgress(this.#scope, bucket, since, tables);
   }
 
-  get #at(): Cursor {
+  get #at(): FeedCursor {
     return this.#progress.at;
   }
 
@@ -89,30 +89,30 @@ export class Reading {
   }
 
   /** @throws `CURSOR_EXPIRED` */
-  read(present: Present, { ended, keys }: Meanwhile = UNKNOWN): Read {
+  read(present: FeedState, { expirations: ended, keys }: BufferedChanges = UNKNOWN_CHANGES): FeedPage {
     const { view, bucket, vectorRollbacks } = present;
     this.#progress.resume(view, bucket);
     const { covered } = this.#at;
     // Who follows a few keys must not pay for the writes of all others.
-    const isFew = keys && this.#subject.prefix !== '' && this.#toldAllOf === bucket;
-    this.#toldAllOf = undefined;
-    const writes = isFew ? writesOf(present, keys, covered) : scan(view, bucket, covered, NOWHERE);
-    if (!this.#hasHeardAll(present)) throw createCursorExpiredError('deletes of that time are forgotten');
+    const isFew = keys && this.#scope.prefix !== '' && this.#caughtUpWith === bucket;
+    this.#caughtUpWith = undefined;
+    const writes = isFew ? listNewWrites(present, keys, covered) : scan(view, bucket, covered, NO_SCAN_PROGRESS);
+    if (!this.#canReportAllDeletes(present)) throw createCursorExpiredError('deletes of that time are forgotten');
     if (vectorRollbacks !== (this.#vectorRollbacks ??= vectorRollbacks))
       throw createCursorExpiredError('two peers have written under one name');
-    const expired = ended.filter((row) => this.#isNews(present, row));
-    const forgotten = this.#forgottenSince(present);
+    const expired = ended.filter((row) => this.#isUnreportedExpiry(present, row));
+    const forgotten = this.#listCollectedDeletes(present);
     const [rows, dots]: [RowChange[], Entry[]] = [[], []];
     const cutter = new BatchCutter();
-    let left = MOST_CHARACTERS;
+    let left = MAX_PAGE_CHARACTERS;
     let isLast = true;
     for (const entry of writes) {
-      if (cutter.endsBefore(dots.at(-1), entry, dots.length >= MOST_WRITES || left <= 0)) {
+      if (cutter.endsBefore(dots.at(-1), entry, dots.length >= MAX_PAGE_WRITES || left <= 0)) {
         isLast = false;
         break;
       }
       dots.push(entry);
-      const row = this.#rowOf(present, entry);
+      const row = this.#toChange(present, entry);
       if (!row) continue;
       rows.push(row);
       left -= CHANGE_CHARACTERS + row.key.length + (row.value?.length ?? 0) + measureTags(row);
@@ -122,34 +122,34 @@ export class Reading {
     covered.merge(told);
     covered.merge(claims);
     this.#progress.advance(bucket, isLast ? undefined : dots.at(-1));
-    if (isLast) this.#toldAllOf = bucket;
-    const gone = [...expired, ...this.#takeForgotten(present, forgotten, isLast ? undefined : dots.at(-1))];
+    if (isLast) this.#caughtUpWith = bucket;
+    const gone = [...expired, ...this.#takeCollectedDeletes(present, forgotten, isLast ? undefined : dots.at(-1))];
     return { rows: [...gone, ...(bucket.policy.superseder === 'newer' ? rows.reverse() : rows)], isLast };
   }
 
   /** Of a value that it has not been told, or that is replaced, it hears as of any write. */
-  #isNews({ view, bucket }: Present, ended: RowChange): boolean {
+  #isUnreportedExpiry({ view, bucket }: FeedState, ended: RowChange): boolean {
     const dot = dotFromText(ended.version);
     const latest = withoutShadowed(view.get(bucket.name, ended.key)).at(-1);
     return this.#at.covered.covers(dot) && (!latest || isSame(latest, dot));
   }
 
   /** Whether every delete that it may have missed can still be told. */
-  #hasHeardAll({ bucket: { forgotten }, shed }: Present): boolean {
+  #canReportAllDeletes({ bucket: { forgotten }, repairRemoved: shed }: FeedState): boolean {
     const { covered, floor, former } = this.#at;
-    const heard = this.#heard;
+    const heard = this.#lastRead;
     // Who was here all along misses nothing when this peer learns what others forgot before, as any newcomer does.
     if (heard?.of === forgotten && heard.shed === shed && forgotten.remembersAfter(heard.count)) return true;
     return forgotten.unknown.minus(covered).minus(former).within(floor);
   }
 
   /** Deletes that it has not heard of, and of which nothing stands any more. */
-  #forgottenSince({ view, bucket, shed }: Present): Entry[] {
+  #listCollectedDeletes({ view, bucket, repairRemoved: shed }: FeedState): Entry[] {
     const { name, forgotten } = bucket;
     const { covered, former } = this.#at;
-    const heard = this.#heard?.of === forgotten ? this.#heard.count : 0;
-    this.#heard = { of: forgotten, count: forgotten.count, shed };
-    return [...this.#forgotten, ...forgotten.after(heard)].filter(
+    const heard = this.#lastRead?.of === forgotten ? this.#lastRead.count : 0;
+    this.#lastRead = { of: forgotten, count: forgotten.count, shed };
+    return [...this.#deferredDeletes, ...forgotten.after(heard)].filter(
       (entry) => !covered.covers(entry) && !former.covers(entry) && view.get(name, entry.key).length === 0,
     );
   }
@@ -159,43 +159,43 @@ export class Reading {
    * same page as the rest of its atomic batch.
    * @param end the last write of the page in the order of the scan; `undefined` for the last page
    */
-  #takeForgotten({ bucket, now }: Present, deletes: readonly Entry[], end: Entry | undefined): RowChange[] {
+  #takeCollectedDeletes({ bucket, now }: FeedState, deletes: readonly Entry[], end: Entry | undefined): RowChange[] {
     const isDue = (entry: Entry): boolean =>
       end === undefined || this.#at.covered.covers(entry) || compareWrites(entry, end) > 0;
-    this.#forgotten = deletes.filter((entry) => !isDue(entry));
+    this.#deferredDeletes = deletes.filter((entry) => !isDue(entry));
     const { name, policy } = bucket;
     return deletes
       .filter(isDue)
       .flatMap(
-        (entry) => rowChange(policy, { bucket: name, entry, cell: [] }, now, this.#subject.prefix) ?? [],
+        (entry) => toRowChange(policy, { bucket: name, entry, cell: [] }, now, this.#scope.prefix) ?? [],
       );
   }
 
   /** What a write has made of its key; `undefined` where that is nothing to this reader. */
-  #rowOf({ view, bucket, now }: Present, entry: Entry): RowChange | undefined {
+  #toChange({ view, bucket, now }: FeedState, entry: Entry): RowChange | undefined {
     const cell = view.get(bucket.name, entry.key);
-    if (!isSame(this.#greatestNewIn(cell), entry)) return undefined;
-    const row = rowChange(bucket.policy, { bucket: bucket.name, entry, cell }, now, this.#subject.prefix);
+    if (!isSame(this.#findNewestUnreported(cell), entry)) return undefined;
+    const row = toRowChange(bucket.policy, { bucket: bucket.name, entry, cell }, now, this.#scope.prefix);
     if (!row) return undefined;
     const isGone = row.member ? !row.member.added : row.value === null;
     return isGone && this.#at.former.covers(entry) ? undefined : row;
   }
 
   /** Of several new writes of one key this one speaks for all. */
-  #greatestNewIn(cell: Cell): Entry | undefined {
+  #findNewestUnreported(cell: Cell): Entry | undefined {
     return cell.findLast((entry) => !this.#at.covered.covers(entry));
   }
 }
 
 /** What `scan` would find of these keys, in its order. */
-function writesOf({ view, bucket }: Present, keys: Iterable<string>, covered: VersionVector): Entry[] {
+function listNewWrites({ view, bucket }: FeedState, keys: Iterable<string>, covered: VersionVector): Entry[] {
   const all = [...keys].flatMap((key) => view.get(bucket.name, key));
   const rising = all.filter((entry) => !covered.covers(entry)).sort(compareWrites);
   return bucket.policy.superseder === 'newer' ? rising.reverse() : rising;
 }
 
-const UNKNOWN: Meanwhile = { ended: [], keys: undefined };
-const NOWHERE: ReadonlyMap<OriginId, number> = new Map();
+const UNKNOWN_CHANGES: BufferedChanges = { expirations: [], keys: undefined };
+const NO_SCAN_PROGRESS: ReadonlyMap<OriginId, number> = new Map();
 
 const isSame = (a: Dot | undefined, b: Dot): boolean => a?.seq === b.seq && a.origin === b.origin;
 

@@ -1,51 +1,51 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { toRumeurError } from '../../model/base/errors.js';
 import type { Told } from '../../contract/types/events.js';
-import { Hearing, type Watch } from './dirty-key-buffer.js';
-import { createCursorExpiredError, type Present, type Read, type Reading } from './feed-reader.js';
+import { DirtyKeyBuffer, type StartWatch } from './dirty-key-buffer.js';
+import { createCursorExpiredError, type FeedState, type FeedPage, type FeedReader } from './feed-reader.js';
 
 /** So often at least a reader hears that there is nothing new, milliseconds: its cursor stays young, and proxies see life. */
-const QUIET_MS = 15_000;
+const HEARTBEAT_MS = 15_000;
 /** How long a peer may take to learn what a reader has been told elsewhere. */
-const PATIENCE_MS = 10_000;
+const MAX_CATCH_UP_MS = 10_000;
 /** What the version vector comes to cover without a change of any key is looked for so often. */
-const LOOK_AGAIN_MS = 50;
+const POLL_MS = 50;
 
 /** Under load what comes within this time is told together. */
-const GATHER_MS = 10;
+const BATCH_WINDOW_MS = 10;
 
 /** Where a feed comes from. */
-export interface Source {
+export interface FeedSource {
   /** @throws while the data cannot be read; retryable where that may end */
-  present(): Present;
-  readonly watch: Watch;
+  readState(): FeedState;
+  readonly watch: StartWatch;
 }
 
 /**
  * The changes of a bucket, from where a reading stands, without an end: it goes on over every failure that may pass.
  * @throws `CURSOR_EXPIRED`
  */
-export async function* feed(
-  source: Source,
-  reading: Reading,
+export async function* streamChanges(
+  source: FeedSource,
+  reading: FeedReader,
   signal: AbortSignal,
-  patienceMs = PATIENCE_MS,
+  patienceMs = MAX_CATCH_UP_MS,
 ): AsyncGenerator<Told> {
-  const hearing = new Hearing(source.watch);
+  const hearing = new DirtyKeyBuffer(source.watch);
   // Who has given up may never ask for the next one.
   signal.addEventListener('abort', hearing.close);
   try {
-    yield* tell(source, reading, hearing, signal, patienceMs);
+    yield* streamPages(source, reading, hearing, signal, patienceMs);
   } finally {
     signal.removeEventListener('abort', hearing.close);
     hearing.close();
   }
 }
 
-async function* tell(
-  source: Source,
-  reading: Reading,
-  hearing: Hearing,
+async function* streamPages(
+  source: FeedSource,
+  reading: FeedReader,
+  hearing: DirtyKeyBuffer,
   signal: AbortSignal,
   patienceMs: number,
 ): AsyncGenerator<Told> {
@@ -53,18 +53,18 @@ async function* tell(
   let toldAt = performance.now();
   let aheadSince: number | undefined;
   while (!signal.aborted) {
-    const read = attempt(source, reading, hearing);
+    const read = tryReadPage(source, reading, hearing);
     const now = performance.now();
     if (read === 'ahead') {
       aheadSince ??= now;
       if (now - aheadSince > patienceMs)
         throw createCursorExpiredError('this peer has not heard of all that it covers');
-      await news(source, LOOK_AGAIN_MS, signal);
+      await waitForChange(source, POLL_MS, signal);
       continue;
     }
     aheadSince = undefined;
     const isDone = read?.isLast === true && read.rows.length === 0;
-    const isQuiet = isDone && (isBehind || now - toldAt >= QUIET_MS);
+    const isQuiet = isDone && (isBehind || now - toldAt >= HEARTBEAT_MS);
     if (isQuiet || (read && read.rows.length > 0)) {
       // Other peers can resolve the cursor only if its writer tables are stored.
       if (reading.storing) await reading.storing;
@@ -73,17 +73,17 @@ async function* tell(
       toldAt = performance.now();
     } else if (!read || isDone) {
       // In the turn of the reading: nothing can come in between.
-      await news(source, read ? QUIET_MS - (now - toldAt) : LOOK_AGAIN_MS, signal);
+      await waitForChange(source, read ? HEARTBEAT_MS - (now - toldAt) : POLL_MS, signal);
     }
-    const rest = read?.isLast === false ? 0 : GATHER_MS - (performance.now() - now);
+    const rest = read?.isLast === false ? 0 : BATCH_WINDOW_MS - (performance.now() - now);
     await (rest > 0 ? sleep(rest) : nextTurn());
   }
 }
 
 /** `undefined` while the data cannot be read, `ahead` while it is older than what was told. */
-function attempt(source: Source, reading: Reading, hearing: Hearing): Read | 'ahead' | undefined {
+function tryReadPage(source: FeedSource, reading: FeedReader, hearing: DirtyKeyBuffer): FeedPage | 'ahead' | undefined {
   try {
-    const present = source.present();
+    const present = source.readState();
     return reading.isAheadOf(present.bucket) ? 'ahead' : reading.read(present, hearing.take());
   } catch (thrown) {
     const error = toRumeurError(thrown);
@@ -93,7 +93,7 @@ function attempt(source: Source, reading: Reading, hearing: Hearing): Read | 'ah
 }
 
 /** Until a key changes, or so long. */
-function news(source: Source, ms: number, signal: AbortSignal): Promise<void> {
+function waitForChange(source: FeedSource, ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const done = (): void => {
       stop();

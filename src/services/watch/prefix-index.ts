@@ -1,5 +1,5 @@
 /** Things that are about keys with a prefix: a key costs no more for all that are about others. */
-export class ByPrefix<T extends { readonly prefix: string }> {
+export class PrefixIndex<T extends { readonly prefix: string }> {
   readonly #all = new Map<string, Set<T>>();
   /** Of the prefixes, and how many there are of each. */
   readonly #lengths = new Map<number, number>();
@@ -29,7 +29,7 @@ export class ByPrefix<T extends { readonly prefix: string }> {
     return this.#all.size === 0;
   }
 
-  *of(key: string): Iterable<T> {
+  *match(key: string): Iterable<T> {
     for (const length of this.#lengths.keys())
       if (length <= key.length) yield* this.#all.get(key.slice(0, length)) ?? [];
   }

@@ -3,8 +3,8 @@ import { isIdempotencyRecordKey } from '../../model/idempotency.js';
 import type { Clock } from '../../model/ttl.js';
 import { splitMemberKey } from '../../model/policies/set.js';
 import type { Change } from '../../replica/core/step.js';
-import { visibleOf } from '../kv/reads/cells.js';
-import { addTags, namesOf } from '../kv/reads/rows.js';
+import { readVisibleValue } from '../kv/reads/cells.js';
+import { addTags, formatWriteId } from '../kv/reads/rows.js';
 import type { RowChange } from '../../contract/types/events.js';
 import type { Policy } from '../../model/policies/policy.js';
 
@@ -12,7 +12,7 @@ import type { Policy } from '../../model/policies/policy.js';
  * How a key stands after a write, in the words of its policy: `value` is null where there is none now.
  * @returns `undefined` for keys that do not start with `prefix`
  */
-export function rowChange(
+export function toRowChange(
   policy: Policy,
   { bucket, entry, cell }: Pick<Change, 'bucket' | 'entry' | 'cell'>,
   now: Clock,
@@ -22,14 +22,14 @@ export function rowChange(
   if (policy.storesMembers) {
     const { key, member } = splitMemberKey(entry.key);
     if (!key.startsWith(prefix)) return undefined;
-    return { bucket, key, value: null, ...namesOf(entry), member: { name: member, added: hasLive(cell) } };
+    return { bucket, key, value: null, ...formatWriteId(entry), member: { name: member, added: hasLive(cell) } };
   }
   const { key } = entry;
   if (!key.startsWith(prefix) || key < policy.firstKey) return undefined;
   // Written out: a spread costs more than all the rest.
   // The write may be shadowed by the first entry of its cell.
-  const { version, timestamp } = namesOf(policy.hasAmendments ? (cell[0] ?? entry) : entry);
-  const visible = visibleOf(policy, cell, now);
+  const { version, timestamp } = formatWriteId(policy.hasAmendments ? (cell[0] ?? entry) : entry);
+  const visible = readVisibleValue(policy, cell, now);
   if (!visible) return { bucket, key, value: null, version, timestamp };
   const { value, siblings, endsAt } = visible;
   if (endsAt < Infinity)

@@ -1,5 +1,5 @@
-import { feed, type Source } from './feed.js';
-import { type Present, Reading } from './feed-reader.js';
+import { streamChanges, type FeedSource } from './feed.js';
+import { type FeedState, FeedReader } from './feed-reader.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
 import type { ReadContext } from '../kv/reads/read-context.js';
 import type { TtlTracker } from '../kv/expiries.js';
@@ -9,7 +9,7 @@ import { WriterTables } from './writer-tables.js';
 import type { Clock } from '../../model/ttl.js';
 import type { KvDependencies } from '../kv/engines/bucket-engine.js';
 import { WRITERS_BUCKET } from '../../model/system-buckets.js';
-import { namesOf } from '../kv/reads/rows.js';
+import { formatWriteId } from '../kv/reads/rows.js';
 import type { RowChange, Told } from '../../contract/types/events.js';
 import type { RumeurError } from '../../model/base/errors.js';
 import type { Change } from '../../replica/core/step.js';
@@ -36,7 +36,7 @@ export class WatchService implements EngineListener {
       now: () => performance.now(),
     });
     ttl.addListener((bucket, entry, expiresAt) =>
-      this.#watchers.tellRow(bucket, { bucket, key: entry.key, value: null, expiresAt, ...namesOf(entry) }),
+      this.#watchers.emitRow(bucket, { bucket, key: entry.key, value: null, expiresAt, ...formatWriteId(entry) }),
     );
   }
 
@@ -55,12 +55,12 @@ export class WatchService implements EngineListener {
   ): () => void {
     // Watchers also receive the expiry of values that were stored before this start.
     this.#ttl.load();
-    return this.#watchers.add(this.#engine.bucket(bucket).name, { prefix, listener, ended });
+    return this.#watchers.add(this.#engine.bucket(bucket).name, { prefix, listener, onEnd: ended });
   }
 
   /** Returns a cursor that covers every write that this peer has now. */
   cursor(bucket: string, prefix: string): string {
-    return new Reading(this.#engine.bucket(bucket), prefix, 'now', this.#writerTables).cursor;
+    return new FeedReader(this.#engine.bucket(bucket), prefix, 'now', this.#writerTables).cursor;
   }
 
   /**
@@ -69,28 +69,28 @@ export class WatchService implements EngineListener {
    * @throws `BUCKET_UNKNOWN`, `ARGUMENT_INVALID`; the iterator throws `CURSOR_EXPIRED`
    */
   changes(bucket: string, prefix: string, since: string, signal: AbortSignal): AsyncIterable<Told> {
-    const reading = new Reading(this.#engine.bucket(bucket), prefix, since, this.#writerTables);
-    const source: Source = {
-      present: () => this.#readFeedState(bucket),
+    const reading = new FeedReader(this.#engine.bucket(bucket), prefix, since, this.#writerTables);
+    const source: FeedSource = {
+      readState: () => this.#readFeedState(bucket),
       watch: (listener) => this.watch(bucket, prefix, listener, listener),
     };
-    return feed(source, reading, signal);
+    return streamChanges(source, reading, signal);
   }
 
   /** @throws while the bucket cannot be read */
-  #readFeedState(name: string): Present {
-    const view = this.#reads.reader.whole();
-    const error = this.#consensus.buckets.get(name)?.refusal;
+  #readFeedState(name: string): FeedState {
+    const view = this.#reads.reader.completeView();
+    const error = this.#consensus.buckets.get(name)?.readError;
     if (error) throw error;
     const { vectorRollbacks, repairRemoved: shed } = this.#engine.inspector.counters;
-    return { view, bucket: this.#engine.bucket(name), vectorRollbacks, shed, now: this.#now };
+    return { view, bucket: this.#engine.bucket(name), vectorRollbacks, repairRemoved: shed, now: this.#now };
   }
 
   onChange(change: Change): void {
-    this.#watchers.tell(this.#engine.bucket(change.bucket).policy, change, this.#now);
+    this.#watchers.emitChange(this.#engine.bucket(change.bucket).policy, change, this.#now);
   }
 
   onFailure(error: RumeurError): void {
-    this.#watchers.end(error);
+    this.#watchers.endAll(error);
   }
 }

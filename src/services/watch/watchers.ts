@@ -3,9 +3,9 @@ import { getOrMake } from '../../model/base/get-or-make.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { Clock } from '../../model/ttl.js';
 import type { Change } from '../../replica/core/step.js';
-import { ByPrefix } from './prefix-index.js';
-import { visibleOf } from '../kv/reads/cells.js';
-import { rowChange } from './row-change.js';
+import { PrefixIndex } from './prefix-index.js';
+import { readVisibleValue } from '../kv/reads/cells.js';
+import { toRowChange } from './row-change.js';
 import type { RowChange } from '../../contract/types/events.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { Policy } from '../../model/policies/policy.js';
@@ -14,11 +14,11 @@ export interface Watcher {
   readonly prefix: string;
   readonly listener: (change: RowChange) => void;
   /** Told when it will hear of nothing more although nobody stopped it. */
-  readonly ended: (error: RumeurError) => void;
+  readonly onEnd: (error: RumeurError) => void;
 }
 
 /** What a watcher hears when the disk has failed. */
-export const watchEnded = ({ code, message }: RumeurError): RumeurError =>
+export const createWatchEndedError = ({ code, message }: RumeurError): RumeurError =>
   new RumeurError(code, `the watch has ended, what it told of may be undone: ${message}`, {
     hint: 'watch again, then read the present values',
   });
@@ -36,7 +36,7 @@ export function checkWatchCount(count: number): void {
 
 /** Who wants to hear of changes, by bucket. */
 export class Watchers {
-  readonly #byBucket = new Map<BucketName, ByPrefix<Watcher>>();
+  readonly #byBucket = new Map<BucketName, PrefixIndex<Watcher>>();
 
   #count = 0;
 
@@ -47,7 +47,7 @@ export class Watchers {
   /** @returns a function that removes the watcher. @throws RumeurError `OVERLOADED` */
   add(bucket: BucketName, watcher: Watcher): () => void {
     checkWatchCount(this.#count);
-    const watchers = getOrMake(this.#byBucket, bucket, () => new ByPrefix());
+    const watchers = getOrMake(this.#byBucket, bucket, () => new PrefixIndex());
     watchers.add(watcher);
     this.#count++;
     return () => {
@@ -57,22 +57,22 @@ export class Watchers {
   }
 
   /** Ends all of them. */
-  end(error: RumeurError): void {
+  endAll(error: RumeurError): void {
     const all = [...this.#byBucket.values()].flatMap((watchers) => watchers.all());
     this.#byBucket.clear();
     this.#count = 0;
-    for (const { ended } of all) ended(error);
+    for (const { onEnd: ended } of all) ended(error);
   }
 
-  tell(policy: Policy, change: Change, now: Clock): void {
+  emitChange(policy: Policy, change: Change, now: Clock): void {
     if (this.#byBucket.get(change.bucket)?.isEmpty !== false) return;
-    const row = rowChange(policy, change, now);
+    const row = toRowChange(policy, change, now);
     // Of a value that had ended before it goes that was told.
-    const isNews = row && (row.value !== null || (row.member ?? visibleOf(policy, change.before, now)));
-    if (isNews) this.tellRow(change.bucket, row);
+    const isNews = row && (row.value !== null || (row.member ?? readVisibleValue(policy, change.before, now)));
+    if (isNews) this.emitRow(change.bucket, row);
   }
 
-  tellRow(bucket: BucketName, row: RowChange): void {
-    for (const { listener } of this.#byBucket.get(bucket)?.of(row.key) ?? []) listener(row);
+  emitRow(bucket: BucketName, row: RowChange): void {
+    for (const { listener } of this.#byBucket.get(bucket)?.match(row.key) ?? []) listener(row);
   }
 }

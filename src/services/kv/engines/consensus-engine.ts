@@ -5,24 +5,24 @@ import type { IncrementResult, WriteResult } from '../../../contract/types/rows.
 import type { AnswerRow, Deed, LeaderOp, MembersOp, Verdict } from '../../../model/consensus/proposal.js';
 import type { IncrementOp, WriteOp } from '../../../model/write-op.js';
 import type { Engine } from '../../../runtime/engine.js';
-import type { LedBucket } from '../../consensus/consensus-bucket.js';
+import type { ConsensusBucket } from '../../consensus/consensus-bucket.js';
 import type { LatencyTracker } from '../../status/latency-tracker.js';
 import { type BucketEngine, requireFeature } from './bucket-engine.js';
 
 /** The engine of a leader bucket. Every write is a proposal, and reads wait for a consistent state. */
 export class ConsensusEngine implements BucketEngine {
-  readonly #bucket: LedBucket;
+  readonly #bucket: ConsensusBucket;
   readonly #engine: Engine;
   readonly #latency: LatencyTracker;
 
-  constructor(bucket: LedBucket, engine: Engine, latency: LatencyTracker) {
+  constructor(bucket: ConsensusBucket, engine: Engine, latency: LatencyTracker) {
     this.#bucket = bucket;
     this.#engine = engine;
     this.#latency = latency;
   }
 
   whenReadable<T>(read: () => Soon<T>): Soon<T> {
-    return this.#bucket.whenReady(read);
+    return this.#bucket.whenReadable(read);
   }
 
   write(ops: readonly WriteOp[], options?: CommitOptions): Promise<WriteResult[]> {
@@ -50,12 +50,12 @@ export class ConsensusEngine implements BucketEngine {
 
   async runBulkDelete(run: () => Promise<number>): Promise<number> {
     await this.#bucket.readBarrier();
-    return this.#bucket.whenReady(run);
+    return this.#bucket.whenReadable(run);
   }
 
   #commit(ops: readonly LeaderOp[], options?: CommitOptions): Promise<AnswerRow[]> {
     const deed: Deed = { do: 'write', ops, isHasty: options?.acks === 1 };
-    return this.#latency.track(this.#bucket.ask(deed, options?.timeoutMs)).then(getRows);
+    return this.#latency.track(this.#bucket.propose(deed, options?.timeoutMs)).then(getRows);
   }
 }
 

@@ -5,7 +5,7 @@ import type { WriteOp } from '../../../model/write-op.js';
 import type { Bucket } from '../../../replica/core/bucket.js';
 import type { Engine } from '../../../runtime/engine.js';
 import { waitForContexts } from '../writes/context-wait.js';
-import { SiblingBound } from '../writes/sibling-limit.js';
+import { SiblingLimiter } from '../writes/sibling-limit.js';
 import type { BucketEngine, KvDependencies } from './bucket-engine.js';
 
 /**
@@ -17,14 +17,14 @@ export class SiblingsEngine implements BucketEngine {
   readonly #gossip: BucketEngine;
   readonly #engine: Engine;
   readonly #readCell: (key: string) => Cell;
-  readonly #limit: SiblingBound;
+  readonly #limit: SiblingLimiter;
 
   constructor(bucket: Bucket, gossip: BucketEngine, { engine, reads, limits }: KvDependencies) {
     this.#bucket = bucket;
     this.#gossip = gossip;
     this.#engine = engine;
     this.#readCell = (key) => reads.reader.cell(bucket, key);
-    this.#limit = new SiblingBound(limits.siblings, (_bucket, key) => this.#readCell(key));
+    this.#limit = new SiblingLimiter(limits.siblings, (_bucket, key) => this.#readCell(key));
   }
 
   whenReadable<T>(read: () => Soon<T>): Soon<T> {
@@ -40,7 +40,7 @@ export class SiblingsEngine implements BucketEngine {
   }
 
   async #writeWithinLimit(ops: readonly WriteOp[]): Promise<WriteResult[]> {
-    const release = this.#limit.enter(this.#bucket, ops);
+    const release = this.#limit.reserve(this.#bucket, ops);
     try {
       const arrival = waitForContexts(ops, (key) => [
         this.#engine.bucket(this.#bucket.name),

@@ -6,7 +6,7 @@ import { FrameEntry } from '../../../protocol/frame/frame.js';
 import type { Policy } from '../../../model/policies/policy.js';
 
 /** What a cell shows to who reads its key, and the greatest write that it is made of. */
-export interface Visible {
+export interface VisibleValue {
   /** JSON text. */
   readonly value: string;
   readonly entry: Entry;
@@ -17,7 +17,7 @@ export interface Visible {
 }
 
 /** `undefined` when there is no value now. Not for sets, of which a cell holds but one member. */
-export function visibleOf(policy: Policy, cell: Cell, now: Clock): Visible | undefined {
+export function readVisibleValue(policy: Policy, cell: Cell, now: Clock): VisibleValue | undefined {
   const shown = shownIn(cell, now);
   const entry = shown.at(-1);
   if (!entry) return undefined;
@@ -27,12 +27,12 @@ export function visibleOf(policy: Policy, cell: Cell, now: Clock): Visible | und
 }
 
 /** The bytes of a value that has more than `most`; it stays on the disk. What a counter stores is not what it shows. */
-export function omittedOf(policy: Policy, entry: Entry, most: number | undefined): number | undefined {
+export function measureOversizedValue(policy: Policy, entry: Entry, most: number | undefined): number | undefined {
   if (most === undefined || policy.aggregate) return undefined;
   const bytes = entry instanceof FrameEntry ? entry.valueBytes : Buffer.byteLength(entry.value ?? '');
   return bytes > most ? bytes : undefined;
 }
 
 /** What one write says, in words of its policy: of a counter the total of its origin. */
-export const contentOf = (policy: Policy, { value }: Pick<Entry, 'value'>): string | null =>
+export const decodeWriteValue = (policy: Policy, { value }: Pick<Entry, 'value'>): string | null =>
   policy.aggregate && value ? policy.aggregate.decodeWrite(value) : value;

@@ -1,7 +1,7 @@
 import type { Page } from '../../../contract/types/rows.js';
 
 /** Cells that one turn of the event loop passes over without showing them, such as those of deleted keys. */
-export const PASSED_AT_ONCE = 4000;
+export const MAX_SKIPPED_CELLS = 4000;
 
 /** Puts a page together, and knows where it ends: at its limit, at its size, or when too much was passed over. */
 export class PageBuilder<T> {
@@ -9,7 +9,7 @@ export class PageBuilder<T> {
   readonly #maxBytes: number;
   readonly #rows: T[] = [];
   #bytes = 0;
-  #passed = 0;
+  #skipped = 0;
   #after: string | undefined;
 
   constructor(limit: number, maxBytes: number) {
@@ -31,20 +31,20 @@ export class PageBuilder<T> {
   }
 
   /** Passes over what gives no row; `false` when that were too many. */
-  pass(at: string): boolean {
-    if (this.#passed >= PASSED_AT_ONCE) return false;
-    this.#passed++;
+  skip(at: string): boolean {
+    if (this.#skipped >= MAX_SKIPPED_CELLS) return false;
+    this.#skipped++;
     this.#after = at;
     return true;
   }
 
   /** The page, when there is nothing above it. */
-  get last(): Page<T> {
+  get lastPage(): Page<T> {
     return { rows: this.#rows };
   }
 
   /** The page, when it ends before the list does. */
-  get part(): Page<T> {
-    return this.#after === undefined ? this.last : { rows: this.#rows, after: this.#after };
+  get partialPage(): Page<T> {
+    return this.#after === undefined ? this.lastPage : { rows: this.#rows, after: this.#after };
   }
 }

@@ -32,14 +32,14 @@ export class ReadContext {
       state.view,
       () => this.#engine.now(),
       () => state.error,
-      () => (state.isComplete ? undefined : restoring()),
+      () => (state.isComplete ? undefined : createRecoveringError()),
     );
     this.#onOpen();
     return this.#reader;
   }
 }
 
-const restoring = (): RumeurError =>
+const createRecoveringError = (): RumeurError =>
   new RumeurError('DISK_FAILED', 'what this peer had before its store was damaged is being put back', {
     hint: 'try again: it takes some seconds, or as long as the others need to bring everything',
   });

@@ -6,9 +6,9 @@ import { memberKey, splitMemberKey } from '../../../model/policies/set.js';
 import type { Bucket } from '../../../replica/core/bucket.js';
 import type { IndexRange } from '../../../model/key-range.js';
 import { PageBuilder } from './page.js';
-import { rowOf } from './rows.js';
+import { toRow } from './rows.js';
 import type { MemberRange, Page, Row, ScanRange } from '../../../contract/types/rows.js';
-import { CELLS_A_TURN } from './slow-reads.js';
+import { MAX_CELLS_PER_TURN } from './slow-reads.js';
 
 /** The members of a set that are shown as one value, or on one page: bytes of their JSON text. */
 const MAX_SET_BYTES = 8 * 2 ** 20;
@@ -18,7 +18,7 @@ const NUL = '\u0000';
 const PAST_MEMBERS = '\u0001';
 
 /** The cells of a range, dead ones too. */
-type Cells = (bucket: Bucket, range: IndexRange) => Iterable<Cell>;
+type ReadCells = (bucket: Bucket, range: IndexRange) => Iterable<Cell>;
 
 interface FoundMember {
   readonly member: string;
@@ -26,13 +26,13 @@ interface FoundMember {
 }
 
 /** A read that yields where it may be held, so that other work gets its turn. */
-export type InTurns<T> = Generator<undefined, T, undefined>;
+export type SlicedRead<T> = Generator<undefined, T, undefined>;
 
 /** Reads buckets of sets, in which each member is a cell of its own. */
 export class SetReader {
-  readonly #cells: Cells;
+  readonly #cells: ReadCells;
 
-  constructor(cells: Cells) {
+  constructor(cells: ReadCells) {
     this.#cells = cells;
   }
 
@@ -46,10 +46,10 @@ export class SetReader {
   members(bucket: Bucket, key: string, { after, limit }: MemberRange): Page<string> {
     const page = new PageBuilder<string>(limit, MAX_SET_BYTES);
     for (const { member, cell } of this.memberCells(bucket, key, after)) {
-      const goesOn = cell.some(isLive) ? page.add(member, member, member.length) : page.pass(member);
-      if (!goesOn) return page.part;
+      const goesOn = cell.some(isLive) ? page.add(member, member, member.length) : page.skip(member);
+      if (!goesOn) return page.partialPage;
     }
-    return page.last;
+    return page.lastPage;
   }
 
   /**
@@ -58,56 +58,56 @@ export class SetReader {
    */
   keys(bucket: Bucket, wanted: ScanRange): Page<Row> {
     const page = new PageBuilder<Row>(wanted.limit, wanted.maxBytes ?? Infinity);
-    if (wanted.prefix?.includes(NUL) === true) return page.last;
-    for (let range = pastSet(wanted, wanted.after); ;) {
+    if (wanted.prefix?.includes(NUL) === true) return page.lastPage;
+    for (let range = skipPastSet(wanted, wanted.after); ;) {
       let first: Entry | undefined;
       for (const cell of this.#cells(bucket, range)) {
         first = cell.find(isLive);
         if (first) break;
-        if (!page.pass(keyOf(cell))) return page.part;
+        if (!page.skip(keyOf(cell))) return page.partialPage;
       }
-      if (!first) return page.last;
+      if (!first) return page.lastPage;
       const { key } = splitMemberKey(first.key);
-      if (!page.add(rowOf(key, '', first), key, key.length)) return page.part;
-      range = pastSet(wanted, key);
+      if (!page.add(toRow(key, '', first), key, key.length)) return page.partialPage;
+      range = skipPastSet(wanted, key);
     }
   }
 
   /** The same with values, each the array of all members. */
-  *entries(bucket: Bucket, range: ScanRange): InTurns<Page<Row>> {
+  *entries(bucket: Bucket, range: ScanRange): SlicedRead<Page<Row>> {
     const { rows, after } = this.keys(bucket, range);
     const page = new PageBuilder<Row>(range.limit, range.maxBytes ?? Infinity);
-    const pace = new Pace();
+    const pace = new TurnBudget();
     for (const { key } of rows) {
       const row = yield* this.#read(bucket, new SetRow(key, range.maxValueBytes), pace);
-      if (row && !page.add(row, key, Buffer.byteLength(key) + Buffer.byteLength(row.value))) return page.part;
+      if (row && !page.add(row, key, Buffer.byteLength(key) + Buffer.byteLength(row.value))) return page.partialPage;
     }
-    return after === undefined ? page.last : { ...page.last, after };
+    return after === undefined ? page.lastPage : { ...page.lastPage, after };
   }
 
   /** `undefined` for a set without members. @throws `VALUE_TOO_LARGE` */
-  entry(bucket: Bucket, key: string): InTurns<Row | undefined> {
-    return this.#read(bucket, new SetRow(key), new Pace());
+  entry(bucket: Bucket, key: string): SlicedRead<Row | undefined> {
+    return this.#read(bucket, new SetRow(key), new TurnBudget());
   }
 
-  *#read(bucket: Bucket, set: SetRow, pace: Pace): InTurns<Row | undefined> {
+  *#read(bucket: Bucket, set: SetRow, pace: TurnBudget): SlicedRead<Row | undefined> {
     let after: string | undefined;
     do {
       if (pace.isSpent) {
         yield;
-        pace.rest();
+        pace.reset();
       }
-      after = this.#gather(bucket, set, after, pace);
+      after = this.#collectMembers(bucket, set, after, pace);
     } while (after !== undefined);
     return set.row;
   }
 
   /** Adds members as far as the pace allows; returns the one to go on after, `undefined` at the end. */
-  #gather(bucket: Bucket, set: SetRow, after: string | undefined, pace: Pace): string | undefined {
+  #collectMembers(bucket: Bucket, set: SetRow, after: string | undefined, pace: TurnBudget): string | undefined {
     let last = after;
     for (const { member, cell } of this.memberCells(bucket, set.key, after)) {
       if (pace.isSpent) return last;
-      pace.step();
+      pace.spend();
       const entry = cell.findLast(isLive);
       if (entry) set.add(member, entry);
       if (set.isOmitted) break;
@@ -118,24 +118,24 @@ export class SetReader {
 }
 
 /** How many cells may still be looked at in this turn of the event loop. */
-class Pace {
-  #left = CELLS_A_TURN;
+class TurnBudget {
+  #left = MAX_CELLS_PER_TURN;
 
   get isSpent(): boolean {
     return this.#left <= 0;
   }
 
-  step(): void {
+  spend(): void {
     this.#left--;
   }
 
-  rest(): void {
-    this.#left = CELLS_A_TURN;
+  reset(): void {
+    this.#left = MAX_CELLS_PER_TURN;
   }
 }
 
 /** What of a range comes after all members of the set `after`; with a member of it, after that one. */
-function pastSet(range: IndexRange, after: string | undefined): IndexRange {
+function skipPastSet(range: IndexRange, after: string | undefined): IndexRange {
   if (after === undefined || after.includes(NUL)) return after === undefined ? range : { ...range, after };
   return { ...range, after: after + (range.reverse === true ? NUL : PAST_MEMBERS) };
 }
@@ -144,17 +144,17 @@ function pastSet(range: IndexRange, after: string | undefined): IndexRange {
 class SetRow {
   readonly key: string;
   readonly #members: string[] = [];
-  readonly #mostBytes: number;
+  readonly #maxBytes: number;
   #greatest: Entry | undefined;
   #bytes = 1;
 
   constructor(key: string, mostBytes = Infinity) {
     this.key = key;
-    this.#mostBytes = mostBytes;
+    this.#maxBytes = mostBytes;
   }
 
   get isOmitted(): boolean {
-    return this.#bytes > this.#mostBytes;
+    return this.#bytes > this.#maxBytes;
   }
 
   /** @throws `VALUE_TOO_LARGE` */
@@ -172,7 +172,7 @@ class SetRow {
   /** `undefined` without members. */
   get row(): Row | undefined {
     if (this.isOmitted)
-      return this.#greatest && { ...rowOf(this.key, '', this.#greatest), omitted: this.#bytes };
-    return this.#greatest && rowOf(this.key, `[${this.#members.join(',')}]`, this.#greatest);
+      return this.#greatest && { ...toRow(this.key, '', this.#greatest), omitted: this.#bytes };
+    return this.#greatest && toRow(this.key, `[${this.#members.join(',')}]`, this.#greatest);
   }
 }

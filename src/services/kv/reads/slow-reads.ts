@@ -3,13 +3,13 @@ import { RumeurError } from '../../../model/base/errors.js';
 import type { Soon } from '../../../contract/maybe-promise.js';
 
 /** Reads under way that take several turns; each may hold some 8 MiB. */
-const MOST = 16;
+const MAX_SLICED_READS = 16;
 
 /** Cells that a slow read looks at in one turn of the event loop. */
-export const CELLS_A_TURN = 4000;
+export const MAX_CELLS_PER_TURN = 4000;
 
 /** Lets reads that would hold up the event loop go on in later turns. */
-export class SlowReads {
+export class SlicedReadRunner {
   #running = 0;
 
   /**
@@ -20,17 +20,17 @@ export class SlowReads {
   run<T>(work: Generator<undefined, T, undefined>): Soon<T> {
     const first = work.next();
     if (first.done === true) return first.value;
-    if (this.#running < MOST) return this.#goOn(work);
+    if (this.#running < MAX_SLICED_READS) return this.#resume(work);
     // Runs the `finally` blocks of the generator.
     work.return(undefined as T);
     throw new RumeurError(
       'OVERLOADED',
-      `${MOST} reads of very large sets are under way, which is the limit`,
+      `${MAX_SLICED_READS} reads of very large sets are under way, which is the limit`,
       { hint: 'wait for some of them; smembers reads a set in pages' },
     );
   }
 
-  async #goOn<T>(work: Generator<undefined, T, undefined>): Promise<T> {
+  async #resume<T>(work: Generator<undefined, T, undefined>): Promise<T> {
     this.#running++;
     try {
       for (;;) {

@@ -9,12 +9,12 @@ import type { View } from '../../../replica/core/store-view.js';
 import { KeyOrder } from '../../../replica/state/key-order.js';
 
 /** What has changed since is kept up to this size, in MiB. */
-const MOST_MIB = 64;
+const MAX_SNAPSHOT_MIB = 64;
 /** What an entry takes up beside its key and value, in bytes. */
 const ENTRY_BYTES = 256;
 
 /** What has changed of a bucket, as it was. */
-interface Former {
+interface SavedCells {
   readonly cells: Map<string, Cell>;
   readonly order: KeyOrder;
 }
@@ -23,24 +23,24 @@ interface Former {
  * A store as it was when this was made. It keeps what is replaced from then on (copy on write), and so takes neither time nor memory where
  * nothing changes.
  */
-export class FormerView implements View {
-  readonly #present: () => View;
-  readonly #former = new Map<BucketName, Former>();
+export class SnapshotView implements View {
+  readonly #getLiveView: () => View;
+  readonly #saved = new Map<BucketName, SavedCells>();
   #bytes = 0;
 
   constructor(present: () => View) {
-    this.#present = present;
+    this.#getLiveView = present;
   }
 
   get #isFull(): boolean {
-    return this.#bytes > MOST_MIB * 2 ** 20;
+    return this.#bytes > MAX_SNAPSHOT_MIB * 2 ** 20;
   }
 
   /** Called after each commit, when what stood there before can still be read. */
-  changed({ bucket, entry, before }: Change): void {
-    if (this.#isFull) return this.#former.clear();
-    let former = this.#former.get(bucket);
-    if (!former) this.#former.set(bucket, (former = { cells: new Map(), order: new KeyOrder() }));
+  recordChange({ bucket, entry, before }: Change): void {
+    if (this.#isFull) return this.#saved.clear();
+    let former = this.#saved.get(bucket);
+    if (!former) this.#saved.set(bucket, (former = { cells: new Map(), order: new KeyOrder() }));
     if (former.cells.has(entry.key)) return;
     const key = copyOf(entry.key);
     const cell = before.map(({ origin, seq, stamp, value, context, meta }) =>
@@ -51,26 +51,26 @@ export class FormerView implements View {
     this.#bytes += cell.reduce((sum, { value }) => sum + (value?.length ?? 0), ENTRY_BYTES + key.length);
   }
 
-  #formerOf(bucket: BucketName): Former | undefined {
-    if (!this.#isFull) return this.#former.get(bucket);
-    throw new RumeurError('OVERLOADED', `more than ${MOST_MIB} MiB have changed since the snapshot`, {
+  #getSaved(bucket: BucketName): SavedCells | undefined {
+    if (!this.#isFull) return this.#saved.get(bucket);
+    throw new RumeurError('OVERLOADED', `more than ${MAX_SNAPSHOT_MIB} MiB have changed since the snapshot`, {
       hint: 'take a new one, and read it faster',
     });
   }
 
   get(bucket: BucketName, key: string): Cell {
-    return this.#formerOf(bucket)?.cells.get(key) ?? this.#present().get(bucket, key);
+    return this.#getSaved(bucket)?.cells.get(key) ?? this.#getLiveView().get(bucket, key);
   }
 
   *cells(bucket: BucketName, range: IndexRange): Iterable<Cell> {
-    const former = this.#formerOf(bucket);
+    const former = this.#getSaved(bucket);
     const rest = [...(former?.order.within(range) ?? [])].reverse();
     const sign = range.reverse === true ? -1 : 1;
     const next = (): readonly Cell[] => {
       const cell = former?.cells.get(rest.pop() ?? '') ?? [];
       return cell.length === 0 ? [] : [cell];
     };
-    for (const cell of this.#present().cells(bucket, range)) {
+    for (const cell of this.#getLiveView().cells(bucket, range)) {
       const key = keyOf(cell);
       // What was deleted since and is forgotten.
       while (rest.length > 0 && sign * compareUtf8(rest.at(-1) as string, key) < 0) yield* next();
@@ -82,10 +82,10 @@ export class FormerView implements View {
 
   /** Those of the present: no reader of keys asks for them. */
   dots(...range: Parameters<View['dots']>): Iterable<Entry> {
-    return this.#present().dots(...range);
+    return this.#getLiveView().dots(...range);
   }
 
   tombstones(...range: Parameters<View['tombstones']>): Iterable<Entry> {
-    return this.#present().tombstones(...range);
+    return this.#getLiveView().tombstones(...range);
   }
 }

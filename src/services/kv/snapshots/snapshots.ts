@@ -4,15 +4,15 @@ import type { Bucket } from '../../../replica/core/bucket.js';
 import type { Change } from '../../../replica/core/step.js';
 import type { View } from '../../../replica/core/store-view.js';
 import { Reader } from '../reads/reader.js';
-import type { Held } from '../../../contract/types/rows.js';
-import { FormerView } from './snapshot-view.js';
+import type { SnapshotHandle } from '../../../contract/types/rows.js';
+import { SnapshotView } from './snapshot-view.js';
 import type { TableRegistry } from '../../../model/base/table-registry.js';
 
 /** Each open snapshot costs time in every commit, and keeps up to 64 MiB of replaced values. */
 const MAX_SNAPSHOTS = 1024;
 
 /** Where the data is. */
-export interface Present {
+export interface SnapshotSource {
   readonly now: Clock;
   view(): View;
   bucket(name: string): Bucket;
@@ -20,11 +20,11 @@ export interface Present {
 
 /** The snapshots that are being read. */
 export class Snapshots {
-  readonly #present: Present;
-  readonly #open = new Set<FormerView>();
+  readonly #source: SnapshotSource;
+  readonly #open = new Set<SnapshotView>();
 
-  constructor(present: Present) {
-    this.#present = present;
+  constructor(present: SnapshotSource) {
+    this.#source = present;
   }
 
   registerTables(tables: TableRegistry): void {
@@ -32,7 +32,7 @@ export class Snapshots {
   }
 
   /** @param refusals why buckets cannot be read as they are now. @throws RumeurError `OVERLOADED` */
-  take(refusals: ReadonlyMap<string, RumeurError | undefined>): Held {
+  take(refusals: ReadonlyMap<string, RumeurError | undefined>): SnapshotHandle {
     if (this.#open.size >= MAX_SNAPSHOTS)
       throw new RumeurError('OVERLOADED', `${MAX_SNAPSHOTS} snapshots are open, which is the limit`, {
         hint: 'close each snapshot after reading it',
@@ -40,10 +40,10 @@ export class Snapshots {
     const bucket = (name: string): Bucket => {
       const refusal = refusals.get(name);
       if (refusal) throw refusal;
-      return this.#present.bucket(name);
+      return this.#source.bucket(name);
     };
-    const view = new FormerView(() => this.#present.view());
-    const at = this.#present.now();
+    const view = new SnapshotView(() => this.#source.view());
+    const at = this.#source.now();
     const reader = new Reader(view, () => at);
     this.#open.add(view);
     return {
@@ -63,7 +63,7 @@ export class Snapshots {
   }
 
   /** Called after each commit. */
-  changed(change: Change): void {
-    for (const view of this.#open) view.changed(change);
+  recordChange(change: Change): void {
+    for (const view of this.#open) view.recordChange(change);
   }
 }

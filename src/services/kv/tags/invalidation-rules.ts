@@ -4,7 +4,7 @@ import { getOrMake } from '../../../model/base/get-or-make.js';
 import type { BucketName } from '../../../model/base/ids.js';
 import type { Stamp } from '../../../model/timestamp.js';
 import { processHeap } from '../../../runtime/js-heap.js';
-import { ByPrefix } from '../../watch/prefix-index.js';
+import { PrefixIndex } from '../../watch/prefix-index.js';
 import { type InvalidateFilter, matcherOf, prefixIn } from '../../../contract/pattern.js';
 
 /** How long a rule applies to arriving writes, in milliseconds. */
@@ -32,7 +32,7 @@ interface Rule {
   readonly caller: string;
   readonly bytes: number;
   /** The lookup table that holds the rule. */
-  readonly table: ByPrefix<Rule>;
+  readonly table: PrefixIndex<Rule>;
   /** The rule's key in `table`: its tag, or else the prefix of the keys that it selects. */
   readonly prefix: string;
   readonly selects: Selector;
@@ -52,7 +52,7 @@ export class InvalidationRules {
   readonly #clock: () => number;
   /** In the order of expiry. */
   readonly #rules = new Map<string, Rule>();
-  readonly #tables = new Map<BucketName, Record<'byTag' | 'byKey', ByPrefix<Rule>>>();
+  readonly #tables = new Map<BucketName, Record<'byTag' | 'byKey', PrefixIndex<Rule>>>();
   readonly #shares = new FairShare(MAX_RULE_BYTES);
 
   /** @param clock a monotonic clock, in milliseconds */
@@ -82,8 +82,8 @@ export class InvalidationRules {
     if (same) this.#remove(same);
     else if (!this.#shares.hasRoom(caller, bytes)) throw createRuleLimitError();
     const tables = getOrMake(this.#tables, bucket, () => ({
-      byTag: new ByPrefix<Rule>(),
-      byKey: new ByPrefix<Rule>(),
+      byTag: new PrefixIndex<Rule>(),
+      byKey: new PrefixIndex<Rule>(),
     }));
     const rule: Rule = {
       id,
@@ -105,7 +105,7 @@ export class InvalidationRules {
     const tables = this.#tables.get(bucket);
     if (!tables) return false;
     this.#dropExpired();
-    for (const candidates of [tables.byKey.of(key), ...tags.map((tag) => tables.byTag.of(tag))])
+    for (const candidates of [tables.byKey.match(key), ...tags.map((tag) => tables.byTag.match(tag))])
       for (const rule of candidates) if (stamp < rule.before && rule.selects(key, tags)) return true;
     return false;
   }

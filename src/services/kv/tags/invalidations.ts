@@ -23,19 +23,19 @@ const KEYS_PER_COMMIT = 1_000;
 const REINDEX_AFTER_MS = 600_000;
 
 /** Where values are looked up, and deleted. */
-export interface Place {
+export interface InvalidationStore {
   readonly now: Clock;
   readonly tables: TableRegistry;
   view(): View;
   /** Resolves when the writes so far can be read; `undefined` where none is on its way. */
-  handled(): Promise<void> | undefined;
+  whenApplied(): Promise<void> | undefined;
   readonly scan: Reads['scan'];
   write(bucket: string, ops: readonly WriteOp[]): Promise<WriteResult[]>;
 }
 
 export interface InvalidationRequest {
   readonly bucket: BucketName;
-  readonly invalid: InvalidateFilter;
+  readonly filter: InvalidateFilter;
   /** The client's `callerId`, for its share of the rules. Empty for a caller without limits. */
   readonly caller: string;
   /** A leader orders all writes, so no earlier write can arrive later. */
@@ -57,12 +57,12 @@ interface IndexSlot {
  * never deletes a concurrent or later write. The owner calls `changed` after every commit.
  */
 export class Invalidations {
-  readonly #place: Place;
+  readonly #store: InvalidationStore;
   readonly #indexes = new Map<BucketName, IndexSlot>();
   readonly #rules = new InvalidationRules();
 
-  constructor(place: Place) {
-    this.#place = place;
+  constructor(place: InvalidationStore) {
+    this.#store = place;
     place.tables.register('invalidation_rules_bytes', MAX_RULE_BYTES, () => this.#rules.bytes);
     place.tables.register('tag_index_bytes', MAX_TAG_INDEX_BYTES, () =>
       findLargest(this.#indexes.values(), ({ index }) => index.bytes),
@@ -73,8 +73,8 @@ export class Invalidations {
    * @returns how many unexpired values were invalidated at this peer
    * @throws RumeurError `RATE_LIMITED` after too many invalidations
    */
-  async invalidate({ bucket, invalid, caller, hasLeader }: InvalidationRequest): Promise<number> {
-    if (!hasLeader) this.#rules.add(caller, bucket, invalid, stampAt(this.#place.now()));
+  async invalidate({ bucket, filter: invalid, caller, hasLeader }: InvalidationRequest): Promise<number> {
+    if (!hasLeader) this.#rules.add(caller, bucket, invalid, stampAt(this.#store.now()));
     const { tag } = invalid;
     // A leader checks the tag again, because another write may reach it first.
     const toOp = (entry: Entry): WriteOp =>
@@ -83,10 +83,10 @@ export class Invalidations {
         : { key: entry.key, invalidates: getVersion(entry) };
     let count = 0;
     for await (const keys of this.#findCandidates(bucket, invalid)) {
-      await this.#caughtUp();
+      await this.#waitForPendingWrites();
       const ops = this.#select(bucket, keys, invalid).map(toOp);
       const results =
-        ops.length === 0 ? [] : await writeInParts(ops, (part) => this.#place.write(bucket, part));
+        ops.length === 0 ? [] : await writeInParts(ops, (part) => this.#store.write(bucket, part));
       count += results.filter(({ found, version }) => found && version !== undefined).length;
     }
     return count;
@@ -96,13 +96,13 @@ export class Invalidations {
   async count(bucket: BucketName, invalid: InvalidateFilter): Promise<number> {
     let count = 0;
     for await (const keys of this.#findCandidates(bucket, invalid))
-      count += this.#select(bucket, keys, invalid).filter((entry) => endOf(entry) > this.#place.now()).length;
+      count += this.#select(bucket, keys, invalid).filter((entry) => endOf(entry) > this.#store.now()).length;
     return count;
   }
 
   /** Returns the matching values. Expired ones are included, because another peer may have renewed them. */
   #select(bucket: BucketName, keys: readonly string[], invalid: InvalidateFilter): Entry[] {
-    const [view, selects] = [this.#place.view(), buildSelector(invalid)];
+    const [view, selects] = [this.#store.view(), buildSelector(invalid)];
     return keys.flatMap((key) => {
       const cell = view.get(bucket, key);
       return cell[0] && hasValue(cell[0]) && selects(key, getTags(cell)) ? [cell[0]] : [];
@@ -110,8 +110,8 @@ export class Invalidations {
   }
 
   /** From here on until the end of this turn all that was written is seen, and what is written later comes later. */
-  async #caughtUp(): Promise<void> {
-    for (let handled = this.#place.handled(); handled; handled = this.#place.handled()) await handled;
+  async #waitForPendingWrites(): Promise<void> {
+    for (let handled = this.#store.whenApplied(); handled; handled = this.#store.whenApplied()) await handled;
   }
 
   /** Yields pages of candidate keys: a superset of the keys that the invalidation selects. */
@@ -123,7 +123,7 @@ export class Invalidations {
     }
     const range = { prefix: prefixIn(invalid), limit: KEYS_PER_COMMIT, keysOnly: true, withExpired: true };
     for (let after: string | undefined, more = true; more; more = after !== undefined) {
-      const page = await this.#place.scan(bucket, after === undefined ? range : { ...range, after });
+      const page = await this.#store.scan(bucket, after === undefined ? range : { ...range, after });
       yield page.rows.map(({ key }) => key);
       ({ after } = page);
       await nextTurn();
@@ -132,11 +132,11 @@ export class Invalidations {
 
   /** Builds the index of the bucket on first use. Returns `undefined` if the index is too large. */
   async #findTagged(bucket: BucketName, tag: string): Promise<string[] | undefined> {
-    const [view, now] = [this.#place.view(), performance.now()];
+    const [view, now] = [this.#store.view(), performance.now()];
     let slot = this.#indexes.get(bucket);
     if (slot?.view !== view || (slot.index.hasOverflowed && now - slot.createdAt > REINDEX_AFTER_MS)) {
       const index = new TagIndex();
-      slot = { index, view, createdAt: now, loaded: index.load(() => this.#place.view(), bucket) };
+      slot = { index, view, createdAt: now, loaded: index.load(() => this.#store.view(), bucket) };
       this.#indexes.set(bucket, slot);
     }
     try {
@@ -145,17 +145,17 @@ export class Invalidations {
       this.#indexes.delete(bucket);
       throw error;
     }
-    await this.#caughtUp();
+    await this.#waitForPendingWrites();
     return slot.index.findKeys(tag);
   }
 
-  changed({ bucket, entry: { key }, before, cell, from }: Change): void {
+  recordChange({ bucket, entry: { key }, before, cell, from }: Change): void {
     this.#indexes.get(bucket)?.index.update(key, before, cell);
     const [current] = cell;
     if (!from || !current || !hasValue(current) || this.#rules.isEmpty) return;
     const version = getVersion(current);
     if (!this.#rules.appliesTo(bucket, key, getTags(cell), version.stamp)) return;
     // A peer that cannot write reports that in its status and its probes.
-    this.#place.write(bucket, [{ key, invalidates: version }]).catch(() => undefined);
+    this.#store.write(bucket, [{ key, invalidates: version }]).catch(() => undefined);
   }
 }

@@ -8,7 +8,7 @@ import { writeInParts } from './write-in-parts.js';
 import type { KvService } from '../kv-service.js';
 
 /** Keys that are deleted in one commit. */
-const KEYS_A_COMMIT = 1000;
+const KEYS_PER_COMMIT = 1000;
 
 /**
  * Deletes all keys of a range, in as few commits as that takes; what is written to them meanwhile may stand.
@@ -36,7 +36,7 @@ export async function clearRange(
     // Expired values are deleted too, without being counted: that frees their memory.
     const page = await kv.scan(bucket, {
       ...rest,
-      limit: KEYS_A_COMMIT,
+      limit: KEYS_PER_COMMIT,
       keysOnly: true,
       withExpired: !dryRun,
     });

@@ -5,7 +5,7 @@ import { hasReceived } from '../../../model/policies/read-context.js';
 import type { Bucket } from '../../../replica/core/bucket.js';
 
 /** How long a write waits for the writes that its context names, milliseconds. */
-const MAX_WAIT_MS = 2000;
+const MAX_CONTEXT_WAIT_MS = 2000;
 const POLL_MS = 20;
 
 /**
@@ -28,5 +28,5 @@ export function waitForContexts(
     do await sleep(POLL_MS);
     while (performance.now() < deadline && ops.some(isWaiting));
   };
-  return ops.some(isWaiting) ? wait(performance.now() + MAX_WAIT_MS) : undefined;
+  return ops.some(isWaiting) ? wait(performance.now() + MAX_CONTEXT_WAIT_MS) : undefined;
 }

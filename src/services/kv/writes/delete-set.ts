@@ -1,13 +1,13 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
 import type { OpResult } from '../../../replica/core/step.js';
-import { namesOf } from '../reads/rows.js';
+import { formatWriteId } from '../reads/rows.js';
 import type { MemberRange, Page, WriteResult } from '../../../contract/types/rows.js';
 import type { WriteOp } from '../../../model/write-op.js';
 import { writeInParts } from './write-in-parts.js';
 
 /** Members that are removed in one commit; what holds up the event loop for no longer than a `setMany`. */
-const MEMBERS_A_COMMIT = 1000;
+const MEMBERS_PER_COMMIT = 1000;
 
 /**
  * Removes all members that a set has here, in as few commits as that takes.
@@ -23,31 +23,31 @@ export async function deleteSet(
   let removed = 0;
   let after: string | undefined;
   do {
-    const limit = MEMBERS_A_COMMIT - batch.length;
+    const limit = MEMBERS_PER_COMMIT - batch.length;
     const page = membersOf(after === undefined ? { limit } : { limit, after });
     batch.push(...page.rows);
     ({ after } = page);
-    if (batch.length < MEMBERS_A_COMMIT && after !== undefined) {
+    if (batch.length < MEMBERS_PER_COMMIT && after !== undefined) {
       await nextTurn();
       continue;
     }
     if (batch.length === 0) break;
     const results = await writeInParts(batch, remove).catch((thrown: unknown) =>
-      Promise.reject(partial(thrown, removed)),
+      Promise.reject(toPartialDeleteError(thrown, removed)),
     );
-    last = lastWrite(results) ?? last;
+    last = findLastWrite(results) ?? last;
     removed += batch.length;
     batch = [];
   } while (after !== undefined);
   return last;
 }
 
-function lastWrite(results: readonly OpResult[]): WriteResult | undefined {
+function findLastWrite(results: readonly OpResult[]): WriteResult | undefined {
   const entry = results.findLast((result) => result.entry !== undefined)?.entry;
-  return entry && { found: true, ...namesOf(entry) };
+  return entry && { found: true, ...formatWriteId(entry) };
 }
 
-function partial(thrown: unknown, removed: number): RumeurError {
+function toPartialDeleteError(thrown: unknown, removed: number): RumeurError {
   const error = toRumeurError(thrown);
   if (removed === 0) return error;
   const message = `${error.message}; ${removed} members of the set are removed already`;

@@ -5,13 +5,13 @@ import type { PeerRef } from '../../../contract/types/explanation.js';
 import type { PolicyCapabilities } from '../../../model/policies/policy.js';
 
 /** How long is waited for a quorum, milliseconds, unless told otherwise. */
-export const QUORUM_WITHIN_MS = 5_000;
+export const DEFAULT_ACK_TIMEOUT_MS = 5_000;
 
 /** An error names at most this many missing members. */
 const MAX_NAMED_MEMBERS = 8;
 
 /** Who has a write on the disk. */
-export interface Confirmation {
+export interface QuorumOutcome {
   /** As many as were wanted. */
   readonly isReached: boolean;
   readonly holders: readonly PeerRef[];
@@ -32,36 +32,36 @@ export interface QuorumTarget {
 }
 
 /** How long a write is waited for, and by how many. */
-export interface QuorumTerms {
+export interface QuorumOptions {
   readonly idempotencyKey?: string;
   readonly acks?: Quorum;
   readonly timeoutMs?: number;
 }
 
 /** Whoever knows who has what. */
-interface Witness {
+interface QuorumSource {
   policy(bucket: string): PolicyCapabilities;
   readBarrier(bucket: string): Promise<unknown>;
-  confirm(bucket: string, target: QuorumTarget, wanted: Quorum, withinMs: number): Promise<Confirmation>;
+  confirm(bucket: string, target: QuorumTarget, wanted: Quorum, withinMs: number): Promise<QuorumOutcome>;
 }
 
-interface Dotted {
+interface Versioned {
   readonly version?: string;
   readonly timestamp?: string;
 }
 
-type Confirmed<W> = W & { readonly ackedBy?: readonly PeerRef[] };
+type Acknowledged<W> = W & { readonly ackedBy?: readonly PeerRef[] };
 
-/** The same as `allWithQuorum` for one write. */
-export async function withQuorum<W extends Dotted>(
-  witness: Witness,
+/** The same as `awaitBatchQuorum` for one write. */
+export async function awaitQuorum<W extends Versioned>(
+  witness: QuorumSource,
   bucket: string,
   key: string,
   written: W,
-  terms: Given<QuorumTerms>,
-): Promise<Confirmed<W>> {
+  terms: Given<QuorumOptions>,
+): Promise<Acknowledged<W>> {
   if (terms.acks === undefined) return written;
-  const [confirmed = written] = await allWithQuorum(witness, bucket, [{ key }], [written], terms);
+  const [confirmed = written] = await awaitBatchQuorum(witness, bucket, [{ key }], [written], terms);
   return confirmed;
 }
 
@@ -73,13 +73,13 @@ export async function withQuorum<W extends Dotted>(
  * @param written one result for each of `ops`, in order
  * @throws RumeurError `QUORUM_NOT_REACHED`; the write is not undone
  */
-export async function allWithQuorum<W extends Dotted>(
-  witness: Witness,
+export async function awaitBatchQuorum<W extends Versioned>(
+  witness: QuorumSource,
   bucket: string,
   ops: readonly { readonly key: string }[],
   written: W[],
-  { idempotencyKey, acks, timeoutMs = QUORUM_WITHIN_MS }: Given<QuorumTerms>,
-): Promise<Confirmed<W>[]> {
+  { idempotencyKey, acks, timeoutMs = DEFAULT_ACK_TIMEOUT_MS }: Given<QuorumOptions>,
+): Promise<Acknowledged<W>[]> {
   if (acks === undefined) return written;
   const policy = witness.policy(bucket);
   // The leader's reply already proves these two quorums.
@@ -102,9 +102,9 @@ export async function allWithQuorum<W extends Dotted>(
 }
 
 function buildQuorumError(
-  { holders, members, missing }: Confirmation,
+  { holders, members, missing }: QuorumOutcome,
   timeoutMs: number,
-  first: Dotted | undefined,
+  first: Versioned | undefined,
 ): RumeurError {
   const names = holders.map(({ id, name }) => name ?? id).join(', ');
   const listed = missing.slice(0, MAX_NAMED_MEMBERS).map(({ id, name }) => `${name ?? 'peer'} (${id})`);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { targetOf } from '../../../../src/services/cluster/peer-target.js';
+import { resolvePeerTarget } from '../../../../src/services/cluster/peer-target.js';
 import { isSamePlace } from '../../../../src/model/base/url.js';
 import type { PeerInfo } from '../../../../src/contract/types/status.js';
 import type { PeerId } from '../../../../src/model/base/ids.js';
@@ -43,12 +43,12 @@ describe('the peer that people name', () => {
     ['our own url', 'http://127.0.0.1:3001', ID],
     ['our own under another name', 'localhost:3001', ID],
   ])('%s', (_, given, expected) => {
-    expect(targetOf(given, self, known)).toBe(expected);
+    expect(resolvePeerTarget(given, self, known)).toBe(expected);
   });
 
   test('who is known under the very url is meant, though another is near', () => {
     const two = [peer('http://127.0.0.1:3002'), peer('http://localhost:3002')];
-    expect(targetOf('localhost:3002', self, two)).toBe('http://localhost:3002');
+    expect(resolvePeerTarget('localhost:3002', self, two)).toBe('http://localhost:3002');
   });
 
   test.each([
@@ -56,11 +56,11 @@ describe('the peer that people name', () => {
     ['http://', 'ARGUMENT_INVALID'],
     ['two words', 'ARGUMENT_INVALID'],
   ])('%s is %s', (given, code) => {
-    expect(() => targetOf(given, self, known)).toThrow(expect.objectContaining({ code }));
+    expect(() => resolvePeerTarget(given, self, known)).toThrow(expect.objectContaining({ code }));
   });
 
   test('of a name that several have they are told apart', () => {
-    expect(() => targetOf('twin', self, known)).toThrow(
+    expect(() => resolvePeerTarget('twin', self, known)).toThrow(
       expect.objectContaining({ code: 'ARGUMENT_INVALID', hint: expect.stringContaining('twin-2') }),
     );
   });

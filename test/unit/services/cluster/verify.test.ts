@@ -8,7 +8,7 @@ import {
   type ReconcileReport,
 } from '../../../../src/replica/core/repair-result.js';
 import type { BucketComparison } from '../../../../src/contract/types/comparison.js';
-import { comparisonOf } from '../../../../src/services/cluster/verify.js';
+import { toBucketComparison } from '../../../../src/services/cluster/verify.js';
 import { policyOf } from '../../../../src/model/policies/registry.js';
 
 const PEER = 'peer-peer-peer-peer-1' as PeerId;
@@ -30,7 +30,7 @@ function shown(
   policy: PolicyName = 'lww',
 ): BucketComparison {
   const compared = { peer: PEER, bucket: 'b' as BucketName, outcome, report };
-  return comparisonOf(compared, policyOf(policy), { id: PEER, name: 'other' }, []);
+  return toBucketComparison(compared, policyOf(policy), { id: PEER, name: 'other' }, []);
 }
 
 describe('what a comparison has come to', () => {

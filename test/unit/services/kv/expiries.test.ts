@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { Expiries } from '../../../../src/services/kv/expiries.js';
+import { ExpiryQueue } from '../../../../src/services/kv/expiries.js';
 import type { BucketName } from '../../../../src/model/base/ids.js';
 import type { Entry } from '../../../../src/model/entry.js';
 import { eventually } from '../../../tools/eventually.js';
@@ -9,7 +9,7 @@ test('values that end at once are told in the order of their writes, and others 
   const keys = Array.from({ length: 50 }, (_, i) => `k${i}`);
   const told: string[] = [];
   let [now, inFirstTurn] = [0, 0];
-  const expiries = new Expiries(
+  const expiries = new ExpiryQueue(
     () => now,
     (_bucket, key) => {
       if (told.push(key) === 1) setImmediate(() => (inFirstTurn = told.length));
@@ -17,7 +17,7 @@ test('values that end at once are told in the order of their writes, and others 
       for (const until = performance.now() + 1; performance.now() < until;);
     },
   );
-  for (const key of keys) expiries.note('b' as BucketName, key, [entry]);
+  for (const key of keys) expiries.update('b' as BucketName, key, [entry]);
   now = 5;
   await eventually('all have ended', () => told.length === keys.length && inFirstTurn > 0);
   expect(inFirstTurn).toBeLessThan(keys.length);

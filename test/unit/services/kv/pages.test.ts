@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import { PASSED_AT_ONCE } from '../../../../src/services/kv/reads/page.js';
+import { MAX_SKIPPED_CELLS } from '../../../../src/services/kv/reads/page.js';
 import { closedError } from '../../../../src/runtime/replica-loop.js';
 import { Reader } from '../../../../src/services/kv/reads/reader.js';
 import type { Page, Row, ScanRange } from '../../../../src/contract/types/rows.js';
-import { CELLS_A_TURN } from '../../../../src/services/kv/reads/slow-reads.js';
+import { MAX_CELLS_PER_TURN } from '../../../../src/services/kv/reads/slow-reads.js';
 import type { RumeurError } from '../../../../src/model/base/errors.js';
 import type { BucketName, OriginId } from '../../../../src/model/base/ids.js';
 import type { Cell } from '../../../../src/model/cell.js';
@@ -88,7 +88,7 @@ async function pagesOf<T>(read: (after?: string) => Page<T> | Promise<Page<T>>):
 const shown = ({ key, value }: Row): string => `${key}=${value}`;
 
 describe('a list with very many deleted keys in it', () => {
-  const gone = 3 * PASSED_AT_ONCE;
+  const gone = 3 * MAX_SKIPPED_CELLS;
   const content: Content = [['a', '1'], ...dead(named(gone, (i) => `d${digits(i)}`)), ['e', '2'], ['f', '3']];
 
   test.each(['lww', 'siblings', 'counter'] as const)(
@@ -104,7 +104,7 @@ describe('a list with very many deleted keys in it', () => {
         reader.scan(bucket, after === undefined ? range : { ...range, after }),
       );
       expect(pages.map((rows) => rows.map(shown))).toEqual([['a=1'], [], ['e=2', 'f=3']]);
-      expect(looked.most).toBeLessThanOrEqual(PASSED_AT_ONCE + 4);
+      expect(looked.most).toBeLessThanOrEqual(MAX_SKIPPED_CELLS + 4);
     },
   );
 
@@ -135,7 +135,7 @@ describe('a list with very many deleted keys in it', () => {
 });
 
 describe('a set with very many removed members', () => {
-  const gone = 3 * CELLS_A_TURN;
+  const gone = 3 * MAX_CELLS_PER_TURN;
   const content: Content = [
     [memberKey('k', 'a'), 'true'],
     ...dead(named(gone, (i) => memberKey('k', `m${digits(i)}`))),
@@ -151,7 +151,7 @@ describe('a set with very many removed members', () => {
       reader.members(bucket, 'k', after === undefined ? { limit: 10 } : { limit: 10, after }),
     );
     expect(pages).toEqual([['a'], [], ['z']]);
-    expect(looked.most).toBeLessThanOrEqual(PASSED_AT_ONCE + 2);
+    expect(looked.most).toBeLessThanOrEqual(MAX_SKIPPED_CELLS + 2);
   });
 
   test('comes once in the list of keys, also where a page ends in the middle of it', async () => {
@@ -162,7 +162,7 @@ describe('a set with very many removed members', () => {
     );
     expect(pages.flat().map(({ key }) => key)).toEqual(['k', 'l', 'm']);
     expect(pages.length).toBeGreaterThan(2);
-    expect(looked.most).toBeLessThanOrEqual(PASSED_AT_ONCE + 4);
+    expect(looked.most).toBeLessThanOrEqual(MAX_SKIPPED_CELLS + 4);
   });
 
   test('is one value all the same, read in several turns', async () => {
@@ -175,19 +175,19 @@ describe('a set with very many removed members', () => {
     );
     expect(rows.flat().map(shown)).toEqual(['k=["a","z"]', 'l=["z"]', 'm=["x"]']);
     // The keys are looked for first, then the members of each are read.
-    expect(looked.most).toBeLessThanOrEqual(PASSED_AT_ONCE + CELLS_A_TURN + 10);
+    expect(looked.most).toBeLessThanOrEqual(MAX_SKIPPED_CELLS + MAX_CELLS_PER_TURN + 10);
   });
 
   test('many small ones take several turns as well', async () => {
-    const many = named(3 * CELLS_A_TURN, (i) => memberKey(digits(i), 'x'));
+    const many = named(3 * MAX_CELLS_PER_TURN, (i) => memberKey(digits(i), 'x'));
     const { reader, bucket, looked } = open(
       'set',
       many.map((key) => [key, 'true']),
     );
-    const { rows } = await reader.scan(bucket, { limit: 2.5 * CELLS_A_TURN });
-    expect(rows).toHaveLength(2.5 * CELLS_A_TURN);
+    const { rows } = await reader.scan(bucket, { limit: 2.5 * MAX_CELLS_PER_TURN });
+    expect(rows).toHaveLength(2.5 * MAX_CELLS_PER_TURN);
     // All keys in the first turn, as many as were asked for.
-    expect(looked.most).toBeLessThanOrEqual(3.5 * CELLS_A_TURN + 4);
+    expect(looked.most).toBeLessThanOrEqual(3.5 * MAX_CELLS_PER_TURN + 4);
   });
 
   test('a small set is there at once', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { SiblingBound } from '../../../../src/services/kv/writes/sibling-limit.js';
+import { SiblingLimiter } from '../../../../src/services/kv/writes/sibling-limit.js';
 import type { BucketName, OriginId } from '../../../../src/model/base/ids.js';
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import type { LocalOp } from '../../../../src/model/write-op.js';
@@ -23,34 +23,34 @@ const op = (dots?: VersionVector): LocalOp =>
 
 describe('the bound on siblings', () => {
   const bucket = bucketOf('siblings');
-  const bound = (most: number) => new SiblingBound(most, () => cell);
+  const bound = (most: number) => new SiblingLimiter(most, () => cell);
   const refusal = expect.objectContaining({ code: 'OVERLOADED', hint: expect.stringContaining('siblings') });
 
   test('counts what stands beside what the context names', () => {
-    expect(() => bound(3).enter(bucket, [op(seen())])).toThrow(refusal);
-    expect(() => bound(4).enter(bucket, [op(seen())])).not.toThrow();
-    expect(() => bound(3).enter(bucket, [op(seen(1))])).not.toThrow();
-    expect(() => bound(1).enter(bucket, [op(seen(1, 2, 3))])).not.toThrow();
+    expect(() => bound(3).reserve(bucket, [op(seen())])).toThrow(refusal);
+    expect(() => bound(4).reserve(bucket, [op(seen())])).not.toThrow();
+    expect(() => bound(3).reserve(bucket, [op(seen(1))])).not.toThrow();
+    expect(() => bound(1).reserve(bucket, [op(seen(1, 2, 3))])).not.toThrow();
   });
 
   test('counts writes under way until they have left', () => {
     const most = bound(5);
-    const leave = most.enter(bucket, [op(seen())]);
-    const leaveToo = most.enter(bucket, [op(seen())]);
-    expect(() => most.enter(bucket, [op(seen())])).toThrow(refusal);
+    const leave = most.reserve(bucket, [op(seen())]);
+    const leaveToo = most.reserve(bucket, [op(seen())]);
+    expect(() => most.reserve(bucket, [op(seen())])).toThrow(refusal);
     leave();
-    expect(() => most.enter(bucket, [op(seen())])).not.toThrow();
+    expect(() => most.reserve(bucket, [op(seen())])).not.toThrow();
     leaveToo();
   });
 
   test('a list that is refused leaves nothing behind', () => {
     const most = bound(5);
-    expect(() => most.enter(bucket, [op(seen()), op(seen()), op(seen())])).toThrow(refusal);
-    expect(() => most.enter(bucket, [op(seen()), op(seen())])).not.toThrow();
+    expect(() => most.reserve(bucket, [op(seen()), op(seen()), op(seen())])).toThrow(refusal);
+    expect(() => most.reserve(bucket, [op(seen()), op(seen())])).not.toThrow();
   });
 
   test('is of no concern to writes without a context, and in other buckets', () => {
-    expect(() => bound(1).enter(bucket, [op(), { key: 'k', increment: 1 }])).not.toThrow();
-    expect(() => bound(1).enter(bucketOf('lww'), [op(seen())])).not.toThrow();
+    expect(() => bound(1).reserve(bucket, [op(), { key: 'k', increment: 1 }])).not.toThrow();
+    expect(() => bound(1).reserve(bucketOf('lww'), [op(seen())])).not.toThrow();
   });
 });

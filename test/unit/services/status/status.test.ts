@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
 import type { LinkId } from '../../../../src/model/base/ids.js';
 import type { PeerState, PeerSync } from '../../../../src/contract/types/status.js';
-import { syncOf } from '../../../../src/runtime/inspection/peer-sync.js';
-import { bucketsOf, peersOf, surroundingsOf } from '../../../../src/runtime/inspection/replica-status.js';
+import { listPeerLags } from '../../../../src/runtime/inspection/peer-sync.js';
+import { buildBucketStatuses, listPeers, describeOverlay } from '../../../../src/runtime/inspection/replica-status.js';
 import { NEW_LINK_MS } from '../../../../src/replica/overlay/link-eviction-policy.js';
 import { activeLinks } from '../../../../src/replica/core/core.js';
 import { BUCKET, digestOf, EPOCH, op, peerId, push, Subject, vector } from '../../replica/builders.js';
@@ -12,8 +12,8 @@ import { member, tell } from '../../replica/members.builders.js';
 function judged({ replica }: Subject): [boolean | undefined, number[]] {
   const { core, members } = replica;
   const links = activeLinks(core);
-  const { inSync } = bucketsOf(core, links, false, members, core.view)[BUCKET] ?? {};
-  return [inSync, syncOf(core, links, replica).map(({ ahead }) => ahead)];
+  const { inSync } = buildBucketStatuses(core, links, false, members, core.view)[BUCKET] ?? {};
+  return [inSync, listPeerLags(core, links, replica).map(({ ahead }) => ahead)];
 }
 
 test('what has come since two were equal counts as there, until they are found to differ', () => {
@@ -47,7 +47,7 @@ class Crowded extends Subject {
 
   stateOf(letter: string): PeerState | undefined {
     const { core } = this.replica;
-    return peersOf(core, activeLinks(core), this.replica).find(({ id }) => id === peerId(letter))?.state;
+    return listPeers(core, activeLinks(core), this.replica).find(({ id }) => id === peerId(letter))?.state;
   }
 
   /** Whatever is dialled is not there. */
@@ -101,7 +101,7 @@ class Pair extends Subject {
 
   get shown(): Partial<PeerSync> {
     const { core } = this.replica;
-    const peers = syncOf(core, activeLinks(core), this.replica);
+    const peers = listPeerLags(core, activeLinks(core), this.replica);
     const { ahead = NaN, unconfirmed, asOf } = peers.find(({ name }) => name === 'A') ?? {};
     return { ahead, ...(unconfirmed === undefined ? {} : { unconfirmed }), ...(asOf ? { asOf } : {}) };
   }
@@ -137,7 +137,7 @@ describe('of a peer without a link is told', () => {
     subject.take({ kind: 'linkClosed', link: a, reason: 'broken' });
     subject.write(['k', 'v']);
     const { core } = subject.replica;
-    expect(syncOf(core, [], subject.replica)).toMatchObject([{ name: 'A', ahead: 0 }]);
+    expect(listPeerLags(core, [], subject.replica)).toMatchObject([{ name: 'A', ahead: 0 }]);
   });
 });
 
@@ -154,8 +154,8 @@ test('what came since a silent neighbour last answered is not taken for received
 });
 
 describe('who is around', () => {
-  const around = ({ replica }: Subject): ReturnType<typeof surroundingsOf> =>
-    surroundingsOf(replica.core, activeLinks(replica.core), replica);
+  const around = ({ replica }: Subject): ReturnType<typeof describeOverlay> =>
+    describeOverlay(replica.core, activeLinks(replica.core), replica);
 
   test('also at addresses where nobody was met, unless whoever is linked says that it is there', () => {
     const subject = new Subject({ peers: ['http://a:1', 'http://b:1'] });

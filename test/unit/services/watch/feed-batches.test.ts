@@ -1,26 +1,26 @@
 import { expect, test } from '@jest/globals';
-import { type Present, Reading } from '../../../../src/services/watch/feed-reader.js';
+import { type FeedState, FeedReader } from '../../../../src/services/watch/feed-reader.js';
 import { BUCKET, Subject } from '../../replica/builders.js';
 
 const batchOf = (name: string, count: number) =>
   Array.from({ length: count }, (_, i) => [`${name}${i}`, 'v'] as const);
 
-const presentOf = ({ storage, bucket }: Subject): Present => ({
+const presentOf = ({ storage, bucket }: Subject): FeedState => ({
   view: storage,
   bucket,
   vectorRollbacks: 0,
-  shed: 0,
+  repairRemoved: 0,
   now: () => 0,
 });
 
 /** Returns the keys of each page. Every page is read from the cursor of the one before, or by one reader. */
 function readPages(subject: Subject, since: string, isResumed: boolean): string[][] {
   const pages: string[][] = [];
-  for (let reading = new Reading(subject.bucket, '', since); ;) {
+  for (let reading = new FeedReader(subject.bucket, '', since); ;) {
     const { rows, isLast } = reading.read(presentOf(subject));
     pages.push(rows.map(({ key }) => key));
     if (isLast) return pages;
-    if (isResumed) reading = new Reading(subject.bucket, '', reading.cursor);
+    if (isResumed) reading = new FeedReader(subject.bucket, '', reading.cursor);
   }
 }
 
@@ -36,7 +36,7 @@ test('a page of the feed, and so a cursor, never ends inside a batch', () => {
 test('a delete whose tombstone is gone comes in the page of its batch', () => {
   const subject = new Subject({ durable: true });
   subject.write(['old', 'v']);
-  const { cursor } = new Reading(subject.bucket, '', 'now');
+  const { cursor } = new FeedReader(subject.bucket, '', 'now');
   subject.write(['old', null], ['new', 'v']);
   subject.write(...batchOf('later', 900));
   subject.pass(60_000);

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { cursorToText } from '../../../../src/services/watch/cursor-codec.js';
-import { type Present, Reading } from '../../../../src/services/watch/feed-reader.js';
+import { type FeedState, FeedReader } from '../../../../src/services/watch/feed-reader.js';
 import { type TableStore, WriterTables } from '../../../../src/services/watch/writer-tables.js';
 import type { OriginId } from '../../../../src/model/base/ids.js';
 import { Random } from '../../../../src/model/base/random.js';
@@ -49,12 +49,12 @@ class Data implements TableStore {
     return Promise.resolve();
   };
 
-  get present(): Present {
-    return { view: this.store, bucket: this.bucket, vectorRollbacks: 0, shed: 0, now: () => 0 };
+  get present(): FeedState {
+    return { view: this.store, bucket: this.bucket, vectorRollbacks: 0, repairRemoved: 0, now: () => 0 };
   }
 
-  open(since: string, tables = new WriterTables(this)): Reading {
-    return new Reading(this.bucket, '', since, tables);
+  open(since: string, tables = new WriterTables(this)): FeedReader {
+    return new FeedReader(this.bucket, '', since, tables);
   }
 
   /** Reads to the end, and resumes at another peer after each page. */

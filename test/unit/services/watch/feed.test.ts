@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import { feed } from '../../../../src/services/watch/feed.js';
+import { streamChanges } from '../../../../src/services/watch/feed.js';
 import { cursorFromText, cursorToText } from '../../../../src/services/watch/cursor-codec.js';
-import { type Present, Reading } from '../../../../src/services/watch/feed-reader.js';
+import { type FeedState, FeedReader } from '../../../../src/services/watch/feed-reader.js';
 import type { RowChange } from '../../../../src/contract/types/events.js';
 import type { BucketName, OriginId } from '../../../../src/model/base/ids.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
@@ -14,13 +14,13 @@ const A = 'A-origin_000000000000' as OriginId;
 const B = 'zzzzzzzzzzzzzzzzzzzzz' as OriginId;
 const EMPTY: View = { get: () => [], dots: () => [], tombstones: () => [], cells: () => [] };
 
-function presentOf(vector: VersionVector, gcWatermark = new VersionVector()): Present {
+function presentOf(vector: VersionVector, gcWatermark = new VersionVector()): FeedState {
   const stored = { vector, gcWatermark } as StoredBucket;
   return {
     view: EMPTY,
     bucket: openBucket('b' as BucketName, 'lww', stored),
     vectorRollbacks: 0,
-    shed: 0,
+    repairRemoved: 0,
     now: () => 0,
   };
 }
@@ -28,8 +28,8 @@ function presentOf(vector: VersionVector, gcWatermark = new VersionVector()): Pr
 const SUBJECT = { bucket: 'b', prefix: 'p' };
 const NONE = new VersionVector();
 const upTo = (seq: number): VersionVector => new VersionVector([[A, [1, seq]]]);
-const after = (covered: VersionVector, floor = NONE): Reading =>
-  new Reading(
+const after = (covered: VersionVector, floor = NONE): FeedReader =>
+  new FeedReader(
     presentOf(NONE).bucket,
     SUBJECT.prefix,
     cursorToText(SUBJECT, { covered, floor, former: NONE }),
@@ -99,7 +99,7 @@ describe('a reading', () => {
       listeners.push(listener);
       return () => undefined;
     };
-    const told = feed({ present: () => present, watch }, after(upTo(4)), AbortSignal.timeout(5000));
+    const told = streamChanges({ readState: () => present, watch }, after(upTo(4)), AbortSignal.timeout(5000));
     await told.next();
     present.bucket.vector.add(A, 5, 1000);
     for (const listener of listeners)
@@ -113,10 +113,10 @@ describe('a reading', () => {
     const present = presentOf(upTo(4));
     const source = { present: () => present, watch: () => () => undefined };
     const { signal } = new AbortController();
-    const first = feed(source, after(upTo(5)), signal).next();
+    const first = streamChanges(source, after(upTo(5)), signal).next();
     present.bucket.vector.add(A, 5, 5);
     expect((await first).value).toMatchObject({ rows: [], isUpToDate: true });
-    await expect(feed(source, after(upTo(6)), signal, 60).next()).rejects.toMatchObject({
+    await expect(streamChanges(source, after(upTo(6)), signal, 60).next()).rejects.toMatchObject({
       code: 'CURSOR_EXPIRED',
     });
   });

@@ -12,10 +12,10 @@ test('a change is told to those whose prefix fits, and costs nothing for all oth
     watchers.add(bucket, {
       prefix,
       listener: ({ key }) => void heard.push(`${prefix}<${key}`),
-      ended: () => undefined,
+      onEnd: () => undefined,
     });
   const tell = (key: string): string[] => {
-    watchers.tellRow(bucket, { bucket, key, value: '1', version: '', timestamp: '' });
+    watchers.emitRow(bucket, { bucket, key, value: '1', version: '', timestamp: '' });
     return heard.splice(0).sort();
   };
   const stops = ['', 'a', 'ab', 'ab', 'b'].map(add);
