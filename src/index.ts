@@ -10,7 +10,7 @@ export type { AbortOption } from './client/abort.js';
 export type { AsyncStream } from './client/async-stream.js';
 export type { PeerBucket, WithoutBucket } from './client/peer-bucket.js';
 export type { InputOf, OutputOf, SchemaIssue, SchemaResult, StandardSchema } from './client/bucket-schema.js';
-export type { HttpServer, AttachedServerConfig } from './node/shared-config.js';
+export type { HttpServer, AttachedServerConfig } from './node/attached-server-config.js';
 export type {
   AsJson,
   AsValue,

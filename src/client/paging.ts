@@ -54,7 +54,9 @@ export const membersIn = (
   paged(gate, undefined, (after) => {
     checkKey(key);
     const bucket = bucketOf(options, READ_OPTIONS);
-    return readWithConsistency(service, options, () => service.members(bucket, key, { limit: PAGE, ...above(after) }));
+    return readWithConsistency(service, options, () =>
+      service.members(bucket, key, { limit: PAGE, ...above(after) }),
+    );
   });
 
 async function* paged<T>(

@@ -43,7 +43,7 @@ import type {
   WriteOptions,
   SetResult,
 } from '../contract/types/options.js';
-import { awaitBatchQuorum, awaitQuorum } from '../services/kv/writes/quorum.js';
+import { awaitBatchQuorum, awaitQuorum } from '../services/kv/writes/write-quorum.js';
 import { PeerReads } from './peer-reads.js';
 import type { BucketInfo } from '../contract/types/status.js';
 import type { IncrementResult, WriteResult } from '../contract/types/rows.js';
@@ -347,7 +347,9 @@ export class PeerData extends PeerReads {
           stream.fail(toRumeurError(thrown));
         }
       };
-      const stop = this.#service.watch.watch(bucket, prefix, tell, (error) => stream.fail(createWatchEndedError(error)));
+      const stop = this.#service.watch.watch(bucket, prefix, tell, (error) =>
+        stream.fail(createWatchEndedError(error)),
+      );
       return () => {
         forget();
         stop();

@@ -52,7 +52,9 @@ export class PeerReads {
     return this.#gate.attempt(options, async () => {
       const [all, bucket] = [[...keys], bucketOf(options, READ_OPTIONS)];
       for (const key of all) checkKey(key);
-      const texts = await readWithConsistency(this.#service, options, () => this.#service.readMany(bucket, all));
+      const texts = await readWithConsistency(this.#service, options, () =>
+        this.#service.readMany(bucket, all),
+      );
       return texts.map(decoded) as (T | undefined)[];
     });
   }

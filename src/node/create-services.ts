@@ -7,7 +7,7 @@ import { ClusterService, requireSecurity } from '../services/cluster/cluster-ser
 import { ConsensusService } from '../services/consensus/consensus-service.js';
 import { DiagnosticsService } from '../services/diagnostics/diagnostics-service.js';
 import type { FaultInjector } from '../services/diagnostics/fault-injector.js';
-import { TtlTracker } from '../services/kv/expiries.js';
+import { TtlTracker } from '../services/kv/ttl-tracker.js';
 import { KvService } from '../services/kv/kv-service.js';
 import { ReadContext } from '../services/kv/reads/read-context.js';
 import { PubSubService } from '../services/pubsub/pubsub-service.js';

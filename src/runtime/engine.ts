@@ -15,7 +15,7 @@ import type { Bucket } from '../replica/core/bucket.js';
 import type { Change, Delivery, Input, OpResult } from '../replica/core/step.js';
 import type { View } from '../replica/core/store-view.js';
 import type { ReplicaInspector } from './inspection/replica-inspector.js';
-import type { ReplyTo, ReplicaRequest } from './pending-requests.js';
+import type { ReplicaRequest, ReplyTo } from './loop-queues.js';
 
 export interface Engine {
   readonly peerId: PeerId;

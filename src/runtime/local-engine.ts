@@ -16,9 +16,9 @@ import type { ConsensusState, Engine, EngineListener, ReadableState } from './en
 import type { Incarnation } from './incarnation.js';
 import type { InitialStore } from './store-opener.js';
 import { ReplicaInspector } from './inspection/replica-inspector.js';
-import { listUserBuckets } from './inspection/user-buckets.js';
+import { listUserBuckets } from './inspection/bucket-status.js';
 import { closedError, type ReplicaLoop } from './replica-loop.js';
-import type { ReplyTo, ReplicaRequest } from './pending-requests.js';
+import type { ReplicaRequest, ReplyTo } from './loop-queues.js';
 import { Supervisor, type SupervisorOptions } from './supervisor.js';
 
 export type EngineOptions = Omit<SupervisorOptions, 'onChange' | 'onDelivery' | 'onLoss'>;

@@ -19,9 +19,8 @@ import type { Store } from '../storage/store.js';
 import type { Transport } from '../net/transport.js';
 import { DiskBacklog } from './disk-backlog.js';
 import { buildSlowDiskEvent, stalledError } from './disk-log-events.js';
-import { Inbox } from './inbox.js';
+import { Inbox, PendingRequests, type ReplicaRequest, type ReplyTo } from './loop-queues.js';
 import type { MemoryMonitor } from './memory-monitor.js';
-import { type ReplyTo, type ReplicaRequest, PendingRequests } from './pending-requests.js';
 
 /** What was asked of a peer that has been closed. */
 export const closedError = (): RumeurError =>

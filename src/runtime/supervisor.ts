@@ -48,7 +48,8 @@ export interface DiskState {
 export class Supervisor {
   readonly #options: SupervisorOptions;
   readonly #recovery = new DiskRecovery();
-  #incarnation: Incarnation;
+  /** The current incarnation. Only the supervisor assigns it. */
+  incarnation: Incarnation;
   #running: RunningReplica | undefined;
   /** The store while it can only be read. */
   #store: ReadableStore | undefined;
@@ -66,26 +67,21 @@ export class Supervisor {
     const handle: StoreHandle = { closeReason: undefined };
     this.#sizes = ('storage' in first ? first.storage : first.store).sizes();
     if ('storage' in first) {
-      this.#incarnation = this.#running = this.#begin(first.storage, handle);
+      this.incarnation = this.#running = this.#begin(first.storage, handle);
       return;
     }
     const { store, stored, failure } = first;
     this.#store = store;
-    this.#incarnation = createReadOnlyIncarnation(options, stored, store.view, handle, failure);
+    this.incarnation = createReadOnlyIncarnation(options, stored, store.view, handle, failure);
     options.onLog(buildFailureEvent(failure));
     this.#recovering = this.#run(this.#recovery.readOnly(failure, options.wallClock()));
-  }
-
-  /** The present one. */
-  get incarnation(): Incarnation {
-    return this.#incarnation;
   }
 
   get disk(): DiskState {
     const { error, since } = this.#recovery.error
       ? this.#recovery
       : (this.#running?.loop.stalled ?? NO_ERROR);
-    if (!this.#incarnation.handle.closeReason)
+    if (!this.incarnation.handle.closeReason)
       this.#sizes = (this.#running ?? this.#store)?.sizes() ?? this.#sizes;
     return { error, since, sizes: this.#sizes, salvaged: this.#salvaged };
   }
@@ -121,8 +117,8 @@ export class Supervisor {
   }
 
   #onFailure(error: RumeurError): void {
-    this.#incarnation.handle.closeReason = error;
-    this.#incarnation = createUnreadableIncarnation(this.#incarnation, error);
+    this.incarnation.handle.closeReason = error;
+    this.incarnation = createUnreadableIncarnation(this.incarnation, error);
     this.#options.onLog(buildFailureEvent(error));
     this.#options.onLoss(error);
     const action = this.#recovery.failed(error, performance.now(), this.#options.wallClock());
@@ -181,14 +177,14 @@ export class Supervisor {
   async #open(): Promise<void> {
     const store = await this.#options.opener.open(
       this.#formerBytes,
-      this.#incarnation.failure?.code === 'IN_USE',
+      this.incarnation.failure?.code === 'IN_USE',
     );
     this.#formerBytes = 0;
     this.#store = store;
-    const { failure } = this.#incarnation;
+    const { failure } = this.incarnation;
     const { stored, view } = store;
     if (!failure || !stored) return;
-    this.#incarnation = createReadOnlyIncarnation(
+    this.incarnation = createReadOnlyIncarnation(
       this.#options,
       stored,
       view,
@@ -198,7 +194,7 @@ export class Supervisor {
   }
 
   async #resumeWrites(): Promise<void> {
-    const { failure, handle } = this.#incarnation;
+    const { failure, handle } = this.incarnation;
     if (!this.#store || !failure) return;
     const store = this.#store;
     this.#store = undefined;
@@ -209,11 +205,11 @@ export class Supervisor {
       const error = toRumeurError(thrown);
       // Nor is it good for reading any more.
       handle.closeReason = error;
-      this.#incarnation = createUnreadableIncarnation(this.#incarnation, error);
+      this.incarnation = createUnreadableIncarnation(this.incarnation, error);
       throw error;
     }
     // Where there was nothing to be read before it began, the handle is that of the store that failed.
-    this.#incarnation = this.#running = this.#begin(
+    this.incarnation = this.#running = this.#begin(
       storage,
       handle.closeReason ? { closeReason: undefined } : handle,
     );

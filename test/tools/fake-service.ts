@@ -3,7 +3,7 @@ import { RumeurError } from '../../src/model/base/errors.js';
 import type { PutOp, WriteOp } from '../../src/model/write-op.js';
 import type { BucketComparison, VerifyOptions } from '../../src/contract/types/comparison.js';
 import type { Health } from '../../src/contract/types/health.js';
-import type { QuorumOutcome } from '../../src/services/kv/writes/quorum.js';
+import type { QuorumOutcome } from '../../src/services/kv/writes/write-quorum.js';
 import type { Explanation } from '../../src/contract/types/explanation.js';
 import type { BucketInfo, PeerInfo, Status, SyncCheck } from '../../src/contract/types/status.js';
 import type { Page, Row, ScanRange, WriteResult } from '../../src/contract/types/rows.js';

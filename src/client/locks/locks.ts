@@ -74,7 +74,9 @@ export class PeerLocks {
   forceUnlock(name: string, options: LeaderOption = NO_OPTIONS): Promise<readonly LockInfo[]> {
     return this.#gate.attempt(options, () => {
       checkOptions(options, ['bucket']);
-      return this.#service.consensus.bucket(options.bucket).locks.forceUnlock(parseLockIdentifier(name, 'name'));
+      return this.#service.consensus
+        .bucket(options.bucket)
+        .locks.forceUnlock(parseLockIdentifier(name, 'name'));
     });
   }
 

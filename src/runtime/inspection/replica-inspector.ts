@@ -13,12 +13,16 @@ import { activeLinks, type ReplicaCounters } from '../../replica/core/core.js';
 import type { Replica } from '../../replica/replica.js';
 import { lacking } from '../../replica/sync/remote-vectors.js';
 import { unconfirmedOn } from '../../replica/sync/unconfirmed.js';
-import type { Supervisor } from '../supervisor.js';
-import { buildDiskStatus } from './disk-status.js';
-import { listPeerLags } from './peer-sync.js';
-import { buildBucketStatuses, findDeferredUntil, listReplacedMembers, listPeers, describeOverlay } from './replica-status.js';
-import { countAhead, countBehind, isInSync } from './replication-lag.js';
-import { describeRefusedBuckets, listUserBuckets } from './user-buckets.js';
+import type { Supervisor, DiskState } from '../supervisor.js';
+import {
+  countAhead,
+  countBehind,
+  describeRefusedBuckets,
+  isInSync,
+  listPeerLags,
+} from './replication-lag.js';
+import { buildBucketStatuses, findDeferredUntil, listUserBuckets } from './bucket-status.js';
+import { listReplacedMembers, listPeers, describeOverlay } from './peer-list.js';
 import { findWriteError } from './write-health.js';
 
 /** The parts of `Status` that describe replication. */
@@ -206,7 +210,13 @@ export class ReplicaInspector {
     const isIsolated =
       links.length > 0 && links.every(({ hello }) => hello && replica.liveness.isSuspect(hello.peer));
     const hasStopped = failure !== undefined || !core.isWhole || isIsolated;
-    const buckets = buildBucketStatuses(core, links, hasStopped, members, handle.closeReason ? undefined : core.view);
+    const buckets = buildBucketStatuses(
+      core,
+      links,
+      hasStopped,
+      members,
+      handle.closeReason ? undefined : core.view,
+    );
     const trust = core.buckets.get(TRUST_BUCKET);
     const isLinkInSync = (link: Link): boolean =>
       !describeRefusedBuckets(link).refused && (!trust || !link.proven || isInSync(core, trust, link));
@@ -220,4 +230,23 @@ export class ReplicaInspector {
       ...(Object.keys(deferredUntil).length > 0 && { deferredUntil }),
     };
   }
+}
+
+/** Nothing of a store without a disk; and why nothing can be written, where that is so. */
+function buildDiskStatus({ error, since, sizes, salvaged }: DiskState): Pick<Status, 'disk' | 'failure'> {
+  const failure = error && { code: error.code, message: error.message, since };
+  if (!sizes) return failure ? { failure } : {};
+  const state = error?.code === 'DISK_FULL' ? 'full' : error?.code === 'DISK_FAILED' ? 'failed' : 'ok';
+  const { fileBytes, liveBytes, freeBytes } = sizes;
+  return {
+    ...(failure ? { failure } : {}),
+    disk: {
+      state,
+      ...(state === 'ok' ? {} : failure),
+      fileBytes,
+      liveBytes,
+      freeBytes,
+      ...(salvaged === undefined ? {} : { salvaged }),
+    },
+  };
 }

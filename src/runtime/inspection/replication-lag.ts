@@ -3,6 +3,15 @@ import type { Bucket } from '../../replica/core/bucket.js';
 import type { Core } from '../../replica/core/core.js';
 import { isLevel } from '../../replica/sync/remote-vectors.js';
 import { unconfirmedOn } from '../../replica/sync/unconfirmed.js';
+import type { PeerId } from '../../model/base/ids.js';
+import { stampMillis } from '../../model/timestamp.js';
+import type { VersionVector } from '../../model/vector/version-vector.js';
+import { isEvicted } from '../../protocol/member-records.js';
+import type { Replica } from '../../replica/replica.js';
+import type { Trace } from '../../replica/trace/trace.js';
+import type { BucketLag, PeerInfo, PeerSync } from '../../contract/types/status.js';
+import { type MembershipView, listPeers } from './peer-list.js';
+import { isSystemBucket } from '../../model/system-buckets.js';
 
 /** Operations that the other side of a link is known to have and we have not. */
 export function countBehind(bucket: Bucket, link: Link): number {
@@ -28,3 +37,107 @@ export const isInSync = (core: Core, bucket: Bucket, link: Link): boolean =>
   countBehind(bucket, link) === 0 &&
   countAhead(bucket, link) === 0 &&
   unconfirmedOn(core, link) === 0;
+
+/** Returns the user buckets that are not replicated over a link, with the reasons. */
+export function describeRefusedBuckets(link: Link): { refused?: Record<string, string> } {
+  const refused = [...link.refused].filter(([name]) => !isSystemBucket(name));
+  return refused.length > 0 ? { refused: Object.fromEntries(refused) } : {};
+}
+
+/** What is known of peers that there is no link to. */
+export interface PeerHistory {
+  readonly partings: Replica['partings'];
+  readonly trace: Pick<Trace, 'of'>;
+}
+
+/** What can be told of how far a peer is from us. */
+type PeerLag = Pick<PeerSync, 'buckets' | 'refused' | 'traffic' | 'unconfirmed' | 'asOf'>;
+
+/** How far each known peer is from us, in operations; one without a link as far as it was last known to be. */
+export function listPeerLags(
+  core: Core,
+  links: readonly Link[],
+  health: MembershipView & PeerHistory,
+): PeerSync[] {
+  const byId = new Map(links.map((link) => [link.hello?.peer, link]));
+  return listPeers(core, links, health).flatMap(({ id, url, name, state }: PeerInfo) => {
+    if (id === null) return [];
+    const link = byId.get(id);
+    const { buckets, ...more } = link ? measureLinkLag(core, link) : findLastKnownLag(core, id, health);
+    const lags = Object.values(buckets);
+    const behind = lags.reduce((sum, lag) => sum + lag.behind, 0);
+    const ahead = lags.reduce((sum, lag) => sum + lag.ahead, 0);
+    const brought = health.trace.of(id);
+    return [
+      {
+        id,
+        url,
+        name,
+        state,
+        behind,
+        ahead,
+        buckets,
+        ...(brought ? { received: { ...brought } } : {}),
+        ...more,
+      },
+    ];
+  });
+}
+
+function measureLinkLag(core: Core, link: Link): PeerLag {
+  return {
+    buckets: measureBucketLags(core, link),
+    ...toUnconfirmedField(unconfirmedOn(core, link)),
+    ...describeRefusedBuckets(link),
+    traffic: { ...link.traffic },
+  };
+}
+
+const toUnconfirmedField = (unconfirmed: number): Pick<PeerSync, 'unconfirmed'> =>
+  unconfirmed > 0 ? { unconfirmed } : {};
+
+/** The buckets in which we and the other side differ, of those that are replicated between us. */
+function measureBucketLags(core: Core, link: Link): Record<string, BucketLag> {
+  const lags: [string, BucketLag][] = [];
+  for (const bucket of core.buckets.values()) {
+    if (link.refused.has(bucket.name)) continue;
+    const lag = { behind: countBehind(bucket, link), ahead: countAhead(bucket, link) };
+    const since = link.apartSince.get(bucket.name) ?? null;
+    if (lag.behind + lag.ahead > 0) lags.push([bucket.name, { ...lag, since }]);
+  }
+  return Object.fromEntries(lags);
+}
+
+/**
+ * Of a peer that is away, what it had when its link ended or what it has announced, whichever is later. Nobody waits for
+ * one that was evicted; of others that never announced anything nothing is known.
+ */
+function findLastKnownLag(
+  core: Core,
+  peer: PeerId,
+  { members, partings }: MembershipView & PeerHistory,
+): PeerLag {
+  const record = members.get(peer);
+  if (record && isEvicted(record)) return { buckets: {} };
+  const parting = partings.get(peer);
+  const announced = record && { at: stampMillis(record.number), vectors: new Map(record.vectors) };
+  const isByLink = parting !== undefined && parting.at >= (announced?.at ?? 0) && parting.vectors.size > 0;
+  const last = isByLink ? parting : announced;
+  if (!last) return { buckets: {} };
+  // A bucket that it says nothing of is not in its config.
+  const lags = [...core.buckets.values()].flatMap((bucket): [string, BucketLag][] => {
+    const vector = last.vectors.get(bucket.name);
+    const lag = vector ? compareVectors(bucket, vector) : { behind: 0, ahead: 0 };
+    return lag.behind + lag.ahead > 0 ? [[bucket.name, { ...lag, since: last.at }]] : [];
+  });
+  return {
+    buckets: Object.fromEntries(lags),
+    ...(isByLink ? toUnconfirmedField(parting.unconfirmed) : {}),
+    asOf: { at: last.at, by: isByLink ? 'link' : 'announcement' },
+  };
+}
+
+const compareVectors = ({ vector }: Bucket, other: VersionVector): Pick<BucketLag, 'behind' | 'ahead'> => ({
+  behind: other.minus(vector).count(),
+  ahead: vector.minus(other).count(),
+});

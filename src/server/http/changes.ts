@@ -1,6 +1,6 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
-import { formatChangeContent } from '../../services/watch/change-content.js';
+import { formatChangeContent } from '../../services/watch/row-change.js';
 import { listedValue, renderLine } from '../../contract/json-text.js';
 import type { OperationSpec } from '../../contract/operation.js';
 import type { Services } from '../../services/services.js';

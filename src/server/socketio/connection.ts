@@ -1,7 +1,7 @@
 import type { Socket } from 'socket.io';
 import { type ErrorBody, toRumeurError, type RumeurError } from '../../model/base/errors.js';
 import { sizeOfOp, type WriteOp } from '../../model/write-op.js';
-import { MAX_WRITE_BYTES } from '../../runtime/pending-requests.js';
+import { MAX_WRITE_BYTES } from '../../runtime/loop-queues.js';
 import type { Services } from '../../services/services.js';
 import type { WriteResult } from '../../contract/types/rows.js';
 import { parseCall } from './arguments.js';

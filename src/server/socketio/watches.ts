@@ -5,7 +5,7 @@ import { Bookmark } from '../../client/bookmark.js';
 import type { Services } from '../../services/services.js';
 import type { RowChange, Told } from '../../contract/types/events.js';
 import { createWatchEndedError } from '../../services/watch/watchers.js';
-import { formatChangeContent } from '../../services/watch/change-content.js';
+import { formatChangeContent } from '../../services/watch/row-change.js';
 import { valueFor } from '../../contract/json-text.js';
 import type { Pass } from '../../services/dispatcher.js';
 import { type EventLimits, overloaded } from './limits.js';
@@ -140,7 +140,15 @@ export class Watches {
     const { bucket, key, version, timestamp } = change;
     const show = (value: string): object => ({ value: valueFor(value, { raw }) });
     try {
-      this.#listener.change({ id, bucket, key, ...formatChangeContent(change, show), version, timestamp, ...more });
+      this.#listener.change({
+        id,
+        bucket,
+        key,
+        ...formatChangeContent(change, show),
+        version,
+        timestamp,
+        ...more,
+      });
     } catch (thrown) {
       this.#listener.broken(thrown, 'watch', id);
     }

@@ -43,7 +43,10 @@ export class Admissions {
   }
 
   /** Gives the rows their fingerprints, and each member that has none a row: whoever may come in can be seen, and evicted. */
-  addFingerprints(rows: readonly PeerInfo[], onLinks: ReadonlyMap<PeerId | undefined, string | undefined>): PeerInfo[] {
+  addFingerprints(
+    rows: readonly PeerInfo[],
+    onLinks: ReadonlyMap<PeerId | undefined, string | undefined>,
+  ): PeerInfo[] {
     const { standing } = this.#keyring.register;
     const known = rows.flatMap((plain): PeerInfo[] => {
       const lastError = plain.direction === null && this.#peerAuthenticator.refusals.get(plain.url ?? '');

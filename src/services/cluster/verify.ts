@@ -68,7 +68,10 @@ const DIFFERENCE_LABELS = {
   content: 'content',
 } as const satisfies Record<Difference['kind'], DifferentWrite['where']>;
 
-function toDifferentWrite(policy: Policy | undefined, { key, origin, seq, kind }: Difference): DifferentWrite {
+function toDifferentWrite(
+  policy: Policy | undefined,
+  { key, origin, seq, kind }: Difference,
+): DifferentWrite {
   const named = policy?.storesMembers ? splitMemberKey(key) : { key };
   return { ...named, version: dotToText({ origin, seq }), where: DIFFERENCE_LABELS[kind] };
 }

@@ -31,11 +31,11 @@ export class BucketLocks implements LockDoor {
   readonly #proposer: Proposer;
   readonly #peerName: string;
 
-  /** @param by what people call this peer */
-  constructor(way: Proposer, by: string) {
-    this.patienceMs = way.defaultTimeoutMs;
-    this.#proposer = way;
-    this.#peerName = by;
+  /** @param peerName what people call this peer */
+  constructor(proposer: Proposer, peerName: string) {
+    this.patienceMs = proposer.defaultTimeoutMs;
+    this.#proposer = proposer;
+    this.#peerName = peerName;
   }
 
   async lock(wish: Wish): Promise<Grant> {
@@ -52,7 +52,7 @@ export class BucketLocks implements LockDoor {
    */
   async wait(wish: Wish, disconnected?: AbortSignal): Promise<Grant> {
     const since = performance.now();
-    const gone = (): number => performance.now() - since;
+    const elapsedMs = (): number => performance.now() - since;
     const requestId = randomUUID();
     // If the leader is unreachable, it has dropped the waiter together with the link.
     const cancel = (): void =>
@@ -60,12 +60,13 @@ export class BucketLocks implements LockDoor {
     const forget = disconnected && whenAborted(disconnected, cancel);
     const ask = (): Promise<Grant> => {
       if (disconnected?.aborted === true) throw locked(wish.name);
-      const [waitMs, waitedMs] = [Math.max(0, wish.waitMs - gone()), wish.waitedMs + gone()];
+      const [waitMs, waitedMs] = [Math.max(0, wish.waitMs - elapsedMs()), wish.waitedMs + elapsedMs()];
       return this.lock({ ...wish, requestId, waitMs, waitedMs });
     };
-    return insist(ask, () => !this.#proposer.isClosed && gone() < Math.max(wish.waitMs, this.patienceMs)).finally(
-      forget,
-    );
+    return insist(
+      ask,
+      () => !this.#proposer.isClosed && elapsedMs() < Math.max(wish.waitMs, this.patienceMs),
+    ).finally(forget);
   }
 
   async renew(name: string, id: string): Promise<Grant> {

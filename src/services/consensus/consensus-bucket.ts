@@ -9,7 +9,7 @@ import type { ConsensusState, Engine } from '../../runtime/engine.js';
 
 const READ_BARRIER: Deed = { do: 'read' };
 
-/** A bucket with a leader, over all lives of its peer. */
+/** One leader bucket: its role, proposals and read barriers. It stays valid across incarnations. */
 export class ConsensusBucket {
   readonly name: BucketName;
   /** The default timeout of a request, in milliseconds. It covers several elections. */
@@ -18,11 +18,11 @@ export class ConsensusBucket {
   readonly #engine: Engine;
   readonly #state: ConsensusState;
 
-  constructor(name: BucketName, engine: Engine, peerName: string, patienceMs: number) {
+  constructor(name: BucketName, engine: Engine, peerName: string, defaultTimeoutMs: number) {
     this.name = name;
     this.#engine = engine;
     this.#state = engine.consensusState(name);
-    this.defaultTimeoutMs = patienceMs;
+    this.defaultTimeoutMs = defaultTimeoutMs;
     this.locks = new BucketLocks(this, peerName);
   }
 
@@ -59,8 +59,8 @@ export class ConsensusBucket {
   }
 
   /** @throws `NOT_LEADER`, `OVERLOADED`, `TIMEOUT`: nothing was done; `OUTCOME_UNKNOWN`: it may still commit */
-  async propose(deed: Deed, withinMs = this.defaultTimeoutMs): Promise<Verdict> {
-    return (await this.#engine.propose(this.name, deed, withinMs)).verdict;
+  async propose(deed: Deed, timeoutMs = this.defaultTimeoutMs): Promise<Verdict> {
+    return (await this.#engine.propose(this.name, deed, timeoutMs)).verdict;
   }
 
   /** Resolves when reads at this peer include every write that the leader has acknowledged so far. */
@@ -75,23 +75,29 @@ export class ConsensusBucket {
 
   /** Why it must not be read in this turn (rule 12). */
   get readError(): RumeurError | undefined {
-    return this.#engine.state.error ?? (this.#state.isConsistent ? undefined : createCatchingUpError(this.name));
+    return (
+      this.#engine.state.error ?? (this.#state.isConsistent ? undefined : createCatchingUpError(this.name))
+    );
   }
 
   /** Runs `read` when the bucket is consistent, which is usually at once. @throws `CATCHING_UP` */
-  whenReadable<T>(read: () => Soon<T>, withinMs = this.defaultTimeoutMs): Soon<T> {
-    const over = this.#engine.state.error;
-    if (over) throw over;
-    return this.#state.isReadable ? read() : this.#readAfterCatchUp(read, performance.now() + withinMs);
+  whenReadable<T>(read: () => Soon<T>, timeoutMs = this.defaultTimeoutMs): Soon<T> {
+    const error = this.#engine.state.error;
+    if (error) throw error;
+    return this.#state.isReadable ? read() : this.#readAfterCatchUp(read, performance.now() + timeoutMs);
   }
 
-  async #readAfterCatchUp<T>(read: () => Soon<T>, until: number): Promise<T> {
+  async #readAfterCatchUp<T>(read: () => Soon<T>, deadline: number): Promise<T> {
     for (;;) {
-      await this.#engine.request({ kind: 'catchUp', bucket: this.name, withinMs: until - performance.now() });
+      await this.#engine.request({
+        kind: 'catchUp',
+        bucket: this.name,
+        withinMs: deadline - performance.now(),
+      });
       // The loop may have taken in half of the next transaction since it replied.
-      const { readError: refusal } = this;
-      if (!refusal) return read();
-      if (performance.now() >= until) throw refusal;
+      const { readError } = this;
+      if (!readError) return read();
+      if (performance.now() >= deadline) throw readError;
     }
   }
 }

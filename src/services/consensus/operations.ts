@@ -114,7 +114,9 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
     ignoresPendingLimit: true,
     http: { method: 'DELETE', path: '/locks/{name}' },
     handler: async ({ service }, [name], { bucket, id }) => ({
-      value: { released: await service.consensus.bucket(bucket).locks.unlock(name, parseLockIdentifier(id, 'id')) },
+      value: {
+        released: await service.consensus.bucket(bucket).locks.unlock(name, parseLockIdentifier(id, 'id')),
+      },
     }),
   }),
   defineOperation({

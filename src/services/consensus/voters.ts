@@ -16,7 +16,7 @@ export async function setVoters(
   const names = listOf(given, 'peers').map((one) => String(PEER.parse(one)));
   if (names.length === 0 || names.length > MAX_VOTERS)
     throw new RumeurError('ARGUMENT_INVALID', `a bucket has 1 to ${MAX_VOTERS} voters, not ${names.length}`);
-  const led = service.consensus.bucket(bucket);
+  const group = service.consensus.bucket(bucket);
   const peers = names.map((name) => {
     const target = service.cluster.resolvePeer(name);
     if (isId(target)) return target as PeerId;
@@ -27,8 +27,8 @@ export async function setVoters(
   const twice = names.find((_, i) => peers.indexOf(peers[i] as PeerId) < i);
   if (twice !== undefined)
     throw new RumeurError('ARGUMENT_INVALID', `${quote(twice)} is named twice as a voter`);
-  await led.propose({ do: 'voters', peers });
-  return led.whenReadable(() => led.leadership);
+  await group.propose({ do: 'voters', peers });
+  return group.whenReadable(() => group.leadership);
 }
 
 /** Nothing is guessed here: neither the bucket, nor that it is meant. */

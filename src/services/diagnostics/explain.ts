@@ -6,7 +6,7 @@ import { type Clock, endOf, shownIn } from '../../model/ttl.js';
 import { memberKey } from '../../model/policies/set.js';
 import { stampMillis } from '../../model/timestamp.js';
 import type { Bucket } from '../../replica/core/bucket.js';
-import { decodeWriteValue, measureOversizedValue } from '../kv/reads/cells.js';
+import { decodeWriteValue, formatWriteId, measureOversizedValue } from '../kv/reads/rows.js';
 import type {
   ExplainedArrival,
   ExplainedWrite,
@@ -16,7 +16,6 @@ import type {
 } from '../../contract/types/explanation.js';
 import type { Arrival, ProvenanceLog, ReplacedEntry } from './provenance-log.js';
 import { encodeReadContext, type Reader } from '../kv/reads/reader.js';
-import { formatWriteId } from '../kv/reads/rows.js';
 import type { ReplicaInspector } from '../../runtime/inspection/replica-inspector.js';
 
 /** Of a set, this many of its members are explained. */

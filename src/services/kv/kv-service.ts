@@ -24,20 +24,19 @@ import type { IncrementOp, WriteOp } from '../../model/write-op.js';
 import type { Bucket } from '../../replica/core/bucket.js';
 import type { Change, OpResult } from '../../replica/core/step.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
-import { buildBucketInfo } from '../../runtime/inspection/replica-status.js';
+import { buildBucketInfo } from '../../runtime/inspection/bucket-status.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { LatencyTracker } from '../status/latency-tracker.js';
 import { type BucketEngine, type KvDependencies, requireFeature } from './engines/bucket-engine.js';
 import { ConsensusEngine } from './engines/consensus-engine.js';
 import { SetEngine } from './engines/set-engine.js';
 import { SiblingsEngine } from './engines/siblings-engine.js';
-import type { TtlTracker } from './expiries.js';
+import type { TtlTracker } from './ttl-tracker.js';
 import type { ReadContext } from './reads/read-context.js';
 import { formatWriteId, toWriteResults } from './reads/rows.js';
 import { Snapshots } from './snapshots/snapshots.js';
 import { Invalidations } from './tags/invalidations.js';
-import { collectDots } from './writes/quorum-dots.js';
-import type { QuorumOutcome, QuorumTarget } from './writes/quorum.js';
+import { collectDots, type QuorumOutcome, type QuorumTarget } from './writes/write-quorum.js';
 
 const USE_PLAIN_GET = 'a plain get reads this one';
 
@@ -87,7 +86,9 @@ export class KvService implements Reads, EngineListener {
 
   buckets(): Record<string, BucketInfo> {
     return Object.fromEntries(
-      this.#engine.buckets().map((bucket) => [bucket.name, buildBucketInfo(bucket, this.#ttl.count(bucket.name))]),
+      this.#engine
+        .buckets()
+        .map((bucket) => [bucket.name, buildBucketInfo(bucket, this.#ttl.count(bucket.name))]),
     );
   }
 
@@ -135,7 +136,9 @@ export class KvService implements Reads, EngineListener {
     await this.#whenApplied();
     if (this.#consensus.buckets.size > 0) await this.#consensus.waitUntilReadable();
     // A leader bucket that is still catching up fails its own reads, and does not affect the other buckets.
-    const errors = [...this.#consensus.buckets].map(([name, { readError: refusal }]) => [name, refusal] as const);
+    const errors = [...this.#consensus.buckets].map(
+      ([name, { readError: refusal }]) => [name, refusal] as const,
+    );
     return this.#snapshots.take(new Map(errors));
   }
 
@@ -207,9 +210,9 @@ export class KvService implements Reads, EngineListener {
    * @returns the number of values deleted at this peer
    * @throws `RATE_LIMITED` if the caller has used up that share
    */
-  invalidate(name: string, invalid: InvalidateFilter, caller = ''): Promise<number> {
+  invalidate(name: string, filter: InvalidateFilter, caller = ''): Promise<number> {
     const bucket = requireFeature(this.#engine, name, 'metadata', 'or delete by clear');
-    const request = { bucket: bucket.name, invalid, caller, hasLeader: bucket.policy.usesConsensus };
+    const request = { bucket: bucket.name, filter, caller, hasLeader: bucket.policy.usesConsensus };
     return this.#getBucketEngine(bucket).runBulkDelete(() => this.#invalidations.invalidate(request));
   }
 
@@ -221,7 +224,12 @@ export class KvService implements Reads, EngineListener {
   }
 
   /** Waits until `wanted` peers, this one included, have all of `target` on disk, or for `withinMs`. */
-  async confirm(name: string, target: QuorumTarget, wanted: Quorum, withinMs: number): Promise<QuorumOutcome> {
+  async confirm(
+    name: string,
+    target: QuorumTarget,
+    wanted: Quorum,
+    withinMs: number,
+  ): Promise<QuorumOutcome> {
     const bucket = this.#engine.bucket(name);
     const collect = (): Promise<VersionVector> => collectDots(this.#reads.reader, bucket, target);
     // A follower must first catch up with the state on which the leader found nothing to change.

@@ -27,7 +27,7 @@ import type { Soon } from '../../contract/maybe-promise.js';
 import type { WriteOp } from '../../model/write-op.js';
 import { runInvalidate } from './writes/bulk-delete.js';
 import { clearRange } from './writes/clear.js';
-import { awaitBatchQuorum, awaitQuorum } from './writes/quorum.js';
+import { awaitBatchQuorum, awaitQuorum } from './writes/write-quorum.js';
 
 const RANGE = ['prefix', 'from', 'to'] as const;
 const PAGE = [...RANGE, 'after', 'reverse', 'limit'] as const;
@@ -238,7 +238,9 @@ export const KV_OPERATIONS: readonly Operation[] = [
       const { after, limit = DEFAULT_PAGE_ROWS } = options;
       if (after !== undefined) checkMember(after);
       const range = after === undefined ? { limit } : { limit, after };
-      const page = readWithConsistency(service.kv, options, () => service.kv.members(getBucket(options), key, range));
+      const page = readWithConsistency(service.kv, options, () =>
+        service.kv.members(getBucket(options), key, range),
+      );
       return soon(page, (found) => toPageReply(found, (member) => member));
     },
   }),
@@ -374,7 +376,9 @@ function writeOne(
     if (result === undefined) throw new RumeurError('INTERNAL', 'the write returned no result');
     const value = show ? show(result) : result;
     if (options.acks === undefined) return { value };
-    return soon(awaitQuorum(caller.service.kv, bucket, op.key, value, options), (acked) => ({ value: acked }));
+    return soon(awaitQuorum(caller.service.kv, bucket, op.key, value, options), (acked) => ({
+      value: acked,
+    }));
   });
 }
 

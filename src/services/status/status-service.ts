@@ -9,7 +9,7 @@ import { closedError } from '../../runtime/replica-loop.js';
 import { VERSION } from '../../runtime/version.js';
 import type { Keyring } from '../../security/keyring.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
-import type { TtlTracker } from '../kv/expiries.js';
+import type { TtlTracker } from '../kv/ttl-tracker.js';
 import { HealthChecker, ReadinessWaiter } from './health.js';
 import type { LatencyTracker } from './latency-tracker.js';
 

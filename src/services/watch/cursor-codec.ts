@@ -3,7 +3,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import { type Dot, dotFromText, dotToText, isDotText } from '../../model/vector/dot.js';
 import { type Stamp, stampFromText, stampToText } from '../../model/timestamp.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
-import { decodeVector, encodeVector, readTableName, type WriterTable } from './vector-text.js';
+import { decodeVector, encodeVector, readTableName, type WriterTable } from './vector-codec.js';
 
 /** How far the reader of a bucket is: it is known as a peer is to another, by a version vector and a floor. */
 export interface FeedCursor {
@@ -51,7 +51,7 @@ const MAX_FLOOR_CHARACTERS = 120;
  * accidents only. A forged cursor affects nothing but its own reader.
  * @param tables makes the cursor compact: vectors are named by their tables, and the floor is bounded
  */
-export function cursorToText(subject: FeedScope, cursor: FeedCursor, tables?: TablesOfVectors): string {
+export function cursorToText(scope: FeedScope, cursor: FeedCursor, tables?: TablesOfVectors): string {
   const { covered, former, scans = [] } = cursor;
   const encode = (vector: VersionVector): string => encodeVector(vector, tables?.get(vector));
   // Beyond what is covered there is next to nothing, once all is told.
@@ -63,17 +63,17 @@ export function cursorToText(subject: FeedScope, cursor: FeedCursor, tables?: Ta
     ...scans.flatMap(({ vector, last }) => [encode(vector), stampToText(last.stamp), dotToText(last)]),
   ];
   const body = parts.join('~');
-  return `${subject.bucket}~${computeChecksum(subject, body)}~${body}`;
+  return `${scope.bucket}~${computeChecksum(scope, body)}~${body}`;
 }
 
 /**
  * @param findTable resolves the name of a writer table
  * @param tables receives the table of each vector that has one
  * @returns `undefined` if the cursor names a writer table that `findTable` does not find
- * @throws `ARGUMENT_INVALID` for anything that `cursorToText` does not make for this subject
+ * @throws `ARGUMENT_INVALID` for anything that `cursorToText` does not make for this scope
  */
 export function cursorFromText(
-  subject: FeedScope,
+  scope: FeedScope,
   text: string,
   findTable?: (name: string) => WriterTable | undefined,
   tables?: TablesOfVectors,
@@ -81,9 +81,9 @@ export function cursorFromText(
   if (text.length > MAX_CURSOR_CHARACTERS) throw createInvalidCursorError('it is too long');
   const [bucket = '', check, ...parts] = text.split('~');
   if (check === undefined) throw createInvalidCursorError('no peer has made it');
-  if (bucket !== subject.bucket)
+  if (bucket !== scope.bucket)
     throw createInvalidCursorError(`it is one of the bucket ${JSON.stringify(bucket.slice(0, 64))}`);
-  if (check !== computeChecksum(subject, parts.join('~')))
+  if (check !== computeChecksum(scope, parts.join('~')))
     throw createInvalidCursorError('it is cut or changed, or of another prefix');
   const decode = (i: number): VersionVector | undefined => {
     const name = readTableName(parts[i] ?? '');
@@ -108,7 +108,8 @@ export function cursorFromText(
   return { covered, floor, former, scans };
 }
 
-const computeChecksum = ({ prefix }: FeedScope, body: string): string => crc32(`${prefix}~${body}`).toString(36);
+const computeChecksum = ({ prefix }: FeedScope, body: string): string =>
+  crc32(`${prefix}~${body}`).toString(36);
 
 const createInvalidCursorError = (what: string): RumeurError =>
   new RumeurError('ARGUMENT_INVALID', `this is no cursor of this feed: ${what}`, {

@@ -31,7 +31,9 @@ export class DirtyKeyBuffer {
 
   /** Since the last call. From the first one on it listens. */
   take(): BufferedChanges {
-    this.#stop ??= this.#watch((heard) => (heard instanceof RumeurError ? this.close() : this.#record(heard)));
+    this.#stop ??= this.#watch((heard) =>
+      heard instanceof RumeurError ? this.close() : this.#record(heard),
+    );
     const keys = this.#keys;
     this.#keys = new Set();
     return { expirations: this.#expirations.splice(0), keys };
@@ -41,7 +43,8 @@ export class DirtyKeyBuffer {
     const { key, member, value, expiresAt } = row;
     if (this.#keys?.size === MAX_DIRTY_KEYS) this.#keys = undefined;
     this.#keys?.add(member ? memberKey(key, member.name) : key);
-    if (value === null && expiresAt !== undefined && this.#expirations.length < MAX_EXPIRATIONS) this.#expirations.push(row);
+    if (value === null && expiresAt !== undefined && this.#expirations.length < MAX_EXPIRATIONS)
+      this.#expirations.push(row);
   }
 
   readonly close = (): void => {

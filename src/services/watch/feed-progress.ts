@@ -41,8 +41,8 @@ export class FeedProgress {
   at: FeedCursor = this.#compact;
 
   /** @param since `now`, `start` or a cursor. @throws `ARGUMENT_INVALID` */
-  constructor(subject: FeedScope, bucket: Bucket, since: string, tables?: WriterTables) {
-    this.#scope = subject;
+  constructor(scope: FeedScope, bucket: Bucket, since: string, tables?: WriterTables) {
+    this.#scope = scope;
     this.#tables = tables;
     if (since !== 'now' && since !== 'start') {
       this.#unresolved = since;

@@ -89,19 +89,22 @@ export class FeedReader {
   }
 
   /** @throws `CURSOR_EXPIRED` */
-  read(present: FeedState, { expirations: ended, keys }: BufferedChanges = UNKNOWN_CHANGES): FeedPage {
-    const { view, bucket, vectorRollbacks } = present;
+  read(state: FeedState, { expirations, keys }: BufferedChanges = UNKNOWN_CHANGES): FeedPage {
+    const { view, bucket, vectorRollbacks } = state;
     this.#progress.resume(view, bucket);
     const { covered } = this.#at;
     // Who follows a few keys must not pay for the writes of all others.
     const isFew = keys && this.#scope.prefix !== '' && this.#caughtUpWith === bucket;
     this.#caughtUpWith = undefined;
-    const writes = isFew ? listNewWrites(present, keys, covered) : scan(view, bucket, covered, NO_SCAN_PROGRESS);
-    if (!this.#canReportAllDeletes(present)) throw createCursorExpiredError('deletes of that time are forgotten');
+    const writes = isFew
+      ? listNewWrites(state, keys, covered)
+      : scan(view, bucket, covered, NO_SCAN_PROGRESS);
+    if (!this.#canReportAllDeletes(state))
+      throw createCursorExpiredError('deletes of that time are forgotten');
     if (vectorRollbacks !== (this.#vectorRollbacks ??= vectorRollbacks))
       throw createCursorExpiredError('two peers have written under one name');
-    const expired = ended.filter((row) => this.#isUnreportedExpiry(present, row));
-    const forgotten = this.#listCollectedDeletes(present);
+    const expired = expirations.filter((row) => this.#isUnreportedExpiry(state, row));
+    const forgotten = this.#listCollectedDeletes(state);
     const [rows, dots]: [RowChange[], Entry[]] = [[], []];
     const cutter = new BatchCutter();
     let left = MAX_PAGE_CHARACTERS;
@@ -112,7 +115,7 @@ export class FeedReader {
         break;
       }
       dots.push(entry);
-      const row = this.#toChange(present, entry);
+      const row = this.#toChange(state, entry);
       if (!row) continue;
       rows.push(row);
       left -= CHANGE_CHARACTERS + row.key.length + (row.value?.length ?? 0) + measureTags(row);
@@ -123,7 +126,10 @@ export class FeedReader {
     covered.merge(claims);
     this.#progress.advance(bucket, isLast ? undefined : dots.at(-1));
     if (isLast) this.#caughtUpWith = bucket;
-    const gone = [...expired, ...this.#takeCollectedDeletes(present, forgotten, isLast ? undefined : dots.at(-1))];
+    const gone = [
+      ...expired,
+      ...this.#takeCollectedDeletes(state, forgotten, isLast ? undefined : dots.at(-1)),
+    ];
     return { rows: [...gone, ...(bucket.policy.superseder === 'newer' ? rows.reverse() : rows)], isLast };
   }
 
@@ -137,9 +143,10 @@ export class FeedReader {
   /** Whether every delete that it may have missed can still be told. */
   #canReportAllDeletes({ bucket: { forgotten }, repairRemoved: shed }: FeedState): boolean {
     const { covered, floor, former } = this.#at;
-    const heard = this.#lastRead;
+    const lastRead = this.#lastRead;
     // Who was here all along misses nothing when this peer learns what others forgot before, as any newcomer does.
-    if (heard?.of === forgotten && heard.shed === shed && forgotten.remembersAfter(heard.count)) return true;
+    if (lastRead?.of === forgotten && lastRead.shed === shed && forgotten.remembersAfter(lastRead.count))
+      return true;
     return forgotten.unknown.minus(covered).minus(former).within(floor);
   }
 
@@ -147,9 +154,9 @@ export class FeedReader {
   #listCollectedDeletes({ view, bucket, repairRemoved: shed }: FeedState): Entry[] {
     const { name, forgotten } = bucket;
     const { covered, former } = this.#at;
-    const heard = this.#lastRead?.of === forgotten ? this.#lastRead.count : 0;
+    const lastRead = this.#lastRead?.of === forgotten ? this.#lastRead.count : 0;
     this.#lastRead = { of: forgotten, count: forgotten.count, shed };
-    return [...this.#deferredDeletes, ...forgotten.after(heard)].filter(
+    return [...this.#deferredDeletes, ...forgotten.after(lastRead)].filter(
       (entry) => !covered.covers(entry) && !former.covers(entry) && view.get(name, entry.key).length === 0,
     );
   }
@@ -159,7 +166,11 @@ export class FeedReader {
    * same page as the rest of its atomic batch.
    * @param end the last write of the page in the order of the scan; `undefined` for the last page
    */
-  #takeCollectedDeletes({ bucket, now }: FeedState, deletes: readonly Entry[], end: Entry | undefined): RowChange[] {
+  #takeCollectedDeletes(
+    { bucket, now }: FeedState,
+    deletes: readonly Entry[],
+    end: Entry | undefined,
+  ): RowChange[] {
     const isDue = (entry: Entry): boolean =>
       end === undefined || this.#at.covered.covers(entry) || compareWrites(entry, end) > 0;
     this.#deferredDeletes = deletes.filter((entry) => !isDue(entry));

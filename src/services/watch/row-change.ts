@@ -3,8 +3,7 @@ import { isIdempotencyRecordKey } from '../../model/idempotency.js';
 import type { Clock } from '../../model/ttl.js';
 import { splitMemberKey } from '../../model/policies/set.js';
 import type { Change } from '../../replica/core/step.js';
-import { readVisibleValue } from '../kv/reads/cells.js';
-import { addTags, formatWriteId } from '../kv/reads/rows.js';
+import { addTags, formatWriteId, readVisibleValue } from '../kv/reads/rows.js';
 import type { RowChange } from '../../contract/types/events.js';
 import type { Policy } from '../../model/policies/policy.js';
 
@@ -22,7 +21,13 @@ export function toRowChange(
   if (policy.storesMembers) {
     const { key, member } = splitMemberKey(entry.key);
     if (!key.startsWith(prefix)) return undefined;
-    return { bucket, key, value: null, ...formatWriteId(entry), member: { name: member, added: hasLive(cell) } };
+    return {
+      bucket,
+      key,
+      value: null,
+      ...formatWriteId(entry),
+      member: { name: member, added: hasLive(cell) },
+    };
   }
   const { key } = entry;
   if (!key.startsWith(prefix) || key < policy.firstKey) return undefined;
@@ -36,4 +41,19 @@ export function toRowChange(
     return addTags({ bucket, key, value, version, timestamp, expiresAt: endsAt }, visible.entry);
   if (siblings > 1) return { bucket, key, value, version, timestamp, siblings };
   return addTags({ bucket, key, value, version, timestamp }, visible.entry);
+}
+
+/**
+ * What a change tells of its key: of sets the member, of everything else the value, or that there is none any more.
+ * @param show tells of a stored value
+ */
+export function formatChangeContent(
+  { value, siblings, member, expiresAt, tags }: RowChange,
+  show: (value: string) => object,
+): object {
+  if (member) return { member: member.name, added: member.added };
+  if (value === null) return { deleted: true };
+  if (tags) return { ...show(value), ...(expiresAt !== undefined && { expiresAt }), tags };
+  if (expiresAt !== undefined) return { ...show(value), expiresAt };
+  return siblings === undefined ? show(value) : { ...show(value), siblings };
 }

@@ -1,8 +1,8 @@
-import { streamChanges, type FeedSource } from './feed.js';
+import { streamChanges, type FeedSource } from './change-feed.js';
 import { type FeedState, FeedReader } from './feed-reader.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
 import type { ReadContext } from '../kv/reads/read-context.js';
-import type { TtlTracker } from '../kv/expiries.js';
+import type { TtlTracker } from '../kv/ttl-tracker.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import { Watchers } from './watchers.js';
 import { WriterTables } from './writer-tables.js';
@@ -36,13 +36,19 @@ export class WatchService implements EngineListener {
       now: () => performance.now(),
     });
     ttl.addListener((bucket, entry, expiresAt) =>
-      this.#watchers.emitRow(bucket, { bucket, key: entry.key, value: null, expiresAt, ...formatWriteId(entry) }),
+      this.#watchers.emitRow(bucket, {
+        bucket,
+        key: entry.key,
+        value: null,
+        expiresAt,
+        ...formatWriteId(entry),
+      }),
     );
   }
 
   /**
    * Calls `listener` after each change of a key that starts with `prefix`.
-   * @param ended called with `DISK_FULL` or `DISK_FAILED` if the store fails. The watch then ends, and the
+   * @param onEnd called with `DISK_FULL` or `DISK_FAILED` if the store fails. The watch then ends, and the
    * changes that it reported may be lost.
    * @returns a function that stops the watch
    * @throws `BUCKET_UNKNOWN`, `OVERLOADED`
@@ -51,11 +57,11 @@ export class WatchService implements EngineListener {
     bucket: string,
     prefix: string,
     listener: (change: RowChange) => void,
-    ended: (error: RumeurError) => void,
+    onEnd: (error: RumeurError) => void,
   ): () => void {
     // Watchers also receive the expiry of values that were stored before this start.
     this.#ttl.load();
-    return this.#watchers.add(this.#engine.bucket(bucket).name, { prefix, listener, onEnd: ended });
+    return this.#watchers.add(this.#engine.bucket(bucket).name, { prefix, listener, onEnd });
   }
 
   /** Returns a cursor that covers every write that this peer has now. */
@@ -69,12 +75,12 @@ export class WatchService implements EngineListener {
    * @throws `BUCKET_UNKNOWN`, `ARGUMENT_INVALID`; the iterator throws `CURSOR_EXPIRED`
    */
   changes(bucket: string, prefix: string, since: string, signal: AbortSignal): AsyncIterable<Told> {
-    const reading = new FeedReader(this.#engine.bucket(bucket), prefix, since, this.#writerTables);
+    const reader = new FeedReader(this.#engine.bucket(bucket), prefix, since, this.#writerTables);
     const source: FeedSource = {
       readState: () => this.#readFeedState(bucket),
       watch: (listener) => this.watch(bucket, prefix, listener, listener),
     };
-    return streamChanges(source, reading, signal);
+    return streamChanges(source, reader, signal);
   }
 
   /** @throws while the bucket cannot be read */

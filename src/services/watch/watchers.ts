@@ -3,8 +3,8 @@ import { getOrMake } from '../../model/base/get-or-make.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { Clock } from '../../model/ttl.js';
 import type { Change } from '../../replica/core/step.js';
-import { PrefixIndex } from './prefix-index.js';
-import { readVisibleValue } from '../kv/reads/cells.js';
+import { PrefixIndex } from '../../model/base/prefix-index.js';
+import { readVisibleValue } from '../kv/reads/rows.js';
 import { toRowChange } from './row-change.js';
 import type { RowChange } from '../../contract/types/events.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
@@ -68,7 +68,8 @@ export class Watchers {
     if (this.#byBucket.get(change.bucket)?.isEmpty !== false) return;
     const row = toRowChange(policy, change, now);
     // Of a value that had ended before it goes that was told.
-    const isNews = row && (row.value !== null || (row.member ?? readVisibleValue(policy, change.before, now)));
+    const isNews =
+      row && (row.value !== null || (row.member ?? readVisibleValue(policy, change.before, now)));
     if (isNews) this.emitRow(change.bucket, row);
   }
 

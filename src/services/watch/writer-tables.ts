@@ -20,7 +20,7 @@ import type { PutOp } from '../../model/write-op.js';
 import { WRITERS_BUCKET } from '../../model/system-buckets.js';
 import { type VectorPatch, VersionVector } from '../../model/vector/version-vector.js';
 import type { View } from '../../replica/core/store-view.js';
-import { encodeVector, WriterTable } from './vector-text.js';
+import { encodeVector, WriterTable } from './vector-codec.js';
 
 /** Characters of one vector in a cursor. A cursor holds three vectors at most. */
 const MAX_VECTOR_CHARACTERS = 550;

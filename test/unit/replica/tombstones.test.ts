@@ -5,7 +5,7 @@ import { type Entry, type UnsealedEntry, sealEntry } from '../../../src/model/en
 import { type Stamp, stampAt } from '../../../src/model/timestamp.js';
 import type { ReplicaSettings } from '../../../src/replica/replica.js';
 import type { Step } from '../../../src/replica/core/step.js';
-import { findGcBlockers } from '../../../src/runtime/inspection/gc-blockers.js';
+import { findGcBlockers } from '../../../src/runtime/inspection/bucket-status.js';
 import { Turn } from '../../../src/replica/core/turn.js';
 import { BUCKET, EPOCH, op, peerId, push, shown, Subject, vector } from './builders.js';
 import { evicted, member, tell } from './members.builders.js';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import type { BucketName, LinkId } from '../../../src/model/base/ids.js';
-import { Inbox } from '../../../src/runtime/inbox.js';
+import { Inbox } from '../../../src/runtime/loop-queues.js';
 import type { Input } from '../../../src/replica/core/step.js';
 
 const [FIRST, SECOND] = [1 as LinkId, 2 as LinkId];

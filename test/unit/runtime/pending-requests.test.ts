@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { RumeurError } from '../../../src/model/base/errors.js';
 import type { OpResult } from '../../../src/replica/core/step.js';
-import { PendingRequests } from '../../../src/runtime/pending-requests.js';
+import { PendingRequests } from '../../../src/runtime/loop-queues.js';
 
 const result = (): OpResult[] => [{ found: false, cell: [] }];
 

@@ -11,7 +11,7 @@ import type { Bucket } from '../../../replica/core/bucket.js';
 import type { Engine } from '../../../runtime/engine.js';
 import type { ConsensusService } from '../../consensus/consensus-service.js';
 import type { LatencyTracker } from '../../status/latency-tracker.js';
-import type { TtlTracker } from '../expiries.js';
+import type { TtlTracker } from '../ttl-tracker.js';
 import type { ReadContext } from '../reads/read-context.js';
 
 /**

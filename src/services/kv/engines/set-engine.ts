@@ -1,14 +1,17 @@
 import { withIdempotencyKey } from '../../../contract/arguments.js';
 import type { Soon } from '../../../contract/maybe-promise.js';
-import type { WriteResult } from '../../../contract/types/rows.js';
+import type { WriteResult, MemberRange, Page } from '../../../contract/types/rows.js';
 import { checkKeyPart } from '../../../contract/values.js';
 import type { MembersOp } from '../../../model/consensus/proposal.js';
 import { memberKey, PRESENT } from '../../../model/policies/set.js';
 import type { LocalOp, WriteOp } from '../../../model/write-op.js';
 import type { Bucket } from '../../../replica/core/bucket.js';
 import type { OpResult } from '../../../replica/core/step.js';
-import { checkDeletes, deleteSet } from '../writes/delete-set.js';
 import type { BucketEngine, KvDependencies } from './bucket-engine.js';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
+import { formatWriteId } from '../reads/rows.js';
+import { writeInParts } from '../writes/split-batch.js';
 
 /**
  * The engine of a gossip bucket that stores each member of a set under its own key.
@@ -85,5 +88,72 @@ export class SetEngine implements BucketEngine {
   #commit(ops: readonly LocalOp[]): Promise<readonly OpResult[]> {
     const { engine, latency } = this.#dependencies;
     return latency.track(engine.write(this.#bucket.name, ops, (results) => results));
+  }
+}
+
+/** Members that are removed in one commit; what holds up the event loop for no longer than a `setMany`. */
+const MEMBERS_PER_COMMIT = 1000;
+
+/**
+ * Removes all members that a set has here, in as few commits as that takes.
+ * @returns the last write
+ * @throws what `remove` does; where that was not the first commit, the message says how many are gone
+ */
+export async function deleteSet(
+  membersOf: (range: MemberRange) => Page<string>,
+  remove: (members: readonly string[]) => Promise<readonly OpResult[]>,
+): Promise<WriteResult> {
+  let last: WriteResult = { found: false };
+  let batch: string[] = [];
+  let removed = 0;
+  let after: string | undefined;
+  do {
+    const limit = MEMBERS_PER_COMMIT - batch.length;
+    const page = membersOf(after === undefined ? { limit } : { limit, after });
+    batch.push(...page.rows);
+    ({ after } = page);
+    if (batch.length < MEMBERS_PER_COMMIT && after !== undefined) {
+      await nextTurn();
+      continue;
+    }
+    if (batch.length === 0) break;
+    const results = await writeInParts(batch, remove).catch((thrown: unknown) =>
+      Promise.reject(toPartialDeleteError(thrown, removed)),
+    );
+    last = findLastWrite(results) ?? last;
+    removed += batch.length;
+    batch = [];
+  } while (after !== undefined);
+  return last;
+}
+
+function findLastWrite(results: readonly OpResult[]): WriteResult | undefined {
+  const entry = results.findLast((result) => result.entry !== undefined)?.entry;
+  return entry && { found: true, ...formatWriteId(entry) };
+}
+
+function toPartialDeleteError(thrown: unknown, removed: number): RumeurError {
+  const error = toRumeurError(thrown);
+  if (removed === 0) return error;
+  const message = `${error.message}; ${removed} members of the set are removed already`;
+  const hint = `${error.hint === undefined ? '' : `${error.hint}; `}delete it again for the rest`;
+  return new RumeurError(error.code, message, { hint, cause: error });
+}
+
+/** @throws `UNSUPPORTED_BY_POLICY` for what sets do not take */
+function checkDeletes(bucket: string, ops: readonly WriteOp[]): void {
+  for (const op of ops) {
+    if (!('value' in op) || op.value !== null || op.context !== undefined || op.ifVersion !== undefined) {
+      const message = `the bucket '${bucket}' has the policy "set": its keys hold members, not values`;
+      throw new RumeurError('UNSUPPORTED_BY_POLICY', message, { hint: 'use sadd and srem' });
+    }
+    if (op.idempotencyKey !== undefined) {
+      const hint = 'name its members with srem, which is one commit';
+      throw new RumeurError(
+        'UNSUPPORTED_BY_POLICY',
+        'an idempotency key cannot be used to delete a set, because the delete spans several commits',
+        { hint },
+      );
+    }
   }
 }

@@ -1,12 +1,13 @@
 import type { Soon } from '../../../contract/maybe-promise.js';
 import type { WriteResult } from '../../../contract/types/rows.js';
 import type { Cell } from '../../../model/cell.js';
-import type { WriteOp } from '../../../model/write-op.js';
+import type { WriteOp, LocalOp, WriteContext } from '../../../model/write-op.js';
 import type { Bucket } from '../../../replica/core/bucket.js';
 import type { Engine } from '../../../runtime/engine.js';
-import { waitForContexts } from '../writes/context-wait.js';
-import { SiblingLimiter } from '../writes/sibling-limit.js';
 import type { BucketEngine, KvDependencies } from './bucket-engine.js';
+import { RumeurError } from '../../../model/base/errors.js';
+import { selectEntries, hasReceived } from '../../../model/policies/read-context.js';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 /**
  * The engine of a gossip bucket that keeps concurrent values. It limits the siblings of a key, and delays a
@@ -52,4 +53,84 @@ export class SiblingsEngine implements BucketEngine {
       release();
     }
   }
+}
+
+/**
+ * Keeps a key from gathering values without end. Only a write with a context can add one to those that stand: any other
+ * has seen, and replaces, all that this peer holds.
+ */
+export class SiblingLimiter {
+  readonly #maxSiblings: number;
+  readonly #readCell: (bucket: Bucket, key: string) => Cell;
+  /** By bucket and key: writes with a context that are under way. */
+  readonly #inFlight = new Map<string, number>();
+
+  constructor(most: number, cellOf: (bucket: Bucket, key: string) => Cell) {
+    this.#maxSiblings = most;
+    this.#readCell = cellOf;
+  }
+
+  /**
+   * Lets the writes pass, until the returned function is called.
+   * @throws `OVERLOADED`
+   */
+  reserve(bucket: Bucket, ops: readonly LocalOp[]): () => void {
+    const entered: string[] = [];
+    const leave = (): void => entered.forEach((id) => this.#count(id, -1));
+    try {
+      for (const op of ops) {
+        if (!bucket.policy.keepsSiblings || !('value' in op) || !op.context) continue;
+        const id = `${bucket.name}/${op.key}`;
+        this.#check(this.#readCell(bucket, op.key), op.key, op.context, this.#inFlight.get(id) ?? 0);
+        this.#count(id, 1);
+        entered.push(id);
+      }
+    } catch (refusal) {
+      leave();
+      throw refusal;
+    }
+    return leave;
+  }
+
+  /** Each write under way may add one more. */
+  #check(cell: Cell, key: string, context: WriteContext, underWay: number): void {
+    const beside = cell.length - selectEntries(cell, context).length;
+    if (beside + underWay < this.#maxSiblings) return;
+    const message = `'${key}' has ${beside} values beside those in the context, and ${underWay} more are being written`;
+    const hint = `the limit is ${this.#maxSiblings}: read the key with its siblings and write one value with that context`;
+    throw new RumeurError('OVERLOADED', message, { hint });
+  }
+
+  #count(id: string, by: number): void {
+    const count = (this.#inFlight.get(id) ?? 0) + by;
+    if (count > 0) this.#inFlight.set(id, count);
+    else this.#inFlight.delete(id);
+  }
+}
+
+/** How long a write waits for the writes that its context names, milliseconds. */
+const MAX_CONTEXT_WAIT_MS = 2000;
+const POLL_MS = 20;
+
+/**
+ * A client may read at one peer and write at another before replication has arrived there. This waits for
+ * the writes that the contexts of `ops` name. It resolves after two seconds at the latest; the replica then
+ * rejects the write.
+ * @param read returns the current state of the bucket and the cell of a key
+ * @returns `undefined` if there is nothing to wait for, so that the write keeps its place in the queue
+ */
+function waitForContexts(
+  ops: readonly LocalOp[],
+  read: (key: string) => readonly [Bucket, Cell],
+): Promise<void> | undefined {
+  const isWaiting = (op: LocalOp): boolean => {
+    if (!('value' in op) || !op.context) return false;
+    const [{ vector }, cell] = read(op.key);
+    return !hasReceived(op.context, cell, vector);
+  };
+  const wait = async (deadline: number): Promise<void> => {
+    do await sleep(POLL_MS);
+    while (performance.now() < deadline && ops.some(isWaiting));
+  };
+  return ops.some(isWaiting) ? wait(performance.now() + MAX_CONTEXT_WAIT_MS) : undefined;
 }

@@ -11,13 +11,19 @@ import { buildReadContext } from '../../../model/policies/read-context.js';
 import type { Bucket } from '../../../replica/core/bucket.js';
 import type { Change } from '../../../replica/core/step.js';
 import type { View } from '../../../replica/core/store-view.js';
-import { measureOversizedValue, type VisibleValue, readVisibleValue } from './cells.js';
-import { PageBuilder } from './page.js';
-import { addTags, measureTags, formatWriteId, toRow } from './rows.js';
+import {
+  addTags,
+  formatWriteId,
+  measureOversizedValue,
+  measureTags,
+  readVisibleValue,
+  toRow,
+  type VisibleValue,
+} from './rows.js';
+import { PageBuilder } from './page-builder.js';
 import type { MemberRange, Page, Row, ScanRange, Siblings } from '../../../contract/types/rows.js';
 import { type Soon, soon } from '../../../contract/maybe-promise.js';
-import { type SlicedRead, SetReader } from './set-reader.js';
-import { SlicedReadRunner } from './slow-reads.js';
+import { SetReader, type SlicedRead, SlicedReadRunner } from './set-reader.js';
 import { SnapshotView } from '../snapshots/snapshot-view.js';
 import type { Policy } from '../../../model/policies/policy.js';
 
@@ -79,7 +85,9 @@ export class Reader {
   }
 
   #readSet(bucket: Bucket, key: string): Soon<Row | undefined> {
-    return this.#checkComplete().#slicedReads.run(this.#readAtOneMoment(bucket, (sets) => sets.entry(bucket, key)));
+    return this.#checkComplete().#slicedReads.run(
+      this.#readAtOneMoment(bucket, (sets) => sets.entry(bucket, key)),
+    );
   }
 
   /**
@@ -125,7 +133,9 @@ export class Reader {
   /** Of a bucket with the policy `siblings`. */
   siblings(bucket: Bucket, key: string): Siblings {
     const cell = this.#checkComplete().cell(bucket, key);
-    const values = cell.flatMap((entry) => (entry.value ? [{ value: entry.value, ...formatWriteId(entry) }] : []));
+    const values = cell.flatMap((entry) =>
+      entry.value ? [{ value: entry.value, ...formatWriteId(entry) }] : [],
+    );
     return { values, context: encodeReadContext(bucket, cell) };
   }
 
@@ -181,7 +191,8 @@ export class Reader {
       const named = readVisibleMetadata(policy, cell, keysOnly && withExpired ? () => -Infinity : this.#now);
       if (!named || keysOnly) return named && toVisibleRow(keyOf(cell), named);
       const omitted = measureOversizedValue(policy, named.entry, maxValueBytes);
-      if (omitted !== undefined) return addTags({ ...toVisibleRow(keyOf(cell), named), omitted }, named.entry);
+      if (omitted !== undefined)
+        return addTags({ ...toVisibleRow(keyOf(cell), named), omitted }, named.entry);
     }
     const visible = readVisibleValue(policy, cell, this.#now);
     return visible && addTags(toVisibleRow(keyOf(cell), visible), visible.entry);

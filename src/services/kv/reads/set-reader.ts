@@ -5,10 +5,11 @@ import { compareEntries, type Entry } from '../../../model/entry.js';
 import { memberKey, splitMemberKey } from '../../../model/policies/set.js';
 import type { Bucket } from '../../../replica/core/bucket.js';
 import type { IndexRange } from '../../../model/key-range.js';
-import { PageBuilder } from './page.js';
+import { PageBuilder } from './page-builder.js';
 import { toRow } from './rows.js';
 import type { MemberRange, Page, Row, ScanRange } from '../../../contract/types/rows.js';
-import { MAX_CELLS_PER_TURN } from './slow-reads.js';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { Soon } from '../../../contract/maybe-promise.js';
 
 /** The members of a set that are shown as one value, or on one page: bytes of their JSON text. */
 const MAX_SET_BYTES = 8 * 2 ** 20;
@@ -80,7 +81,8 @@ export class SetReader {
     const pace = new TurnBudget();
     for (const { key } of rows) {
       const row = yield* this.#read(bucket, new SetRow(key, range.maxValueBytes), pace);
-      if (row && !page.add(row, key, Buffer.byteLength(key) + Buffer.byteLength(row.value))) return page.partialPage;
+      if (row && !page.add(row, key, Buffer.byteLength(key) + Buffer.byteLength(row.value)))
+        return page.partialPage;
     }
     return after === undefined ? page.lastPage : { ...page.lastPage, after };
   }
@@ -103,7 +105,12 @@ export class SetReader {
   }
 
   /** Adds members as far as the pace allows; returns the one to go on after, `undefined` at the end. */
-  #collectMembers(bucket: Bucket, set: SetRow, after: string | undefined, pace: TurnBudget): string | undefined {
+  #collectMembers(
+    bucket: Bucket,
+    set: SetRow,
+    after: string | undefined,
+    pace: TurnBudget,
+  ): string | undefined {
     let last = after;
     for (const { member, cell } of this.memberCells(bucket, set.key, after)) {
       if (pace.isSpent) return last;
@@ -174,5 +181,47 @@ class SetRow {
     if (this.isOmitted)
       return this.#greatest && { ...toRow(this.key, '', this.#greatest), omitted: this.#bytes };
     return this.#greatest && toRow(this.key, `[${this.#members.join(',')}]`, this.#greatest);
+  }
+}
+
+/** Reads under way that take several turns; each may hold some 8 MiB. */
+const MAX_SLICED_READS = 16;
+
+/** Cells that a slow read looks at in one turn of the event loop. */
+export const MAX_CELLS_PER_TURN = 4000;
+
+/** Lets reads that would hold up the event loop go on in later turns. */
+export class SlicedReadRunner {
+  #running = 0;
+
+  /**
+   * Runs `work`, and pauses it at each yield. The store may change during a pause. Work that never yields
+   * completes synchronously.
+   * @throws `OVERLOADED`
+   */
+  run<T>(work: Generator<undefined, T, undefined>): Soon<T> {
+    const first = work.next();
+    if (first.done === true) return first.value;
+    if (this.#running < MAX_SLICED_READS) return this.#resume(work);
+    // Runs the `finally` blocks of the generator.
+    work.return(undefined as T);
+    throw new RumeurError(
+      'OVERLOADED',
+      `${MAX_SLICED_READS} reads of very large sets are under way, which is the limit`,
+      { hint: 'wait for some of them; smembers reads a set in pages' },
+    );
+  }
+
+  async #resume<T>(work: Generator<undefined, T, undefined>): Promise<T> {
+    this.#running++;
+    try {
+      for (;;) {
+        await nextTurn();
+        const step = work.next();
+        if (step.done === true) return step.value;
+      }
+    } finally {
+      this.#running--;
+    }
   }
 }

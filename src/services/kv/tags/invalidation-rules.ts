@@ -4,7 +4,7 @@ import { getOrMake } from '../../../model/base/get-or-make.js';
 import type { BucketName } from '../../../model/base/ids.js';
 import type { Stamp } from '../../../model/timestamp.js';
 import { processHeap } from '../../../runtime/js-heap.js';
-import { PrefixIndex } from '../../watch/prefix-index.js';
+import { PrefixIndex } from '../../../model/base/prefix-index.js';
 import { type InvalidateFilter, matcherOf, prefixIn } from '../../../contract/pattern.js';
 
 /** How long a rule applies to arriving writes, in milliseconds. */
@@ -74,10 +74,10 @@ export class InvalidationRules {
    * Adds a rule, or renews the same rule of the same caller.
    * @throws RumeurError `RATE_LIMITED` if the caller has used up its share
    */
-  add(caller: string, bucket: BucketName, invalid: InvalidateFilter, before: Stamp): void {
+  add(caller: string, bucket: BucketName, filter: InvalidateFilter, before: Stamp): void {
     this.#dropExpired();
-    const id = JSON.stringify([caller, bucket, invalid.tag, invalid.prefix, invalid.pattern]);
-    const bytes = (RULE_OVERHEAD_BYTES + id.length) * (needsMatching(invalid) ? MATCHING_FACTOR : 1);
+    const id = JSON.stringify([caller, bucket, filter.tag, filter.prefix, filter.pattern]);
+    const bytes = (RULE_OVERHEAD_BYTES + id.length) * (needsMatching(filter) ? MATCHING_FACTOR : 1);
     const same = this.#rules.get(id);
     if (same) this.#remove(same);
     else if (!this.#shares.hasRoom(caller, bytes)) throw createRuleLimitError();
@@ -89,9 +89,9 @@ export class InvalidationRules {
       id,
       caller,
       bytes,
-      table: invalid.tag === undefined ? tables.byKey : tables.byTag,
-      prefix: invalid.tag ?? prefixIn(invalid),
-      selects: buildSelector(invalid),
+      table: filter.tag === undefined ? tables.byKey : tables.byTag,
+      prefix: filter.tag ?? prefixIn(filter),
+      selects: buildSelector(filter),
       before,
       expiresAt: this.#clock() + RULE_LIFETIME_MS,
     };

@@ -10,7 +10,7 @@ import type { View } from '../../../replica/core/store-view.js';
 import { type InvalidateFilter, prefixIn } from '../../../contract/pattern.js';
 import type { WriteOp } from '../../../model/write-op.js';
 import type { Reads, WriteResult } from '../../../contract/types/rows.js';
-import { writeInParts } from '../writes/write-in-parts.js';
+import { writeInParts } from '../writes/split-batch.js';
 import { buildSelector, InvalidationRules, MAX_RULE_BYTES } from './invalidation-rules.js';
 import { MAX_TAG_INDEX_BYTES, TagIndex, getTags } from './tag-index.js';
 
@@ -73,18 +73,18 @@ export class Invalidations {
    * @returns how many unexpired values were invalidated at this peer
    * @throws RumeurError `RATE_LIMITED` after too many invalidations
    */
-  async invalidate({ bucket, filter: invalid, caller, hasLeader }: InvalidationRequest): Promise<number> {
-    if (!hasLeader) this.#rules.add(caller, bucket, invalid, stampAt(this.#store.now()));
-    const { tag } = invalid;
+  async invalidate({ bucket, filter, caller, hasLeader }: InvalidationRequest): Promise<number> {
+    if (!hasLeader) this.#rules.add(caller, bucket, filter, stampAt(this.#store.now()));
+    const { tag } = filter;
     // A leader checks the tag again, because another write may reach it first.
     const toOp = (entry: Entry): WriteOp =>
       hasLeader
         ? { key: entry.key, value: null, ...(tag !== undefined && { ifTag: tag }) }
         : { key: entry.key, invalidates: getVersion(entry) };
     let count = 0;
-    for await (const keys of this.#findCandidates(bucket, invalid)) {
+    for await (const keys of this.#findCandidates(bucket, filter)) {
       await this.#waitForPendingWrites();
-      const ops = this.#select(bucket, keys, invalid).map(toOp);
+      const ops = this.#select(bucket, keys, filter).map(toOp);
       const results =
         ops.length === 0 ? [] : await writeInParts(ops, (part) => this.#store.write(bucket, part));
       count += results.filter(({ found, version }) => found && version !== undefined).length;
@@ -93,16 +93,16 @@ export class Invalidations {
   }
 
   /** Returns how many unexpired values `invalidate` would delete at this peer. */
-  async count(bucket: BucketName, invalid: InvalidateFilter): Promise<number> {
+  async count(bucket: BucketName, filter: InvalidateFilter): Promise<number> {
     let count = 0;
-    for await (const keys of this.#findCandidates(bucket, invalid))
-      count += this.#select(bucket, keys, invalid).filter((entry) => endOf(entry) > this.#store.now()).length;
+    for await (const keys of this.#findCandidates(bucket, filter))
+      count += this.#select(bucket, keys, filter).filter((entry) => endOf(entry) > this.#store.now()).length;
     return count;
   }
 
   /** Returns the matching values. Expired ones are included, because another peer may have renewed them. */
-  #select(bucket: BucketName, keys: readonly string[], invalid: InvalidateFilter): Entry[] {
-    const [view, selects] = [this.#store.view(), buildSelector(invalid)];
+  #select(bucket: BucketName, keys: readonly string[], filter: InvalidateFilter): Entry[] {
+    const [view, selects] = [this.#store.view(), buildSelector(filter)];
     return keys.flatMap((key) => {
       const cell = view.get(bucket, key);
       return cell[0] && hasValue(cell[0]) && selects(key, getTags(cell)) ? [cell[0]] : [];
@@ -115,13 +115,13 @@ export class Invalidations {
   }
 
   /** Yields pages of candidate keys: a superset of the keys that the invalidation selects. */
-  async *#findCandidates(bucket: BucketName, invalid: InvalidateFilter): AsyncGenerator<string[]> {
-    const tagged = invalid.tag === undefined ? undefined : await this.#findTagged(bucket, invalid.tag);
+  async *#findCandidates(bucket: BucketName, filter: InvalidateFilter): AsyncGenerator<string[]> {
+    const tagged = filter.tag === undefined ? undefined : await this.#findTagged(bucket, filter.tag);
     if (tagged) {
       for (let i = 0; i < tagged.length; i += KEYS_PER_COMMIT) yield tagged.slice(i, i + KEYS_PER_COMMIT);
       return;
     }
-    const range = { prefix: prefixIn(invalid), limit: KEYS_PER_COMMIT, keysOnly: true, withExpired: true };
+    const range = { prefix: prefixIn(filter), limit: KEYS_PER_COMMIT, keysOnly: true, withExpired: true };
     for (let after: string | undefined, more = true; more; more = after !== undefined) {
       const page = await this.#store.scan(bucket, after === undefined ? range : { ...range, after });
       yield page.rows.map(({ key }) => key);

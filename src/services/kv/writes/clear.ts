@@ -4,7 +4,7 @@ import type { AbortOption } from '../../../client/abort.js';
 import { type BulkDeleteOptions, checkSelectors } from './bulk-delete.js';
 import type { WriteOp } from '../../../model/write-op.js';
 import type { WriteResult } from '../../../contract/types/rows.js';
-import { writeInParts } from './write-in-parts.js';
+import { writeInParts } from './split-batch.js';
 import type { KvService } from '../kv-service.js';
 
 /** Keys that are deleted in one commit. */

@@ -21,5 +21,7 @@ test('a read looks again whether the bucket is whole, in its own turn', async ()
 });
 
 test('and is refused by name when it never is', async () => {
-  await expect(tornFor(Infinity).bucket.whenReadable(() => 1, 1)).rejects.toMatchObject({ code: 'CATCHING_UP' });
+  await expect(tornFor(Infinity).bucket.whenReadable(() => 1, 1)).rejects.toMatchObject({
+    code: 'CATCHING_UP',
+  });
 });

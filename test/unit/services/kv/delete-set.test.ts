@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { deleteSet } from '../../../../src/services/kv/writes/delete-set.js';
+import { deleteSet } from '../../../../src/services/kv/engines/set-engine.js';
 import type { MemberRange, Page } from '../../../../src/contract/types/rows.js';
 import { RumeurError } from '../../../../src/model/base/errors.js';
 import type { OriginId } from '../../../../src/model/base/ids.js';

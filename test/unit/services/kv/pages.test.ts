@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import { MAX_SKIPPED_CELLS } from '../../../../src/services/kv/reads/page.js';
+import { MAX_SKIPPED_CELLS } from '../../../../src/services/kv/reads/page-builder.js';
 import { closedError } from '../../../../src/runtime/replica-loop.js';
 import { Reader } from '../../../../src/services/kv/reads/reader.js';
 import type { Page, Row, ScanRange } from '../../../../src/contract/types/rows.js';
-import { MAX_CELLS_PER_TURN } from '../../../../src/services/kv/reads/slow-reads.js';
+import { MAX_CELLS_PER_TURN } from '../../../../src/services/kv/reads/set-reader.js';
 import type { RumeurError } from '../../../../src/model/base/errors.js';
 import type { BucketName, OriginId } from '../../../../src/model/base/ids.js';
 import type { Cell } from '../../../../src/model/cell.js';

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { SiblingLimiter } from '../../../../src/services/kv/writes/sibling-limit.js';
+import { SiblingLimiter } from '../../../../src/services/kv/engines/siblings-engine.js';
 import type { BucketName, OriginId } from '../../../../src/model/base/ids.js';
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import type { LocalOp } from '../../../../src/model/write-op.js';

@@ -1,8 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
 import type { LinkId } from '../../../../src/model/base/ids.js';
 import type { PeerState, PeerSync } from '../../../../src/contract/types/status.js';
-import { listPeerLags } from '../../../../src/runtime/inspection/peer-sync.js';
-import { buildBucketStatuses, listPeers, describeOverlay } from '../../../../src/runtime/inspection/replica-status.js';
+import { listPeerLags } from '../../../../src/runtime/inspection/replication-lag.js';
+import { buildBucketStatuses } from '../../../../src/runtime/inspection/bucket-status.js';
+import { listPeers, describeOverlay } from '../../../../src/runtime/inspection/peer-list.js';
 import { NEW_LINK_MS } from '../../../../src/replica/overlay/link-eviction-policy.js';
 import { activeLinks } from '../../../../src/replica/core/core.js';
 import { BUCKET, digestOf, EPOCH, op, peerId, push, Subject, vector } from '../../replica/builders.js';

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { streamChanges } from '../../../../src/services/watch/feed.js';
+import { streamChanges } from '../../../../src/services/watch/change-feed.js';
 import { cursorFromText, cursorToText } from '../../../../src/services/watch/cursor-codec.js';
 import { type FeedState, FeedReader } from '../../../../src/services/watch/feed-reader.js';
 import type { RowChange } from '../../../../src/contract/types/events.js';
@@ -99,7 +99,11 @@ describe('a reading', () => {
       listeners.push(listener);
       return () => undefined;
     };
-    const told = streamChanges({ readState: () => present, watch }, after(upTo(4)), AbortSignal.timeout(5000));
+    const told = streamChanges(
+      { readState: () => present, watch },
+      after(upTo(4)),
+      AbortSignal.timeout(5000),
+    );
     await told.next();
     present.bucket.vector.add(A, 5, 1000);
     for (const listener of listeners)
@@ -111,7 +115,7 @@ describe('a reading', () => {
 
   test('waits for a peer that has heard less, but not for ever', async () => {
     const present = presentOf(upTo(4));
-    const source = { present: () => present, watch: () => () => undefined };
+    const source = { readState: () => present, watch: () => () => undefined };
     const { signal } = new AbortController();
     const first = streamChanges(source, after(upTo(5)), signal).next();
     present.bucket.vector.add(A, 5, 5);

@@ -26,7 +26,7 @@ test('a change is told to those whose prefix fits, and costs nothing for all oth
   expect(tell('ab')).toEqual(['<ab', 'a<ab', 'ab<ab']);
 
   let looks = 0;
-  const watched = { prefix: 'user:', listener: () => undefined, ended: () => undefined };
+  const watched = { prefix: 'user:', listener: () => undefined, onEnd: () => undefined };
   const get = (target: typeof watched, name: keyof typeof watched): unknown => {
     looks++;
     return target[name];

@@ -2,7 +2,7 @@ import type { Server } from 'node:http';
 import type { ConfigInput } from '../config/config.js';
 import { configError } from '../config/config-errors.js';
 import { describe } from '../contract/json.js';
-import type { AttachedServerConfig } from './shared-config.js';
+import type { AttachedServerConfig } from './attached-server-config.js';
 
 /** What `Peer.open` is given, as a config that any peer may have, and the server if there is one. @throws RumeurError `CONFIG_INVALID` */
 export function extractServer(given: string | ConfigInput | AttachedServerConfig): {

@@ -40,7 +40,8 @@ interface QueuedExpiry extends Expiry {
   readonly order: number;
 }
 
-const createHeap = (): Heap<QueuedExpiry> => new Heap<QueuedExpiry>((a, b) => a.at < b.at || (a.at === b.at && a.order < b.order));
+const createHeap = (): Heap<QueuedExpiry> =>
+  new Heap<QueuedExpiry>((a, b) => a.at < b.at || (a.at === b.at && a.order < b.order));
 
 /**
  * Knows which values end, and when: counts those that are there, and says so when one has ended. Nothing is written or sent for that: each peer
@@ -137,7 +138,10 @@ export class ExpiryQueue {
     if (next >= this.#timerAt) return;
     clearTimeout(this.#timer);
     this.#timerAt = next;
-    this.#timer = setTimeout(() => this.#expireDueKeys(), Math.min(MAX_TIMER_MS, Math.max(0, next - this.#now())));
+    this.#timer = setTimeout(
+      () => this.#expireDueKeys(),
+      Math.min(MAX_TIMER_MS, Math.max(0, next - this.#now())),
+    );
     this.#timer.unref();
   }
 

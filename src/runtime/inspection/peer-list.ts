@@ -1,25 +1,16 @@
-import { toHex } from '../../model/base/bytes.js';
-import type { BucketName, PeerId } from '../../model/base/ids.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
+import type { PeerId } from '../../model/base/ids.js';
 import type { KnownAddress } from '../../protocol/address-book.js';
 import type { Link } from '../../protocol/link.js';
-import type { Bucket } from '../../replica/core/bucket.js';
 import type { Core } from '../../replica/core/core.js';
 import type { Liveness } from '../../replica/overlay/suspicions.js';
 import type { Members } from '../../replica/membership/members.js';
 import { isReplaced } from '../../replica/core/peer-replacement.js';
-import type { View } from '../../replica/core/store-view.js';
-import { isInSync } from './replication-lag.js';
-import { findGcBlockers } from './gc-blockers.js';
-import type { BucketInfo, BucketStatus, PeerInfo, PeerState, Status } from '../../contract/types/status.js';
-import { listUserBuckets } from './user-buckets.js';
+import type { PeerInfo, PeerState, Status } from '../../contract/types/status.js';
 
 /** Attempts that may fail before a peer counts as down. */
 const MAX_DIAL_FAILURES = 3;
 /** A status lists at most this many replaced members. */
 const MAX_REPLACED_MEMBERS = 16;
-/** Rows that `status` shows of a large version vector. */
-const MAX_SHOWN_WRITERS = 10;
 
 /** What a replica knows of the peers that there are. */
 export interface MembershipView {
@@ -79,7 +70,10 @@ function describeAddress(address: KnownAddress, link: Link | undefined, health: 
 }
 
 /** Of a peer that we have been linked to a verdict is reached together with others; else dials tell. */
-function getUnlinkedState({ record: { id }, failures }: KnownAddress, { liveness, isCrowded }: MembershipView): PeerState {
+function getUnlinkedState(
+  { record: { id }, failures }: KnownAddress,
+  { liveness, isCrowded }: MembershipView,
+): PeerState {
   const doubt = id === undefined ? undefined : getSuspicion(id, liveness);
   if (doubt) return doubt;
   if (failures >= MAX_DIAL_FAILURES) return 'down';
@@ -106,7 +100,11 @@ const describeInboundLink = (link: Link, health: MembershipView): PeerInfo => ({
 });
 
 /** Members that we have neither a link to nor the address of. */
-function listUnaddressedMembers(core: Core, listed: ReadonlySet<PeerId>, { members, liveness }: MembershipView): PeerInfo[] {
+function listUnaddressedMembers(
+  core: Core,
+  listed: ReadonlySet<PeerId>,
+  { members, liveness }: MembershipView,
+): PeerInfo[] {
   return members.counted().flatMap(({ peer, name, url }): PeerInfo[] => {
     if (peer === core.self.peer || listed.has(peer) || core.addresses.isRemoved(null, peer)) return [];
     const state = getSuspicion(peer, liveness) ?? 'alive';
@@ -146,76 +144,4 @@ export function listReplacedMembers(core: Core, links: readonly Link[]): Pick<St
 function getRoundTripMs(link: Link | undefined): number | null {
   const rtt = link?.rttMs ?? null;
   return rtt === null ? null : Math.round(rtt * 100) / 100;
-}
-
-/**
- * In sync is who covers the same as every peer it is linked to; who knows others and is linked to none cannot tell, nor
- * can who has stopped, nor whose neighbour does not answer while there is news for it. A bucket that a neighbour has under another policy is not in sync with it.
- * @param view what is stored; without one nobody is named that holds tombstones
- */
-export function buildBucketStatuses(
-  core: Core,
-  links: readonly Link[],
-  hasStopped: boolean,
-  members: Members,
-  view: View | undefined,
-): Record<string, BucketStatus> {
-  const isCutOff = hasStopped || (links.length === 0 && [...core.addresses.active()].length > 0);
-  return Object.fromEntries(
-    listUserBuckets(core).map((bucket) => {
-      const inSync = !isCutOff && links.every((link) => isInSync(core, bucket, link));
-      return [
-        bucket.name,
-        {
-          ...buildBucketInfo(bucket),
-          tombstones: bucket.tombstones,
-          hash: bucket.fingerprint.toText(),
-          ...describeVectors(bucket),
-          gcBlockedBy: view ? findGcBlockers(view, members, bucket) : [],
-          inSync,
-        },
-      ];
-    }),
-  );
-}
-
-/** @param expiring values that will end: the replica does not count them as keys */
-export const buildBucketInfo = ({ policy, keys, conflicts }: Bucket, expiring = 0): BucketInfo => ({
-  policy: policy.name,
-  keys: keys + expiring,
-  ...(conflicts && conflicts.count > 0 && { conflicts: conflicts.count }),
-});
-
-/** Shows only the most recent writers of a large vector, so that the status does not grow with history. */
-function describeVectors({
-  vector,
-  floor,
-  recentWriters,
-}: Bucket): Pick<BucketStatus, 'vector' | 'gcWatermark' | 'writers'> {
-  const recent = vector.isLarge ? recentWriters.newest(MAX_SHOWN_WRITERS) : undefined;
-  const show = (all: VersionVector): Record<string, string> =>
-    formatIntervals(recent ? new VersionVector(recent.map((origin) => [origin, all.get(origin)])) : all);
-  return {
-    vector: show(vector),
-    ...(floor.size > 0 && { gcWatermark: show(floor) }),
-    ...(recent && { writers: { count: vector.size, hash: toHex(vector.hash()) } }),
-  };
-}
-
-function formatIntervals(vector: VersionVector): Record<string, string> {
-  const rows = [...vector.entries()].map(([origin, set]) => {
-    const parts: string[] = [];
-    for (let i = 0; i < set.length; i += 2) parts.push(`${set[i] ?? 0}-${set[i + 1] ?? 0}`);
-    return [origin, parts.join(',')] as const;
-  });
-  return Object.fromEntries(rows);
-}
-
-/** Until when writes from the future are held back, milliseconds since 1970, by bucket. */
-export function findDeferredUntil(core: Core): Record<BucketName, number> {
-  const held: Record<BucketName, number> = {};
-  for (const { name, held: byLink } of core.buckets.values()) {
-    if (byLink.size > 0) held[name] = Math.min(...[...byLink.values()].map(({ until }) => until));
-  }
-  return held;
 }

@@ -22,58 +22,58 @@ export interface FeedSource {
 }
 
 /**
- * The changes of a bucket, from where a reading stands, without an end: it goes on over every failure that may pass.
+ * Yields the changes of a bucket from the reader's cursor until `signal` aborts. It retries temporary failures.
  * @throws `CURSOR_EXPIRED`
  */
 export async function* streamChanges(
   source: FeedSource,
-  reading: FeedReader,
+  reader: FeedReader,
   signal: AbortSignal,
-  patienceMs = MAX_CATCH_UP_MS,
+  catchUpTimeoutMs = MAX_CATCH_UP_MS,
 ): AsyncGenerator<Told> {
-  const hearing = new DirtyKeyBuffer(source.watch);
+  const buffer = new DirtyKeyBuffer(source.watch);
   // Who has given up may never ask for the next one.
-  signal.addEventListener('abort', hearing.close);
+  signal.addEventListener('abort', buffer.close);
   try {
-    yield* streamPages(source, reading, hearing, signal, patienceMs);
+    yield* streamPages(source, reader, buffer, signal, catchUpTimeoutMs);
   } finally {
-    signal.removeEventListener('abort', hearing.close);
-    hearing.close();
+    signal.removeEventListener('abort', buffer.close);
+    buffer.close();
   }
 }
 
 async function* streamPages(
   source: FeedSource,
-  reading: FeedReader,
-  hearing: DirtyKeyBuffer,
+  reader: FeedReader,
+  buffer: DirtyKeyBuffer,
   signal: AbortSignal,
-  patienceMs: number,
+  catchUpTimeoutMs: number,
 ): AsyncGenerator<Told> {
   let isBehind = true;
-  let toldAt = performance.now();
+  let sentAt = performance.now();
   let aheadSince: number | undefined;
   while (!signal.aborted) {
-    const read = tryReadPage(source, reading, hearing);
+    const read = tryReadPage(source, reader, buffer);
     const now = performance.now();
     if (read === 'ahead') {
       aheadSince ??= now;
-      if (now - aheadSince > patienceMs)
+      if (now - aheadSince > catchUpTimeoutMs)
         throw createCursorExpiredError('this peer has not heard of all that it covers');
       await waitForChange(source, POLL_MS, signal);
       continue;
     }
     aheadSince = undefined;
     const isDone = read?.isLast === true && read.rows.length === 0;
-    const isQuiet = isDone && (isBehind || now - toldAt >= HEARTBEAT_MS);
+    const isQuiet = isDone && (isBehind || now - sentAt >= HEARTBEAT_MS);
     if (isQuiet || (read && read.rows.length > 0)) {
       // Other peers can resolve the cursor only if its writer tables are stored.
-      if (reading.storing) await reading.storing;
-      yield { rows: read.rows, cursor: reading.cursor, isUpToDate: isQuiet };
+      if (reader.storing) await reader.storing;
+      yield { rows: read.rows, cursor: reader.cursor, isUpToDate: isQuiet };
       if (isQuiet) isBehind = false;
-      toldAt = performance.now();
+      sentAt = performance.now();
     } else if (!read || isDone) {
-      // In the turn of the reading: nothing can come in between.
-      await waitForChange(source, read ? HEARTBEAT_MS - (now - toldAt) : POLL_MS, signal);
+      // This starts in the same turn as the read, so it cannot miss a change.
+      await waitForChange(source, read ? HEARTBEAT_MS - (now - sentAt) : POLL_MS, signal);
     }
     const rest = read?.isLast === false ? 0 : BATCH_WINDOW_MS - (performance.now() - now);
     await (rest > 0 ? sleep(rest) : nextTurn());
@@ -81,10 +81,14 @@ async function* streamPages(
 }
 
 /** `undefined` while the data cannot be read, `ahead` while it is older than what was told. */
-function tryReadPage(source: FeedSource, reading: FeedReader, hearing: DirtyKeyBuffer): FeedPage | 'ahead' | undefined {
+function tryReadPage(
+  source: FeedSource,
+  reader: FeedReader,
+  buffer: DirtyKeyBuffer,
+): FeedPage | 'ahead' | undefined {
   try {
-    const present = source.readState();
-    return reading.isAheadOf(present.bucket) ? 'ahead' : reading.read(present, hearing.take());
+    const state = source.readState();
+    return reader.isAheadOf(state.bucket) ? 'ahead' : reader.read(state, buffer.take());
   } catch (thrown) {
     const error = toRumeurError(thrown);
     if (error.retryable) return undefined;

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { ExpiryQueue } from '../../../../src/services/kv/expiries.js';
+import { ExpiryQueue } from '../../../../src/services/kv/ttl-tracker.js';
 import type { BucketName } from '../../../../src/model/base/ids.js';
 import type { Entry } from '../../../../src/model/entry.js';
 import { eventually } from '../../../tools/eventually.js';

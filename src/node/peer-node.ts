@@ -46,13 +46,13 @@ export interface NodeEnvironment {
 interface NodeResources {
   readonly logger: Logger;
   readonly opener: StoreOpener;
-  readonly first: InitialStore;
+  readonly initialStore: InitialStore;
   readonly http: HttpMux;
   readonly ownAddress: AdvertisedAddress;
-  readonly enclosure: SecurityModule | undefined;
+  readonly security: SecurityModule | undefined;
 }
 
-/** The parts of a running peer, opened in order and closed in the reverse. */
+/** The composition root of a running peer. It opens the components in order, and closes them in reverse. */
 export class PeerNode {
   readonly config: Config;
   readonly services: Services;
@@ -61,16 +61,16 @@ export class PeerNode {
   readonly logger: Logger;
   readonly #http: HttpMux;
   readonly #engine: LocalEngine;
-  readonly #enclosure: SecurityModule | undefined;
+  readonly #security: SecurityModule | undefined;
   readonly #events: EventsServer;
   readonly #prepareHttp: () => Promise<void>;
   #closed: Promise<void> | undefined;
   /** Lets this process open the peer again. */
-  #leave: () => void = () => undefined;
+  #unregister: () => void = () => undefined;
 
   private constructor(
     config: Config,
-    { logger, opener, first, http, ownAddress, enclosure }: NodeResources,
+    { logger, opener, initialStore, http, ownAddress, security }: NodeResources,
     clock: () => number,
     { faultInjector, wrapTransport }: NodeEnvironment,
   ) {
@@ -78,13 +78,13 @@ export class PeerNode {
     this.logger = logger;
     this.#http = http;
     this.ownAddress = ownAddress;
-    this.#enclosure = enclosure;
-    const engine = new LocalEngine(first, {
+    this.#security = security;
+    const engine = new LocalEngine(initialStore, {
       config,
       ownAddress: this.ownAddress,
       server: http,
-      secureChannels: enclosure?.secureChannels,
-      register: enclosure?.keyring.register,
+      secureChannels: security?.secureChannels,
+      register: security?.keyring.register,
       wrapTransport,
       wallClock: clock,
       opener,
@@ -98,14 +98,14 @@ export class PeerNode {
       address: ownAddress,
       wallClock: clock,
       tables,
-      security: enclosure,
+      security,
       faultInjector,
     });
-    enclosure?.keyring.onChange(() => engine.enqueue({ kind: 'wake' }));
+    security?.keyring.onChange(() => engine.enqueue({ kind: 'wake' }));
     // All that a member can ask without a link.
-    enclosure?.secureChannels.innerServer.on('request', ({ socket }, response) => {
+    security?.secureChannels.innerServer.on('request', ({ socket }, response) => {
       response.setHeader('connection', 'close');
-      if (enclosure.secureChannels.isMemberConnection(socket))
+      if (security.secureChannels.isMemberConnection(socket))
         response.end(this.services.diagnostics.monitor.nodeSummary());
       else response.writeHead(403).end();
     });
@@ -113,18 +113,18 @@ export class PeerNode {
       logger.error({ event, err: error }, `'${event}' failed: ${error.message}`);
     this.dispatcher = new Dispatcher(this.services, config.limits);
     http.registerTables?.(tables);
-    enclosure?.registerTables(tables);
+    security?.registerTables(tables);
     this.#prepareHttp = attachHttp(http.mount('/'), this.dispatcher, {
       ...config,
       report,
       tables,
-      reception: enclosure?.reception,
+      reception: security?.reception,
       fellows: faultInjector?.urls,
       room: () => measureDiskSpace(config),
       readTables: () => [...tables.read(), ...engine.inspector.tables()],
     });
     this.#events = attachEvents(http.mount('/socket.io/'), this.dispatcher, {
-      usher: enclosure?.usher,
+      usher: security?.usher,
       limits: config.limits,
       allowedOrigins: config.allowedOrigins,
       report,
@@ -133,36 +133,36 @@ export class PeerNode {
   }
 
   /** @throws RumeurError `IN_USE` for a taken port or data directory, `CONFIG_INVALID`, `DISK_FAILED` */
-  static async open(config: Config, clock: () => number, surroundings: NodeEnvironment): Promise<PeerNode> {
-    const leave = registerInstance(config);
+  static async open(config: Config, clock: () => number, environment: NodeEnvironment): Promise<PeerNode> {
+    const unregister = registerInstance(config);
     try {
-      const node = await PeerNode.#open(config, clock, surroundings);
-      node.#leave = leave;
+      const node = await PeerNode.#open(config, clock, environment);
+      node.#unregister = unregister;
       return node;
     } catch (error) {
-      leave();
+      unregister();
       throw error;
     }
   }
 
-  static async #open(config: Config, clock: () => number, surroundings: NodeEnvironment): Promise<PeerNode> {
-    const { server } = surroundings;
-    // Set up by the first request HTTP would keep a leader silent, on a busy machine for long enough to be deposed.
+  static async #open(config: Config, clock: () => number, environment: NodeEnvironment): Promise<PeerNode> {
+    const { server } = environment;
+    // Loading HTTP at the first request can block the event loop for long enough to depose a leader.
     const mayLead = Object.values(config.buckets).some(({ policy }) => policyOf(policy).usesConsensus);
     if (mayLead) await import('../server/http/app.js');
     const logger = await createLogger(config.name, config.log);
     const onLog = (note: Note): void => writeLogEvent(logger, note);
     const opener = new ConfiguredStoreOpener(config, onLog);
     const ownAddress: AdvertisedAddress = new AdvertisedAddress(config.advertise, () => http.address);
-    const enclosure = isSecure(config)
+    const security = isSecure(config)
       ? await (await import('./security-module.js')).openSecurityModule(config, ownAddress, { clock, onLog })
       : undefined;
     const complaints = new Complaints();
     const options: StandaloneHttpServerOptions & AttachedHttpServerOptions = {
       ...config,
-      secureChannels: enclosure?.secureChannels,
+      secureChannels: security?.secureChannels,
       allowsUnauthenticated: allowsUnauthenticated(config),
-      connectionFilter: enclosure?.secureListener,
+      connectionFilter: security?.secureListener,
       maxConnections: config.limits.links * 2 + config.limits.clients + SPARE_CONNECTIONS,
       onError: (error) => logger.error({ err: error }, error.message),
       onRefused: (from, { message, hint }) => {
@@ -172,19 +172,19 @@ export class PeerNode {
     };
     const http = server ? new AttachedHttpServer(server, options) : new StandaloneHttpServer(options);
     try {
-      const first = await openInitialStore(opener, () => http.listen(config.host, config.port));
-      const provenance = 'storage' in first ? first.storage.provenance : 'untouched';
+      const initialStore = await openInitialStore(opener, () => http.listen(config.host, config.port));
+      const provenance = 'storage' in initialStore ? initialStore.storage.provenance : 'untouched';
       if (provenance !== 'untouched') logger.info({ provenance }, PROVENANCE_MESSAGES[provenance]);
       const node = new PeerNode(
         config,
-        { logger, opener, first, http, ownAddress, enclosure },
+        { logger, opener, initialStore, http, ownAddress, security },
         clock,
-        surroundings,
+        environment,
       );
       if (mayLead) await node.#prepareHttp();
       return node;
     } catch (error) {
-      await Promise.all([http.close(), enclosure?.close()]);
+      await Promise.all([http.close(), security?.close()]);
       throw error;
     }
   }
@@ -202,8 +202,8 @@ export class PeerNode {
     await supervisor.leave();
     await Promise.all([supervisor.stop(), this.#http.close()]);
     this.#engine.close();
-    await this.#enclosure?.close();
-    await supervisor.close().finally(this.#leave);
+    await this.#security?.close();
+    await supervisor.close().finally(this.#unregister);
   }
 }
 
