@@ -3,7 +3,7 @@ import { holdsInvitation, parseArgv, type Invocation } from './argv.js';
 import { EXIT, exitCodeOf } from './exit-codes.js';
 import { endQuietlyWithReader, errorText, flushOutput, note, print } from './output.js';
 import { COMMANDS } from './command-registry.js';
-import { VERSION } from '../src/runtime/version.js';
+import { VERSION } from '../src/model/base/package-version.js';
 import { SELF } from './program-name.js';
 import { hasUsualPeer } from './default-config.js';
 

@@ -71,7 +71,7 @@ export type {
 export type { LockMode, LockInfo } from './model/consensus/proposal.js';
 export type { LeaderOption, Lock, LockOptions, LockState } from './contract/types/locks.js';
 export type { PeerLocks } from './client/locks/locks.js';
-export { VERSION } from './runtime/version.js';
+export { VERSION } from './model/base/package-version.js';
 export { type ErrorBody, type ErrorCode, RumeurError } from './model/base/errors.js';
 export type { PeerId } from './model/base/ids.js';
 export type { LinkDirection } from './net/transport.js';

@@ -5,7 +5,7 @@ import { type Config, type ConfigInput, parseConfig } from '../../src/config/con
 import { EnvironmentOverrides } from '../../src/config/environment.js';
 import { loadConfig } from '../../src/config/load-config.js';
 import { join } from '../../src/security/join.js';
-import type { JoinResult } from '../../src/security/joined.js';
+import type { JoinResult } from '../../src/model/security/join-result.js';
 import { toDiskError } from '../../src/storage/disk-errors.js';
 import { parseInvitation } from '../../src/protocol/invitation.js';
 import { note, printable, shownName } from '../output.js';

@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { RumeurError } from '../model/base/errors.js';
 import type { PutOp, WriteContext } from '../model/write-op.js';
 import { contextFromText } from '../model/policies/context-text.js';
-import { MAX_KEY_BYTES } from '../protocol/limits.js';
+import { MAX_KEY_BYTES } from '../model/base/ids.js';
 import { describe } from './json.js';
 import type { RawOption } from './json-text.js';
 import { MAX_LIST, MAX_TTL_MS } from './limits.js';

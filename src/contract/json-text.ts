@@ -1,5 +1,6 @@
 import { areBytes, bytesFromJson, sizeOfBytes } from './bytes-value.js';
 import { checkedText, encodeRaw, encodeValue, type ValueLimits } from './values.js';
+import type { RowChange } from './types/events.js';
 
 /** JSON text that goes into an answer as it stands: a stored value reaches whoever asked with every digit. */
 export class JsonText {
@@ -87,3 +88,18 @@ const MAY_NEED_ESCAPES = /[^ !#-[\]-~]/;
 
 /** Most texts are short: it takes longer to call `JSON.stringify` than to look at them. */
 const quoted = (text: string): string => (MAY_NEED_ESCAPES.test(text) ? JSON.stringify(text) : `"${text}"`);
+
+/**
+ * What a change tells of its key: of sets the member, of everything else the value, or that there is none any more.
+ * @param show tells of a stored value
+ */
+export function formatChangeContent(
+  { value, siblings, member, expiresAt, tags }: RowChange,
+  show: (value: string) => object,
+): object {
+  if (member) return { member: member.name, added: member.added };
+  if (value === null) return { deleted: true };
+  if (tags) return { ...show(value), ...(expiresAt !== undefined && { expiresAt }), tags };
+  if (expiresAt !== undefined) return { ...show(value), expiresAt };
+  return siblings === undefined ? show(value) : { ...show(value), siblings };
+}

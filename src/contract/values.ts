@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { RumeurError } from '../model/base/errors.js';
 import { isIdempotencyRecordKey } from '../model/idempotency.js';
-import { MAX_KEY_BYTES } from '../protocol/limits.js';
+import { MAX_KEY_BYTES } from '../model/base/ids.js';
 import { MAX_LIST } from './limits.js';
 import { areBytes, bytesFromJson, bytesToJson, isByteArray } from './bytes-value.js';
 import { checkJson, describe, invalid, tooDeep, tooLarge, type ValueLimits } from './json.js';

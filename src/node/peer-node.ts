@@ -17,7 +17,7 @@ import { AttachedHttpServer, type AttachedHttpServerOptions } from '../net/http/
 import type { TransportWrapper } from '../net/transport.js';
 import type { RumeurError } from '../model/base/errors.js';
 import { attachHttp } from '../server/http/attach.js';
-import { attachEvents, type EventsServer } from '../server/socketio/attach.js';
+import { attachSocketIo, type SocketIoServer } from '../server/socketio/attach.js';
 import { Dispatcher } from '../services/dispatcher.js';
 import { registerInstance } from './instance-registry.js';
 import type { FaultInjector } from '../services/diagnostics/fault-injector.js';
@@ -29,6 +29,7 @@ import type { Services } from '../services/services.js';
 import { LocalEngine } from '../runtime/local-engine.js';
 import { TableRegistry } from '../model/base/table-registry.js';
 import { createServices } from './create-services.js';
+import { MAX_WRITE_BYTES } from '../runtime/loop-queues.js';
 
 /** Connections beside those of peers and clients: page loads, polling, a doorstep for those who are refused. */
 const SPARE_CONNECTIONS = 200;
@@ -62,7 +63,7 @@ export class PeerNode {
   readonly #http: HttpMux;
   readonly #engine: LocalEngine;
   readonly #security: SecurityModule | undefined;
-  readonly #events: EventsServer;
+  readonly #events: SocketIoServer;
   readonly #prepareHttp: () => Promise<void>;
   #closed: Promise<void> | undefined;
   /** Lets this process open the peer again. */
@@ -118,14 +119,14 @@ export class PeerNode {
       ...config,
       report,
       tables,
-      reception: security?.reception,
+      httpAuth: security?.httpAuth,
       fellows: faultInjector?.urls,
-      room: () => measureDiskSpace(config),
+      diskSpace: () => measureDiskSpace(config),
       readTables: () => [...tables.read(), ...engine.inspector.tables()],
     });
-    this.#events = attachEvents(http.mount('/socket.io/'), this.dispatcher, {
-      usher: security?.usher,
-      limits: config.limits,
+    this.#events = attachSocketIo(http.mount('/socket.io/'), this.dispatcher, {
+      socketAuth: security?.socketAuth,
+      limits: { ...config.limits, pendingWriteBytes: MAX_WRITE_BYTES },
       allowedOrigins: config.allowedOrigins,
       report,
       tables,

@@ -7,8 +7,8 @@ import { PeerAuthenticator } from '../security/peer-authenticator.js';
 import { Admissions } from '../services/cluster/admissions.js';
 import { SecureListener } from '../security/secure-listener.js';
 import { Audit } from '../services/auth/audit.js';
-import { EventsUsher } from '../server/socketio/auth-middleware.js';
-import { HttpReception } from '../server/http/auth/auth-plugin.js';
+import { SocketAuthMiddleware } from '../server/socketio/auth-middleware.js';
+import { HttpAuthPlugin } from '../server/http/auth/auth-plugin.js';
 import { Tokens } from '../services/auth/tokens.js';
 import { Warden } from '../services/auth/authenticator.js';
 import type { TableRegistry } from '../model/base/table-registry.js';
@@ -20,8 +20,8 @@ export interface SecurityModule {
   readonly secureChannels: SecureChannelProvider;
   readonly admissions: Admissions;
   readonly tokens: Tokens;
-  readonly reception: HttpReception;
-  readonly usher: EventsUsher;
+  readonly httpAuth: HttpAuthPlugin;
+  readonly socketAuth: SocketAuthMiddleware;
   registerTables(tables: TableRegistry): void;
   close(): Promise<void>;
 }
@@ -51,8 +51,8 @@ export async function openSecurityModule(
     secureChannels: peerAuthenticator,
     admissions: new Admissions(keyring, ownAddress, peerAuthenticator),
     tokens: new Tokens(keyring),
-    reception: new HttpReception(warden),
-    usher: new EventsUsher(warden, config.limits.clients),
+    httpAuth: new HttpAuthPlugin(warden),
+    socketAuth: new SocketAuthMiddleware(warden, config.limits.clients),
     registerTables: (tables) => {
       warden.logins.registerTables(tables);
       secureListener.rateLimiter.registerTables(tables);

@@ -7,7 +7,6 @@ export const PROTOCOL_MAX = 5;
 /** Bounds of everything that comes from another peer. A peer's own `limits` only ever lower what it writes itself. */
 export const MAX_MESSAGE_BYTES = 17 * 2 ** 20;
 export const MAX_VALUE_BYTES = 8 * 2 ** 20;
-export const MAX_KEY_BYTES = 1024;
 /** The keys of one frame together, as JSON text: bounds what decoding allocates. */
 export const MAX_KEYS_BYTES = 2 ** 20;
 /** Text fields: names, urls, reasons. */

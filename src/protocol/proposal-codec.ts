@@ -1,11 +1,11 @@
 import { Buffer } from 'node:buffer';
 import * as z from 'zod';
 import { ERROR_CODES, type ErrorBody } from '../model/base/errors.js';
-import { isId, type PeerId } from '../model/base/ids.js';
+import { isId, type PeerId, MAX_KEY_BYTES } from '../model/base/ids.js';
 import { isJson } from '../model/base/is-json.js';
 import type { AnswerRow, Deed, LockMode, Verdict } from '../model/consensus/proposal.js';
 import { bytes, type Field } from './codec/fields.js';
-import { MAX_KEY_BYTES, MAX_LOCK_ROWS, MAX_VOTERS } from './limits.js';
+import { MAX_LOCK_ROWS, MAX_VOTERS } from './limits.js';
 import { MalformedMessage } from './malformed.js';
 
 /* What is forwarded to a leader, and what comes back, travels as JSON. The schemas are made when the first one comes. */

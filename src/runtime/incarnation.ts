@@ -8,7 +8,7 @@ import type { View } from '../replica/core/store-view.js';
 import { processHeap } from './js-heap.js';
 import type { ReplicaLoop } from './replica-loop.js';
 import type { AdvertisedAddress } from '../net/advertised-address.js';
-import { VERSION } from './version.js';
+import { VERSION } from '../model/base/package-version.js';
 import type { TrustStore } from '../model/security/trust-store.js';
 import type { MemoryStatus } from '../model/memory-state.js';
 

@@ -3,7 +3,7 @@ import type { PeerProfile } from '../protocol/handshake.js';
 import { parseInvitation } from '../protocol/invitation.js';
 import { dialMember } from './secure-dial.js';
 import type { Keyring } from './keyring.js';
-import type { JoinResult } from './joined.js';
+import type { JoinResult } from '../model/security/join-result.js';
 
 /**
  * Spends an invitation. It needs neither a store nor a port, so it can be done before a first start.

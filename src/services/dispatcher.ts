@@ -28,6 +28,8 @@ import type { Soon } from '../contract/maybe-promise.js';
 import { STATUS_OPERATIONS } from './status/operations.js';
 import { WATCH_OPERATIONS } from './watch/operations.js';
 
+export { ConnectionWatches, type WatchListener } from './watch/connection-watches.js';
+export type { Services } from './services.js';
 export type { Caller, Operation, Pass, RowsReply } from './operation.js';
 
 /** All operations, in the order of the reference docs. */

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { Socket } from 'socket.io-client';
-import { bodyArgumentOf } from '../../src/server/http/request.js';
+import { getBodyArgument } from '../../src/server/http/request.js';
 import { STATUSES } from '../../src/server/http/errors.js';
 import { type JsonSchema as Schema, toJsonSchema } from '../../src/contract/parameters.js';
 import { type Operation, OPERATIONS } from '../../src/services/dispatcher.js';
@@ -180,7 +180,7 @@ describe('a request', () => {
 
   function soundRequests(operation: Operation): fc.Arbitrary<Request> {
     const { subject, query } = addressOf(operation);
-    const argument = bodyArgumentOf(operation);
+    const argument = getBodyArgument(operation);
     return fc.record({
       // Only a key has another place than the path: `/trace/..` would leave as a request for the console.
       subject: right(subject)
@@ -196,7 +196,7 @@ describe('a request', () => {
   /** With one thing wrong. */
   function wrongRequests(operation: Operation): fc.Arbitrary<Request> {
     const { subject, query } = addressOf(operation);
-    const argument = bodyArgumentOf(operation);
+    const argument = getBodyArgument(operation);
     const sound = soundRequests(operation);
     const withBody = (bodies: fc.Arbitrary<string | undefined>): fc.Arbitrary<Request> =>
       fc.tuple(sound, bodies).map(([request, body]) => ({ ...request, body }));

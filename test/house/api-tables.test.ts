@@ -3,10 +3,10 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { formatUsage } from '../../src/contract/operation.js';
 import { OPERATIONS } from '../../src/services/dispatcher.js';
-import { type Door, entriesOf } from '../../src/server/spec/reference-page/entries.js';
+import { type CallForm, buildEntries } from '../../src/server/spec/reference-page/entries.js';
 import { ROOT } from '../tools/markdown.js';
 
-const entries = entriesOf('http://localhost:3001', String);
+const entries = buildEntries('http://localhost:3001', String);
 
 const code = (text: string): string => (text === '' ? '' : `\`${text}\``);
 const table = (head: readonly string[], rows: readonly (readonly string[])[]): string =>
@@ -18,27 +18,27 @@ const table = (head: readonly string[], rows: readonly (readonly string[])[]): s
     .map((line) => `${line.replaceAll('|  |', '| |').replaceAll('|  |', '| |')}\n`)
     .join('');
 
-const formsOf = (door: Door['name']): string[][] =>
-  entries.flatMap(({ doors }) =>
-    doors.filter(({ name }) => name === door).map(({ form, answer }) => [code(form), code(answer)]),
+const formsOf = (transport: CallForm['name']): string[][] =>
+  entries.flatMap(({ forms }) =>
+    forms.filter(({ name }) => name === transport).map(({ form, answer }) => [code(form), code(answer)]),
   );
 
 /** What can be done, as briefly as it can be said. */
 const operations = ['read', 'write', 'admin', 'monitor'].flatMap((tag) =>
   entries
     .filter((entry) => entry.tag === tag)
-    .map(({ name, about, doors }) => {
+    .map(({ name, summary, forms }) => {
       const event = OPERATIONS.find((one) => one.name === name);
-      const request = doors.find((door) => door.name === 'HTTP')?.form ?? '';
-      return [about, code(request), code(event ? formatUsage(event, []) : '')];
+      const request = forms.find((transport) => transport.name === 'HTTP')?.form ?? '';
+      return [summary, code(request), code(event ? formatUsage(event, []) : '')];
     }),
 );
 
 /** Arguments, options and parameters: what has the same name and text is the same everywhere. */
 const details = new Map<string, string[]>();
-for (const { name, text, door } of entries.flatMap((entry) => entry.details)) {
+for (const { name, text, transport } of entries.flatMap((entry) => entry.details)) {
   const former = details.get(name + text)?.[2] ?? '';
-  details.set(name + text, [code(name), text, door ?? former]);
+  details.set(name + text, [code(name), text, transport ?? former]);
 }
 
 /** The tables of the docs that are made of the table of operations, by the name in the comment above each. */

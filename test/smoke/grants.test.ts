@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { OPERATIONS } from '../../src/services/dispatcher.js';
-import { openApi } from '../../src/server/spec/openapi.js';
+import { buildOpenApi } from '../../src/server/spec/openapi.js';
 import type { Peer } from '../../src/index.js';
 import { SecurePeers } from '../tools/secure-peers.js';
 import { eventually } from '../tools/eventually.js';
@@ -168,7 +168,7 @@ test('the matrix has every event, and every request that is described', () => {
     new Set(OPERATIONS.map(({ name }) => name)),
   );
   const asked = [...MATRIX.map((row) => row[2] ?? ''), ...OPEN.map((path) => `GET ${path}`)];
-  const described = Object.entries(openApi(peer.url, String).paths).flatMap(([path, methods]) =>
+  const described = Object.entries(buildOpenApi(peer.url, String).paths).flatMap(([path, methods]) =>
     Object.keys(methods).map(
       (method) => new RegExp(`^${method} ${path.replace(/\{\w+\}/, '.+')}(\\?|$)`, 'i'),
     ),

@@ -1,6 +1,6 @@
 import { Ajv } from 'ajv';
 import { Ajv2020 } from 'ajv/dist/2020.js';
-import { find } from '../../src/server/http/routes.js';
+import { findRoute } from '../../src/server/http/routes.js';
 
 const OPTIONS = { strict: false, validateFormats: false };
 
@@ -26,7 +26,7 @@ export class Description {
 
   /** What is wrong with a JSON answer over HTTP; `undefined` when nothing is, and where no operation was asked for. */
   answerProblem(method: string, path: string, status: number, body: unknown): string | undefined {
-    const http = find(method, path.split('?', 1)[0] ?? '')?.operation.http;
+    const http = findRoute(method, path.split('?', 1)[0] ?? '')?.operation.http;
     if (!http) return undefined;
     const answer = [
       'responses',

@@ -1,14 +1,18 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { RumeurError } from '../../src/model/base/errors.js';
-import { attachEvents, type EventsOptions, type EventsServer } from '../../src/server/socketio/attach.js';
+import {
+  attachSocketIo,
+  type SocketIoOptions,
+  type SocketIoServer,
+} from '../../src/server/socketio/attach.js';
 import { Dispatcher } from '../../src/services/dispatcher.js';
 import { FakeService } from './fake-service.js';
 
 export interface EventsFixture {
   readonly url: string;
   readonly service: FakeService;
-  readonly events: EventsServer;
+  readonly events: SocketIoServer;
   /** What was reported as no client's fault. */
   readonly reports: { code: string; event: string }[];
   stop(): Promise<void>;
@@ -18,14 +22,14 @@ export const TEST_LIMITS = { keyBytes: 1024, valueBytes: 2 ** 20, valueDepth: 12
 
 /** The Socket.IO events over a real HTTP server and a service in memory. */
 export async function startEvents(
-  limits: Partial<EventsOptions['limits']> = {},
+  limits: Partial<SocketIoOptions['limits']> = {},
   allowedOrigins: readonly string[] = [],
 ): Promise<EventsFixture> {
   const httpServer = createServer((_request, response) => response.writeHead(404).end());
   const service = new FakeService(['default', 'other']);
   const reports: { code: string; event: string }[] = [];
   const report = ({ code }: RumeurError, event: string): void => void reports.push({ code, event });
-  const events = attachEvents(httpServer, new Dispatcher(service.services, TEST_LIMITS), {
+  const events = attachSocketIo(httpServer, new Dispatcher(service.services, TEST_LIMITS), {
     limits: { ...TEST_LIMITS, ...limits },
     allowedOrigins,
     report,

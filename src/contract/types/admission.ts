@@ -1,4 +1,4 @@
-export type { JoinResult } from '../../security/joined.js';
+export type { JoinResult } from '../../model/security/join-result.js';
 
 /** How an invitation is to be. */
 export interface InviteOptions {

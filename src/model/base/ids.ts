@@ -20,3 +20,6 @@ export const isId = (text: unknown): text is string => typeof text === 'string' 
 /** Bucket names: 1 to 64 of `a-z 0-9 _ -`, not starting with a sign. */
 export const isBucketName = (text: unknown): text is BucketName =>
   typeof text === 'string' && BUCKET.test(text);
+
+/** The size of a key in UTF-8. */
+export const MAX_KEY_BYTES = 1024;

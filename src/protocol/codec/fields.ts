@@ -6,11 +6,12 @@ import {
   type OriginId,
   type PeerId,
   type SessionId,
+  MAX_KEY_BYTES,
 } from '../../model/base/ids.js';
 import { type Intervals, isIntervals } from '../../model/vector/intervals.js';
 import { type Stamp, STAMP_ZERO } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
-import { MAX_ELEMENTS, MAX_KEY_BYTES, MAX_TEXT_BYTES, MAX_VALUE_BYTES } from '../limits.js';
+import { MAX_ELEMENTS, MAX_TEXT_BYTES, MAX_VALUE_BYTES } from '../limits.js';
 import { MalformedMessage } from '../malformed.js';
 import { clipText, isPrintable } from './text.js';
 

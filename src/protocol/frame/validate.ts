@@ -1,8 +1,8 @@
 import { isJson } from '../../model/base/is-json.js';
 import { Buffer, isUtf8 } from 'node:buffer';
-import { type BucketName, isBucketName, isId } from '../../model/base/ids.js';
+import { type BucketName, isBucketName, isId, MAX_KEY_BYTES } from '../../model/base/ids.js';
 import { computeChecksum } from '../../model/checksum.js';
-import { MAX_KEY_BYTES, MAX_KEYS_BYTES, MAX_VALUE_BYTES } from '../limits.js';
+import { MAX_KEYS_BYTES, MAX_VALUE_BYTES } from '../limits.js';
 import type { Frame } from './frame.js';
 import { FIXED_HEAD_BYTES, malformed, ROW_BYTES } from './layout.js';
 import { validateMetas } from './meta.js';

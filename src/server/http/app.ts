@@ -1,4 +1,4 @@
-import type { RequestListener } from 'node:http';
+import type { RequestListener, IncomingMessage, ServerResponse } from 'node:http';
 import { Readable } from 'node:stream';
 import {
   fastify,
@@ -12,25 +12,19 @@ import type { ValueLimits } from '../../contract/json.js';
 import { renderLine } from '../../contract/json-text.js';
 import type { Reply } from '../../contract/operation.js';
 import { getBucket } from '../../contract/options.js';
-import type { Caller, Dispatcher, Operation, RowsReply } from '../../services/dispatcher.js';
+import type { Caller, Dispatcher, Operation, RowsReply, Services, Pass } from '../../services/dispatcher.js';
 import { FREE_PASS } from '../../services/auth/allow-all.js';
-import type { Services } from '../../services/services.js';
-import type { Soon } from '../../contract/maybe-promise.js';
-import { soon } from '../../contract/maybe-promise.js';
-import { send, sendError, type Subject } from './response.js';
-import { sendChanges } from './changes.js';
-import { NDJSON } from './streaming.js';
-import { sendTopics } from './topics.js';
-import { type Asked, callOf, type HttpCall } from './request.js';
-import { addDocuments } from '../spec/docs-routes.js';
-import { errorOf } from './errors.js';
+import { type Soon, soon } from '../../contract/maybe-promise.js';
+import { sendResult, sendError, type ResponseContext } from './response.js';
+import { sendChanges, NDJSON, sendTopics } from './streaming.js';
+import { type RequestParts, parseRequest, type HttpCall } from './request.js';
+import { addDocsRoutes } from '../spec/docs-routes.js';
+import { normalizeError } from './errors.js';
 import { addProbes } from './monitoring/health-probes.js';
 import { addMetrics, type MetricsOptions } from './monitoring/metrics.js';
-import { addMethodDiscovery } from './methods.js';
-import type { Reception } from './auth/auth-hook.js';
+import { addMethodDiscovery, findRoute, normalizeMethod, getPath, PATHS, STREAMS } from './routes.js';
 import { checkQueryEncoding, UnsupportedRequest } from './request-checks.js';
-import { Room } from './inflight-bytes-limiter.js';
-import { find, methodOf, pathOf, PATHS, STREAMS } from './routes.js';
+import { InflightBytesLimiter } from './inflight-bytes-limiter.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 import cors from '@fastify/cors';
 import accepts from 'accepts';
@@ -45,7 +39,7 @@ export interface HttpOptions extends Omit<MetricsOptions, 'meter'> {
   /** In a demo: the urls of all its peers, to which the console talks too. */
   readonly fellows?: readonly string[] | undefined;
   /** Of a secure peer. */
-  readonly reception?: Reception | undefined;
+  readonly httpAuth?: HttpAuthHook | undefined;
   /** Told of errors that are no caller's fault. */
   readonly report: (error: RumeurError, operation: string) => void;
 }
@@ -54,17 +48,20 @@ const STREAM_SENDERS = { changes: sendChanges, messages: sendTopics };
 
 /** The HTTP API, made of the table of operations. */
 export async function openApp(dispatcher: Dispatcher, options: HttpOptions): Promise<RequestListener> {
-  const { limits, allowedOrigins, report, reception } = options;
+  const { limits, allowedOrigins, report, httpAuth } = options;
   const { defaultCaller, meter } = dispatcher;
   const { service } = defaultCaller;
   const app: FastifyInstance = fastify({
     // A batch has some values of the greatest size.
     bodyLimit: 4 * limits.valueBytes + 2 ** 20,
     routerOptions: { maxParamLength: 2 ** 14 },
-    frameworkErrors: (error, _request, reply) => void sendError(reply, errorOf(error)),
+    frameworkErrors: (error, _request, reply) => void sendError(reply, normalizeError(error)),
   });
-  app.decorate('room', new Room(options.tables, ({ req }) => reception?.passOf({ raw: req }).callerId));
-  app.decorate('passOf', (request: FastifyRequest) => (reception ? reception.passOf(request) : FREE_PASS));
+  app.decorate(
+    'inflightBytes',
+    new InflightBytesLimiter(options.tables, ({ req }) => httpAuth?.passOf({ raw: req }).callerId),
+  );
+  app.decorate('passOf', (request: FastifyRequest) => (httpAuth ? httpAuth.passOf(request) : FREE_PASS));
   app.removeAllContentTypeParsers();
   app.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body));
   addMethodDiscovery(app);
@@ -76,22 +73,22 @@ export async function openApp(dispatcher: Dispatcher, options: HttpOptions): Pro
       exposedHeaders: ['etag', 'retry-after'],
     });
   }
-  reception?.guard(app, service);
+  httpAuth?.guard(app, service);
   app.addHook('onRequest', (request, _reply, done) => {
     checkQueryEncoding(request.url);
     done();
   });
   app.setErrorHandler((thrown, request, reply) => {
-    const error = errorOf(thrown);
-    if (error.code === 'INTERNAL') report(error, `${request.method} ${pathOf(request)}`);
+    const error = normalizeError(thrown);
+    if (error.code === 'INTERNAL') report(error, `${request.method} ${getPath(request)}`);
     return sendError(reply, app.passOf(request).told(error));
   });
-  app.setNotFoundHandler((request, reply) => notFound(request, reply));
+  app.setNotFoundHandler((request, reply) => sendNotFound(request, reply));
   for (const { method, url } of PATHS)
     app.route({
       method,
       url,
-      preParsing: method === 'GET' ? [] : [makeRoom],
+      preParsing: method === 'GET' ? [] : [reserveBodyBytes],
       handler: (request, reply) =>
         serve(
           dispatcher,
@@ -104,7 +101,7 @@ export async function openApp(dispatcher: Dispatcher, options: HttpOptions): Pro
     app.get(url, (request, reply) => STREAM_SENDERS[items](service, operation, request, reply));
   addProbes(app, service);
   addMetrics(app, service, { ...options, meter });
-  addDocuments(app, service, options.name);
+  addDocsRoutes(app, service, options.name);
   await app.ready();
   return (request, response) => app.routing(request, response);
 }
@@ -116,16 +113,17 @@ function signalOnClose({ raw }: FastifyReply): AbortSignal {
   return closed.signal;
 }
 
-const makeRoom: preParsingHookHandler = (request, reply, body, next) => {
-  const { room, initialConfig } = request.server;
+const reserveBodyBytes: preParsingHookHandler = (request, reply, body, next) => {
+  const { inflightBytes, initialConfig } = request.server;
   const length = request.headers['content-length'];
   if (length === undefined && request.headers['transfer-encoding'] !== undefined) {
     // `pipeline` would destroy the request on an error, and the rest of the body could not be discarded.
-    const measured = room.measured(reply.raw).on('error', () => undefined);
+    const measured = inflightBytes.reserveStreamed(reply.raw).on('error', () => undefined);
     return next(null, body.once('error', (error) => measured.destroy(error)).pipe(measured));
   }
   // What is larger than any body may be is refused as such.
-  if (Number(length ?? 0) <= (initialConfig.bodyLimit ?? 0)) room.take(reply.raw, Number(length ?? 0));
+  if (Number(length ?? 0) <= (initialConfig.bodyLimit ?? 0))
+    inflightBytes.reserve(reply.raw, Number(length ?? 0));
   next(null, body);
 };
 
@@ -134,39 +132,43 @@ const makeRoom: preParsingHookHandler = (request, reply, body, next) => {
  * watch each answer to its end, with a dozen listeners.
  */
 function serve(dispatcher: Dispatcher, caller: Caller, request: FastifyRequest, reply: FastifyReply): void {
-  const answered = answer(dispatcher, caller, request, reply);
-  if (answered instanceof Promise)
-    answered.catch(
+  const response = respond(dispatcher, caller, request, reply);
+  if (response instanceof Promise)
+    response.catch(
       (thrown: unknown) => void reply.send(thrown instanceof Error ? thrown : toRumeurError(thrown)),
     );
 }
 
-function answer(
+function respond(
   dispatcher: Dispatcher,
   caller: Caller,
   request: FastifyRequest,
   reply: FastifyReply,
 ): Soon<unknown> {
-  const found = find(methodOf(request.method), pathOf(request));
-  if (!found) return notFound(request, reply);
+  const found = findRoute(normalizeMethod(request.method), getPath(request));
+  if (!found) return sendNotFound(request, reply);
   const { operation } = found;
-  const call = callOf(found, request as Asked, (bucket) => caller.service.kv.policy(bucket).keepsSiblings);
+  const call = parseRequest(
+    found,
+    request as RequestParts,
+    (bucket) => caller.service.kv.policy(bucket).keepsSiblings,
+  );
   if (operation.ndjsonVariant && accepts(request.raw).type(['application/json', NDJSON]) === NDJSON)
     return sendRows(dispatcher, caller, operation.ndjsonVariant, call, reply);
   // First, as a bucket may be unknown: nobody would hear what becomes of something that has begun.
-  const about = aboutOf(caller.service, operation, call);
-  const result = perform(dispatcher, caller, operation.httpVariant ?? operation, call);
-  return soon(result, (answered) => void send(request, reply, operation, about, answered));
+  const context = buildResponseContext(caller.service, operation, call);
+  const result = execute(dispatcher, caller, operation.httpVariant ?? operation, call);
+  return soon(result, (response) => void sendResult(request, reply, operation, context, response));
 }
 
 /** Performs the operation. With an `If-Match` list, it tries each version in turn; each attempt is atomic. */
-function perform(dispatcher: Dispatcher, caller: Caller, operation: Operation, call: HttpCall): Soon<Reply> {
+function execute(dispatcher: Dispatcher, caller: Caller, operation: Operation, call: HttpCall): Soon<Reply> {
   const result = dispatcher.dispatch(caller, operation, call.args, call.options);
   if (call.otherVersions === undefined) return result;
   const [ifVersion, ...otherVersions] = call.otherVersions;
   return Promise.resolve(result).catch((error: unknown) => {
     if (ifVersion === undefined || toRumeurError(error).code !== 'PRECONDITION_FAILED') throw error;
-    return perform(dispatcher, caller, operation, {
+    return execute(dispatcher, caller, operation, {
       ...call,
       options: { ...call.options, ifVersion },
       otherVersions,
@@ -175,12 +177,16 @@ function perform(dispatcher: Dispatcher, caller: Caller, operation: Operation, c
 }
 
 /** @throws `BUCKET_UNKNOWN` */
-function aboutOf(service: Services, { http }: Operation, { subject, args, options }: HttpCall): Subject {
+function buildResponseContext(
+  service: Services,
+  { http }: Operation,
+  { subject, args, options }: HttpCall,
+): ResponseContext {
   const policy = subject === undefined ? undefined : service.kv.policy(getBucket(options));
-  const isOneWrite = !policy?.storesMembers && !policy?.aggregate;
+  const hasEtag = !policy?.storesMembers && !policy?.aggregate;
   const written = http?.echoesValue ? (args[1] as string | Uint8Array) : undefined;
-  const led = policy?.usesConsensus ? service.consensus.bucket(getBucket(options)) : undefined;
-  return { subject, isOneWrite, written, led };
+  const group = policy?.usesConsensus ? service.consensus.bucket(getBucket(options)) : undefined;
+  return { subject, hasEtag, written, group };
 }
 
 /** Sends all rows as NDJSON, page by page as the client reads them. */
@@ -200,8 +206,8 @@ async function sendRows(
   reply.header('content-type', NDJSON).send(Readable.from(lines(), { objectMode: false }));
 }
 
-function notFound(request: FastifyRequest, reply: FastifyReply): FastifyReply {
-  const path = pathOf(request);
+function sendNotFound(request: FastifyRequest, reply: FastifyReply): FastifyReply {
+  const path = getPath(request);
   const methods = request.server.listMethods(path);
   if (methods.length === 0) {
     const what = JSON.stringify(path.slice(0, 100));
@@ -213,4 +219,19 @@ function notFound(request: FastifyRequest, reply: FastifyReply): FastifyReply {
   const allow = methods.join(', ');
   const message = `the method ${request.method} is not allowed for this path`;
   return sendError(reply, new UnsupportedRequest(405, message, `use one of ${allow}`, { allow }));
+}
+
+/** What stands before the HTTP API of a secure peer. */
+export interface HttpAuthHook {
+  /** Sees each request first. @param next is called in its turn; one that is not admitted is for the app to refuse */
+  receive(request: IncomingMessage, response: ServerResponse, next: (isAdmitted: boolean) => void): void;
+  /** Puts itself before all routes that are added from now on. */
+  guard(app: FastifyInstance, service: Services): void;
+  passOf(request: Pick<FastifyRequest, 'raw'>): Pass;
+}
+
+declare module 'fastify' {
+  interface FastifyInstance {
+    readonly passOf: (request: FastifyRequest) => Pass;
+  }
 }

@@ -28,12 +28,12 @@ export function attachHttp(
     if (handle) handle(request, response);
     else void prepare().then(() => (handle ? handle(request, response) : response.destroy()));
   };
-  const { reception } = options;
+  const { httpAuth } = options;
   server.on(
     'request',
-    reception
+    httpAuth
       ? (request, response) =>
-          reception.receive(request, response, (isAdmitted) => answer(request, response, isAdmitted))
+          httpAuth.receive(request, response, (isAdmitted) => answer(request, response, isAdmitted))
       : answer,
   );
   return prepare;

@@ -57,24 +57,24 @@ export interface HttpError {
   readonly details?: Readonly<Record<string, unknown>>;
 }
 
-export function httpErrorOf(error: RumeurError): HttpError {
+export function toHttpError(error: RumeurError): HttpError {
   const { message, ...rest } = error.toBody();
   // Where the clients of the classic exercise look for the leader.
   return { error: message, ...(error.code === 'NOT_LEADER' ? error.details : {}), ...rest };
 }
 
 /** Whatever a request has met with, in our words. */
-export function errorOf(thrown: unknown): RumeurError {
+export function normalizeError(thrown: unknown): RumeurError {
   const isOurs = thrown instanceof RumeurError;
   const cause = isOurs ? thrown.cause : thrown;
   if (cause instanceof SyntaxError && (!isOurs || thrown.code === 'VALUE_INVALID')) {
     const hint = `${cause.message}; a string stands in quotes, or goes with content-type: text/plain`;
     return new RumeurError('VALUE_INVALID', 'Invalid JSON', { hint, cause: thrown });
   }
-  return isOurs ? thrown : ofFramework(thrown);
+  return isOurs ? thrown : fromFrameworkError(thrown);
 }
 
-function ofFramework(thrown: unknown): RumeurError {
+function fromFrameworkError(thrown: unknown): RumeurError {
   const { code, statusCode = 500, message } = thrown as Error & { code?: string; statusCode?: number };
   if (code === 'FST_ERR_CTP_BODY_TOO_LARGE')
     return new RumeurError('VALUE_TOO_LARGE', 'the body is larger than any value may be', {

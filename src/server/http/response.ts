@@ -2,24 +2,28 @@ import accepts from 'accepts';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { RumeurError } from '../../model/base/errors.js';
 import type { Role } from '../../model/consensus/leadership.js';
-import type { ConsensusBucket } from '../../services/consensus/consensus-bucket.js';
 import { JsonText, renderJson } from '../../contract/json-text.js';
 import type { OperationSpec, Reply } from '../../contract/operation.js';
-import { subjectNameOf } from './request.js';
-import { httpErrorOf, STATUSES } from './errors.js';
+import { getPathArgumentName } from './request.js';
+import { toHttpError, STATUSES } from './errors.js';
 import { matchesEtag } from './etag.js';
 import { UnsupportedRequest } from './request-checks.js';
 
 const JSON_TYPE = 'application/json; charset=utf-8';
 const BYTES_TYPE = 'application/octet-stream';
 
-/** @param isDone what it tells of cannot be taken back: it is answered whatever room there is */
-export function sendJson(reply: FastifyReply, body: unknown, isDone = false): FastifyReply {
-  return sendText(reply, JSON_TYPE, `${renderJson(body)}\n`, isDone);
+/** @param isCommitted the response reports a completed write, so it is sent even above the memory limit */
+export function sendJson(reply: FastifyReply, body: unknown, isCommitted = false): FastifyReply {
+  return sendText(reply, JSON_TYPE, `${renderJson(body)}\n`, isCommitted);
 }
 
-function sendText(reply: FastifyReply, type: string, text: string | Buffer, isDone = false): FastifyReply {
-  reply.server.room.answer(reply.raw, text.length, isDone);
+function sendText(
+  reply: FastifyReply,
+  type: string,
+  text: string | Buffer,
+  isCommitted = false,
+): FastifyReply {
+  reply.server.inflightBytes.reserveResponse(reply.raw, text.length, isCommitted);
   // Without this field a caching proxy may serve a 200 or a 404 for a time of its own choice (RFC 9111,
   // 4.2.2).
   if (!reply.hasHeader('cache-control')) reply.header('cache-control', 'no-cache');
@@ -31,50 +35,50 @@ export function sendError(reply: FastifyReply, error: RumeurError, more: object 
   if (error instanceof UnsupportedRequest) reply.headers(error.headers);
   if (error.code === 'UNAUTHENTICATED') reply.header('www-authenticate', 'Bearer');
   if (error.retryable) reply.header('retry-after', '1');
-  return sendJson(reply.code(status), { ...httpErrorOf(error), ...more });
+  return sendJson(reply.code(status), { ...toHttpError(error), ...more });
 }
 
 /** What a request was about. */
-export interface Subject {
+export interface ResponseContext {
   /** The argument in the path: a key, of some a peer. */
   readonly subject: string | undefined;
   /** The value that was written: JSON text, or bytes. */
   readonly written: string | Uint8Array | undefined;
   /** Whether the value under the key is that of one write, whose version tells it from others: counters and sets are made of several. */
-  readonly isOneWrite: boolean;
+  readonly hasEtag: boolean;
   /** Its bucket, where that has a leader. */
-  readonly led: ConsensusBucket | undefined;
+  readonly group: { readonly role: Role; readonly leaderName: string | undefined } | undefined;
 }
 
 /** What an operation has answered, as HTTP. */
-export function send(
+export function sendResult(
   request: FastifyRequest,
   reply: FastifyReply,
   operation: OperationSpec,
-  about: Subject,
-  answer: Reply,
+  responseContext: ResponseContext,
+  result: Reply,
 ): FastifyReply {
-  const { subject, written, isOneWrite, led } = about;
-  const { value, more, after } = answer;
-  if (operation.http?.sendsEntry) return sendEntry(request, reply, about, answer);
+  const { subject, written, hasEtag, group } = responseContext;
+  const { value, more, after } = result;
+  if (operation.http?.sendsEntry) return sendEntry(request, reply, responseContext, result);
   const isMissing = (value as { readonly found?: boolean } | null)?.found === false;
   if (isMissing) return sendError(reply, NOT_FOUND, { key: subject });
   const list = operation.http?.list;
-  const name = subjectNameOf(operation);
+  const name = getPathArgumentName(operation);
   if (operation.http?.method === 'GET' && list === undefined) return sendJson(reply, value);
   // Filled step by step: to spread objects of so many shapes is slow.
   const body: Record<string, unknown> = list === undefined ? { success: true } : {};
   if (name !== undefined) body[name] = subject;
   if (list !== undefined) return sendJson(reply, Object.assign(body, { [list]: value, more, after }));
-  Object.assign(body, contentOf(written), value, { found: undefined });
-  if (led && name === 'key') body['leaderId'] = led.leaderName ?? 'Unknown';
+  Object.assign(body, formatWritten(written), value, { found: undefined });
+  if (group && name === 'key') body['leaderId'] = group.leaderName ?? 'Unknown';
   const { version } = body;
-  if (typeof version === 'string' && isOneWrite) reply.header('etag', `"${version}"`);
+  if (typeof version === 'string' && hasEtag) reply.header('etag', `"${version}"`);
   return sendJson(reply, body, true);
 }
 
 /** Of bytes only their number stands in JSON. */
-function contentOf(written: string | Uint8Array | undefined): object {
+function formatWritten(written: string | Uint8Array | undefined): object {
   if (written === undefined) return {};
   return typeof written === 'string' ? { value: new JsonText(written) } : { bytes: written.length };
 }
@@ -91,27 +95,27 @@ const NO_MATCH = new RumeurError(
 function sendEntry(
   request: FastifyRequest,
   reply: FastifyReply,
-  { subject: key, isOneWrite, led }: Subject,
+  { subject: key, hasEtag, group }: ResponseContext,
   { value, found, context }: Reply,
 ): FastifyReply {
-  if (found !== true) return sendError(reply, NOT_FOUND, { key, nodeRole: led?.role });
+  if (found !== true) return sendError(reply, NOT_FOUND, { key, nodeRole: group?.role });
   const row = value as { readonly value?: JsonText | Uint8Array; readonly version?: string; nodeRole?: Role };
-  if (led) row.nodeRole = led.role;
-  const held = row.value;
-  const isBare = isBareWanted(request, held instanceof Uint8Array ? BYTES_FORMS : JSON_FORMS);
+  if (group) row.nodeRole = group.role;
+  const stored = row.value;
+  const isBare = wantsBareValue(request, stored instanceof Uint8Array ? BYTES_FORMS : JSON_FORMS);
   const vary = reply.getHeader('vary');
   reply.header('vary', vary === undefined ? 'accept' : `${String(vary)}, accept`);
   // The bare value and the JSON form have different ETags, so that a cache cannot confuse them.
-  const etag = isOneWrite ? `"${context ?? row.version}${isBare ? ';bare' : ''}"` : undefined;
+  const etag = hasEtag ? `"${context ?? row.version}${isBare ? ';bare' : ''}"` : undefined;
   const { 'if-match': ifMatch, 'if-none-match': ifNoneMatch } = request.headers;
   if (ifMatch !== undefined && !matchesEtag(ifMatch, etag)) return sendError(reply, NO_MATCH, { key });
   if (etag !== undefined) reply.header('etag', etag);
   if (matchesEtag(ifNoneMatch, etag)) return reply.code(304).header('cache-control', 'no-cache').send();
-  if (held instanceof Uint8Array)
+  if (stored instanceof Uint8Array)
     return isBare
-      ? sendBare(reply, BYTES_TYPE, Buffer.from(held))
-      : sendJson(reply, { ...row, value: undefined, bytes: held.length });
-  return held && isBare ? sendRaw(reply, held.text) : sendJson(reply, row);
+      ? sendBare(reply, BYTES_TYPE, Buffer.from(stored))
+      : sendJson(reply, { ...row, value: undefined, bytes: stored.length });
+  return stored && isBare ? sendRaw(reply, stored.text) : sendJson(reply, row);
 }
 
 /** What may be sent of a value, what comes first to who does not mind. */
@@ -119,7 +123,7 @@ const BYTES_FORMS = [BYTES_TYPE, 'application/json'];
 const JSON_FORMS = ['application/json', 'text/plain'];
 
 /** The value alone is sent to who asks for it, and bytes to who does not mind. */
-function isBareWanted({ query, raw }: FastifyRequest, types: readonly string[]): boolean {
+function wantsBareValue({ query, raw }: FastifyRequest, types: readonly string[]): boolean {
   const { raw: flag } = query as { readonly raw?: string };
   if (flag !== undefined) return flag !== 'false';
   const { accept = '*/*' } = raw.headers;

@@ -1,37 +1,37 @@
-import type { FastifyRequest } from 'fastify';
+import type { FastifyRequest, FastifyInstance } from 'fastify';
 import type { Route } from '../../contract/operation.js';
 import { type Operation, OPERATIONS } from '../../services/dispatcher.js';
 
 type Method = Route['method'];
 
 /** A path before and after its argument; `suffix` is `undefined` where it has none. */
-interface Place {
+interface PathShape {
   readonly prefix: string;
   readonly suffix: string | undefined;
 }
 
-interface Routed extends Place {
+interface RouteEntry extends PathShape {
   readonly method: Method;
   readonly operation: Operation;
 }
 
 /** `/key/{key}/incr`: what stands between the two is the argument, slashes included. */
-function placeOf(path: string): Place {
+function splitPath(path: string): PathShape {
   const [prefix = '', suffix] = path.split(/\/\{\w+\}/);
   return { prefix, suffix };
 }
 
-const ROUTED: readonly Routed[] = OPERATIONS.flatMap((operation) =>
-  operation.http ? [{ ...placeOf(operation.http.path), method: operation.http.method, operation }] : [],
+const ROUTES: readonly RouteEntry[] = OPERATIONS.flatMap((operation) =>
+  operation.http ? [{ ...splitPath(operation.http.path), method: operation.http.method, operation }] : [],
 );
 
 /** The longest suffix first: it says most. */
-const BY_SUFFIX = [...ROUTED].sort((a, b) => (b.suffix?.length ?? 0) - (a.suffix?.length ?? 0));
+const BY_SUFFIX = [...ROUTES].sort((a, b) => (b.suffix?.length ?? 0) - (a.suffix?.length ?? 0));
 
 /** What the framework has to know: each method with each path, `*` standing for an argument and what follows it. */
 export const PATHS: readonly { readonly method: Method; readonly url: string }[] = [
   ...new Map(
-    ROUTED.flatMap(({ method, prefix, suffix }) => {
+    ROUTES.flatMap(({ method, prefix, suffix }) => {
       const urls = suffix === undefined ? [prefix] : [prefix, `${prefix}/*`];
       return urls.map((url) => [`${method} ${url}`, { method, url }] as const);
     }),
@@ -46,14 +46,14 @@ export const STREAMS = OPERATIONS.flatMap((operation) => {
     : [];
 });
 
-export interface Found {
+export interface RouteMatch {
   readonly operation: Operation;
   /** As it stands in the path, percent-encoded; `undefined` where the path has none. */
   readonly argument: string | undefined;
 }
 
 /** Which operation is asked for. @param path without the query */
-export function find(method: string, path: string): Found | undefined {
+export function findRoute(method: string, path: string): RouteMatch | undefined {
   for (const { prefix, suffix, method: own, operation } of BY_SUFFIX) {
     if (own !== method || !path.startsWith(prefix)) continue;
     const rest = path.slice(prefix.length);
@@ -67,12 +67,52 @@ export function find(method: string, path: string): Found | undefined {
 }
 
 /** The methods that a path takes. */
-export const methodsAt = (path: string): Method[] =>
-  (['GET', 'PUT', 'POST', 'DELETE'] as const).filter((method) => find(method, path) !== undefined);
+export const listOperationMethods = (path: string): Method[] =>
+  (['GET', 'PUT', 'POST', 'DELETE'] as const).filter((method) => findRoute(method, path) !== undefined);
 
-export const methodOf = (asked: string): string => (asked === 'HEAD' ? 'GET' : asked);
+export const normalizeMethod = (asked: string): string => (asked === 'HEAD' ? 'GET' : asked);
 
-export function pathOf({ raw: { url = '' } }: FastifyRequest): string {
+export function getPath({ raw: { url = '' } }: FastifyRequest): string {
   const end = url.indexOf('?');
   return end < 0 ? url : url.slice(0, end);
+}
+
+const METHODS = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'];
+
+/**
+ * Answers `OPTIONS` with `Allow` (RFC 9110, section 9.3.7), and adds `app.listMethods` for the status 405.
+ * `OPTIONS /` is the default health check of HAProxy.
+ *
+ * Call it before any route is added, and before the CORS plugin, which answers only preflight requests.
+ */
+export function addMethodDiscovery(app: FastifyInstance): void {
+  /** The routes outside the table of operations. */
+  const routes: { readonly url: string; readonly method: string }[] = [];
+  app.addHook('onRoute', ({ url, method }) => {
+    const isOperation = PATHS.some((path) => path.url === url && path.method === method);
+    if (url !== '*' && !isOperation) routes.push({ url, method: String(method) });
+  });
+  app.decorate('listMethods', (path: string): string[] => {
+    const matching = routes.filter(({ url }) =>
+      url.endsWith('*') ? path.startsWith(url.slice(0, -1)) : url === path,
+    );
+    const found =
+      path === '*' ? METHODS : [...listOperationMethods(path), ...matching.map(({ method }) => method)];
+    const methods = METHODS.filter((method) => found.includes(method === 'HEAD' ? 'GET' : method));
+    return methods.length === 0 ? [] : [...methods, 'OPTIONS'];
+  });
+  app.addHook('onRequest', (request, reply, done) => {
+    if (request.method !== 'OPTIONS' || request.headers['access-control-request-method'] !== undefined)
+      return done();
+    const methods = app.listMethods(getPath(request));
+    if (methods.length === 0) void reply.code(404).send();
+    else void reply.code(200).header('allow', methods.join(', ')).send();
+  });
+}
+
+declare module 'fastify' {
+  interface FastifyInstance {
+    /** Returns the methods that a path allows; none if the path does not exist. */
+    readonly listMethods: (path: string) => string[];
+  }
 }

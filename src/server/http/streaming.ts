@@ -1,23 +1,159 @@
 import accepts from 'accepts';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Readable } from 'node:stream';
+import { DEFAULT_BUCKET } from '../../model/base/ids.js';
+import { formatChangeContent, listedValue, renderLine } from '../../contract/json-text.js';
+import type { OperationSpec } from '../../contract/operation.js';
+import type { Services } from '../../services/dispatcher.js';
+import type { RowChange, Told } from '../../contract/types/events.js';
+import { checkKeyPart, checkKey } from '../../contract/values.js';
+import { type RequestParts, parseQuery } from './request.js';
+import { normalizeError, toHttpError } from './errors.js';
+import { WatchStream } from '../../client/watch-stream.js';
 
 export const NDJSON = 'application/x-ndjson';
-const EVENTS = 'text/event-stream';
+const SSE = 'text/event-stream';
 
 /** Whether somebody wants what goes on without an end as server-sent events, and not as NDJSON. */
-export const areEventsWanted = ({ raw }: FastifyRequest): boolean =>
-  accepts(raw).type([NDJSON, EVENTS]) === EVENTS;
+export const wantsSse = ({ raw }: FastifyRequest): boolean => accepts(raw).type([NDJSON, SSE]) === SSE;
 
 /** Sends each text as it comes. */
-export const sendLive = (
-  reply: FastifyReply,
-  areEvents: boolean,
-  texts: AsyncIterable<string>,
-): FastifyReply =>
+export const sendStream = (reply: FastifyReply, isSse: boolean, texts: AsyncIterable<string>): FastifyReply =>
   reply
-    .header('content-type', areEvents ? EVENTS : NDJSON)
+    .header('content-type', isSse ? SSE : NDJSON)
     .header('cache-control', 'no-store')
     // Proxies would collect it.
     .header('x-accel-buffering', 'no')
     .send(Readable.from(texts, { objectMode: false }));
+
+/** `GET /changes`: the feed, as NDJSON or as server-sent events. */
+export async function sendChanges(
+  service: Services,
+  operation: OperationSpec,
+  request: FastifyRequest,
+  reply: FastifyReply,
+): Promise<FastifyReply> {
+  const isSse = wantsSse(request);
+  const { query, headers } = request as RequestParts;
+  const { bucket = DEFAULT_BUCKET, prefix = '', since = 'now' } = parseQuery(operation, query);
+  checkKeyPart(prefix, 'the prefix');
+  const ending = new AbortController();
+  reply.raw.once('close', () => ending.abort());
+  const from = (start: string): AsyncIterable<Told> =>
+    service.watch.changes(bucket, prefix, start, ending.signal);
+  const last = headers['last-event-id'];
+  const text = isSse
+    ? toServerSentEvents(from, typeof last === 'string' && last !== '' ? last : since)
+    : toNdjson(from(since));
+  // What is wrong with the question is told before anything is sent.
+  const first = await text.next();
+  async function* all(): AsyncGenerator<string> {
+    if (first.done !== true) yield first.value;
+    yield* text;
+  }
+  return sendStream(reply, isSse, all());
+}
+
+async function* toNdjson(feed: AsyncIterable<Told>): AsyncGenerator<string> {
+  let hasBegun = false;
+  try {
+    for await (const { rows, cursor, isUpToDate } of feed) {
+      const items = rows.map((row, i) =>
+        i < rows.length - 1 ? formatChange(row) : { ...formatChange(row), cursor },
+      );
+      if (isUpToDate) items.push({ upToDate: true, cursor });
+      yield items.map((item) => `${renderLine(item)}\n`).join('');
+      hasBegun = true;
+    }
+  } catch (thrown) {
+    if (!hasBegun) throw thrown;
+    // The status is long sent: the last line says why there is no other.
+    yield `${renderLine(toHttpError(normalizeError(thrown)))}\n`;
+  }
+}
+
+/** Forget what was read: everything follows. */
+const RESET = 'event: reset\ndata: {}\n\n';
+
+/** A browser asks again by itself with the last id that it got. An error would silence it for good: it is told to forget all, and goes on. */
+async function* toServerSentEvents(
+  from: (since: string) => AsyncIterable<Told>,
+  since: string,
+): AsyncGenerator<string> {
+  let feed = from(since);
+  // Who was cut off before the first id begins anew, perhaps with some of it.
+  if (since === 'start') yield RESET;
+  for (;;) {
+    try {
+      for await (const { rows, cursor, isUpToDate } of feed) {
+        const data = rows.map((row) => `data: ${renderLine(formatChange(row))}\n`);
+        if (isUpToDate) data.push('event: up-to-date\ndata: {}\n');
+        yield `${data.join('\n')}id: ${cursor}\n\n`;
+      }
+      return;
+    } catch (thrown) {
+      const error = normalizeError(thrown);
+      if (error.code !== 'CURSOR_EXPIRED') throw error;
+      feed = from('start');
+      yield RESET;
+    }
+  }
+}
+
+const formatChange = ({ bucket, key, version, timestamp, ...content }: RowChange): object => ({
+  bucket,
+  key,
+  ...formatChangeContent({ bucket, key, version, timestamp, ...content }, (value) => listedValue(value, {})),
+  version,
+  timestamp,
+});
+
+/** So often at least something is sent: proxies see life, and who is gone is found out, milliseconds. */
+const HEARTBEAT_MS = 15_000;
+/** What a slow reader may leave waiting: there may be many. */
+const CAPACITY_MIB = 1;
+
+export const getTopicPattern = ({ params }: FastifyRequest): string =>
+  (params as Readonly<Record<string, string>>)['*'] ?? '';
+
+/** `GET /topics/{pattern}`: what is published from now on, as server-sent events or NDJSON. */
+export function sendTopics(
+  service: Services,
+  operation: OperationSpec,
+  request: FastifyRequest,
+  reply: FastifyReply,
+): FastifyReply {
+  const pattern = getTopicPattern(request);
+  checkKey(pattern);
+  parseQuery(operation, (request as RequestParts).query);
+  const isSse = wantsSse(request);
+  const texts = new WatchStream<string>((push) => {
+    const stop = service.pubsub.subscribe(pattern, ({ topic, message, from }) => {
+      const line = renderLine({ topic, ...formatMessage(message), from });
+      push(isSse ? `data: ${line}\n\n` : `${line}\n`, line.length);
+    });
+    const beat = setInterval(() => push(isSse ? ':\n\n' : '\n', 1), HEARTBEAT_MS).unref();
+    return () => {
+      clearInterval(beat);
+      stop();
+    };
+  }, CAPACITY_MIB);
+  reply.raw.once('close', () => texts.end());
+  return sendStream(reply, isSse, appendFailure(texts, isSse));
+}
+
+const formatMessage = (json: string): object => {
+  const { value, ...rest } = listedValue(json, {}) as { value?: unknown };
+  return value === undefined ? rest : { message: value };
+};
+
+/** The status is long sent: the last line says why there is no other. */
+async function* appendFailure(texts: AsyncIterable<string>, isSse: boolean): AsyncGenerator<string> {
+  yield isSse ? ':\n\n' : '\n';
+  try {
+    yield* texts;
+  } catch (thrown) {
+    const line = renderLine(toHttpError(normalizeError(thrown)));
+    yield isSse ? `event: failed\ndata: ${line}\n\n` : `${line}\n`;
+  }
+}

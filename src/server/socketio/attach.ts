@@ -4,28 +4,27 @@ import { type RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { Dispatcher, Pass } from '../../services/dispatcher.js';
 import { FREE_PASS } from '../../services/auth/allow-all.js';
 import { ClientDecoder, ClientEncoder } from './codec.js';
-import { Connection, type Shared } from './connection.js';
-import { Connections, within } from './connections.js';
-import { Door } from './connection-limiter.js';
+import { ClientConnection, type ServerState } from './connection.js';
+import { ConnectionTracker, waitAtMost } from './connection-tracker.js';
+import { ConnectionLimiter } from './connection-limiter.js';
 import { DEFAULT_EVENT_LIMITS, type EventLimits, maxMessageBytes, overloaded } from './limits.js';
 import { Outboxes } from './outbox.js';
-import type { Usher } from './auth-hook.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 
 const PATH = '/socket.io';
 
-export interface EventsOptions {
+export interface SocketIoOptions {
   readonly limits: Omit<EventLimits, keyof typeof DEFAULT_EVENT_LIMITS> & Partial<EventLimits>;
   /** Other origins whose pages may connect; none by default. The guard of the HTTP server comes before. */
   readonly allowedOrigins?: readonly string[];
   /** Of a secure peer. */
-  readonly usher?: Usher | undefined;
+  readonly socketAuth?: SocketAuthHook | undefined;
   readonly tables?: TableRegistry;
   /** Told of errors that are no client's fault (`INTERNAL`), with the event that met them. */
   readonly report: (error: RumeurError, event: string) => void;
 }
 
-export interface EventsServer {
+export interface SocketIoServer {
   /** How many clients are connected. */
   readonly clients: number;
   /**
@@ -39,22 +38,22 @@ export interface EventsServer {
  * Serves the Socket.IO events of the contract on an HTTP server, at the default path and namespace, beside
  * whatever else listens there.
  */
-export function attachEvents(
+export function attachSocketIo(
   httpServer: HttpServer,
   dispatcher: Dispatcher,
-  options: EventsOptions,
-): EventsServer {
+  options: SocketIoOptions,
+): SocketIoServer {
   const limits = { ...DEFAULT_EVENT_LIMITS, ...options.limits };
-  const { report, usher } = options;
+  const { report, socketAuth } = options;
   const outboxes = new Outboxes(limits.unreadBytes, (bytes) =>
     report(overloaded(`a client that leaves ${bytes} bytes unread was cut off`, 'read them'), 'answers'),
   );
-  const door = new Door(limits.clients);
-  const shared: Shared = {
+  const connectionLimiter = new ConnectionLimiter(limits.clients);
+  const shared: ServerState = {
     dispatcher,
     limits,
     report,
-    door,
+    connectionLimiter,
     outboxes,
     pending: new Set(),
     bytes: 0,
@@ -66,20 +65,20 @@ export function attachEvents(
       super(maxMessageBytes(limits));
     }
   }
-  const io: Server = new Server(usher?.behind(httpServer) ?? httpServer, {
+  const io: Server = new Server(socketAuth?.wrap(httpServer) ?? httpServer, {
     path: PATH,
     parser: { Encoder: ClientEncoder, Decoder: BoundedDecoder },
     maxHttpBufferSize: maxMessageBytes(limits),
     perMessageDeflate: false,
     httpCompression: false,
     allowRequest: (_request, answer) =>
-      answer(null, !shared.stopping && (usher !== undefined || door.isOpen(io))),
+      answer(null, !shared.stopping && (socketAuth !== undefined || connectionLimiter.canAccept(io))),
     ...(allowedOrigins.length === 0 ? {} : { cors: { origin: [...allowedOrigins] } }),
   });
-  welcome(io, shared, usher);
+  acceptClients(io, shared, socketAuth);
   options.tables?.register('clients', limits.clients, () => io.of('/').sockets.size);
   options.tables?.register('client_backlog_bytes', limits.unreadBytes, () => outboxes.size);
-  const connections = new Connections(httpServer, io, PATH);
+  const connections = new ConnectionTracker(httpServer, io, PATH);
   return {
     get clients() {
       return io.of('/').sockets.size;
@@ -87,22 +86,22 @@ export function attachEvents(
     close: async (graceMs = 1000) => {
       shared.stopping = true;
       const deadline = Date.now() + graceMs;
-      await within(Promise.allSettled(shared.pending), graceMs);
+      await waitAtMost(Promise.allSettled(shared.pending), graceMs);
       await connections.close(deadline - Date.now());
       io.engine.close();
     },
   };
 }
 
-function welcome(io: Server, shared: Shared, usher: Usher | undefined): void {
-  const { door } = shared;
+function acceptClients(io: Server, shared: ServerState, socketAuth: SocketAuthHook | undefined): void {
+  const { connectionLimiter } = shared;
   io.engine.on('connection', (connection: Socket['conn']) => {
-    door.knocks(connection);
-    usher?.knocks(connection);
+    connectionLimiter.onConnection(connection);
+    socketAuth?.onConnection(connection);
   });
   const admit = (socket: Socket): Pass => {
-    if (usher) return usher.admit(socket, () => door.enter(socket.conn));
-    door.enter(socket.conn);
+    if (socketAuth) return socketAuth.admit(socket, () => connectionLimiter.enter(socket.conn));
+    connectionLimiter.enter(socket.conn);
     return FREE_PASS;
   };
   io.use((socket, next) => {
@@ -120,9 +119,19 @@ function welcome(io: Server, shared: Shared, usher: Usher | undefined): void {
   io.on('connection', (socket) => {
     const pass = socket.data as Pass;
     // Who has shown a token has said enough to keep his place.
-    if (pass.identity.name !== null) door.spoke(socket.conn);
-    new Connection(socket, pass, shared);
+    if (pass.identity.name !== null) connectionLimiter.markActive(socket.conn);
+    new ClientConnection(socket, pass, shared);
     // There is but one namespace: without it a connection is of no use, and takes a place.
     socket.on('disconnect', () => socket.conn.close());
   });
+}
+
+/** What stands before the events of a secure peer. */
+export interface SocketAuthHook {
+  /** @returns a server that gets what comes to this one, each request in its turn */
+  wrap(outer: HttpServer): HttpServer;
+  /** A connection that is no client yet. */
+  onConnection(connection: Socket['conn']): void;
+  /** @param seat takes a place for who may come in. @throws `UNAUTHENTICATED`, `RATE_LIMITED`, `OVERLOADED` */
+  admit(client: Socket, takeSlot: () => void): Pass;
 }

@@ -31,7 +31,7 @@ export class ClientEncoder extends Encoder {
 /** A binary event (5) or ack (6) differs from a plain one (2, 3) in its type and the count alone. */
 const BINARY = 3;
 /** Socket.IO puts them all on the stack, in a tick of its own: an overflow there ends the process. */
-const MOST_ARGUMENTS = 10_000;
+const MAX_ARGUMENTS = 10_000;
 
 /**
  * Reads packets as the default parser does, but for attachments: those that are values come in their place. The default one keeps
@@ -52,7 +52,7 @@ export class ClientDecoder extends EventEmitter {
     super();
     this.#mostBytes = mostBytes;
     this.#inner.on('decoded', (packet: Packet) => {
-      if (Array.isArray(packet.data) && packet.data.length > MOST_ARGUMENTS)
+      if (Array.isArray(packet.data) && packet.data.length > MAX_ARGUMENTS)
         throw new Error('too many arguments');
       if (this.#waiting) packet.data = this.#whole(packet.data, this.#waiting.count);
       this.emit('decoded', packet);

@@ -1,26 +1,30 @@
 import type { Socket } from 'socket.io';
 import { type ErrorBody, toRumeurError, type RumeurError } from '../../model/base/errors.js';
 import { sizeOfOp, type WriteOp } from '../../model/write-op.js';
-import { MAX_WRITE_BYTES } from '../../runtime/loop-queues.js';
-import type { Services } from '../../services/services.js';
+import {
+  type Services,
+  type Caller,
+  type Dispatcher,
+  findOperation,
+  type Pass,
+  ConnectionWatches,
+} from '../../services/dispatcher.js';
 import type { WriteResult } from '../../contract/types/rows.js';
 import { parseCall } from './arguments.js';
 import { WIRE_CODEC } from '../../contract/json-text.js';
 import type { Reply } from '../../contract/operation.js';
 import type { Options } from '../../contract/options.js';
-import type { Door } from './connection-limiter.js';
-import { type EventLimits, hardBacklog, overloaded } from './limits.js';
+import type { ConnectionLimiter } from './connection-limiter.js';
+import { type EventLimits, maxBacklogBytes, overloaded } from './limits.js';
 import { Outbox, type Outboxes } from './outbox.js';
-import { type Caller, type Dispatcher, findOperation, type Pass } from '../../services/dispatcher.js';
-import { Watches } from './watches.js';
 
 /** What the connections of one server share. */
-export interface Shared {
+export interface ServerState {
   readonly dispatcher: Dispatcher;
   readonly limits: EventLimits;
   /** Told of errors that are no client's fault. */
   report(error: RumeurError, event: string): void;
-  readonly door: Door;
+  readonly connectionLimiter: ConnectionLimiter;
   readonly outboxes: Outboxes;
   /** Requests that are under way, over all connections. */
   readonly pending: Set<Promise<void>>;
@@ -32,20 +36,20 @@ export interface Shared {
 type Ack = (body: object) => void;
 
 /** One client: takes its events one by one, and answers each, by its ack or by `failed`. */
-export class Connection implements Caller {
+export class ClientConnection implements Caller {
   readonly codec = WIRE_CODEC;
   readonly service: Services;
   readonly limits: EventLimits;
   readonly pass: Pass;
-  readonly watches: Watches;
-  readonly #shared: Shared;
+  readonly watches: ConnectionWatches;
+  readonly #shared: ServerState;
   readonly #socket: Socket;
   readonly #outbox: Outbox;
   readonly #disconnected = new AbortController();
   #requests = 0;
   #bytes = 0;
 
-  constructor(socket: Socket, pass: Pass, shared: Shared) {
+  constructor(socket: Socket, pass: Pass, shared: ServerState) {
     this.pass = pass;
     this.service = shared.dispatcher.defaultCaller.service;
     this.limits = shared.limits;
@@ -53,7 +57,7 @@ export class Connection implements Caller {
     this.#socket = socket;
     const outbox = new Outbox(socket.conn, shared.outboxes);
     this.#outbox = outbox;
-    this.watches = new Watches(this.service, pass, this.limits, {
+    this.watches = new ConnectionWatches(this.service, pass, this.limits, {
       get backlog() {
         return outbox.size;
       },
@@ -80,11 +84,15 @@ export class Connection implements Caller {
   }
 
   async underWay<T>(bytes: number, write: () => Promise<T>): Promise<T> {
-    const most = shareOf(this.limits.clientBufferBytes, MAX_WRITE_BYTES, this.#shared.bytes);
+    const max = computeShare(
+      this.limits.clientBufferBytes,
+      this.limits.pendingWriteBytes,
+      this.#shared.bytes,
+    );
     // A write larger than the bound is let through alone.
-    if (this.#bytes > 0 && this.#bytes + bytes > most) {
+    if (this.#bytes > 0 && this.#bytes + bytes > max) {
       throw overloaded(
-        `this client has ${this.#bytes} bytes of writes under way, its share is ${most}`,
+        `this client has ${this.#bytes} bytes of writes under way, its share is ${max}`,
         'wait for the acks of some of them',
       );
     }
@@ -101,7 +109,7 @@ export class Connection implements Caller {
   #receive(packet: readonly unknown[]): void {
     // Packets that came in one piece with the client's goodbye.
     if (!this.#socket.connected) return;
-    this.#shared.door.spoke(this.#socket.conn);
+    this.#shared.connectionLimiter.markActive(this.#socket.conn);
     const last = packet.at(-1);
     const ack = typeof last === 'function' ? (last as Ack) : undefined;
     const event = packet[0];
@@ -125,15 +133,15 @@ export class Connection implements Caller {
     const { requestsPerClient, pendingWrites, clientBufferBytes } = this.limits;
     const backlog = this.#outbox.size;
     // Even refusals pile up for a client that never reads.
-    if (backlog > hardBacklog(this.limits)) this.#outbox.cut();
+    if (backlog > maxBacklogBytes(this.limits)) this.#outbox.terminate();
     if (backlog > clientBufferBytes) {
       throw overloaded(
         `${backlog} bytes of answers wait for this client`,
         'read them before asking for more',
       );
     }
-    const most = shareOf(requestsPerClient, pendingWrites, this.#shared.pending.size);
-    if (this.#requests >= most) {
+    const max = computeShare(requestsPerClient, pendingWrites, this.#shared.pending.size);
+    if (this.#requests >= max) {
       const message = `this client has ${this.#requests} requests under way, which is its share`;
       throw overloaded(message, 'wait for the acks of some of them');
     }
@@ -169,5 +177,5 @@ export class Connection implements Caller {
  * What one client may have of what all share: no more than is still free, so that who comes next always finds some (the
  * dynamic thresholds of Choudhury and Hahne, 1998). At least one: who has nothing under way may begin.
  */
-const shareOf = (most: number, size: number, taken: number): number =>
-  Math.max(1, Math.min(most, size - taken));
+const computeShare = (max: number, size: number, taken: number): number =>
+  Math.max(1, Math.min(max, size - taken));

@@ -34,7 +34,7 @@ export class Outbox {
   }
 
   /** Ends the connection, and lets go of what waits there: an orderly end would wait for who does not read. */
-  cut(): void {
+  terminate(): void {
     const { socket } = this.#connection.transport as { socket?: { terminate?: () => void } };
     this.#connection.close(true);
     socket?.terminate?.();
@@ -44,14 +44,14 @@ export class Outbox {
 /** What waits for all clients together. When that is too much, those for whom most waits are cut off: they read nothing. */
 export class Outboxes {
   readonly #open = new Set<Outbox>();
-  readonly #most: number;
-  readonly #onCut: (bytes: number) => void;
+  readonly #maxBytes: number;
+  readonly #onTerminate: (bytes: number) => void;
   /** Since all were looked at. */
   #written = 0;
 
-  constructor(most: number, onCut: (bytes: number) => void) {
-    this.#most = most;
-    this.#onCut = onCut;
+  constructor(max: number, onTerminate: (bytes: number) => void) {
+    this.#maxBytes = max;
+    this.#onTerminate = onTerminate;
   }
 
   /** What waits for all clients together, in bytes. */
@@ -69,15 +69,15 @@ export class Outboxes {
 
   written(bytes: number): void {
     this.#written += bytes;
-    if (this.#written < this.#most / 16) return;
+    if (this.#written < this.#maxBytes / 16) return;
     this.#written = 0;
     const sizes = [...this.#open].map((outbox) => ({ outbox, size: outbox.size }));
     let all = sizes.reduce((sum, { size }) => sum + size, 0);
     for (const { outbox, size } of sizes.sort((a, b) => b.size - a.size)) {
-      if (all <= this.#most) return;
+      if (all <= this.#maxBytes) return;
       all -= size;
-      outbox.cut();
-      this.#onCut(size);
+      outbox.terminate();
+      this.#onTerminate(size);
     }
   }
 }

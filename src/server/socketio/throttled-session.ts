@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http';
-import type { Socket as Wire } from 'node:net';
+import type { Socket as TcpSocket } from 'node:net';
 import type { Socket } from 'socket.io';
 import type { WebSocket } from 'ws';
 import { RumeurError } from '../../model/base/errors.js';
@@ -7,26 +7,26 @@ import { LONGEST_PAUSE_MS } from '../../services/auth/caller-quota.js';
 import type { CheckedPass } from '../../services/auth/authorizer.js';
 
 /** All that a connection may send, and how long it may stay, before it is let in. */
-const [STRANGER_BYTES, STRANGER_MS] = [4096, 5_000];
+const [MAX_HANDSHAKE_BYTES, HANDSHAKE_TIMEOUT_MS] = [4096, 5_000];
 /** What a frame costs beside its bytes: many empty ones are work too. */
 const FRAME_BYTES = 256;
-const BETWEEN_PACKETS = '\x1e';
+const PACKET_SEPARATOR = '\x1e';
 /** For a last word to leave, milliseconds. */
-const PARTING_MS = 200;
+const CLOSE_GRACE_MS = 200;
 
 const FLOOD = new RumeurError('RATE_LIMITED', 'this caller is far beyond its bounds, and is cut off', {
   hint: 'heed refusals, and connect again in ten seconds',
 });
 
 /** One session of Engine.IO, over whichever transports: keeps it to the pace of its pass, and can end it against its will. */
-export class Visit {
+export class ThrottledSession {
   /** That of its first request, until it is let in. */
   pass: CheckedPass;
   readonly #websockets = new Set<WebSocket>();
-  readonly #deadline = setTimeout(() => this.cut(), STRANGER_MS).unref();
+  readonly #deadline = setTimeout(() => this.terminate(), HANDSHAKE_TIMEOUT_MS).unref();
   #connection: Socket['conn'] | undefined;
   #client: Socket | undefined;
-  #bytesLeft = STRANGER_BYTES;
+  #bytesLeft = MAX_HANDSHAKE_BYTES;
   #isOver = false;
 
   constructor(pass: CheckedPass) {
@@ -42,50 +42,50 @@ export class Visit {
     return this.pass.isAnonymous;
   }
 
-  opened(connection: Socket['conn']): void {
+  onOpen(connection: Socket['conn']): void {
     this.#connection = connection;
     connection.on('packet', () => this.#spend(FRAME_BYTES));
     connection.on('packetCreate', ({ data }: { data?: string | Uint8Array }) =>
       this.#spend(data?.length ?? 0),
     );
     connection.once('close', () => this.end());
-    if (this.#isOver) this.cut();
+    if (this.#isOver) this.terminate();
   }
 
-  carriedBy(websocket: WebSocket, wire: Wire): void {
+  addWebSocket(websocket: WebSocket, tcpSocket: TcpSocket): void {
     this.#websockets.add(websocket);
     websocket.once('close', () => this.#websockets.delete(websocket));
     for (const frame of ['ping', 'pong']) websocket.on(frame, () => this.#spend(FRAME_BYTES));
     // Below the frames, and first: one that never ends would be gathered unseen.
-    wire.prependListener('data', ({ length }: Buffer) => this.#brings(length));
+    tcpSocket.prependListener('data', ({ length }: Buffer) => this.#receiveBytes(length));
   }
 
-  entered(client: Socket, pass: CheckedPass): void {
+  onAuthenticated(client: Socket, pass: CheckedPass): void {
     clearTimeout(this.#deadline);
     this.#client = client;
     this.pass = pass;
   }
 
   /** Whether so many bytes more may come. */
-  hasRoomFor(bytes: number): boolean {
+  canReceive(bytes: number): boolean {
     return bytes === 0 || (!this.#isOver && (this.#client !== undefined || bytes <= this.#bytesLeft));
   }
 
   /** What a polling client sends. */
-  posted(request: IncomingMessage): void {
+  onPost(request: IncomingMessage): void {
     let packets = 0;
     request.on('data', (chunk: Buffer | string) => {
-      this.#brings(chunk.length);
+      this.#receiveBytes(chunk.length);
       const { account } = this.pass.holder;
       if (!account) return;
-      packets += String(chunk).split(BETWEEN_PACKETS).length - 1;
+      packets += String(chunk).split(PACKET_SEPARATOR).length - 1;
       if (packets > account.mostPackets) request.destroy();
     });
   }
 
-  #brings(bytes: number): void {
+  #receiveBytes(bytes: number): void {
     this.#bytesLeft -= bytes;
-    if (!this.#client && this.#bytesLeft < 0) this.cut();
+    if (!this.#client && this.#bytesLeft < 0) this.terminate();
     this.#spend(bytes);
   }
 
@@ -115,14 +115,14 @@ export class Visit {
     if (this.#isOver) return;
     this.#isOver = true;
     // A stranger who polls has until its deadline to fetch why it is turned away.
-    if (this.#client || this.#websockets.size > 0) setTimeout(() => this.cut(), PARTING_MS).unref();
+    if (this.#client || this.#websockets.size > 0) setTimeout(() => this.terminate(), CLOSE_GRACE_MS).unref();
     if (!why) return;
     for (const websocket of this.#websockets) websocket.pause();
     this.#client?.emit('failed', { event: 'connect', error: why.toBody() });
     this.#client?.disconnect();
   }
 
-  cut(): void {
+  terminate(): void {
     this.#isOver = true;
     clearTimeout(this.#deadline);
     this.#connection?.close(true);

@@ -1,13 +1,12 @@
 import * as z from 'zod';
 import type { ErrorBody } from '../../model/base/errors.js';
-import { VERSION } from '../../runtime/version.js';
+import { VERSION } from '../../model/base/package-version.js';
 import * as shared from '../../contract/schemas/index.js';
-import { type Components, componentsOf, refTo, securitySchemes } from './components.js';
-import { type BucketOf, exampleCall } from './examples.js';
+import { type Components, buildComponents, refTo, securitySchemes } from './components.js';
+import { type ExampleBucket, exampleCall } from './examples.js';
 import type { Signature } from '../../contract/operation.js';
 import { toJsonSchema } from '../../contract/parameters.js';
-import { OPERATIONS } from '../../services/dispatcher.js';
-import type { Listener } from '../socketio/watches.js';
+import { OPERATIONS, type WatchListener } from '../../services/dispatcher.js';
 
 const { change, code, peerName } = shared;
 
@@ -19,10 +18,10 @@ const error = z.strictObject({
   details: z.record(z.string(), z.unknown()).exactOptional().describe('structured data about the error'),
 }) satisfies z.ZodType<ErrorBody>;
 
-const refusal = z.strictObject({ ok: z.literal(false), error });
+const failure = z.strictObject({ ok: z.literal(false), error });
 
 /** What a client hears without asking. */
-const TOLD = {
+const SERVER_EVENTS = {
   change: z
     .union([
       change.extend({ id: z.string(), cursor: z.string().exactOptional() }),
@@ -35,7 +34,7 @@ const TOLD = {
   failed: z
     .strictObject({ event: z.string(), id: z.string().exactOptional(), error })
     .describe('an event without an ack has failed, or a watch has ended'),
-} satisfies Record<Exclude<keyof Listener, 'backlog' | 'broken'>, z.ZodType>;
+} satisfies Record<Exclude<keyof WatchListener, 'backlog' | 'broken'>, z.ZodType>;
 
 export interface AsyncApi {
   readonly asyncapi: '3.0.0';
@@ -50,8 +49,8 @@ export interface AsyncApi {
 const CHANNEL = '#/channels/peer';
 
 /** The Socket.IO events as AsyncAPI 3.0, made of their table. The payload of a message is the list of an event's arguments, or what its ack gets. */
-export function asyncApi(url: string, bucketOf: BucketOf): AsyncApi {
-  const schemas: Record<string, z.ZodType> = { Refusal: refusal };
+export function buildAsyncApi(url: string, exampleBucket: ExampleBucket): AsyncApi {
+  const schemas: Record<string, z.ZodType> = { Refusal: failure };
   const messages: Record<string, object> = {};
   const operations: Record<string, object> = {};
   const channel = { $ref: CHANNEL };
@@ -62,18 +61,18 @@ export function asyncApi(url: string, bucketOf: BucketOf): AsyncApi {
     messages[name] = {
       name,
       summary,
-      payload: argumentsOf(event),
-      examples: [{ payload: exampleCall(event, bucketOf) }],
+      payload: describePayload(event),
+      examples: [{ payload: exampleCall(event, exampleBucket) }],
     };
     messages[answer] = { name: answer, payload: { oneOf: [refTo(answer), refTo('Refusal')] } };
     const reply = { channel, messages: [{ $ref: `${CHANNEL}/messages/${answer}` }] };
-    operations[name] = { ...operationOf('receive', name), summary, tags: [{ name: access }], reply };
+    operations[name] = { ...describeAction('receive', name), summary, tags: [{ name: access }], reply };
   }
-  for (const [name, schema] of Object.entries(TOLD)) {
+  for (const [name, schema] of Object.entries(SERVER_EVENTS)) {
     schemas[name] = schema;
     const payload = { type: 'array', items: [refTo(name)], minItems: 1, additionalItems: false };
     messages[name] = { name, payload };
-    operations[name] = { ...operationOf('send', name), summary: schema.description };
+    operations[name] = { ...describeAction('send', name), summary: schema.description };
   }
   return {
     asyncapi: '3.0.0',
@@ -94,18 +93,18 @@ export function asyncApi(url: string, bucketOf: BucketOf): AsyncApi {
     },
     channels: { peer: { address: '/', description: 'the default namespace', messages } },
     operations,
-    components: { schemas: componentsOf(schemas, 'draft-7'), securitySchemes },
+    components: { schemas: buildComponents(schemas, 'draft-7'), securitySchemes },
   };
 }
 
-const operationOf = (action: 'receive' | 'send', name: string): object => ({
+const describeAction = (action: 'receive' | 'send', name: string): object => ({
   action,
   channel: { $ref: CHANNEL },
   messages: [{ $ref: `${CHANNEL}/messages/${name}` }],
 });
 
 /** Every list of arguments that an event may come with: options may follow, and before them what may be left out. */
-function argumentsOf({ args, options }: Signature): object {
+function describePayload({ args, options }: Signature): object {
   const known = Object.entries(options).map(([name, option]) => [name, toJsonSchema(option)] as const);
   const last = { type: 'object', properties: Object.fromEntries(known), additionalProperties: false };
   const lists = args.at(-1)?.optional ? [args.slice(0, -1), args] : [args];

@@ -7,7 +7,7 @@ export type Components = Readonly<Record<string, object>>;
  * Schemas by name, as OpenAPI and AsyncAPI keep them under `components`; they refer to each other by `$ref`.
  * @param target the dialect of JSON Schema
  */
-export function componentsOf(
+export function buildComponents(
   schemas: Readonly<Record<string, z.ZodType>>,
   target: 'draft-2020-12' | 'draft-7',
 ): Components {

@@ -1,14 +1,14 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { bucketsFor, seesCluster } from '../../services/auth/allow-all.js';
-import type { Services } from '../../services/services.js';
+import type { Services } from '../../services/dispatcher.js';
 import { sendJson } from '../http/response.js';
-import { formatConnectCall } from './reference-page/connect-call.js';
+import { formatConnectCall } from './examples.js';
 
 /** What a peer tells of itself: to who comes by at `/`, to programs, and to people at `/docs`. @param name what people call it */
-export function addDocuments(app: FastifyInstance, service: Services, name: string): void {
-  const nameFor = (request: FastifyRequest): string =>
+export function addDocsRoutes(app: FastifyInstance, service: Services, name: string): void {
+  const getName = (request: FastifyRequest): string =>
     seesCluster(app.passOf(request)) ? name : '(withheld)';
-  const bucketFor =
+  const getExampleBucket =
     (request: FastifyRequest) =>
     (policy: string): string => {
       const buckets = Object.entries(bucketsFor({ service, pass: app.passOf(request) }));
@@ -17,29 +17,35 @@ export function addDocuments(app: FastifyInstance, service: Services, name: stri
   app.get('/', (request, reply) =>
     reply
       .header('content-type', 'text/plain; charset=utf-8')
-      .send(greeting(nameFor(request), urlOf(request))),
+      .send(renderGreeting(getName(request), getBaseUrl(request))),
   );
   // Of no use to most, and made of many schemas: loaded when somebody asks.
   app.get('/openapi.json', async (request, reply) =>
-    sendJson(reply, (await import('./openapi.js')).openApi(urlOf(request), bucketFor(request))),
+    sendJson(
+      reply,
+      (await import('./openapi.js')).buildOpenApi(getBaseUrl(request), getExampleBucket(request)),
+    ),
   );
   app.get('/asyncapi.json', async (request, reply) =>
-    sendJson(reply, (await import('./asyncapi.js')).asyncApi(urlOf(request), bucketFor(request))),
+    sendJson(
+      reply,
+      (await import('./asyncapi.js')).buildAsyncApi(getBaseUrl(request), getExampleBucket(request)),
+    ),
   );
   app.get('/docs', async (request, reply) => {
-    const { docsPage, POLICY } = await import('./reference-page/page.js');
+    const { renderDocsPage, POLICY } = await import('./reference-page/page.js');
     return reply
       .header('content-type', 'text/html; charset=utf-8')
       .header('content-security-policy', POLICY)
-      .send(docsPage(nameFor(request), urlOf(request), bucketFor(request)));
+      .send(renderDocsPage(getName(request), getBaseUrl(request), getExampleBucket(request)));
   });
 }
 
 /** At a server that is shared our paths have something before them. */
-const urlOf = ({ headers, protocol, raw }: FastifyRequest): string =>
+const getBaseUrl = ({ headers, protocol, raw }: FastifyRequest): string =>
   `${protocol}://${headers.host ?? 'localhost'}${(raw as { baseUrl?: string }).baseUrl ?? ''}`;
 
-const greeting = (name: string, url: string): string => `\
+const renderGreeting = (name: string, url: string): string => `\
 This is Rumeur, a peer-to-peer gossip database; this peer is called ${name}.
 A browser shows its console at ${url}/
 Over HTTP, for example: curl ${url}/status; all that there is stands at ${url}/docs

@@ -1,13 +1,13 @@
 import * as z from 'zod';
-import { VERSION } from '../../runtime/version.js';
+import { VERSION } from '../../model/base/package-version.js';
 import * as shared from '../../contract/schemas/index.js';
-import { type Components, componentsOf, refTo, securitySchemes } from './components.js';
-import { type BucketOf, exampleOptions } from './examples.js';
+import { type Components, buildComponents, refTo, securitySchemes } from './components.js';
+import { type ExampleBucket, exampleOptions } from './examples.js';
 import type { OperationSpec, StreamRoute } from '../../contract/operation.js';
 import { OPTIONS } from '../../contract/options.js';
 import { type JsonSchema, toJsonSchema } from '../../contract/parameters.js';
 import { type Operation, OPERATIONS } from '../../services/dispatcher.js';
-import { bodyArgumentOf, memberNameOf, queryOptionsOf, subjectNameOf } from '../http/request.js';
+import { getBodyArgument, getBodyMemberName, getQueryOptions, getPathArgumentName } from '../http/request.js';
 import { NDJSON } from '../http/streaming.js';
 import type { HttpError } from '../http/errors.js';
 
@@ -20,7 +20,7 @@ const PROBES = {
   '/metrics': 'tells Prometheus its measures',
 };
 
-export interface Parameter {
+export interface OpenApiParameter {
   readonly name: string;
   readonly in: 'path' | 'query' | 'header';
   readonly description: string;
@@ -34,14 +34,18 @@ export interface DescribedRequest {
   readonly summary: string;
   readonly description?: string;
   readonly tags: readonly string[];
-  readonly parameters: readonly Parameter[];
+  readonly parameters: readonly OpenApiParameter[];
   readonly requestBody?: { readonly required: boolean; readonly content: Content };
-  readonly responses: { readonly 200: Answer; readonly 202?: Answer; readonly default: Answer };
+  readonly responses: {
+    readonly 200: OpenApiResponse;
+    readonly 202?: OpenApiResponse;
+    readonly default: OpenApiResponse;
+  };
 }
 
 /** By media type. */
 type Content = Readonly<Record<string, { readonly schema: object; readonly example?: unknown }>>;
-interface Answer {
+interface OpenApiResponse {
   readonly description: string;
   readonly content: Content;
 }
@@ -57,16 +61,16 @@ export interface OpenApi {
 }
 
 /** The API's description for other programs: OpenAPI 3.1, made of the table of operations. */
-export function openApi(url: string, bucketOf: BucketOf): OpenApi {
+export function buildOpenApi(url: string, exampleBucket: ExampleBucket): OpenApi {
   const paths: Record<string, Record<string, DescribedRequest>> = {};
-  const answers: Record<string, z.ZodType> = { Error: errorSchema, Told: told };
+  const answers: Record<string, z.ZodType> = { Error: errorSchema, Told: feedLine };
   for (const operation of OPERATIONS) {
     const { httpStream } = operation;
-    if (httpStream) paths[httpStream.path] = { get: describeStream(operation, httpStream, bucketOf) };
+    if (httpStream) paths[httpStream.path] = { get: describeStream(operation, httpStream, exampleBucket) };
     if (!operation.http) continue;
     const { method, path } = operation.http;
-    answers[answerName(operation)] = answerOf(operation);
-    (paths[path] ??= {})[method.toLowerCase()] = describe(operation, bucketOf);
+    answers[answerName(operation)] = buildResponseSchema(operation);
+    (paths[path] ??= {})[method.toLowerCase()] = describe(operation, exampleBucket);
   }
   const info = {
     title: 'Rumeur',
@@ -84,7 +88,7 @@ export function openApi(url: string, bucketOf: BucketOf): OpenApi {
       get: { operationId: path.slice(1), summary, tags: ['monitor'], parameters: [], responses },
     };
   }
-  const components = { schemas: componentsOf(answers, 'draft-2020-12'), securitySchemes };
+  const components = { schemas: buildComponents(answers, 'draft-2020-12'), securitySchemes };
   // None at a peer with security off, and for what is public.
   const security = [{ token: [] }, {}];
   return { openapi: '3.1.0', info, servers: [{ url }], paths, security, components };
@@ -94,14 +98,14 @@ const json = (schema: object): Content => ({ 'application/json': { schema } });
 const TEXT = { 'text/plain': { schema: { type: 'string' } } };
 /** A value by itself, as a text or as bytes. */
 const BARE = { ...TEXT, 'application/octet-stream': { schema: { type: 'string', format: 'binary' } } };
-const WRONG = { description: 'what is wrong, with a stable code', content: json(refTo('Error')) };
+const ERROR_RESPONSE = { description: 'what is wrong, with a stable code', content: json(refTo('Error')) };
 
-const NOT_EVERYWHERE = {
+const QUORUM_RESPONSE = {
   description: 'written, and not yet on as many disks as `acks` says; `details` names who has it',
   content: json(refTo('Error')),
 };
 
-function describe(operation: Operation, bucketOf: BucketOf): DescribedRequest {
+function describe(operation: Operation, exampleBucket: ExampleBucket): DescribedRequest {
   const { name, summary, access, policies, options, http } = operation;
   const notes = [
     ...(policies ? [`In buckets with the policy \`${policies.join('` or `')}\`.`] : []),
@@ -113,26 +117,30 @@ function describe(operation: Operation, bucketOf: BucketOf): DescribedRequest {
     ...(notes.length > 0 ? { description: notes.join(' ') } : {}),
     tags: [access],
     parameters: [
-      ...describeAddress(operation, http?.path ?? '', bucketOf),
+      ...describeAddress(operation, http?.path ?? '', exampleBucket),
       ...('ttlMs' in options ? [TTL] : []),
       ...(http?.sendsEntry ? [RAW] : []),
       ...('ifVersion' in options ? CONDITIONS : []),
       ...('idempotencyKey' in options ? [IDEMPOTENCY_KEY] : []),
     ],
-    ...bodyOf(operation),
+    ...describeBody(operation),
     // In the one form that comes unasked: a client that is made of this would have to tell others apart.
     responses: {
       200: { description: 'done', content: json(refTo(answerName(operation))) },
-      ...('acks' in options ? { 202: NOT_EVERYWHERE } : {}),
-      default: WRONG,
+      ...('acks' in options ? { 202: QUORUM_RESPONSE } : {}),
+      default: ERROR_RESPONSE,
     },
   };
 }
 
 /** Returns the parameters in the path and in the query. */
-function describeAddress(operation: OperationSpec, path: string, bucketOf: BucketOf): Parameter[] {
-  const examples = exampleOptions(operation, bucketOf);
-  const query = Object.entries(queryOptionsOf(operation)).map(([name, option]): Parameter => {
+function describeAddress(
+  operation: OperationSpec,
+  path: string,
+  exampleBucket: ExampleBucket,
+): OpenApiParameter[] {
+  const examples = exampleOptions(operation, exampleBucket);
+  const query = Object.entries(getQueryOptions(operation)).map(([name, option]): OpenApiParameter => {
     const { description = '', ...schema } = toJsonSchema(option);
     const example = examples[name];
     return { name, in: 'query', description, schema, ...(example !== undefined && { example }) };
@@ -151,11 +159,11 @@ function describeAddress(operation: OperationSpec, path: string, bucketOf: Bucke
 }
 
 /** What else than the subject goes into a request. */
-function bodyOf(operation: Operation): Pick<DescribedRequest, 'requestBody'> {
-  const argument = bodyArgumentOf(operation);
+function describeBody(operation: Operation): Pick<DescribedRequest, 'requestBody'> {
+  const argument = getBodyArgument(operation);
   if (argument === undefined) return {};
   const schema = toJsonSchema(argument);
-  const member = memberNameOf(argument);
+  const member = getBodyMemberName(argument);
   const wrapped = { type: 'object', properties: { [member ?? '']: schema }, required: [member] };
   const content = {
     'application/json': {
@@ -186,11 +194,11 @@ const errorSchema = z.strictObject({
 const answerName = ({ name }: Operation): string => `${name}Answer`;
 
 /** What an operation answers, in the form that `send` gives it. */
-function answerOf(operation: Operation): z.ZodType {
+function buildResponseSchema(operation: Operation): z.ZodType {
   const { http } = operation;
   if (http?.output) return http.output(shared);
   const { value, ...page } = operation.output(shared).shape;
-  const called = subjectNameOf(operation);
+  const called = getPathArgumentName(operation);
   const subject = called === undefined ? {} : { [called]: z.string() };
   const list = http?.list;
   if (list !== undefined) return z.strictObject({ ...subject, [list]: value, ...page });
@@ -210,13 +218,13 @@ function answerOf(operation: Operation): z.ZodType {
 
 const cursor = z.string().exactOptional().describe('where to go on later, at any peer');
 /** A line of the feed. */
-const told = z.union([
+const feedLine = z.union([
   change.extend({ cursor }),
   z.strictObject({ upToDate: z.literal(true), cursor }),
   errorSchema,
 ]);
 
-const STREAM_RESPONSES: Readonly<Record<StreamRoute['items'], Answer>> = {
+const STREAM_RESPONSES: Readonly<Record<StreamRoute['items'], OpenApiResponse>> = {
   changes: {
     description: 'a change a line, or an event',
     content: { [NDJSON]: { schema: refTo('Told') }, 'text/event-stream': TEXT['text/plain'] },
@@ -230,23 +238,23 @@ const STREAM_RESPONSES: Readonly<Record<StreamRoute['items'], Answer>> = {
 const describeStream = (
   operation: OperationSpec,
   { operationId, summary, path, items }: StreamRoute,
-  bucketOf: BucketOf,
+  exampleBucket: ExampleBucket,
 ): DescribedRequest => ({
   operationId,
   summary,
   tags: [operation.access],
-  parameters: describeAddress(operation, path, bucketOf),
-  responses: { 200: STREAM_RESPONSES[items], default: WRONG },
+  parameters: describeAddress(operation, path, exampleBucket),
+  responses: { 200: STREAM_RESPONSES[items], default: ERROR_RESPONSE },
 });
 
-const RAW: Parameter = {
+const RAW: OpenApiParameter = {
   name: 'raw',
   in: 'query',
   description: 'the value alone: a string as its text, anything else as JSON',
   schema: { type: 'boolean' },
 };
 
-const TTL: Parameter = {
+const TTL: OpenApiParameter = {
   name: 'ttl',
   in: 'query',
   description:
@@ -254,7 +262,7 @@ const TTL: Parameter = {
   schema: { type: 'number' },
 };
 
-const IDEMPOTENCY_KEY: Parameter = {
+const IDEMPOTENCY_KEY: OpenApiParameter = {
   name: 'Idempotency-Key',
   in: 'header',
   description: OPTIONS.idempotencyKey.description,
@@ -267,6 +275,6 @@ const CONDITIONS = [
     'only if the value is still that of this ETag, its version in quotes; `*`: only if there is one',
   ],
   ['If-None-Match', '`*`: only if there is none'],
-].map(([name = '', description = '']): Parameter => {
+].map(([name = '', description = '']): OpenApiParameter => {
   return { name, in: 'header', description, schema: { type: 'string' } };
 });

@@ -7,7 +7,7 @@ import { isId, type PeerId } from '../../model/base/ids.js';
 import { isSamePlace, parsePeerUrl } from '../../model/base/url.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import type { Engine } from '../../runtime/engine.js';
-import type { JoinResult } from '../../security/joined.js';
+import type { JoinResult } from '../../model/security/join-result.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { Admissions } from './admissions.js';
 import { getPeerTarget, resolvePeerTarget } from './peer-target.js';

@@ -5,7 +5,7 @@ import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
 import type { Change, Delivery } from '../../replica/core/step.js';
 import type { EngineListener } from '../../runtime/engine.js';
-import { VERSION } from '../../runtime/version.js';
+import { VERSION } from '../../model/base/package-version.js';
 import type { KvService } from '../kv/kv-service.js';
 import type { ReadContext } from '../kv/reads/read-context.js';
 import type { StatusDependencies, StatusService } from '../status/status-service.js';

@@ -6,7 +6,7 @@ import type { BucketName } from '../../model/base/ids.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import type { Engine } from '../../runtime/engine.js';
 import { closedError } from '../../runtime/replica-loop.js';
-import { VERSION } from '../../runtime/version.js';
+import { VERSION } from '../../model/base/package-version.js';
 import type { Keyring } from '../../security/keyring.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { TtlTracker } from '../kv/ttl-tracker.js';

@@ -2,9 +2,9 @@ import { describe, expect, test } from '@jest/globals';
 import { RumeurError } from '../../../src/model/base/errors.js';
 import { BUCKET_POLICIES } from '../../../src/config/schema.js';
 import { parseConfig } from '../../../src/config/config.js';
-import { isBucketName } from '../../../src/model/base/ids.js';
+import { isBucketName, MAX_KEY_BYTES } from '../../../src/model/base/ids.js';
 import { POLICIES } from '../../../src/model/policies/policy.js';
-import { MAX_ADDRESSES, MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../../src/protocol/limits.js';
+import { MAX_ADDRESSES, MAX_VALUE_BYTES } from '../../../src/protocol/limits.js';
 
 function problemWith(input: unknown): RumeurError {
   try {

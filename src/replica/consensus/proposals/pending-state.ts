@@ -6,7 +6,7 @@ import { toIndexStamp } from '../../../model/policies/leader.js';
 import type { WriteContent } from '../../../model/policies/policy.js';
 import type { Frame } from '../../../protocol/frame/frame.js';
 import { framesOf } from '../../../protocol/frame/group.js';
-import { MAX_KEY_BYTES } from '../../../protocol/limits.js';
+import { MAX_KEY_BYTES } from '../../../model/base/ids.js';
 import type { Core } from '../../core/core.js';
 import { checkMemory } from '../../core/memory-pressure.js';
 import type { Turn } from '../../core/turn.js';

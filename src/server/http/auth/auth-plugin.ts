@@ -3,25 +3,25 @@ import { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
 import { sendJson } from '../response.js';
-import type { Reception } from './auth-hook.js';
-import { methodOf } from '../routes.js';
-import type { Services } from '../../../services/services.js';
+import type { HttpAuthHook } from '../app.js';
+import { normalizeMethod } from '../routes.js';
+import type { Services } from '../../../services/dispatcher.js';
 import { LONGEST_PAUSE_MS } from '../../../services/auth/caller-quota.js';
 import { type CheckedPass, deedOf, unauthenticated } from '../../../services/auth/authorizer.js';
-import { DESCRIPTIONS, WISHES } from './route-permissions.js';
-import { after, bodyBytesOf, charge, paced } from './throttle.js';
+import { SPEC_ROUTES, ROUTE_PERMISSIONS } from './route-permissions.js';
+import { runAfter, getBodyBytes, charge, throttle } from './throttle.js';
 import type { Warden } from '../../../services/auth/authenticator.js';
 
-interface Received {
+interface RequestState {
   readonly pass: CheckedPass;
   /** The framework tells it, with the headers that let a page read it. */
   refusal?: RumeurError;
 }
 
 /** The HTTP door of a secure peer: who asks, whether he may, and what it costs him. */
-export class HttpReception implements Reception {
+export class HttpAuthPlugin implements HttpAuthHook {
   readonly #warden: Warden;
-  readonly #received = new WeakMap<IncomingMessage, Received>();
+  readonly #states = new WeakMap<IncomingMessage, RequestState>();
 
   constructor(warden: Warden) {
     this.#warden = warden;
@@ -31,16 +31,16 @@ export class HttpReception implements Reception {
     const arrival = this.#warden.identify(request);
     const { pass } = arrival;
     const { account } = pass.holder;
-    const received: Received = { pass };
-    this.#received.set(request, received);
+    const state: RequestState = { pass };
+    this.#states.set(request, state);
     this.#warden.secureListener.setUser(request.socket, pass);
     // Ours, beside the many that a stream has.
     response.setMaxListeners(response.getMaxListeners() + 4);
     charge(account, request, response);
     // It is not booked, so that a debt is paid soon after a flood has ended.
     if ((account?.pauseMs ?? 0) > LONGEST_PAUSE_MS) {
-      received.refusal = FAR_BEYOND;
-      return after(LONGEST_PAUSE_MS, request.socket, () => next(false));
+      state.refusal = OVER_QUOTA;
+      return runAfter(LONGEST_PAUSE_MS, request.socket, () => next(false));
     }
     try {
       response.once(
@@ -49,21 +49,21 @@ export class HttpReception implements Reception {
       );
       pass.count();
     } catch (thrown) {
-      received.refusal = toRumeurError(thrown);
+      state.refusal = toRumeurError(thrown);
     }
-    after(account?.pauseMs ?? 0, request.socket, () => next(!received.refusal));
+    runAfter(account?.pauseMs ?? 0, request.socket, () => next(!state.refusal));
   }
 
   passOf({ raw }: Pick<FastifyRequest, 'raw'>): CheckedPass {
-    const received = this.#received.get(raw);
-    if (received) return received.pass;
+    const state = this.#states.get(raw);
+    if (state) return state.pass;
     throw new RumeurError('INTERNAL', 'a request has come past the reception');
   }
 
   guard(app: FastifyInstance, service: Services): void {
     app.addHook('onRoute', ({ method, url }) => {
-      const route = `${methodOf(String(method))} ${url}`;
-      if (!WISHES[route]) throw new RumeurError('INTERNAL', `nobody has said who may ${route}`);
+      const route = `${normalizeMethod(String(method))} ${url}`;
+      if (!ROUTE_PERMISSIONS[route]) throw new RumeurError('INTERNAL', `nobody has said who may ${route}`);
     });
     app.addHook('onRequest', (request, reply, done) => {
       this.#check(request, reply, service);
@@ -71,7 +71,8 @@ export class HttpReception implements Reception {
     });
     app.addHook('onSend', (request, _reply, payload, done) => {
       const { account } = this.passOf(request).holder;
-      if (account && payload instanceof Readable) return done(null, paced(payload, account, request.socket));
+      if (account && payload instanceof Readable)
+        return done(null, throttle(payload, account, request.socket));
       // It crosses no connection, and was made all the same.
       if (request.method === 'HEAD') account?.spend((payload as string | Buffer | undefined)?.length ?? 0);
       done(null, payload);
@@ -82,14 +83,14 @@ export class HttpReception implements Reception {
 
   /** Before the body is read. What writes is checked again with it, and recorded, when it is performed. */
   #check(request: FastifyRequest, reply: FastifyReply, service: Services): void {
-    const refusal = this.#received.get(request.raw)?.refusal;
+    const refusal = this.#states.get(request.raw)?.refusal;
     if (refusal) throw refusal;
-    const [pass, method] = [this.passOf(request), methodOf(request.method)];
+    const [pass, method] = [this.passOf(request), normalizeMethod(request.method)];
     const route = `${method} ${request.routeOptions.url}`;
-    const wish = WISHES[route]?.(request, method);
+    const wish = ROUTE_PERMISSIONS[route]?.(request, method);
     if (!wish) {
-      if (bodyBytesOf(request.raw) > UNASKED_BODY_BYTES) throw NO_PLACE_FOR_BODY;
-      if (pass.isAnonymous && DESCRIPTIONS.includes(route)) pass.holder.account?.described();
+      if (getBodyBytes(request.raw) > MAX_UNROUTED_BODY_BYTES) throw UNEXPECTED_BODY;
+      if (pass.isAnonymous && SPEC_ROUTES.includes(route)) pass.holder.account?.described();
       return;
     }
     const needs = pass.check(wish, service);
@@ -128,12 +129,12 @@ export class HttpReception implements Reception {
 }
 
 /** What anybody may send where no operation is. */
-const UNASKED_BODY_BYTES = 1024;
+const MAX_UNROUTED_BODY_BYTES = 1024;
 
-const NO_PLACE_FOR_BODY = new RumeurError('NOT_FOUND', 'nothing takes a body at this path, by this method', {
+const UNEXPECTED_BODY = new RumeurError('NOT_FOUND', 'nothing takes a body at this path, by this method', {
   hint: 'GET /docs tells what there is',
 });
 
-const FAR_BEYOND = new RumeurError('RATE_LIMITED', 'this caller is far beyond its bounds', {
+const OVER_QUOTA = new RumeurError('RATE_LIMITED', 'this caller is far beyond its bounds', {
   hint: 'send nothing for a while',
 });

@@ -5,14 +5,14 @@ import { toRumeurError } from '../../../model/base/errors.js';
 import type { Account } from '../../../services/auth/caller-quota.js';
 
 /** So much of a body that nobody wants is read, to keep its connection. */
-const SMALL_BODY_BYTES = 2 ** 16;
+const MAX_DRAINED_BYTES = 2 ** 16;
 
 /** As announced. */
-export const bodyBytesOf = ({ headers }: IncomingMessage): number =>
+export const getBodyBytes = ({ headers }: IncomingMessage): number =>
   headers['transfer-encoding'] === undefined ? Number(headers['content-length'] ?? 0) : Infinity;
 
 /** Goes on after so many milliseconds, unless the connection is over by then. */
-export function after(ms: number, socket: Socket, next: () => void): void {
+export function runAfter(ms: number, socket: Socket, next: () => void): void {
   if (ms <= 0) return next();
   setTimeout(() => {
     try {
@@ -35,7 +35,7 @@ export function charge(
 ): void {
   const { socket } = request;
   response.once('close', () => account?.settle(socket));
-  if (bodyBytesOf(request) <= SMALL_BODY_BYTES) return;
+  if (getBodyBytes(request) <= MAX_DRAINED_BYTES) return;
   // The caller also pays for what is discarded after an early response.
   response.once('finish', () => {
     if (!request.complete) socket.once('close', () => account?.settle(socket));
@@ -46,13 +46,13 @@ export function charge(
 }
 
 /** The same stream, no faster than it is paid for. */
-export function paced(stream: Readable, account: Account, socket: Socket): Readable {
-  const brake = new Transform({
+export function throttle(stream: Readable, account: Account, socket: Socket): Readable {
+  const throttled = new Transform({
     transform: (chunk, _encoding, done) => {
       account.settle(socket);
-      after(account.pauseMs, socket, () => done(null, chunk));
+      runAfter(account.pauseMs, socket, () => done(null, chunk));
     },
   });
   // A failure reaches whoever reads the brake.
-  return pipeline(stream, brake, () => undefined);
+  return pipeline(stream, throttled, () => undefined);
 }

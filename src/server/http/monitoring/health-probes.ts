@@ -1,7 +1,7 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Health } from '../../../contract/types/health.js';
 import { seesCluster } from '../../../services/auth/allow-all.js';
-import type { Services } from '../../../services/services.js';
+import type { Services } from '../../../services/dispatcher.js';
 
 /** What each probe of an orchestrator asks about. */
 const PROBES: Readonly<Record<string, readonly (keyof Health)[]>> = {
@@ -18,10 +18,10 @@ const PROBES: Readonly<Record<string, readonly (keyof Health)[]>> = {
  */
 export function addProbes(app: FastifyInstance, service: Services): void {
   for (const [name, checks] of Object.entries(PROBES))
-    app.get(`/${name}`, (request, reply) => answer(name, checks, service.status.health(), request, reply));
+    app.get(`/${name}`, (request, reply) => sendProbe(name, checks, service.status.health(), request, reply));
 }
 
-function answer(
+function sendProbe(
   name: string,
   always: readonly (keyof Health)[],
   health: Health,
@@ -32,19 +32,20 @@ function answer(
   const needsWrites = isReadiness && 'writes' in (request.query as object);
   const checks = needsWrites ? [...always, 'writes' as const] : always;
   const warning = isReadiness && !needsWrites ? health.writes : undefined;
-  const isWell = checks.every((check) => health[check] === undefined);
-  const isVerbose = !isWell || warning !== undefined || 'verbose' in (request.query as object);
-  const isTold = seesCluster(request.server.passOf(request));
+  const isHealthy = checks.every((check) => health[check] === undefined);
+  const isVerbose = !isHealthy || warning !== undefined || 'verbose' in (request.query as object);
+  const showsReasons = seesCluster(request.server.passOf(request));
   const lines = checks.map((check) => {
     const problem = health[check];
     return problem === undefined
       ? `[+]${check} ok`
-      : `[-]${check} failed: ${isTold ? problem : 'reason withheld'}`;
+      : `[-]${check} failed: ${showsReasons ? problem : 'reason withheld'}`;
   });
-  if (warning !== undefined) lines.push(`[!]writes would fail: ${isTold ? warning : 'reason withheld'}`);
-  const text = isVerbose ? [...lines, `${name} check ${isWell ? 'passed' : 'failed'}`].join('\n') : 'ok';
+  if (warning !== undefined)
+    lines.push(`[!]writes would fail: ${showsReasons ? warning : 'reason withheld'}`);
+  const text = isVerbose ? [...lines, `${name} check ${isHealthy ? 'passed' : 'failed'}`].join('\n') : 'ok';
   return reply
-    .code(isWell ? 200 : 503)
+    .code(isHealthy ? 200 : 503)
     .header('cache-control', 'no-store')
     .header('content-type', 'text/plain; charset=utf-8')
     .send(`${text}\n`);

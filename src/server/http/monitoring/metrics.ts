@@ -4,23 +4,26 @@ import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom
 import type { TableUsage } from '../../../model/base/table-registry.js';
 import type { Leadership } from '../../../model/consensus/leadership.js';
 import { MEMORY_STATES } from '../../../model/memory-state.js';
-import type { DiskSpace } from '../../../runtime/disk-recovery.js';
-import type { Dispatcher } from '../../../services/dispatcher.js';
+import type { Dispatcher, Services } from '../../../services/dispatcher.js';
 import type { PeerInfo, PeerSync, Status } from '../../../contract/types/status.js';
-import type { Services } from '../../../services/services.js';
 import type { Percentiles } from '../../../contract/types/latency.js';
 
 /** From a read in memory to a disk that takes its time, seconds. */
 const DURATIONS = [0.0001, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 5];
 /** So long a scrape waits for the file system at most, milliseconds. */
-const ROOM_WITHIN_MS = 100;
+const DISK_SPACE_TIMEOUT_MS = 100;
 
-/** What one scrape tells of. */
-interface Seen extends Status {
+interface DiskSpace {
+  readonly freeBytes: number;
+  readonly totalBytes: number;
+}
+
+/** The state that one scrape reports. */
+interface Scrape extends Status {
   readonly isReady: boolean;
   readonly known: readonly PeerInfo[];
   /** Of the file system, as it last answered; absent without a disk. */
-  readonly room: DiskSpace | undefined;
+  readonly diskSpace: DiskSpace | undefined;
   readonly tables: readonly TableUsage[];
 }
 
@@ -31,7 +34,7 @@ type Sample = readonly [value: number, ...labels: string[]];
 const GAUGES: readonly (readonly [
   name: string,
   help: string,
-  read: (seen: Seen) => readonly Sample[],
+  read: (scrape: Scrape) => readonly Sample[],
   ...labelNames: string[],
 ])[] = [
   ['ready', 'Whether it may be sent requests, as /readyz says.', ({ isReady }) => [[Number(isReady)]]],
@@ -40,7 +43,7 @@ const GAUGES: readonly (readonly [
   [
     'writable',
     '1 if a write to the bucket would succeed now, at this peer or at the leader that it names.',
-    (seen) => byBucket(seen, ({ writeError }) => Number(!writeError)),
+    (scrape) => byBucket(scrape, ({ writeError }) => Number(!writeError)),
     'bucket',
   ],
   [
@@ -60,35 +63,36 @@ const GAUGES: readonly (readonly [
     ({ latency }) => percentiles(latency.replication),
     'quantile',
   ],
-  ['keys', 'Live keys; of sets, members.', (seen) => byBucket(seen, ({ keys }) => keys), 'bucket'],
+  ['keys', 'Live keys; of sets, members.', (scrape) => byBucket(scrape, ({ keys }) => keys), 'bucket'],
   [
     'tombstones',
     'Deletes that are still remembered.',
-    (seen) => byBucket(seen, ({ tombstones }) => tombstones),
+    (scrape) => byBucket(scrape, ({ tombstones }) => tombstones),
     'bucket',
   ],
   [
     'is_leader',
     'Whether it leads a bucket.',
-    (seen) => byLed(seen, ({ role }) => role === 'leader'),
+    (scrape) => byConsensusBucket(scrape, ({ role }) => role === 'leader'),
     'bucket',
   ],
   [
     'has_leader',
     '1 if this peer is the leader of the bucket, or is in contact with it now.',
-    (seen) => byLed(seen, ({ leader }) => leader !== null),
+    (scrape) => byConsensusBucket(scrape, ({ leader }) => leader !== null),
     'bucket',
   ],
   [
     'voter_failure_tolerance',
     'How many more voters may fail before the bucket stops accepting writes. Negative without a quorum.',
-    (seen) => byLed(seen, ({ failureTolerance }) => failureTolerance),
+    (scrape) => byConsensusBucket(scrape, ({ failureTolerance }) => failureTolerance),
     'bucket',
   ],
   [
     'voters_missing',
     'Voters that are unreachable, or that came back without their data and cannot vote.',
-    (seen) => byLed(seen, ({ voters }) => voters.filter(({ state }) => state !== 'up').length),
+    (scrape) =>
+      byConsensusBucket(scrape, ({ voters }) => voters.filter(({ state }) => state !== 'up').length),
     'bucket',
   ],
   [
@@ -96,11 +100,16 @@ const GAUGES: readonly (readonly [
     'Former identities of peers that count towards write quorums until they are evicted.',
     ({ replacedMembers = [] }) => [[replacedMembers.length]],
   ],
-  ['leader_term', 'Rises with each election.', (seen) => byLed(seen, ({ term }) => term), 'bucket'],
+  [
+    'leader_term',
+    'Rises with each election.',
+    (scrape) => byConsensusBucket(scrape, ({ term }) => term),
+    'bucket',
+  ],
   [
     'proposals_pending',
     'Writes that wait for a majority of the voters.',
-    (seen) => byLed(seen, ({ uncommitted }) => uncommitted),
+    (scrape) => byConsensusBucket(scrape, ({ uncommitted }) => uncommitted),
     'bucket',
   ],
   ['peers', 'Other peers, by state.', ({ known }) => countBy(STATES, known, ({ state }) => state), 'state'],
@@ -128,9 +137,13 @@ const GAUGES: readonly (readonly [
   [
     'disk_available_bytes',
     'What is left on the file system with the data.',
-    ({ room }) => (room ? [[room.freeBytes]] : []),
+    ({ diskSpace }) => (diskSpace ? [[diskSpace.freeBytes]] : []),
   ],
-  ['disk_size_bytes', 'How large that file system is.', ({ room }) => (room ? [[room.totalBytes]] : [])],
+  [
+    'disk_size_bytes',
+    'How large that file system is.',
+    ({ diskSpace }) => (diskSpace ? [[diskSpace.totalBytes]] : []),
+  ],
   [
     'memory_state',
     'State of the heap: 0 ok, 1 warning, 2 full (new keys are rejected), 3 critical (only deletes are accepted).',
@@ -191,10 +204,13 @@ const percentiles = (times: Percentiles | undefined): Sample[] =>
     ([ms, quantile]) => (typeof ms === 'number' ? [[ms / 1000, quantile]] : []),
   );
 
-const byBucket = ({ buckets }: Seen, read: (bucket: Status['buckets'][string]) => number): Sample[] =>
+const byBucket = ({ buckets }: Scrape, read: (bucket: Status['buckets'][string]) => number): Sample[] =>
   Object.entries(buckets).map(([bucket, status]) => [read(status), bucket]);
 
-const byLed = ({ buckets }: Seen, read: (leadership: Leadership) => number | boolean): Sample[] =>
+const byConsensusBucket = (
+  { buckets }: Scrape,
+  read: (leadership: Leadership) => number | boolean,
+): Sample[] =>
   Object.entries(buckets).flatMap(([bucket, { leadership }]) =>
     leadership ? [[Number(read(leadership)), bucket]] : [],
   );
@@ -221,10 +237,10 @@ const countBy = <T>(
 /** `/metrics`, for Prometheus. What has to be measured for it alone is measured from the first scrape on. */
 export function addMetrics(app: FastifyInstance, service: Services, options: MetricsOptions): void {
   let registry: Registry | undefined;
-  const room = new LastRoom(options.room);
+  const diskSpace = new DiskSpaceCache(options.diskSpace);
   app.get('/metrics', async (_request, reply) => {
-    await room.look();
-    registry ??= openRegistry(service, options, room);
+    await diskSpace.refresh();
+    registry ??= openRegistry(service, options, diskSpace);
     const texts = await Promise.all([registry, processRegistry()].map((one) => one.metrics()));
     return reply.header('content-type', registry.contentType).send(texts.join('\n'));
   });
@@ -233,27 +249,27 @@ export function addMetrics(app: FastifyInstance, service: Services, options: Met
 export interface MetricsOptions {
   readonly meter: Dispatcher['meter'];
   /** Asks the file system with the data how much is left on it. */
-  readonly room: () => Promise<DiskSpace | undefined>;
+  readonly diskSpace: () => Promise<DiskSpace | undefined>;
   /** Returns the usage of every registered table. */
   readonly readTables: () => readonly TableUsage[];
 }
 
 /** A disk that does not answer holds up no scrape, and is not asked again meanwhile. */
-class LastRoom {
-  readonly #ask: MetricsOptions['room'];
-  #asked: Promise<void> | undefined;
+class DiskSpaceCache {
+  readonly #read: MetricsOptions['diskSpace'];
+  #pending: Promise<void> | undefined;
   found: DiskSpace | undefined;
 
-  constructor(ask: MetricsOptions['room']) {
-    this.#ask = ask;
+  constructor(ask: MetricsOptions['diskSpace']) {
+    this.#read = ask;
   }
 
-  async look(): Promise<void> {
-    this.#asked ??= this.#ask().then((found) => {
+  async refresh(): Promise<void> {
+    this.#pending ??= this.#read().then((found) => {
       this.found = found;
-      this.#asked = undefined;
+      this.#pending = undefined;
     });
-    await Promise.race([this.#asked, sleep(ROOM_WITHIN_MS, undefined, { ref: false })]);
+    await Promise.race([this.#pending, sleep(DISK_SPACE_TIMEOUT_MS, undefined, { ref: false })]);
   }
 }
 
@@ -270,14 +286,18 @@ function processRegistry(): Registry {
   return ofProcess;
 }
 
-function openRegistry(service: Services, { meter, readTables }: MetricsOptions, room: LastRoom): Registry {
+function openRegistry(
+  service: Services,
+  { meter, readTables }: MetricsOptions,
+  diskSpace: DiskSpaceCache,
+): Registry {
   const registry = new Registry();
   const registers = [registry];
   // One look serves all that is read in a scrape.
-  let seen: Seen | undefined;
-  const look = (): Seen => {
-    if (!seen) setImmediate(() => (seen = undefined));
-    return (seen ??= { ...see(service, room), tables: readTables() });
+  let scrape: Scrape | undefined;
+  const refresh = (): Scrape => {
+    if (!scrape) setImmediate(() => (scrape = undefined));
+    return (scrape ??= { ...collect(service, diskSpace), tables: readTables() });
   };
   for (const [name, help, read, ...labelNames] of GAUGES) {
     const gauge = new Gauge({
@@ -287,7 +307,7 @@ function openRegistry(service: Services, { meter, readTables }: MetricsOptions, 
       labelNames,
       collect() {
         this.reset();
-        const samples = read(look());
+        const samples = read(refresh());
         // Without a label it would stand at 0, as if that were so.
         if (samples.length === 0 && labelNames.length === 0) this.remove();
         for (const [value, ...labels] of samples) this.labels(...labels).set(value);
@@ -303,7 +323,7 @@ function openRegistry(service: Services, { meter, readTables }: MetricsOptions, 
       registers,
       collect() {
         this.reset();
-        this.inc(look().counters[counter] ?? 0);
+        this.inc(refresh().counters[counter] ?? 0);
       },
     });
   }
@@ -318,8 +338,8 @@ function openRegistry(service: Services, { meter, readTables }: MetricsOptions, 
   return registry;
 }
 
-function see(service: Services, { found }: LastRoom): Omit<Seen, 'tables'> {
+function collect(service: Services, { found }: DiskSpaceCache): Omit<Scrape, 'tables'> {
   const { store, sync } = service.status.health();
   const isReady = store === undefined && sync === undefined;
-  return { ...service.status.status(), isReady, known: service.cluster.getPeers(), room: found };
+  return { ...service.status.status(), isReady, known: service.cluster.getPeers(), diskSpace: found };
 }

@@ -1,9 +1,7 @@
 import { hash } from 'node:crypto';
-import { VERSION } from '../../../runtime/version.js';
-import type { BucketOf } from '../examples.js';
-import { formatConnectCall } from './connect-call.js';
-import { type Detail, type Door, entriesOf, type Entry } from './entries.js';
-import { Html, markup, prose } from './html.js';
+import { VERSION } from '../../../model/base/package-version.js';
+import { type ExampleBucket, formatConnectCall } from '../examples.js';
+import { type Detail, type CallForm, buildEntries, type DocsEntry } from './entries.js';
 import { COPY, STYLE } from './style.js';
 
 /** The page runs our one script, and asks nobody for anything. */
@@ -13,8 +11,8 @@ export const POLICY = `default-src 'none'; style-src 'unsafe-inline'; script-src
 const PARTS = { read: 'Reading', write: 'Writing', admin: 'The cluster', monitor: 'Health' };
 
 /** The reference of a peer for people: one page, with nothing from elsewhere. @param name what people call the peer */
-export function docsPage(name: string, url: string, bucketOf: BucketOf): string {
-  const entries = entriesOf(url, bucketOf);
+export function renderDocsPage(name: string, url: string, exampleBucket: ExampleBucket): string {
+  const entries = buildEntries(url, exampleBucket);
   const parts = Object.entries(PARTS).map(([tag, title]) => ({
     title,
     own: entries.filter((entry) => entry.tag === tag),
@@ -27,7 +25,7 @@ export function docsPage(name: string, url: string, bucketOf: BucketOf): string 
 <style>${new Html(STYLE)}</style>
 <nav>
   <a href="#top">Rumeur ${VERSION}</a>
-  ${parts.map(({ title, own }) => markup`<b>${title}</b>${own.map(linkTo)}`)}
+  ${parts.map(({ title, own }) => markup`<b>${title}</b>${own.map(renderLink)}`)}
 </nav>
 <main id="top">
   <h1>${name}</h1>
@@ -36,27 +34,53 @@ export function docsPage(name: string, url: string, bucketOf: BucketOf): string 
   <p class="soft">Errors over HTTP are <code>{ error, code, hint? }</code>, with a fitting status. Events go to
     <code>${formatConnectCall(url)}</code>, and are answered with <code>{ ok: true, value }</code> or
     <code>{ ok: false, error: { code, message, hint? } }</code>.</p>
-  ${parts.map(({ title, own }) => markup`<h2>${title}</h2>${own.map(sectionOf)}`)}
+  ${parts.map(({ title, own }) => markup`<h2>${title}</h2>${own.map(renderSection)}`)}
 </main>
 <script>${new Html(COPY)}</script>
 `.text;
 }
 
-const linkTo = ({ name }: Entry): Html => markup`<a href="#${name}">${name}</a>`;
+const renderLink = ({ name }: DocsEntry): Html => markup`<a href="#${name}">${name}</a>`;
 
-const sectionOf = ({ name, about, note, doors, details }: Entry): Html => markup`
+const renderSection = ({ name, summary, note, forms, details }: DocsEntry): Html => markup`
   <section id="${name}">
     <div>
-      <h3><a href="#${name}">${name}</a></h3> <span class="soft">${prose(about)}</span>
-      <dl>${doors.map(formsOf)}</dl>
+      <h3><a href="#${name}">${name}</a></h3> <span class="soft">${prose(summary)}</span>
+      <dl>${forms.map(renderForm)}</dl>
       <p class="soft">${prose(note)}</p>
-      <table>${details.map(rowOf)}</table>
+      <table>${details.map(renderDetail)}</table>
     </div>
-    <div>${doors.map(({ example }) => markup`<div class="example"><pre><code>${example}</code></pre></div>`)}</div>
+    <div>${forms.map(({ example }) => markup`<div class="example"><pre><code>${example}</code></pre></div>`)}</div>
   </section>`;
 
-const formsOf = ({ name, form, answer }: Door): Html => markup`
+const renderForm = ({ name, form, answer }: CallForm): Html => markup`
   <dt>${name}</dt><dd><code><b>${form}</b></code><br><code class="soft">${answer}</code></dd>`;
 
-const rowOf = ({ name, text, door }: Detail): Html => markup`
-  <tr><td><code>${name}</code></td><td>${prose(text)}</td><td class="soft">${door ?? ''}</td></tr>`;
+const renderDetail = ({ name, text, transport }: Detail): Html => markup`
+  <tr><td><code>${name}</code></td><td>${prose(text)}</td><td class="soft">${transport ?? ''}</td></tr>`;
+
+/** Markup that needs no escaping any more. */
+export class Html {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+}
+
+type Part = string | Html | readonly Html[];
+
+/** Markup in which everything that is put into it is escaped, unless it is markup itself. */
+export const markup = (texts: TemplateStringsArray, ...parts: readonly Part[]): Html =>
+  new Html(String.raw({ raw: texts }, ...parts.map(toMarkup)));
+
+const toMarkup = (part: Part): string => {
+  if (typeof part === 'string') return escape(part);
+  return part instanceof Html ? part.text : part.map(({ text }) => text).join('');
+};
+
+const escape = (text: string): string =>
+  text.replace(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`);
+
+/** A sentence in which code stands between backticks. */
+export const prose = (text: string): Html => new Html(escape(text).replace(/`([^`]+)`/g, '<code>$1</code>'));

@@ -3,7 +3,7 @@ import type { Duplex } from 'node:stream';
 import type { Server, Socket } from 'socket.io';
 
 /** Knows the connections below the clients, so that all of them can be closed in bounded time. */
-export class Connections {
+export class ConnectionTracker {
   readonly #open = new Set<Socket['conn']>();
   readonly #upgraded = new Set<Duplex>();
   readonly #stopTracking: () => void;
@@ -28,7 +28,7 @@ export class Connections {
       // A long-polling client that happens not to poll would be waited for during 30 seconds.
       connection.close(connection.transport.name === 'polling');
     }
-    await within(Promise.all([...this.#upgraded].map(closed)), ms);
+    await waitAtMost(Promise.all([...this.#upgraded].map(closed)), ms);
     for (const socket of this.#upgraded) socket.destroy();
     this.#stopTracking();
   }
@@ -38,7 +38,7 @@ const closed = (socket: Duplex): Promise<void> =>
   new Promise((resolve) => socket.once('close', () => resolve()));
 
 /** Waits for `work`, which does not fail, for at most `ms` milliseconds. */
-export async function within(work: Promise<unknown>, ms: number): Promise<void> {
+export async function waitAtMost(work: Promise<unknown>, ms: number): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
   const timeUp = new Promise<void>((resolve) => {
     timer = setTimeout(resolve, Math.max(0, ms));

@@ -2,19 +2,23 @@ import { nanoid } from 'nanoid';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ErrorBody, RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { Bookmark } from '../../client/bookmark.js';
-import type { Services } from '../../services/services.js';
+import type { Services } from '../services.js';
 import type { RowChange, Told } from '../../contract/types/events.js';
-import { createWatchEndedError } from '../../services/watch/watchers.js';
-import { formatChangeContent } from '../../services/watch/row-change.js';
-import { valueFor } from '../../contract/json-text.js';
-import type { Pass } from '../../services/dispatcher.js';
-import { type EventLimits, overloaded } from './limits.js';
+import { createWatchEndedError } from './watchers.js';
+import { formatChangeContent, valueFor } from '../../contract/json-text.js';
+import type { Pass } from '../operation.js';
 
 /** Between two looks whether a slow client has read, milliseconds. */
-const LOOK_AGAIN_MS = 50;
+const BACKLOG_POLL_MS = 50;
 
-/** What a client hears without asking. */
-export interface Listener {
+export interface WatchLimits {
+  readonly watchesPerClient: number;
+  /** Bytes that may wait for the client to read them. */
+  readonly clientBufferBytes: number;
+}
+
+/** Receives the events that the peer sends to one client. */
+export interface WatchListener {
   /** Bytes that it has not read yet. */
   readonly backlog: number;
   change(body: object): void;
@@ -24,17 +28,17 @@ export interface Listener {
   broken(thrown: unknown, event: string, id: string): void;
 }
 
-/** The watches of one client. Each hears of each change once, also where their prefixes overlap. */
-export class Watches {
+/** The watches and subscriptions of one connection. Each receives a change once, even if prefixes overlap. */
+export class ConnectionWatches {
   readonly #service: Services;
   readonly #pass: Pass;
-  readonly #limits: EventLimits;
-  readonly #listener: Listener;
+  readonly #limits: WatchLimits;
+  readonly #listener: WatchListener;
   readonly #stops = new Map<string, () => void>();
   /** Of those whose changes come without a cursor. */
   readonly #bookmarks = new Map<string, Bookmark>();
 
-  constructor(service: Services, pass: Pass, limits: EventLimits, listener: Listener) {
+  constructor(service: Services, pass: Pass, limits: WatchLimits, listener: WatchListener) {
     this.#service = service;
     this.#pass = pass;
     this.#limits = limits;
@@ -44,7 +48,7 @@ export class Watches {
   /** @throws `BUCKET_UNKNOWN`, `OVERLOADED` */
   start(bucket: string, prefix: string, raw: boolean): string {
     const bookmark = new Bookmark(() => this.#service.watch.cursor(bucket, prefix));
-    const begun = this.#add((id) =>
+    const id = this.#add((id) =>
       this.#service.watch.watch(
         bucket,
         prefix,
@@ -52,8 +56,8 @@ export class Watches {
         (error) => this.#end(id, this.#pass.told(createWatchEndedError(error)).toBody()),
       ),
     );
-    this.#bookmarks.set(begun, bookmark);
-    return begun;
+    this.#bookmarks.set(id, bookmark);
+    return id;
   }
 
   /** The same from a cursor on: nothing is lost, however slowly it is read. @throws `ARGUMENT_INVALID` too */
@@ -61,7 +65,7 @@ export class Watches {
     return this.#add((id) => {
       const ending = new AbortController();
       const feed = this.#service.watch.changes(bucket, prefix, since, ending.signal);
-      this.#tellAll(id, feed, raw).catch((thrown: unknown) => {
+      this.#sendFeed(id, feed, raw).catch((thrown: unknown) => {
         const error = toRumeurError(thrown);
         if (error.code === 'INTERNAL') this.#listener.broken(error, 'watch', id);
         else this.#end(id, this.#pass.told(error).toBody());
@@ -70,13 +74,13 @@ export class Watches {
     }, since);
   }
 
-  async #tellAll(id: string, feed: AsyncIterable<Told>, raw: boolean): Promise<void> {
+  async #sendFeed(id: string, feed: AsyncIterable<Told>, raw: boolean): Promise<void> {
     for await (const { rows, cursor, isUpToDate } of feed) {
-      rows.forEach((row, i) => this.#tell(id, row, raw, i === rows.length - 1 ? { cursor } : {}));
+      rows.forEach((row, i) => this.#send(id, row, raw, i === rows.length - 1 ? { cursor } : {}));
       if (isUpToDate) this.#listener.change({ id, upToDate: true, cursor });
       // What is not read yet is not read from the store either.
       while (this.#stops.has(id) && this.#listener.backlog > this.#limits.clientBufferBytes / 2)
-        await sleep(LOOK_AGAIN_MS);
+        await sleep(BACKLOG_POLL_MS);
     }
   }
 
@@ -98,10 +102,9 @@ export class Watches {
   #add(begin: (id: string) => () => void, since?: string): string {
     const { watchesPerClient } = this.#limits;
     if (this.#stops.size >= watchesPerClient) {
-      throw overloaded(
-        `this client has ${watchesPerClient} watches, which is the limit`,
-        'unwatch one first',
-      );
+      throw new RumeurError('OVERLOADED', `this client has ${watchesPerClient} watches, which is the limit`, {
+        hint: 'unwatch one first',
+      });
     }
     // Unique for ever: a client that reconnects must not take the changes of a new watch for those of an old one.
     const id = nanoid();
@@ -132,11 +135,11 @@ export class Watches {
     // The service may be telling a list of watches that it took before this one ended.
     if (!this.#stops.has(id)) return;
     if (this.#listener.backlog > this.#limits.clientBufferBytes) return this.#overflow();
-    this.#tell(id, change, raw, {});
+    this.#send(id, change, raw, {});
     this.#bookmarks.get(id)?.told();
   }
 
-  #tell(id: string, change: RowChange, raw: boolean, more: { readonly cursor?: string }): void {
+  #send(id: string, change: RowChange, raw: boolean, more: { readonly cursor?: string }): void {
     const { bucket, key, version, timestamp } = change;
     const show = (value: string): object => ({ value: valueFor(value, { raw }) });
     try {
