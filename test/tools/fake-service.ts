@@ -83,7 +83,7 @@ export class FakeService {
   }
 
   health(): Health {
-    return { life: undefined, store: undefined, sync: undefined, writes: undefined };
+    return { replica: undefined, store: undefined, sync: undefined, writes: undefined };
   }
 
   snapshot(): never {

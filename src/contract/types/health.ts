@@ -29,7 +29,7 @@ export const describeReplacedMember = ({ id, name }: ReplacedMember): string =>
 /** What is wrong with a peer, in a few words; `undefined` where nothing is. */
 export interface Health {
   /** A restart would help. Neither lost neighbours nor a full disk are a reason. */
-  readonly life: string | undefined;
+  readonly replica: string | undefined;
   /** Nothing can be read. */
   readonly store: string | undefined;
   /** The peer has not caught up since it started, or a full heap has paused replication. */

@@ -26,7 +26,7 @@ export class HealthChecker {
     const awaited = hasLeaders ? 'it is still fetching what the others have' : 'it knows of no leader yet';
     const isStale = inspector.memoryState === 'critical' && inspector.isBehind();
     return {
-      life: isBroken ? 'the peer does not get over a mistake by itself' : undefined,
+      replica: isBroken ? 'the peer does not get over a mistake by itself' : undefined,
       store:
         state.error?.message ??
         (state.isComplete ? undefined : 'what it had before it was damaged is being put back'),

@@ -5,7 +5,7 @@ import type { Services } from '../../../services/dispatcher.js';
 
 /** What each probe of an orchestrator asks about. */
 const PROBES: Readonly<Record<string, readonly (keyof Health)[]>> = {
-  livez: ['life'],
+  livez: ['replica'],
   readyz: ['store', 'sync'],
 };
 

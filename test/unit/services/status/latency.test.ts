@@ -52,7 +52,7 @@ describe('recent times', () => {
   });
 });
 
-describe('service levels', () => {
+describe('LatencyTracker', () => {
   test('count as failed what the peer could not do, not what could not be done', async () => {
     const tracker = new LatencyTracker(() => START);
     expect(tracker.read()).toEqual({});
