@@ -8,7 +8,6 @@
  */
 import type { RumeurError } from '../model/base/errors.js';
 import type { BucketName, PeerId } from '../model/base/ids.js';
-import type { Leadership, Role } from '../model/consensus/leadership.js';
 import type { Deed } from '../model/consensus/proposal.js';
 import type { LocalOp } from '../model/write-op.js';
 import type { Bucket } from '../replica/core/bucket.js';
@@ -16,6 +15,9 @@ import type { Change, Delivery, Input, OpResult } from '../replica/core/step.js'
 import type { View } from '../replica/core/store-view.js';
 import type { ReplicaInspector } from './inspection/replica-inspector.js';
 import type { ReplicaRequest, ReplyTo } from './loop-queues.js';
+import type { ConsensusState } from './inspection/consensus-state.js';
+
+export type { ConsensusState };
 
 export interface Engine {
   readonly peerId: PeerId;
@@ -23,7 +25,8 @@ export interface Engine {
   readonly inspector: ReplicaInspector;
   /** The stored data. Each incarnation has a new object. */
   readonly state: ReadableState;
-  readonly isClosed: boolean;
+  /** The `CLOSED` error, once the peer is closed. */
+  readonly closedError: RumeurError | undefined;
   /** Why the current incarnation accepts no writes or requests; `undefined` while it does. */
   readonly failure: RumeurError | undefined;
 
@@ -64,18 +67,6 @@ export interface ReadableState {
   readonly error: RumeurError | undefined;
   /** False while the peer recovers the data of a corrupt store. A missing key may then reappear. */
   readonly isComplete: boolean;
-}
-
-/** The state of the consensus group of one bucket, as this peer sees it. */
-export interface ConsensusState {
-  readonly role: Role;
-  readonly leaderName: string | undefined;
-  /** Builds a new report on every access. */
-  readonly leadership: Leadership;
-  /** Whether the bucket shows a prefix of the log that ends with a whole transaction. */
-  readonly isConsistent: boolean;
-  /** Whether it also shows every write that this peer has acknowledged to a caller. */
-  readonly isReadable: boolean;
 }
 
 /** The loop calls these methods synchronously. A listener that throws ends the incarnation. */

@@ -1,18 +1,17 @@
 import { RumeurError } from '../model/base/errors.js';
 import type { BucketName, PeerId } from '../model/base/ids.js';
 import { isLive } from '../model/cell.js';
-import type { Leadership, Role } from '../model/consensus/leadership.js';
 import type { Deed } from '../model/consensus/proposal.js';
 import { toRecordId } from '../model/idempotency.js';
 import { isSystemBucket } from '../model/system-buckets.js';
 import { hasValue } from '../model/ttl.js';
 import type { LocalOp } from '../model/write-op.js';
-import type { Assembly } from '../replica/consensus/raft-group.js';
 import type { Bucket } from '../replica/core/bucket.js';
 import { clockOffset } from '../replica/core/clock-offset.js';
 import type { Core } from '../replica/core/core.js';
 import type { Change, Input, OpResult } from '../replica/core/step.js';
-import type { ConsensusState, Engine, EngineListener, ReadableState } from './engine.js';
+import { ConsensusState } from './inspection/consensus-state.js';
+import type { Engine, EngineListener, ReadableState } from './engine.js';
 import type { Incarnation } from './incarnation.js';
 import type { InitialStore } from './store-opener.js';
 import { ReplicaInspector } from './inspection/replica-inspector.js';
@@ -27,10 +26,10 @@ export type EngineOptions = Omit<SupervisorOptions, 'onChange' | 'onDelivery' | 
 export class LocalEngine implements Engine {
   readonly supervisor: Supervisor;
   readonly inspector: ReplicaInspector;
+  closedError: RumeurError | undefined;
   readonly #options: EngineOptions;
   readonly #listeners: EngineListener[] = [];
   #state: { readonly incarnation: Incarnation; readonly state: ReadableState } | undefined;
-  #closedError: RumeurError | undefined;
 
   /** Starts the first incarnation. Add the listeners in the same turn of the event loop. */
   constructor(first: InitialStore, options: EngineOptions) {
@@ -51,7 +50,7 @@ export class LocalEngine implements Engine {
   get state(): ReadableState {
     const { incarnation } = this.supervisor;
     if (this.#state?.incarnation === incarnation) return this.#state.state;
-    const getClosedError = (): RumeurError | undefined => this.#closedError;
+    const getClosedError = (): RumeurError | undefined => this.closedError;
     const state: ReadableState = {
       view: incarnation.view,
       get error() {
@@ -63,10 +62,6 @@ export class LocalEngine implements Engine {
     };
     this.#state = { incarnation, state };
     return state;
-  }
-
-  get isClosed(): boolean {
-    return this.#closedError !== undefined;
   }
 
   get failure(): RumeurError | undefined {
@@ -102,7 +97,7 @@ export class LocalEngine implements Engine {
   }
 
   consensusState(bucket: BucketName): ConsensusState {
-    return new GroupState(() => this.supervisor.incarnation.replica.assemblies.get(bucket) as Assembly);
+    return new ConsensusState(this.supervisor, bucket);
   }
 
   hasIdempotencyRecord(bucket: BucketName, idempotencyKey: string): boolean {
@@ -146,36 +141,8 @@ export class LocalEngine implements Engine {
 
   /** Fails the reads that are still running. Call it before the supervisor closes the store. */
   close(): void {
-    this.#closedError = closedError();
+    this.closedError = closedError();
     for (const listener of this.#listeners) listener.onClose?.();
-  }
-}
-
-class GroupState implements ConsensusState {
-  readonly #getGroup: () => Assembly;
-
-  constructor(getGroup: () => Assembly) {
-    this.#getGroup = getGroup;
-  }
-
-  get role(): Role {
-    return this.#getGroup().role;
-  }
-
-  get leaderName(): string | undefined {
-    return this.#getGroup().confirmedLeader?.name;
-  }
-
-  get leadership(): Leadership {
-    return this.#getGroup().leadership;
-  }
-
-  get isConsistent(): boolean {
-    return this.#getGroup().hall.ledger.isWhole;
-  }
-
-  get isReadable(): boolean {
-    return this.#getGroup().readers.isReady;
   }
 }
 

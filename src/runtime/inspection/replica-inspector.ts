@@ -1,7 +1,7 @@
 import type { LinkSummary } from '../../contract/types/diagnostics.js';
 import type { PeerRef } from '../../contract/types/explanation.js';
 import type { WriteError } from '../../contract/types/health.js';
-import type { PeerInfo, Status } from '../../contract/types/status.js';
+import type { BucketInfo, PeerInfo, Status } from '../../contract/types/status.js';
 import type { OriginId, PeerId } from '../../model/base/ids.js';
 import type { TableUsage } from '../../model/base/table-registry.js';
 import type { Leadership } from '../../model/consensus/leadership.js';
@@ -21,7 +21,7 @@ import {
   isInSync,
   listPeerLags,
 } from './replication-lag.js';
-import { buildBucketStatuses, findDeferredUntil, listUserBuckets } from './bucket-status.js';
+import { buildBucketInfo, buildBucketStatuses, findDeferredUntil, listUserBuckets } from './bucket-status.js';
 import { listReplacedMembers, listPeers, describeOverlay } from './peer-list.js';
 import { findWriteError } from './write-health.js';
 
@@ -98,6 +98,11 @@ export class ReplicaInspector {
       wall: this.#wallClock(),
     };
     return findWriteError(conditions, bucket, leadership);
+  }
+
+  /** @param expiring the number of values with a TTL, which the replica does not count as keys */
+  describeBucket(bucket: Bucket, expiring: number): BucketInfo {
+    return buildBucketInfo(bucket, expiring);
   }
 
   /** Returns the id and name of a peer. The name is `null` if it is unknown. */

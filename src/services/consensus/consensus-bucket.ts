@@ -2,7 +2,6 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { Deed, Verdict } from '../../model/consensus/proposal.js';
 import type { Leadership, QuorumRecoveryResult, Role } from '../../model/consensus/leadership.js';
-import { countFailureTolerance } from '../../replica/consensus/voter-health.js';
 import type { Soon } from '../../contract/maybe-promise.js';
 import { BucketLocks } from './bucket-locks.js';
 import type { ConsensusState, Engine } from '../../runtime/engine.js';
@@ -27,35 +26,19 @@ export class ConsensusBucket {
   }
 
   get isClosed(): boolean {
-    return this.#engine.isClosed;
+    return this.#engine.closedError !== undefined;
   }
 
   get role(): Role {
-    return this.#engine.failure ? 'follower' : this.#state.role;
+    return this.#state.role;
   }
 
   get leaderName(): string | undefined {
-    return this.#engine.failure ? undefined : this.#state.leaderName;
+    return this.#state.leaderName;
   }
 
   get leadership(): Leadership {
-    const { leadership } = this.#state;
-    if (!this.#engine.failure) return leadership;
-    // The replica has stopped, so its view of the links is stale. A failed peer has no links and no vote.
-    const { term, commitIndex, uncommitted } = leadership;
-    const voters = leadership.voters.map((voter) => ({ ...voter, linked: false, state: 'down' as const }));
-    const failureTolerance = countFailureTolerance([voters]);
-    const warning = 'the store of this peer has failed: run `rumeur <config> voters` at another peer';
-    return {
-      role: 'follower',
-      term,
-      leader: null,
-      voters,
-      failureTolerance,
-      commitIndex,
-      uncommitted,
-      warning,
-    };
+    return this.#state.leadership;
   }
 
   /** @throws `NOT_LEADER`, `OVERLOADED`, `TIMEOUT`: nothing was done; `OUTCOME_UNKNOWN`: it may still commit */
@@ -73,7 +56,7 @@ export class ConsensusBucket {
     return (await this.#engine.request({ kind: 'recoverQuorum', bucket: this.name })).result;
   }
 
-  /** Why it must not be read in this turn (rule 12). */
+  /** Why the bucket must not be read in this turn. See the rule on consistent reads in docs/LEADER.md. */
   get readError(): RumeurError | undefined {
     return (
       this.#engine.state.error ?? (this.#state.isConsistent ? undefined : createCatchingUpError(this.name))

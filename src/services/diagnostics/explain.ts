@@ -16,12 +16,12 @@ import type {
 } from '../../contract/types/explanation.js';
 import type { Arrival, ProvenanceLog, ReplacedEntry } from './provenance-log.js';
 import { encodeReadContext, type Reader } from '../kv/reads/reader.js';
-import type { ReplicaInspector } from '../../runtime/inspection/replica-inspector.js';
+import type { Engine } from '../../runtime/engine.js';
 
 /** Of a set, this many of its members are explained. */
 const MAX_MEMBERS = 100;
 
-type PeerNames = Pick<ReplicaInspector, 'identifyPeer' | 'identifyWriter'>;
+type PeerNames = Pick<Engine['inspector'], 'identifyPeer' | 'identifyWriter'>;
 
 /** Puts together what the store, the history and the member records know of a key. */
 export class Explainer {

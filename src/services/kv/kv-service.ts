@@ -24,7 +24,6 @@ import type { IncrementOp, WriteOp } from '../../model/write-op.js';
 import type { Bucket } from '../../replica/core/bucket.js';
 import type { Change, OpResult } from '../../replica/core/step.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
-import { buildBucketInfo } from '../../runtime/inspection/bucket-status.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { LatencyTracker } from '../status/latency-tracker.js';
 import { type BucketEngine, type KvDependencies, requireFeature } from './engines/bucket-engine.js';
@@ -88,7 +87,10 @@ export class KvService implements Reads, EngineListener {
     return Object.fromEntries(
       this.#engine
         .buckets()
-        .map((bucket) => [bucket.name, buildBucketInfo(bucket, this.#ttl.count(bucket.name))]),
+        .map((bucket) => [
+          bucket.name,
+          this.#engine.inspector.describeBucket(bucket, this.#ttl.count(bucket.name)),
+        ]),
     );
   }
 

@@ -5,7 +5,6 @@ import type { BucketStatus, Status } from '../../contract/types/status.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import type { Engine } from '../../runtime/engine.js';
-import { closedError } from '../../runtime/replica-loop.js';
 import { VERSION } from '../../model/base/package-version.js';
 import type { Keyring } from '../../security/keyring.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
@@ -40,7 +39,7 @@ export class StatusService {
     this.#checker = new HealthChecker(wallClock());
     this.#readiness = new ReadinessWaiter(
       () => this.health(),
-      () => (engine.isClosed ? closedError() : undefined),
+      () => engine.closedError,
     );
   }
 

@@ -65,9 +65,9 @@ export class SiblingLimiter {
   /** By bucket and key: writes with a context that are under way. */
   readonly #inFlight = new Map<string, number>();
 
-  constructor(most: number, cellOf: (bucket: Bucket, key: string) => Cell) {
-    this.#maxSiblings = most;
-    this.#readCell = cellOf;
+  constructor(maxSiblings: number, readCell: (bucket: Bucket, key: string) => Cell) {
+    this.#maxSiblings = maxSiblings;
+    this.#readCell = readCell;
   }
 
   /**
@@ -76,7 +76,7 @@ export class SiblingLimiter {
    */
   reserve(bucket: Bucket, ops: readonly LocalOp[]): () => void {
     const entered: string[] = [];
-    const leave = (): void => entered.forEach((id) => this.#count(id, -1));
+    const release = (): void => entered.forEach((id) => this.#count(id, -1));
     try {
       for (const op of ops) {
         if (!bucket.policy.keepsSiblings || !('value' in op) || !op.context) continue;
@@ -86,17 +86,17 @@ export class SiblingLimiter {
         entered.push(id);
       }
     } catch (refusal) {
-      leave();
+      release();
       throw refusal;
     }
-    return leave;
+    return release;
   }
 
   /** Each write under way may add one more. */
-  #check(cell: Cell, key: string, context: WriteContext, underWay: number): void {
+  #check(cell: Cell, key: string, context: WriteContext, inFlight: number): void {
     const beside = cell.length - selectEntries(cell, context).length;
-    if (beside + underWay < this.#maxSiblings) return;
-    const message = `'${key}' has ${beside} values beside those in the context, and ${underWay} more are being written`;
+    if (beside + inFlight < this.#maxSiblings) return;
+    const message = `'${key}' has ${beside} values beside those in the context, and ${inFlight} more are being written`;
     const hint = `the limit is ${this.#maxSiblings}: read the key with its siblings and write one value with that context`;
     throw new RumeurError('OVERLOADED', message, { hint });
   }

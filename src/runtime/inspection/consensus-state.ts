@@ -1,0 +1,64 @@
+import type { BucketName } from '../../model/base/ids.js';
+import type { Leadership, Role } from '../../model/consensus/leadership.js';
+import type { Assembly } from '../../replica/consensus/raft-group.js';
+import { countFailureTolerance } from '../../replica/consensus/voter-health.js';
+import type { Supervisor } from '../supervisor.js';
+
+/** The consensus group of one bucket, as the current incarnation of this peer sees it. */
+export class ConsensusState {
+  readonly #supervisor: Pick<Supervisor, 'incarnation'>;
+  readonly #bucket: BucketName;
+
+  constructor(supervisor: Pick<Supervisor, 'incarnation'>, bucket: BucketName) {
+    this.#supervisor = supervisor;
+    this.#bucket = bucket;
+  }
+
+  get #group(): Assembly {
+    return this.#supervisor.incarnation.replica.assemblies.get(this.#bucket) as Assembly;
+  }
+
+  /** A failed replica handles no more input, and may still consider itself the leader. */
+  get #hasFailed(): boolean {
+    return this.#supervisor.incarnation.failure !== undefined;
+  }
+
+  get role(): Role {
+    return this.#hasFailed ? 'follower' : this.#group.role;
+  }
+
+  get leaderName(): string | undefined {
+    return this.#hasFailed ? undefined : this.#group.confirmedLeader?.name;
+  }
+
+  /** Builds a new report on every access. */
+  get leadership(): Leadership {
+    const { leadership } = this.#group;
+    if (!this.#hasFailed) return leadership;
+    // The replica has stopped, so its view of the links is stale. A failed peer has no links and no vote.
+    const { term, commitIndex, uncommitted } = leadership;
+    const voters = leadership.voters.map((voter) => ({ ...voter, linked: false, state: 'down' as const }));
+    const failureTolerance = countFailureTolerance([voters]);
+    const warning = 'the store of this peer has failed: run `rumeur <config> voters` at another peer';
+    return {
+      role: 'follower',
+      term,
+      leader: null,
+      voters,
+      failureTolerance,
+      commitIndex,
+      uncommitted,
+      warning,
+    };
+  }
+
+  /** Whether the bucket shows a prefix of the log that ends with a whole transaction. */
+  get isConsistent(): boolean {
+    return this.#group.hall.ledger.isWhole;
+  }
+
+  /** Whether it also shows every write that this peer has acknowledged to a caller. */
+  get isReadable(): boolean {
+    return this.#group.readers.isReady;
+  }
+}
