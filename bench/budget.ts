@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import type { Row } from './result-table.js';
-import { shown } from './stats.js';
+import type { ResultRow } from './result-table.js';
+import { formatNumber } from './stats.js';
 
 /** By figure: Rumeur over the plain peer, as it was when somebody last kept it. */
 export type Budget = Readonly<Record<string, number>>;
@@ -16,13 +16,13 @@ const TOLERANCE = 0.2;
 export const readBudget = (): Budget => JSON.parse(readFileSync(PATH, 'utf8')) as Budget;
 
 /** Keeps the medians of what was measured; other figures stay. */
-export function keepBudget(rows: readonly Row[]): void {
+export function saveBudget(rows: readonly ResultRow[]): void {
   const kept = rows.map(({ label, ratio }) => [label, Number(ratio.median.toPrecision(3))] as const);
   writeFileSync(PATH, `${JSON.stringify({ ...readBudget(), ...Object.fromEntries(kept) }, null, 2)}\n`);
 }
 
 /** A line for each figure that has become slower. */
-export function overBudget(rows: readonly Row[], budget: Budget): string[] {
+export function listRegressions(rows: readonly ResultRow[], budget: Budget): string[] {
   return rows.flatMap(({ label, ratio, better }) => {
     const reached = budget[label];
     if (reached === undefined) return [];
@@ -31,7 +31,7 @@ export function overBudget(rows: readonly Row[], budget: Budget): string[] {
     if (loss <= TOLERANCE) return [];
     const percent = Math.round(100 * loss);
     return [
-      `SLOWER by ${percent}%: ${label}, ${shown(best)} times the plain peer at best; it was ${shown(reached)}`,
+      `SLOWER by ${percent}%: ${label}, ${formatNumber(best)} times the plain peer at best; it was ${formatNumber(reached)}`,
     ];
   });
 }

@@ -1,19 +1,19 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import type { Row } from './result-table.js';
+import type { ResultRow } from './result-table.js';
 
 const PAGE = fileURLToPath(new URL('../../docs/BENCHMARKS.md', import.meta.url));
-const MOST_TIMES = 10;
+const MAX_RATIO = 10;
 const [BEGIN, END] = ['<!-- bench:results -->', '<!-- /bench:results -->'];
 
 /** How many times as well Rumeur does as the plain peer, as a chart that GitHub and others draw. */
-export function chartOf(rows: readonly Row[]): string {
+export function formatChart(rows: readonly ResultRow[]): string {
   const all = rows.map(({ label, ratio, better }) => ({
     name: `"${label.replaceAll('`', '')}"`,
     times: better === 'more' ? ratio.median : 1 / ratio.median,
   }));
   // What is a hundred times as well would leave no room for the others.
-  const shown = all.filter(({ times }) => times <= MOST_TIMES);
+  const shown = all.filter(({ times }) => times <= MAX_RATIO);
   return [
     '```mermaid',
     'xychart-beta horizontal',

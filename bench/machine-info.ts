@@ -4,7 +4,7 @@ import { cpus, release, totalmem, type } from 'node:os';
 import { VERSION } from '../src/index.js';
 
 /** Where a result comes from, without the machine's name. */
-export interface Machine {
+export interface MachineInfo {
   readonly cpu: string;
   readonly cores: number;
   readonly memoryGiB: number;
@@ -13,7 +13,7 @@ export interface Machine {
   readonly versions: Readonly<Record<string, string>>;
 }
 
-export function describeMachine(): Machine {
+export function describeMachine(): MachineInfo {
   const cores = cpus();
   return {
     cpu: cores[0]?.model.trim() ?? process.arch,
@@ -21,11 +21,11 @@ export function describeMachine(): Machine {
     memoryGiB: Math.round(totalmem() / 2 ** 30),
     system: `${type()} ${release().split('-')[0] ?? ''}`,
     node: process.versions.node,
-    versions: { rumeur: VERSION, 'socket.io': installed('socket.io') },
+    versions: { rumeur: VERSION, 'socket.io': getInstalledVersion('socket.io') },
   };
 }
 
-function installed(name: string): string {
+function getInstalledVersion(name: string): string {
   // Not by `require.resolve('<name>/package.json')`: not every package exports it.
   const paths = createRequire(import.meta.url).resolve.paths(name) ?? [];
   for (const path of paths) {
@@ -49,12 +49,12 @@ interface Ticks {
 const QUIET_SHARE = 0.05;
 
 /** Measures what else the machine was doing; only on Linux, which counts it. */
-export class ForeignLoad {
-  readonly #begin = ticks();
+export class BackgroundLoad {
+  readonly #begin = readCpuTicks();
 
   /** The share of all cores since the start that went to others, 0 to 1; all children must have ended. */
   share(): number | undefined {
-    const end = ticks();
+    const end = readCpuTicks();
     if (this.#begin === undefined || end === undefined) return undefined;
     const { all, busy, own } = this.#begin;
     return Math.max(0, end.busy - busy - (end.own - own)) / Math.max(1, end.all - all);
@@ -68,7 +68,7 @@ export class ForeignLoad {
   }
 }
 
-function ticks(): Ticks | undefined {
+function readCpuTicks(): Ticks | undefined {
   if (process.platform !== 'linux') return undefined;
   const [total = ''] = readFileSync('/proc/stat', 'utf8').split('\n');
   const [user = 0, nice = 0, system = 0, idle = 0, waiting = 0, ...interrupts] = total

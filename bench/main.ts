@@ -1,11 +1,11 @@
 import { mkdir, mkdtemp, rm, statfs } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { keepBudget, overBudget, readBudget } from './budget.js';
-import { describeMachine, ForeignLoad, type Machine } from './machine-info.js';
+import { saveBudget, listRegressions, readBudget } from './budget.js';
+import { describeMachine, BackgroundLoad, type MachineInfo } from './machine-info.js';
 import { HELP, parseOptions, type BenchOptions } from './options.js';
-import { chartOf, writeResults } from './docs-report.js';
-import { evaluate, ROWS, tableOf, type Row } from './result-table.js';
+import { formatChart, writeResults } from './docs-report.js';
+import { evaluate, ROWS, formatResultTable, type ResultRow } from './result-table.js';
 import { catchUp } from './scenarios/catch-up.js';
 import { churn } from './scenarios/churn.js';
 import { cliGet } from './scenarios/cli-get.js';
@@ -13,23 +13,23 @@ import { events } from './scenarios/socketio.js';
 import { http } from './scenarios/http.js';
 import { latency } from './scenarios/latency.js';
 import { limits } from './scenarios/machine-limits.js';
-import type { Round, Scenario, Verdict } from './scenarios/scenario.js';
+import type { BenchRound, BenchScenario, BenchVerdict } from './scenarios/scenario.js';
 import { write } from './scenarios/write.js';
 
-const SCENARIOS: readonly Scenario[] = [write, latency, catchUp, cliGet, limits, http, events, churn];
+const SCENARIOS: readonly BenchScenario[] = [write, latency, catchUp, cliGet, limits, http, events, churn];
 /** Above this share of the cores the figures are not to be trusted. */
 const QUIET = 0.05;
 /** The type of Linux's memory file system, as `statfs` tells it. */
 const TMPFS = 0x01021994;
 
 interface Report {
-  readonly machine: Machine;
+  readonly machine: MachineInfo;
   readonly options: BenchOptions;
   readonly seconds: number;
   /** The share of all cores that went to other programs, by scenario. */
   readonly foreign: Readonly<Record<string, number | undefined>>;
-  readonly rows: readonly Row[];
-  readonly rounds: Readonly<Record<string, readonly Round[]>>;
+  readonly rows: readonly ResultRow[];
+  readonly rounds: Readonly<Record<string, readonly BenchRound[]>>;
 }
 
 /** @returns the exit code */
@@ -48,12 +48,12 @@ export async function main(argv: readonly string[]): Promise<number> {
     return 0;
   }
   const report = await measure(options);
-  process.stdout.write(options.json ? `${JSON.stringify(report)}\n` : textOf(report));
-  if (options.keep) keepBudget(report.rows);
-  if (options.report) writeResults(`${textOf(report)}\n${chartOf(report.rows)}`);
-  const slower = options.check ? overBudget(report.rows, readBudget()) : [];
+  process.stdout.write(options.json ? `${JSON.stringify(report)}\n` : formatReport(report));
+  if (options.keep) saveBudget(report.rows);
+  if (options.report) writeResults(`${formatReport(report)}\n${formatChart(report.rows)}`);
+  const slower = options.check ? listRegressions(report.rows, readBudget()) : [];
   for (const line of slower) process.stderr.write(`${line}\n`);
-  return slower.length === 0 && verdictsOf(report).every(({ isWell }) => isWell) ? 0 : 1;
+  return slower.length === 0 && listVerdicts(report).every(({ isWell }) => isWell) ? 0 : 1;
 }
 
 async function measure(options: BenchOptions): Promise<Report> {
@@ -72,10 +72,10 @@ async function runAll(options: BenchOptions, folder: string): Promise<Report> {
   const chosen = SCENARIOS.filter(({ name, isExtra = false }) =>
     options.only.length === 0 ? !isExtra : options.only.includes(name),
   );
-  const rounds: Record<string, Round[]> = {};
+  const rounds: Record<string, BenchRound[]> = {};
   const foreign: Record<string, number | undefined> = {};
   for (const scenario of chosen) {
-    const load = new ForeignLoad();
+    const load = new BackgroundLoad();
     rounds[scenario.name] = await scenario.run({
       sizes: options.sizes,
       rounds: options.rounds,
@@ -97,28 +97,31 @@ async function warnOfMemoryDisk(folder: string): Promise<void> {
 }
 
 /** What scenarios that were run say of themselves. */
-const verdictsOf = ({ rounds }: Report): Verdict[] =>
+const listVerdicts = ({ rounds }: Report): BenchVerdict[] =>
   SCENARIOS.flatMap(({ name, judge }) => (rounds[name] && judge?.(rounds[name])) ?? []);
 
-function textOf(report: Report): string {
-  const lines = verdictsOf(report).flatMap((verdict) => verdict.lines);
-  return [...(report.rows.length > 0 ? comparisonOf(report) : []), ...lines, ...footOf(report), ''].join(
-    '\n',
-  );
+function formatReport(report: Report): string {
+  const lines = listVerdicts(report).flatMap((verdict) => verdict.lines);
+  return [
+    ...(report.rows.length > 0 ? formatComparison(report) : []),
+    ...lines,
+    ...formatFooter(report),
+    '',
+  ].join('\n');
 }
 
 /** Rumeur beside the plain peer. */
-function comparisonOf({ options, rows }: Report): string[] {
+function formatComparison({ options, rows }: Report): string[] {
   const { sizes, rounds } = options;
   return [
     '',
-    tableOf(rows),
+    formatResultTable(rows),
     `Median (lowest-highest) of ${rounds} round${rounds === 1 ? '' : 's'}; of ${sizes.gets} pairs for CLI get. Ratios are formed round by round.`,
     `${sizes.writes} sets in write, ${sizes.keys} keys of which ${sizes.missed} were missed in join and rejoin.`,
   ];
 }
 
-function footOf({ machine, seconds, foreign }: Report): string[] {
+function formatFooter({ machine, seconds, foreign }: Report): string[] {
   const { cpu, cores, memoryGiB, system, node, versions } = machine;
   const packages = Object.entries(versions).map(([name, version]) => `${name} ${version}`);
   const disturbed = Object.entries(foreign).filter(([, share]) => (share ?? 0) > QUIET);

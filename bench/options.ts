@@ -1,11 +1,11 @@
 import { parseArgs } from 'node:util';
-import type { Sizes } from './scenarios/scenario.js';
+import type { BenchSizes } from './scenarios/scenario.js';
 
 export interface BenchOptions {
   readonly help: boolean;
   readonly json: boolean;
   readonly rounds: number;
-  readonly sizes: Sizes;
+  readonly sizes: BenchSizes;
   /** Names of scenarios; empty for all. */
   readonly only: readonly string[];
   /** Where the peers put their data; default the system's folder for temporary files. */
@@ -35,7 +35,7 @@ Measures Rumeur beside a plain flooding peer on this machine, and what the machi
   --json            prints everything measured as JSON
 `;
 
-const FULL: Sizes = {
+const FULL: BenchSizes = {
   writes: 50_000,
   latencies: 2000,
   keys: 100_000,
@@ -43,7 +43,14 @@ const FULL: Sizes = {
   gets: 20,
   churn: 1_000_000,
 };
-const QUICK: Sizes = { writes: 20_000, latencies: 500, keys: 50_000, missed: 500, gets: 3, churn: 20_000 };
+const QUICK: BenchSizes = {
+  writes: 20_000,
+  latencies: 500,
+  keys: 50_000,
+  missed: 500,
+  gets: 3,
+  churn: 20_000,
+};
 
 /** @throws Error that says what is wrong with the arguments */
 export function parseOptions(argv: readonly string[]): BenchOptions {
@@ -64,11 +71,11 @@ export function parseOptions(argv: readonly string[]): BenchOptions {
     },
   });
   const defaults = values.quick ? QUICK : FULL;
-  const keys = values.keys === undefined ? undefined : positive('--keys', values.keys);
+  const keys = values.keys === undefined ? undefined : parsePositive('--keys', values.keys);
   return {
     help: values.help,
     json: values.json,
-    rounds: values.rounds === undefined ? (values.quick ? 1 : 3) : positive('--rounds', values.rounds),
+    rounds: values.rounds === undefined ? (values.quick ? 1 : 3) : parsePositive('--rounds', values.rounds),
     sizes:
       keys === undefined
         ? defaults
@@ -89,7 +96,7 @@ export function parseOptions(argv: readonly string[]): BenchOptions {
   };
 }
 
-function positive(name: string, text: string): number {
+function parsePositive(name: string, text: string): number {
   const value = Number(text);
   if (Number.isSafeInteger(value) && value > 0) return value;
   throw new Error(`${name} takes a whole number above 0, not '${text}'`);

@@ -1,6 +1,6 @@
 import type { Variant } from './peers/bench-peer.js';
-import type { Round } from './scenarios/scenario.js';
-import { shownSummary, summary, type Summary } from './stats.js';
+import type { BenchRound } from './scenarios/scenario.js';
+import { formatSummary, summarize, type SeriesSummary } from './stats.js';
 
 /** One line of the table: one figure of one scenario, ours beside the plain peer's. */
 export interface RowSpec {
@@ -11,11 +11,11 @@ export interface RowSpec {
   readonly better: 'more' | 'less';
 }
 
-export interface Row extends RowSpec {
-  readonly ours: Summary;
-  readonly plain: Summary;
+export interface ResultRow extends RowSpec {
+  readonly ours: SeriesSummary;
+  readonly plain: SeriesSummary;
   /** Ours over the plain peer's, round by round. */
-  readonly ratio: Summary;
+  readonly ratio: SeriesSummary;
   readonly rounds: number;
 }
 
@@ -49,7 +49,7 @@ export const ROWS: readonly RowSpec[] = [
 ];
 
 /** @returns `undefined` when the scenario was not run */
-export function evaluate(spec: RowSpec, rounds: readonly Round[] | undefined): Row | undefined {
+export function evaluate(spec: RowSpec, rounds: readonly BenchRound[] | undefined): ResultRow | undefined {
   const pairs = (rounds ?? []).flatMap((round) => {
     const ours = round[spec.variant]?.[spec.figure];
     const plain = round.plain?.[spec.figure];
@@ -58,28 +58,28 @@ export function evaluate(spec: RowSpec, rounds: readonly Round[] | undefined): R
   if (pairs.length === 0) return undefined;
   return {
     ...spec,
-    ours: summary(pairs.map(({ ours }) => ours)),
-    plain: summary(pairs.map(({ plain }) => plain)),
-    ratio: summary(pairs.map(({ ours, plain }) => ours / plain)),
+    ours: summarize(pairs.map(({ ours }) => ours)),
+    plain: summarize(pairs.map(({ plain }) => plain)),
+    ratio: summarize(pairs.map(({ ours, plain }) => ours / plain)),
     rounds: pairs.length,
   };
 }
 
 const HEAD = ['figure', 'Rumeur', 'plain peer', 'Rumeur / plain', 'better'];
 
-export function tableOf(rows: readonly Row[]): string {
+export function formatResultTable(rows: readonly ResultRow[]): string {
   const cells = rows.map(({ label, ours, plain, ratio, better }) => [
     label,
-    shownSummary(ours),
-    shownSummary(plain),
-    shownSummary(ratio),
+    formatSummary(ours),
+    formatSummary(plain),
+    formatSummary(ratio),
     better,
   ]);
-  return aligned(HEAD, cells);
+  return formatAlignedTable(HEAD, cells);
 }
 
 /** A Markdown table with its columns aligned. */
-export function aligned(head: readonly string[], cells: readonly (readonly string[])[]): string {
+export function formatAlignedTable(head: readonly string[], cells: readonly (readonly string[])[]): string {
   const widths = head.map((title, i) => Math.max(title.length, ...cells.map((line) => line[i]?.length ?? 0)));
   const line = (texts: readonly string[]): string =>
     `| ${texts.map((text, i) => text.padEnd(widths[i] ?? 0)).join(' | ')} |\n`;

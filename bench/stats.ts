@@ -1,5 +1,5 @@
 /** A series of rounds in short. */
-export interface Summary {
+export interface SeriesSummary {
   readonly median: number;
   readonly min: number;
   readonly max: number;
@@ -19,14 +19,14 @@ export function median(values: readonly number[]): number {
   return Number.isInteger(middle) ? ((sorted[middle - 1] ?? NaN) + upper) / 2 : upper;
 }
 
-export const summary = (values: readonly number[]): Summary => ({
+export const summarize = (values: readonly number[]): SeriesSummary => ({
   median: median(values),
   min: Math.min(...values),
   max: Math.max(...values),
 });
 
 /** A number for people: about three digits, thousands as k, millions as M. */
-export function shown(value: number): string {
+export function formatNumber(value: number): string {
   const size = Math.abs(value);
   if (size >= 1_000_000) return `${(value / 1_000_000).toFixed(1)}M`;
   if (size >= 100_000) return `${Math.round(value / 1000)}k`;
@@ -36,5 +36,5 @@ export function shown(value: number): string {
   return size >= 1 ? value.toFixed(2) : value.toFixed(3);
 }
 
-export const shownSummary = ({ median, min, max }: Summary): string =>
-  min === max ? shown(median) : `${shown(median)} (${shown(min)}-${shown(max)})`;
+export const formatSummary = ({ median, min, max }: SeriesSummary): string =>
+  min === max ? formatNumber(median) : `${formatNumber(median)} (${formatNumber(min)}-${formatNumber(max)})`;

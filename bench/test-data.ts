@@ -8,10 +8,10 @@ export interface BenchValue {
   readonly text: string;
 }
 
-export const keyOf = (prefix: string, index: number): string =>
+export const buildKey = (prefix: string, index: number): string =>
   `${prefix}-${String(index).padStart(14, '0')}`;
 
-export function valueOf(index: number, at = 0): BenchValue {
+export function buildValue(index: number, at = 0): BenchValue {
   const one = hash(index + 1, 2654435761);
   const two = hash(index + 7, 2246822519);
   const name = `user-${String(index).padStart(6, '0')}`;

@@ -1,7 +1,7 @@
 import { Heap } from '../src/model/base/binary-heap.js';
 
 /** Something that is to happen. */
-interface Event {
+interface ScheduledEvent {
   /** Milliseconds of virtual time. */
   readonly at: number;
   /** Of two at the same time the one that was added first comes first. */
@@ -14,10 +14,10 @@ interface Event {
  * hundred thousand events ahead of it: they wait unsorted in lists of a millisecond each, and only those of the present one
  * are in a heap (a calendar queue: Brown, 1988).
  */
-export class Agenda {
+export class EventQueue {
   /** Events of the lists that were opened. */
-  readonly #present = new Heap<Event>((a, b) => a.at < b.at || (a.at === b.at && a.order < b.order));
-  readonly #later = new Map<number, Event[]>();
+  readonly #present = new Heap<ScheduledEvent>((a, b) => a.at < b.at || (a.at === b.at && a.order < b.order));
+  readonly #later = new Map<number, ScheduledEvent[]>();
   /** The milliseconds of which there are lists. */
   readonly #millis = new Heap<number>((a, b) => a < b);
   /** The last millisecond whose list was opened. */
@@ -37,7 +37,7 @@ export class Agenda {
   }
 
   /** The next event, which is then gone, unless it lies after this time. */
-  takeUntil(until: number): Event | undefined {
+  takeUntil(until: number): ScheduledEvent | undefined {
     if (this.#present.size === 0) this.#open();
     const next = this.#present.peek();
     return next && next.at <= until ? this.#present.pop() : undefined;

@@ -3,13 +3,13 @@ import type { Random } from '../src/model/base/random.js';
 
 /** One connection between two processes. */
 export interface SimLink<Peer> {
-  readonly ends: readonly [End<Peer>, End<Peer>];
+  readonly ends: readonly [LinkEnd<Peer>, LinkEnd<Peer>];
 }
 
 /** One side of a link, with what is under way to it. */
-export interface End<Peer> {
+export interface LinkEnd<Peer> {
   readonly peer: Peer;
-  readonly life: number;
+  readonly incarnation: number;
   readonly link: LinkId;
   readonly random: Random;
   readonly delayMs: readonly [number, number];
@@ -20,7 +20,7 @@ export interface End<Peer> {
   /** Every message to this end takes so much longer until then. */
   lag: { readonly ms: number; readonly until: number };
   /** Something vanished on its way here: no transport delivers what comes after a hole. */
-  holed: boolean;
+  hasLostMessage: boolean;
   /** What a stalled network holds for this end. */
   held: (() => void)[];
   /** Dots pushed towards this end, to prove that none comes twice. */
@@ -30,10 +30,10 @@ export interface End<Peer> {
 }
 
 /** A link as one of its sides sees it: that side, and the other one. */
-type Sides<Peer> = readonly [here: End<Peer>, there: End<Peer>];
+type Sides<Peer> = readonly [here: LinkEnd<Peer>, there: LinkEnd<Peer>];
 
 /** The live links: those in which at least one side believes, in the order in which they were opened. */
-export class Links<Peer> {
+export class LinkTable<Peer> {
   /** By the number that the link has at that side; no number is given twice. */
   readonly #sides = new Map<LinkId, Sides<Peer>>();
   readonly #all = new Set<SimLink<Peer>>();
@@ -71,7 +71,7 @@ export class Links<Peer> {
   }
 
   /** This side no longer believes in its link. */
-  remove({ link: id }: End<Peer>): void {
+  remove({ link: id }: LinkEnd<Peer>): void {
     this.#sides.delete(id);
     const link = this.#byEnd.get(id);
     this.#byEnd.delete(id);

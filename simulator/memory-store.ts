@@ -20,7 +20,7 @@ interface Rows {
  * out on demand what is hardly ever asked for there: the order of keys, tombstones, sums of ranges. It keeps nothing that
  * only a restart needs.
  */
-export class LightStore implements SimStore, View {
+export class SimMemoryStore implements SimStore, View {
   readonly initial: StoredState;
   readonly #buckets = new Map<BucketName, Rows>();
 
@@ -78,7 +78,7 @@ export class LightStore implements SimStore, View {
       for (const entry of without(after, before)) {
         const entries = dots.get(entry.origin);
         if (entries) entries[entry.seq] = entry;
-        else dots.set(entry.origin, rowOf(entry));
+        else dots.set(entry.origin, toRow(entry));
       }
     }
   }
@@ -125,7 +125,7 @@ export class LightStore implements SimStore, View {
   }
 }
 
-function rowOf(entry: Entry): (Entry | undefined)[] {
+function toRow(entry: Entry): (Entry | undefined)[] {
   const entries: (Entry | undefined)[] = [];
   entries[entry.seq] = entry;
   return entries;

@@ -6,14 +6,14 @@ import { entriesIn } from '../src/protocol/frame/group.js';
 import { listFrames } from '../src/protocol/push.js';
 import { FRAME_KIND } from '../src/protocol/frame/layout.js';
 import type { Message } from '../src/protocol/messages.js';
-import { type End, Links, type SimLink } from './links.js';
+import { type LinkEnd, LinkTable, type SimLink } from './links.js';
 import type { Input } from '../src/replica/core/step.js';
 import type { PeerIdentity } from '../src/protocol/peer-identity.js';
 
 /** The part of a simulated peer that the network uses. */
 interface NetworkPeer {
   readonly url: string;
-  readonly life: number;
+  readonly incarnation: number;
   readonly running: boolean;
   bytesSent: number;
   take(input: Input): void;
@@ -49,8 +49,8 @@ export interface NetworkOptions {
  * How the way from one peer to another is cut. `drop`: connections break, and both sides learn of it. `lose`: messages
  * vanish while both sides believe in the connection, which breaks when the cut is mended. `hold`: they arrive then.
  */
-export const CUTS = ['drop', 'lose', 'hold'] as const;
-export type Cut = (typeof CUTS)[number];
+export const PARTITION_MODES = ['drop', 'lose', 'hold'] as const;
+export type PartitionMode = (typeof PARTITION_MODES)[number];
 
 /** What a test may do to messages on their way, to see whether the checks find it: bytes in, bytes out, none to lose it. */
 export type Tamper<Peer> = (from: Peer, to: Peer, bytes: Uint8Array) => Uint8Array | undefined;
@@ -59,18 +59,18 @@ export type Tamper<Peer> = (from: Peer, to: Peer, bytes: Uint8Array) => Uint8Arr
 const DIAL_TIMEOUT_MS = 3000;
 
 /** Carries messages between peers: in order on a link, not across links. Breaks what it is told to break. */
-export class Network<Peer extends NetworkPeer> {
+export class SimNetwork<Peer extends NetworkPeer> {
   readonly #world: NetworkHost<Peer>;
   readonly #random: Random;
   readonly #options: NetworkOptions;
-  readonly #links = new Links<Peer>();
+  readonly #links = new LinkTable<Peer>();
   /** The ways that are cut, `from to`. */
-  readonly #cuts = new Map<string, Cut>();
+  readonly #cuts = new Map<string, PartitionMode>();
   /** Connections between these and all others break. */
   #half: ReadonlySet<Peer> | undefined;
   tamper: Tamper<Peer> | undefined;
   /** What comes before a link of a secure cluster. @returns what each has proven; `undefined` where one has refused the other */
-  gate: ((from: Peer, to: Peer) => ((peer: Peer) => PeerIdentity) | undefined) | undefined;
+  authenticate: ((from: Peer, to: Peer) => ((peer: Peer) => PeerIdentity) | undefined) | undefined;
   /** Messages sent so far, by type. */
   readonly sent = new Map<string, number>();
   /** Their bytes, by type. */
@@ -88,25 +88,25 @@ export class Network<Peer extends NetworkPeer> {
   }
 
   dial(from: Peer, url: string): void {
-    const { life } = from;
+    const { incarnation: life } = from;
     this.dials++;
-    this.#world.after(this.#between(this.#random, this.#options.delayMs), () => {
-      if (from.life !== life) return;
+    this.#world.after(this.#drawDelay(this.#random, this.#options.delayMs), () => {
+      if (from.incarnation !== life) return;
       const to = this.#world.peerAt(url);
-      const cut = to && (this.#cutOf(from, to) ?? this.#cutOf(to, from));
+      const cut = to && (this.#getPartitionMode(from, to) ?? this.#getPartitionMode(to, from));
       if (!to || (!to.running && cut === undefined) || cut === 'drop') {
         from.take({ kind: 'dialFailed', url, reason: 'refused' });
       } else if (cut !== undefined) {
         this.#world.after(DIAL_TIMEOUT_MS, () => {
-          if (from.life === life) from.take({ kind: 'dialFailed', url, reason: 'timeout' });
+          if (from.incarnation === life) from.take({ kind: 'dialFailed', url, reason: 'timeout' });
         });
       } else this.#open(from, to, url);
     });
   }
 
   #open(from: Peer, to: Peer, url: string): void {
-    const proofOf = this.gate?.(from, to);
-    if (this.gate && !proofOf) return from.take({ kind: 'dialFailed', url, reason: 'no member' });
+    const proofOf = this.authenticate?.(from, to);
+    if (this.authenticate && !proofOf) return from.take({ kind: 'dialFailed', url, reason: 'no member' });
     const ends = [this.#end(from), this.#end(to)] as const;
     this.#links.add({ ends });
     from.take({
@@ -126,28 +126,28 @@ export class Network<Peer extends NetworkPeer> {
     });
   }
 
-  #end(peer: Peer): End<Peer> {
+  #end(peer: Peer): LinkEnd<Peer> {
     const link = this.#links.nextId();
     const random = this.#world.stream(`link ${link}`);
     const [least, most] = this.#options.delayMs;
     const low = least + random.float() * (most - least);
     return {
       peer,
-      life: peer.life,
+      incarnation: peer.incarnation,
       link,
       random,
       delayMs: [low, low + random.float() * (most - low)],
       open: true,
       lastArrival: 0,
       lag: { ms: 0, until: 0 },
-      holed: false,
+      hasLostMessage: false,
       held: [],
       pushed: new Set(),
       askedFor: new Map(),
     };
   }
 
-  #between(random: Random, [least, most]: readonly [number, number]): number {
+  #drawDelay(random: Random, [least, most]: readonly [number, number]): number {
     return least + random.float() * (most - least);
   }
 
@@ -155,25 +155,25 @@ export class Network<Peer extends NetworkPeer> {
     const pair = this.#links.ends(id);
     if (!pair) return;
     const [, to] = pair;
-    const kind = kindOf(sent);
+    const kind = getMessageType(sent);
     this.sent.set(kind, (this.sent.get(kind) ?? 0) + 1);
     this.sentBytes.set(kind, (this.sentBytes.get(kind) ?? 0) + sent.length);
     from.bytesSent += sent.length;
     if (kind === 'push') this.#watchPush(from, to, sent);
-    const copies = this.#copiesOf(kind, to);
+    const copies = this.#drawCopyCount(kind, to);
     const bytes = this.tamper ? this.tamper(from, to.peer, sent) : sent;
-    if (bytes) for (let i = 0; i < copies; i++) this.#carry(from, to, kind, bytes);
+    if (bytes) for (let i = 0; i < copies; i++) this.#transmit(from, to, kind, bytes);
   }
 
   /** How often a message arrives. */
-  #copiesOf(kind: Message['type'], { random }: End<Peer>): 0 | 1 | 2 {
+  #drawCopyCount(kind: Message['type'], { random }: LinkEnd<Peer>): 0 | 1 | 2 {
     const { lost, duplicates } = this.#options;
     const share = lost[kind] ?? 0;
     if (share > 0 && random.float() < share) return 0;
     return kind === 'push' && duplicates > 0 && random.float() < duplicates ? 2 : 1;
   }
 
-  #watchPush(from: Peer, to: End<Peer>, bytes: Uint8Array): void {
+  #watchPush(from: Peer, to: LinkEnd<Peer>, bytes: Uint8Array): void {
     const { observer } = this.#world;
     if (!observer.pushedTwice) return;
     const message = decodeMessage(bytes);
@@ -190,7 +190,7 @@ export class Network<Peer extends NetworkPeer> {
   }
 
   /** What the other end asks for did not come to it, or not yet: it may be sent again. */
-  #watchGraft(asked: End<Peer>, bytes: Uint8Array): void {
+  #watchGraft(asked: LinkEnd<Peer>, bytes: Uint8Array): void {
     const [, asker] = this.#links.ends(asked.link) ?? [];
     if (!asker || !this.#world.observer.pushedTwice) return;
     const message = decodeMessage(bytes);
@@ -204,18 +204,18 @@ export class Network<Peer extends NetworkPeer> {
           }
   }
 
-  #carry(from: Peer, to: End<Peer>, kind: string, bytes: Uint8Array): void {
-    const cut = this.#cutOf(from, to.peer);
+  #transmit(from: Peer, to: LinkEnd<Peer>, kind: string, bytes: Uint8Array): void {
+    const cut = this.#getPartitionMode(from, to.peer);
     if (cut === 'hold') {
-      to.held.push(() => this.#carry(from, to, kind, bytes));
+      to.held.push(() => this.#transmit(from, to, kind, bytes));
       return;
     }
-    if (cut !== undefined || to.holed) {
-      to.holed = true;
+    if (cut !== undefined || to.hasLostMessage) {
+      to.hasLostMessage = true;
       return;
     }
     this.#arrive(to, 0, () => {
-      if (!to.open || to.peer.life !== to.life) return;
+      if (!to.open || to.peer.incarnation !== to.incarnation) return;
       if (kind === 'graft') this.#watchGraft(to, bytes);
       this.#world.observer.delivered?.(from, to.peer, kind, bytes);
       to.peer.take({ kind: 'received', messages: [{ link: to.link, bytes }] });
@@ -223,10 +223,10 @@ export class Network<Peer extends NetworkPeer> {
   }
 
   /** Runs after everything that is under way to this end. */
-  #arrive(to: End<Peer>, extraMs: number, run: () => void): void {
+  #arrive(to: LinkEnd<Peer>, extraMs: number, run: () => void): void {
     const { now } = this.#world;
     const lag = now < to.lag.until ? to.lag.ms : 0;
-    const delay = this.#between(to.random, to.delayMs) + lag + extraMs;
+    const delay = this.#drawDelay(to.random, to.delayMs) + lag + extraMs;
     to.lastArrival = Math.max(to.lastArrival, now + delay);
     this.#world.at(to.lastArrival, run);
   }
@@ -236,25 +236,26 @@ export class Network<Peer extends NetworkPeer> {
     const pair = this.#links.ends(id);
     if (!pair) return;
     const [here, there] = pair;
-    this.#tellClosed(here, reason);
-    const tell = (): void => this.#tellClosed(there, reason);
-    const cut = this.#cutOf(from, there.peer);
+    this.#notifyClosed(here, reason);
+    const tell = (): void => this.#notifyClosed(there, reason);
+    const cut = this.#getPartitionMode(from, there.peer);
     if (cut === 'hold') there.held.push(tell);
     // Who is not told finds out by its pings.
-    else if (cut === undefined && !there.holed) this.#arrive(there, 1, tell);
+    else if (cut === undefined && !there.hasLostMessage) this.#arrive(there, 1, tell);
   }
 
-  #tellClosed(end: End<Peer>, reason: string): void {
+  #notifyClosed(end: LinkEnd<Peer>, reason: string): void {
     if (!end.open) return;
     end.open = false;
     this.#links.remove(end);
     this.#world.after(1, () => {
-      if (end.peer.life === end.life) end.peer.take({ kind: 'linkClosed', link: end.link, reason });
+      if (end.peer.incarnation === end.incarnation)
+        end.peer.take({ kind: 'linkClosed', link: end.link, reason });
     });
   }
 
   #drop({ ends }: SimLink<Peer>, reason: string): void {
-    for (const end of ends) this.#tellClosed(end, reason);
+    for (const end of ends) this.#notifyClosed(end, reason);
   }
 
   /**
@@ -264,8 +265,8 @@ export class Network<Peer extends NetworkPeer> {
   sever(peer: Peer, silent: boolean): void {
     for (const { ends } of this.#links.of(peer)) {
       for (const end of ends) {
-        const isCut = end.peer !== peer && this.#cutOf(peer, end.peer) !== undefined;
-        if (end.peer === peer || !(silent || isCut)) this.#tellClosed(end, 'broken');
+        const isCut = end.peer !== peer && this.#getPartitionMode(peer, end.peer) !== undefined;
+        if (end.peer === peer || !(silent || isCut)) this.#notifyClosed(end, 'broken');
       }
     }
   }
@@ -279,9 +280,12 @@ export class Network<Peer extends NetworkPeer> {
   }
 
   /** Whether what this side sends on a link arrives, and what the other one sends arrives here. */
-  isSound(id: LinkId): boolean {
+  isHealthy(id: LinkId): boolean {
     const ends = this.#links.ends(id);
-    return ends?.every((end) => end.open && !end.holed && end.life === end.peer.life) === true;
+    return (
+      ends?.every((end) => end.open && !end.hasLostMessage && end.incarnation === end.peer.incarnation) ===
+      true
+    );
   }
 
   /** Breaks the n-th link, with what was under way. @returns whether there was one */
@@ -294,7 +298,7 @@ export class Network<Peer extends NetworkPeer> {
   /** One side of the n-th link learns that it broke; the other believes in it until its pings go unanswered. */
   halfOpen(n: number, side: 0 | 1 = 0): boolean {
     const end = this.#links.nth(n)?.ends[side];
-    if (end) this.#tellClosed(end, 'broken');
+    if (end) this.#notifyClosed(end, 'broken');
     return end !== undefined;
   }
 
@@ -314,8 +318,8 @@ export class Network<Peer extends NetworkPeer> {
   }
 
   /** Cuts the way from one peer to another; what is under way arrives unless connections break. */
-  cutWay(from: Peer, to: Peer, how: Cut): void {
-    this.#cuts.set(wayOf(from, to), how);
+  cutOneWay(from: Peer, to: Peer, how: PartitionMode): void {
+    this.#cuts.set(getRouteKey(from, to), how);
     if (how !== 'drop') return;
     for (const link of this.#links.of(from)) {
       if (link.ends.some(({ peer }) => peer === to)) this.#drop(link, 'cut');
@@ -323,9 +327,9 @@ export class Network<Peer extends NetworkPeer> {
   }
 
   /** Cuts both ways. */
-  cut(a: Peer, b: Peer, how: Cut = 'drop'): void {
-    this.cutWay(a, b, how);
-    this.cutWay(b, a, how);
+  cut(a: Peer, b: Peer, how: PartitionMode = 'drop'): void {
+    this.cutOneWay(a, b, how);
+    this.cutOneWay(b, a, how);
   }
 
   /** Splits the network in two, both ways, until it is healed. */
@@ -341,14 +345,14 @@ export class Network<Peer extends NetworkPeer> {
     this.#cuts.clear();
     this.#half = undefined;
     for (const link of this.#links.all) {
-      if (link.ends.some(({ holed }) => holed)) this.#drop(link, 'broken');
+      if (link.ends.some(({ hasLostMessage: holed }) => holed)) this.#drop(link, 'broken');
       for (const end of link.ends) for (const arrive of end.held.splice(0)) arrive();
     }
   }
 
-  #cutOf(from: Peer, to: Peer): Cut | undefined {
+  #getPartitionMode(from: Peer, to: Peer): PartitionMode | undefined {
     if (this.#half && this.#half.has(from) !== this.#half.has(to)) return 'drop';
-    return this.#cuts.size === 0 ? undefined : this.#cuts.get(wayOf(from, to));
+    return this.#cuts.size === 0 ? undefined : this.#cuts.get(getRouteKey(from, to));
   }
 
   /** A connection nobody asked for, as of two that dial each other at once. */
@@ -359,11 +363,11 @@ export class Network<Peer extends NetworkPeer> {
   }
 }
 
-const wayOf = (from: NetworkPeer, to: NetworkPeer): string => `${from.url} ${to.url}`;
+const getRouteKey = (from: NetworkPeer, to: NetworkPeer): string => `${from.url} ${to.url}`;
 
 /** The types of messages that were seen, by their numbers. */
 const kinds: Message['type'][] = [];
 
 /** The type of a message, as the codec names it: its number is the second byte, but for a push, which is a frame. */
-export const kindOf = (bytes: Uint8Array): Message['type'] =>
+export const getMessageType = (bytes: Uint8Array): Message['type'] =>
   bytes[0] === FRAME_KIND ? 'push' : (kinds[bytes[1] ?? 0] ??= decodeMessage(bytes).type);

@@ -1,5 +1,5 @@
 import type { Input } from '../src/replica/core/step.js';
-import type { Time } from './sim-timer.js';
+import type { VirtualTime } from './sim-timer.js';
 
 /** What a process that is stopped or slow has waiting. Messages that came in a row are taken in one turn, as in the product's loop. */
 class WaitingInputs {
@@ -30,18 +30,18 @@ class WaitingInputs {
 }
 
 /** What comes to a process, which handles it at once, or late where it is stopped or slow. */
-export class Inbox {
-  readonly #time: Time;
+export class SimInbox {
+  readonly #time: VirtualTime;
   readonly #handle: (input: Input) => void;
   readonly #waiting = new WaitingInputs();
   /** Counts the processes: what waits for a former one is gone. */
-  #life = 0;
+  #incarnation = 0;
   /** The process does nothing until then. */
   #stoppedUntil = 0;
   /** The process looks at what came in only from time to time. */
   #slow: { readonly everyMs: number; readonly until: number } | undefined;
 
-  constructor(time: Time, handle: (input: Input) => void) {
+  constructor(time: VirtualTime, handle: (input: Input) => void) {
     this.#time = time;
     this.#handle = handle;
   }
@@ -66,7 +66,7 @@ export class Inbox {
 
   /** The process has ended. */
   end(): void {
-    this.#life++;
+    this.#incarnation++;
     this.#stoppedUntil = 0;
     this.#slow = undefined;
     this.#waiting.takeAll();
@@ -84,9 +84,9 @@ export class Inbox {
   }
 
   #drainAt(at: number): void {
-    const life = this.#life;
+    const life = this.#incarnation;
     this.#time.at(at, () => {
-      if (this.#life !== life) return;
+      if (this.#incarnation !== life) return;
       // It may have been stopped for longer meanwhile.
       if (this.isAwake) this.#drain();
       else this.#drainAt(this.#stoppedUntil);
@@ -94,7 +94,7 @@ export class Inbox {
   }
 
   #drain(): void {
-    const life = this.#life;
-    for (const input of this.#waiting.takeAll()) if (this.#life === life) this.#handle(input);
+    const life = this.#incarnation;
+    for (const input of this.#waiting.takeAll()) if (this.#incarnation === life) this.#handle(input);
   }
 }

@@ -28,7 +28,7 @@ export interface SimPeerOptions {
 }
 
 /** What a test may break inside a process, to see whether the checks find it. */
-export interface Sabotage {
+export interface InjectedBugs {
   /** What the store makes of a batch. */
   readonly commit?: (batch: StoreBatch) => StoreBatch;
   /** A crashed peer goes on under its origin. */
@@ -44,12 +44,12 @@ export interface Sabotage {
 }
 
 /** A write that its caller was told is done. */
-export interface Acknowledged {
+export interface AcknowledgedWrite {
   readonly bucket: BucketName;
   readonly entry: Entry;
 }
 
-export function acknowledgedOf(written: WriteOutcome, write: LocalWrite | undefined): Acknowledged[] {
+export function listAcknowledged(written: WriteOutcome, write: LocalWrite | undefined): AcknowledgedWrite[] {
   if (written instanceof Error || !write) return [];
   // A replayed result has no cell. Its write was made earlier, perhaps at another peer.
   return written.flatMap(({ entry, cell }) =>
@@ -71,7 +71,7 @@ export const DEFAULTS: SimPeerOptions = {
 };
 
 /** What the replica of such a peer is configured with. */
-export function settingsOf(
+export function buildReplicaSettings(
   url: string,
   options: SimPeerOptions,
   policies: Readonly<Record<string, PolicyName>>,

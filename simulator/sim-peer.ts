@@ -8,26 +8,25 @@ import { Replica } from '../src/replica/replica.js';
 import type { Input, LocalWrite, Note, ReplicaReply, Step } from '../src/replica/core/step.js';
 import type { View } from '../src/replica/core/store-view.js';
 import type { Salvage } from '../src/storage/log/salvage.js';
-import { AlarmClock } from './sim-timer.js';
-import { type Damage, Disk, type FileCopy } from './disk/disk.js';
-import { KeptState } from './disk/durable-state.js';
-import type { Announcements } from './announcement-cache.js';
-import type { Frames } from './frame-cache.js';
-import { Inbox } from './sim-inbox.js';
-import { LightStore } from './memory-store.js';
+import { SimTimer } from './sim-timer.js';
+import { type DiskDamage, SimDisk, type FileCopy } from './disk/disk.js';
+import { DurableState } from './disk/durable-state.js';
+import type { AnnouncementCache, FrameCache } from './shared-caches.js';
+import { SimInbox } from './sim-inbox.js';
+import { SimMemoryStore } from './memory-store.js';
 import {
-  type Acknowledged,
-  acknowledgedOf,
+  type AcknowledgedWrite,
+  listAcknowledged,
   DEFAULTS,
-  type Sabotage,
-  settingsOf,
+  type InjectedBugs,
+  buildReplicaSettings,
   type SimPeerOptions,
 } from './sim-peer-options.js';
 import { SimLog, type SimStore } from './sim-store.js';
-import type { Network, NetworkObserver } from './network.js';
+import type { SimNetwork, NetworkObserver } from './network.js';
 
 /** Hooks for checks and measurements. They may throw, and must not change the simulation. */
-export interface Observer extends NetworkObserver<SimPeer> {
+export interface SimObserver extends NetworkObserver<SimPeer> {
   /** A process has begun; nothing was handled yet. */
   started?(peer: SimPeer): void;
   /** An input is about to be handled. */
@@ -35,9 +34,9 @@ export interface Observer extends NetworkObserver<SimPeer> {
   /** The step's batch is committed; nothing of it is sent yet. */
   handled?(peer: SimPeer, input: Input, step: Step): void;
   /** Callers are told that these are done. */
-  acknowledged?(peer: SimPeer, writes: readonly Acknowledged[]): void;
+  acknowledged?(peer: SimPeer, writes: readonly AcknowledgedWrite[]): void;
   /** The peer's disk gives other bytes from now on than were written there. */
-  damaged?(peer: SimPeer, damage: Damage): void;
+  damaged?(peer: SimPeer, damage: DiskDamage): void;
   /** The peer's disk was wiped, or an older copy put in its place. */
   diskReplaced?(peer: SimPeer): void;
 }
@@ -48,10 +47,10 @@ interface PeerHost {
   readonly time: number;
   readonly peers: readonly SimPeer[];
   readonly policies: Readonly<Record<string, PolicyName>>;
-  readonly network: Network<SimPeer>;
-  readonly frames: Frames;
-  readonly announcements: Announcements;
-  readonly observer: Observer;
+  readonly network: SimNetwork<SimPeer>;
+  readonly frames: FrameCache;
+  readonly announcements: AnnouncementCache;
+  readonly observer: SimObserver;
   tainted: boolean;
   steps: number;
   stream(name: string): Random;
@@ -63,48 +62,48 @@ interface PeerHost {
 export class SimPeer {
   readonly url: string;
   /** Among the world's peers, counted from 0. */
-  readonly place: number;
+  readonly index: number;
   readonly options: SimPeerOptions;
   running = false;
   /** An old copy of its store was put back, and it did not notice. */
   tainted = false;
   /** Counts the processes: what was meant for a former one is void. */
-  life = 0;
+  incarnation = 0;
   /** Over all its processes. */
   bytesSent = 0;
   store!: SimStore;
   replica!: Replica;
-  readonly disk = new Disk();
+  readonly disk = new SimDisk();
   /** What a loss of power would leave. */
-  readonly kept = new KeptState(this.disk);
+  readonly durableState = new DurableState(this.disk);
   readonly notes: Note[] = [];
-  sabotage: Sabotage = {};
+  sabotage: InjectedBugs = {};
   readonly #world: PeerHost;
   readonly #random: Random;
   #copy: ReadonlyMap<string, FileCopy> | undefined;
-  readonly #alarm: AlarmClock;
+  readonly #timer: SimTimer;
   /** The store has failed: this process is about to end. */
   #hasFailed = false;
   #lastRequest = 0;
   /** What a former life of its store held, part by part. */
   #salvaged: ReturnType<Salvage['found']> | undefined;
-  readonly #inbox: Inbox;
+  readonly #inbox: SimInbox;
 
   constructor(world: PeerHost, url: string, options: Partial<SimPeerOptions>) {
     this.#world = world;
     this.url = url;
-    this.place = world.peers.length;
+    this.index = world.peers.length;
     this.#random = world.stream(url);
     this.options = { ...DEFAULTS, ...options };
-    this.#inbox = new Inbox(world, (input) => this.#handle(input));
-    this.#alarm = new AlarmClock(world, () => this.take({ kind: 'wake' }));
+    this.#inbox = new SimInbox(world, (input) => this.#handle(input));
+    this.#timer = new SimTimer(world, () => this.take({ kind: 'wake' }));
   }
 
-  policyOf(name: BucketName): PolicyName | undefined {
+  getPolicyName(name: BucketName): PolicyName | undefined {
     return this.options.policies[name] ?? this.#world.policies[name];
   }
 
-  bucketNamed(name: BucketName): Bucket {
+  getBucket(name: BucketName): Bucket {
     const bucket = this.replica.core.buckets.get(name);
     if (!bucket) throw new Error(`${this.url} has no bucket '${name}'`);
     return bucket;
@@ -112,7 +111,7 @@ export class SimPeer {
 
   /** The bucket of worlds that have only one. */
   get bucket(): Bucket {
-    return this.bucketNamed(DEFAULT_BUCKET);
+    return this.getBucket(DEFAULT_BUCKET);
   }
 
   /** What stands in its store. */
@@ -128,7 +127,7 @@ export class SimPeer {
     const words = [random.uint32(), random.uint32(), random.uint32(), random.uint32()] as const;
     const { initial } = this.store;
     this.replica = new Replica(
-      settingsOf(this.url, this.options, this.#world.policies),
+      buildReplicaSettings(this.url, this.options, this.#world.policies),
       this.sabotage.opened?.(initial) ?? initial,
       this.view,
       words,
@@ -136,7 +135,7 @@ export class SimPeer {
     this.sabotage.replica?.(this.replica);
     this.#salvaged = this.store.salvage()?.found(this.replica.core.buckets);
     this.running = true;
-    this.life++;
+    this.incarnation++;
     this.inspect(() => this.#world.observer.started?.(this));
     this.take({ kind: 'wake' });
     this.#restoreMore();
@@ -160,14 +159,15 @@ export class SimPeer {
   }
 
   /** Whether it holds all that can be had: nothing of a former life is still to be put back. */
-  get isWhole(): boolean {
+  get isRestored(): boolean {
     return this.running && this.#salvaged === undefined;
   }
 
   #openStore(): SimStore {
     const random = this.#random;
     const newId = (): string => random.id();
-    if (this.options.light) return new LightStore({ peerId: newId() as PeerId, origin: newId() as OriginId });
+    if (this.options.light)
+      return new SimMemoryStore({ peerId: newId() as PeerId, origin: newId() as OriginId });
     if (!this.options.durable) this.#empty();
     const schedule = {
       after: (delayMs: number, run: () => void) => this.#world.after(delayMs, run),
@@ -182,15 +182,15 @@ export class SimPeer {
 
   #empty(): void {
     this.disk.wipe();
-    this.kept.forget();
+    this.durableState.forget();
   }
 
   /** In the middle of a step, perhaps. A store that can be written is opened anew at once, as a peer does it. */
   #failed(): void {
-    const { life } = this;
+    const { incarnation: life } = this;
     this.#hasFailed = true;
     this.#world.after(0, () => {
-      if (this.life !== life) return;
+      if (this.incarnation !== life) return;
       this.crash({ kept: 1 });
       if (!this.disk.full) this.start();
     });
@@ -246,8 +246,8 @@ export class SimPeer {
   #end(): void {
     this.store.end();
     this.running = false;
-    this.life++;
-    this.#alarm.stop();
+    this.incarnation++;
+    this.#timer.stop();
     this.#hasFailed = false;
     this.#inbox.end();
   }
@@ -274,7 +274,7 @@ export class SimPeer {
     if (!copy || !this.options.durable) return false;
     if (this.running) this.crash();
     this.disk.restore(copy, unnoticed);
-    this.kept.forget();
+    this.durableState.forget();
     if (unnoticed) this.tainted = this.#world.tainted = true;
     this.#world.observer.diskReplaced?.(this);
     return true;
@@ -330,17 +330,17 @@ export class SimPeer {
   #perform(step: Step, writes: readonly LocalWrite[]): void {
     const { network } = this.#world;
     this.#acknowledge(step, writes);
-    if (step.replies.some(isOfRestore)) this.store.whenFlushed(() => this.#restoreMore());
+    if (step.replies.some(isRestoreReply)) this.store.whenFlushed(() => this.#restoreMore());
     for (const { link, bytes } of step.sends) network.send(this, link, bytes);
     for (const { link, reason } of step.closes) network.close(this, link, reason);
     for (const url of step.dials) network.dial(this, url);
     if (step.logEvents.length > 0) this.notes.push(...step.logEvents);
-    this.#alarm.set(step.wakeAt, 0.01 + this.#random.float() * this.options.busyMs);
+    this.#timer.set(step.wakeAt, 0.01 + this.#random.float() * this.options.busyMs);
   }
 
   /** Callers hear of their writes, and the replica of its marks, once all that was persisted so far is on the disk. */
   #acknowledge({ written: answers = [], flushMark }: Step, writes: readonly LocalWrite[]): void {
-    const written = answers.flatMap((answer, i) => acknowledgedOf(answer, writes[i]));
+    const written = answers.flatMap((answer, i) => listAcknowledged(answer, writes[i]));
     const tell = (): void => {
       if (written.length > 0 && this.options.durable) this.#world.observer.acknowledged?.(this, written);
       if (flushMark !== undefined) this.take({ kind: 'flushed', mark: flushMark });
@@ -380,12 +380,12 @@ export class SimPeer {
     this.take({ ...input, request: ++this.#lastRequest });
   }
 
-  hasNoted(event: string): boolean {
+  hasLogged(event: string): boolean {
     return this.notes.some((note) => note.event === event);
   }
 }
 
-const isOfRestore = ({ outcome }: ReplicaReply): boolean =>
+const isRestoreReply = ({ outcome }: ReplicaReply): boolean =>
   !(outcome instanceof Error) && outcome.kind === 'restored';
 
 /** All of an entry that stays on the disk until somebody asks for it. */

@@ -8,8 +8,8 @@ import { type ReplayResult, Replay } from '../src/storage/log/replay.js';
 import { Salvage } from '../src/storage/log/salvage.js';
 import { chooseIds } from '../src/storage/choose-ids.js';
 import { loadStoredState } from '../src/storage/load-replica-state.js';
-import type { Disk } from './disk/disk.js';
-import { type Schedule, SimFileSystem } from './disk/sim-file-system.js';
+import type { SimDisk } from './disk/disk.js';
+import { type DiskScheduler, SimFileSystem } from './disk/sim-file-system.js';
 
 /** What a simulated peer keeps its data in. */
 export interface SimStore {
@@ -31,7 +31,7 @@ export interface SimStore {
 /** Small, so that a world fills some of them and gives some back. */
 const LIMITS: LogLimits = { segmentBytes: 16_384, waitingBytes: 8192, slackBytes: 32_768, maxSegments: 8 };
 
-export interface LogOptions {
+export interface SimLogOptions {
   readonly newId: () => string;
   /** Goes on under its origin although it was not closed in order. */
   readonly keepsOrigin: boolean;
@@ -44,11 +44,11 @@ export class SimLog implements SimStore {
   readonly initial: StoredState;
   readonly log: Log;
   readonly #port: SimFileSystem;
-  readonly #schedule: Schedule;
+  readonly #schedule: DiskScheduler;
   #isFlushDue = false;
 
   /** Opens what the disk holds, in no time. */
-  constructor(disk: Disk, schedule: Schedule, { newId, keepsOrigin, onFailure }: LogOptions) {
+  constructor(disk: SimDisk, schedule: DiskScheduler, { newId, keepsOrigin, onFailure }: SimLogOptions) {
     this.#port = new SimFileSystem(disk, schedule);
     this.#schedule = schedule;
     const found = replay(this.#port, disk.isUnreliable);
@@ -62,7 +62,7 @@ export class SimLog implements SimStore {
     disk.isRolledBack = false;
     this.log = new Log(this.#port, found, ids, { failed }, () => (disk.isUnreliable = false), LIMITS);
     this.#port.settle();
-    this.initial = finish(loadStoredState(found, ids));
+    this.initial = runToCompletion(loadStoredState(found, ids));
   }
 
   get view(): View {
@@ -96,7 +96,7 @@ export class SimLog implements SimStore {
     const { aside } = this.log;
     if (aside.length === 0) return undefined;
     const salvage = new Salvage(this.#port);
-    finish(salvage.read(aside));
+    runToCompletion(salvage.read(aside));
     this.log.failOnCorruption(salvage.corruptionHandler);
     return salvage;
   }
@@ -108,15 +108,15 @@ export class SimLog implements SimStore {
 
 function replay(port: SimFileSystem, isUnreliable: boolean): ReplayResult {
   try {
-    return finish(new Replay(port).run(isUnreliable));
+    return runToCompletion(new Replay(port).run(isUnreliable));
   } catch (error) {
     if (!(error instanceof CorruptionError)) throw error;
-    return finish(new Replay(port).run(true));
+    return runToCompletion(new Replay(port).run(true));
   }
 }
 
 /** In no time. */
-export function finish<T>(work: Generator<unknown, T>): T {
+export function runToCompletion<T>(work: Generator<unknown, T>): T {
   for (;;) {
     const step = work.next();
     if (step.done === true) return step.value;

@@ -1,21 +1,21 @@
 /** Virtual time, as far as one process has to do with it. */
-export interface Time {
+export interface VirtualTime {
   readonly now: number;
   at(at: number, run: () => void): void;
 }
 
 /** Wakes one process. Nearly every step puts off the wake: an alarm that comes too early is set anew, instead of one alarm a step. */
-export class AlarmClock {
-  readonly #time: Time;
-  readonly #ring: () => void;
+export class SimTimer {
+  readonly #time: VirtualTime;
+  readonly #onWake: () => void;
   /** When the process is to wake; `Infinity`: not by itself. */
   #wakeAt = Infinity;
   /** The earliest moment to which the world has been asked to look after it. */
   #alarmAt = Infinity;
 
-  constructor(time: Time, ring: () => void) {
+  constructor(time: VirtualTime, ring: () => void) {
     this.#time = time;
-    this.#ring = ring;
+    this.#onWake = ring;
   }
 
   /** @param lateMs how much later than that the process gets its turn */
@@ -34,7 +34,7 @@ export class AlarmClock {
       if (this.#wakeAt > at) this.#setAlarm();
       else {
         this.#wakeAt = Infinity;
-        this.#ring();
+        this.#onWake();
       }
     });
   }

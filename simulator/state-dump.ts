@@ -6,8 +6,8 @@ import type { SimPeer } from './sim-peer.js';
 export const YEAR_2100 = 4.1e12;
 
 /** Everything that must be equal between replicas that cover the same dots. */
-export function stateText(peer: SimPeer, name: BucketName): string {
-  const { vector, fingerprint } = peer.bucketNamed(name);
+export function dumpState(peer: SimPeer, name: BucketName): string {
+  const { vector, fingerprint } = peer.getBucket(name);
   const rows = [...peer.view.cells(name, {})].flatMap((cell) =>
     // What has ended goes when each peer finds time for it.
     shownIn(cell, () => YEAR_2100).map(

@@ -1,17 +1,16 @@
 import { type BucketName, DEFAULT_BUCKET } from '../src/model/base/ids.js';
 import { Random } from '../src/model/base/random.js';
 import type { PolicyName } from '../src/model/policies/policy.js';
-import { Agenda } from './event-queue.js';
-import { Announcements } from './announcement-cache.js';
+import { EventQueue } from './event-queue.js';
+import { AnnouncementCache, FrameCache } from './shared-caches.js';
 import { equalBytes } from '../src/model/base/bytes.js';
 import { toCutoff } from '../src/replica/state/ttl-hash.js';
 import { YEAR_2100 } from './state-dump.js';
-import { Frames } from './frame-cache.js';
-import { Network, type NetworkOptions } from './network.js';
-import { type Observer, SimPeer } from './sim-peer.js';
-import type { Sabotage, SimPeerOptions } from './sim-peer-options.js';
+import { SimNetwork, type NetworkOptions } from './network.js';
+import { type SimObserver, SimPeer } from './sim-peer.js';
+import type { InjectedBugs, SimPeerOptions } from './sim-peer-options.js';
 
-export type { Observer };
+export type { SimObserver };
 
 export const BUCKET = DEFAULT_BUCKET;
 /** The true time at which every world begins, milliseconds since 1970. */
@@ -29,36 +28,36 @@ export class World {
   /** For whoever plays with the world; links and peers draw from streams of their own. */
   readonly random: Random;
   readonly policies: Readonly<Record<string, PolicyName>>;
-  readonly network: Network<SimPeer>;
-  readonly frames = new Frames();
-  readonly announcements = new Announcements();
+  readonly network: SimNetwork<SimPeer>;
+  readonly frames = new FrameCache();
+  readonly announcements = new AnnouncementCache();
   readonly peers: SimPeer[] = [];
   readonly #byUrl = new Map<string, SimPeer>();
-  observer: Observer = {};
+  observer: SimObserver = {};
   /** A store was put back without its peer's knowing: a dot may name two things now. */
   tainted = false;
   /** What is broken in every peer that joins from now on. */
-  sabotage: Sabotage = {};
+  sabotage: InjectedBugs = {};
   now = 0;
   /** Steps handled so far: a measure of work done. */
   steps = 0;
-  readonly #events = new Agenda();
+  readonly #events = new EventQueue();
   #wallOffset = 0;
 
   constructor(seed: number, { network = {}, policies = { [BUCKET]: 'lww' } }: WorldOptions = {}) {
     this.seed = seed;
     this.random = Random.fromNumber(seed);
     this.policies = policies;
-    this.network = new Network<SimPeer>(this, network);
+    this.network = new SimNetwork<SimPeer>(this, network);
   }
 
   /** Chance of its own for each name, so that what happens in one place changes nothing elsewhere. */
   stream(name: string): Random {
-    return new Random([this.seed >>> 0, Math.floor(this.seed / 2 ** 32), hashOf(name), 2]);
+    return new Random([this.seed >>> 0, Math.floor(this.seed / 2 ** 32), hashFnv1a(name), 2]);
   }
 
   addPeer(options: Partial<SimPeerOptions> = {}): SimPeer {
-    const peer = new SimPeer(this, urlOf(this.peers.length), options);
+    const peer = new SimPeer(this, buildPeerUrl(this.peers.length), options);
     peer.sabotage = this.sabotage;
     this.peers.push(peer);
     this.#byUrl.set(peer.url, peer);
@@ -124,16 +123,18 @@ export class World {
   }
 
   /** Whether all peers run and those that replicate a bucket cover the same dots and hold the same data. */
-  get isEqual(): boolean {
-    if (this.peers.some(({ isWhole }) => !isWhole)) return false;
-    return this.buckets.every((name) => this.groupsOf(name).every((group) => agree(name, group)));
+  get isConverged(): boolean {
+    if (this.peers.some(({ isRestored: isWhole }) => !isWhole)) return false;
+    return this.buckets.every((name) =>
+      this.groupByPolicy(name).every((group) => haveSameState(name, group)),
+    );
   }
 
   /** The running peers by their policy for a bucket: only those of one group replicate it. */
-  groupsOf(name: BucketName): SimPeer[][] {
+  groupByPolicy(name: BucketName): SimPeer[][] {
     const groups = new Map<PolicyName, SimPeer[]>();
     for (const peer of this.running) {
-      const policy = peer.bucketNamed(name).policy.name;
+      const policy = peer.getBucket(name).policy.name;
       const group = groups.get(policy);
       if (group) group.push(peer);
       else groups.set(policy, [peer]);
@@ -143,15 +144,15 @@ export class World {
 }
 
 /** The address of the n-th peer of a world, counted from 0. */
-export const urlOf = (index: number): string => `http://peer-${index + 1}:1`;
+export const buildPeerUrl = (index: number): string => `http://peer-${index + 1}:1`;
 
-function agree(name: BucketName, [first, ...others]: readonly SimPeer[]): boolean {
+function haveSameState(name: BucketName, [first, ...others]: readonly SimPeer[]): boolean {
   if (!first) return true;
-  const { vector, fingerprint, sums } = first.bucketNamed(name);
+  const { vector, fingerprint, sums } = first.getBucket(name);
   const hash = fingerprint.toText();
   const cutoff = toCutoff(YEAR_2100);
   return others.every((peer) => {
-    const other = peer.bucketNamed(name);
+    const other = peer.getBucket(name);
     // The data first: where somebody lacks a write that nearly always tells, and costs little.
     return (
       other.fingerprint.toText() === hash &&
@@ -163,7 +164,7 @@ function agree(name: BucketName, [first, ...others]: readonly SimPeer[]): boolea
 }
 
 /** FNV-1a, 32 bits. */
-function hashOf(text: string): number {
+function hashFnv1a(text: string): number {
   let hash = 0x811c9dc5;
   for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
   return hash >>> 0;

@@ -1,7 +1,8 @@
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { Peer } from '../../src/index.js';
-import { type FileUse, fileUseOf } from './disk-usage.js';
+import { newId } from '../../src/runtime/new-id.js';
+import { openStore } from '../../src/storage/open-store.js';
 
 export interface ChurnOptions {
   /** How often a key is set and deleted, over all keys. */
@@ -25,37 +26,42 @@ export interface ChurnOptions {
 export interface ChurnReport {
   readonly seconds: number;
   /** Of each peer after the warm-up, and in the end. */
-  readonly warm: readonly FileUse[];
-  readonly end: readonly FileUse[];
+  readonly warm: readonly DiskUsage[];
+  readonly end: readonly DiskUsage[];
   /** By how much what stands has grown since the warm-up, at all peers together: 0.1 is a tenth. */
   readonly growth: number;
 }
 
 /** Writers wait while so many times the keys are still remembered as deleted: that decides how large a file becomes. */
-const STANDING_SWEEPS = 10;
+const MAX_UNCOLLECTED_SWEEPS = 10;
 const CHECK_MS = 20;
 /** Longest wait for any state; a system that needs more has failed. */
-const WITHIN_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 const PROGRESS_MS = 10_000;
 
 /** Sets and deletes the same keys over and over at peers on real disks: what was deleted must leave nothing behind. */
-export async function churn(options: ChurnOptions): Promise<ChurnReport> {
+export async function runChurn(options: ChurnOptions): Promise<ChurnReport> {
   const begin = performance.now();
   const sweeps = Math.ceil(options.rounds / options.keys);
   const warmSweeps = Math.ceil(options.warmUp / options.keys);
-  const warm = await phase(options, 0, warmSweeps);
-  const end = await phase(options, warmSweeps, sweeps);
-  return { seconds: (performance.now() - begin) / 1000, warm, end, growth: liveIn(end) / liveIn(warm) - 1 };
+  const warm = await runPhase(options, 0, warmSweeps);
+  const end = await runPhase(options, warmSweeps, sweeps);
+  return {
+    seconds: (performance.now() - begin) / 1000,
+    warm,
+    end,
+    growth: getLiveBytes(end) / getLiveBytes(warm) - 1,
+  };
 }
 
 /** Sweeps from one number to another, by peers that are opened before and closed after. @returns what their files then take */
-async function phase(options: ChurnOptions, from: number, to: number): Promise<FileUse[]> {
+async function runPhase(options: ChurnOptions, from: number, to: number): Promise<DiskUsage[]> {
   const peers: Peer[] = [];
   const dirs = Array.from({ length: options.peers }, (_, i) => join(options.folder, `peer${i + 1}`));
   try {
     for (const dataDir of dirs) peers.push(await openPeer(dataDir, peers, options));
-    await until('all are linked', async () =>
-      (await Promise.all(peers.map(async (peer) => (await linksOf(peer)) === peers.length - 1))).every(
+    await waitUntil('all are linked', async () =>
+      (await Promise.all(peers.map(async (peer) => (await countLinks(peer)) === peers.length - 1))).every(
         Boolean,
       ),
     );
@@ -67,13 +73,13 @@ async function phase(options: ChurnOptions, from: number, to: number): Promise<F
       told = performance.now();
       options.progress(`${sweep * options.keys} of ${options.rounds} rounds`);
     }
-    await until('nothing is left of them', async () =>
-      (await Promise.all(peers.map((peer) => isTidy(peer, options)))).every(Boolean),
+    await waitUntil('nothing is left of them', async () =>
+      (await Promise.all(peers.map((peer) => isCollected(peer, options)))).every(Boolean),
     );
   } finally {
     for (const peer of peers) await peer.close();
   }
-  return Promise.all(dirs.map(fileUseOf));
+  return Promise.all(dirs.map(measureDiskUsage));
 }
 
 function openPeer(
@@ -90,13 +96,15 @@ function openPeer(
   });
 }
 
-const valueOf = (n: number, { valueBytes = 100 }: ChurnOptions): { n: number; text: string } => ({
+const buildValue = (n: number, { valueBytes = 100 }: ChurnOptions): { n: number; text: string } => ({
   n,
   text: `value ${n} `.padEnd(valueBytes, '.'),
 });
 
 const load = (peers: readonly Peer[], options: ChurnOptions): Promise<unknown> | undefined =>
-  peers[0]?.setMany(Array.from({ length: options.lasting }, (_, i) => [`lasting-${i}`, valueOf(i, options)]));
+  peers[0]?.setMany(
+    Array.from({ length: options.lasting }, (_, i) => [`lasting-${i}`, buildValue(i, options)]),
+  );
 
 /** Every key once, at one peer. */
 async function sweepOnce(peers: readonly Peer[], sweep: number, options: ChurnOptions): Promise<void> {
@@ -104,34 +112,56 @@ async function sweepOnce(peers: readonly Peer[], sweep: number, options: ChurnOp
   const writer = peers[sweep % peers.length];
   if (!writer) return;
   const names = Array.from({ length: keys }, (_, i) => `key-${i}`);
-  await writer.setMany(names.map((name) => [name, valueOf(sweep, options)]));
+  await writer.setMany(names.map((name) => [name, buildValue(sweep, options)]));
   await Promise.all(names.map((name) => writer.delete(name)));
   const isFew = async (): Promise<boolean> =>
     (
-      await Promise.all(peers.map(async (peer) => (await bucketOf(peer)).tombstones < STANDING_SWEEPS * keys))
+      await Promise.all(
+        peers.map(async (peer) => (await getBucketStatus(peer)).tombstones < MAX_UNCOLLECTED_SWEEPS * keys),
+      )
     ).every(Boolean);
-  await until('tombstones go', isFew);
+  await waitUntil('tombstones go', isFew);
 }
 
-const bucketOf = async (peer: Peer): Promise<{ keys: number; tombstones: number }> => {
+const getBucketStatus = async (peer: Peer): Promise<{ keys: number; tombstones: number }> => {
   const { keys = 0, tombstones = 0 } = (await peer.status()).buckets['default'] ?? {};
   return { keys, tombstones };
 };
 
-const linksOf = async (peer: Peer): Promise<number> =>
+const countLinks = async (peer: Peer): Promise<number> =>
   (await peer.getPeers()).filter(({ state }) => state === 'connected').length;
 
-async function isTidy(peer: Peer, { lasting }: ChurnOptions): Promise<boolean> {
-  const { keys, tombstones } = await bucketOf(peer);
+async function isCollected(peer: Peer, { lasting }: ChurnOptions): Promise<boolean> {
+  const { keys, tombstones } = await getBucketStatus(peer);
   return keys === lasting && tombstones === 0;
 }
 
-async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
-  const by = performance.now() + WITHIN_MS;
+async function waitUntil(what: string, holds: () => Promise<boolean>): Promise<void> {
+  const by = performance.now() + TIMEOUT_MS;
   while (!(await holds())) {
-    if (performance.now() > by) throw new Error(`churn: not within ${WITHIN_MS} ms: ${what}`);
+    if (performance.now() > by) throw new Error(`churn: not within ${TIMEOUT_MS} ms: ${what}`);
     await wait(CHECK_MS);
   }
 }
 
-const liveIn = (uses: readonly FileUse[]): number => uses.reduce((total, { live }) => total + live, 0);
+const getLiveBytes = (uses: readonly DiskUsage[]): number =>
+  uses.reduce((total, { live }) => total + live, 0);
+
+/** What a store takes on the disk, bytes. */
+export interface DiskUsage {
+  /** All segments of its log. */
+  readonly file: number;
+  /** About what of them stands. */
+  readonly live: number;
+}
+
+/** Of a peer that has been closed. */
+export async function measureDiskUsage(directory: string): Promise<DiskUsage> {
+  const store = await openStore({ directory, newId });
+  try {
+    const { fileBytes = 0, liveBytes = 0 } = store.sizes() ?? {};
+    return { file: fileBytes, live: liveBytes };
+  } finally {
+    await store.close();
+  }
+}

@@ -1,6 +1,6 @@
 // A child process with many real peers, in memory, that write in turn. Arguments: peers, writes a second.
 import { Peer } from '../../src/index.js';
-import { keyOf, valueOf } from '../test-data.js';
+import { buildKey, buildValue } from '../test-data.js';
 
 const KEYS = 2_000;
 const EVERY_MS = 100;
@@ -28,7 +28,7 @@ let [written, turn] = [0, 0];
 setInterval(() => {
   const peer = peers[turn++ % count] as Peer;
   for (const due = (rate * (performance.now() - begunAt)) / 1_000; written < due; written++)
-    void peer.set(keyOf('k', written % KEYS), valueOf(written));
+    void peer.set(buildKey('k', written % KEYS), buildValue(written));
 }, EVERY_MS);
 
 process.on('message', () => {

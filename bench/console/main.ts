@@ -5,7 +5,7 @@ import type { Browser } from 'playwright-core';
 import { launchChromium } from '../../test/browser/chromium.js';
 import { positive } from '../../test/tools/positive.js';
 import { describeMachine } from '../machine-info.js';
-import { quantile, shown, shownSummary, summary } from '../stats.js';
+import { quantile, formatNumber, formatSummary, summarize } from '../stats.js';
 
 const LOADS = 7;
 const ROWS = 6;
@@ -20,7 +20,7 @@ const { peers, rate, minutes } = new Command('npm run bench -- console')
   .parse()
   .opts<{ peers: number; rate: number; minutes: number }>();
 
-const heard = async <T>(child: ChildProcess): Promise<T> => ((await once(child, 'message')) as [T])[0];
+const nextMessage = async <T>(child: ChildProcess): Promise<T> => ((await once(child, 'message')) as [T])[0];
 
 async function withCluster<T>(
   count: number,
@@ -31,7 +31,7 @@ async function withCluster<T>(
     execArgv: ['--expose-gc'],
   });
   try {
-    return await use(await heard<string>(child), child);
+    return await use(await nextMessage<string>(child), child);
   } finally {
     child.kill();
   }
@@ -82,9 +82,9 @@ async function watch(browser: Browser, url: string, child: ChildProcess): Promis
       quantile(gaps, 0.99),
       usedSize / 1e6,
       nodes,
-      (await heard<number>(child)) / 1e6,
+      (await nextMessage<number>(child)) / 1e6,
     ];
-    console.log(`| ${figures.map((figure) => shown(figure)).join(' | ')} | ${says} |`);
+    console.log(`| ${figures.map((figure) => formatNumber(figure)).join(' | ')} | ${says} |`);
   }
 }
 
@@ -95,7 +95,7 @@ try {
   const loads = [];
   for (let i = 0; i < LOADS; i++) loads.push(await withCluster(3, 0, (url) => load(browser, url)));
   console.log(
-    `The first page of three peers that have just started: ${loads[0]?.bytes} bytes, ready after ${shownSummary(summary(loads.map(({ ms }) => ms)))} ms\n`,
+    `The first page of three peers that have just started: ${loads[0]?.bytes} bytes, ready after ${formatSummary(summarize(loads.map(({ ms }) => ms)))} ms\n`,
   );
   await withCluster(peers, rate, (url, child) => watch(browser, url, child));
 } finally {

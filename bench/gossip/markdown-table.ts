@@ -1,7 +1,7 @@
-import type { Strategy } from '../../simulator/experiment/cluster-setup.js';
+import type { BroadcastStrategy } from '../../simulator/experiment/cluster-setup.js';
 
 /** What one run gave, by the names of the metrics; `null`: never. */
-export type Figures = Readonly<Record<string, number | null>>;
+export type RunMetrics = Readonly<Record<string, number | null>>;
 
 export interface Metric {
   readonly name: string;
@@ -10,50 +10,50 @@ export interface Metric {
   readonly show: (value: number) => string;
 }
 
-export interface Run {
+export interface ExperimentRun {
   readonly seed: number;
-  readonly strategy: Strategy;
+  readonly strategy: BroadcastStrategy;
   /** Of 1: how much is done. */
   readonly progress: (share: number) => void;
 }
 
-export interface Row {
+export interface ExperimentRow {
   readonly label: string;
   readonly goal: string;
   /** Runs of the first seed only: large ones. */
   readonly once?: boolean;
-  readonly run: (run: Run) => Figures;
+  readonly run: (run: ExperimentRun) => RunMetrics;
 }
 
-export interface Table {
+export interface ExperimentTable {
   readonly name: string;
   readonly title: string;
   /** What was done, in a sentence or two. */
   readonly note: string;
-  readonly strategies: Readonly<Record<string, Strategy>>;
+  readonly strategies: Readonly<Record<string, BroadcastStrategy>>;
   /** Where several strategies go; default: a column each for every metric. */
   readonly strategiesAre?: 'columns' | 'rows';
   readonly metrics: readonly Metric[];
-  readonly rows: readonly Row[];
+  readonly rows: readonly ExperimentRow[];
 }
 
 /** Of one row: the figures of each seed, by the names of the strategies. */
-export interface Outcome {
+export interface RowResults {
   readonly label: string;
   readonly goal: string;
-  readonly figures: Readonly<Record<string, readonly Figures[]>>;
+  readonly figures: Readonly<Record<string, readonly RunMetrics[]>>;
 }
 
 /** A table in Markdown: a column for each metric and strategy, or a row for each cluster and strategy. */
-export function markdownOf(table: Table, outcomes: readonly Outcome[]): string {
+export function formatMarkdownTable(table: ExperimentTable, outcomes: readonly RowResults[]): string {
   const { title, note } = table;
-  const [head = [], ...lines] = cellsOf(table, outcomes);
+  const [head = [], ...lines] = formatCells(table, outcomes);
   const rows = [head, head.map(() => '---'), ...lines].map((cells) => `| ${cells.join(' | ')} |`);
   return [`### ${title}`, '', note, '', ...rows, ''].join('\n');
 }
 
 /** The head, and the rows. */
-function cellsOf(table: Table, outcomes: readonly Outcome[]): string[][] {
+function formatCells(table: ExperimentTable, outcomes: readonly RowResults[]): string[][] {
   const { strategies, strategiesAre = 'columns', metrics } = table;
   const names = Object.keys(strategies);
   if (strategiesAre === 'rows') {
@@ -61,7 +61,7 @@ function cellsOf(table: Table, outcomes: readonly Outcome[]): string[][] {
       names.map((name) => [
         `${label}: ${name}`,
         goal,
-        ...metrics.map((metric) => cellOf(metric, figures[name] ?? [])),
+        ...metrics.map((metric) => formatCell(metric, figures[name] ?? [])),
       ]),
     );
     return [['cluster', 'goal', ...metrics.map(({ name }) => name)], ...rows];
@@ -73,12 +73,12 @@ function cellsOf(table: Table, outcomes: readonly Outcome[]): string[][] {
   const rows = outcomes.map(({ label, goal, figures }) => [
     label,
     goal,
-    ...columns.map(({ metric, name }) => cellOf(metric, figures[name] ?? [])),
+    ...columns.map(({ metric, name }) => formatCell(metric, figures[name] ?? [])),
   ]);
   return [['cluster', 'goal', ...titles], ...rows];
 }
 
-function cellOf({ name, over, show }: Metric, figures: readonly Figures[]): string {
+function formatCell({ name, over, show }: Metric, figures: readonly RunMetrics[]): string {
   const values = figures.map((figure) => figure[name]);
   if (values.includes(null)) return 'never';
   const numbers = values.filter((value) => typeof value === 'number');

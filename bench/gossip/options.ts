@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util';
 
-export interface GossipOptions {
+export interface GossipBenchOptions {
   readonly help: boolean;
   readonly json: boolean;
   readonly quick: boolean;
@@ -21,7 +21,7 @@ and prints tables in Markdown. Except for \`speed\`, the same seeds give the sam
 `;
 
 /** @throws Error that says what is wrong with the arguments */
-export function parseGossipOptions(argv: readonly string[], tables: readonly string[]): GossipOptions {
+export function parseGossipOptions(argv: readonly string[], tables: readonly string[]): GossipBenchOptions {
   const { values } = parseArgs({
     args: [...argv],
     options: {
@@ -36,10 +36,10 @@ export function parseGossipOptions(argv: readonly string[], tables: readonly str
   const only = values.only?.split(',') ?? [];
   const unknown = only.find((name) => !tables.includes(name));
   if (unknown !== undefined) throw new Error(`there is no table '${unknown}', but ${tables.join(', ')}`);
-  return { help, json, quick, seeds: seedsOf(values.seeds ?? '1'), only };
+  return { help, json, quick, seeds: parseSeeds(values.seeds ?? '1'), only };
 }
 
-function seedsOf(text: string): number {
+function parseSeeds(text: string): number {
   const seeds = Number(text);
   if (Number.isSafeInteger(seeds) && seeds > 0 && seeds <= 100) return seeds;
   throw new Error(`--seeds takes a whole number from 1 to 100, not '${text}'`);

@@ -3,7 +3,7 @@ const TERMINAL_MS = 200;
 const ELSEWHERE_MS = 10_000;
 
 /** Tells on stderr how far one run is, once it has taken a second. Runs do not let the event loop turn. */
-export class Progress {
+export class RunProgress {
   readonly #what: string;
   readonly #begin = performance.now();
   #nextAt = this.#begin + 1000;
@@ -13,7 +13,7 @@ export class Progress {
     this.#what = what;
   }
 
-  tell(share: number): void {
+  report(share: number): void {
     const now = performance.now();
     if (now < this.#nextAt) return;
     const { isTTY } = process.stderr;

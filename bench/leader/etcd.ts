@@ -4,13 +4,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { eventually } from '../../test/tools/eventually.js';
 import { freePorts } from '../../test/tools/ports.js';
-import type { Contender, Line } from './system-under-test.js';
-import { Grpc } from './grpc.js';
+import type { SystemUnderTest, LeaderConnection } from './system-under-test.js';
+import { GrpcClient } from './grpc.js';
 
-const urlOf = (port = 0): string => `http://127.0.0.1:${port}`;
+const buildUrl = (port = 0): string => `http://127.0.0.1:${port}`;
 
 /** @throws Error where that is no etcd */
-export function etcdVersion(program: string): string {
+export function getEtcdVersion(program: string): string {
   const { stdout } = spawnSync(program, ['--version'], { encoding: 'utf8' });
   const version = /etcd Version: (\S+)/.exec(stdout)?.[1];
   if (version === undefined) throw new Error(`'${program}' does not run: install etcd, or name it by --etcd`);
@@ -18,16 +18,16 @@ export function etcdVersion(program: string): string {
 }
 
 /** Three members as they come, with their data under `parent`. */
-export async function startEtcd(program: string, parent: string): Promise<Contender> {
+export async function startEtcd(program: string, parent: string): Promise<SystemUnderTest> {
   const folder = mkdtempSync(join(parent, 'rumeur-etcd-'));
   const ports = await freePorts(6);
-  const among = ports.splice(3).map((port) => urlOf(port));
+  const among = ports.splice(3).map((port) => buildUrl(port));
   const members = among.map((url, i) => {
     const flags = [
       `--name=m${i}`,
       `--data-dir=${join(folder, `m${i}`)}`,
-      `--listen-client-urls=${urlOf(ports[i])}`,
-      `--advertise-client-urls=${urlOf(ports[i])}`,
+      `--listen-client-urls=${buildUrl(ports[i])}`,
+      `--advertise-client-urls=${buildUrl(ports[i])}`,
       `--listen-peer-urls=${url}`,
       `--initial-advertise-peer-urls=${url}`,
       `--initial-cluster=${among.map((other, j) => `m${j}=${other}`).join()}`,
@@ -40,7 +40,8 @@ export async function startEtcd(program: string, parent: string): Promise<Conten
   let leader: Promise<number> | undefined;
   return {
     pids: members.flatMap(({ pid }) => pid ?? []),
-    connect: async () => lineTo(await (leader ??= eventually('etcd has a leader', () => leaderOf(ports)))),
+    connect: async () =>
+      connectTo(await (leader ??= eventually('etcd has a leader', () => findLeader(ports)))),
     async stop() {
       for (const member of members) member.kill('SIGKILL');
       await ended;
@@ -50,15 +51,15 @@ export async function startEtcd(program: string, parent: string): Promise<Conten
 }
 
 /** Its port, or 0. */
-async function leaderOf(ports: readonly number[]): Promise<number> {
+async function findLeader(ports: readonly number[]): Promise<number> {
   const metrics = await Promise.all(
-    ports.map(async (port) => (await fetch(`${urlOf(port)}/metrics`)).text()),
+    ports.map(async (port) => (await fetch(`${buildUrl(port)}/metrics`)).text()),
   );
   return ports.find((_, i) => metrics[i]?.includes('\netcd_server_is_leader 1')) ?? 0;
 }
 
-function lineTo(port: number): Line {
-  const grpc = new Grpc(port);
+function connectTo(port: number): LeaderConnection {
+  const grpc = new GrpcClient(port);
   return {
     set: (key, json) => grpc.call('/etcdserverpb.KV/Put', Buffer.from(field(1, key) + field(2, json))),
     get: (key) => grpc.call('/etcdserverpb.KV/Range', Buffer.from(field(1, key))),

@@ -1,5 +1,5 @@
 import { connect, type Socket } from 'node:net';
-import { gather, type Waiting } from './system-under-test.js';
+import { coalesceWrites, type PendingCall } from './system-under-test.js';
 
 /** Of HTTP/2, RFC 9113. */
 const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
@@ -16,9 +16,9 @@ const PREFIX_BYTES = 5;
  * As much of gRPC as small unary calls need, which never fill a window. The frames are written by hand: `node:http2` makes a stream
  * object of each call, and would take the cores from the server that it measures.
  */
-export class Grpc {
+export class GrpcClient {
   readonly #socket: Socket;
-  readonly #waiting = new Map<number, Waiting & { answer?: Buffer }>();
+  readonly #waiting = new Map<number, PendingCall & { answer?: Buffer }>();
   #stream = -1;
   #rest: Buffer = Buffer.alloc(0);
   /** The last method, and its header fields as places in the server's table. */
@@ -38,7 +38,7 @@ export class Grpc {
     const stream = (this.#stream += 2);
     const prefix = Buffer.allocUnsafe(PREFIX_BYTES);
     prefix.writeUIntBE(message.length, 0, PREFIX_BYTES);
-    this.#send(HEADERS, END_HEADERS, stream, this.#fieldsOf(path));
+    this.#send(HEADERS, END_HEADERS, stream, this.#encodeHeaders(path));
     this.#send(DATA, END_STREAM, stream, prefix, message);
     return new Promise((resolve, reject) => this.#waiting.set(stream, { resolve, reject }));
   }
@@ -47,7 +47,7 @@ export class Grpc {
     this.#socket.destroy();
   }
 
-  #fieldsOf(path: string): Buffer {
+  #encodeHeaders(path: string): Buffer {
     if (this.#known?.path === path) return this.#known.fields;
     const fields = Object.entries({
       ':method': 'POST',
@@ -68,7 +68,7 @@ export class Grpc {
     frame[3] = type;
     frame[4] = flags;
     frame.writeUInt32BE(stream, 5);
-    gather(this.#socket);
+    coalesceWrites(this.#socket);
     this.#socket.write(frame);
   }
 

@@ -1,21 +1,24 @@
 import { readFileSync } from 'node:fs';
-import { keyOf, valueOf } from '../test-data.js';
+import { buildKey, buildValue } from '../test-data.js';
 import { quantile } from '../stats.js';
-import type { Contender, Line } from './system-under-test.js';
+import type { SystemUnderTest, LeaderConnection } from './system-under-test.js';
 
 const KEYS = 10_000;
-const ROWS = Array.from({ length: KEYS }, (_, i) => [keyOf('k', i), JSON.stringify(valueOf(i))] as const);
-const MOST_LINES = 16;
+const ROWS = Array.from(
+  { length: KEYS },
+  (_, i) => [buildKey('k', i), JSON.stringify(buildValue(i))] as const,
+);
+const MAX_CONNECTIONS = 16;
 /** In which Linux counts the time of a process. */
 const TICK_US = 10_000;
 
-export interface Load {
+export interface Workload {
   readonly kind: 'writes' | 'reads';
   /** Each makes its next call when the last one is answered. */
   readonly clients: number;
 }
 
-export interface Figures {
+export interface LoadMetrics {
   readonly perSecond: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
@@ -25,29 +28,33 @@ export interface Figures {
 }
 
 /** Writes all keys. Then come single calls: what runs once for each batch is not compiled before there were thousands of batches. */
-export async function fill(contender: Contender): Promise<void> {
+export async function fill(contender: SystemUnderTest): Promise<void> {
   await drive(contender, { kind: 'writes', clients: 256 }, (calls) => calls < KEYS);
   await drive(contender, { kind: 'writes', clients: 1 }, (calls) => calls < KEYS);
 }
 
 /** After half as long of the same load, which does not count. */
-export async function measure(contender: Contender, load: Load, seconds: number): Promise<Figures> {
+export async function measure(
+  contender: SystemUnderTest,
+  load: Workload,
+  seconds: number,
+): Promise<LoadMetrics> {
   await drive(contender, load, (_, ms) => ms < 500 * seconds);
   return drive(contender, load, (_, ms) => ms < 1000 * seconds);
 }
 
 async function drive(
-  contender: Contender,
-  { kind, clients }: Load,
+  contender: SystemUnderTest,
+  { kind, clients }: Workload,
   goesOn: (calls: number, ms: number) => boolean,
-): Promise<Figures> {
+): Promise<LoadMetrics> {
   const lines = await Promise.all(
-    Array.from({ length: Math.min(clients, MOST_LINES) }, () => contender.connect()),
+    Array.from({ length: Math.min(clients, MAX_CONNECTIONS) }, () => contender.connect()),
   );
   const [servers, own, begin] = [cpuUs(contender.pids), cpuUs([process.pid]), performance.now()];
   const times: number[] = [];
   let calls = 0;
-  const client = async (line: Line): Promise<void> => {
+  const client = async (line: LeaderConnection): Promise<void> => {
     for (let at = performance.now(); goesOn(calls, at - begin); at = performance.now()) {
       const [key, json] = ROWS[calls++ % KEYS] as (typeof ROWS)[number];
       if (kind === 'writes') await line.set(key, json);
@@ -56,7 +63,9 @@ async function drive(
     }
   };
   try {
-    await Promise.all(Array.from({ length: clients }, (_, i) => client(lines[i % lines.length] as Line)));
+    await Promise.all(
+      Array.from({ length: clients }, (_, i) => client(lines[i % lines.length] as LeaderConnection)),
+    );
     return {
       perSecond: (1000 * calls) / (performance.now() - begin),
       serversUs: (cpuUs(contender.pids) - servers) / calls,

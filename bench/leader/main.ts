@@ -1,11 +1,11 @@
 import { tmpdir } from 'node:os';
 import { Command } from 'commander';
 import { positive } from '../../test/tools/positive.js';
-import { describeMachine, ForeignLoad } from '../machine-info.js';
-import { median, shown, shownSummary, summary } from '../stats.js';
-import type { Contender } from './system-under-test.js';
-import { etcdVersion, startEtcd } from './etcd.js';
-import { type Figures, fill, type Load, measure } from './load.js';
+import { describeMachine, BackgroundLoad } from '../machine-info.js';
+import { median, formatNumber, formatSummary, summarize } from '../stats.js';
+import type { SystemUnderTest } from './system-under-test.js';
+import { getEtcdVersion, startEtcd } from './etcd.js';
+import { type LoadMetrics, fill, type Workload, measure } from './load.js';
 import { startRumeur } from './rumeur.js';
 
 const LOADS = (['writes', 'reads'] as const).flatMap((kind) =>
@@ -25,11 +25,11 @@ const { etcd, data, rounds, seconds, profile } = new Command('npm run bench -- l
   .parse()
   .opts<{ etcd: string; data: string; rounds: number; seconds: number; profile?: string }>();
 
-type Starts = Readonly<Record<string, () => Promise<Contender>>>;
-type Result = Figures & { readonly name: string; readonly load: Load };
+type Starts = Readonly<Record<string, () => Promise<SystemUnderTest>>>;
+type Result = LoadMetrics & { readonly name: string; readonly load: Workload };
 
 /** Only one of them runs at a time, anew in each round, and who begins changes. */
-async function inTurns(starts: Starts, loads: readonly Load[]): Promise<Result[]> {
+async function runAlternating(starts: Starts, loads: readonly Workload[]): Promise<Result[]> {
   const results: Result[] = [];
   const order = Object.entries(starts);
   for (let round = 1; round <= rounds; round++, order.reverse())
@@ -46,8 +46,8 @@ async function inTurns(starts: Starts, loads: readonly Load[]): Promise<Result[]
   return results;
 }
 
-async function compare(starts: Starts, loads: readonly Load[]): Promise<string> {
-  const results = await inTurns(starts, loads);
+async function compare(starts: Starts, loads: readonly Workload[]): Promise<string> {
+  const results = await runAlternating(starts, loads);
   const head = [
     'calls',
     'clients',
@@ -61,12 +61,12 @@ async function compare(starts: Starts, loads: readonly Load[]): Promise<string> 
   const rows = loads.flatMap((load) =>
     Object.keys(starts).map((name) => {
       const own = results.filter((result) => result.name === name && result.load === load);
-      const details = DETAILS.map((detail) => shown(median(own.map((result) => result[detail]))));
+      const details = DETAILS.map((detail) => formatNumber(median(own.map((result) => result[detail]))));
       return [
         load.kind,
         load.clients,
         name,
-        shownSummary(summary(own.map(({ perSecond }) => perSecond))),
+        formatSummary(summarize(own.map(({ perSecond }) => perSecond))),
         ...details,
       ];
     }),
@@ -77,9 +77,9 @@ async function compare(starts: Starts, loads: readonly Load[]): Promise<string> 
 try {
   const { cpu, cores, system, node } = describeMachine();
   console.log(
-    `${cores} cores of ${cpu}, ${system}, Node ${node}, etcd ${etcdVersion(etcd)}; ${rounds} x ${seconds} s\n`,
+    `${cores} cores of ${cpu}, ${system}, Node ${node}, etcd ${getEtcdVersion(etcd)}; ${rounds} x ${seconds} s\n`,
   );
-  const others = new ForeignLoad();
+  const others = new BackgroundLoad();
   const rivals: Starts = {
     Rumeur: () => startRumeur({ default: { policy: 'leader' } }, data, profile),
     etcd: () => startEtcd(etcd, data),

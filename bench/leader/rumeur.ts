@@ -5,7 +5,12 @@ import type { ConfigInput } from '../../src/index.js';
 import { eventually } from '../../test/tools/eventually.js';
 import { Cluster } from '../../test/tools/peer-process.js';
 import { freePorts } from '../../test/tools/ports.js';
-import { type Contender, gather, type Line, type Waiting } from './system-under-test.js';
+import {
+  type SystemUnderTest,
+  coalesceWrites,
+  type LeaderConnection,
+  type PendingCall,
+} from './system-under-test.js';
 
 /** How packets of Socket.IO begin. */
 const [PING, PONG, CONNECT, EVENT, ACK] = ['2', '3', '40', '42', '43'];
@@ -15,7 +20,7 @@ export async function startRumeur(
   buckets: ConfigInput['buckets'],
   parent: string,
   profile?: string,
-): Promise<Contender> {
+): Promise<SystemUnderTest> {
   const cluster = new Cluster(parent);
   const ports = await freePorts(3);
   const peers = ports.map((port, i) =>
@@ -39,7 +44,7 @@ export async function startRumeur(
         ) ?? 0
       );
     });
-    return { pids: peers.flatMap(({ pid }) => pid ?? []), connect: () => lineTo(port), stop };
+    return { pids: peers.flatMap(({ pid }) => pid ?? []), connect: () => connectTo(port), stop };
   } catch (error) {
     await stop();
     throw error;
@@ -47,7 +52,7 @@ export async function startRumeur(
 }
 
 /** By events, whose packets are written by hand as the frames for etcd are. */
-async function lineTo(port: number): Promise<Line> {
+async function connectTo(port: number): Promise<LeaderConnection> {
   const tcp = connect(port, '127.0.0.1');
   const socket = new WebSocket(`ws://127.0.0.1:${port}/socket.io/?EIO=4&transport=websocket`, {
     createConnection: () => tcp,
@@ -55,7 +60,7 @@ async function lineTo(port: number): Promise<Line> {
   await once(socket, 'message');
   socket.send(CONNECT);
   await once(socket, 'message');
-  const waiting = new Map<number, Waiting>();
+  const waiting = new Map<number, PendingCall>();
   const fail = (error: Error): void => waiting.forEach(({ reject }) => reject(error));
   socket.on('error', fail).on('close', () => fail(new Error('the connection has ended')));
   socket.on('message', (bytes: Buffer) => {
@@ -68,7 +73,7 @@ async function lineTo(port: number): Promise<Line> {
   });
   let calls = 0;
   const call = (args: string): Promise<Buffer> => {
-    gather(tcp);
+    coalesceWrites(tcp);
     socket.send(`${EVENT}${++calls}[${args}]`);
     return new Promise((resolve, reject) => waiting.set(calls, { resolve, reject }));
   };

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { Command } from 'commander';
 import { positive } from '../../test/tools/positive.js';
-import { aligned } from '../result-table.js';
-import { shown } from '../stats.js';
-import { type Figures, measureHistory, type Sizes } from './measure.js';
+import { formatAlignedTable } from '../result-table.js';
+import { formatNumber } from '../stats.js';
+import { type HistoryMetrics, measureHistory, type HistorySizes } from './measure.js';
 
 const { few, many, ...sizes } = new Command('npm run bench -- past-writers')
   .description('Measures the same writes by few and by many past writers, in CPU time and bytes.')
@@ -16,9 +16,9 @@ const { few, many, ...sizes } = new Command('npm run bench -- past-writers')
   .option('--rounds <n>', 'of handshakes and start-ups; the table shows medians', positive, 7)
   .option('--compact', 'compacts the log before the measurements', false)
   .parse()
-  .opts<Sizes & { few: number; many: number }>();
+  .opts<HistorySizes & { few: number; many: number }>();
 
-async function run(writers: number, rounds = sizes.rounds): Promise<Figures> {
+async function run(writers: number, rounds = sizes.rounds): Promise<HistoryMetrics> {
   const folder = await mkdtemp(join(tmpdir(), 'rumeur-history-'));
   try {
     return await measureHistory(folder, writers, { ...sizes, rounds });
@@ -32,6 +32,6 @@ await run(many, 2);
 const [base, large] = [await run(few), await run(many)];
 const rows = Object.entries(base).map(([label, value]) => {
   const other = large[label] ?? NaN;
-  return [label, shown(value), shown(other), (other / value).toFixed(2)];
+  return [label, formatNumber(value), formatNumber(other), (other / value).toFixed(2)];
 });
-process.stdout.write(`${aligned(['', `${few} writers`, `${many} writers`, 'ratio'], rows)}\n`);
+process.stdout.write(`${formatAlignedTable(['', `${few} writers`, `${many} writers`, 'ratio'], rows)}\n`);

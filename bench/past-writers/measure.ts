@@ -11,7 +11,7 @@ import { median } from '../stats.js';
 import { createHistory } from './create-history.js';
 
 /** Figures by their label. */
-export type Figures = Record<string, number>;
+export type HistoryMetrics = Record<string, number>;
 
 const COMMON = {
   log: { level: 'fatal' },
@@ -45,7 +45,7 @@ async function measureReconnects(
   proxy: Proxy,
   dataDir: string,
   rounds: number,
-): Promise<Figures> {
+): Promise<HistoryMetrics> {
   const samples: [number, number][] = [];
   const url = `127.0.0.1:${proxy.port}`;
   for (let round = 0; round <= rounds; round++) {
@@ -70,7 +70,7 @@ async function measureReconnects(
   };
 }
 
-async function measureNewcomer(proxy: Proxy): Promise<Figures> {
+async function measureNewcomer(proxy: Proxy): Promise<HistoryMetrics> {
   const [cpu, bytes] = await measure(proxy, async () => {
     const peers = [`127.0.0.1:${proxy.port}`];
     const peer = await Peer.open({ ...COMMON, server: createServer(), storage: 'memory', peers });
@@ -83,7 +83,7 @@ async function measureNewcomer(proxy: Proxy): Promise<Figures> {
   };
 }
 
-async function measureStatus(peer: Peer): Promise<Figures> {
+async function measureStatus(peer: Peer): Promise<HistoryMetrics> {
   const samples: number[] = [];
   while (samples.length < 9) {
     const before = cpuMs();
@@ -93,7 +93,7 @@ async function measureStatus(peer: Peer): Promise<Figures> {
   return { 'status, CPU us': median(samples), 'status, bytes': JSON.stringify(await peer.status()).length };
 }
 
-async function measureStart(dataDir: string, rounds: number): Promise<Figures> {
+async function measureStart(dataDir: string, rounds: number): Promise<HistoryMetrics> {
   const samples: [number, number][] = [];
   const program = fileURLToPath(new URL('startup-time.js', import.meta.url));
   for (let round = 0; round < rounds; round++) {
@@ -106,14 +106,18 @@ async function measureStart(dataDir: string, rounds: number): Promise<Figures> {
   };
 }
 
-export interface Sizes {
+export interface HistorySizes {
   readonly writes: number;
   readonly rounds: number;
   readonly compact: boolean;
 }
 
 /** Measures a peer that has had so many writers. @param folder an empty one */
-export async function measureHistory(folder: string, writers: number, sizes: Sizes): Promise<Figures> {
+export async function measureHistory(
+  folder: string,
+  writers: number,
+  sizes: HistorySizes,
+): Promise<HistoryMetrics> {
   const dataDir = join(folder, 'server');
   await createHistory(dataDir, writers, sizes.writes, sizes.compact);
   const server = await Peer.open({ ...COMMON, port: 0, dataDir });

@@ -24,7 +24,7 @@ const MAX_MESSAGE_BYTES = 1e9;
  * `set` flooded as JSON with a message id that everybody remembers, everything pulled from each neighbour on connect.
  * No disk, no clocks, no order: concurrent writes to one key do not converge.
  */
-export class PlainPeer implements ReconnectingPeer {
+export class BaselinePeer implements ReconnectingPeer {
   readonly url: string;
   readonly #server: Server;
   readonly #clients: ClientSocket[] = [];
@@ -40,11 +40,11 @@ export class PlainPeer implements ReconnectingPeer {
     server.on('connection', (socket) => this.#wire(socket));
   }
 
-  static async open(peers: readonly string[]): Promise<PlainPeer> {
+  static async open(peers: readonly string[]): Promise<BaselinePeer> {
     const http = createServer().listen(0, '127.0.0.1');
     await once(http, 'listening');
     const options = { transports: ['websocket' as const], maxHttpBufferSize: MAX_MESSAGE_BYTES };
-    const peer = new PlainPeer(new Server(http, options), (http.address() as AddressInfo).port);
+    const peer = new BaselinePeer(new Server(http, options), (http.address() as AddressInfo).port);
     for (const url of peers) peer.#dial(url);
     return peer;
   }

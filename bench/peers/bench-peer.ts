@@ -4,7 +4,7 @@ import type { BenchValue } from '../test-data.js';
 /** How a peer keeps its data: `plain` is the yardstick, the others are Rumeur. */
 export type Variant = 'plain' | 'fsync' | 'buffered' | 'memory';
 
-export interface PeerSettings {
+export interface BenchPeerSettings {
   readonly variant: Variant;
   readonly name: string;
   /** The peers to connect to. */

@@ -1,6 +1,6 @@
 import { Peer } from '../../src/index.js';
 import type { BenchValue } from '../test-data.js';
-import type { BenchPeer, PeerSettings } from './bench-peer.js';
+import type { BenchPeer, BenchPeerSettings } from './bench-peer.js';
 
 /** Rumeur through its public library. */
 export class RumeurPeer implements BenchPeer {
@@ -10,7 +10,7 @@ export class RumeurPeer implements BenchPeer {
     this.#peer = peer;
   }
 
-  static async open({ variant, name, peers, dataDir, config }: PeerSettings): Promise<RumeurPeer> {
+  static async open({ variant, name, peers, dataDir, config }: BenchPeerSettings): Promise<RumeurPeer> {
     if (variant === 'plain') throw new Error('the plain peer is no variant of Rumeur');
     const peer = await Peer.open({
       name,

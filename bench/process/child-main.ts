@@ -1,15 +1,14 @@
 // One peer in a process of its own; the runner calls the driver's methods over Node's own channel.
-import { Driver } from './peer-driver.js';
-import type { Call, Message } from './ipc-messages.js';
+import { type DriverCall, type DriverMessage, PeerDriver } from './peer-driver.js';
 import { countWireBytes } from './wire-bytes.js';
 
-const send = (message: Message): void => void process.send?.(message);
+const send = (message: DriverMessage): void => void process.send?.(message);
 
 countWireBytes();
-const driver = new Driver((latencyMs) => send({ latencyMs }));
+const driver = new PeerDriver((latencyMs) => send({ latencyMs }));
 
 process.on('message', (message) => {
-  const { id, method, argument } = message as Call;
+  const { id, method, argument } = message as DriverCall;
   const act = driver[method].bind(driver) as (argument: unknown) => Promise<unknown>;
   act(argument).then(
     (answer) => {

@@ -1,17 +1,17 @@
 import { join } from 'node:path';
-import type { PeerSettings, Variant } from '../peers/bench-peer.js';
-import type { Usage } from './peer-driver.js';
-import { RemotePeer } from './remote-peer.js';
+import type { BenchPeerSettings, Variant } from '../peers/bench-peer.js';
+import type { ResourceUsage } from './peer-driver.js';
+import { ChildPeer } from './remote-peer.js';
 
-export interface ClusterOptions extends Pick<PeerSettings, 'variant' | 'config'> {
+export interface BenchClusterOptions extends Pick<BenchPeerSettings, 'variant' | 'config'> {
   /** An empty directory for the peers' data. */
   readonly dataDir: string;
   readonly profileDir?: string | undefined;
 }
 
 /** A peer that came or came back. */
-export interface Arrival {
-  readonly peer: RemotePeer;
+export interface JoinedPeer {
+  readonly peer: ChildPeer;
   /** When it began to open or to connect, by `now()`. */
   readonly begin: number;
   /** What its process had read and written before. */
@@ -23,36 +23,36 @@ interface Newcomer {
   /** Whom it dials; default all that are there. */
   readonly peers?: readonly string[];
   /** Whose process it shares; default nobody's. */
-  readonly beside?: RemotePeer | undefined;
+  readonly beside?: ChildPeer | undefined;
 }
 
-const LINKED_WITHIN_MS = 20_000;
+const LINK_TIMEOUT_MS = 20_000;
 /** Longest wait for any state; a system that needs more has failed. */
-export const WITHIN_MS = 120_000;
+export const STATE_TIMEOUT_MS = 120_000;
 
 /** Peers of one system, as a rule each in its own process, and connected to all others. */
-export class Cluster {
+export class BenchCluster {
   readonly variant: Variant;
-  readonly #options: ClusterOptions;
-  readonly #members: { peer: RemotePeer; url: string; name: string }[] = [];
+  readonly #options: BenchClusterOptions;
+  readonly #members: { peer: ChildPeer; url: string; name: string }[] = [];
   /** Closed members too: they end when their process does. */
-  readonly #started: RemotePeer[] = [];
+  readonly #started: ChildPeer[] = [];
 
-  private constructor(options: ClusterOptions) {
+  private constructor(options: BenchClusterOptions) {
     this.variant = options.variant;
     this.#options = options;
   }
 
   /** Calls `use` with a cluster of so many peers, and ends their processes afterwards, also when it fails. */
   static async with<T>(
-    options: ClusterOptions,
+    options: BenchClusterOptions,
     peers: number,
-    use: (cluster: Cluster) => Promise<T>,
+    use: (cluster: BenchCluster) => Promise<T>,
   ): Promise<T> {
-    const cluster = new Cluster(options);
+    const cluster = new BenchCluster(options);
     try {
       for (let i = 0; i < peers; i++) await cluster.add();
-      await cluster.allLinked(LINKED_WITHIN_MS);
+      await cluster.waitForLinks(LINK_TIMEOUT_MS);
       const result = await use(cluster);
       await Promise.all(cluster.peers.map((peer) => peer.close()));
       return result;
@@ -62,7 +62,7 @@ export class Cluster {
   }
 
   /** The processes in the order in which they were added. */
-  get peers(): RemotePeer[] {
+  get peers(): ChildPeer[] {
     return [...new Set(this.#members.map(({ peer }) => peer))];
   }
 
@@ -75,8 +75,8 @@ export class Cluster {
     name = `peer${this.#members.length + 1}`,
     peers = this.urls,
     beside,
-  }: Newcomer = {}): Promise<Arrival> {
-    const peer = beside ?? new RemotePeer(this.#options.profileDir);
+  }: Newcomer = {}): Promise<JoinedPeer> {
+    const peer = beside ?? new ChildPeer(this.#options.profileDir);
     if (!beside) this.#started.push(peer);
     const { url, begin } = await peer.call('open', {
       variant: this.variant,
@@ -93,7 +93,7 @@ export class Cluster {
    * The last peer leaves, `meanwhile` happens, the peer comes back: with its data directory in a new process, or, where
    * the data is gone with the process, by connecting again.
    */
-  async awayDuring(meanwhile: () => Promise<void>): Promise<Arrival> {
+  async disconnectDuring(meanwhile: () => Promise<void>): Promise<JoinedPeer> {
     const last = this.#members.at(-1);
     if (last === undefined) throw new Error('there is no peer to leave');
     if (this.variant === 'plain') {
@@ -108,13 +108,13 @@ export class Cluster {
   }
 
   /** Resolves when each is connected to all others. */
-  async allLinked(withinMs = WITHIN_MS): Promise<void> {
+  async waitForLinks(withinMs = STATE_TIMEOUT_MS): Promise<void> {
     const links = this.#members.length - 1;
     await Promise.all(this.peers.map((peer) => peer.call('linked', { links, withinMs })));
   }
 
   /** By all peers together. */
-  async used(): Promise<Usage> {
+  async used(): Promise<ResourceUsage> {
     const usages = await Promise.all(this.peers.map((peer) => peer.call('usage')));
     return {
       cpuMs: usages.reduce((sum, { cpuMs }) => sum + cpuMs, 0),
@@ -123,8 +123,8 @@ export class Cluster {
   }
 
   /** Resolves when every peer holds so many keys. @returns when the last one did */
-  async allHold(keys: number): Promise<number> {
-    const times = this.peers.map((peer) => peer.call('holds', { keys, withinMs: WITHIN_MS }));
+  async waitForKeys(keys: number): Promise<number> {
+    const times = this.peers.map((peer) => peer.call('holds', { keys, withinMs: STATE_TIMEOUT_MS }));
     return Math.max(...(await Promise.all(times)));
   }
 }

@@ -1,23 +1,23 @@
 import { setImmediate as turn, setTimeout as wait } from 'node:timers/promises';
-import { keyOf, now, valueOf, type BenchValue } from '../test-data.js';
-import { canReconnect, type BenchPeer, type PeerSettings } from '../peers/bench-peer.js';
-import { PlainPeer } from '../peers/baseline.js';
+import { buildKey, now, buildValue, type BenchValue } from '../test-data.js';
+import { canReconnect, type BenchPeer, type BenchPeerSettings } from '../peers/bench-peer.js';
+import { BaselinePeer } from '../peers/baseline.js';
 import { RumeurPeer } from '../peers/rumeur.js';
-import { cutWires, wireBytes } from './wire-bytes.js';
+import { destroySockets, getWireBytes } from './wire-bytes.js';
 
 /** Keys `from` to `from + count - 1` under a prefix of one letter. */
-export interface Load {
+export interface KeyLoad {
   readonly prefix: string;
   readonly from: number;
   readonly count: number;
 }
 
-export interface Span {
+export interface TimeSpan {
   readonly begin: number;
   readonly end: number;
 }
 
-export interface Usage {
+export interface ResourceUsage {
   readonly cpuMs: number;
   readonly wireBytes: number;
 }
@@ -29,7 +29,7 @@ const POLL_MS = 5;
 const SAMPLES = 200;
 
 /** What the runner can ask of the peers in this process; the first one writes and reads. Times are of `now()`. */
-export class Driver {
+export class PeerDriver {
   readonly #notify: (latencyMs: number) => void;
   readonly #peers: BenchPeer[] = [];
 
@@ -43,10 +43,12 @@ export class Driver {
     return first;
   }
 
-  async open(settings: PeerSettings): Promise<{ url: string; begin: number }> {
+  async open(settings: BenchPeerSettings): Promise<{ url: string; begin: number }> {
     const begin = now();
     const peer =
-      settings.variant === 'plain' ? await PlainPeer.open(settings.peers) : await RumeurPeer.open(settings);
+      settings.variant === 'plain'
+        ? await BaselinePeer.open(settings.peers)
+        : await RumeurPeer.open(settings);
     this.#peers.push(peer);
     return { url: peer.url, begin };
   }
@@ -54,29 +56,29 @@ export class Driver {
   /** Resolves when each is connected to so many others. */
   async linked({ links, withinMs }: { links: number; withinMs: number }): Promise<void> {
     // One at a time: to ask all of them at every look would cost more than what is measured.
-    do for (const peer of this.#peers) await reached('links', () => peer.links(), links, withinMs);
+    do for (const peer of this.#peers) await waitForCount('links', () => peer.links(), links, withinMs);
     while ((await Promise.all(this.#peers.map(async (peer) => peer.links()))).some((count) => count < links));
   }
 
   /** Cuts all connections, and resolves when each peer has noticed. */
   async cut({ withinMs }: { withinMs: number }): Promise<void> {
     const before = await this.#opened.links();
-    cutWires();
+    destroySockets();
     await Promise.all(
       this.#peers.map((peer) =>
-        reached('lost links', async () => before - (await peer.links()), 1, withinMs),
+        waitForCount('lost links', async () => before - (await peer.links()), 1, withinMs),
       ),
     );
   }
 
   /** One `set` a key, `inFlight` of them waiting for their acknowledgement at a time. */
-  async write({ prefix, from, count, inFlight }: Load & { inFlight: number }): Promise<Span> {
+  async write({ prefix, from, count, inFlight }: KeyLoad & { inFlight: number }): Promise<TimeSpan> {
     const peer = this.#opened;
     let next = from;
     const lane = async (): Promise<void> => {
       while (next < from + count) {
         const index = next++;
-        const acknowledged = peer.set(keyOf(prefix, index), valueOf(index));
+        const acknowledged = peer.set(buildKey(prefix, index), buildValue(index));
         if (acknowledged) await acknowledged;
         // What acknowledges at once must still let its sockets work.
         else if (index % inFlight === 0) await turn();
@@ -87,10 +89,10 @@ export class Driver {
     return { begin, end: now() };
   }
 
-  async load({ prefix, from, count }: Load): Promise<void> {
+  async load({ prefix, from, count }: KeyLoad): Promise<void> {
     for (let at = from; at < from + count; at += BATCH) {
       const length = Math.min(BATCH, from + count - at);
-      const rows = Array.from({ length }, (_, i) => [keyOf(prefix, at + i), valueOf(at + i)] as const);
+      const rows = Array.from({ length }, (_, i) => [buildKey(prefix, at + i), buildValue(at + i)] as const);
       await this.#opened.load(rows);
       await turn();
     }
@@ -98,16 +100,16 @@ export class Driver {
 
   /** When this peer holds so many keys. */
   async holds({ keys, withinMs }: { keys: number; withinMs: number }): Promise<number> {
-    return reached('keys', () => this.#opened.keys(), keys, withinMs);
+    return waitForCount('keys', () => this.#opened.keys(), keys, withinMs);
   }
 
   /** Reads a sample and fails when a value is not the one that was written. */
-  async verify({ prefix, from, count }: Load): Promise<void> {
+  async verify({ prefix, from, count }: KeyLoad): Promise<void> {
     const step = Math.max(1, Math.floor(count / SAMPLES));
     for (let index = from; index < from + count; index += step) {
-      const value = JSON.stringify(await this.#opened.get(keyOf(prefix, index)));
-      if (value !== JSON.stringify(valueOf(index))) {
-        throw new Error(`${keyOf(prefix, index)} holds ${value}, which nobody wrote`);
+      const value = JSON.stringify(await this.#opened.get(buildKey(prefix, index)));
+      if (value !== JSON.stringify(buildValue(index))) {
+        throw new Error(`${buildKey(prefix, index)} holds ${value}, which nobody wrote`);
       }
     }
   }
@@ -121,7 +123,7 @@ export class Driver {
   /** @returns how long the acknowledgement took, milliseconds */
   async setOne({ prefix, index }: { prefix: string; index: number }): Promise<number> {
     const at = now();
-    await this.#opened.set(keyOf(prefix, index), valueOf(index, at));
+    await this.#opened.set(buildKey(prefix, index), buildValue(index, at));
     return now() - at;
   }
 
@@ -133,15 +135,15 @@ export class Driver {
 
   reconnect(): Promise<{ begin: number; bytesBefore: number }> {
     const peer = this.#opened;
-    const before = { begin: now(), bytesBefore: wireBytes() };
+    const before = { begin: now(), bytesBefore: getWireBytes() };
     if (canReconnect(peer)) peer.reconnect();
     return Promise.resolve(before);
   }
 
   /** What this process has used so far: CPU milliseconds, kernel and all threads included, and bytes read and written. */
-  usage(): Promise<Usage> {
+  usage(): Promise<ResourceUsage> {
     const { user, system } = process.cpuUsage();
-    return Promise.resolve({ cpuMs: (user + system) / 1000, wireBytes: wireBytes() });
+    return Promise.resolve({ cpuMs: (user + system) / 1000, wireBytes: getWireBytes() });
   }
 
   /** Resident bytes of this process after garbage collection. */
@@ -158,7 +160,7 @@ export class Driver {
   }
 }
 
-async function reached(
+async function waitForCount(
   what: string,
   count: () => number | Promise<number>,
   goal: number,
@@ -173,3 +175,20 @@ async function reached(
     await wait(POLL_MS);
   }
 }
+
+export type DriverMethod = keyof PeerDriver;
+export type DriverArgument<M extends DriverMethod> = Parameters<PeerDriver[M]>[0];
+export type DriverResult<M extends DriverMethod> = Awaited<ReturnType<PeerDriver[M]>>;
+
+/** From the runner to a peer's process. */
+export interface DriverCall {
+  readonly id: number;
+  readonly method: DriverMethod;
+  readonly argument: unknown;
+}
+
+/** And back: an answer, an error, or that a watched value arrived. */
+export type DriverMessage =
+  | { readonly id: number; readonly answer: unknown }
+  | { readonly id: number; readonly error: string }
+  | { readonly latencyMs: number };

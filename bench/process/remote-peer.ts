@@ -1,7 +1,7 @@
 import { fork, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import type { Answer, Argument, Call, Message, Method } from './ipc-messages.js';
+import type { DriverResult, DriverArgument, DriverCall, DriverMessage, DriverMethod } from './peer-driver.js';
 
 const CHILD = fileURLToPath(new URL('child-main.js', import.meta.url));
 
@@ -11,7 +11,7 @@ interface Waiting {
 }
 
 /** The runner's end of a peer that runs in a process of its own. */
-export class RemotePeer {
+export class ChildPeer {
   readonly #child: ChildProcess;
   readonly #waiting = new Map<number, Waiting>();
   readonly #exited: Promise<unknown>;
@@ -23,7 +23,7 @@ export class RemotePeer {
     const profile = profileDir === undefined ? [] : ['--cpu-prof', '--cpu-prof-dir', profileDir];
     this.#child = fork(CHILD, [], { execArgv: ['--expose-gc', ...profile], serialization: 'advanced' });
     this.#exited = once(this.#child, 'exit');
-    this.#child.on('message', (message) => this.#receive(message as Message));
+    this.#child.on('message', (message) => this.#receive(message as DriverMessage));
     this.#child.on('exit', (code, signal) => {
       const error = new Error(`the peer's process ended with ${signal ?? String(code)}`);
       for (const { reject } of this.#waiting.values()) reject(error);
@@ -31,13 +31,13 @@ export class RemotePeer {
     });
   }
 
-  call<M extends Method>(
+  call<M extends DriverMethod>(
     method: M,
-    ...[argument]: Argument<M> extends undefined ? [] : [Argument<M>]
-  ): Promise<Answer<M>> {
-    const call: Call = { id: ++this.#last, method, argument };
+    ...[argument]: DriverArgument<M> extends undefined ? [] : [DriverArgument<M>]
+  ): Promise<DriverResult<M>> {
+    const call: DriverCall = { id: ++this.#last, method, argument };
     return new Promise((resolve, reject) => {
-      this.#waiting.set(call.id, { resolve: (answer) => resolve(answer as Answer<M>), reject });
+      this.#waiting.set(call.id, { resolve: (answer) => resolve(answer as DriverResult<M>), reject });
       this.#child.send(call, (error) => error && reject(error));
     });
   }
@@ -47,7 +47,7 @@ export class RemotePeer {
     return new Promise((resolve) => (this.#onArrival = resolve));
   }
 
-  #receive(message: Message): void {
+  #receive(message: DriverMessage): void {
     if ('latencyMs' in message) {
       this.#onArrival(message.latencyMs);
       return;

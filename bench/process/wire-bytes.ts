@@ -9,11 +9,11 @@ function count(message: unknown): void {
   sockets.add(socket);
   socket.once('close', () => {
     sockets.delete(socket);
-    closed += bytesOf(socket);
+    closed += getSocketBytes(socket);
   });
 }
 
-const bytesOf = (socket: Socket): number => socket.bytesRead + socket.bytesWritten;
+const getSocketBytes = (socket: Socket): number => socket.bytesRead + socket.bytesWritten;
 
 /** Counts all TCP sockets of this process from now on: the same measure for every system, its framing included. */
 export function countWireBytes(): void {
@@ -22,9 +22,10 @@ export function countWireBytes(): void {
 }
 
 /** Ends them all, without a word to the other side. */
-export function cutWires(): void {
+export function destroySockets(): void {
   for (const socket of sockets) socket.destroy();
 }
 
 /** Bytes read and written so far. */
-export const wireBytes = (): number => [...sockets].reduce((sum, socket) => sum + bytesOf(socket), closed);
+export const getWireBytes = (): number =>
+  [...sockets].reduce((sum, socket) => sum + getSocketBytes(socket), closed);

@@ -1,31 +1,33 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { type Arrival, Cluster, WITHIN_MS } from '../process/cluster.js';
-import { inTurns, WARM_UP } from './scenario.js';
+import { type JoinedPeer, BenchCluster, STATE_TIMEOUT_MS } from '../process/cluster.js';
+import { runAlternating, WARM_UP } from './scenario.js';
 
 /** What is still under way when all keys have arrived is part of the price. */
 const SETTLE_MS = 500;
 
 /** Memory of a peer that replicates many keys; then a peer that missed some comes back, and an empty one joins. */
-export const catchUp = inTurns('catch-up', ['plain', 'fsync'], (options, { keys, missed }) =>
-  Cluster.with(options, 3, async (cluster) => {
+export const catchUp = runAlternating('catch-up', ['plain', 'fsync'], (options, { keys, missed }) =>
+  BenchCluster.with(options, 3, async (cluster) => {
     const [writer, replica] = cluster.peers;
     if (writer === undefined || replica === undefined) throw new Error('a cluster without peers');
     const warm = Math.min(WARM_UP, Math.floor((keys - missed) / 2));
     await writer.call('load', { prefix: 'w', from: 0, count: warm });
-    await cluster.allHold(warm);
+    await cluster.waitForKeys(warm);
     await wait(SETTLE_MS);
     const before = await replica.call('memory');
     const held = keys - missed;
     await writer.call('load', { prefix: 'w', from: warm, count: held - warm });
-    await cluster.allHold(held);
+    await cluster.waitForKeys(held);
     await wait(SETTLE_MS);
     const after = await replica.call('memory');
-    const back = await cluster.awayDuring(async () => {
+    const back = await cluster.disconnectDuring(async () => {
       await writer.call('load', { prefix: 'w', from: held, count: missed });
-      await Promise.all([writer, replica].map((peer) => peer.call('holds', { keys, withinMs: WITHIN_MS })));
+      await Promise.all(
+        [writer, replica].map((peer) => peer.call('holds', { keys, withinMs: STATE_TIMEOUT_MS })),
+      );
     });
-    const rejoin = await caughtUp(back, keys);
-    const join = await caughtUp(await cluster.add(), keys);
+    const rejoin = await measureCatchUp(back, keys);
+    const join = await measureCatchUp(await cluster.add(), keys);
     return {
       memory: (after - before) / (held - warm),
       rejoin: rejoin.ms,
@@ -36,11 +38,11 @@ export const catchUp = inTurns('catch-up', ['plain', 'fsync'], (options, { keys,
   }),
 );
 
-async function caughtUp(
-  { peer, begin, bytesBefore }: Arrival,
+async function measureCatchUp(
+  { peer, begin, bytesBefore }: JoinedPeer,
   keys: number,
 ): Promise<{ ms: number; bytes: number }> {
-  const end = await peer.call('holds', { keys, withinMs: WITHIN_MS });
+  const end = await peer.call('holds', { keys, withinMs: STATE_TIMEOUT_MS });
   await wait(SETTLE_MS);
   const bytes = (await peer.call('usage')).wireBytes - bytesBefore;
   await peer.call('verify', { prefix: 'w', from: 0, count: keys });

@@ -1,18 +1,18 @@
-import { churn as measure } from '../churn/churn.js';
-import type { Figures, Round, Scenario } from './scenario.js';
+import { runChurn as measure } from '../churn/churn.js';
+import type { BenchMetrics, BenchRound, BenchScenario } from './scenario.js';
 
 /** What stands may grow by so much after the warm-up, of 1. */
-const MOST_GROWTH = 0.1;
+const MAX_GROWTH = 0.1;
 const MEBIBYTE = 2 ** 20;
 /** A log may take so many times what stands in it, and what is not worth its compaction. */
-const MOST_TIMES = 2.5;
+const MAX_RATIO = 2.5;
 const SLACK = 16 * MEBIBYTE;
 
 /** The same keys set and deleted over and over at three peers: what was deleted leaves nothing behind. Takes minutes. */
-export const churn: Scenario = {
+export const churn: BenchScenario = {
   name: 'churn',
   isExtra: true,
-  async run({ sizes, freshDir, progress }): Promise<Round[]> {
+  async run({ sizes, freshDir, progress }): Promise<BenchRound[]> {
     const { seconds, warm, end, growth } = await measure({
       rounds: sizes.churn,
       warmUp: sizes.churn / 10,
@@ -25,7 +25,7 @@ export const churn: Scenario = {
     });
     const most = (uses: typeof warm, what: 'file' | 'live'): number =>
       Math.max(...uses.map((use) => use[what]));
-    const figures: Figures = {
+    const figures: BenchMetrics = {
       rounds: sizes.churn,
       seconds,
       fileAfterWarmUp: most(warm, 'file'),
@@ -45,7 +45,7 @@ export const churn: Scenario = {
       fileInTheEnd = Infinity,
       liveInTheEnd = 0,
     } = figures;
-    const isWell = liveGrowth <= MOST_GROWTH && fileInTheEnd <= MOST_TIMES * liveInTheEnd + SLACK;
+    const isWell = liveGrowth <= MAX_GROWTH && fileInTheEnd <= MAX_RATIO * liveInTheEnd + SLACK;
     const size = (name: string): string => `${((figures[name] ?? 0) / MEBIBYTE).toFixed(2)} MiB`;
     const lines = [
       `churn: ${rounds} rounds of set and delete in ${Math.round(seconds)} s; the largest of three stores:`,
@@ -53,7 +53,7 @@ export const churn: Scenario = {
       `  it stands ${size('liveAfterWarmUp')} after a tenth of them, ${size('liveInTheEnd')} in the end`,
       ...(isWell
         ? []
-        : [`  FAILED: more than ${100 * MOST_GROWTH}% of growth, or a log that is not compacted`]),
+        : [`  FAILED: more than ${100 * MAX_GROWTH}% of growth, or a log that is not compacted`]),
     ];
     return { lines, isWell };
   },

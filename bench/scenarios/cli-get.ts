@@ -3,30 +3,30 @@ import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { keyOf, now } from '../test-data.js';
-import { Cluster } from '../process/cluster.js';
-import type { Round, Scenario } from './scenario.js';
+import { buildKey, now } from '../test-data.js';
+import { BenchCluster } from '../process/cluster.js';
+import type { BenchRound, BenchScenario } from './scenario.js';
 
 const CLI = fileURLToPath(new URL('../../../cli.js', import.meta.url));
 
 /** Pairs of one `get` on the command line and one Node that does nothing. */
-export const cliGet: Scenario = {
+export const cliGet: BenchScenario = {
   name: 'cli-get',
   run: async ({ sizes, freshDir, progress }) => {
     const dataDir = await freshDir();
-    return Cluster.with({ variant: 'fsync', dataDir }, 1, async (cluster) => {
+    return BenchCluster.with({ variant: 'fsync', dataDir }, 1, async (cluster) => {
       const [peer] = cluster.peers;
       if (peer === undefined) throw new Error('a cluster without peers');
       await peer.call('load', { prefix: 'w', from: 0, count: 1 });
       const config = join(dataDir, 'peer.json');
       await writeFile(config, JSON.stringify({ port: Number(new URL(cluster.urls[0] ?? '').port) }));
-      const get = [CLI, config, 'get', keyOf('w', 0)];
+      const get = [CLI, config, 'get', buildKey('w', 0)];
       const nothing = ['-e', '0'];
       progress(`cli-get, ${sizes.gets} pairs`);
       // The first of each finds its files not yet in the system's cache.
       await wallTime(get);
       await wallTime(nothing);
-      const rounds: Round[] = [];
+      const rounds: BenchRound[] = [];
       for (let pair = 0; pair < sizes.gets; pair++) {
         const first = await wallTime(pair % 2 === 0 ? get : nothing);
         const second = await wallTime(pair % 2 === 0 ? nothing : get);

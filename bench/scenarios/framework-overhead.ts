@@ -1,19 +1,19 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import { median, shown } from '../stats.js';
-import type { Round, Scenario, Verdict } from './scenario.js';
+import { median, formatNumber } from '../stats.js';
+import type { BenchRound, BenchScenario, BenchVerdict } from './scenario.js';
 
-const FOR_MS = 100;
+const DURATION_MS = 100;
 /** Turns in which the code is compiled, and those that count. */
 const [FIRST_TURNS, TURNS] = [20, 30];
 const CONNECTIONS = 32;
 
 /** A connection. It calls `isMoreWanted` with each answer, asks again for as long as that says so, and then ends. */
-export type Asker = (isMoreWanted: () => boolean) => Promise<void>;
-type Connect = (port: number) => Promise<Asker>;
+export type LoadConnection = (isMoreWanted: () => boolean) => Promise<void>;
+type Connect = (port: number) => Promise<LoadConnection>;
 
 /** A door of a peer. */
-export interface Door {
+export interface Endpoint {
   /** Also that of the bare server, in `process/server-worker.ts`. */
   readonly name: 'http' | 'events';
   /** What the peer has to answer, as a part of what the bare framework does. */
@@ -23,28 +23,28 @@ export interface Door {
 }
 
 /** What a peer answers in a second, beside the framework alone, which answers the same body and does nothing. */
-export const besideBare = (door: Door): Scenario => ({
+export const compareWithFramework = (door: Endpoint): BenchScenario => ({
   name: door.name,
   // Together they take longer than a quick run of all others.
   isExtra: true,
-  async run({ rounds, progress }): Promise<Round[]> {
-    const results: Round[] = [];
+  async run({ rounds, progress }): Promise<BenchRound[]> {
+    const results: BenchRound[] = [];
     for (let round = 1; round <= rounds; round++) {
       progress(`${door.name}, round ${round} of ${rounds}`);
       results.push(await compare(door));
     }
     return results;
   },
-  judge: (rounds) => verdictOf(door, rounds),
+  judge: (rounds) => buildVerdict(door, rounds),
 });
 
-function verdictOf({ name, least, clients }: Door, rounds: readonly Round[]): Verdict {
+function buildVerdict({ name, least, clients }: Endpoint, rounds: readonly BenchRound[]): BenchVerdict {
   const figures = Object.keys(clients).map((figure) => {
     const ratios = rounds.map(({ memory, plain }) => (memory?.[figure] ?? 0) / (plain?.[figure] ?? 1));
     const rate = median(rounds.map(({ memory }) => memory?.[figure] ?? 0));
-    const share = `${shown(median(ratios))} (${shown(Math.min(...ratios))}-${shown(Math.max(...ratios))})`;
+    const share = `${formatNumber(median(ratios))} (${formatNumber(Math.min(...ratios))}-${formatNumber(Math.max(...ratios))})`;
     return {
-      line: `${name}: ${shown(rate)} ${figure}/s in memory, ${share} of what the bare framework answers; at least ${least} are wanted.`,
+      line: `${name}: ${formatNumber(rate)} ${figure}/s in memory, ${share} of what the bare framework answers; at least ${least} are wanted.`,
       isWell: median(ratios) >= least,
     };
   });
@@ -52,7 +52,7 @@ function verdictOf({ name, least, clients }: Door, rounds: readonly Round[]): Ve
 }
 
 /** Both are asked in short turns, so that what else the machine does hits both alike. */
-async function compare({ name, clients }: Door): Promise<Round> {
+async function compare({ name, clients }: Endpoint): Promise<BenchRound> {
   const servers = ['peer', name].map(
     (kind) => new Worker(new URL('../process/server-worker.js', import.meta.url), { workerData: kind }),
   );
@@ -78,14 +78,14 @@ async function compare({ name, clients }: Door): Promise<Round> {
 async function countAnswers(port: number, connect: Connect): Promise<number> {
   const askers = await Promise.all(Array.from({ length: CONNECTIONS }, () => connect(port)));
   let count = 0;
-  const end = performance.now() + FOR_MS;
+  const end = performance.now() + DURATION_MS;
   const isMoreWanted = (): boolean => {
     if (performance.now() >= end) return false;
     count++;
     return true;
   };
   await Promise.all(askers.map((ask) => ask(isMoreWanted)));
-  return (1000 * count) / FOR_MS;
+  return (1000 * count) / DURATION_MS;
 }
 
 function add(figures: Record<string, number> | undefined, name: string, more: number): void {

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { type Asker, besideBare } from './framework-overhead.js';
+import { type LoadConnection, compareWithFramework } from './framework-overhead.js';
 
 const BODY = JSON.stringify('x'.repeat(100));
 /** As `curl` and `fetch` say it. */
@@ -10,13 +10,13 @@ const PUT = `PUT /key/k ${HEAD}content-type: application/json\r\ncontent-length:
 const OK = Buffer.from('HTTP/1.1 200');
 
 /** Reads and writes over HTTP. */
-export const http = besideBare({
+export const http = compareWithFramework({
   name: 'http',
   least: 0.7,
   clients: { gets: (port) => open(port, GET), puts: (port) => open(port, PUT) },
 });
 
-async function open(port: number, request: string): Promise<Asker> {
+async function open(port: number, request: string): Promise<LoadConnection> {
   const socket = connect(port, '127.0.0.1');
   await once(socket, 'connect');
   return (isMoreWanted) =>

@@ -1,17 +1,17 @@
-import { Cluster, type ClusterOptions } from '../process/cluster.js';
+import { BenchCluster, type BenchClusterOptions } from '../process/cluster.js';
 import { quantile } from '../stats.js';
-import { type Figures, IN_FLIGHT, inTurns, type Sizes, WARM_UP } from './scenario.js';
+import { type BenchMetrics, IN_FLIGHT, runAlternating, type BenchSizes, WARM_UP } from './scenario.js';
 
 /** One set at a time at the first of three peers, until the change is told at the third. */
 export const measureLatency = (
-  options: ClusterOptions,
-  { latencies }: Pick<Sizes, 'latencies'>,
-): Promise<Figures> =>
-  Cluster.with(options, 3, async (cluster) => {
+  options: BenchClusterOptions,
+  { latencies }: Pick<BenchSizes, 'latencies'>,
+): Promise<BenchMetrics> =>
+  BenchCluster.with(options, 3, async (cluster) => {
     const [writer, , watcher] = cluster.peers;
     if (writer === undefined || watcher === undefined) throw new Error('a cluster without peers');
     await writer.call('write', { prefix: 'u', from: 0, count: WARM_UP, inFlight: IN_FLIGHT });
-    await cluster.allHold(WARM_UP);
+    await cluster.waitForKeys(WARM_UP);
     await watcher.call('watch', { prefix: 'l' });
     const arrivals: number[] = [];
     const acknowledgements: number[] = [];
@@ -27,4 +27,4 @@ export const measureLatency = (
     };
   });
 
-export const latency = inTurns('latency', ['plain', 'fsync'], measureLatency);
+export const latency = runAlternating('latency', ['plain', 'fsync'], measureLatency);

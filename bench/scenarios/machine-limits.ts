@@ -5,48 +5,48 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { Server } from 'socket.io';
-import { shown } from '../stats.js';
-import type { Round, Scenario } from './scenario.js';
+import { formatNumber } from '../stats.js';
+import type { BenchRound, BenchScenario } from './scenario.js';
 
-const FOR_MS = 1_000;
+const DURATION_MS = 1_000;
 /** A value and what a frame puts around it, bytes. */
 const MESSAGE = Buffer.alloc(160, 'x');
 
 /** What the machine gives to any program of this kind: messages over a link of Socket.IO, and flushes of a file. */
-export const limits: Scenario = {
+export const limits: BenchScenario = {
   name: 'limits',
-  async run({ rounds, freshDir, progress }): Promise<Round[]> {
-    const results: Round[] = [];
+  async run({ rounds, freshDir, progress }): Promise<BenchRound[]> {
+    const results: BenchRound[] = [];
     for (let round = 1; round <= rounds; round++) {
       progress(`limits, round ${round} of ${rounds}`);
-      const flushes = await flushesIn(join(await freshDir(), 'file'));
-      results.push({ fsync: { flushes, messages: await messagesTo() } });
+      const flushes = await measureFlushRate(join(await freshDir(), 'file'));
+      results.push({ fsync: { flushes, messages: await measureMessageRate() } });
     }
     return results;
   },
   judge(rounds) {
     const best = (figure: string): string =>
-      shown(Math.max(...rounds.map(({ fsync }) => fsync?.[figure] ?? 0)));
+      formatNumber(Math.max(...rounds.map(({ fsync }) => fsync?.[figure] ?? 0)));
     const text = `The machine itself: ${best('messages')} small messages/s over one link of Socket.IO, ${best('flushes')} flushes/s of a file.`;
     return { lines: [text], isWell: true };
   },
 };
 
 /** One after the other, each of a few bytes that were appended. */
-async function flushesIn(path: string): Promise<number> {
+async function measureFlushRate(path: string): Promise<number> {
   const file = await promisify(open)(path, 'a');
-  const end = performance.now() + FOR_MS;
+  const end = performance.now() + DURATION_MS;
   let count = 0;
   for (; performance.now() < end; count++) {
     await promisify(write)(file, MESSAGE);
     await promisify(fdatasync)(file);
   }
   await promisify(close)(file);
-  return (1000 * count) / FOR_MS;
+  return (1000 * count) / DURATION_MS;
 }
 
 /** A thread of its own connects and counts. */
-async function messagesTo(): Promise<number> {
+async function measureMessageRate(): Promise<number> {
   const http = createServer();
   const server = new Server(http, {
     transports: ['websocket'],
@@ -59,9 +59,9 @@ async function messagesTo(): Promise<number> {
   try {
     return await new Promise((resolve, reject) => {
       counter.once('error', reject);
-      counter.once('message', (count: number) => resolve((1000 * count) / FOR_MS));
+      counter.once('message', (count: number) => resolve((1000 * count) / DURATION_MS));
       server.on('connection', (socket) => {
-        const end = performance.now() + FOR_MS;
+        const end = performance.now() + DURATION_MS;
         const send = (): void => {
           for (let i = 0; i < 100; i++) socket.emit('message', MESSAGE);
           // What was sent has left before more is made.

@@ -1,8 +1,8 @@
 import type { Variant } from '../peers/bench-peer.js';
-import type { ClusterOptions } from '../process/cluster.js';
+import type { BenchClusterOptions } from '../process/cluster.js';
 
 /** How much is done in one round. */
-export interface Sizes {
+export interface BenchSizes {
   readonly writes: number;
   readonly latencies: number;
   readonly keys: number;
@@ -15,12 +15,12 @@ export interface Sizes {
 }
 
 /** The figures of one variant in one round, by name. */
-export type Figures = Readonly<Record<string, number>>;
+export type BenchMetrics = Readonly<Record<string, number>>;
 /** What was measured close together in time, and may be compared. */
-export type Round = Readonly<Partial<Record<Variant, Figures>>>;
+export type BenchRound = Readonly<Partial<Record<Variant, BenchMetrics>>>;
 
-export interface Context {
-  readonly sizes: Sizes;
+export interface BenchContext {
+  readonly sizes: BenchSizes;
   readonly rounds: number;
   /** Makes an empty directory. */
   readonly freshDir: () => Promise<string>;
@@ -29,18 +29,18 @@ export interface Context {
   readonly progress: (text: string) => void;
 }
 
-export interface Verdict {
+export interface BenchVerdict {
   readonly lines: readonly string[];
   readonly isWell: boolean;
 }
 
-export interface Scenario {
+export interface BenchScenario {
   readonly name: string;
   /** Run only when it is named. */
   readonly isExtra?: boolean;
-  run(context: Context): Promise<Round[]>;
+  run(context: BenchContext): Promise<BenchRound[]>;
   /** What is said of it beside the table, and whether it is as it must be. */
-  readonly judge?: (rounds: readonly Round[]) => Verdict;
+  readonly judge?: (rounds: readonly BenchRound[]) => BenchVerdict;
 }
 
 /** Sets before the clock runs, so that the code is compiled. */
@@ -49,15 +49,21 @@ export const WARM_UP = 2000;
 export const IN_FLIGHT = 256;
 
 /** Rounds in which every variant has its turn; who begins changes from round to round. */
-export function inTurns(
+export function runAlternating(
   name: string,
   variants: readonly Variant[],
-  measure: (options: ClusterOptions, sizes: Sizes) => Promise<Figures>,
-): Scenario {
-  const run = async ({ sizes, rounds, freshDir, profileDir, progress }: Context): Promise<Round[]> => {
-    const results: Round[] = [];
+  measure: (options: BenchClusterOptions, sizes: BenchSizes) => Promise<BenchMetrics>,
+): BenchScenario {
+  const run = async ({
+    sizes,
+    rounds,
+    freshDir,
+    profileDir,
+    progress,
+  }: BenchContext): Promise<BenchRound[]> => {
+    const results: BenchRound[] = [];
     for (let round = 0; round < rounds; round++) {
-      const figures: Partial<Record<Variant, Figures>> = {};
+      const figures: Partial<Record<Variant, BenchMetrics>> = {};
       for (const variant of round % 2 === 0 ? variants : [...variants].reverse()) {
         progress(`${name}, round ${round + 1} of ${rounds}: ${variant}`);
         figures[variant] = await measure({ variant, dataDir: await freshDir(), profileDir }, sizes);

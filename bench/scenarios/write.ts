@@ -1,16 +1,19 @@
-import { Cluster, type ClusterOptions, WITHIN_MS } from '../process/cluster.js';
-import { type Figures, IN_FLIGHT, inTurns, type Sizes, WARM_UP } from './scenario.js';
+import { BenchCluster, type BenchClusterOptions, STATE_TIMEOUT_MS } from '../process/cluster.js';
+import { type BenchMetrics, IN_FLIGHT, runAlternating, type BenchSizes, WARM_UP } from './scenario.js';
 
 /** Sets at one of three peers, until all three hold them. */
-export const measureWrites = (options: ClusterOptions, { writes }: Pick<Sizes, 'writes'>): Promise<Figures> =>
-  Cluster.with(options, 3, async (cluster) => {
+export const measureWrites = (
+  options: BenchClusterOptions,
+  { writes }: Pick<BenchSizes, 'writes'>,
+): Promise<BenchMetrics> =>
+  BenchCluster.with(options, 3, async (cluster) => {
     const [writer, ...others] = cluster.peers;
     if (writer === undefined) throw new Error('a cluster without peers');
     await writer.call('write', { prefix: 'u', from: 0, count: WARM_UP, inFlight: IN_FLIGHT });
-    await cluster.allHold(WARM_UP);
+    await cluster.waitForKeys(WARM_UP);
     const before = await cluster.used();
     const keys = WARM_UP + writes;
-    const arrivals = others.map((peer) => peer.call('holds', { keys, withinMs: WITHIN_MS }));
+    const arrivals = others.map((peer) => peer.call('holds', { keys, withinMs: STATE_TIMEOUT_MS }));
     const load = { prefix: 'w', from: 0, count: writes };
     const { begin, end } = await writer.call('write', { ...load, inFlight: IN_FLIGHT });
     const last = Math.max(end, ...(await Promise.all(arrivals)));
@@ -25,4 +28,4 @@ export const measureWrites = (options: ClusterOptions, { writes }: Pick<Sizes, '
     };
   });
 
-export const write = inTurns('write', ['plain', 'fsync', 'buffered', 'memory'], measureWrites);
+export const write = runAlternating('write', ['plain', 'fsync', 'buffered', 'memory'], measureWrites);

@@ -4,12 +4,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Command, Option } from 'commander';
 import { positive } from '../../test/tools/positive.js';
-import { describeMachine, ForeignLoad } from '../machine-info.js';
-import { aligned } from '../result-table.js';
+import { describeMachine, BackgroundLoad } from '../machine-info.js';
+import { formatAlignedTable } from '../result-table.js';
 import { measureLatency } from '../scenarios/latency.js';
-import type { Figures } from '../scenarios/scenario.js';
+import type { BenchMetrics } from '../scenarios/scenario.js';
 import { measureWrites } from '../scenarios/write.js';
-import { median, shownSummary, summary } from '../stats.js';
+import { median, formatSummary, summarize } from '../stats.js';
 import { measureMesh, measureStar } from './reconnect.js';
 
 const SCENARIOS = { write: measureWrites, latency: measureLatency, star: measureStar, mesh: measureMesh };
@@ -36,7 +36,7 @@ const { only, data, rounds, profile, ...sizes } = new Command('npm run bench -- 
 
 type Goal = readonly [text: string, isMet: (medians: { secure: number; ratio: number }) => boolean];
 type Row = readonly [figure: string, label: string, goal?: Goal | undefined];
-type Round = Record<'secure' | 'off', Figures>;
+type Round = Record<'secure' | 'off', BenchMetrics>;
 
 const SOON: Goal = ['under 2000', ({ secure }) => secure < 2000];
 const ROWS: Readonly<Record<Name, readonly Row[]>> = {
@@ -61,7 +61,7 @@ const ROWS: Readonly<Record<Name, readonly Row[]>> = {
 };
 
 /** Only one of them runs at a time, anew in each round, and who begins changes. */
-async function inTurns(name: Name, folder: string): Promise<Round[]> {
+async function runAlternating(name: Name, folder: string): Promise<Round[]> {
   const secretFile = join(folder, 'secret');
   await writeFile(secretFile, randomBytes(32).toString('base64'));
   const configs = { off: {}, secure: { cluster: { secretFile } } };
@@ -84,27 +84,31 @@ async function inTurns(name: Name, folder: string): Promise<Round[]> {
   return results;
 }
 
-function cellsOf([figure, label, goal]: Row, results: readonly Round[]): string[] {
-  const of = (figures: Figures): number => figures[figure] ?? NaN;
+function formatCells([figure, label, goal]: Row, results: readonly Round[]): string[] {
+  const of = (figures: BenchMetrics): number => figures[figure] ?? NaN;
   const secure = results.map((round) => of(round.secure));
   const off = results.map((round) => of(round.off));
   const ratios = results.map((round) => of(round.secure) / of(round.off));
   const [text, isMet] = goal ?? [];
   const verdict = isMet?.({ secure: median(secure), ratio: median(ratios) }) ? 'met' : 'MISSED';
-  return [label, ...[secure, off, ratios].map(summary).map(shownSummary), text ? `${text}: ${verdict}` : ''];
+  return [
+    label,
+    ...[secure, off, ratios].map(summarize).map(formatSummary),
+    text ? `${text}: ${verdict}` : '',
+  ];
 }
 
 const folder = await mkdtemp(join(data, 'rumeur-bench-'));
 try {
-  const others = new ForeignLoad();
+  const others = new BackgroundLoad();
   const cells: string[][] = [];
   for (const name of only) {
-    const results = await inTurns(name, folder);
-    cells.push(...ROWS[name].map((row) => cellsOf(row, results)));
+    const results = await runAlternating(name, folder);
+    cells.push(...ROWS[name].map((row) => formatCells(row, results)));
   }
   const { cpu, cores, system, node } = describeMachine();
   console.log(`${cores} cores of ${cpu}, ${system}, Node ${node}\n`);
-  console.log(aligned(['figure', 'secure', 'security off', 'secure / off', 'goal'], cells));
+  console.log(formatAlignedTable(['figure', 'secure', 'security off', 'secure / off', 'goal'], cells));
   others.warn();
 } catch (error) {
   console.error(`bench security: ${(error as Error).message}`);

@@ -1,8 +1,8 @@
 import { availableParallelism } from 'node:os';
 import { setTimeout as wait } from 'node:timers/promises';
 import { now } from '../test-data.js';
-import { Cluster, type ClusterOptions, WITHIN_MS as withinMs } from '../process/cluster.js';
-import type { Figures } from '../scenarios/scenario.js';
+import { BenchCluster, type BenchClusterOptions, STATE_TIMEOUT_MS as withinMs } from '../process/cluster.js';
+import type { BenchMetrics } from '../scenarios/scenario.js';
 
 /** At rest all processes together take less than half a core. */
 const REST = { ms: 300, cpuMs: 150 };
@@ -10,33 +10,36 @@ const REST = { ms: 300, cpuMs: 150 };
 const log = { level: 'error' } as const;
 
 /** One peer in a process of its own is linked to so many that know only it. It loses all links; then it is restarted. */
-export function measureStar(options: ClusterOptions, { peers: links }: { peers: number }): Promise<Figures> {
+export function measureStar(
+  options: BenchClusterOptions,
+  { peers: links }: { peers: number },
+): Promise<BenchMetrics> {
   const config = { ...options.config, log, gossip: { discovery: false } };
-  return Cluster.with({ ...options, config }, 0, async (cluster) => {
+  return BenchCluster.with({ ...options, config }, 0, async (cluster) => {
     await fill(cluster, links, () => []);
     const { peer: hub } = await cluster.add();
     await hub.call('linked', { links, withinMs });
-    const cut = await costOf(cluster, async () => {
+    const cut = await measureCost(cluster, async () => {
       await hub.call('cut', { withinMs });
       await hub.call('linked', { links, withinMs });
     });
-    const { peer, begin } = await cluster.awayDuring(() => atRest(cluster));
+    const { peer, begin } = await cluster.disconnectDuring(() => waitUntilIdle(cluster));
     await peer.call('linked', { links, withinMs });
     return { cut: cut.ms, cutCpu: cut.cpuMs / links, restart: now() - begin };
   });
 }
 
 /** So many peers find each other through the first one, and then lose all links at once. */
-export function measureMesh(options: ClusterOptions, { mesh }: { mesh: number }): Promise<Figures> {
+export function measureMesh(options: BenchClusterOptions, { mesh }: { mesh: number }): Promise<BenchMetrics> {
   const config = { ...options.config, log, gossip: { fullMeshMaxPeers: mesh } };
-  return Cluster.with({ ...options, config }, 0, async (cluster) => {
-    const meet = await costOf(cluster, async () => {
+  return BenchCluster.with({ ...options, config }, 0, async (cluster) => {
+    const meet = await measureCost(cluster, async () => {
       await fill(cluster, mesh, () => cluster.urls.slice(0, 1));
-      await cluster.allLinked();
+      await cluster.waitForLinks();
     });
-    const cut = await costOf(cluster, async () => {
+    const cut = await measureCost(cluster, async () => {
       await Promise.all(cluster.peers.map((peer) => peer.call('cut', { withinMs })));
-      await cluster.allLinked();
+      await cluster.waitForLinks();
     });
     const links = (mesh * (mesh - 1)) / 2;
     return { cut: cut.ms, cutCpu: cut.cpuMs / links, meetCpu: meet.cpuMs / links };
@@ -44,23 +47,26 @@ export function measureMesh(options: ClusterOptions, { mesh }: { mesh: number })
 }
 
 /** In one process for each core. */
-async function fill(cluster: Cluster, count: number, dials: () => string[]): Promise<void> {
+async function fill(cluster: BenchCluster, count: number, dials: () => string[]): Promise<void> {
   for (let i = 0; i < count; i++)
     await cluster.add({ peers: dials(), beside: cluster.peers[i % availableParallelism()] });
 }
 
 /** The CPU is counted from rest to rest: what is left of one step is not to count for the next. */
-async function costOf(cluster: Cluster, act: () => Promise<void>): Promise<{ ms: number; cpuMs: number }> {
-  await atRest(cluster);
+async function measureCost(
+  cluster: BenchCluster,
+  act: () => Promise<void>,
+): Promise<{ ms: number; cpuMs: number }> {
+  await waitUntilIdle(cluster);
   const before = await cluster.used();
   const begin = now();
   await act();
   const ms = now() - begin;
-  await atRest(cluster);
+  await waitUntilIdle(cluster);
   return { ms, cpuMs: (await cluster.used()).cpuMs - before.cpuMs };
 }
 
-async function atRest(cluster: Cluster): Promise<void> {
+async function waitUntilIdle(cluster: BenchCluster): Promise<void> {
   for (const until = now() + withinMs; now() < until;) {
     const before = await cluster.used();
     await wait(REST.ms);

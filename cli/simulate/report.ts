@@ -1,5 +1,5 @@
 import type { ExperimentResult } from '../../simulator/experiment/options.js';
-import { TREES_GROW_IN } from '../../simulator/experiment/measurement-window.js';
+import { TREE_WARM_UP_WRITES } from '../../simulator/experiment/measurement-window.js';
 import { pc } from '../format/colors.js';
 import { table } from '../format/table.js';
 
@@ -70,12 +70,12 @@ function grownRows({ grown, redundancy, options }: ExperimentResult): string[][]
     return [
       [
         'grown trees',
-        `${share}: of the ${grown.writes} writes before which their peers had made ${TREES_GROW_IN}`,
+        `${share}: of the ${grown.writes} writes before which their peers had made ${TREE_WARM_UP_WRITES}`,
       ],
     ];
   }
   if (redundancy < 0.1 || options.degree === 'mesh') return [];
-  const cause = `no peer wrote more than ${TREES_GROW_IN} times, so no tree has grown, and writes come nearly as often as by flooding`;
+  const cause = `no peer wrote more than ${TREE_WARM_UP_WRITES} times, so no tree has grown, and writes come nearly as often as by flooding`;
   return [
     ['grown trees', cause],
     ['', 'more --writes by fewer --writers show what is left then'],

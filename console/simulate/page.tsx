@@ -1,8 +1,8 @@
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
-import type { Comparison } from '../../simulator/flood-vs-tree/compare.js';
-import type { Spread } from '../../simulator/flood-vs-tree/write-tracer.js';
-import { scenarioOf } from '../../simulator/flood-vs-tree/scenario.js';
+import type { BroadcastComparison } from '../../simulator/flood-vs-tree/compare.js';
+import type { WriteSpread } from '../../simulator/flood-vs-tree/write-tracer.js';
+import { parseScenario } from '../../simulator/flood-vs-tree/scenario.js';
 import { Problem } from '../base/use-action.js';
 import type { PageProps } from '../base/page-props.js';
 import { Sign } from '../base/status-icon.js';
@@ -13,7 +13,7 @@ import { SideBySide } from './side-by-side.js';
 import { copies } from './view-model.js';
 
 export function SimulatePage({ route: { query } }: PageProps): VNode {
-  const scenario = useMemo(() => scenarioOf(query), [query]);
+  const scenario = useMemo(() => parseScenario(query), [query]);
   const { result, share, error, again } = useRun(scenario);
   const isBusy = share !== undefined;
   const answer = result && !isBusy ? answerOf(result) : undefined;
@@ -50,9 +50,12 @@ export function SimulatePage({ route: { query } }: PageProps): VNode {
   );
 }
 
-function answerOf({ scenario: { peers }, flood, tree }: Comparison): { sentence: string; detail: string } {
-  const count = ({ needed, needless }: Spread): number => needed.length + needless.length;
-  const time = ({ needed }: Spread): string => duration(needed.at(-1)?.ms ?? 0);
+function answerOf({ scenario: { peers }, flood, tree }: BroadcastComparison): {
+  sentence: string;
+  detail: string;
+} {
+  const count = ({ needed, needless }: WriteSpread): number => needed.length + needless.length;
+  const time = ({ needed }: WriteSpread): string => duration(needed.at(-1)?.ms ?? 0);
   return {
     sentence: `Trees reach all ${peers} peers with ${copies(count(tree))} of a write, flooding takes ${count(flood)}`,
     detail: `Trees need ${time(tree)} and ${many(tree.announcements, 'small announcement')}, flooding ${time(flood)} and ${flood.announcements || 'none'}.`,

@@ -1,5 +1,10 @@
 import type { VNode } from 'preact';
-import { BOUNDS, type Scenario, scenarioOf, USUAL } from '../../simulator/flood-vs-tree/scenario.js';
+import {
+  SCENARIO_LIMITS,
+  type BroadcastScenario,
+  parseScenario,
+  DEFAULT_SCENARIO,
+} from '../../simulator/flood-vs-tree/scenario.js';
 import { amend, href } from '../base/route.js';
 
 const FIELDS = [
@@ -10,7 +15,7 @@ const FIELDS = [
   ['seed', 'Seed'],
 ] as const;
 
-const PRESETS: Readonly<Record<string, Partial<Scenario>>> = {
+const PRESETS: Readonly<Record<string, Partial<BroadcastScenario>>> = {
   'a handful': { peers: 6, links: 3 },
   'all is well': {},
   'a bad network': { loss: 30 },
@@ -19,12 +24,12 @@ const PRESETS: Readonly<Record<string, Partial<Scenario>>> = {
 };
 
 /** All of it, so that an address keeps its meaning when what is usual changes. */
-const queryOf = (scenario: Scenario): Record<string, string> =>
+const queryOf = (scenario: BroadcastScenario): Record<string, string> =>
   Object.fromEntries(FIELDS.map(([name]) => [name, String(scenario[name])]));
 
-export function ScenarioForm({ scenario }: { readonly scenario: Scenario }): VNode {
-  const change = (name: keyof Scenario, field: HTMLInputElement): void => {
-    const next = scenarioOf({ ...queryOf(scenario), [name]: field.value });
+export function ScenarioForm({ scenario }: { readonly scenario: BroadcastScenario }): VNode {
+  const change = (name: keyof BroadcastScenario, field: HTMLInputElement): void => {
+    const next = parseScenario({ ...queryOf(scenario), [name]: field.value });
     // What was out of bounds may leave the address as it is.
     field.valueAsNumber = next[name];
     amend(queryOf(next));
@@ -36,8 +41,8 @@ export function ScenarioForm({ scenario }: { readonly scenario: Scenario }): VNo
           <small>{label}</small>
           <input
             type="number"
-            min={Math.min(BOUNDS[name][0], scenario[name])}
-            max={BOUNDS[name][1]}
+            min={Math.min(SCENARIO_LIMITS[name][0], scenario[name])}
+            max={SCENARIO_LIMITS[name][1]}
             value={scenario[name]}
             onChange={({ currentTarget }) => change(name, currentTarget)}
           />
@@ -46,7 +51,11 @@ export function ScenarioForm({ scenario }: { readonly scenario: Scenario }): VNo
       <p class="actions">
         <small>For example</small>
         {Object.entries(PRESETS).map(([title, preset]) => (
-          <a key={title} class="btn small" href={href(['simulate'], queryOf({ ...USUAL, ...preset }))}>
+          <a
+            key={title}
+            class="btn small"
+            href={href(['simulate'], queryOf({ ...DEFAULT_SCENARIO, ...preset }))}
+          >
             {title}
           </a>
         ))}

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
-import type { Comparison } from '../../simulator/flood-vs-tree/compare.js';
+import type { BroadcastComparison } from '../../simulator/flood-vs-tree/compare.js';
 import { amend } from '../base/route.js';
 import { duration } from '../base/format.js';
 import { PeerMap } from '../visualization/peer-map.js';
@@ -16,7 +16,7 @@ const KINDS = [
 ] as const;
 
 interface Props {
-  readonly result: Comparison;
+  readonly result: BroadcastComparison;
   /** Which of the two the time line shows. */
   readonly lanes: 'flood' | 'tree';
 }

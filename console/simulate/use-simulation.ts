@@ -1,18 +1,18 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { Comparison } from '../../simulator/flood-vs-tree/compare.js';
-import type { Scenario } from '../../simulator/flood-vs-tree/scenario.js';
+import type { BroadcastComparison } from '../../simulator/flood-vs-tree/compare.js';
+import type { BroadcastScenario } from '../../simulator/flood-vs-tree/scenario.js';
 import type { Report } from './worker/main.js';
 
 interface Run {
   /** It stays until the next one is there. */
-  readonly result?: Comparison | undefined;
+  readonly result?: BroadcastComparison | undefined;
   /** Of 1, while it runs. */
   readonly share?: number;
   readonly error?: Error;
 }
 
 /** Plays a scenario in a worker. One that is done is kept, as its code is warm; one that is busy hears nothing, and is ended. */
-export function useRun(scenario: Scenario): Run & { readonly again: () => void } {
+export function useRun(scenario: BroadcastScenario): Run & { readonly again: () => void } {
   const [run, setRun] = useState<Run>({ share: 0 });
   const [turn, setTurn] = useState(0);
   const idle = useRef<Worker | undefined>(undefined);

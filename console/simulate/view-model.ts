@@ -1,5 +1,5 @@
-import type { Comparison } from '../../simulator/flood-vs-tree/compare.js';
-import type { Copy, Spread } from '../../simulator/flood-vs-tree/write-tracer.js';
+import type { BroadcastComparison } from '../../simulator/flood-vs-tree/compare.js';
+import type { WriteCopy, WriteSpread } from '../../simulator/flood-vs-tree/write-tracer.js';
 import { FEW } from '../visualization/peer-map.js';
 import type { Arrival, MapLink, MapPeer } from '../visualization/model.js';
 import { byHops, inHalves, type Places } from '../visualization/graph-layout.js';
@@ -25,17 +25,17 @@ interface View {
 export const copies = (count: number): string => `${count} ${count === 1 ? 'copy' : 'copies'}`;
 
 const nameOf = (place: number): string => `peer${place + 1}`;
-const arrivalOf = ({ from, to, ...rest }: Copy): Arrival => ({
+const arrivalOf = ({ from, to, ...rest }: WriteCopy): Arrival => ({
   ...rest,
   from: nameOf(from),
   peer: nameOf(to),
 });
-const sideOf = ({ needed, needless }: Spread): Side => ({
+const sideOf = ({ needed, needless }: WriteSpread): Side => ({
   arrivals: [{ peer: nameOf(0), from: null, hops: 0, ms: 0 }, ...needed.map(arrivalOf)],
   needless: needless.map(arrivalOf),
 });
 
-export function viewOf({ scenario, links, half, flood, tree }: Comparison): View {
+export function viewOf({ scenario, links, half, flood, tree }: BroadcastComparison): View {
   const ids = Array.from({ length: scenario.peers }, (_, place) => nameOf(place));
   const sides = { flood: sideOf(flood), tree: sideOf(tree) };
   const healedMs = 1000 * scenario.cut;

@@ -7,13 +7,13 @@ export interface FileCopy {
 }
 
 /** Bytes of a file that are not any more what was written. */
-export interface Damage {
+export interface DiskDamage {
   readonly name: string;
   readonly from: number;
   readonly to: number;
 }
 
-export class DiskFile {
+export class SimFile {
   readonly inode: number;
   changed: number;
   /** How much of it a loss of power leaves. */
@@ -65,11 +65,11 @@ export class DiskFile {
 }
 
 /** One peer's data directory. The contents of files and their names come to the disk apart from each other. */
-export class Disk {
-  #files = new Map<string, DiskFile>();
+export class SimDisk {
+  #files = new Map<string, SimFile>();
   /** The names as a loss of power leaves them, and what has become of them since. */
-  #kept = new Map<string, DiskFile>();
-  #changes: (readonly [name: string, file: DiskFile | undefined])[] = [];
+  #kept = new Map<string, SimFile>();
+  #changes: (readonly [name: string, file: SimFile | undefined])[] = [];
   #time = 0;
   /** There is no room: what is written is refused, or taken and never flushed. Until somebody makes room and starts the peer. */
   full: 'refuses' | 'fails' | undefined;
@@ -80,12 +80,12 @@ export class Disk {
   /** An older copy was put in place in such a way that nobody can see it. */
   isRolledBack = false;
 
-  get files(): ReadonlyMap<string, DiskFile> {
+  get files(): ReadonlyMap<string, SimFile> {
     return this.#files;
   }
 
   /** What a loss of power would leave. */
-  get kept(): ReadonlyMap<string, DiskFile> {
+  get kept(): ReadonlyMap<string, SimFile> {
     return this.#kept;
   }
 
@@ -94,8 +94,8 @@ export class Disk {
     return ++this.#time;
   }
 
-  create(name: string, inode = this.tick()): DiskFile {
-    const file = new DiskFile(inode, this.tick());
+  create(name: string, inode = this.tick()): SimFile {
+    const file = new SimFile(inode, this.tick());
     this.#rename(name, file);
     return file;
   }
@@ -104,14 +104,14 @@ export class Disk {
     this.#rename(name, undefined);
   }
 
-  #rename(...change: readonly [name: string, file: DiskFile | undefined]): void {
-    setIn(this.#files, change);
+  #rename(...change: readonly [name: string, file: SimFile | undefined]): void {
+    setName(this.#files, change);
     this.#changes.push(change);
   }
 
   /** The first so many changes of names are on the disk. */
   keepNames(count = this.#changes.length): void {
-    for (const change of this.#changes.splice(0, count)) setIn(this.#kept, change);
+    for (const change of this.#changes.splice(0, count)) setName(this.#kept, change);
   }
 
   get unkeptNames(): number {
@@ -131,7 +131,7 @@ export class Disk {
   }
 
   /** From now on other bytes are read at a place of the log than were written. @param place how far in all of it, of 1 */
-  damage(place: number, length: number): Damage | undefined {
+  damage(place: number, length: number): DiskDamage | undefined {
     const logs = [...this.#files].filter(([name]) => name.endsWith('.log'));
     let from = Math.floor(place * logs.reduce((sum, [, { flushed }]) => sum + flushed, 0));
     for (const [name, file] of logs) {
@@ -172,7 +172,7 @@ export class Disk {
   }
 }
 
-function setIn(names: Map<string, DiskFile>, [name, file]: readonly [string, DiskFile | undefined]): void {
+function setName(names: Map<string, SimFile>, [name, file]: readonly [string, SimFile | undefined]): void {
   if (file) names.set(name, file);
   else names.delete(name);
 }

@@ -1,16 +1,16 @@
 import { RecordReader } from '../../src/storage/log/record-codec.js';
 import { segmentFileName, parseSegmentNumber } from '../../src/storage/log/segments.js';
 import { StoreMetadata } from '../../src/storage/metadata/store-metadata.js';
-import type { Disk } from './disk.js';
+import type { SimDisk } from './disk.js';
 
 /** What of a peer's state a loss of power would leave: read from the log as it grows. */
-export class KeptState {
-  readonly #disk: Disk;
+export class DurableState {
+  readonly #disk: SimDisk;
   #state = new StoreMetadata();
   #segment = 0;
   #at = 0;
 
-  constructor(disk: Disk) {
+  constructor(disk: SimDisk) {
     this.#disk = disk;
   }
 

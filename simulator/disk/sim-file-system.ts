@@ -1,9 +1,9 @@
 import type { Buffer } from 'node:buffer';
 import type { IoCallback, FileSystem, FileIdentity } from '../../src/storage/log/file-system.js';
-import type { Disk, DiskFile } from './disk.js';
+import type { SimDisk, SimFile } from './disk.js';
 
 /** When things happen. */
-export interface Schedule {
+export interface DiskScheduler {
   after(delayMs: number, run: () => void): void;
   /** How long the next flush takes, milliseconds. */
   flushMs(): number;
@@ -11,14 +11,14 @@ export interface Schedule {
 
 /** What one process does with its disk, in virtual time. */
 export class SimFileSystem implements FileSystem {
-  readonly #disk: Disk;
-  readonly #schedule: Schedule;
+  readonly #disk: SimDisk;
+  readonly #schedule: DiskScheduler;
   /** What is under way, in its order. */
   readonly #deeds = new Set<() => void>();
-  #removed = new Map<string, DiskFile>();
+  #removed = new Map<string, SimFile>();
   #hasEnded = false;
 
-  constructor(disk: Disk, schedule: Schedule) {
+  constructor(disk: SimDisk, schedule: DiskScheduler) {
     this.#disk = disk;
     this.#schedule = schedule;
   }
@@ -99,7 +99,7 @@ export class SimFileSystem implements FileSystem {
     this.#later(0, run);
   }
 
-  #file(name: string): DiskFile {
+  #file(name: string): SimFile {
     const file = this.#disk.files.get(name) ?? this.#removed.get(name);
     if (!file) throw systemError('ENOENT');
     return file;

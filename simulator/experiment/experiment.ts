@@ -1,11 +1,11 @@
 import type { SimPeer } from '../sim-peer.js';
 import type { SimPeerOptions } from '../sim-peer-options.js';
 import { World } from '../world.js';
-import { addGraph, addMesh, lossOf, measured, someOf } from './cluster-setup.js';
+import { addGraph, addMesh, buildLossRates, buildMeasuredSettings, drawDistinct } from './cluster-setup.js';
 import type { ExperimentOptions, ExperimentProgress, ExperimentResult } from './options.js';
-import type { Stretch } from './measurement-window.js';
-import { Trace } from './delivery-tracker.js';
-import { type Traffic, traffic } from './traffic.js';
+import type { MeasurementWindow } from './measurement-window.js';
+import { DeliveryTracker } from './delivery-tracker.js';
+import { type Traffic, startTrafficMeter } from './traffic.js';
 
 /** Time to form the cluster before the first write, milliseconds. */
 const FORM_MS = 10_000;
@@ -16,7 +16,7 @@ const KEYS = 1000;
 /** A crashed peer is back after this time, milliseconds. */
 const DOWN_MS = 5_000;
 /** Who has not converged so long after the faults is said not to, milliseconds. */
-const PATIENCE_MS = 600_000;
+const TIMEOUT_MS = 600_000;
 /** Points of the chart of how many peers had a write, over time. */
 const POINTS = 12;
 
@@ -32,9 +32,12 @@ export function runExperiment(
   const { peers } = options;
   const { delayMs } = options;
   const world = new World(options.seed, {
-    network: { lost: lossOf(options.loss / 100), ...(delayMs !== null && { delayMs: [delayMs, delayMs] }) },
+    network: {
+      lost: buildLossRates(options.loss / 100),
+      ...(delayMs !== null && { delayMs: [delayMs, delayMs] }),
+    },
   });
-  const trace = new Trace(world);
+  const trace = new DeliveryTracker(world);
   world.observer = trace.observer;
   const tell =
     (stage: ExperimentProgress['stage'], share: () => number, holds = () => false) =>
@@ -42,34 +45,34 @@ export function runExperiment(
       progress({ stage, share: share(), virtualMs: world.now });
       return holds();
     };
-  const victims = someOf(world.random, peers, Math.round((peers * options.crash) / 100));
+  const victims = drawDistinct(world.random, peers, Math.round((peers * options.crash) / 100));
   addPeers(world, options, new Set(victims));
   const forming = tell('forming', () => (FORMED * world.now) / FORM_MS);
-  world.run(FORM_MS, everySoOften(world, forming));
+  world.run(FORM_MS, throttleCheck(world, forming));
   const links = world.network.size;
   const bytesBefore = world.peers.map(({ bytesSent }) => bytesSent);
-  const sent = traffic(world);
+  const sent = startTrafficMeter(world);
   const stretch = trace.begin();
-  const lastAt = disturb(world, options, victims);
+  const lastAt = injectFaults(world, options, victims);
   const writing = tell(
     'writing',
     () => FORMED + ((DISTURBED - FORMED) * (world.now - FORM_MS)) / (lastAt - FORM_MS),
   );
-  world.run(lastAt, everySoOften(world, writing));
+  world.run(lastAt, throttleCheck(world, writing));
   const all = Math.max(1, stretch.writes * (peers - 1));
   const arrived = (): number => Math.min(1, stretch.needed / all);
   const settling = tell(
     'settling',
     () => DISTURBED + (1 - DISTURBED) * arrived(),
-    () => world.isEqual,
+    () => world.isConverged,
   );
-  const converged = world.run(lastAt + PATIENCE_MS, everySoOften(world, settling));
+  const converged = world.run(lastAt + TIMEOUT_MS, throttleCheck(world, settling));
   return {
     options,
     links,
     convergenceMs: converged ? Math.round(world.now - lastAt) : null,
     ...measure(world, stretch, sent()),
-    bytesPerPeer: spreadOf(world.peers.map(({ bytesSent }, i) => bytesSent - (bytesBefore[i] ?? 0))),
+    bytesPerPeer: summarize(world.peers.map(({ bytesSent }, i) => bytesSent - (bytesBefore[i] ?? 0))),
   };
 }
 
@@ -78,7 +81,7 @@ export function runExperiment(
  * told by all what is on their disks takes memory by the square of the peers, times the origins.
  */
 function addPeers(world: World, { peers, degree }: ExperimentOptions, victims: ReadonlySet<number>): void {
-  const settings = measured(world, { kind: 'tree' });
+  const settings = buildMeasuredSettings(world, { kind: 'tree' });
   const optionsOf = (place: number): Partial<SimPeerOptions> => ({
     durable: victims.has(place),
     light: true,
@@ -89,7 +92,7 @@ function addPeers(world: World, { peers, degree }: ExperimentOptions, victims: R
 }
 
 /** Plans the writes, and what goes wrong meanwhile. @returns when the last of it happens */
-function disturb(world: World, options: ExperimentOptions, victims: readonly number[]): number {
+function injectFaults(world: World, options: ExperimentOptions, victims: readonly number[]): number {
   const { random, peers } = world;
   const { writes, partitionMs } = options;
   const begin = world.now;
@@ -108,7 +111,7 @@ function disturb(world: World, options: ExperimentOptions, victims: readonly num
     plan(WRITE_MS / 4, () => split(world));
     plan(WRITE_MS / 4 + partitionMs, () => world.network.heal());
   }
-  const writers = someOf(random, peers.length, options.writers).map((place) => peers[place] as SimPeer);
+  const writers = drawDistinct(random, peers.length, options.writers).map((place) => peers[place] as SimPeer);
   for (let i = 0; i < writes; i++) {
     plan((WRITE_MS * i) / writes, () => {
       const running = writers.filter((writer) => writer.running);
@@ -120,12 +123,12 @@ function disturb(world: World, options: ExperimentOptions, victims: readonly num
 
 /** Cuts the cluster into two random halves: connections between them break. */
 function split(world: World): void {
-  const half = someOf(world.random, world.peers.length, world.peers.length >> 1);
+  const half = drawDistinct(world.random, world.peers.length, world.peers.length >> 1);
   world.network.split(new Set(half.map((place) => world.peers[place] as SimPeer)));
 }
 
 /** The condition is dear: looked at every ten milliseconds of virtual time only. */
-function everySoOften(world: World, holds: () => boolean): () => boolean {
+function throttleCheck(world: World, holds: () => boolean): () => boolean {
   let lookAt = 0;
   return () => {
     if (world.now < lookAt) return false;
@@ -136,7 +139,7 @@ function everySoOften(world: World, holds: () => boolean): () => boolean {
 
 function measure(
   world: World,
-  stretch: Stretch,
+  stretch: MeasurementWindow,
   { messages, bytes }: Traffic,
 ): Omit<ExperimentResult, 'options' | 'links' | 'convergenceMs' | 'bytesPerPeer'> {
   const { needed } = stretch;
@@ -153,12 +156,12 @@ function measure(
     minBytes: Math.round(stretch.minBytes),
     messages,
     lastPeer: stretch.lastPeer,
-    spread: chartOf(stretch.times, stretch.writes * (world.peers.length - 1)),
+    spread: buildChart(stretch.times, stretch.writes * (world.peers.length - 1)),
     virtualMs: Math.round(world.now),
   };
 }
 
-function spreadOf(values: readonly number[]): { mean: number; max: number } {
+function summarize(values: readonly number[]): { mean: number; max: number } {
   if (values.length === 0) return { mean: 0, max: 0 };
   return {
     mean: values.reduce((sum, value) => sum + value, 0) / values.length,
@@ -167,7 +170,7 @@ function spreadOf(values: readonly number[]): { mean: number; max: number } {
 }
 
 /** The share that had arrived at times of which each is a step later on a scale of ratios: the tail is long. */
-function chartOf(sorted: Float32Array, all: number): { afterMs: number; share: number }[] {
+function buildChart(sorted: Float32Array, all: number): { afterMs: number; share: number }[] {
   const last = sorted.at(-1);
   if (last === undefined || last === 0) return [];
   const first = Math.max(1, sorted[Math.floor(sorted.length / 20)] ?? 1);

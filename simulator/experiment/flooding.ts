@@ -2,7 +2,7 @@ import type { LinkId, OriginId } from '../../src/model/base/ids.js';
 import type { BroadcastStrategy } from '../../src/replica/broadcast/broadcast-strategy.js';
 
 /** What broadcast trees are measured against: each frame goes to all neighbours but the one that it came from. */
-export class Flood implements BroadcastStrategy {
+export class FloodingStrategy implements BroadcastStrategy {
   readonly #links = new Set<LinkId>();
 
   linkUp(link: LinkId): void {

@@ -1,12 +1,17 @@
 import type { SimPeer } from '../sim-peer.js';
 import { World } from '../world.js';
-import { addCrowd, measured, someOf, type Strategy } from './cluster-setup.js';
-import type { Stretch } from './measurement-window.js';
-import { Trace } from './delivery-tracker.js';
+import {
+  addPartialViewPeers,
+  buildMeasuredSettings,
+  drawDistinct,
+  type BroadcastStrategy,
+} from './cluster-setup.js';
+import type { MeasurementWindow } from './measurement-window.js';
+import { DeliveryTracker } from './delivery-tracker.js';
 
 export interface CrashOptions {
   readonly seed: number;
-  readonly strategy: Strategy;
+  readonly strategy: BroadcastStrategy;
   readonly peers: number;
   /** Up to so many all are linked to all; default as peers have it. */
   readonly fullMeshMaxPeers?: number;
@@ -45,14 +50,14 @@ const STEP_MS = 50;
 export function runCrash(options: CrashOptions): CrashResult {
   const { seed, strategy, peers, progress = () => undefined } = options;
   const world = new World(seed);
-  const trace = new Trace(world);
+  const trace = new DeliveryTracker(world);
   world.observer = trace.observer;
   const { fullMeshMaxPeers } = options;
   const settings = {
-    ...measured(world, strategy),
+    ...buildMeasuredSettings(world, strategy),
     ...(fullMeshMaxPeers !== undefined && { fullMeshMaxPeers }),
   };
-  addCrowd(world, peers, { durable: false, light: true, settings });
+  addPartialViewPeers(world, peers, { durable: false, light: true, settings });
   const formed = world.now + FORM_MS;
   const endAt = formed + WARM_UP * 1000 + HEAL_MS + AFTER_MS;
   const step = (): void => {
@@ -60,7 +65,7 @@ export function runCrash(options: CrashOptions): CrashResult {
     progress(Math.min(1, world.now / endAt));
   };
   while (world.now < formed) step();
-  const order = someOf(world.random, peers, peers).map((place) => world.peers[place] as SimPeer);
+  const order = drawDistinct(world.random, peers, peers).map((place) => world.peers[place] as SimPeer);
   const victims = order.slice(0, Math.round(peers * options.crash));
   const survivors = order.slice(victims.length);
   const writers = survivors.slice(0, WRITERS);
@@ -70,7 +75,7 @@ export function runCrash(options: CrashOptions): CrashResult {
   }
   for (const victim of victims) victim.crash({ silent: options.silent });
   const crashed = trace.begin();
-  const seen = watch(world, crashed, () => write(writers, 'crash'), step);
+  const seen = measureRecovery(world, crashed, () => write(writers, 'crash'), step);
   const healed = trace.begin();
   write(writers, 'healed');
   for (let until = world.now + AFTER_MS; world.now < until;) step();
@@ -84,9 +89,9 @@ export function runCrash(options: CrashOptions): CrashResult {
 }
 
 /** Writes, and looks for a while how far it has come. */
-function watch(
+function measureRecovery(
   world: World,
-  crashed: Stretch,
+  crashed: MeasurementWindow,
   begin: () => void,
   step: () => void,
 ): Pick<CrashResult, 'reached' | 'allMs'> {
@@ -104,5 +109,5 @@ function watch(
 }
 
 function write(writers: readonly SimPeer[], value: string): void {
-  for (const writer of writers) writer.set(`${value} ${writer.place}`, value);
+  for (const writer of writers) writer.set(`${value} ${writer.index}`, value);
 }

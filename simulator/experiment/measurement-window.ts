@@ -2,8 +2,8 @@ import type { SimPeer } from '../sim-peer.js';
 import type { World } from '../world.js';
 
 /** Where a write has arrived. By the places of the peers, and in plain numbers: there may be millions of arrivals. */
-export interface Traced {
-  readonly stretch: Stretch;
+export interface TrackedWrite {
+  readonly stretch: MeasurementWindow;
   readonly madeAt: number;
   /** Its origin had made enough writes before for its tree to have grown. */
   readonly isGrown: boolean;
@@ -14,7 +14,7 @@ export interface Traced {
 }
 
 /** Over how many links writes came. */
-export interface Hops {
+export interface HopStats {
   /** Over all arrivals but the writers' own. */
   readonly mean: number;
   /** The longest way of each write, on average over the writes. */
@@ -30,15 +30,15 @@ export interface LastArrivals {
 }
 
 /** After so many writes of an origin it is known which links bring them first. */
-export const TREES_GROW_IN = 5;
+export const TREE_WARM_UP_WRITES = 5;
 
 /** More than any way has links; what is counted fits into a byte. */
-const MOST_HOPS = 254;
+const MAX_HOPS = 254;
 
 /** What became of the writes of a stretch of time. */
-export class Stretch {
+export class MeasurementWindow {
   readonly #world: World;
-  readonly #writes: Traced[] = [];
+  readonly #writes: TrackedWrite[] = [];
   /** Operations that arrived in pushes and deltas. */
   received = 0;
   /** Those of them that were news, in pushes and in deltas. */
@@ -73,16 +73,16 @@ export class Stretch {
   }
 
   /** @param seq counts the writes of the origin, from 1 on */
-  made(writer: SimPeer, seq: number): Traced {
+  made(writer: SimPeer, seq: number): TrackedWrite {
     const count = this.#world.peers.length;
     const traced = {
       stretch: this,
       madeAt: this.#world.now,
-      isGrown: seq > TREES_GROW_IN,
+      isGrown: seq > TREE_WARM_UP_WRITES,
       hops: new Uint8Array(count),
       afterMs: new Float32Array(count),
     };
-    traced.hops[writer.place] = 1;
+    traced.hops[writer.index] = 1;
     if (traced.isGrown) this.grown.writes++;
     this.#writes.push(traced);
     return traced;
@@ -91,23 +91,23 @@ export class Stretch {
   delivered(
     from: SimPeer,
     to: SimPeer,
-    { hops, afterMs, madeAt, isGrown }: Traced,
+    { hops, afterMs, madeAt, isGrown }: TrackedWrite,
     kind: 'push' | 'chunk',
     bytes: number,
   ): void {
     if (!to.running) return;
     this.received++;
     if (isGrown) this.grown.received++;
-    if (hops[to.place] !== 0) return;
-    hops[to.place] = Math.min(MOST_HOPS, Math.max(1, hops[from.place] ?? 0)) + 1;
-    afterMs[to.place] = this.#world.now - madeAt;
+    if (hops[to.index] !== 0) return;
+    hops[to.index] = Math.min(MAX_HOPS, Math.max(1, hops[from.index] ?? 0)) + 1;
+    afterMs[to.index] = this.#world.now - madeAt;
     this.minBytes += bytes;
     if (isGrown) this.grown.needed++;
     if (kind === 'push') this.pushedNews++;
     else this.deltaNews++;
   }
 
-  get hops(): Hops {
+  get hops(): HopStats {
     let [count, sum, max, lasts] = [0, 0, 0, 0];
     for (const { hops } of this.#writes) {
       let last = 0;
@@ -144,7 +144,7 @@ export class Stretch {
     let [reached, all] = [0, 0];
     const { running } = this.#world;
     for (const { hops } of this.#writes)
-      for (const { place } of running) {
+      for (const { index: place } of running) {
         if (hops[place] === 1) continue;
         all++;
         if (hops[place] !== 0) reached++;

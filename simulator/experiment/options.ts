@@ -1,4 +1,4 @@
-import type { Hops, LastArrivals } from './measurement-window.js';
+import type { HopStats, LastArrivals } from './measurement-window.js';
 
 /** What `rumeur simulate` plays through. */
 export interface ExperimentOptions {
@@ -38,10 +38,10 @@ export interface ExperimentResult {
   /** Writes that were made: peers that are down take none. */
   readonly writes: number;
   /** By how many links a write came to a peer. */
-  readonly hops: Hops;
+  readonly hops: HopStats;
   /** Operations that arrived in pushes and deltas over those that were needed, minus 1; 0 is the least. */
   readonly redundancy: number;
-  /** The same of writes whose origins had made `TREES_GROW_IN` before: `null` when there are none. */
+  /** The same of writes whose origins had made `TREE_WARM_UP_WRITES` before: `null` when there are none. */
   readonly grown: { readonly writes: number; readonly redundancy: number | null };
   /** Operations that arrived although they were there already. */
   readonly duplicates: number;

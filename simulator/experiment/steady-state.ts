@@ -2,14 +2,20 @@ import type { Message } from '../../src/protocol/messages.js';
 import type { SimPeer } from '../sim-peer.js';
 import type { SimPeerOptions } from '../sim-peer-options.js';
 import { World } from '../world.js';
-import { addGraph, addMesh, measured, someOf, type Strategy } from './cluster-setup.js';
-import type { Stretch } from './measurement-window.js';
-import { Trace } from './delivery-tracker.js';
-import { type Traffic, traffic } from './traffic.js';
+import {
+  addGraph,
+  addMesh,
+  buildMeasuredSettings,
+  drawDistinct,
+  type BroadcastStrategy,
+} from './cluster-setup.js';
+import type { MeasurementWindow } from './measurement-window.js';
+import { DeliveryTracker } from './delivery-tracker.js';
+import { type Traffic, startTrafficMeter } from './traffic.js';
 
 export interface SteadyOptions {
   readonly seed: number;
-  readonly strategy: Strategy;
+  readonly strategy: BroadcastStrategy;
   readonly peers: number;
   /** Links of a peer, on average, in a random graph; `mesh`: all are linked to all. */
   readonly degree: number | 'mesh';
@@ -29,16 +35,16 @@ export interface SteadyOptions {
 }
 
 /** One of the two parts: while trees grow, and then. */
-export interface Part {
-  readonly stretch: Stretch;
+export interface PhaseResult {
+  readonly window: MeasurementWindow;
   readonly traffic: Traffic;
   /** Of 1: of all pairs of a write and another peer, those in which it had arrived by the end of the part. */
   readonly reached: number;
 }
 
 export interface SteadyResult {
-  readonly warmUp: Part;
-  readonly steady: Part;
+  readonly warmUp: PhaseResult;
+  readonly steady: PhaseResult;
   /** From the last write until all were equal, milliseconds; `null`: not within ten minutes. */
   readonly convergenceMs: number | null;
 }
@@ -50,25 +56,27 @@ const EVERY_MS = 1_000;
 /** Between the two parts, milliseconds: the writes of the first have arrived then. */
 const PAUSE_MS = 3_000;
 /** Who has not converged so long after the last write is said not to, milliseconds. */
-const PATIENCE_MS = 600_000;
+const TIMEOUT_MS = 600_000;
 const STEP_MS = 100;
 
 /** Some peers of a cluster in which nothing breaks write again and again: what that costs, and how far it is to the last. */
 export function runSteady(options: SteadyOptions): SteadyResult {
   const { seed, strategy, peers, degree, lost = {}, progress = () => undefined } = options;
   const world = new World(seed, { network: { lost } });
-  const trace = new Trace(world);
+  const trace = new DeliveryTracker(world);
   world.observer = trace.observer;
   // A disk would only cost: nothing that is measured depends on it but announcements.
   const { antiEntropyMs } = options;
   const settings = {
-    ...measured(world, strategy),
+    ...buildMeasuredSettings(world, strategy),
     ...(antiEntropyMs !== undefined && { antiEntropyMs: [antiEntropyMs, antiEntropyMs] as const }),
   };
   const peer = (): Partial<SimPeerOptions> => ({ durable: false, light: true, settings });
   if (degree === 'mesh') addMesh(world, peers, peer);
   else addGraph(world, { peers, degree }, peer);
-  const writers = someOf(world.random, peers, options.writers).map((place) => world.peers[place] as SimPeer);
+  const writers = drawDistinct(world.random, peers, options.writers).map(
+    (place) => world.peers[place] as SimPeer,
+  );
   const rounds = options.warmUp + options.writes;
   const endAt = FORM_MS + rounds * EVERY_MS + 2 * PAUSE_MS;
   const runUntil = (at: number): void => {
@@ -78,17 +86,17 @@ export function runSteady(options: SteadyOptions): SteadyResult {
     }
   };
   runUntil(FORM_MS);
-  const part = (count: number): Part => {
+  const part = (count: number): PhaseResult => {
     const stretch = trace.begin();
-    const sent = traffic(world);
+    const sent = startTrafficMeter(world);
     writeAll(world, writers, count, options.burst ?? 1);
     runUntil(world.now + count * EVERY_MS + PAUSE_MS);
-    return { stretch, traffic: sent(), reached: stretch.share };
+    return { window: stretch, traffic: sent(), reached: stretch.share };
   };
   const warmUp = part(options.warmUp);
   const steady = part(options.writes);
   const lastAt = world.now - PAUSE_MS;
-  const converged = world.isEqual || converge(world);
+  const converged = world.isConverged || converge(world);
   return { warmUp, steady, convergenceMs: converged ? Math.round(world.now - lastAt) : null };
 }
 
@@ -98,7 +106,7 @@ function writeAll(world: World, writers: readonly SimPeer[], count: number, burs
     for (const writer of writers) {
       const afterMs = EVERY_MS * (i + world.random.float());
       world.after(afterMs, () => {
-        const key = `key-${writer.place}-${Math.floor(world.now)}`;
+        const key = `key-${writer.index}-${Math.floor(world.now)}`;
         writer.setAll(
           Array.from({ length: burst }, (_, n) => (n === 0 ? key : `${key}-${n}`)),
           `value-${i}`,
@@ -109,10 +117,10 @@ function writeAll(world: World, writers: readonly SimPeer[], count: number, burs
 }
 
 function converge(world: World): boolean {
-  const until = world.now + PATIENCE_MS;
+  const until = world.now + TIMEOUT_MS;
   while (world.now < until) {
     world.run(world.now + STEP_MS);
-    if (world.isEqual) return true;
+    if (world.isConverged) return true;
   }
   return false;
 }

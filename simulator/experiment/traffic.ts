@@ -13,14 +13,14 @@ export interface Traffic {
 const TREE = ['have', 'graft', 'prune'];
 
 /** Looks at what was sent so far; the result tells what was sent since. */
-export function traffic({ network }: World): () => Traffic {
+export function startTrafficMeter({ network }: World): () => Traffic {
   const [before, bytesBefore] = [new Map(network.sent), new Map(network.sentBytes)];
   return () => {
-    const bytes = since(network.sentBytes, bytesBefore);
+    const bytes = subtractCounts(network.sentBytes, bytesBefore);
     const sum = (kinds: readonly string[]): number =>
       kinds.reduce((all, kind) => all + (bytes[kind] ?? 0), 0);
     return {
-      messages: since(network.sent, before),
+      messages: subtractCounts(network.sent, before),
       bytes: sum(Object.keys(bytes)),
       pushBytes: sum(['push']),
       treeBytes: sum(TREE),
@@ -29,7 +29,7 @@ export function traffic({ network }: World): () => Traffic {
 }
 
 /** The most frequent first. */
-function since(
+function subtractCounts(
   now: ReadonlyMap<string, number>,
   before: ReadonlyMap<string, number>,
 ): Record<string, number> {

@@ -1,10 +1,10 @@
 import { Random } from '../../src/model/base/random.js';
-import type { Scenario } from './scenario.js';
+import type { BroadcastScenario } from './scenario.js';
 
 type Pair = readonly [earlier: number, later: number];
 
 /** Peers are named by their places, counted from 0. */
-export interface Graph {
+export interface PeerGraph {
   readonly links: readonly Pair[];
   /** A cut parts the first so many peers from the others. */
   readonly half: number;
@@ -14,7 +14,7 @@ export interface Graph {
  * A random graph whose halves are each connected, so that a cut leaves two networks and no crumbs: a tree in each half,
  * one link between them, and the rest anywhere. It is the same with and without a cut.
  */
-export function graphOf({ peers, links, seed }: Scenario): Graph {
+export function buildRandomGraph({ peers, links, seed }: BroadcastScenario): PeerGraph {
   const random = Random.fromNumber(seed);
   const half = Math.ceil(peers / 2);
   const needed: Pair[] = [];

@@ -1,7 +1,7 @@
 /* The console's first page holds this file: it imports nothing, so that the core stays in the worker. */
 
 /** One write in one network. Whole numbers, within `BOUNDS`. */
-export interface Scenario {
+export interface BroadcastScenario {
   readonly peers: number;
   /** Of each peer, on average; fewer than there are peers. */
   readonly links: number;
@@ -12,9 +12,11 @@ export interface Scenario {
   readonly seed: number;
 }
 
-export const USUAL: Scenario = { peers: 24, links: 4, loss: 0, cut: 0, seed: 1 };
+export const DEFAULT_SCENARIO: BroadcastScenario = { peers: 24, links: 4, loss: 0, cut: 0, seed: 1 };
 
-export const BOUNDS: Readonly<Record<keyof Scenario, readonly [least: number, most: number]>> = {
+export const SCENARIO_LIMITS: Readonly<
+  Record<keyof BroadcastScenario, readonly [least: number, most: number]>
+> = {
   peers: [2, 100],
   links: [2, 8],
   loss: [0, 90],
@@ -23,11 +25,11 @@ export const BOUNDS: Readonly<Record<keyof Scenario, readonly [least: number, mo
 };
 
 /** The nearest scenario to what somebody has typed; what is no number is as usual. */
-export function scenarioOf(texts: Readonly<Record<string, string | undefined>>): Scenario {
-  const read = (name: keyof Scenario): number => {
-    const [least, most] = BOUNDS[name];
+export function parseScenario(texts: Readonly<Record<string, string | undefined>>): BroadcastScenario {
+  const read = (name: keyof BroadcastScenario): number => {
+    const [least, most] = SCENARIO_LIMITS[name];
     const given = Math.round(parseFloat(texts[name] ?? ''));
-    return Number.isNaN(given) ? USUAL[name] : Math.min(most, Math.max(least, given));
+    return Number.isNaN(given) ? DEFAULT_SCENARIO[name] : Math.min(most, Math.max(least, given));
   };
   const peers = read('peers');
   const links = Math.min(read('links'), peers - 1);

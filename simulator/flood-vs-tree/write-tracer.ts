@@ -1,9 +1,9 @@
 import { getOrMake } from '../../src/model/base/get-or-make.js';
 import { decodeMessage } from '../../src/protocol/codec.js';
-import { kindOf } from '../network.js';
+import { getMessageType } from '../network.js';
 
 /** The write on its way over one link. Peers are places; times are whole milliseconds since the write. */
-export interface Copy {
+export interface WriteCopy {
   readonly from: number;
   readonly to: number;
   readonly sentMs: number;
@@ -14,28 +14,28 @@ export interface Copy {
 }
 
 /** How a write has spread; copies are in the order in which they came. */
-export interface Spread {
+export interface WriteSpread {
   /** The first to come to each peer. */
-  readonly needed: readonly Copy[];
+  readonly needed: readonly WriteCopy[];
   /** Those that came to a peer that had it. */
-  readonly needless: readonly Copy[];
+  readonly needless: readonly WriteCopy[];
   /** Messages sent that only say that there is such a write: what trees pay in place of copies. */
   readonly announcements: number;
 }
 
 /** One direction of a link. */
-interface Way {
+interface Transit {
   /** They come in the order in which they left. */
-  readonly underWay: Pick<Copy, 'sentMs' | 'isLate'>[];
+  readonly underWay: Pick<WriteCopy, 'sentMs' | 'isLate'>[];
   wasAsked: boolean;
 }
 
 /** Notes each copy of one write, in a world where no other is under way. */
-export class Follower {
+export class WriteTracer {
   readonly #hops: Map<number, number>;
-  readonly #ways = new Map<string, Way>();
-  readonly needed: Copy[] = [];
-  readonly needless: Copy[] = [];
+  readonly #ways = new Map<string, Transit>();
+  readonly needed: WriteCopy[] = [];
+  readonly needless: WriteCopy[] = [];
 
   constructor(writer: number) {
     this.#hops = new Map([[writer, 0]]);
@@ -43,14 +43,14 @@ export class Follower {
 
   /** Only of messages that will arrive. */
   sent(from: number, to: number, bytes: Uint8Array, sentMs: number): void {
-    if (!holdsWrite(bytes)) return;
+    if (!containsWrite(bytes)) return;
     const { underWay, wasAsked } = this.#way(from, to);
-    underWay.push({ sentMs, isLate: wasAsked || kindOf(bytes) === 'chunk' });
+    underWay.push({ sentMs, isLate: wasAsked || getMessageType(bytes) === 'chunk' });
   }
 
   delivered(from: number, to: number, bytes: Uint8Array, ms: number): void {
-    if (kindOf(bytes) === 'graft') this.#way(to, from).wasAsked = true;
-    if (!holdsWrite(bytes)) return;
+    if (getMessageType(bytes) === 'graft') this.#way(to, from).wasAsked = true;
+    if (!containsWrite(bytes)) return;
     const [sent, before] = [this.#way(from, to).underWay.shift(), this.#hops.get(from)];
     if (!sent || before === undefined) throw new Error(`another write is under way from ${from} to ${to}`);
     const copy = { from, to, ...sent, ms, hops: before + 1 };
@@ -61,13 +61,13 @@ export class Follower {
     }
   }
 
-  #way(from: number, to: number): Way {
+  #way(from: number, to: number): Transit {
     return getOrMake(this.#ways, `${from} ${to}`, () => ({ underWay: [], wasAsked: false }));
   }
 }
 
-function holdsWrite(bytes: Uint8Array): boolean {
-  if (kindOf(bytes) !== 'chunk') return kindOf(bytes) === 'push';
+function containsWrite(bytes: Uint8Array): boolean {
+  if (getMessageType(bytes) !== 'chunk') return getMessageType(bytes) === 'push';
   const message = decodeMessage(bytes);
   return message.type === 'chunk' && message.frames.length > 0;
 }

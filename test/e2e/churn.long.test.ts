@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { churn } from '../../bench/churn/churn.js';
+import { runChurn } from '../../bench/churn/churn.js';
 
 /** The million rounds are those of `npm run bench -- --only churn`. */
 const ROUNDS = 3000;
@@ -19,7 +19,7 @@ beforeEach(async () => {
 afterEach(() => rm(folder, { recursive: true, force: true }));
 
 test('keys that are set and deleted over and over leave nothing behind on the disk', async () => {
-  const { warm, end, growth } = await churn({
+  const { warm, end, growth } = await runChurn({
     rounds: ROUNDS,
     warmUp: ROUNDS / 5,
     keys: 60,

@@ -121,7 +121,7 @@ describe('docs/OPERATIONS.md', () => {
 });
 
 test('docs/SIMULATOR.md lists every field of simulate --json', () => {
-  const fields = ['ExperimentOptions', 'ExperimentResult', 'Hops'].flatMap((name) => [
+  const fields = ['ExperimentOptions', 'ExperimentResult', 'HopStats'].flatMap((name) => [
     ...membersOf('../simulator/experiment/options.ts', name),
     ...membersOf('../simulator/experiment/measurement-window.ts', name),
   ]);

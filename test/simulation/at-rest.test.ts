@@ -28,7 +28,7 @@ function oneMinute(world: World): Map<string, number> {
 describe('at rest', () => {
   test('only pings and rare digests flow, and nobody is busy', () => {
     const world = mesh(1);
-    expect(world.isEqual).toBe(true);
+    expect(world.isConverged).toBe(true);
     expect(world.network.size).toBe(10);
     const steps = world.steps;
     const sent = oneMinute(world);
@@ -58,7 +58,7 @@ describe('at rest', () => {
     for (const peer of world.peers) peer.set('mine', peer.url);
     world.run(world.now + MINUTE_MS);
     world.skipTime(2 * 3_600_000);
-    expect(world.run(world.now + MINUTE_MS, () => world.isEqual)).toBe(true);
+    expect(world.run(world.now + MINUTE_MS, () => world.isConverged)).toBe(true);
   });
 
   test('a peer that was refused does not dial again and again', () => {

@@ -4,7 +4,7 @@ import { FAULT_NAMES } from './plan/draw-faults.js';
 import { drawPlan } from './plan/draw.js';
 import { runPlan } from './scenario.js';
 import { isLong } from '../tools/long.js';
-import { stateText } from '../../simulator/state-dump.js';
+import { dumpState } from '../../simulator/state-dump.js';
 
 const SEEDS = Number(process.env['RUMEUR_SEEDS'] ?? (isLong ? 400 : 8));
 const FIRST = Number(process.env['RUMEUR_SEED'] ?? 1);
@@ -60,7 +60,7 @@ describe('simulated peers', () => {
   test('the same plan gives the same run, also after it was written down', () => {
     const text = (plan: ReturnType<typeof drawPlan>): string => {
       const { world } = runPlan(plan);
-      const states = world.peers.flatMap((peer) => world.buckets.map((name) => stateText(peer, name)));
+      const states = world.peers.flatMap((peer) => world.buckets.map((name) => dumpState(peer, name)));
       return [world.steps, world.now, ...states].join('\n');
     };
     const plan = drawPlan(7);

@@ -15,7 +15,7 @@ describe('a cluster larger than its peers may have links', () => {
     expect(world.peers.map((peer) => activeLinks(peer.replica.core).length)).toEqual([3, 3, 3, 3]);
     (world.peers[0] as SimPeer).set('a', 'x');
     world.addPeer({ peers: [1, 2, 3, 4].map(urlOf), links: 3 });
-    expect(world.run(world.now + 60_000, () => world.isEqual)).toBe(true);
+    expect(world.run(world.now + 60_000, () => world.isConverged)).toBe(true);
   });
 
   test('two halves that filled up while they were apart meet again', () => {
@@ -27,7 +27,7 @@ describe('a cluster larger than its peers may have links', () => {
     (world.peers[0] as SimPeer).take({ kind: 'addPeer', request: 99, url: urlOf(5) });
     (world.peers[0] as SimPeer).set('k', 'left');
     (world.peers[5] as SimPeer).set('k', 'right');
-    expect(world.run(world.now + 120_000, () => world.isEqual)).toBe(true);
+    expect(world.run(world.now + 120_000, () => world.isConverged)).toBe(true);
   });
 
   test.each(fewOf([1, 2, 3], 1))('twenty peers with six links each are one cluster (seed %i)', (seed) => {
@@ -39,6 +39,6 @@ describe('a cluster larger than its peers may have links', () => {
     world.run(world.now + 60_000);
     for (const peer of world.peers) expect(activeLinks(peer.replica.core).length).toBeLessThanOrEqual(6);
     for (const [i, peer] of world.peers.entries()) peer.set(`from ${i}`, 'x');
-    expect(world.run(world.now + 60_000, () => world.isEqual)).toBe(true);
+    expect(world.run(world.now + 60_000, () => world.isConverged)).toBe(true);
   });
 });

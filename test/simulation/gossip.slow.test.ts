@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
-import { lossOf, type Strategy } from '../../simulator/experiment/cluster-setup.js';
+import { buildLossRates, type BroadcastStrategy } from '../../simulator/experiment/cluster-setup.js';
 import { runCrash } from '../../simulator/experiment/mass-crash.js';
 import { runSteady } from '../../simulator/experiment/steady-state.js';
 import { isLong } from '../tools/long.js';
 
-const TREES: Strategy = { kind: 'tree' };
+const TREES: BroadcastStrategy = { kind: 'tree' };
 /** The first round of anti-entropy is after half of this at the earliest: when all has been written. */
 const NO_ROUND_MS = 60_000;
 
@@ -22,24 +22,28 @@ describe('broadcast trees', () => {
     } as const;
     const { steady } = runSteady(mesh);
     expect(steady.reached).toBe(1);
-    expect(steady.stretch.redundancy).toBeLessThanOrEqual(0.1);
-    expect(steady.stretch.needed).toBe(12 * 11);
+    expect(steady.window.redundancy).toBeLessThanOrEqual(0.1);
+    expect(steady.window.needed).toBe(12 * 11);
   });
 
   test('in a sparse graph hardly a write comes twice once trees have grown, and ways are short', () => {
     const graph = { seed: 1, peers: 60, degree: 6, writers: 6, writes: 2 };
     const { steady } = runSteady({ ...graph, strategy: TREES, warmUp: 5 });
     expect(steady.reached).toBe(1);
-    expect(steady.stretch.redundancy).toBeLessThanOrEqual(0.1);
-    expect(steady.stretch.hops.last).toBeLessThan(8);
+    expect(steady.window.redundancy).toBeLessThanOrEqual(0.1);
+    expect(steady.window.hops.last).toBeLessThan(8);
     const flooded = runSteady({ ...graph, peers: 30, strategy: { kind: 'flood' }, warmUp: 0 });
     // Over each link but those on which it came first a write goes both ways.
-    expect(flooded.steady.stretch.redundancy).toBeGreaterThan(3.9);
+    expect(flooded.steady.window.redundancy).toBeGreaterThan(3.9);
   });
 
   test('with 2% of all messages lost nearly everything comes before anti-entropy', () => {
     const graph = { seed: 1, strategy: TREES, peers: 60, degree: 6, writers: 6, warmUp: 4, writes: 4 };
-    const { steady, convergenceMs } = runSteady({ ...graph, lost: lossOf(0.02), antiEntropyMs: NO_ROUND_MS });
+    const { steady, convergenceMs } = runSteady({
+      ...graph,
+      lost: buildLossRates(0.02),
+      antiEntropyMs: NO_ROUND_MS,
+    });
     expect(steady.reached).toBeGreaterThanOrEqual(0.999);
     expect(steady.traffic.messages['graft']).toBeGreaterThan(0);
     expect(convergenceMs).not.toBeNull();

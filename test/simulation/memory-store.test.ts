@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { Random } from '../../src/model/base/random.js';
-import { LightStore } from '../../simulator/memory-store.js';
+import { SimMemoryStore } from '../../simulator/memory-store.js';
 import { peerId } from '../unit/replica/builders.js';
 import { BUCKETS, expectSame, KEYS } from '../compliance/store.checks.js';
 import { type Op, ORIGINS, StoreModel } from '../compliance/store.model.js';
@@ -20,7 +20,7 @@ function draw(random: Random): Op {
 
 test('the store of large worlds shows what any store shows', () => {
   const random = Random.fromNumber(7);
-  const store = new LightStore({ peerId: peerId('p'), origin: ORIGINS[0] as Op['origin'] });
+  const store = new SimMemoryStore({ peerId: peerId('p'), origin: ORIGINS[0] as Op['origin'] });
   const model = new StoreModel();
   expectSame(store, model, [{}]);
   for (let i = 0; i < 60; i++) {

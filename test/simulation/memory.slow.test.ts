@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import type { SimPeer } from '../../simulator/sim-peer.js';
-import { BUCKET, urlOf, World } from '../../simulator/world.js';
+import { BUCKET, buildPeerUrl, World } from '../../simulator/world.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { BucketName } from '../../src/model/base/ids.js';
 import type { Deed } from '../../src/model/consensus/proposal.js';
@@ -30,7 +30,7 @@ function commit(world: World, peer: SimPeer, ops: LocalOp[], bucket: BucketName 
 
 function openPair(seed: number): [World, SimPeer, SimPeer] {
   const world = new World(seed);
-  const [large, small] = [world.addPeer({}), world.addPeer({ peers: [urlOf(0)] })];
+  const [large, small] = [world.addPeer({}), world.addPeer({ peers: [buildPeerUrl(0)] })];
   advance(world, 2_000);
   return [world, large, small];
 }
@@ -89,7 +89,7 @@ describe.each([1, 2, 3])('replication, seed %i', (seed) => {
     // It neither downloads the data again and again, nor loses its link.
     expect(small.replica.core.counters.graftsSent).toBe(0);
     expect(large.replica.core.counters.deltaEntriesSent).toBeLessThan(4_000);
-    expect([large, small].map((peer) => peer.hasNoted('disconnected'))).toEqual([false, false]);
+    expect([large, small].map((peer) => peer.hasLogged('disconnected'))).toEqual([false, false]);
     setMemory(small, 'full');
     advance(world, 5_000);
     expect(listKeys(small)).toEqual(listKeys(large));

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import type { BucketName } from '../../src/model/base/ids.js';
 import { counterValue } from '../../src/model/policies/counter.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
-import { urlOf, World } from '../../simulator/world.js';
+import { buildPeerUrl, World } from '../../simulator/world.js';
 import { IDEMPOTENCY_STORIES } from './mutants/idempotency.js';
 import { runPlan } from './scenario.js';
 
@@ -11,10 +11,10 @@ const VISITS = 'visits' as BucketName;
 test('a write that is to be made once is, wherever its peer crashes, and whoever has heard of it', () => {
   for (let crashAfter = 0; crashAfter <= 100; crashAfter += 4) {
     const world = new World(crashAfter, { policies: { [VISITS]: 'counter' } });
-    const [one, other] = [world.addPeer({ flushMs: [40, 80] }), world.addPeer({ peers: [urlOf(0)] })] as [
-      SimPeer,
-      SimPeer,
-    ];
+    const [one, other] = [
+      world.addPeer({ flushMs: [40, 80] }),
+      world.addPeer({ peers: [buildPeerUrl(0)] }),
+    ] as [SimPeer, SimPeer];
     world.run(world.now + 2_000);
     const increment = (): void => one.write(VISITS, { key: 'k', increment: 1, idempotencyKey: 'an id' });
     increment();
@@ -48,7 +48,7 @@ test('a caller that floods both sides of a partition does not lock out another c
 test('a write that a neighbour fetched before its flush does not look like a restored store', () => {
   const world = new World(1, { policies: { [VISITS]: 'counter' } });
   const one = world.addPeer({ flushMs: [20_000, 20_000] });
-  const other = world.addPeer({ peers: [urlOf(0)] });
+  const other = world.addPeer({ peers: [buildPeerUrl(0)] });
   one.write(VISITS, { key: 'k', increment: 1 });
   one.leave();
   one.start();
@@ -62,7 +62,7 @@ test('a write that a neighbour fetched before its flush does not look like a res
   one.write(VISITS, { key: 'k', increment: 1 });
   other.start();
   world.run(world.now + 30_000);
-  expect(one.hasNoted('writer-id-changed')).toBe(false);
+  expect(one.hasLogged('writer-id-changed')).toBe(false);
 });
 
 test('a full heap accepts idempotent overwrites, and a critical heap still replays recorded ones', () => {

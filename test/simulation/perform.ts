@@ -6,7 +6,7 @@ import { buildReadContext } from '../../src/model/policies/read-context.js';
 import { memberKey } from '../../src/model/policies/set.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import type { SimPeerOptions } from '../../simulator/sim-peer-options.js';
-import { urlOf, type World } from '../../simulator/world.js';
+import { buildPeerUrl, type World } from '../../simulator/world.js';
 import { pad } from './plan/batches.js';
 import type {
   Action,
@@ -89,7 +89,7 @@ export class Performer {
         let op: LocalOp | undefined;
         peer.inspect(() => {
           const [current] = peer.view.get(name, key);
-          if (!current?.value || peer.bucketNamed(name).policy.name !== 'lww') return;
+          if (!current?.value || peer.getBucket(name).policy.name !== 'lww') return;
           const { origin, seq, stamp } = getVersion(current);
           op = { key, invalidates: { origin, seq, stamp } };
         });
@@ -159,10 +159,10 @@ export class Performer {
       case 'evict':
         return running && this.#evict(peer, fault.other);
       case 'addPeer':
-        peer.ask({ kind: 'addPeer', url: urlOf(fault.other) });
+        peer.ask({ kind: 'addPeer', url: buildPeerUrl(fault.other) });
         return running;
       case 'dialTwice':
-        return this.#world.network.dialTwice(peer, urlOf(fault.other));
+        return this.#world.network.dialTwice(peer, buildPeerUrl(fault.other));
       case 'compare':
         peer.ask({ kind: 'compare' });
         return running;
@@ -187,7 +187,7 @@ export class Performer {
       case 'cut':
         for (const [from, to] of fault.ways) {
           const [a, b] = [peers[from], peers[to]];
-          if (a && b) network.cutWay(a, b, fault.how);
+          if (a && b) network.cutOneWay(a, b, fault.how);
         }
         return fault.ways.length > 0;
       case 'heal':
@@ -229,7 +229,7 @@ export function optionsOf(planned: PlannedPeer, setup: Setup): Partial<SimPeerOp
   const { durableWatermarkIntervalMs, evictAfterMs, deltaChunkBytes, idempotencyBytes = 2 ** 27 } = setup;
   const { discovery, durable, flushMs, busyMs, policies, friends } = planned;
   return {
-    peers: friends.map(urlOf),
+    peers: friends.map(buildPeerUrl),
     discovery,
     durable,
     flushMs,

@@ -9,7 +9,7 @@ import type { Plan } from './plan/plan.js';
 import { isFullMesh } from './mesh.js';
 import { dropAll, lookAfter } from './tidy.js';
 import { Violation } from './violation.js';
-import { stateText } from '../../simulator/state-dump.js';
+import { dumpState } from '../../simulator/state-dump.js';
 
 /** How long peers that are well may take to agree, milliseconds of virtual time. */
 const SETTLE_MS = 120_000;
@@ -54,7 +54,7 @@ export function runPlan(plan: Plan, { sabotage }: RunOptions = {}): Outcome {
   checkAtRest(world, witness);
   if (isOfOneMind(plan)) {
     droppedAfter = dropAll(world, plan.setup);
-    world.run(world.now + 20_000, () => world.isEqual);
+    world.run(world.now + 20_000, () => world.isConverged);
     checkAtRest(world, witness);
   }
   const tally = new Map([...performer.done, ...world.network.sent, ...witness.made]);
@@ -102,11 +102,11 @@ function settle(world: World, witness: Witness, wasSkewed: boolean): number {
   const healedAt = world.now;
   const isDone = (): boolean => {
     if (!witness.rounds.hasBegun && isFullMesh(world)) witness.rounds.begin();
-    return world.isEqual && isLinked(world);
+    return world.isConverged && isLinked(world);
   };
   if (world.run(healedAt + SETTLE_MS, isDone)) return world.now - healedAt;
   const states = world.running.flatMap((peer) =>
-    world.buckets.map((name) => `${peer.url} ${name} ${stateText(peer, name)}`),
+    world.buckets.map((name) => `${peer.url} ${name} ${dumpState(peer, name)}`),
   );
   throw new Violation('unequal', `not equal ${SETTLE_MS} ms after healing:\n${states.join('\n')}`);
 }

@@ -3,7 +3,7 @@ import { decodeMessage } from '../../src/protocol/codec.js';
 import type { Message } from '../../src/protocol/messages.js';
 import { activeLinks } from '../../src/replica/core/core.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
-import { urlOf, World } from '../../simulator/world.js';
+import { buildPeerUrl, World } from '../../simulator/world.js';
 import { fewOf, longTest } from '../tools/long.js';
 
 /** What a sink says: enough to be kept. */
@@ -47,7 +47,7 @@ describe('sinks, to which others are linked in vain', () => {
   test.each(fewOf([1, 2], 1))('do not keep the peers of a sparse cluster apart (seed %i)', (seed) => {
     const world = new World(seed);
     for (let i = 0; i < 8; i++) {
-      const peers = i === 0 ? [] : [urlOf(world.random.integer(0, i - 1))];
+      const peers = i === 0 ? [] : [buildPeerUrl(world.random.integer(0, i - 1))];
       world.addPeer({ peers, settings: { fullMeshMaxPeers: 4, activeViewSize: 3 } });
       world.run(world.now + 300);
     }
@@ -63,7 +63,7 @@ longTest('half of a crowd may be out of reach of dials: all keep links, and get 
   const world = new World(4);
   for (let i = 0; i < 40; i++) {
     const isHidden = i % 2 === 1;
-    const friend = urlOf(2 * world.random.integer(0, Math.max(0, Math.ceil(i / 2) - 1)));
+    const friend = buildPeerUrl(2 * world.random.integer(0, Math.max(0, Math.ceil(i / 2) - 1)));
     world.addPeer({
       peers: i === 0 ? [] : [friend],
       settings: { fullMeshMaxPeers: 12, ...(isHidden ? { url: null } : {}) },

@@ -93,10 +93,10 @@ describe('of eight peers', () => {
   test('two between whom one way is cut suspect each other, and announce nothing, as others hear both', () => {
     const world = new Mesh(8, 5);
     const [a, b] = world.peers as [SimPeer, SimPeer];
-    world.network.cutWay(a, b, 'lose');
+    world.network.cutOneWay(a, b, 'lose');
     world.run(world.now + 30_000);
     // The link was closed before it was silent for `pingTimeoutMs`.
-    expect([b.hasNoted('link-broken'), b.hasNoted('heartbeat-timeout')]).toEqual([true, false]);
+    expect([b.hasLogged('link-broken'), b.hasLogged('heartbeat-timeout')]).toEqual([true, false]);
     world.run(world.now + 60_000);
     expect([...world.announced]).toEqual([]);
     expect(a.replica.liveness.isSuspect(b.replica.peerId)).toBe(true);

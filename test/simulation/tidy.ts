@@ -50,9 +50,9 @@ function readmitPresent(world: World): void {
  */
 function replaceStranded(world: World): void {
   const isStranded = (peer: SimPeer, name: BucketName): boolean => {
-    const { policy, floor, vector } = peer.bucketNamed(name);
+    const { policy, floor, vector } = peer.getBucket(name);
     if (policy.name !== 'leader') return false;
-    const vectors = world.running.map((other) => other.bucketNamed(name).vector);
+    const vectors = world.running.map((other) => other.getBucket(name).vector);
     const missing = floor.minus(vector);
     return vectors.some((other) => !other.equals(vector)) && !vectors.some((other) => missing.within(other));
   };
@@ -67,7 +67,7 @@ function replaceStranded(world: World): void {
 function waitForDisks(world: World): void {
   const isFlushed = (peer: SimPeer): boolean =>
     !peer.options.durable ||
-    world.buckets.every((name) => peer.bucketNamed(name).vector.within(flushedVector(peer, name)));
+    world.buckets.every((name) => peer.getBucket(name).vector.within(flushedVector(peer, name)));
   const until = world.now + MAX_DISK_BACKLOG_MS;
   while (world.now < until && !world.peers.every(isFlushed)) world.run(world.now + 1000);
 }
@@ -75,7 +75,7 @@ function waitForDisks(world: World): void {
 /** How many tombstones stand, at all peers together. */
 export const tombstonesIn = (world: World): number =>
   world.peers.reduce(
-    (sum, peer) => sum + world.buckets.reduce((n, name) => n + peer.bucketNamed(name).tombstones, 0),
+    (sum, peer) => sum + world.buckets.reduce((n, name) => n + peer.getBucket(name).tombstones, 0),
     0,
   );
 

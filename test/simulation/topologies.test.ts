@@ -39,7 +39,7 @@ describe.each(Object.entries(TOPOLOGIES))('%s', (_, named) => {
     expect(world.network.size).toBe(links);
     const before = trafficOf(world);
     (world.peers[seed % named.length] as SimPeer).set('key', 'value');
-    expect(world.run(world.now + 2_000, () => world.isEqual)).toBe(true);
+    expect(world.run(world.now + 2_000, () => world.isConverged)).toBe(true);
     world.run(world.now + 2_000);
     const after = trafficOf(world);
     expect(after).toHaveLength(2 * links);

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { activeLinks } from '../../src/replica/core/core.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
-import { urlOf, World } from '../../simulator/world.js';
+import { buildPeerUrl, World } from '../../simulator/world.js';
 import { fewOf, isLong, longTest } from '../tools/long.js';
 
 /** Whom each running peer is linked to, both sides of the link being of that opinion. */
@@ -77,7 +77,7 @@ test('a mesh that is as large as one may be forms wholly, though all dial each o
   for (const seed of fewOf([2, 3], 1)) {
     const world = new World(seed);
     for (let i = 0; i <= 12; i++) {
-      const peers = Array.from({ length: i }, (_, earlier) => urlOf(earlier));
+      const peers = Array.from({ length: i }, (_, earlier) => buildPeerUrl(earlier));
       world.addPeer({ peers, settings: { fullMeshMaxPeers: 12, activeViewSize: 4 }, durable: false });
     }
     const isWhole = (): boolean =>
@@ -93,7 +93,7 @@ test('in a crowd too somebody who names nobody, and starts after those who name 
     for (let seed = 1; seed <= (isLong ? 5 : 1); seed++) {
       const world = new World(seed);
       const settings = { fullMeshMaxPeers: 2, activeViewSize: 3 };
-      const peers = Array.from({ length: 8 }, (_, i) => urlOf(i));
+      const peers = Array.from({ length: 8 }, (_, i) => buildPeerUrl(i));
       for (let i = 0; i < 7; i++) world.addPeer({ peers, settings, durable: false });
       world.run(late);
       const last = world.addPeer({ settings, durable: false });

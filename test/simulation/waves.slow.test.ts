@@ -6,7 +6,7 @@ import type { RequestOutcome, Quorum } from '../../src/replica/core/step.js';
 import { encodeMessage } from '../../src/protocol/codec.js';
 import type { Message } from '../../src/protocol/messages.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
-import { BUCKET, urlOf, World } from '../../simulator/world.js';
+import { BUCKET, buildPeerUrl, World } from '../../simulator/world.js';
 import { isLong } from '../tools/long.js';
 
 let world: World;
@@ -27,7 +27,7 @@ function open(seed: number, count: number, fullMeshMaxPeers = 50): SimPeer[] {
   };
   for (let i = 0; i < count; i++) {
     world.addPeer({
-      peers: i === 0 ? [] : [urlOf(world.random.integer(0, i - 1))],
+      peers: i === 0 ? [] : [buildPeerUrl(world.random.integer(0, i - 1))],
       settings: { fullMeshMaxPeers },
     });
     world.run(world.now + 100);
@@ -220,7 +220,7 @@ describe('who has a write on the disk', () => {
 
   test('what a peer keeps in memory is on no disk', () => {
     const [writer] = open(7, 2) as [SimPeer];
-    world.addPeer({ peers: [urlOf(0)], durable: false });
+    world.addPeer({ peers: [buildPeerUrl(0)], durable: false });
     world.run(world.now + 5_000);
     const outcome = confirm(writer, 3);
     world.run(world.now + 6_000);

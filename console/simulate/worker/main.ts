@@ -1,10 +1,12 @@
 import './no-eval.js';
-import { compare, type Comparison } from '../../../simulator/flood-vs-tree/compare.js';
-import type { Scenario } from '../../../simulator/flood-vs-tree/scenario.js';
+import { compareBroadcasts, type BroadcastComparison } from '../../../simulator/flood-vs-tree/compare.js';
+import type { BroadcastScenario } from '../../../simulator/flood-vs-tree/scenario.js';
 
 /** How far it is, of 1, and at last the result. What is thrown comes to the page as the worker's `error`. */
-export type Report = number | Comparison;
+export type Report = number | BroadcastComparison;
 
 const report = (news: Report): void => postMessage(news);
 
-addEventListener('message', ({ data }: MessageEvent<Scenario>) => report(compare(data, report)));
+addEventListener('message', ({ data }: MessageEvent<BroadcastScenario>) =>
+  report(compareBroadcasts(data, report)),
+);

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { Page } from 'playwright-core';
-import { compare } from '../../../simulator/flood-vs-tree/compare.js';
+import { compareBroadcasts } from '../../../simulator/flood-vs-tree/compare.js';
 import { openPeerProcess } from '../../tools/open-peer.js';
 import { expectAccessible, inBrowser, tabTo } from './visit.js';
 
@@ -28,7 +28,7 @@ inBrowser('the page Simulate', (visit) => {
     }`);
     await page.reload();
     await answered(page, 7);
-    const result = compare({ peers: 7, links: 3, loss: 20, cut: 2, seed: 1 });
+    const result = compareBroadcasts({ peers: 7, links: 3, loss: 20, cut: 2, seed: 1 });
     expect(await page.evaluate('reported')).toEqual(result);
 
     const spreads = [result.flood, result.tree];

@@ -1,6 +1,6 @@
 import { Random } from '../../../src/model/base/random.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { urlOf, World } from '../../../simulator/world.js';
+import { buildPeerUrl, World } from '../../../simulator/world.js';
 import { type Cost, costOf, type Counts, minus, sumOf } from './counts.js';
 
 /** On loopback, milliseconds. */
@@ -39,7 +39,7 @@ export function predict({ peers, ms, seed, busyMs, slow, writes, kills }: Course
   const random = Random.fromNumber(seed);
   for (let place = 0; place < peers; place++) {
     world.addPeer({
-      peers: place === 0 ? [] : [urlOf(random.integer(0, place - 1))],
+      peers: place === 0 ? [] : [buildPeerUrl(random.integer(0, place - 1))],
       settings: { deltaChunkBytes: DELTA_CHUNK_BYTES, dialBackoffMs: DIAL_BACKOFF_MS },
     });
     world.run(world.now + 500);

@@ -2,7 +2,7 @@ import type { BucketName } from '../../../src/model/base/ids.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import type { Entry } from '../../../src/model/entry.js';
 import type { Input, Step } from '../../../src/replica/core/step.js';
-import type { Damage } from '../../../simulator/disk/disk.js';
+import type { DiskDamage } from '../../../simulator/disk/disk.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
 import type { BucketLog, OpLog } from './op-log.js';
@@ -31,7 +31,7 @@ export class BatchWatch {
     this.#hasSalvaged = true;
   }
 
-  damaged(peer: SimPeer, damage: Damage): void {
+  damaged(peer: SimPeer, damage: DiskDamage): void {
     const touched = touchedBy(peer, damage);
     this.#damaged = touched && this.#damaged && new Set([...this.#damaged, ...touched]);
   }
@@ -48,7 +48,7 @@ export class BatchWatch {
   }
 
   check(peer: SimPeer, name: BucketName): void {
-    const { vector } = peer.bucketNamed(name);
+    const { vector } = peer.getBucket(name);
     const log = this.#log.of(peer, name);
     for (const batch of this.#batches.get(log) ?? []) {
       const covered = batch.find((entry) => vector.covers(entry));
@@ -63,7 +63,7 @@ export class BatchWatch {
   /** Salvage covers only the writes that it restores. An overwritten write of a batch stays uncovered. */
   #isReplaced(peer: SimPeer, name: BucketName, entry: Entry): boolean {
     if (!this.#hasSalvaged) return false;
-    const { vector } = peer.bucketNamed(name);
+    const { vector } = peer.getBucket(name);
     const log = this.#log.of(peer, name);
     const superseders = log.of(entry.key).filter((other) => log.supersedes(other, entry));
     return [entry, ...superseders].some((op) => vector.covers(op) || this.#wasRemoved(name, op));

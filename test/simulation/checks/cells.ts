@@ -19,7 +19,7 @@ export function checkCell(
   log: BucketLog,
   isShed: (op: Entry) => boolean,
 ): void {
-  const bucket = peer.bucketNamed(name);
+  const bucket = peer.getBucket(name);
   const held = peer.view.get(name, key);
   const covered = log.of(key).filter((op) => bucket.vector.covers(op));
   const dropped = log.of(key).filter((op) => !isLive(op) && bucket.floor.covers(op) && !stands(held, op));

@@ -104,7 +104,7 @@ export class IdempotencyWatch {
       idempotencyKey,
       bucket,
       peer,
-      life: peer.life,
+      life: peer.incarnation,
       at: now,
       outcome,
       writes,
@@ -113,7 +113,7 @@ export class IdempotencyWatch {
   }
 
   #mustKnow(peer: SimPeer, execution: Execution): boolean {
-    if (execution.peer === peer && execution.life === peer.life) return true;
+    if (execution.peer === peer && execution.life === peer.incarnation) return true;
     return !this.#mayLoseRecords && coversAny(peer, execution);
   }
 
@@ -130,7 +130,7 @@ export class IdempotencyWatch {
 const hasWritten = ({ writes }: Execution): boolean => writes.length > 0;
 
 function coversAny(peer: SimPeer, { bucket, writes, record }: Execution): boolean {
-  const { vector } = peer.bucketNamed(bucket);
+  const { vector } = peer.getBucket(bucket);
   return writes.some((dot) => vector.covers(dot)) || (record !== undefined && vector.covers(record));
 }
 

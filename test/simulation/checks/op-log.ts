@@ -72,7 +72,7 @@ export class OpLog {
 
   of(peer: SimPeer, name: BucketName): BucketLog {
     // The true one, whatever a test has made of that of a peer.
-    const policy = policyOf(peer.bucketNamed(name).policy.name);
+    const policy = policyOf(peer.getBucket(name).policy.name);
     const id = `${name} ${policy.name}`;
     let log = this.#logs.get(id);
     if (!log) this.#logs.set(id, (log = new BucketLog(policy)));

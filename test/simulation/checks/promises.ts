@@ -2,7 +2,7 @@ import type { BucketName } from '../../../src/model/base/ids.js';
 import type { Entry } from '../../../src/model/entry.js';
 import type { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { type LogRecord, RecordReader } from '../../../src/storage/log/record-codec.js';
-import type { Damage } from '../../../simulator/disk/disk.js';
+import type { DiskDamage } from '../../../simulator/disk/disk.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { World } from '../../../simulator/world.js';
 import { flushedVector } from './tombstones.js';
@@ -36,7 +36,7 @@ export class Promises {
     this.#forgetLost();
   }
 
-  damaged(peer: SimPeer, damage: Damage): void {
+  damaged(peer: SimPeer, damage: DiskDamage): void {
     const vectors = new Map(
       this.#world.buckets.map((name) => [name, flushedVector(peer, name).clone()] as const),
     );
@@ -62,7 +62,7 @@ export class Promises {
 }
 
 /** The keys in all records that reach into these bytes; behind them the newest segment may be taken for torn. */
-export function touchedBy(peer: SimPeer, { name, from, to }: Damage): Set<string> | undefined {
+export function touchedBy(peer: SimPeer, { name, from, to }: DiskDamage): Set<string> | undefined {
   const file = peer.disk.files.get(name);
   const touched = new Set<string>();
   if (!file) return touched;

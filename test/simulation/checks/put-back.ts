@@ -31,12 +31,12 @@ export class PutBackWatch {
 
   /** A peer has begun anew after damage. */
   renewed(peer: SimPeer): void {
-    const others = this.#world.running.filter((other) => other !== peer && other.isWhole);
+    const others = this.#world.running.filter((other) => other !== peer && other.isRestored);
     this.#begun.set(peer, {
       at: this.#world.now,
       others: others.map((other) => ({
         peer: other,
-        life: other.life,
+        life: other.incarnation,
         vectors: new Map(
           [...other.replica.core.buckets.values()].map(({ name, vector }) => [name, vector.clone()]),
         ),
@@ -55,7 +55,7 @@ export class PutBackWatch {
     for (const { peer: other, life, vectors } of begun.others) {
       const id = other.replica.peerId;
       const isInReach = linked.has(id) || (isWaiting && peer.replica.members.get(id) !== undefined);
-      if (other.life !== life || !isInReach) continue;
+      if (other.incarnation !== life || !isInReach) continue;
       for (const put of persist?.puts ?? []) checkPut(peer, other, put, vectors.get(put.bucket));
     }
   }
@@ -67,9 +67,9 @@ function checkPut(
   { bucket, key, before, after }: CellChange,
   covered = new VersionVector(),
 ): void {
-  const { policy, held } = peer.bucketNamed(bucket);
+  const { policy, held } = peer.getBucket(bucket);
   // What has taken its place may come from the future, and does not count yet.
-  if (policy.name !== other.bucketNamed(bucket).policy.name || held.size > 0) return;
+  if (policy.name !== other.getBucket(bucket).policy.name || held.size > 0) return;
   for (const entry of after) {
     const isBack = isLive(entry) && !before.some((former) => isSameDot(former, entry));
     if (!isBack || !covered.covers(entry)) continue;

@@ -8,7 +8,7 @@ import { Violation } from '../violation.js';
 import { type BucketLog, isSameDot } from './op-log.js';
 import { checkStore } from './stores.js';
 import type { Witness } from './witness.js';
-import { stateText } from '../../../simulator/state-dump.js';
+import { dumpState } from '../../../simulator/state-dump.js';
 
 /** Intervals that one origin is covered in at rest. */
 const MOST_INTERVALS = 100;
@@ -20,7 +20,7 @@ export function checkAtRest(world: World, witness: Witness): void {
     if (!world.tainted) witness.checkAll(peer);
   }
   for (const name of world.buckets) {
-    for (const group of world.groupsOf(name)) checkGroup(world, witness, name, group);
+    for (const group of world.groupByPolicy(name)) checkGroup(world, witness, name, group);
   }
   checkPromises(world, witness);
   checkNotes(world, witness.allowedNotes);
@@ -40,14 +40,14 @@ export function checkNoSessions({ made, harmed, isIdeal }: Witness): void {
 function checkGroup(world: World, witness: Witness, name: BucketName, group: readonly SimPeer[]): void {
   const [first] = group;
   if (!first) return;
-  const state = stateText(first, name);
+  const state = dumpState(first, name);
   for (const peer of group) {
-    if (stateText(peer, name) !== state)
+    if (dumpState(peer, name) !== state)
       throw new Violation('state', `${peer.url} holds other data than ${first.url}`);
-    const { vector, floor } = peer.bucketNamed(name);
+    const { vector, floor } = peer.getBucket(name);
     // What was in nobody's vector any more when it came, as its writers were wiped, stays beyond.
     const beyond = floor.minus(vector);
-    if (group.some((other) => other.bucketNamed(name).vector.intersect(beyond).size > 0) && !world.tainted) {
+    if (group.some((other) => other.getBucket(name).vector.intersect(beyond).size > 0) && !world.tainted) {
       throw new Violation('floor', `at rest the floor of ${peer.url} in '${name}' lies beyond its vector`);
     }
     for (const [origin, set] of vector.entries()) {
@@ -64,7 +64,7 @@ function checkGroup(world: World, witness: Witness, name: BucketName, group: rea
  */
 function checkIdeal(peer: SimPeer, name: BucketName, witness: Witness): void {
   const log = witness.log.of(peer, name);
-  const { vector, policy } = peer.bucketNamed(name);
+  const { vector, policy } = peer.getBucket(name);
   for (const key of log.keys()) {
     const covered = log.of(key).filter((op) => vector.covers(op));
     const cell = covered.reduceRight<readonly Entry[]>(
@@ -107,7 +107,7 @@ const wasDeleted = ({ harmed, dropped }: Witness, name: BucketName, entry: Entry
   log.of(entry.key).some((op) => dropped.has(`${name} ${dotToText(op)}`) && isAboveOrSame(log, op, entry));
 
 function isKept(peer: SimPeer, name: BucketName, entry: Entry, log: BucketLog): boolean {
-  const { floor } = peer.bucketNamed(name);
+  const { floor } = peer.getBucket(name);
   const isAbove = (other: Entry): boolean => isAboveOrSame(log, other, entry);
   if (peer.view.get(name, entry.key).some(isAbove)) return true;
   return log.of(entry.key).some((op) => !isLive(op) && floor.covers(op) && isAbove(op));

@@ -1,6 +1,6 @@
 import { decodeMessage } from '../../../src/protocol/codec.js';
 import type { Input, Step } from '../../../src/replica/core/step.js';
-import { kindOf } from '../../../simulator/network.js';
+import { getMessageType } from '../../../simulator/network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
 import { setOf } from './per-peer.js';
@@ -49,13 +49,13 @@ export class RoundWatch {
     const open = setOf(this.#open, peer);
     if (input.kind === 'received') {
       const answers = input.messages.filter(({ bytes }) => isAnswer(bytes));
-      const rounds = answers.filter(({ link }) => open.delete(`${peer.life} ${link}`)).length;
+      const rounds = answers.filter(({ link }) => open.delete(`${peer.incarnation} ${link}`)).length;
       this.#rounds.set(peer, (this.#rounds.get(peer) ?? 0) + rounds);
     }
     if (input.kind !== 'wake' || this.#isFetching) return;
-    const [digest, ...others] = step.sends.filter(({ bytes }) => kindOf(bytes) === 'digest');
+    const [digest, ...others] = step.sends.filter(({ bytes }) => getMessageType(bytes) === 'digest');
     const isTelling = now - (this.#fetchedAt.get(peer) ?? -Infinity) < AFTERMATH_MS + peer.options.busyMs;
-    if (digest && others.length === 0 && !isTelling) open.add(`${peer.life} ${digest.link}`);
+    if (digest && others.length === 0 && !isTelling) open.add(`${peer.incarnation} ${digest.link}`);
   }
 
   get #isFetching(): boolean {
@@ -72,14 +72,14 @@ export class RoundWatch {
     const awaited = setOf(this.#awaited, peer);
     if (input.kind === 'received') {
       for (const { link, bytes } of input.messages) {
-        if (ENDS.has(kindOf(bytes)) && isEnd(bytes) && awaited.delete(placeOf(peer, link, bytes)))
+        if (ENDS.has(getMessageType(bytes)) && isEnd(bytes) && awaited.delete(placeOf(peer, link, bytes)))
           this.#fetchedAt.set(peer, now);
       }
     }
     for (const { link, bytes } of sends) {
-      if (kindOf(bytes) === 'deltaRequest') awaited.add(placeOf(peer, link, bytes));
-      if (kindOf(bytes) === 'cancel') awaited.delete(placeOf(peer, link, bytes));
-      if (kindOf(bytes) === 'compare') awaited.add(sessionOf(peer, bucketIn(bytes)));
+      if (getMessageType(bytes) === 'deltaRequest') awaited.add(placeOf(peer, link, bytes));
+      if (getMessageType(bytes) === 'cancel') awaited.delete(placeOf(peer, link, bytes));
+      if (getMessageType(bytes) === 'compare') awaited.add(sessionOf(peer, bucketIn(bytes)));
     }
     for (const { event, fields } of logEvents) {
       if (event !== 'reconciled') continue;
@@ -87,13 +87,14 @@ export class RoundWatch {
       this.#fetchedAt.set(peer, now);
     }
     if (input.kind !== 'linkClosed') return;
-    for (const place of awaited) if (place.startsWith(`${peer.life} ${input.link} `)) awaited.delete(place);
+    for (const place of awaited)
+      if (place.startsWith(`${peer.incarnation} ${input.link} `)) awaited.delete(place);
   }
 }
 
 /** To a digest. */
 function isAnswer(bytes: Uint8Array): boolean {
-  const kind = kindOf(bytes);
+  const kind = getMessageType(bytes);
   if (kind !== 'vectors') return kind === 'same';
   const message = decodeMessage(bytes);
   return message.type === 'vectors' && message.reply;
@@ -104,12 +105,12 @@ function isEnd(bytes: Uint8Array): boolean {
   return message.type !== 'chunk' || message.last;
 }
 
-function placeOf({ life }: SimPeer, link: number, bytes: Uint8Array): string {
+function placeOf({ incarnation: life }: SimPeer, link: number, bytes: Uint8Array): string {
   const message = decodeMessage(bytes);
   return `${life} ${link} ${'request' in message ? message.request : 0}`;
 }
 
-const sessionOf = ({ life }: SimPeer, bucket: string): string => `${life} session ${bucket}`;
+const sessionOf = ({ incarnation: life }: SimPeer, bucket: string): string => `${life} session ${bucket}`;
 
 function bucketIn(bytes: Uint8Array): string {
   const message = decodeMessage(bytes);

@@ -1,6 +1,6 @@
 import { decodeMessage } from '../../../src/protocol/codec.js';
 import type { Input, Step } from '../../../src/replica/core/step.js';
-import { kindOf } from '../../../simulator/network.js';
+import { getMessageType } from '../../../simulator/network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
 
@@ -17,17 +17,17 @@ export class SessionWatch {
       }
     }
     for (const { link, bytes } of step.sends) {
-      if (kindOf(bytes) === 'deltaRequest') this.#asked.add(requestOf(peer, link, bytes));
+      if (getMessageType(bytes) === 'deltaRequest') this.#asked.add(requestOf(peer, link, bytes));
     }
   }
 
   #isStrange(peer: SimPeer, link: number, bytes: Uint8Array): boolean {
-    return kindOf(bytes) === 'chunk' && !this.#asked.has(requestOf(peer, link, bytes));
+    return getMessageType(bytes) === 'chunk' && !this.#asked.has(requestOf(peer, link, bytes));
   }
 }
 
 function requestOf(peer: SimPeer, link: number, bytes: Uint8Array): string {
   const message = decodeMessage(bytes);
   const request = 'request' in message ? message.request : 0;
-  return `${peer.url} ${peer.life} ${link} ${request}`;
+  return `${peer.url} ${peer.incarnation} ${link} ${request}`;
 }

@@ -29,7 +29,7 @@ export function checkShed(peer: SimPeer, entry: Entry, log: BucketLog): void {
 
 /** What is on a peer's disk that covers a bucket. */
 export const flushedVector = (peer: SimPeer, name: BucketName): VersionVector =>
-  peer.kept.read().buckets.get(name)?.vector ?? new VersionVector();
+  peer.durableState.read().buckets.get(name)?.vector ?? new VersionVector();
 
 /**
  * Predicate 6: a tombstone goes only when every member that counts has announced that its disk covers it, and we
@@ -46,7 +46,7 @@ export function checkDrop(
   const fail = (why: string): never => {
     throw new Violation('drop', `${peer.url} drops tombstone ${dotToText(entry)} of '${entry.key}': ${why}`);
   };
-  const { vector } = peer.bucketNamed(name);
+  const { vector } = peer.getBucket(name);
   if (!vector.covers(entry)) fail('it does not cover it');
   const known = new Set<PeerId>();
   for (const record of members) {
@@ -79,7 +79,7 @@ export class FloorWatch {
       const id = `${peer.url} ${name} ${origin}`;
       const added = subtract(intervals, this.#floors.get(id) ?? []);
       this.#floors.set(id, intervals);
-      const beyond = subtract(added, peer.bucketNamed(name).vector.get(origin));
+      const beyond = subtract(added, peer.getBucket(name).vector.get(origin));
       if (beyond.length === 0 || isShed) continue;
       throw new Violation(
         'floor',

@@ -8,11 +8,11 @@ import { has, type Intervals, subtract } from '../../../src/model/vector/interva
 import type { MemberRecord } from '../../../src/protocol/member-records.js';
 import type { CellChange, VectorRow } from '../../../src/replica/state/batch.js';
 import type { Input, Step } from '../../../src/replica/core/step.js';
-import type { Damage } from '../../../simulator/disk/disk.js';
+import type { DiskDamage } from '../../../simulator/disk/disk.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { Acknowledged } from '../../../simulator/sim-peer-options.js';
+import type { AcknowledgedWrite } from '../../../simulator/sim-peer-options.js';
 import { YEAR_2100 } from '../../../simulator/state-dump.js';
-import type { Observer, World } from '../../../simulator/world.js';
+import type { SimObserver, World } from '../../../simulator/world.js';
 import { Violation } from '../violation.js';
 import { AmendmentWatch } from './amendments.js';
 import { BatchWatch } from './batches.js';
@@ -42,7 +42,7 @@ const MOST_INTERVALS = 200;
  * Looks at every step of every peer, keeps the log of all writes, and throws a `Violation` at once when one of the
  * replication rules' predicates does not hold.
  */
-export class Witness implements Observer {
+export class Witness implements SimObserver {
   readonly log = new OpLog();
   readonly promises: Promises;
   /** Origins under which a peer wrote whose old store had been put back unnoticed: it may have written again. */
@@ -109,7 +109,7 @@ export class Witness implements Observer {
       for (const [origin, intervals] of vector.entries()) covered.set(`${name} ${origin}`, intervals);
     }
     this.#covered.set(peer, covered);
-    if (!peer.isWhole) {
+    if (!peer.isRestored) {
       this.harmed.add(peer);
       this.#idempotency.damaged();
       this.#putBack.renewed(peer);
@@ -141,7 +141,7 @@ export class Witness implements Observer {
     if (isIdempotencyRecordKey(key)) return;
     const shed = this.#shed.get(peer);
     const isShed = (op: Entry): boolean =>
-      shed?.has(`${name} ${dotToText(op)}`) === true && peer.bucketNamed(name).floor.covers(op);
+      shed?.has(`${name} ${dotToText(op)}`) === true && peer.getBucket(name).floor.covers(op);
     checkCell(peer, name, key, this.log.of(peer, name), isShed);
   }
 
@@ -310,7 +310,7 @@ export class Witness implements Observer {
     return this.#world.peers.filter((peer) => !this.harmed.has(peer));
   }
 
-  acknowledged(peer: SimPeer, writes: readonly Acknowledged[]): void {
+  acknowledged(peer: SimPeer, writes: readonly AcknowledgedWrite[]): void {
     for (const { bucket: name, entry } of writes) this.promises.all.push({ peer, name, entry });
   }
 
@@ -320,7 +320,7 @@ export class Witness implements Observer {
       throw new Violation('twice', `${dot} was pushed to ${to.url} twice over one link`);
   }
 
-  damaged(peer: SimPeer, damage: Damage): void {
+  damaged(peer: SimPeer, damage: DiskDamage): void {
     this.harmed.add(peer);
     this.#idempotency.damaged();
     this.promises.damaged(peer, damage);

@@ -5,7 +5,7 @@ import { type Entry, isSameWrite } from '../../../src/model/entry.js';
 import { has, type Intervals } from '../../../src/model/vector/intervals.js';
 import type { CellChange } from '../../../src/replica/state/batch.js';
 import type { Input } from '../../../src/replica/core/step.js';
-import { kindOf } from '../../../simulator/network.js';
+import { getMessageType } from '../../../simulator/network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
 import { isSameDot } from './op-log.js';
@@ -38,7 +38,8 @@ export function checkRevived(
   { bucket, before, after }: CellChange,
   covered: (name: BucketName, entry: Entry) => Intervals,
 ): void {
-  if (input.kind !== 'received' || input.messages.some(({ bytes }) => !CARRIERS.has(kindOf(bytes)))) return;
+  if (input.kind !== 'received' || input.messages.some(({ bytes }) => !CARRIERS.has(getMessageType(bytes))))
+    return;
   for (const entry of after) {
     if (!isLive(entry) || before.some((former) => isSameDot(former, entry))) continue;
     if (entry.origin === peer.replica.core.origin || !has(covered(bucket, entry), entry.seq)) continue;

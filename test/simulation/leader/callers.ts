@@ -133,16 +133,17 @@ export class Callers {
 
   /** At the leader, as the library does it. */
   read(peer: SimPeer): void {
-    const [before, { life }] = [this.#history.writes.length, peer];
+    const [before, { incarnation: life }] = [this.#history.writes.length, peer];
     const look = (outcome: unknown): void => {
-      if (outcome instanceof Error || peer.life !== life || !assemblyOf(peer).hall.ledger.isWhole) return;
+      if (outcome instanceof Error || peer.incarnation !== life || !assemblyOf(peer).hall.ledger.isWhole)
+        return;
       const n = this.#history.read(peer);
       this.reads++;
       if (n < before)
         throw new Violation('linearizable', `a read at ${peer.url} shows ${n} writes of ${before}`);
     };
     this.#stage.ask(peer, { do: 'read' }, (outcome) => {
-      if (outcome instanceof Error || peer.life !== life) return;
+      if (outcome instanceof Error || peer.incarnation !== life) return;
       this.#stage.request(
         peer,
         (request) => ({ kind: 'catchUp', request, bucket: BUCKET, withinMs: WITHIN_MS }),

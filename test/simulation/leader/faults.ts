@@ -1,6 +1,6 @@
-import { CUTS } from '../../../simulator/network.js';
+import { PARTITION_MODES } from '../../../simulator/network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { BUCKET, type Observer } from '../../../simulator/world.js';
+import { BUCKET, type SimObserver } from '../../../simulator/world.js';
 import type { Random } from '../../../src/model/base/random.js';
 import { encodeMessage } from '../../../src/protocol/codec.js';
 import type { Message } from '../../../src/protocol/messages.js';
@@ -69,12 +69,12 @@ export class Faults {
   #lieInWait(): void {
     const { world } = this.#stage;
     const [{ observer }, random] = [world, this.#random];
-    const handled: Observer['handled'] = (peer, input, step) => {
+    const handled: SimObserver['handled'] = (peer, input, step) => {
       observer.handled?.(peer, input, step);
       const hasPromised = step.persist?.raftLogChanges?.some(({ pledge }) => pledge?.founding) === true;
       if (!hasPromised || world.now > FAULTS_MS - 100) return;
       const { role, hall } = assemblyOf(peer);
-      const isFounder = hall.ledger.hardState.term === 0 && peer.place === 0;
+      const isFounder = hall.ledger.hardState.term === 0 && peer.index === 0;
       if (random.float() > (role === 'leader' || isFounder ? 0.7 : 0.04)) return;
       world.after(random.integer(0, 40), () => {
         if (role !== 'leader' || random.float() < 0.3) return this.#crash(peer);
@@ -103,7 +103,7 @@ export class Faults {
     const random = this.#random;
     const [share = 0, how = 'drop', ways] = [
       random.pick([0, 0.4]),
-      random.pick(CUTS),
+      random.pick(PARTITION_MODES),
       random.pick(['out', 'in', 'both', 'both']),
     ];
     const side = peers.filter((peer) => peer === victim || random.float() < share);
@@ -112,8 +112,8 @@ export class Faults {
       for (const other of peers.filter(
         (peer) => !side.includes(peer) && peer !== this.#liar && random.float() < 0.9,
       )) {
-        if (ways !== 'in') network.cutWay(one, other, how);
-        if (ways !== 'out') network.cutWay(other, one, how);
+        if (ways !== 'in') network.cutOneWay(one, other, how);
+        if (ways !== 'out') network.cutOneWay(other, one, how);
       }
   }
 

@@ -1,5 +1,5 @@
 import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { urlOf } from '../../../simulator/world.js';
+import { buildPeerUrl } from '../../../simulator/world.js';
 import { kindOf, messageOf, Violation } from '../violation.js';
 import { Callers } from './callers.js';
 import { Faults, FAULTS_MS } from './faults.js';
@@ -45,7 +45,7 @@ function playOn(stage: Stage): Tally {
   const hasLost = !plot && leaveToChance(stage, history, callers);
   world.heal();
   demand(stage, 'goes on after healing', 10_000, () => takesWrite(stage));
-  demand(stage, 'all hold the same', 60_000, () => world.isEqual);
+  demand(stage, 'all hold the same', 60_000, () => world.isConverged);
   for (const peer of world.peers) history.read(peer);
   if (!hasLost) random.pick([keepsSoundLeader, replacesDeafLeader, ...new Array<undefined>(10)])?.(stage);
   callers.checkAll();
@@ -91,7 +91,7 @@ function populate(stage: Stage): number {
   for (let i = 0; i < all; i++)
     stage.add(
       areNamed ? voters : undefined,
-      { peers: voters.map(urlOf), flushMs, settings },
+      { peers: voters.map(buildPeerUrl), flushMs, settings },
       random.float() < 0.7,
     );
   return count;
@@ -152,7 +152,7 @@ function keepsSoundLeader(stage: Stage): void {
 function replacesDeafLeader(stage: Stage): void {
   const [leader, ...others] = calm(stage);
   if (!leader) return;
-  for (const other of others) stage.world.network.cutWay(other, leader, 'hold');
+  for (const other of others) stage.world.network.cutOneWay(other, leader, 'hold');
   demand(stage, 'a deaf leader goes', 3 * ELECTION_MS, () => !stage.leaders.includes(leader));
   demand(stage, 'a deaf leader is replaced', 15 * ELECTION_MS, () => takesWrite(stage));
 }

@@ -1,7 +1,7 @@
 import type { NetworkOptions } from '../../../simulator/network.js';
 import type { SimPeerOptions } from '../../../simulator/sim-peer-options.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { BUCKET, urlOf, World } from '../../../simulator/world.js';
+import { BUCKET, buildPeerUrl, World } from '../../../simulator/world.js';
 import type { Deed, Verdict } from '../../../src/model/consensus/proposal.js';
 import type { RumeurError } from '../../../src/model/base/errors.js';
 import type { Assembly } from '../../../src/replica/consensus/raft-group.js';
@@ -29,7 +29,7 @@ export class Stage {
 
   /** @param voters the places of those whom its config names so */
   add(voters: readonly number[] | undefined, options: Partial<SimPeerOptions> = {}, forward = true): SimPeer {
-    const buckets = { [BUCKET]: { policy: 'leader', forward, voters: voters?.map(urlOf) } } as const;
+    const buckets = { [BUCKET]: { policy: 'leader', forward, voters: voters?.map(buildPeerUrl) } } as const;
     const leader = { heartbeatMs: ELECTION_MS / 3, electionTimeoutMs: ELECTION_MS };
     return this.world.addPeer({
       flushMs: [1, 5],

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { BUCKET, urlOf } from '../../../simulator/world.js';
+import { BUCKET, buildPeerUrl } from '../../../simulator/world.js';
 import type { PeerId } from '../../../src/model/base/ids.js';
 import type { Deed, LeaderOp, LockWish, Verdict } from '../../../src/model/consensus/proposal.js';
 import { sealEntry } from '../../../src/model/entry.js';
@@ -36,14 +36,17 @@ const DONE = { rows: [expect.objectContaining({ version: expect.any(String) })] 
 function open(voters: number, all = voters): Peers {
   const peers = Array.from({ length: all }, () => stage.add([...new Array<void>(voters).keys()]));
   stage.within(1_000);
-  expect(stage.leaders.map(({ place }) => place)).toEqual([0]);
+  expect(stage.leaders.map(({ index: place }) => place)).toEqual([0]);
   return peers as Peers;
 }
 
 describe('a founding', () => {
   test('waits for all voters, and says for whom', () => {
     const [one] = [stage.add([0, 1, 2]), stage.add([0, 1, 2])];
-    expect(set(one, 'k')).toMatchObject({ code: 'NOT_LEADER', hint: expect.stringContaining(urlOf(2)) });
+    expect(set(one, 'k')).toMatchObject({
+      code: 'NOT_LEADER',
+      hint: expect.stringContaining(buildPeerUrl(2)),
+    });
     stage.add([0, 1, 2]);
     expect(set(one, 'k')).toEqual(DONE);
   });
@@ -66,7 +69,7 @@ describe('a founding', () => {
     expect([set(one, 'a'), set(two, 'b')]).toEqual([DONE, DONE]);
     one.ask({ kind: 'addPeer', url: two.url });
     stage.within(20_000);
-    expect([one, two].map((peer) => peer.hasNoted('group-id-mismatch'))).toEqual([true, true]);
+    expect([one, two].map((peer) => peer.hasLogged('group-id-mismatch'))).toEqual([true, true]);
     expect([valueAt(one, 'b'), valueAt(two, 'a')]).toEqual([undefined, undefined]);
   });
 
@@ -112,7 +115,7 @@ describe('a voter', () => {
     stage.within(100);
     stage.world.network.split(new Set([copy]));
     stage.within(2_000);
-    expect(stage.leaders.map(({ place }) => place)).toEqual([0]);
+    expect(stage.leaders.map(({ index: place }) => place)).toEqual([0]);
   });
 
   test('whose disk is slow still backs its leader', () => {
@@ -120,7 +123,7 @@ describe('a voter', () => {
     for (const { options } of others) Object.assign(options, { flushMs: [700, 700] });
     stage.ask(one, write({ key: 'k', value: '1' }));
     stage.within(2_000);
-    expect([valueAt(one, 'k'), one.hasNoted('stepped-down')]).toEqual(['1', false]);
+    expect([valueAt(one, 'k'), one.hasLogged('stepped-down')]).toEqual(['1', false]);
   });
 
   test('that was away catches up while writes go on', () => {
@@ -151,7 +154,7 @@ describe('a voter', () => {
     for (const voter of near)
       expect(assemblyOf(voter).leadership.voters.map(({ linked }) => linked)).toEqual([true, true, true]);
     for (const peer of stage.world.peers) expect(set(peer, peer.url)).toEqual(DONE);
-    expect(stage.within(20_000, () => stage.world.isEqual)).toBe(true);
+    expect(stage.within(20_000, () => stage.world.isConverged)).toBe(true);
   });
 });
 
@@ -275,6 +278,6 @@ describe('at the bounds', () => {
     for (const link of two.replica.core.links.keys()) stage.world.network.send(two, link, bytes);
     stage.within(500);
     expect(set(one, 'k')).toEqual(DONE);
-    expect(one.hasNoted('component-error')).toBe(false);
+    expect(one.hasLogged('component-error')).toBe(false);
   });
 });

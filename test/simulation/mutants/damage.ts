@@ -3,7 +3,7 @@ import type { StoredBucket, StoredState } from '../../../src/replica/state/batch
 import type { Bucket } from '../../../src/replica/core/bucket.js';
 import type { Replica } from '../../../src/replica/replica.js';
 import { RangeHashTree } from '../../../src/replica/state/range-hash-tree.js';
-import type { Sabotage } from '../../../simulator/sim-peer-options.js';
+import type { InjectedBugs } from '../../../simulator/sim-peer-options.js';
 import type { Action } from '../plan/plan.js';
 import { around, cutOff, LOST, type Mutant, peers, planned, story } from './mutant.js';
 
@@ -12,7 +12,7 @@ const renewed = (change: (stored: StoredState) => StoredState): Mutant['sabotage
   peers(() => ({ opened: (stored) => (stored.isPartial ? change(stored) : stored) }));
 
 /** Goes on with what the former life covered, and without what it held. */
-function keepsVector(): Sabotage {
+function keepsVector(): InjectedBugs {
   const former = new Map<PeerId, ReadonlyMap<BucketName, Bucket>>();
   const emptied = ({ vector, floor, droppedUpTo }: Bucket): StoredBucket => ({
     ...{ keys: 0, tombstones: 0, sums: new RangeHashTree(), droppedUpTo },

@@ -42,8 +42,9 @@ function staleChunks(): (world: World) => void {
     if (chunk.n > 0 || chunk.exact) return chunk;
     const key = `${from.url} ${to.url}`;
     const former = first.get(key);
-    if (former && former.life < to.life) return { ...former.chunk, request: chunk.request, last: chunk.last };
-    first.set(key, { chunk, life: to.life });
+    if (former && former.life < to.incarnation)
+      return { ...former.chunk, request: chunk.request, last: chunk.last };
+    first.set(key, { chunk, life: to.incarnation });
     return chunk;
   });
 }

@@ -7,7 +7,7 @@ import type { Bucket } from '../../../src/replica/core/bucket.js';
 import type { Replica } from '../../../src/replica/replica.js';
 import type { Input, Now, Step } from '../../../src/replica/core/step.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { Sabotage } from '../../../simulator/sim-peer-options.js';
+import type { InjectedBugs } from '../../../simulator/sim-peer-options.js';
 import type { World } from '../../../simulator/world.js';
 import { type Finding, tryPlan, trySeed } from '../hunt.js';
 import type { DrawOptions } from '../plan/draw.js';
@@ -85,7 +85,7 @@ export function claims(make: (chunk: Chunk, from: SimPeer) => VersionVector): (w
 }
 
 /** Sabotages every peer of a world. */
-export function peers(make: (world: World) => Sabotage): (world: World) => void {
+export function peers(make: (world: World) => InjectedBugs): (world: World) => void {
   return (world) => {
     world.sabotage = make(world);
   };

@@ -66,7 +66,7 @@ export const REST_MUTANTS: readonly Mutant[] = [
     sabotage: (world) => {
       const refused = new Set<string>();
       messages((message, from, to) => {
-        const pair = `${from.url} ${to.url} ${from.life} ${to.life}`;
+        const pair = `${from.url} ${to.url} ${from.incarnation} ${to.incarnation}`;
         if (message.type !== 'chunk' || message.n > 0 || refused.has(pair)) return message;
         refused.add(pair);
         return { type: 'repairRequired', request: message.request };

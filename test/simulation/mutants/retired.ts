@@ -27,7 +27,7 @@ const memberIsDown = story(
 /** Announcements arrive with the rows that their patches remove. */
 function keepRemovedRows(message: Message, from: SimPeer): Message {
   if (message.type !== 'members' || !message.patches) return message;
-  const { vector: own } = from.bucketNamed(BUCKET);
+  const { vector: own } = from.getBucket(BUCKET);
   const records = message.records.map((record, index) => {
     const whole = from.replica.members.get(record.peer)?.vectors[0]?.[1].clone() ?? new VersionVector();
     const patch = message.patches?.find((one) => one.index === index);
@@ -44,7 +44,7 @@ const linkFrom = (from: SimPeer, to: SimPeer): Link | undefined =>
 /** The receiver of a patch applies it to its own vector, as if both sides had the same retired writers. */
 function assumeEqualTables(message: Message, from: SimPeer, to: SimPeer): Message {
   if (message.type !== 'deltaRequest' || !message.patches || !to.running) return message;
-  const own = to.bucketNamed(BUCKET).vector.clone();
+  const own = to.getBucket(BUCKET).vector.clone();
   linkFrom(from, to)?.patches?.received.set(BUCKET, own);
   return { ...message, patches: message.patches.map((patch) => ({ ...patch, base: own.hash() })) };
 }

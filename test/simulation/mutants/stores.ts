@@ -2,7 +2,7 @@ import type { Policy } from '../../../src/model/policies/policy.js';
 import { STAMP_ZERO } from '../../../src/model/timestamp.js';
 import type { StoreBatch } from '../../../src/replica/state/batch.js';
 import type { Replica } from '../../../src/replica/replica.js';
-import { kindOf } from '../../../simulator/network.js';
+import { getMessageType } from '../../../simulator/network.js';
 import { around, LINKS, LOST, messages, type Mutant, peers } from './mutant.js';
 
 function lastArrivalWins(replica: Replica): void {
@@ -18,7 +18,7 @@ function forwardsEverything(replica: Replica): void {
     step: (step, input) => {
       const received = input.kind === 'received' ? input.messages : [];
       const again = received
-        .filter(({ bytes }) => kindOf(bytes) === 'push')
+        .filter(({ bytes }) => getMessageType(bytes) === 'push')
         .flatMap(({ link: from, bytes }) =>
           [...replica.core.links.keys()].filter((link) => link !== from).map((link) => ({ link, bytes })),
         );

@@ -1,5 +1,5 @@
 import type { Random } from '../../../src/model/base/random.js';
-import { CUTS } from '../../../simulator/network.js';
+import { PARTITION_MODES } from '../../../simulator/network.js';
 import type { NetworkFault, PeerFault, PlannedPeer, Setup } from './plan.js';
 import type { Workload } from './workload.js';
 
@@ -144,7 +144,7 @@ function pairOf(random: Random, { peers }: PlanState): readonly [number, number]
 
 function cutPair(random: Random, state: PlanState): PlannedFault | undefined {
   const pair = pairOf(random, state);
-  const how = random.pick(CUTS) ?? 'drop';
+  const how = random.pick(PARTITION_MODES) ?? 'drop';
   return pair && { do: 'cut', how, ways: [pair, [pair[1], pair[0]]] };
 }
 
@@ -163,7 +163,7 @@ function partition(random: Random, state: PlanState): PlannedFault {
       .filter((b) => a !== b && (isShapeless ? random.float() < 0.4 : side[a] !== side[b]))
       .map((b) => [a, b] as const),
   );
-  return { do: 'cut', how: random.pick(CUTS) ?? 'drop', ways };
+  return { do: 'cut', how: random.pick(PARTITION_MODES) ?? 'drop', ways };
 }
 
 /** A newcomer that names one peer; who writes at it before it has met anybody is up to chance. */

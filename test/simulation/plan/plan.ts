@@ -1,5 +1,5 @@
 import type { PolicyName } from '../../../src/model/policies/policy.js';
-import type { Cut } from '../../../simulator/network.js';
+import type { PartitionMode } from '../../../simulator/network.js';
 
 /** One peer as a plan sets it up. Peers are named by their place, from 0. */
 export interface PlannedPeer {
@@ -87,7 +87,7 @@ export type NetworkFault =
   | { readonly do: 'halfOpen'; readonly link: number; readonly side: 0 | 1 }
   | { readonly do: 'lag'; readonly link: number; readonly ms: number; readonly forMs: number }
   /** Ways from one peer to another. */
-  | { readonly do: 'cut'; readonly how: Cut; readonly ways: readonly (readonly [number, number])[] }
+  | { readonly do: 'cut'; readonly how: PartitionMode; readonly ways: readonly (readonly [number, number])[] }
   | { readonly do: 'heal' }
   /** All clocks. */
   | { readonly do: 'setRight' }

@@ -150,7 +150,7 @@ function fuzzWorld(world: SecureWorld): number {
     victim.take({ kind: 'linkClosed', link, reason: 'ended' });
     ended++;
   }
-  assert(!victim.hasNoted('component-error'), 'no message is stumbled over');
+  assert(!victim.hasLogged('component-error'), 'no message is stumbled over');
   assert(registerAt(victim).standing === standing, 'no record has come');
   for (const { key, value } of [...victim.view.cells(BUCKET, {})].flat())
     assert(/^(early|late) "sound"$/.test(`${key} ${value}`), `no value has come, as ${key}: ${value}`);

@@ -128,6 +128,6 @@ test.each(Array.from({ length: SEEDS }, (_, i) => FIRST + i))(
       for (let acts = 0; acts < 8; acts++) cut.act();
       members = cut.heal();
     }
-    expect(world.peers.filter((peer) => peer.hasNoted('component-error'))).toHaveLength(0);
+    expect(world.peers.filter((peer) => peer.hasLogged('component-error'))).toHaveLength(0);
   },
 );

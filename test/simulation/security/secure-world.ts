@@ -1,5 +1,5 @@
 import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { urlOf, World } from '../../../simulator/world.js';
+import { buildPeerUrl, World } from '../../../simulator/world.js';
 import { assert } from '../../../src/model/base/assert.js';
 import { RumeurError } from '../../../src/model/base/errors.js';
 import type { TrustStore } from '../../../src/model/security/trust-store.js';
@@ -18,7 +18,7 @@ export const keyOf = (peer: SimPeer): string => registerAt(peer).self;
 export class SecureWorld extends World {
   constructor(seed: number) {
     super(seed, { network: { duplicates: 0.05, lost: { push: 0.05 } } });
-    this.network.gate = (from, to) => {
+    this.network.authenticate = (from, to) => {
       try {
         meet(dial(sideOf(registerAt(from))), listen(sideOf(registerAt(to)), RECEPTION));
         return (peer) => ({ key: keyOf(peer), url: null });
@@ -35,7 +35,7 @@ export class SecureWorld extends World {
 
   /** A new peer, which joins before its first start. */
   admit(by?: SimPeer): SimPeer {
-    const trustStore = registerOf(`${this.seed} ${urlOf(this.peers.length)}`);
+    const trustStore = registerOf(`${this.seed} ${buildPeerUrl(this.peers.length)}`);
     if (by) {
       const invited = { url: by.url, key: keyOf(by), secret: 'invited', maxClockDriftMs: 0 };
       meet(dial(sideOf(trustStore), invited), listen(sideOf(registerAt(by)), RECEPTION));

@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
 import { parseGossipOptions } from '../../../bench/gossip/options.js';
-import { markdownOf, type Table } from '../../../bench/gossip/markdown-table.js';
-import { tablesOf } from '../../../bench/gossip/experiments.js';
+import { formatMarkdownTable, type ExperimentTable } from '../../../bench/gossip/markdown-table.js';
+import { buildExperiments } from '../../../bench/gossip/experiments.js';
 import { proseOf, readPage } from '../../tools/markdown.js';
 
-const TABLE: Table = {
+const TABLE: ExperimentTable = {
   name: 'hops',
   title: 'Hops',
   note: 'How far it is.',
@@ -25,7 +25,7 @@ describe('the tables of npm run bench -- gossip', () => {
     ];
     const flooding = [{ mean: 3, reached: null, longest: 2 }];
     const outcome = { label: 'mesh of 16', goal: '<= 2', figures: { trees, flooding } };
-    expect(markdownOf(TABLE, [outcome]).split('\n').slice(0, -1)).toEqual([
+    expect(formatMarkdownTable(TABLE, [outcome]).split('\n').slice(0, -1)).toEqual([
       '### Hops',
       '',
       'How far it is.',
@@ -38,8 +38,8 @@ describe('the tables of npm run bench -- gossip', () => {
 
   test('may have a row for each strategy instead', () => {
     const outcome = { label: 'a', goal: 'none', figures: { trees: [{ mean: 1 }], flooding: [{ mean: 2 }] } };
-    const table: Table = { ...TABLE, strategiesAre: 'rows', metrics: TABLE.metrics.slice(0, 1) };
-    expect(markdownOf(table, [outcome]).split('\n').slice(4, -1)).toEqual([
+    const table: ExperimentTable = { ...TABLE, strategiesAre: 'rows', metrics: TABLE.metrics.slice(0, 1) };
+    expect(formatMarkdownTable(table, [outcome]).split('\n').slice(4, -1)).toEqual([
       '| cluster | goal | mean |',
       '| --- | --- | --- |',
       '| a: trees | none | 1.0 |',
@@ -50,20 +50,20 @@ describe('the tables of npm run bench -- gossip', () => {
   // All of them take minutes; the first row tells whether somebody has looked since the core changed.
   test('are in docs/GOSSIP.md as they would be printed, and so are the figures of the first row', () => {
     const text = proseOf(readPage('docs/GOSSIP.md'));
-    for (const table of tablesOf(false).filter(({ name }) => name !== 'speed'))
-      expect(text).toContain(markdownOf(table, []).trimEnd());
-    const [table] = tablesOf(false);
+    for (const table of buildExperiments(false).filter(({ name }) => name !== 'speed'))
+      expect(text).toContain(formatMarkdownTable(table, []).trimEnd());
+    const [table] = buildExperiments(false);
     const row = table?.rows[0];
     if (!table || !row) throw new Error('there is no table');
     const figures = Object.entries(table.strategies).map(
       ([name, strategy]) => [name, [row.run({ seed: 1, strategy, progress: () => undefined })]] as const,
     );
     const outcome = { label: row.label, goal: row.goal, figures: Object.fromEntries(figures) };
-    expect(text).toContain(markdownOf(table, [outcome]).trimEnd());
+    expect(text).toContain(formatMarkdownTable(table, [outcome]).trimEnd());
   });
 
   test('are chosen by name', () => {
-    const names = tablesOf(false).map(({ name }) => name);
+    const names = buildExperiments(false).map(({ name }) => name);
     expect(parseGossipOptions(['--only', 'hops,crash', '--seeds', '3'], names)).toMatchObject({
       only: ['hops', 'crash'],
       seeds: 3,

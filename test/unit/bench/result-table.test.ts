@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { evaluate, type RowSpec, tableOf } from '../../../bench/result-table.js';
+import { evaluate, type RowSpec, formatResultTable } from '../../../bench/result-table.js';
 
 const spec: RowSpec = {
   scenario: 'write',
@@ -33,7 +33,7 @@ describe('the table of the bench', () => {
 
   test('the columns are aligned', () => {
     const row = evaluate(spec, [{ fsync: { replicated: 44_800 }, plain: { replicated: 39_300 } }]);
-    const lines = tableOf(row ? [row] : [])
+    const lines = formatResultTable(row ? [row] : [])
       .trimEnd()
       .split('\n');
     expect(lines).toHaveLength(3);

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { ROWS, type Row } from '../../../bench/result-table.js';
+import { ROWS, type ResultRow } from '../../../bench/result-table.js';
 
 const BENCH = [fileURLToPath(new URL('../../../scripts/run.mjs', import.meta.url)), 'bench'];
 const run = promisify(execFile);
@@ -21,7 +21,7 @@ describe('npm run bench', () => {
     const only = 'write';
     const argv = [...BENCH, '--quick', '--only', only, '--keys', '200', '--json', '--data', folder];
     const { stdout } = await run(process.execPath, argv, { maxBuffer: 2 ** 24 });
-    const { rows } = JSON.parse(stdout) as { rows: Row[] };
+    const { rows } = JSON.parse(stdout) as { rows: ResultRow[] };
     const wanted = ROWS.filter(({ scenario }) => scenario === only);
     expect(rows.map(({ label }) => label)).toEqual(wanted.map(({ label }) => label));
     // Memory of so few keys is noise, also below 0.

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { median, quantile, shown, shownSummary, summary } from '../../../bench/stats.js';
+import { median, quantile, formatNumber, formatSummary, summarize } from '../../../bench/stats.js';
 
 describe('the statistics of the bench', () => {
   test('a median lies in the middle, whatever the order', () => {
@@ -16,7 +16,7 @@ describe('the statistics of the bench', () => {
   });
 
   test('a summary does not depend on the order', () => {
-    expect(summary([2, 9, 4])).toEqual({ median: 4, min: 2, max: 9 });
+    expect(summarize([2, 9, 4])).toEqual({ median: 4, min: 2, max: 9 });
   });
 
   test.each([
@@ -28,11 +28,11 @@ describe('the statistics of the bench', () => {
     [128_400, '128k'],
     [12_340_000, '12.3M'],
   ])('%d is shown as %s', (value, text) => {
-    expect(shown(value)).toBe(text);
+    expect(formatNumber(value)).toBe(text);
   });
 
   test('a range is shown only where there is one', () => {
-    expect(shownSummary({ median: 2, min: 1, max: 3 })).toBe('2.00 (1.00-3.00)');
-    expect(shownSummary({ median: 2, min: 2, max: 2 })).toBe('2.00');
+    expect(formatSummary({ median: 2, min: 1, max: 3 })).toBe('2.00 (1.00-3.00)');
+    expect(formatSummary({ median: 2, min: 2, max: 2 })).toBe('2.00');
   });
 });

@@ -4,7 +4,7 @@ import { experimentOptions } from '../../../cli/simulate/options.js';
 import { reportText } from '../../../cli/simulate/report.js';
 import { progressText } from '../../../cli/simulate/progress.js';
 import { Progress, TerminalLine } from '../../../cli/import-export/progress.js';
-import { addMesh, measured } from '../../../simulator/experiment/cluster-setup.js';
+import { addMesh, buildMeasuredSettings } from '../../../simulator/experiment/cluster-setup.js';
 import { runExperiment } from '../../../simulator/experiment/experiment.js';
 import type { ExperimentProgress } from '../../../simulator/experiment/options.js';
 import { World } from '../../../simulator/world.js';
@@ -62,7 +62,7 @@ test('a crash costs no disks of peers that do not crash: only who comes back ann
 
 test('what a member has announced is held once in a whole world, however many have heard it', () => {
   const world = new World(1);
-  addMesh(world, 4, () => ({ durable: true, settings: measured(world, { kind: 'tree' }) }));
+  addMesh(world, 4, () => ({ durable: true, settings: buildMeasuredSettings(world, { kind: 'tree' }) }));
   world.peers[0]?.set('key', 'value');
   world.run(12_000);
   const [first, ...others] = world.peers.slice(1);

@@ -1,4 +1,4 @@
-import { finish } from '../../../simulator/sim-store.js';
+import { runToCompletion } from '../../../simulator/sim-store.js';
 import type { BucketName, OriginId, PeerId } from '../../../src/model/base/ids.js';
 import type { Cell } from '../../../src/model/cell.js';
 import type { Entry } from '../../../src/model/entry.js';
@@ -23,7 +23,7 @@ export class TestStore implements View {
     if (former) this.#copy(former);
     this.#state.origin = origin;
     const found = { index: this.#index, state: this.#state, aside: [] };
-    this.initial = finish(loadStoredState(found, { peer: peerId, origin }));
+    this.initial = runToCompletion(loadStoredState(found, { peer: peerId, origin }));
   }
 
   #copy(former: TestStore): void {

@@ -1,11 +1,11 @@
 import { expect, test } from '@jest/globals';
-import { compare } from '../../../simulator/flood-vs-tree/compare.js';
-import { type Graph, graphOf } from '../../../simulator/flood-vs-tree/random-graph.js';
-import { scenarioOf, USUAL } from '../../../simulator/flood-vs-tree/scenario.js';
+import { compareBroadcasts } from '../../../simulator/flood-vs-tree/compare.js';
+import { type PeerGraph, buildRandomGraph } from '../../../simulator/flood-vs-tree/random-graph.js';
+import { parseScenario, DEFAULT_SCENARIO } from '../../../simulator/flood-vs-tree/scenario.js';
 
-const SMALL = { ...USUAL, peers: 8, links: 3 };
+const SMALL = { ...DEFAULT_SCENARIO, peers: 8, links: 3 };
 
-function reachedFrom(start: number, links: Graph['links']): number {
+function reachedFrom(start: number, links: PeerGraph['links']): number {
   const reached = new Set([start]);
   for (const peer of reached) for (const [a, b] of links) if (a === peer || b === peer) reached.add(a).add(b);
   return reached.size;
@@ -23,14 +23,18 @@ test.each([
     { peers: 2, links: 1 },
   ],
 ])('of %j the nearest scenario is made', (texts, unusual) => {
-  expect(scenarioOf(texts)).toEqual({ ...USUAL, ...unusual });
+  expect(parseScenario(texts)).toEqual({ ...DEFAULT_SCENARIO, ...unusual });
 });
 
 test('a graph has the links that were asked for, and is connected, as is each of its halves', () => {
   for (let seed = 0; seed < 300; seed++) {
-    const scenario = scenarioOf({ seed: `${seed}`, peers: `${2 + (seed % 41)}`, links: `${2 + (seed % 7)}` });
+    const scenario = parseScenario({
+      seed: `${seed}`,
+      peers: `${2 + (seed % 41)}`,
+      links: `${2 + (seed % 7)}`,
+    });
     const { peers } = scenario;
-    const { links, half } = graphOf(scenario);
+    const { links, half } = buildRandomGraph(scenario);
     const uncut = links.filter(([a, b]) => b < half || a >= half);
     expect({
       seed,
@@ -45,7 +49,7 @@ test('a graph has the links that were asked for, and is connected, as is each of
 });
 
 test('a flood sends two needless copies over each link that a tree spares, trees announce there', () => {
-  const { links, flood, tree } = compare(SMALL);
+  const { links, flood, tree } = compareBroadcasts(SMALL);
   const spare = links.length - 7;
   expect([flood.needed.length, flood.needless.length]).toEqual([7, 2 * spare]);
   expect([tree.needed.length, tree.needless.length]).toEqual([7, 0]);
@@ -58,10 +62,10 @@ test('a flood sends two needless copies over each link that a tree spares, trees
 
 test('what is lost is asked for, in the same way each time', () => {
   const shares: number[] = [];
-  const result = compare({ ...SMALL, loss: 40 }, (share) => shares.push(share));
+  const result = compareBroadcasts({ ...SMALL, loss: 40 }, (share) => shares.push(share));
   expect(result.tree.needed).toHaveLength(7);
   expect(result.tree.needed.some(({ isLate }) => isLate)).toBe(true);
-  expect(compare(result.scenario)).toEqual(result);
+  expect(compareBroadcasts(result.scenario)).toEqual(result);
   expect(shares).toEqual(shares.toSorted((a, b) => a - b));
   expect(shares.at(-1)).toBe(1);
 });
@@ -69,7 +73,7 @@ test('what is lost is asked for, in the same way each time', () => {
 test.each([1, 2, 3])(
   "the writer's half has the write during a cut, the other one after it: seed %i",
   (seed) => {
-    const { flood, tree } = compare({ ...SMALL, cut: 2, seed });
+    const { flood, tree } = compareBroadcasts({ ...SMALL, cut: 2, seed });
     for (const { needed } of [flood, tree]) {
       expect(needed.flatMap(({ to, ms }) => (ms < 2000 ? to : [])).sort()).toEqual([1, 2, 3]);
       expect(needed).toHaveLength(7);
