@@ -1,6 +1,6 @@
 import { AbstractIterator, AbstractLevel } from 'abstract-level';
 import type { AbstractDatabaseOptions, AbstractIteratorOptions } from 'abstract-level';
-import type { PeerBucket } from 'rumeur';
+import type { Bucket } from 'rumeur';
 
 type Bytes = Uint8Array;
 type Rows = AsyncGenerator<[key: Bytes, value: Bytes | undefined], undefined>;
@@ -15,10 +15,10 @@ type Range = AbstractIteratorOptions<Bytes, Bytes> & { readonly limit: number };
  * ```
  */
 export class RumeurLevel<K = string, V = string> extends AbstractLevel<Bytes, K, V> {
-  readonly #bucket: PeerBucket<Bytes>;
+  readonly #bucket: Bucket<Bytes>;
   readonly #prefix: string;
 
-  constructor(bucket: PeerBucket<Bytes>, prefix: string, options?: AbstractDatabaseOptions<K, V>) {
+  constructor(bucket: Bucket<Bytes>, prefix: string, options?: AbstractDatabaseOptions<K, V>) {
     super({ encodings: { view: true }, has: true, seek: true, implicitSnapshots: false }, options);
     this.#bucket = bucket;
     this.#prefix = prefix;

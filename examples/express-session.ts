@@ -1,5 +1,5 @@
 import { type Cookie, type SessionData, Store } from 'express-session';
-import type { PeerBucket } from 'rumeur';
+import type { Bucket } from 'rumeur';
 
 type Callback<T = unknown> = (error?: unknown, result?: T) => void;
 
@@ -14,9 +14,9 @@ const DAY_MS = 86_400_000;
  * ```
  */
 export class RumeurStore extends Store {
-  readonly #bucket: PeerBucket<SessionData>;
+  readonly #bucket: Bucket<SessionData>;
 
-  constructor(bucket: PeerBucket<SessionData>) {
+  constructor(bucket: Bucket<SessionData>) {
     super();
     this.#bucket = bucket;
   }

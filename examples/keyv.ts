@@ -1,4 +1,4 @@
-import type { PeerBucket } from 'rumeur';
+import type { Bucket } from 'rumeur';
 
 /**
  * A bucket as the store of a Keyv:
@@ -12,9 +12,9 @@ export class RumeurStore {
   namespace?: string;
   /** Keyv 5 looks into it. */
   readonly opts = { url: '' };
-  readonly #bucket: PeerBucket;
+  readonly #bucket: Bucket;
 
-  constructor(bucket: PeerBucket) {
+  constructor(bucket: Bucket) {
     this.#bucket = bucket;
   }
 

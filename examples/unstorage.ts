@@ -1,4 +1,4 @@
-import type { PeerBucket } from 'rumeur';
+import type { Bucket } from 'rumeur';
 import { defineDriver } from 'unstorage';
 
 /**
@@ -9,7 +9,7 @@ import { defineDriver } from 'unstorage';
  * await storage.setItem('users:1', { name: 'Ada' }, { ttl: 3600 });
  * ```
  */
-export const rumeurDriver = defineDriver((bucket: PeerBucket<string | Uint8Array>) => {
+export const rumeurDriver = defineDriver((bucket: Bucket<string | Uint8Array>) => {
   const getItem = async (key: string) => (await bucket.get(key)) ?? null;
   const setItem = async (key: string, value: string | Uint8Array, { ttl }: { ttl?: number } = {}) => {
     await bucket.set(key, value, { ttlMs: ttl ? ttl * 1000 : undefined });

@@ -3,37 +3,12 @@
  *
  * @packageDocumentation
  */
-export type { Snapshot } from './client/snapshot.js';
-export { Peer } from './node/peer.js';
+export { Peer, type Snapshot } from './node/peer.js';
+export type * from './contract/database.js';
 export { configFromEnv } from './config/load-config.js';
-export type { AbortOption } from './client/abort.js';
-export type { AsyncStream } from './client/async-stream.js';
-export type { PeerBucket, WithoutBucket } from './client/peer-bucket.js';
-export type { InputOf, OutputOf, SchemaIssue, SchemaResult, StandardSchema } from './client/bucket-schema.js';
+export type * from './contract/types/standard-schema.js';
 export type { HttpServer, AttachedServerConfig } from './node/attached-server-config.js';
-export type {
-  AsJson,
-  AsValue,
-  BucketOption,
-  MutationResult,
-  FeedItem,
-  FeedOptions,
-  Json,
-  KeyChange,
-  KeyExplanation,
-  KeyValue,
-  Message,
-  OpenOptions,
-  PeerChange,
-  ScanOptions,
-  ReadOptions,
-  IncrementOptions,
-  CommitOptions,
-  SiblingValues,
-  KeyRange,
-  WriteOptions,
-  SetResult,
-} from './contract/types/options.js';
+export type * from './contract/types/options.js';
 export type {
   BucketInfo,
   BucketLag,
@@ -46,7 +21,6 @@ export type {
   Status,
   SyncCheck,
 } from './contract/types/status.js';
-export type { IncrementResult } from './contract/types/rows.js';
 export type { LatencyStats, Percentiles } from './contract/types/latency.js';
 export type {
   ExplainedArrival,
@@ -56,7 +30,6 @@ export type {
 } from './contract/types/explanation.js';
 export type { BucketComparison, DifferentWrite, VerifyOptions } from './contract/types/comparison.js';
 export type * from './contract/types/diagnostics.js';
-export type { BulkDeleteOptions } from './services/kv/writes/bulk-delete.js';
 export type { InvalidateFilter } from './contract/pattern.js';
 export type { BucketPolicy } from './contract/types/bucket-policy.js';
 export type { ReplacedMember, WriteError } from './contract/types/health.js';
@@ -68,9 +41,7 @@ export type {
   VoterInfo,
   VoterState,
 } from './model/consensus/leadership.js';
-export type { LockMode, LockInfo } from './model/consensus/proposal.js';
-export type { LeaderOption, Lock, LockOptions, LockState } from './contract/types/locks.js';
-export type { PeerLocks } from './client/locks/locks.js';
+export type * from './contract/types/locks.js';
 export { VERSION } from './model/base/package-version.js';
 export { type ErrorBody, type ErrorCode, RumeurError } from './model/base/errors.js';
 export type { PeerId } from './model/base/ids.js';

@@ -1,11 +1,10 @@
-import { Holder } from '../../src/client/locks/lock-session.js';
-import { type Grant, LOCK_TTL_MS, type LockDoor, locked } from '../../src/client/locks/lock-client.js';
-import type { Connection } from '../../src/client/connection.js';
+import { LockSession } from '../../src/client/locks/lock-session.js';
+import { createLockClient } from '../../src/client/locks/lock-client.js';
+import { LOCK_TTL_MS, locked } from '../../src/contract/lock-retry.js';
 import { keepConnected } from '../client.js';
 import { type CommandModule, required, rest } from '../command.js';
 import { exitCodeBy, PASSED_ON, runGuarded } from '../lock/run-with-lock.js';
 import { MAX_GRACE_MS } from '../lock/process-tree.js';
-import type { Session } from '../session.js';
 import { ttlOption } from '../ttl.js';
 
 export const command: CommandModule = {
@@ -39,7 +38,17 @@ fencing token in RUMEUR_FENCING_TOKEN to the resource, and let it reject tokens 
     const { ttlMs = LOCK_TTL_MS } = ttlOption(context);
     const { ttlMs: timeoutMs } = ttlOption(context, 'wait');
     const client = await session.connect();
-    const holder = new Holder(doorOf(session, client), name, {
+    const replyMs = session.options.timeoutMs;
+    const locks = createLockClient(replyMs, async (event, own) => {
+      const reply = await client.callWithin(
+        replyMs + (own.timeoutMs ?? 0),
+        event,
+        name,
+        session.eventOptions(own),
+      );
+      return reply.value;
+    });
+    const holder = new LockSession(locks, name, {
       ttlMs,
       timeoutMs,
       graceMs: Math.min(MAX_GRACE_MS, ttlMs / 5),
@@ -51,7 +60,7 @@ fencing token in RUMEUR_FENCING_TOKEN to the resource, and let it reject tokens 
     keepConnected(client, {
       onRefused: (refusal) => {
         waiting.abort(refusal);
-        holder.shut(refusal.message);
+        holder.close(refusal.message);
       },
     });
     for (const signal of PASSED_ON) process.on(signal, () => waiting.abort(exitCodeBy(signal)));
@@ -65,16 +74,3 @@ fencing token in RUMEUR_FENCING_TOKEN to the resource, and let it reject tokens 
     }
   },
 };
-
-function doorOf(session: Session, client: Connection): LockDoor {
-  const patienceMs = session.options.timeoutMs;
-  return {
-    patienceMs,
-    async lock({ name, waitMs, ...wish }) {
-      const options = session.eventOptions(waitMs > 0 ? { ...wish, timeoutMs: waitMs } : wish);
-      return (await client.callWithin(waitMs + patienceMs, 'lock', name, options)).value as Grant;
-    },
-    renew: (name, id) => client.call('renewLock', name, session.eventOptions({ id })),
-    unlock: (name, id) => client.call('unlock', name, session.eventOptions({ id })),
-  };
-}

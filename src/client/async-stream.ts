@@ -1,40 +1,40 @@
 /// <reference lib="esnext.disposable" preserve="true" />
-import { unlessAborted, whenAborted } from './abort.js';
+import type { AsyncStream } from '../contract/database.js';
 import type { Soon } from '../contract/maybe-promise.js';
-
-/** What is read in a loop: `for await (const item of items)`. It ends when the loop is left, or the block of an `await using`. */
-export interface AsyncStream<T> extends AsyncIterableIterator<T> {
-  /** All that come, as an array: for few of them, and not for what does not end, such as changes. */
-  toArray(): Promise<T[]>;
-  /** Ends it, for who reads with `next` instead of a loop. */
-  return(): Promise<IteratorResult<T>>;
-  /** Itself: there is one reader. */
-  [Symbol.asyncIterator](): AsyncStream<T>;
-  /** As `return`. */
-  [Symbol.asyncDispose](): Promise<void>;
-}
+import { toRumeurError } from '../model/base/errors.js';
+import { signalIn, unlessAborted, whenAborted } from '../contract/abort.js';
 
 /**
- * The items of a source, until it ends or the signal is aborted: then reading fails with the signal's reason.
- * @param read makes of an item what the loop gets; when it fails the loop ends with that
+ * Wraps an iterator as an `AsyncStream`.
+ * @param open is called at once; if it throws, the first read rejects
+ * @param options as the user gave them; their `signal` ends the stream, and reads reject with its reason
+ * @param toItem converts each item; if it fails, the stream ends with that error
  */
-export function itemsOf<S, T>(
-  source: AsyncIterator<S, unknown>,
-  signal: AbortSignal | undefined,
-  read: (item: S) => Soon<T>,
+export function createStream<S, T>(
+  open: () => AsyncIterator<S, unknown>,
+  options: unknown,
+  toItem: (item: S) => Soon<T>,
 ): AsyncStream<T> {
-  // Also where nobody reads on: a source may keep what comes for its reader.
-  const forget = signal && whenAborted(signal, () => void end());
+  let signal: AbortSignal | undefined;
+  let source: AsyncIterator<S, unknown>;
+  try {
+    signal = signalIn(options);
+    source = open();
+  } catch (thrown) {
+    source = { next: () => Promise.reject(toRumeurError(thrown)) };
+  }
+  // A source may buffer items, so it must end even if the stream is never read again.
+  const removeListener = signal && whenAborted(signal, () => void end());
   const end = async (): Promise<IteratorResult<T>> => {
-    forget?.();
+    removeListener?.();
     await source.return?.();
     return { done: true, value: undefined };
   };
-  const items: AsyncStream<T> = {
+  const stream: AsyncStream<T> = {
     async next() {
       try {
         const result = await (signal ? unlessAborted(signal, () => source.next()) : source.next());
-        return result.done === true ? await end() : { done: false, value: await read(result.value) };
+        return result.done === true ? await end() : { done: false, value: await toItem(result.value) };
       } catch (error) {
         void end();
         throw error;
@@ -42,15 +42,15 @@ export function itemsOf<S, T>(
     },
     async toArray() {
       const all: T[] = [];
-      for await (const item of items) all.push(item);
+      for await (const item of stream) all.push(item);
       return all;
     },
     return: end,
-    [Symbol.asyncIterator]: () => items,
+    [Symbol.asyncIterator]: () => stream,
     async [Symbol.asyncDispose]() {
       await end();
     },
   };
   if (signal?.aborted === true) void end();
-  return items;
+  return stream;
 }

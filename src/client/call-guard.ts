@@ -1,56 +1,160 @@
-import { toRumeurError } from '../model/base/errors.js';
-import { closedError } from '../runtime/replica-loop.js';
-import { type AbortOption, signalIn, unlessAborted } from './abort.js';
+/**
+ * What every method of the facade does around its `Invoker`: it rejects calls after `close`, applies the
+ * abort signal and the bucket, and turns every failure into a rejection with a `RumeurError`.
+ */
+import type { AsyncStream } from '../contract/database.js';
+import type { CallKind, Invoker, StreamItem, StreamSource } from '../contract/invoker.js';
 import type { Soon } from '../contract/maybe-promise.js';
+import type { Reply } from '../contract/operation.js';
+import { RumeurError, toRumeurError } from '../model/base/errors.js';
+import { signalIn, unlessAborted } from '../contract/abort.js';
+import { createStream } from './async-stream.js';
+import { isRecord } from './connection-errors.js';
 
-/** Lets the calls of a peer in until it is closed. */
-export class Gate {
-  readonly #endings = new Set<() => void>();
+export const READ: CallKind = { isWrite: false, isLong: false };
+export const WRITE: CallKind = { isWrite: true, isLong: false };
+export const LONG_READ: CallKind = { isWrite: false, isLong: true };
+export const LONG_WRITE: CallKind = { isWrite: true, isLong: true };
+
+/** Options of the events that would change the shape of a result, or that the facade sets itself. */
+const RESERVED_OPTIONS = new Set(['raw', 'siblings', 'conflicts', 'maxValueBytes', 'id', 'waitedMs']);
+
+/** The arguments of a call. Use a function if building them can fail or has to wait. */
+type Args = readonly unknown[] | (() => Soon<readonly unknown[]>);
+
+/** Whether a database is open, and what ends when it closes. */
+export class Lifetime {
+  readonly #listeners = new Set<() => void>();
   #isOpen = true;
 
-  /**
-   * Errors come as rejections and as RumeurErrors, also those found before anything was awaited.
-   * @param options of the call: with a signal it can be given up
-   * @param read makes of what was promised what the caller gets
-   */
-  attempt<T>(options: AbortOption | null, act: () => Soon<T>): Promise<T>;
-  attempt<T, R>(options: AbortOption | null, act: () => Promise<T>, read: (result: T) => R): Promise<R>;
-  attempt<T>(options: AbortOption | null, act: () => Soon<T>, read?: (result: T) => T): Promise<T> {
-    try {
-      const signal = signalIn(options);
-      return signal ? unlessAborted(signal, () => this.#perform(act, read)) : this.#perform(act, read);
-    } catch (thrown) {
-      return Promise.reject(toRumeurError(thrown));
-    }
-  }
-
-  #perform<T>(act: () => Soon<T>, read?: (result: T) => T): Promise<T> {
-    try {
-      this.check();
-      const result = act();
-      return result instanceof Promise ? result.then(read, rethrow) : Promise.resolve(result);
-    } catch (thrown) {
-      return Promise.reject(toRumeurError(thrown));
-    }
-  }
-
-  /** @throws `PEER_UNREACHABLE` once it is shut */
+  /** @throws `CLOSED` */
   check(): void {
-    if (!this.#isOpen) throw closedError();
+    if (this.#isOpen) return;
+    throw new RumeurError('CLOSED', 'the database has been closed', { hint: 'open or connect again' });
   }
 
-  /** Calls `end` when it is shut, unless the returned function is called before. */
-  whenShut(end: () => void): () => void {
-    this.#endings.add(end);
-    return () => this.#endings.delete(end);
+  /** Calls `listener` at `close`. Returns the function that removes it. */
+  onClose(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
   }
 
-  shut(): void {
+  close(): void {
     this.#isOpen = false;
-    for (const end of this.#endings) end();
+    for (const listener of this.#listeners) listener();
   }
 }
 
-const rethrow = (thrown: unknown): never => {
+export class CallGuard {
+  readonly invoker: Invoker;
+  readonly lifetime: Lifetime;
+  readonly #scope: { readonly bucket: string } | undefined;
+
+  /** @param bucket the bucket of every call; callers must not name one then */
+  constructor(invoker: Invoker, lifetime: Lifetime, bucket?: string) {
+    this.invoker = invoker;
+    this.lifetime = lifetime;
+    this.#scope = bucket === undefined ? undefined : { bucket };
+  }
+
+  /**
+   * Runs an operation.
+   * @param options as the user gave them
+   * @param toResult converts the reply; by default the result is its `value`
+   * @param ownOptions further options that the facade sets
+   */
+  call<R>(
+    kind: CallKind,
+    name: string,
+    args: Args,
+    options: unknown,
+    toResult = getValue as (reply: Reply) => Soon<R>,
+    ownOptions?: object,
+  ): Promise<R> {
+    return this.run(options, (signal) => {
+      const prepared = this.prepareOptions(options, ownOptions);
+      const list = typeof args === 'function' ? args() : args;
+      if (!(list instanceof Promise))
+        return settle(this.invoker.call(name, list, prepared, kind, signal), toResult);
+      const invoke = async (ready: readonly unknown[]): Promise<Reply> => {
+        signal?.throwIfAborted();
+        this.lifetime.check();
+        return this.invoker.call(name, ready, prepared, kind, signal);
+      };
+      return settle(list.then(invoke), toResult);
+    });
+  }
+
+  /** Runs `action` unless the database is closed or the signal in `options` is aborted. */
+  run<R>(options: unknown, action: (signal?: AbortSignal) => Soon<R>): Promise<R> {
+    try {
+      const signal = signalIn(options);
+      return signal ? unlessAborted(signal, () => this.#start(action, signal)) : this.#start(action);
+    } catch (thrown) {
+      return Promise.reject(toRumeurError(thrown));
+    }
+  }
+
+  #start<R>(action: (signal?: AbortSignal) => Soon<R>, signal?: AbortSignal): Promise<R> {
+    try {
+      this.lifetime.check();
+      return Promise.resolve(action(signal));
+    } catch (thrown) {
+      return Promise.reject(toRumeurError(thrown));
+    }
+  }
+
+  /** Starts a watch or a subscription at once. It ends without an error when the database closes. */
+  stream<T>(
+    name: 'watch' | 'subscribe',
+    args: readonly unknown[],
+    options: unknown,
+    toItem: (item: StreamItem) => Soon<T>,
+    ownOptions?: object,
+  ): AsyncStream<T> {
+    const open = (): AsyncIterator<StreamItem, unknown> => {
+      this.lifetime.check();
+      const source: StreamSource = this.invoker.stream(name, args, this.prepareOptions(options, ownOptions));
+      const removeListener = this.lifetime.onClose(() => source.end());
+      return {
+        next: () => source.next(),
+        return: async () => {
+          removeListener();
+          return (await source.return?.()) ?? { done: true, value: undefined };
+        },
+      };
+    };
+    return createStream(open, options, toItem);
+  }
+
+  /**
+   * Returns the options for the operation, without `signal` and undefined members. The dispatcher validates
+   * them, and rejects anything that is not an object.
+   */
+  prepareOptions(given: unknown, own?: object): unknown {
+    if (given === undefined) return own ? { ...this.#scope, ...own } : this.#scope;
+    if (!isRecord(given)) return given;
+    const options: Record<string, unknown> = { ...this.#scope };
+    for (const name in given) {
+      if (given[name] === undefined || name === 'signal') continue;
+      if (RESERVED_OPTIONS.has(name) || name === '__proto__')
+        throw new RumeurError('ARGUMENT_INVALID', `there is no option "${name}" in the library`);
+      if (name === 'bucket' && this.#scope)
+        throw new RumeurError(
+          'ARGUMENT_INVALID',
+          `this is the bucket '${this.#scope.bucket}': it takes no option bucket`,
+        );
+      options[name] = given[name];
+    }
+    return own ? Object.assign(options, own) : options;
+  }
+}
+
+const getValue = ({ value }: Reply): unknown => value;
+
+const settle = <R>(reply: Soon<Reply>, toResult: (reply: Reply) => Soon<R>): Soon<R> =>
+  reply instanceof Promise ? reply.then(toResult, rethrow) : toResult(reply);
+
+function rethrow(thrown: unknown): never {
   throw toRumeurError(thrown);
-};
+}

@@ -1,14 +1,43 @@
+/** Reads the listing operations (`keys`, `entries`, `smembers`) page by page. */
+import { describe } from '../contract/json.js';
+import { DEFAULT_PAGE_ROWS } from '../contract/limits.js';
 import type { Reply } from '../contract/operation.js';
+import { RumeurError } from '../model/base/errors.js';
 
 /** Requests pages until the last one, and yields the rows of each. A page may be empty. */
 export async function* readPages<T>(
   request: (after: string | undefined) => Promise<Reply>,
-  start?: string,
 ): AsyncGenerator<readonly T[]> {
-  let after = start;
+  let after: string | undefined;
   do {
     const reply = await request(after);
     yield reply.value as T[];
     ({ after } = reply);
+    // An embedded peer replies synchronously, so a long listing would block the event loop.
+    if (after !== undefined && typeof setImmediate === 'function') await new Promise(setImmediate);
   } while (after !== undefined);
+}
+
+/**
+ * Yields up to `limit` rows.
+ * @param request requests one page, with these options added to the user's
+ * @throws `ARGUMENT_INVALID` for a limit that is not a positive integer
+ */
+export async function* readRows<T>(
+  request: (page: { readonly limit: number; readonly after?: string }) => Promise<Reply>,
+  limit: unknown = Infinity,
+): AsyncGenerator<T> {
+  if (typeof limit !== 'number' || limit < 1 || !(Number.isInteger(limit) || limit === Infinity)) {
+    const found = typeof limit === 'number' ? limit : describe(limit);
+    throw new RumeurError('ARGUMENT_INVALID', `limit must be a positive integer, not ${found}`);
+  }
+  let remaining = limit;
+  const pages = readPages<T>((after) =>
+    request({ limit: Math.min(DEFAULT_PAGE_ROWS, remaining), ...(after !== undefined && { after }) }),
+  );
+  for await (const rows of pages)
+    for (const row of rows) {
+      yield row;
+      if (--remaining <= 0) return;
+    }
 }

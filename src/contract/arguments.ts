@@ -16,7 +16,7 @@ import {
   type ParseContext,
 } from './parameters.js';
 import { quote } from './suggest.js';
-import { checkKey, checkKeyPart, type KeyLimits, listOf } from './values.js';
+import { checkKey, checkKeyPart, type KeyLimits, inItem, listOf } from './values.js';
 
 /** A key that may exist already. Keys and values have hand-written checks, with error codes of their own. */
 export const KEY: Argument<string> = {
@@ -143,22 +143,6 @@ export function rangeIn({ prefix, from, to, after, reverse }: Given<Range>): Ran
   };
 }
 
-/** By how much a counter changes. @throws `ARGUMENT_INVALID` for anything but a safe integer */
-export function checkStep(by: unknown): number {
-  if (Number.isSafeInteger(by)) return by as number;
-  const found = typeof by === 'number' ? String(by) : describe(by);
-  throw new RumeurError('ARGUMENT_INVALID', `a counter changes by a whole number, not ${found}`, {
-    hint: `whole numbers go up to ${Number.MAX_SAFE_INTEGER}`,
-  });
-}
-
-/** How many rows are wanted at most. @throws `ARGUMENT_INVALID` */
-export function checkCount(limit: unknown): void {
-  if (Number.isSafeInteger(limit) && (limit as number) > 0) return;
-  const found = typeof limit === 'number' ? String(limit) : describe(limit);
-  throw new RumeurError('ARGUMENT_INVALID', `limit is a whole number from 1 on, not ${found}`);
-}
-
 /** @param limits as of `checkKey`. @throws `ARGUMENT_INVALID` for what is no string, `KEY_INVALID`, `KEY_TOO_LONG` */
 export function checkMember(member: unknown, limits?: KeyLimits): asserts member is string {
   if (typeof member !== 'string') {
@@ -223,16 +207,7 @@ function opsOf<T>(
     const opOf = read(item);
     if (typeof opOf === 'string')
       throw new RumeurError('ARGUMENT_INVALID', `${one} ${index} ${opOf}; nothing was written`);
-    try {
-      return opOf();
-    } catch (thrown) {
-      if (!(thrown instanceof RumeurError)) throw thrown;
-      const { code, message, hint } = thrown;
-      throw new RumeurError(code, `${one} ${index}: ${message}; nothing was written`, {
-        ...(hint === undefined ? {} : { hint }),
-        cause: thrown,
-      });
-    }
+    return inItem(one, index, opOf);
   });
 }
 

@@ -45,6 +45,14 @@ export const WIRE_CODEC: ValueCodec = {
   decodeListed: listedValue,
 };
 
+/** The codec of the library's facade, which converts values itself. It sends and receives stored text. */
+export const STORED_CODEC: ValueCodec = {
+  encode: (text, limits) =>
+    encodeRaw(typeof text === 'string' && areBytes(text) ? bytesFromJson(text) : text, limits),
+  decode: (text) => text,
+  decodeListed: (value) => ({ value }),
+};
+
 /** The same on one line: a stored value may have several. */
 export const renderLine = (value: unknown): string => renderJson(value).replace(/[\r\n]+/g, ' ');
 

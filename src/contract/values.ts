@@ -1,7 +1,6 @@
-import { Buffer } from 'node:buffer';
 import { RumeurError } from '../model/base/errors.js';
-import { isIdempotencyRecordKey } from '../model/idempotency.js';
 import { MAX_KEY_BYTES } from '../model/base/ids.js';
+import { isIdempotencyRecordKey } from '../model/base/reserved-keys.js';
 import { MAX_LIST } from './limits.js';
 import { areBytes, bytesFromJson, bytesToJson, isByteArray } from './bytes-value.js';
 import { checkJson, describe, invalid, tooDeep, tooLarge, type ValueLimits } from './json.js';
@@ -64,6 +63,24 @@ export function listOf(given: unknown, what: string): unknown[] {
   return list;
 }
 
+/** Runs the check of one item of a batch, and adds the item's position to its error. */
+export function inItem<T>(noun: string, index: number, check: () => T): T {
+  try {
+    return check();
+  } catch (thrown) {
+    if (!(thrown instanceof RumeurError)) throw thrown;
+    const { code, message, hint } = thrown;
+    throw new RumeurError(code, `${noun} ${index}: ${message}; nothing was written`, {
+      ...(hint === undefined ? {} : { hint }),
+      cause: thrown,
+    });
+  }
+}
+
+/** Browsers have no `Buffer`. */
+export const utf8Length = (text: string): number =>
+  typeof Buffer === 'function' ? Buffer.byteLength(text) : new TextEncoder().encode(text).length;
+
 /** @throws `ARGUMENT_INVALID` */
 export function checkString(text: unknown, what: string): asserts text is string {
   if (typeof text === 'string') return;
@@ -104,7 +121,7 @@ function checkSize(text: string, limits: ValueLimits): string {
 
 /** The size of a text in UTF-8, if it may be above the limit: no character takes more than three bytes for each of its units. */
 const sizeOf = (text: string, limit: number): number =>
-  3 * text.length > limit ? Buffer.byteLength(text) : text.length;
+  3 * text.length > limit ? utf8Length(text) : text.length;
 
 /**
  * JSON text that a caller wrote, or bytes: nothing of it changes, so every digit survives; only white space

@@ -6,12 +6,12 @@
  * store key starts with a reserved prefix that sorts after all user keys. See docs/IDEMPOTENCY.md.
  */
 import { compareUtf8, digest128, utf8 } from './base/bytes.js';
+import { isIdempotencyRecordKey, RECORD_PREFIX } from './base/reserved-keys.js';
+
+export { isIdempotencyRecordKey, RECORD_PREFIX };
 
 /** How long a record is kept, in milliseconds. */
 export const RECORD_TTL_MS = 600_000;
-
-/** The last Unicode code point, twice. It is a noncharacter, so no real text contains it. */
-export const RECORD_PREFIX = '\u{10FFFF}\u{10FFFF}';
 
 const CALLER_LENGTH = 11;
 const DIGEST_LENGTH = 22;
@@ -19,10 +19,6 @@ const CALLER_END = RECORD_PREFIX.length + CALLER_LENGTH;
 
 /** Separates the caller from the hash of its key. */
 const CALLER_SEPARATOR = '\n';
-
-/** Whether a store key belongs to an idempotency record. */
-export const isIdempotencyRecordKey = (key: string): boolean =>
-  key.charCodeAt(0) === 0xdbff && key.startsWith(RECORD_PREFIX);
 
 /** Returns the key range without the idempotency records. */
 export const excludeIdempotencyRecords = <R extends { readonly to?: string }>(range: R): R =>

@@ -49,6 +49,8 @@ export interface Caller extends ParseContext {
   readonly watches?: Subscriptions;
   /** Cancels the call. Only the embedded library has one. */
   readonly signal?: AbortSignal | undefined;
+  /** A page of entries ends early at this size. Default `MAX_PAGE_BYTES`. */
+  readonly maxPageBytes?: number;
   /** Writes one commit, within the caller's limit of bytes in flight. @throws `OVERLOADED` */
   write(bucket: string, ops: readonly WriteOp[], options?: Options): Promise<WriteResult[]>;
   /** Runs any other write of this size within the same limit. */

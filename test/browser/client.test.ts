@@ -77,7 +77,10 @@ describe('a client in a browser', () => {
       ['page/b', { x: 2 }],
       ['page/c', 'x'],
     ];
-    expect(await call('setMany', rows)).toEqual({ ok: true, value: { count: 3 } });
+    expect(await call('setMany', rows)).toEqual({
+      ok: true,
+      value: { count: 3, results: expect.any(Array) },
+    });
     expect(await call('keys', { prefix: 'page/', limit: 2 })).toEqual({
       ok: true,
       value: ['page/a', 'page/b'],

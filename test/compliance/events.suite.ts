@@ -69,15 +69,18 @@ export function eventsContract(title: string, open: () => Promise<EventsUnderTes
           ['many/a', 1],
           ['many/b', { x: [2] }],
         ]),
-      ).toEqual({ count: 2 });
+      ).toEqual({
+        count: 2,
+        results: Array(2).fill({ version: expect.any(String), timestamp: expect.any(String) }),
+      });
       expect(await value('get', 'many/b')).toEqual({ x: [2] });
-      expect(await value('setMany', [])).toEqual({ count: 0 });
+      expect(await value('setMany', [])).toEqual({ count: 0, results: [] });
       expect(
         await value(
           'setMany',
           Array.from({ length: 1000 }, (_, i) => [`thousand/${i}`, i]),
         ),
-      ).toEqual({ count: 1000 });
+      ).toEqual({ count: 1000, results: expect.any(Array) });
       const error = await errorOf(socket, 'setMany', [
         ['many/c', 1],
         ['', 2],

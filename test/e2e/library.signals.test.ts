@@ -42,8 +42,8 @@ describe('a signal', () => {
   test('that is none is refused, also by a loop', async () => {
     const wrong = { signal: 'x' as never };
     await expect(peer.set('k', 1, wrong)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
-    expect(() => peer.watch(wrong)).toThrow(/signal is a string, not an AbortSignal/);
-    expect(() => peer.keys(wrong)).toThrow(/signal is a string/);
+    await expect(peer.watch(wrong).next()).rejects.toThrow(/signal is a string, not an AbortSignal/);
+    await expect(peer.keys(wrong).next()).rejects.toThrow(/signal is a string/);
   });
 
   test('may be shared by many calls, and is left alone after them', async () => {

@@ -186,12 +186,10 @@ describe('the feed', () => {
     }
   });
 
-  test('refuses what is no cursor of it', () => {
+  test('refuses what is no cursor of it', async () => {
     for (const since of ['', 'begin', 'AAAAAAAAAA', 'x'.repeat(2_000_000)])
-      expect(() => one?.changes({ since })).toThrow(expect.objectContaining({ code: 'ARGUMENT_INVALID' }));
-    expect(() => one?.changes({ bucket: 'none' })).toThrow(
-      expect.objectContaining({ code: 'BUCKET_UNKNOWN' }),
-    );
+      await expect(one?.changes({ since }).next()).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+    await expect(one?.changes({ bucket: 'none' }).next()).rejects.toMatchObject({ code: 'BUCKET_UNKNOWN' });
   });
 });
 

@@ -213,7 +213,11 @@ describe('many keys', () => {
       key: `m/${String(i).padStart(4, '0')}`,
       value: i,
     }));
-    expect((await ask('POST', '/batch', changes)).body).toEqual({ success: true, count: 1000 });
+    expect((await ask('POST', '/batch', changes)).body).toEqual({
+      success: true,
+      count: 1000,
+      results: expect.any(Array),
+    });
     await ask('POST', '/batch', [
       { key: 'm/0000', deleted: true },
       { key: 'm/1000', value: 1000 },

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import * as z from 'zod';
-import { Peer, type PeerBucket, type StandardSchema } from '../../src/index.js';
+import { Peer, type Bucket, type StandardSchema } from '../../src/index.js';
 
 let peer: Peer;
 beforeAll(async () => {
@@ -18,7 +18,7 @@ async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
 const user = z.object({ name: z.string().trim(), age: z.int().default(0), born: z.coerce.date().optional() });
 
 describe('a bucket with a schema', () => {
-  let users: PeerBucket<z.output<typeof user>, z.input<typeof user>>;
+  let users: Bucket<z.output<typeof user>, z.input<typeof user>>;
   beforeAll(() => {
     users = peer.bucket('users', { schema: user });
   });
@@ -119,7 +119,7 @@ test('the other policies work too', async () => {
 });
 
 test('what is no bucket, no schema or another bucket is refused', async () => {
-  expect(() => peer.bucket('nosuch')).toThrow(/no bucket 'nosuch'/);
+  await expect(peer.bucket('nosuch').get('k')).rejects.toThrow(/no bucket 'nosuch'/);
   expect(() => peer.bucket('users', { schema: {} as never })).toThrow(/not a Standard Schema/);
   const elsewhere = { bucket: 'seats' } as object;
   await expect(peer.bucket('users').get('k', elsewhere)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });

@@ -153,7 +153,7 @@ describe('Peer', () => {
       await expect(peer.set('k', 1, wrong as object)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
       await expect(peer.get('k', wrong as object)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
     }
-    expect(() => peer.watch('zz' as unknown as object)).toThrow(/options are an object/);
+    await expect(peer.watch('zz' as unknown as object).next()).rejects.toThrow(/options is a string/);
     await expect(peer.keys({ prefx: 'a' } as object).next()).rejects.toThrow(/no option "prefx"/);
     await expect(peer.setMany({ m: 1 } as never)).rejects.toThrow(/list of \[key, value\] pairs/);
     await expect(peer.setMany([['a']] as never)).rejects.toThrow(/pair 0/);
@@ -168,16 +168,16 @@ describe('Peer', () => {
     ['after, too long', (peer) => all(peer.entries({ after: 'x'.repeat(5000) })), 'KEY_TOO_LONG'],
     ['after, a number', (peer) => all(peer.keys({ after: 5 as never })), 'ARGUMENT_INVALID'],
     ['prefix, a number', (peer) => all(peer.keys({ prefix: 5 as never })), 'ARGUMENT_INVALID'],
-    ['prefix of a watch, a number', (peer) => peer.watch({ prefix: 5 as never }), 'ARGUMENT_INVALID'],
+    ['prefix of a watch, a number', (peer) => peer.watch({ prefix: 5 as never }).next(), 'ARGUMENT_INVALID'],
     ['addPeer, null', (peer) => peer.addPeer(null as never), 'ARGUMENT_INVALID'],
-    ['removePeer, a number', (peer) => peer.removePeer(3001 as never), 'ARGUMENT_INVALID'],
+    ['removePeer, a fraction', (peer) => peer.removePeer(30.01 as never), 'ARGUMENT_INVALID'],
     ['setMany, null', (peer) => peer.setMany(null as never), 'ARGUMENT_INVALID'],
     ['options of get, null', (peer) => peer.get('k', null as never), 'ARGUMENT_INVALID'],
     ['options of set, null', (peer) => peer.set('k', 1, null as never), 'ARGUMENT_INVALID'],
     ['options of delete, null', (peer) => peer.delete('k', null as never), 'ARGUMENT_INVALID'],
     ['options of setMany, null', (peer) => peer.setMany([['k', 1]], null as never), 'ARGUMENT_INVALID'],
     ['options of entries, null', (peer) => all(peer.entries(null as never)), 'ARGUMENT_INVALID'],
-    ['options of watch, null', (peer) => peer.watch(null as never), 'ARGUMENT_INVALID'],
+    ['options of watch, null', (peer) => peer.watch(null as never).next(), 'ARGUMENT_INVALID'],
   ])('a wrong %s is a RumeurError too', async (_what, act, code) => {
     const peer = await start('one', { storage: 'memory' });
     const thrown = await Promise.resolve()
@@ -220,7 +220,7 @@ describe('Peer', () => {
     let more = true;
     while (more) more = !(await changes.next()).done;
     await expect(peer.get('k')).rejects.toMatchObject({ code: 'CLOSED' });
-    expect(() => peer.watch()).toThrow(/closed/);
+    await expect(peer.watch().next()).rejects.toThrow(/closed/);
     const again = await start('one');
     for (const outcome of outcomes) {
       if (outcome.status === 'fulfilled') expect(await again.get(`k${outcome.value}`)).toBe(outcome.value);

@@ -1,5 +1,12 @@
 import { toRumeurError } from '../../model/base/errors.js';
-import { insist, type LockDoor, lockLost, type Wish } from './lock-client.js';
+import { lockLost, retryWhile } from '../../contract/lock-retry.js';
+import type { LockClient } from './lock-client.js';
+
+interface HeldLock {
+  readonly name: string;
+  readonly id: string;
+  readonly ttlMs: number;
+}
 
 /** Of its time, as the leader's clock may be faster than ours. */
 const TRUSTED = 0.95;
@@ -17,12 +24,12 @@ export function stopwatch(): Stopwatch {
 
 /** Keeps a lock: renews it after each third of its time, and gives it up for lost before the leader can give it to another. */
 export class Lease {
-  readonly #door: LockDoor;
-  readonly #wish: Pick<Wish, 'name' | 'id' | 'ttlMs'>;
+  readonly #client: LockClient;
+  readonly #lock: HeldLock;
   readonly #graceMs: number;
   readonly #lost = new AbortController();
   #age: Stopwatch;
-  #timer: NodeJS.Timeout | undefined;
+  #timer: ReturnType<typeof setTimeout> | undefined;
   #isRenewing = false;
   #isOver = false;
 
@@ -30,10 +37,10 @@ export class Lease {
    * @param age a stopwatch started before the request, so it runs ahead of the leader's timer
    * @param graceMs without a renewal, `signal` is aborted this long before the lease runs out
    */
-  constructor(door: LockDoor, wish: Pick<Wish, 'name' | 'id' | 'ttlMs'>, age: Stopwatch, graceMs = 0) {
+  constructor(client: LockClient, lock: HeldLock, age: Stopwatch, graceMs = 0) {
     this.#graceMs = graceMs;
-    this.#door = door;
-    this.#wish = wish;
+    this.#client = client;
+    this.#lock = lock;
     this.#age = age;
     this.#look();
   }
@@ -46,12 +53,12 @@ export class Lease {
 
   /** Time until the lease may run out at the leader, in milliseconds. Negative after that. */
   get remainingMs(): number {
-    return TRUSTED * this.#wish.ttlMs - this.#age();
+    return TRUSTED * this.#lock.ttlMs - this.#age();
   }
 
   #look(): void {
     if (this.#isOver) return;
-    const [{ ttlMs }, age] = [this.#wish, this.#age()];
+    const [{ ttlMs }, age] = [this.#lock, this.#age()];
     const lostAt = TRUSTED * ttlMs - this.#graceMs;
     if (age >= lostAt) return this.lose('it could not be renewed in time');
     if (age >= ttlMs / 3 && !this.#isRenewing) void this.#renew();
@@ -63,12 +70,12 @@ export class Lease {
   async #renew(): Promise<void> {
     const ask = async (): Promise<void> => {
       const age = stopwatch();
-      await this.#door.renew(this.#wish.name, this.#wish.id);
+      await this.#client.renew(this.#lock.id);
       this.#age = age;
     };
     this.#isRenewing = true;
     try {
-      await insist(ask, () => !this.#isOver);
+      await retryWhile(ask, () => !this.#isOver);
       this.#isRenewing = false;
       this.#look();
     } catch (thrown) {
@@ -80,7 +87,7 @@ export class Lease {
   lose(why: string): void {
     if (this.#isOver) return;
     this.end();
-    this.#lost.abort(lockLost(this.#wish.name, why));
+    this.#lost.abort(lockLost(this.#lock.name, why));
   }
 
   end(): void {

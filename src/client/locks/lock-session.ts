@@ -1,46 +1,47 @@
-import { randomUUID } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { unlessAborted } from '../../contract/abort.js';
+import { LOCK_TTL_MS, lockLost, retryWhile } from '../../contract/lock-retry.js';
+import type { Lock, LockMode, LockOptions } from '../../contract/types/locks.js';
 import { toRumeurError } from '../../model/base/errors.js';
-import { unlessAborted } from '../abort.js';
 import { Lease, type Stopwatch, stopwatch } from './lease.js';
-import { insist, LOCK_TTL_MS, type LockDoor, lockLost, type Wish } from './lock-client.js';
-import type { Lock, LockOptions } from '../../contract/types/locks.js';
+import type { LockClient } from './lock-client.js';
 
-/** So long one request waits at the leader, milliseconds; the next one takes its place in the queue. */
+/** How long one request waits at the leader, in milliseconds. The next one keeps its place in the queue. */
 const POLL_MS = 30_000;
-/** So long a caller waits for his lock to be released, milliseconds: without a leader that goes on behind him. */
+/** How long the caller waits for the release, in milliseconds. Without a leader the release continues. */
 const RELEASE_MS = 1_000;
-/** After so many answers that came too late to be of use, the time of the lock is too short for this cluster. */
-const MOST_LATE = 5;
+/** After this many grants that arrived too late, the TTL is too short for this cluster. */
+const MAX_LATE_GRANTS = 5;
 
-interface Granted {
+interface Grant {
   readonly fencingToken: number;
   readonly age: Stopwatch;
 }
 
-interface HolderOptions extends LockOptions {
+interface SessionOptions extends LockOptions {
   /** Time that the work needs to stop, in milliseconds. The lock's signal is aborted that much earlier. */
   readonly graceMs?: number;
 }
 
-/** One request for a lock, from the asking to the release: for the library and the command line alike. */
-export class Holder {
-  readonly #door: LockDoor;
-  readonly #options: HolderOptions;
-  readonly #wish: Omit<Wish, 'waitMs' | 'waitedMs'>;
+/** One acquisition of a lock, from the request to the release. The library and the CLI both use it. */
+export class LockSession {
+  readonly ttlMs: number;
+  readonly #client: LockClient;
+  readonly #name: string;
+  readonly #options: SessionOptions;
+  readonly #mode: LockMode;
+  // Browsers have `randomUUID` only on secure pages.
+  readonly #id = crypto.getRandomValues(new Uint32Array(4)).join('-');
   readonly #waited = stopwatch();
   #lease: Lease | undefined;
-  #isShut = false;
+  #isClosed = false;
 
-  constructor(door: LockDoor, name: string, options: HolderOptions) {
+  constructor(client: LockClient, name: string, options: SessionOptions) {
     const { mode = 'exclusive', ttlMs = LOCK_TTL_MS } = options;
-    this.#door = door;
+    this.#client = client;
+    this.#name = name;
     this.#options = options;
-    this.#wish = { name, id: randomUUID(), mode, ttlMs };
-  }
-
-  get ttlMs(): number {
-    return this.#wish.ttlMs;
+    this.#mode = mode;
+    this.ttlMs = ttlMs;
   }
 
   /** Time until the lock may expire at the leader, in milliseconds; 0 before it is granted. */
@@ -48,41 +49,45 @@ export class Holder {
     return this.#lease?.remainingMs ?? 0;
   }
 
-  /** Holds the lock while `work` runs, which gets `null` where it was not available. */
+  /** Holds the lock while `work` runs. `work` receives `null` if the lock was not available. */
   async hold<T>(work: (lock: Lock | null) => T | PromiseLike<T>): Promise<T> {
     const { signal } = this.#options;
-    let granted: Granted | null | undefined;
+    let grant: Grant | null | undefined;
     signal?.throwIfAborted();
     try {
-      granted = await (signal ? unlessAborted(signal, () => this.#acquire()) : this.#acquire());
-      return await work(granted && this.#keep(granted));
+      grant = await (signal ? unlessAborted(signal, () => this.#acquire()) : this.#acquire());
+      return await work(grant && this.#keep(grant));
     } finally {
-      // Also where no answer has come: it may be ours all the same.
-      if (granted !== null) await this.#release();
+      // A request without a reply may have been granted too.
+      if (grant !== null) await this.#release();
     }
   }
 
-  /** The door is closed for good. The lock is left to run out, as the work may still go on. */
-  shut(why = 'this peer has been closed'): void {
-    this.#isShut = true;
-    this.#lease?.lose(why);
+  /** Stops renewing. The lock is left to expire, because the work may still be running. */
+  close(reason = 'the database has been closed'): void {
+    this.#isClosed = true;
+    this.#lease?.lose(reason);
   }
 
-  async #acquire(): Promise<Granted | null> {
+  async #acquire(): Promise<Grant | null> {
     const { ifAvailable = false, timeoutMs = ifAvailable ? 0 : Infinity, signal } = this.#options;
-    const isWanted = (): boolean => !this.#isShut && this.#waited() < (timeoutMs || this.#door.patienceMs);
-    const ask = async (): Promise<Granted> => {
+    const isWanted = (): boolean => !this.#isClosed && this.#waited() < (timeoutMs || this.#client.retryMs);
+    const request = async (): Promise<Grant> => {
       signal?.throwIfAborted();
       const age = stopwatch();
       const waitedMs = Math.floor(this.#waited());
-      const wish = { ...this.#wish, waitMs: Math.max(0, Math.min(POLL_MS, timeoutMs - waitedMs)), waitedMs };
-      return { fencingToken: (await this.#door.lock(wish)).fencingToken, age };
+      const waitMs = Math.max(0, Math.min(POLL_MS, timeoutMs - waitedMs));
+      const [id, mode, ttlMs] = [this.#id, this.#mode, this.ttlMs];
+      const fencingToken = await this.#client.lock({ id, mode, ttlMs, waitMs, waitedMs });
+      // The peer retries a request across elections, so the grant may follow the release of an aborted one.
+      if (signal?.aborted === true) await this.#release();
+      return { fencingToken, age };
     };
-    for (let late = 0; late < MOST_LATE;)
+    for (let late = 0; late < MAX_LATE_GRANTS;)
       try {
-        const granted = await insist(ask, isWanted);
-        if (granted.age() < this.#wish.ttlMs / 3) return granted;
-        // Nobody knows when in a long wait it was given. To ask again renews it.
+        const grant = await retryWhile(request, isWanted);
+        if (grant.age() < this.ttlMs / 3) return grant;
+        // The time of a grant within a long wait is unknown. Another request renews it.
         late++;
       } catch (error) {
         if (toRumeurError(error).code !== 'LOCKED' || signal?.aborted === true) throw error;
@@ -90,16 +95,16 @@ export class Holder {
         if (ifAvailable) return null;
         throw error;
       }
-    throw lockLost(this.#wish.name, 'its time to live is too short for an answer to come');
+    throw lockLost(this.#name, 'its time to live is too short for an answer to come');
   }
 
-  #keep({ fencingToken, age }: Granted): Lock {
-    const { name, mode } = this.#wish;
-    const lease = (this.#lease = new Lease(this.#door, this.#wish, age, this.#options.graceMs));
-    if (this.#isShut) this.shut();
+  #keep({ fencingToken, age }: Grant): Lock {
+    const held = { name: this.#name, id: this.#id, ttlMs: this.ttlMs };
+    const lease = (this.#lease = new Lease(this.#client, held, age, this.#options.graceMs));
+    if (this.#isClosed) this.close();
     return {
-      name,
-      mode,
+      name: this.#name,
+      mode: this.#mode,
       fencingToken,
       get signal() {
         return lease.signal;
@@ -107,14 +112,17 @@ export class Holder {
     };
   }
 
-  async #release(): Promise<void> {
-    const [{ name, id }, age] = [this.#wish, stopwatch()];
+  #release(): Promise<unknown> {
+    const age = stopwatch();
     this.#lease?.end();
-    const released = insist(
-      () => this.#door.unlock(name, id),
-      () => !this.#isShut && age() < this.#door.patienceMs,
+    const released = retryWhile(
+      () => this.#client.unlock(this.#id),
+      () => !this.#isClosed && age() < this.#client.retryMs,
     );
-    // What cannot be released runs out, and the work is done either way.
-    await Promise.race([released.catch(() => undefined), sleep(RELEASE_MS, undefined, { ref: false })]);
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, RELEASE_MS);
+      // A lock that cannot be released expires, and the work is done either way.
+      void released.then(resolve, resolve).then(() => clearTimeout(timer));
+    });
   }
 }

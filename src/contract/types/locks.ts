@@ -1,5 +1,7 @@
 import type { LockMode, LockInfo } from '../../model/consensus/proposal.js';
-import type { AbortOption } from '../../client/abort.js';
+import type { AbortOption } from './options.js';
+
+export type { LockInfo, LockMode };
 
 /** Which bucket with a leader a call works on. */
 export interface LeaderOption extends AbortOption {

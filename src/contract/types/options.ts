@@ -1,4 +1,3 @@
-import type { AbortOption } from '../../client/abort.js';
 import type { BucketPolicy } from './bucket-policy.js';
 import type { ExplainedWrite, PeerRef, ReplacedWrite } from './explanation.js';
 
@@ -38,6 +37,15 @@ export type AsValue<T> = T extends Uint8Array ? T : AsJson<T>;
 export interface OpenOptions {
   /** The wall clock, milliseconds since 1970. Default `Date.now`; tests put a wrong one here. */
   readonly clock?: () => number;
+}
+
+/** How a call is given up. */
+export interface AbortOption {
+  /**
+   * Ends the waiting: the call, or the loop, then fails with the signal's reason, mostly an `AbortError`. What is under way is not
+   * undone: a write that was given up may stand all the same.
+   */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Which bucket a call works on. */
@@ -127,6 +135,19 @@ export interface KeyRange extends BucketOption {
   readonly to?: string | undefined;
 }
 
+/** The options that `clear` and `invalidate` share. */
+export interface BulkDeleteOptions {
+  /**
+   * Allows a missing or empty selector, which selects every key of the bucket. Selectors that are not empty
+   * still apply. Default false.
+   */
+  readonly all?: boolean | undefined;
+  /**
+   * Returns the number of keys that the call would delete at this peer, and deletes nothing. Default false.
+   */
+  readonly dryRun?: boolean | undefined;
+}
+
 /** Which keys are read, and in which order. */
 export interface ScanOptions extends KeyRange, ReadOptions {
   /** Only keys that come after this one: above it or, in reverse, below it. */
@@ -149,6 +170,13 @@ export interface SetResult {
 export interface MutationResult extends Partial<SetResult> {
   /** Whether there was something to delete. */
   readonly found: boolean;
+}
+
+/** What an increment has led to, as this peer sees it. */
+export interface IncrementResult {
+  readonly value: number;
+  readonly version: string;
+  readonly timestamp: string;
 }
 
 /** A key with its value and the greatest write that it is made of. */

@@ -100,10 +100,3 @@ export interface WriteResult {
   /** 16 hex digits, absent when nothing was written. */
   readonly timestamp?: string;
 }
-
-/** What an increment has led to, as this peer sees it. */
-export interface IncrementResult {
-  readonly value: number;
-  readonly version: string;
-  readonly timestamp: string;
-}

@@ -9,7 +9,7 @@ import type { RowChange, Told } from '../../contract/types/events.js';
 import { checkKeyPart, checkKey } from '../../contract/values.js';
 import { type RequestParts, parseQuery } from './request.js';
 import { normalizeError, toHttpError } from './errors.js';
-import { WatchStream } from '../../client/watch-stream.js';
+import { StreamBuffer } from '../../contract/stream-buffer.js';
 
 export const NDJSON = 'application/x-ndjson';
 const SSE = 'text/event-stream';
@@ -127,17 +127,20 @@ export function sendTopics(
   checkKey(pattern);
   parseQuery(operation, (request as RequestParts).query);
   const isSse = wantsSse(request);
-  const texts = new WatchStream<string>((push) => {
-    const stop = service.pubsub.subscribe(pattern, ({ topic, message, from }) => {
-      const line = renderLine({ topic, ...formatMessage(message), from });
-      push(isSse ? `data: ${line}\n\n` : `${line}\n`, line.length);
-    });
-    const beat = setInterval(() => push(isSse ? ':\n\n' : '\n', 1), HEARTBEAT_MS).unref();
-    return () => {
-      clearInterval(beat);
-      stop();
-    };
-  }, CAPACITY_MIB);
+  const texts = new StreamBuffer<string>(
+    (push) => {
+      const stop = service.pubsub.subscribe(pattern, ({ topic, message, from }) => {
+        const line = renderLine({ topic, ...formatMessage(message), from });
+        push(isSse ? `data: ${line}\n\n` : `${line}\n`, line.length);
+      });
+      const beat = setInterval(() => push(isSse ? ':\n\n' : '\n', 1), HEARTBEAT_MS).unref();
+      return () => {
+        clearInterval(beat);
+        stop();
+      };
+    },
+    { capacityMib: CAPACITY_MIB },
+  );
   reply.raw.once('close', () => texts.end());
   return sendStream(reply, isSse, appendFailure(texts, isSse));
 }

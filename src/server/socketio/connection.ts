@@ -11,11 +11,12 @@ import {
 } from '../../services/dispatcher.js';
 import type { WriteResult } from '../../contract/types/rows.js';
 import { parseCall } from './arguments.js';
-import { WIRE_CODEC } from '../../contract/json-text.js';
+import { LIBRARY_HANDSHAKE, type LibraryLimits, LIMITS_EVENT } from '../../contract/endpoint.js';
+import { STORED_CODEC, type ValueCodec, WIRE_CODEC } from '../../contract/json-text.js';
 import type { Reply } from '../../contract/operation.js';
 import type { Options } from '../../contract/options.js';
 import type { ConnectionLimiter } from './connection-limiter.js';
-import { type EventLimits, maxBacklogBytes, overloaded } from './limits.js';
+import { type EventLimits, maxBacklogBytes, maxMessageBytes, overloaded } from './limits.js';
 import { Outbox, type Outboxes } from './outbox.js';
 
 /** What the connections of one server share. */
@@ -37,7 +38,7 @@ type Ack = (body: object) => void;
 
 /** One client: takes its events one by one, and answers each, by its ack or by `failed`. */
 export class ClientConnection implements Caller {
-  readonly codec = WIRE_CODEC;
+  readonly codec: ValueCodec;
   readonly service: Services;
   readonly limits: EventLimits;
   readonly pass: Pass;
@@ -55,9 +56,11 @@ export class ClientConnection implements Caller {
     this.limits = shared.limits;
     this.#shared = shared;
     this.#socket = socket;
+    const isLibrary = socket.handshake.auth['values'] === LIBRARY_HANDSHAKE.values;
+    this.codec = isLibrary ? STORED_CODEC : WIRE_CODEC;
     const outbox = new Outbox(socket.conn, shared.outboxes);
     this.#outbox = outbox;
-    this.watches = new ConnectionWatches(this.service, pass, this.limits, {
+    this.watches = new ConnectionWatches(this.service, pass, this.limits, this.codec, {
       get backlog() {
         return outbox.size;
       },
@@ -72,6 +75,10 @@ export class ClientConnection implements Caller {
       this.watches.stopAll();
       this.#disconnected.abort();
     });
+    if (!isLibrary) return;
+    const { keyBytes, valueBytes, valueDepth } = this.limits;
+    const messageBytes = maxMessageBytes(this.limits);
+    socket.emit(LIMITS_EVENT, { keyBytes, valueBytes, valueDepth, messageBytes } satisfies LibraryLimits);
   }
 
   disconnectSignal(): AbortSignal {

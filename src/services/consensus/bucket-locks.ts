@@ -5,19 +5,16 @@ import {
   type Deed,
   type LockInfo,
   MAX_LOCK_NAME_BYTES,
+  type LockWish,
   type Verdict,
 } from '../../model/consensus/proposal.js';
-import { whenAborted } from '../../client/abort.js';
+import { whenAborted } from '../../contract/abort.js';
 import { checkString } from '../../contract/values.js';
-import {
-  type Grant,
-  insist,
-  type LockDoor,
-  locked,
-  lockLost,
-  type Wish,
-} from '../../client/locks/lock-client.js';
+import { locked, lockLost, retryWhile } from '../../contract/lock-retry.js';
 import type { LockState } from '../../contract/types/locks.js';
+
+type Grant = NonNullable<Verdict['held']>;
+type Wish = Omit<LockWish, 'by'>;
 
 interface Proposer {
   readonly defaultTimeoutMs: number;
@@ -26,7 +23,7 @@ interface Proposer {
 }
 
 /** The locks of one bucket, at any peer: a follower hands these deeds to its leader whatever its config says. */
-export class BucketLocks implements LockDoor {
+export class BucketLocks {
   readonly patienceMs: number;
   readonly #proposer: Proposer;
   readonly #peerName: string;
@@ -63,7 +60,7 @@ export class BucketLocks implements LockDoor {
       const [waitMs, waitedMs] = [Math.max(0, wish.waitMs - elapsedMs()), wish.waitedMs + elapsedMs()];
       return this.lock({ ...wish, requestId, waitMs, waitedMs });
     };
-    return insist(
+    return retryWhile(
       ask,
       () => !this.#proposer.isClosed && elapsedMs() < Math.max(wish.waitMs, this.patienceMs),
     ).finally(forget);

@@ -12,7 +12,7 @@ import {
   flagOption,
   integerOption,
 } from '../../contract/parameters.js';
-import { LOCK_TTL_MS } from '../../client/locks/lock-client.js';
+import { LOCK_TTL_MS } from '../../contract/lock-retry.js';
 import { defineOperation, type Operation } from '../operation.js';
 import { parseLockIdentifier } from './bucket-locks.js';
 import { recoverQuorum, setVoters } from './voters.js';

@@ -1,10 +1,9 @@
 import { resolveExpiry, withIdempotencyKey } from '../../contract/arguments.js';
 import type { Soon } from '../../contract/maybe-promise.js';
 import type { InvalidateFilter } from '../../contract/pattern.js';
-import type { CommitOptions, IncrementOptions } from '../../contract/types/options.js';
+import type { CommitOptions, IncrementOptions, IncrementResult } from '../../contract/types/options.js';
 import type {
   SnapshotHandle,
-  IncrementResult,
   MemberRange,
   Page,
   Reads,

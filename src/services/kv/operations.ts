@@ -123,17 +123,19 @@ export const KV_OPERATIONS: readonly Operation[] = [
     summary: 'writes up to 1,000 values in one commit',
     args: [PAIRS],
     options: pickOptions('bucket', 'raw', ...COMMIT),
-    output: ({ reply, count }) => reply(z.strictObject({ count })),
+    output: ({ reply, count, written, ackedBy }) =>
+      reply(z.strictObject({ count, results: z.array(z.strictObject({ ...written, ackedBy })) })),
     access: 'write',
     resource: 'keyList',
-    handler: (caller, [ops], options) => writeAll(caller, ops, options),
+    handler: (caller, [ops], options) => writeAll(caller, ops, options, toWritten),
   }),
   defineOperation({
     name: 'batch',
     summary: 'writes and deletes up to 1,000 keys in one commit: all of them or none',
     args: [CHANGES],
     options: pickOptions('bucket', 'raw', ...COMMIT),
-    output: ({ reply, count }) => reply(z.strictObject({ count })),
+    output: ({ reply, count, changed, ackedBy }) =>
+      reply(z.strictObject({ count, results: z.array(z.strictObject({ ...changed, ackedBy })) })),
     access: 'write',
     resource: 'keyList',
     http: { method: 'POST', path: '/batch' },
@@ -318,9 +320,13 @@ function createEntryFormat({ service, codec }: Caller, options: Options): RowFor
   return { keysOnly: false, format };
 }
 
-function readPage({ service }: Caller, options: Options, { keysOnly, format }: RowFormat): Soon<Reply> {
+function readPage(
+  { service, maxPageBytes = MAX_PAGE_BYTES }: Caller,
+  options: Options,
+  { keysOnly, format }: RowFormat,
+): Soon<Reply> {
   const { limit = DEFAULT_PAGE_ROWS, conflicts, maxValueBytes } = options;
-  const range = { ...rangeIn(options), limit, maxBytes: MAX_PAGE_BYTES, keysOnly, conflicts, maxValueBytes };
+  const range = { ...rangeIn(options), limit, maxBytes: maxPageBytes, keysOnly, conflicts, maxValueBytes };
   const page = readWithConsistency(service.kv, options, () => service.kv.scan(getBucket(options), range));
   return soon(page, (found) => toPageReply(found, format));
 }
@@ -382,7 +388,12 @@ function writeOne(
   });
 }
 
-async function writeAll(caller: Caller, ops: readonly WriteOp[], options: Options): Promise<Reply> {
+async function writeAll(
+  caller: Caller,
+  ops: readonly WriteOp[],
+  options: Options,
+  show?: (result: WriteResult) => Shown,
+): Promise<Reply> {
   const bucket = getBucket(options);
   // An empty batch still fails if the bucket is unknown.
   if (ops.length === 0) await caller.service.kv.scan(bucket, { limit: 1, keysOnly: true });
@@ -390,8 +401,14 @@ async function writeAll(caller: Caller, ops: readonly WriteOp[], options: Option
     ops.length === 0
       ? []
       : await caller.write(bucket, withIdempotencyKey(ops, options.idempotencyKey), options);
-  await awaitBatchQuorum(caller.service.kv, bucket, ops, results, options);
-  return { value: { count: ops.length } };
+  const acked = await awaitBatchQuorum(
+    caller.service.kv,
+    bucket,
+    ops,
+    show ? results.map(show) : results,
+    options,
+  );
+  return { value: { count: ops.length, results: acked } };
 }
 
 const measureMembers = (key: string, members: readonly string[]): number =>

@@ -1,11 +1,12 @@
 import { nanoid } from 'nanoid';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ErrorBody, RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { Bookmark } from '../../client/bookmark.js';
+import { Bookmark } from './bookmark.js';
 import type { Services } from '../services.js';
 import type { RowChange, Told } from '../../contract/types/events.js';
 import { createWatchEndedError } from './watchers.js';
-import { formatChangeContent, valueFor } from '../../contract/json-text.js';
+import { formatChangeContent, type ValueCodec } from '../../contract/json-text.js';
+import { createOverflowError } from '../../contract/stream-buffer.js';
 import type { Pass } from '../operation.js';
 
 /** Between two looks whether a slow client has read, milliseconds. */
@@ -33,12 +34,20 @@ export class ConnectionWatches {
   readonly #service: Services;
   readonly #pass: Pass;
   readonly #limits: WatchLimits;
+  readonly #codec: ValueCodec;
   readonly #listener: WatchListener;
   readonly #stops = new Map<string, () => void>();
   /** Of those whose changes come without a cursor. */
   readonly #bookmarks = new Map<string, Bookmark>();
 
-  constructor(service: Services, pass: Pass, limits: WatchLimits, listener: WatchListener) {
+  constructor(
+    service: Services,
+    pass: Pass,
+    limits: WatchLimits,
+    codec: ValueCodec,
+    listener: WatchListener,
+  ) {
+    this.#codec = codec;
     this.#service = service;
     this.#pass = pass;
     this.#limits = limits;
@@ -90,7 +99,7 @@ export class ConnectionWatches {
       this.#service.pubsub.subscribe(pattern, ({ topic, message, from }) => {
         if (this.#listener.backlog > this.#limits.clientBufferBytes) return this.#overflow();
         try {
-          this.#listener.message({ id, topic, message: valueFor(message, { raw }), from });
+          this.#listener.message({ id, topic, message: this.#codec.decode(message, { raw }), from });
         } catch (thrown) {
           this.#listener.broken(thrown, 'subscribe', id);
         }
@@ -141,7 +150,7 @@ export class ConnectionWatches {
 
   #send(id: string, change: RowChange, raw: boolean, more: { readonly cursor?: string }): void {
     const { bucket, key, version, timestamp } = change;
-    const show = (value: string): object => ({ value: valueFor(value, { raw }) });
+    const show = (value: string): object => ({ value: this.#codec.decode(value, { raw }) });
     try {
       this.#listener.change({
         id,
@@ -159,9 +168,7 @@ export class ConnectionWatches {
 
   #overflow(): void {
     const message = `the client has more than ${this.#limits.clientBufferBytes} bytes to read: its watches end`;
-    const hint = 'read faster, or listen to less; a watch goes on from its last cursor';
-    const error = new RumeurError('WATCH_OVERFLOW', message, { hint });
     for (const id of [...this.#stops.keys()])
-      this.#end(id, (this.#bookmarks.get(id)?.overflow(message) ?? error).toBody());
+      this.#end(id, createOverflowError(message, this.#bookmarks.get(id)?.cursor).toBody());
   }
 }

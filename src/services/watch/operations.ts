@@ -41,7 +41,16 @@ export const WATCH_OPERATIONS: readonly Operation[] = [
     summary:
       'tells each change from now on, or since a cursor, in events `change`, until the connection ends',
     options: pickOptions('bucket', 'prefix', 'raw', 'since'),
-    output: ({ reply }) => reply(z.strictObject({ id: z.string() })),
+    output: ({ reply }) =>
+      reply(
+        z.strictObject({
+          id: z.string(),
+          cursor: z
+            .string()
+            .exactOptional()
+            .describe('without `since`: the cursor at which the watch starts'),
+        }),
+      ),
     access: 'read',
     resource: 'range',
     httpStream: {
@@ -54,9 +63,9 @@ export const WATCH_OPERATIONS: readonly Operation[] = [
       const { prefix = '', raw = false, since } = options;
       checkKeyPart(prefix, 'the prefix');
       const [watches, bucket] = [getSubscriptions(caller), getBucket(options)];
-      const id =
-        since === undefined ? watches.start(bucket, prefix, raw) : watches.follow(bucket, prefix, since, raw);
-      return { value: { id } };
+      if (since !== undefined) return { value: { id: watches.follow(bucket, prefix, since, raw) } };
+      const cursor = caller.service.watch.cursor(bucket, prefix);
+      return { value: { id: watches.start(bucket, prefix, raw), cursor } };
     },
   }),
   defineStopOperation('unwatch', 'ends a watch'),

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { itemsOf } from '../../../src/client/async-stream.js';
+import { createStream } from '../../../src/client/async-stream.js';
 
 test('a source is ended by the signal also where nobody reads on', async () => {
   let isOpen = true;
@@ -11,7 +11,11 @@ test('a source is ended by the signal also where nobody reads on', async () => {
     },
   };
   const giveUp = new AbortController();
-  const items = itemsOf(source, giveUp.signal, (item) => item);
+  const items = createStream(
+    () => source,
+    { signal: giveUp.signal },
+    (item) => item,
+  );
   giveUp.abort();
   expect(isOpen).toBe(false);
   await expect(items.next()).rejects.toMatchObject({ name: 'AbortError' });
@@ -19,9 +23,9 @@ test('a source is ended by the signal also where nobody reads on', async () => {
 
 test('toArray gives all that come, and fails as a loop would', async () => {
   const source = (): AsyncIterator<number> => [1, 2][Symbol.iterator]() as never;
-  expect(await itemsOf(source(), undefined, (item) => item * 2).toArray()).toEqual([2, 4]);
+  expect(await createStream(source, undefined, (item) => item * 2).toArray()).toEqual([2, 4]);
   const refuse = (): never => {
     throw new RangeError('no');
   };
-  await expect(itemsOf(source(), undefined, refuse).toArray()).rejects.toThrow(RangeError);
+  await expect(createStream(source, undefined, refuse).toArray()).rejects.toThrow(RangeError);
 });

@@ -1,7 +1,7 @@
 import type { Config } from '../../../config/config.js';
 import type { Soon } from '../../../contract/maybe-promise.js';
-import type { CommitOptions } from '../../../contract/types/options.js';
-import type { IncrementResult, WriteResult } from '../../../contract/types/rows.js';
+import type { CommitOptions, IncrementResult } from '../../../contract/types/options.js';
+import type { WriteResult } from '../../../contract/types/rows.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import type { TableRegistry } from '../../../model/base/table-registry.js';
 import type { MembersOp } from '../../../model/consensus/proposal.js';

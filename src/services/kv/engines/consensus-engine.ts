@@ -1,7 +1,7 @@
 import { withIdempotencyKey } from '../../../contract/arguments.js';
 import type { Soon } from '../../../contract/maybe-promise.js';
-import type { CommitOptions } from '../../../contract/types/options.js';
-import type { IncrementResult, WriteResult } from '../../../contract/types/rows.js';
+import type { CommitOptions, IncrementResult } from '../../../contract/types/options.js';
+import type { WriteResult } from '../../../contract/types/rows.js';
 import type { AnswerRow, Deed, LeaderOp, MembersOp, Verdict } from '../../../model/consensus/proposal.js';
 import type { IncrementOp, WriteOp } from '../../../model/write-op.js';
 import type { Engine } from '../../../runtime/engine.js';

@@ -4,24 +4,12 @@
  * An unset shell variable expands to an empty string, and an empty prefix selects every key. These operations
  * therefore reject an empty selector unless the caller also passes `all`.
  */
+import type { BulkDeleteOptions } from '../../../contract/types/options.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import type { Given } from '../../../contract/arguments.js';
 import type { InvalidateFilter } from '../../../contract/pattern.js';
 import type { Services } from '../../services.js';
 import { checkKeyPart } from '../../../contract/values.js';
-
-/** The options that `clear` and `invalidate` share. */
-export interface BulkDeleteOptions {
-  /**
-   * Allows a missing or empty selector, which selects every key of the bucket. Selectors that are not empty
-   * still apply. Default false.
-   */
-  readonly all?: boolean | undefined;
-  /**
-   * Returns the number of keys that the call would delete at this peer, and deletes nothing. Default false.
-   */
-  readonly dryRun?: boolean | undefined;
-}
 
 /** @throws RumeurError `ARGUMENT_INVALID` if `all` is not set and a selector is empty or there is none */
 export function checkSelectors(

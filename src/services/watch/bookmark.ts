@@ -1,5 +1,3 @@
-import { RumeurError } from '../model/base/errors.js';
-
 /** Changes between two cursors: one takes longer to make than a change to tell. */
 const EVERY = 1000;
 
@@ -21,11 +19,7 @@ export class Bookmark {
     if (++this.#count % EVERY === 0) queueMicrotask(() => (this.#cursor = this.#present()));
   }
 
-  /** What a reader hears who has fallen too far behind. */
-  overflow(message: string): RumeurError {
-    return new RumeurError('WATCH_OVERFLOW', message, {
-      hint: 'watch again with details.cursor as since: that misses nothing, however slowly it is read',
-      details: { cursor: this.#cursor },
-    });
+  get cursor(): string {
+    return this.#cursor;
   }
 }

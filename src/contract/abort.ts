@@ -1,18 +1,9 @@
 import { RumeurError } from '../model/base/errors.js';
-import { describe } from '../contract/json.js';
-
-/** How a call is given up. */
-export interface AbortOption {
-  /**
-   * Ends the waiting: the call, or the loop, then fails with the signal's reason, mostly an `AbortError`. What is under way is not
-   * undone: a write that was given up may stand all the same.
-   */
-  readonly signal?: AbortSignal | undefined;
-}
+import { describe } from './json.js';
 
 /** What the options of a call say, whatever the caller has given for them. @throws `ARGUMENT_INVALID` */
-export function signalIn(options: AbortOption | null): AbortSignal | undefined {
-  const signal: unknown = options?.signal;
+export function signalIn(options: unknown): AbortSignal | undefined {
+  const signal: unknown = (options as { signal?: unknown } | null | undefined)?.signal;
   if (signal === undefined || isSignal(signal)) return signal;
   throw new RumeurError('ARGUMENT_INVALID', `option signal is ${describe(signal)}, not an AbortSignal`);
 }

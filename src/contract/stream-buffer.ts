@@ -1,5 +1,4 @@
 import { RumeurError } from '../model/base/errors.js';
-import type { Bookmark } from './bookmark.js';
 
 /**
  * What a slow reader may leave waiting, in MiB: much more than comes in one turn of the event loop while a peer catches up,
@@ -18,34 +17,42 @@ interface Buffered<T> {
  * Turns calls into an async iterator with a bounded buffer: a reader that falls too far behind gets `WATCH_OVERFLOW`
  * rather than the process its memory.
  */
-export class WatchStream<T> implements AsyncIterableIterator<T> {
+export class StreamBuffer<T> implements AsyncIterableIterator<T> {
   /** What came last is last. */
   #coming: Buffered<T>[] = [];
   /** What is read next is last: to take the first of a long list would move all others. */
   #going: Buffered<T>[] = [];
   #bufferedBytes = 0;
   readonly #capacityMib: number;
-  /** Of what can be read again. */
-  readonly #bookmark: Bookmark | undefined;
+  readonly #getCursor: (() => string | undefined) | undefined;
   readonly #waiting: { resolve(result: IteratorResult<T>): void; reject(error: RumeurError): void }[] = [];
   #stop: (() => void) | undefined;
   #ended = false;
   #failure: RumeurError | undefined;
 
-  /** @param start begins to call `push` and returns the way to stop it */
+  /**
+   * @param start begins to call `push`, and returns the function that stops it
+   * @param options `getCursor` returns the cursor from which a watch can resume after an overflow
+   */
   constructor(
     start: (push: (item: T, bytes: number) => void) => () => void,
-    capacityMib = CAPACITY_MIB,
-    bookmark?: Bookmark,
+    {
+      capacityMib = CAPACITY_MIB,
+      getCursor,
+    }: { capacityMib?: number; getCursor?: () => string | undefined } = {},
   ) {
-    this.#bookmark = bookmark;
+    this.#getCursor = getCursor;
     this.#capacityMib = capacityMib;
     this.#stop = start((item, bytes) => this.#push(item, bytes + CHANGE_BYTES));
   }
 
+  /** The size of the unread items. */
+  get bytes(): number {
+    return this.#bufferedBytes;
+  }
+
   #push(item: T, bytes: number): void {
     if (this.#ended) return;
-    this.#bookmark?.told();
     const waiting = this.#waiting.shift();
     if (waiting) return waiting.resolve({ value: item, done: false });
     if (this.#bufferedBytes + bytes > this.#capacityMib * 2 ** 20) return this.#overflow();
@@ -55,8 +62,7 @@ export class WatchStream<T> implements AsyncIterableIterator<T> {
 
   #overflow(): void {
     const message = `more than ${this.#capacityMib} MiB of changes were not read`;
-    const hint = 'read faster, or listen to less';
-    this.fail(this.#bookmark?.overflow(message) ?? new RumeurError('WATCH_OVERFLOW', message, { hint }));
+    this.fail(createOverflowError(message, this.#getCursor?.()));
   }
 
   /** Ends the stream with an error; what is buffered can still be read before it. */
@@ -105,4 +111,14 @@ export class WatchStream<T> implements AsyncIterableIterator<T> {
   [Symbol.asyncIterator](): this {
     return this;
   }
+}
+
+/** @param cursor of a watch: it covers only changes that the reader has received */
+export function createOverflowError(message: string, cursor: string | undefined): RumeurError {
+  if (cursor === undefined)
+    return new RumeurError('WATCH_OVERFLOW', message, { hint: 'read faster, or listen to less' });
+  return new RumeurError('WATCH_OVERFLOW', message, {
+    hint: 'watch again with details.cursor as since: that misses nothing, however slowly it is read',
+    details: { cursor },
+  });
 }

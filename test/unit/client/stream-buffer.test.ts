@@ -1,14 +1,14 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
 import { RumeurError } from '../../../src/model/base/errors.js';
-import { WatchStream } from '../../../src/client/watch-stream.js';
+import { StreamBuffer } from '../../../src/contract/stream-buffer.js';
 
-describe('WatchStream', () => {
+describe('StreamBuffer', () => {
   let push: (item: number, bytes?: number) => void;
   let stops: number;
-  let stream: WatchStream<number>;
+  let stream: StreamBuffer<number>;
   beforeEach(() => {
     stops = 0;
-    stream = new WatchStream<number>((given) => {
+    stream = new StreamBuffer<number>((given) => {
       push = (item, bytes = 1) => given(item, bytes);
       return () => {
         stops++;

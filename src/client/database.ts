@@ -1,0 +1,58 @@
+/// <reference lib="esnext.disposable" preserve="true" />
+/** The one implementation of `Database`. `Peer` and `connect` differ only in their `Invoker`. */
+import type { Admin, Bucket, Database } from '../contract/database.js';
+import type { StandardSchema } from '../contract/types/standard-schema.js';
+import { checkString, decodeValue, encodeValue, listOf } from '../contract/values.js';
+import { checkSchema } from './bucket-schema.js';
+import { CallGuard, LONG_READ, LONG_WRITE, READ, WRITE } from './call-guard.js';
+import { createKeyValueStore } from './key-value.js';
+import { createLocks } from './locks/locks.js';
+
+const toNothing = (): undefined => undefined;
+
+export function createDatabase(guard: CallGuard): Database {
+  const { invoker, lifetime } = guard;
+  const close = (): Promise<void> => {
+    lifetime.close();
+    return invoker.close();
+  };
+  return {
+    ...createKeyValueStore(guard),
+    ...createAdmin(guard),
+    locks: createLocks(guard),
+    bucket<T>(name: string, { schema }: { readonly schema?: StandardSchema } = {}): Bucket<T> {
+      checkString(name, 'the name of a bucket');
+      if (schema !== undefined) checkSchema(schema);
+      return { name, ...createKeyValueStore(new CallGuard(invoker, lifetime, name), schema) } as Bucket<T>;
+    },
+    buckets: (options) => guard.call(READ, 'buckets', [], options),
+    publish: (topic, message) =>
+      guard.call(WRITE, 'publish', () => [topic, encodeValue(message, invoker.limits)], undefined, toNothing),
+    subscribe: (pattern, options) =>
+      guard.stream('subscribe', [pattern], options, (item) => {
+        return { ...item, message: decodeValue(item['message'] as string) } as never;
+      }),
+    close,
+    [Symbol.asyncDispose]: close,
+  };
+}
+
+const createAdmin = (guard: CallGuard): Admin => ({
+  status: (options) => guard.call(READ, 'status', [], options),
+  getPeers: (options) => guard.call(READ, 'getPeers', [], options),
+  addPeer: (url, options) => guard.call(WRITE, 'addPeer', [url], options, toNothing),
+  removePeer: (peer, options) => guard.call(WRITE, 'removePeer', [peer], options, toNothing),
+  invite: (options) => guard.call(WRITE, 'invite', [], options),
+  join: (invitation, options) => guard.call(LONG_WRITE, 'join', [invitation], options),
+  createToken: (name, options) => guard.call(WRITE, 'createToken', [name], options),
+  tokens: (options) => guard.call(READ, 'tokens', [], options),
+  revokeToken: (nameOrId, options) => guard.call(WRITE, 'revokeToken', [nameOrId], options),
+  voters: (options) => guard.call(READ, 'voters', [], options),
+  setVoters: (peers, options) => guard.call(LONG_WRITE, 'setVoters', () => [listOf(peers, 'peers')], options),
+  recoverQuorum: (options) => guard.call(LONG_WRITE, 'recoverQuorum', [], options),
+  checkSync: (options) => guard.call(LONG_READ, 'checkSync', [], options),
+  verify: (options) => guard.call(LONG_READ, 'verify', [], options),
+  clusterStatus: (options) => guard.call(READ, 'clusterStatus', [], options),
+  trace: (version, options) => guard.call(READ, 'trace', [version], options),
+  recentMetrics: (options) => guard.call(READ, 'recentMetrics', [], options),
+});

@@ -1,0 +1,147 @@
+/**
+ * The data methods, written once for the database, its typed buckets and snapshots.
+ *
+ * Each method encodes its values, calls one operation and decodes the reply. The operation validates keys and
+ * options, so both implementations reject the same input.
+ */
+import type { AsyncStream, KeyReader, KeyValueStore } from '../contract/database.js';
+import type { StreamItem } from '../contract/invoker.js';
+import { type Soon, soon } from '../contract/maybe-promise.js';
+import type { Reply } from '../contract/operation.js';
+import type { MutationResult, SetResult } from '../contract/types/options.js';
+import type { StandardSchema } from '../contract/types/standard-schema.js';
+import { decodeValue, encodeValue, inItem, listOf } from '../contract/values.js';
+import { createStream } from './async-stream.js';
+import { applySchema } from './bucket-schema.js';
+import { type CallGuard, LONG_WRITE, READ, WRITE } from './call-guard.js';
+import { isRecord } from './connection-errors.js';
+import { readRows } from './pagination.js';
+
+/** The methods of an interface as JavaScript calls them: with any arguments. */
+type Untyped<I> = {
+  readonly [K in keyof I]: I[K] extends (...args: never) => infer R
+    ? (...args: unknown[]) => R extends Promise<unknown> ? Promise<unknown> : AsyncStream<unknown>
+    : never;
+};
+
+/** A row of a reply or a stream. `value` is stored text; deletes and set members have none. */
+type Row = Readonly<Record<string, unknown>> & { readonly key?: string; readonly value?: string };
+
+const READ_HINT = 'another program may have written it; read it without the schema';
+
+const waitForAll = <T>(items: Soon<T>[]): Soon<T[]> =>
+  items.some((item) => item instanceof Promise) ? Promise.all(items) : (items as T[]);
+
+function decode(schema: StandardSchema | undefined, key: unknown, text: string): unknown {
+  return schema ? applySchema(schema, key, decodeValue(text), READ_HINT) : decodeValue(text);
+}
+
+function decodeRow(schema: StandardSchema | undefined, row: Row, key: unknown = row.key): Soon<object> {
+  if (row.value === undefined) return row;
+  return soon(decode(schema, key, row.value), (value) => ({ ...row, value }));
+}
+
+export function createKeyReader(guard: CallGuard, schema?: StandardSchema): KeyReader {
+  const list = <R, T>(name: string, args: unknown[], options: unknown, toItem: (row: R) => Soon<T>) => {
+    const request = (page: object) => guard.call(READ, name, args, options, (reply) => reply, page);
+    const open = () => readRows<R>(request, isRecord(options) ? options['limit'] : undefined);
+    return createStream(open, options, toItem);
+  };
+  const reader: Untyped<KeyReader> = {
+    get: (key, options) =>
+      guard.call(READ, 'get', [key], options, ({ found, value }) =>
+        found === true ? decode(schema, key, value as string) : undefined,
+      ),
+    entry: (key, options) =>
+      guard.call(READ, 'entry', [key], options, ({ found, value }) =>
+        found === true ? decodeRow(schema, value as Row) : undefined,
+      ),
+    has: (key, options) => guard.call(READ, 'entry', [key], options, ({ found }) => found),
+    getMany: (keys, options) =>
+      guard.run(options, () => Promise.all(listOf(keys, 'keys').map((key) => reader.get(key, options)))),
+    smembers: (key, options) => list('smembers', [key], options, (member) => member),
+    keys: (range) => list('keys', [], range, (key) => key),
+    // The name of the writer (`by`) is not part of a `KeyValue`.
+    // eslint-disable-next-line @typescript-eslint/no-unused-vars
+    entries: (range) => list('entries', [], range, ({ by: _, ...row }: Row) => decodeRow(schema, row)),
+  };
+  return reader as KeyReader;
+}
+
+export function createKeyValueStore(guard: CallGuard, schema?: StandardSchema): KeyValueStore {
+  const toChange = (item: StreamItem): Soon<object> => decodeRow(schema, item);
+  const toSiblings = (key: unknown, { value, context }: Reply): Soon<object> => {
+    const rows = (value as { values: Row[] }).values.map((row) => decodeRow(schema, row, key));
+    return soon(waitForAll(rows), (values) => ({ values, context: context ?? undefined }));
+  };
+  const others: Untyped<Pick<KeyValueStore, 'siblings' | 'explain' | 'watch' | 'changes'>> = {
+    siblings: (key, options) =>
+      guard.call(READ, 'entry', [key], options, (reply) => toSiblings(key, reply), { siblings: true }),
+    explain: (key, options) =>
+      guard.call(READ, 'explain', [key], options, ({ value }) => {
+        const explanation = value as { writes: Row[] };
+        return { ...explanation, writes: explanation.writes.map((row) => decodeRow(undefined, row)) };
+      }),
+    watch: (options) => guard.stream('watch', [], options, toChange),
+    changes(options) {
+      const hasCursor = isRecord(options) && options['since'] !== undefined;
+      return guard.stream('watch', [], options, toChange, hasCursor ? undefined : { since: 'now' });
+    },
+  };
+  return { ...createKeyReader(guard, schema), ...createWriter(guard, schema), ...others } as KeyValueStore;
+}
+
+type Writer = Omit<KeyValueStore, keyof KeyReader | 'siblings' | 'explain' | 'watch' | 'changes'>;
+
+function createWriter(guard: CallGuard, schema: StandardSchema | undefined): Untyped<Writer> {
+  const validate = (key: unknown, value: unknown): unknown =>
+    schema ? applySchema(schema, key, value) : value;
+  const encode = (value: unknown): string => encodeValue(value, guard.invoker.limits);
+  const encodeSet = (key: unknown, value: unknown): Soon<unknown[]> =>
+    schema ? soon(validate(key, value), (valid) => [key, encode(valid)]) : [key, encode(value)];
+  // The operation rejects the malformed items, which these two pass on.
+  const encodePair = (pair: unknown, i: number): unknown => {
+    if (!Array.isArray(pair) || pair.length !== 2) return pair;
+    return soon(validate(pair[0], pair[1]), (valid): unknown[] => [
+      pair[0],
+      inItem('pair', i, () => encode(valid)),
+    ]);
+  };
+  const encodeChange = (change: unknown, i: number): unknown => {
+    if (!isRecord(change) || change['value'] === undefined) return change;
+    return soon(validate(change['key'], change['value']), (valid) => ({
+      ...change,
+      value: inItem('change', i, () => encode(valid)),
+    }));
+  };
+  const encodeList = (items: unknown, what: string, encodeItem: typeof encodePair) => () =>
+    soon(waitForAll(listOf(items, what).map(encodeItem)), (list) => [list]);
+  const toMemberArgs = (key: unknown, members: unknown) => () => [
+    key,
+    typeof members === 'object' ? listOf(members, 'members') : members,
+  ];
+  return {
+    set: (key, value, options) => guard.call(WRITE, 'set', () => encodeSet(key, value), options),
+    setMany: (rows, options) =>
+      guard.call(WRITE, 'setMany', encodeList(rows, '[key, value] pairs', encodePair), options, getResults),
+    batch: (changes, options) =>
+      guard.call(WRITE, 'batch', encodeList(changes, 'changes', encodeChange), options, getResults),
+    delete: (key, options) => guard.call(WRITE, 'delete', [key], options),
+    touch: (key, options) => guard.call(WRITE, 'touch', [key], options),
+    clear: (range) => guard.call(LONG_WRITE, 'clear', [], range, pick('count')),
+    invalidate: (filter) => guard.call(LONG_WRITE, 'invalidate', [], filter, pick('count')),
+    incr: (key, by = 1, options) => guard.call(WRITE, 'incr', [key, by], options),
+    sadd: (key, members, options) =>
+      guard.call(WRITE, 'sadd', toMemberArgs(key, members), options, pick('added')),
+    srem: (key, members, options) =>
+      guard.call(WRITE, 'srem', toMemberArgs(key, members), options, pick('removed')),
+  };
+}
+
+const pick =
+  (name: string) =>
+  ({ value }: Reply): unknown =>
+    (value as Record<string, unknown>)[name];
+
+const getResults = ({ value }: Reply): unknown =>
+  (value as { results: (SetResult | MutationResult)[] }).results;

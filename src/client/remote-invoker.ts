@@ -1,0 +1,145 @@
+/**
+ * The `Invoker` of a remote database: operations as Socket.IO events on one `Connection`.
+ *
+ * A call reconnects if the connection is down, and is sent at most once. A write without a reply fails with
+ * `OUTCOME_UNKNOWN`; a read fails with `PEER_UNREACHABLE` or `TIMEOUT`.
+ */
+import { type LibraryLimits, LIMITS_EVENT } from '../contract/endpoint.js';
+import type { CallKind, Invoker, StreamSource } from '../contract/invoker.js';
+import { describe } from '../contract/json.js';
+import type { Reply } from '../contract/operation.js';
+import { checkKey, utf8Length } from '../contract/values.js';
+import { RumeurError } from '../model/base/errors.js';
+import { READ } from './call-guard.js';
+import { type Connection, isUnanswered } from './connection.js';
+import { isRecord } from './connection-errors.js';
+import { RemoteStreams } from './remote-streams.js';
+
+/** Minimum time between two attempts to connect, in milliseconds. */
+const REDIAL_INTERVAL_MS = 250;
+/** How long `close` waits for the replies to calls in flight, in milliseconds. */
+const CLOSE_GRACE_MS = 1_000;
+/** Socket.IO's packet header and the event name, in bytes. */
+const PACKET_OVERHEAD = 64;
+/** The deepest valid input: the tags of a change in the list of a batch. */
+const MAX_INPUT_DEPTH = 4;
+
+export class RemoteInvoker implements Invoker {
+  /** The peer sends them whenever the connection opens. */
+  limits: LibraryLimits = { keyBytes: 0, valueBytes: 0, valueDepth: 0, messageBytes: 0 };
+  readonly #connection: Connection;
+  readonly #timeoutMs: number;
+  readonly #streams: RemoteStreams;
+  readonly #inFlight = new Set<Promise<unknown>>();
+  #opening: Promise<void> | undefined;
+  #dialledAt = -Infinity;
+  #closing: Promise<void> | undefined;
+
+  /** @param timeoutMs time limit for a reply, in addition to the `timeoutMs` of the call */
+  constructor(connection: Connection, timeoutMs: number) {
+    this.#connection = connection;
+    this.#timeoutMs = timeoutMs;
+    this.#streams = new RemoteStreams(connection, (name, args, options) =>
+      this.call(name, args, options, READ),
+    );
+    connection.socket.on(LIMITS_EVENT, (limits: LibraryLimits) => (this.limits = limits));
+  }
+
+  /** Connects. Concurrent callers share one attempt, and continue in the order of their calls. */
+  open(): Promise<void> {
+    return (this.#opening ??= this.#dial().finally(() => (this.#opening = undefined)));
+  }
+
+  async #dial(): Promise<void> {
+    const pauseMs = this.#dialledAt + REDIAL_INTERVAL_MS - performance.now();
+    if (pauseMs > 0) await new Promise((resolve) => setTimeout(resolve, pauseMs));
+    this.#dialledAt = performance.now();
+    await this.#connection.open();
+  }
+
+  call(
+    name: string,
+    args: readonly unknown[],
+    options: unknown,
+    kind: CallKind,
+    signal?: AbortSignal,
+  ): Promise<Reply> {
+    const reply = this.#send(name, args, options === undefined ? {} : options, kind, signal);
+    const remove = (): void => void this.#inFlight.delete(reply);
+    this.#inFlight.add(reply);
+    reply.then(remove, remove);
+    return reply;
+  }
+
+  async #send(
+    name: string,
+    args: readonly unknown[],
+    options: unknown,
+    { isWrite, isLong }: CallKind,
+    signal: AbortSignal | undefined,
+  ): Promise<Reply> {
+    this.#checkInput(args, options);
+    if (this.#opening !== undefined || !this.#connection.isOpen) await this.open();
+    signal?.throwIfAborted();
+    const waitMs = isRecord(options) && typeof options['timeoutMs'] === 'number' ? options['timeoutMs'] : 0;
+    const timeoutMs = isLong ? Infinity : this.#timeoutMs + Math.max(0, waitMs);
+    try {
+      return await this.#connection.callWithin(timeoutMs, name, ...args, options);
+    } catch (cause) {
+      if (!isWrite || !isUnanswered(cause)) throw cause;
+      throw new RumeurError('OUTCOME_UNKNOWN', `${name} may or may not be applied: ${cause.message}`, {
+        hint: 'read the current state, or retry with the same idempotencyKey',
+        cause,
+      });
+    }
+  }
+
+  /** The peer disconnects a client that sends too large a message, so the client checks the size first. */
+  #checkInput(args: readonly unknown[], options: unknown): void {
+    const { messageBytes } = this.limits;
+    // JSON needs at most six bytes for a UTF-16 unit.
+    if (6 * measureInput([...args, options], 0) + PACKET_OVERHEAD <= messageBytes) return;
+    const bytes = utf8Length(JSON.stringify([...args, options])) + PACKET_OVERHEAD;
+    if (bytes <= messageBytes) return;
+    if (typeof args[0] === 'string') checkKey(args[0]);
+    const message = `the request has ${bytes} bytes, and the peer accepts at most ${messageBytes}`;
+    if (!args.some(Array.isArray)) throw new RumeurError('ARGUMENT_INVALID', message);
+    throw new RumeurError('BATCH_TOO_LARGE', message, { hint: 'split it into smaller batches' });
+  }
+
+  stream(name: 'watch' | 'subscribe', args: readonly unknown[], options: unknown): StreamSource {
+    return this.#streams.open(name, args, options);
+  }
+
+  close(): Promise<void> {
+    return (this.#closing ??= new Promise<void>((resolve) => {
+      const timer = setTimeout(resolve, CLOSE_GRACE_MS);
+      void Promise.allSettled(this.#inFlight).then(() => {
+        clearTimeout(timer);
+        resolve();
+      });
+    }).then(() => this.#connection.close()));
+  }
+}
+
+/**
+ * Returns an upper bound for the characters in arguments and options.
+ * @throws `ARGUMENT_INVALID` for input that JSON would turn into other, possibly valid input: a `Date` into a
+ * string, or `NaN` into `null`. An embedded peer rejects that input too.
+ */
+function measureInput(input: unknown, depth: number): number {
+  if (typeof input === 'string') return input.length + 1;
+  if (input === null || typeof input === 'boolean' || Number.isFinite(input)) return 5;
+  const isPlain =
+    Object.prototype.toString.call(input) === '[object Object]' && !('toJSON' in (input as object));
+  if (depth > MAX_INPUT_DEPTH || !(isPlain || Array.isArray(input))) {
+    const found = typeof input === 'number' ? input : describe(input);
+    throw new RumeurError('ARGUMENT_INVALID', `an argument or option must not be ${found}`);
+  }
+  let size = 1;
+  if (Array.isArray(input)) for (const item of input) size += measureInput(item, depth + 1);
+  else
+    for (const [name, member] of Object.entries(input as object))
+      if (member !== undefined) size += name.length + 1 + measureInput(member, depth + 1);
+  return size;
+}

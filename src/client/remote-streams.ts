@@ -1,0 +1,121 @@
+/**
+ * The watches and subscriptions of one connection.
+ *
+ * A disconnect fails every stream, because the peer forgets them and events would be missed. A change feed
+ * whose reader is slow stops at the peer, and restarts from its last cursor when the reader has caught up.
+ */
+import type { StreamItem, StreamSource } from '../contract/invoker.js';
+import type { Reply } from '../contract/operation.js';
+import { RumeurError, toRumeurError } from '../model/base/errors.js';
+import type { Connection } from './connection.js';
+import { isRecord } from './connection-errors.js';
+import { StreamBuffer } from '../contract/stream-buffer.js';
+
+/** Unread bytes above which a change feed pauses. */
+const MAX_FEED_BUFFER_BYTES = 4 * 2 ** 20;
+
+type Call = (name: string, args: readonly unknown[], options: unknown) => Promise<Reply>;
+/** A `change`, a `message`, or with `error` a `failed`. */
+type StreamEvent = StreamItem & { readonly id: string };
+
+export class RemoteStreams {
+  readonly #connection: Connection;
+  readonly #call: Call;
+  readonly #buffers = new Set<StreamBuffer<StreamItem>>();
+  /** A watch that overflows can resume from the cursor at which it started. */
+  readonly #startCursors = new WeakMap<object, string | undefined>();
+  readonly #receivers = new Map<string, (item: StreamItem) => void>();
+  /** The first events of a stream may be handled before the reply with its id. */
+  #early: StreamEvent[] = [];
+  #starting = 0;
+
+  constructor(connection: Connection, call: Call) {
+    this.#connection = connection;
+    this.#call = call;
+    for (const name of ['change', 'message', 'failed'])
+      connection.socket.on(name, (event: StreamEvent) => this.#receive(event));
+    connection.socket.on('disconnect', () => {
+      const hint = 'start the stream again; changes() resumes from its last cursor and misses nothing';
+      const error = new RumeurError('PEER_UNREACHABLE', `lost the connection to ${connection.url}`, { hint });
+      for (const buffer of this.#buffers) buffer.fail(error);
+    });
+  }
+
+  #receive(event: StreamEvent): void {
+    const { id, ...item } = event;
+    const receiver = this.#receivers.get(id);
+    if (receiver) receiver(item);
+    else if (this.#starting > 0) this.#early.push(event);
+  }
+
+  open(name: 'watch' | 'subscribe', args: readonly unknown[], options: unknown): StreamSource {
+    const isFeed = isRecord(options) && options['since'] !== undefined;
+    let pausedAt: unknown;
+    let push: (item: StreamItem, bytes: number) => void;
+    const onEnd = (): void => {
+      this.#buffers.delete(buffer);
+      stop();
+    };
+    const buffer: StreamBuffer<StreamItem> = new StreamBuffer((given) => ((push = given), onEnd), {
+      getCursor: () => this.#startCursors.get(buffer),
+    });
+    const receive = (item: StreamItem): void => {
+      if ('error' in item) return buffer.fail(this.#connection.parseError(item['error']));
+      push(item, measureItem(item));
+      if (!isFeed || item['cursor'] === undefined || buffer.bytes <= MAX_FEED_BUFFER_BYTES) return;
+      pausedAt = item['cursor'];
+      stop();
+    };
+    const start = (given: unknown): (() => void) => this.#start(name, args, given, buffer, receive);
+    let stop = start(options);
+    this.#buffers.add(buffer);
+    return {
+      next: () => {
+        if (pausedAt !== undefined && buffer.bytes === 0 && this.#buffers.has(buffer)) {
+          stop = start({ ...(options as object), since: pausedAt });
+          pausedAt = undefined;
+        }
+        return buffer.next();
+      },
+      return: () => buffer.return(),
+      end: () => buffer.end(),
+    };
+  }
+
+  /** Starts a stream at the peer. Returns the function that stops it, which may be called at any time. */
+  #start(
+    name: 'watch' | 'subscribe',
+    args: readonly unknown[],
+    options: unknown,
+    buffer: StreamBuffer<StreamItem>,
+    receive: (item: StreamItem) => void,
+  ): () => void {
+    let id: string | undefined;
+    let isStopped = false;
+    const stop = (): void => {
+      isStopped = true;
+      if (id === undefined || !this.#receivers.delete(id)) return;
+      // This fails if the peer has already ended the stream, or the connection is down.
+      this.#connection.call(`un${name}`, id).catch(() => undefined);
+    };
+    const onStarted = ({ value }: Reply): void => {
+      const started = value as { id: string; cursor?: string };
+      this.#receivers.set((id = started.id), receive);
+      this.#startCursors.set(buffer, started.cursor);
+      if (isStopped) return stop();
+      for (const event of this.#early.filter((one) => one.id === id))
+        if (this.#receivers.has(id)) this.#receive(event);
+    };
+    this.#starting++;
+    void this.#call(name, args, options)
+      .then(onStarted, (thrown: unknown) => buffer.fail(toRumeurError(thrown)))
+      .finally(() => --this.#starting === 0 && (this.#early = []));
+    return stop;
+  }
+}
+
+function measureItem(item: StreamItem): number {
+  let size = 0;
+  for (const member of Object.values(item)) if (typeof member === 'string') size += member.length;
+  return size;
+}

@@ -1,0 +1,95 @@
+/**
+ * `rumeur/client`: the `Database` of a remote peer, for Node.js and browsers. It contains no engine code.
+ *
+ * @packageDocumentation
+ */
+import { io } from 'socket.io-client';
+import type { Database } from '../contract/database.js';
+import { LIBRARY_HANDSHAKE, LIMITS_EVENT, parsePeerUrl } from '../contract/endpoint.js';
+import { checkString } from '../contract/values.js';
+import { RumeurError } from '../model/base/errors.js';
+import { CallGuard, Lifetime } from './call-guard.js';
+import { Connection } from './connection.js';
+import { createDatabase } from './database.js';
+import { RemoteInvoker } from './remote-invoker.js';
+
+export { type ErrorBody, type ErrorCode, RumeurError } from '../model/base/errors.js';
+export type * from '../contract/database.js';
+export type * from '../contract/types/options.js';
+export type * from '../contract/types/locks.js';
+
+const DEFAULT_TIMEOUT_MS = 10_000;
+const LOOPBACK = /^http:\/\/(localhost|127(\.\d+){3}|\[::1\]):/;
+
+/** The options of `connect`. */
+export interface ConnectOptions {
+  /** A token from `createToken`, for a secure peer. The client sends it only over TLS or to this machine. */
+  readonly token?: string | undefined;
+  /** TLS settings, in Node.js only. A browser uses its own trusted certificates. */
+  readonly tls?: TlsOptions | undefined;
+  /**
+   * Time limit for connecting and for each reply, in milliseconds. Default 10,000. The `timeoutMs` of a call
+   * is added to it. Calls that take longer with more data, such as `clear` and `verify`, have no limit.
+   */
+  readonly timeoutMs?: number | undefined;
+}
+
+/** How the client verifies a secure peer, and identifies itself to a proxy. All texts are PEM. */
+export interface TlsOptions {
+  /** The peer's certificate (`rumeur <config> fingerprint --pem`) or its CA. Default: the CAs of Node.js. */
+  readonly ca?: string | Uint8Array | readonly (string | Uint8Array)[];
+  /** A client certificate. */
+  readonly cert?: string | Uint8Array;
+  /** The private key of `cert`. */
+  readonly key?: string | Uint8Array;
+}
+
+/**
+ * Connects to a peer, and returns a `Database` with the same methods, results and errors as an embedded `Peer`.
+ *
+ * ```ts
+ * const db = await connect('localhost:3001');
+ * await db.set('city', 'Lyon');
+ * await db.close();
+ * ```
+ *
+ * If the connection drops, writes in flight reject with `OUTCOME_UNKNOWN`; reads and streams reject with
+ * `PEER_UNREACHABLE`. The next call reconnects. The client never repeats a call. See docs/CLIENT.md.
+ *
+ * @param url `https://host:port`, `http://host:port`, or `host:port`. The last form uses TLS if `tls` is given,
+ * or if a token goes to another machine.
+ * @throws `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `UNAUTHENTICATED`, `FORBIDDEN`, `RATE_LIMITED`, `OVERLOADED`;
+ * `PEER_REFUSED` if the peer's certificate is not trusted
+ */
+export async function connect(url: string, options: ConnectOptions = {}): Promise<Database> {
+  const { token, tls, timeoutMs = DEFAULT_TIMEOUT_MS, ...unknown } = options;
+  const { ca, cert, key, ...unknownTls } = tls ?? {};
+  const [name] = Object.keys({ ...unknown, ...unknownTls });
+  if (name !== undefined)
+    throw invalid(`there is no option "${name}"`, 'connect takes token, tls, timeoutMs');
+  if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs >= 2 ** 31)
+    throw invalid('option timeoutMs must be a positive integer', 'give it in milliseconds');
+  if (token !== undefined) checkString(token, 'a token');
+  const connection = new Connection(io, resolveUrl(url, options), {
+    timeoutMs,
+    readyEvent: LIMITS_EVENT,
+    // The types of socket.io-client allow only strings as PEM.
+    socket: { auth: { ...LIBRARY_HANDSHAKE, token }, ...(tls && ({ ca, cert, key } as object)) },
+  });
+  const invoker = new RemoteInvoker(connection, timeoutMs);
+  await invoker.open();
+  return createDatabase(new CallGuard(invoker, new Lifetime()));
+}
+
+function resolveUrl(given: string, { token, tls }: ConnectOptions): string {
+  checkString(given, 'the URL of a peer');
+  // The console and the HTTP API of a peer on a shared server have this suffix, so users paste it.
+  const url = parsePeerUrl(given.replace(/(?<=[^/])\/rumeur\/?$/, ''));
+  const needsTls = tls !== undefined || (token !== undefined && !LOOPBACK.test(url));
+  if (!needsTls || url.startsWith('https:')) return url;
+  if (!given.includes('://')) return url.replace('http:', 'https:');
+  throw invalid(`${url} is not encrypted, but a token or tls was given`, 'use https:// on the same port');
+}
+
+const invalid = (message: string, hint: string): RumeurError =>
+  new RumeurError('ARGUMENT_INVALID', message, { hint });

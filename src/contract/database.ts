@@ -1,0 +1,409 @@
+/// <reference lib="esnext.disposable" preserve="true" />
+/** The public interfaces that `Peer` (embedded) and `connect` (remote) both implement. */
+import type { Leadership, QuorumRecoveryResult } from '../model/consensus/leadership.js';
+import type { LockInfo } from '../model/consensus/proposal.js';
+import type { InvalidateFilter } from './pattern.js';
+import type { InviteOptions, InviteResult, JoinResult } from './types/admission.js';
+import type { BucketComparison, VerifyOptions } from './types/comparison.js';
+import type { ClusterStatus, RecentMetrics, Trace } from './types/diagnostics.js';
+import type { LeaderOption, Lock, LockOptions, LockState } from './types/locks.js';
+import type {
+  AbortOption,
+  AsValue,
+  BucketOption,
+  BulkDeleteOptions,
+  CommitOptions,
+  FeedItem,
+  FeedOptions,
+  IncrementOptions,
+  IncrementResult,
+  Json,
+  KeyChange,
+  KeyExplanation,
+  KeyRange,
+  KeyValue,
+  Message,
+  MutationResult,
+  PeerChange,
+  ReadOptions,
+  ScanOptions,
+  SetResult,
+  SiblingValues,
+  WriteOptions,
+} from './types/options.js';
+import type { InputOf, OutputOf, StandardSchema } from './types/standard-schema.js';
+import type { BucketInfo, PeerInfo, Status, SyncCheck } from './types/status.js';
+import type { NewToken, TokenInfo, TokenOptions } from './types/tokens.js';
+
+/**
+ * Items to read with `for await`. The stream ends when the loop is left, or at the end of an `await using`
+ * block. A method that returns a stream never throws: the first read rejects instead.
+ */
+export interface AsyncStream<T> extends AsyncIterableIterator<T> {
+  /** Collects all items. Do not use it on a stream without an end, such as a watch. */
+  toArray(): Promise<T[]>;
+  /** Ends the stream. Call it if you read with `next` instead of a loop. */
+  return(): Promise<IteratorResult<T>>;
+  /** Returns the stream itself: it has one reader. */
+  [Symbol.asyncIterator](): AsyncStream<T>;
+  /** The same as `return`. */
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+/** The methods that read keys. `T` is the type that the caller expects; nothing checks it. */
+export interface KeyReader {
+  /**
+   * Returns the value of a key, or `undefined`. Of siblings it returns the greatest, of a counter the sum, and
+   * of a set the array of its members.
+   * @throws `KEY_EMPTY`, `KEY_INVALID`, `KEY_TOO_LONG`, `BUCKET_UNKNOWN`, `DISK_FAILED`, `CATCHING_UP`; for a
+   * large set `VALUE_TOO_LARGE` (use `smembers`) or `OVERLOADED`
+   */
+  get<T = Json>(key: string, options?: ReadOptions): Promise<T | undefined>;
+  /** Returns a value with the version and timestamp of its write, or `undefined`. Errors as `get`. */
+  entry<T = Json>(key: string, options?: ReadOptions): Promise<KeyValue<T> | undefined>;
+  /** Returns whether a key has a value. Errors as `get`. */
+  has(key: string, options?: ReadOptions): Promise<boolean>;
+  /**
+   * Returns the values of up to 1,000 keys at one moment, in their order; `undefined` for a missing key.
+   * @throws those of `get`, and `BATCH_TOO_LARGE` if several values have more than 8 MiB together
+   */
+  getMany<T = Json>(keys: Iterable<string>, options?: ReadOptions): Promise<(T | undefined)[]>;
+  /** Lists the members of a set in the order of their UTF-8 bytes, page by page. Errors as `get`. */
+  smembers(key: string, options?: ReadOptions): AsyncStream<string>;
+  /** Lists keys in the order of their UTF-8 bytes, page by page. */
+  keys(range?: ScanOptions): AsyncStream<string>;
+  /** Lists keys with their values (see `get`) in the order of the keys' UTF-8 bytes, page by page. */
+  entries<T = Json>(range?: ScanOptions): AsyncStream<KeyValue<T>>;
+}
+
+/** The methods that read, write and watch keys. Each takes the option `bucket`; default `default`. */
+export interface KeyValueStore extends KeyReader {
+  /**
+   * Writes a value: JSON or a `Uint8Array`. Resolves when the write is as durable as the peer's `durability`
+   * says. A disk error does not undo the write: other peers may already have it. Write it again.
+   * @throws those of `get`, and `VALUE_INVALID`, `VALUE_TOO_LARGE`, `CLOCK_DRIFT`, `OVERLOADED`, `DISK_FULL`;
+   * `PRECONDITION_FAILED` if `ifVersion` does not hold; `EXISTS` in a first-write-wins bucket;
+   * `UNSUPPORTED_BY_POLICY` in a bucket of counters or sets; `NOT_LEADER` (nothing was written);
+   * `OUTCOME_UNKNOWN` (the write may be applied: retry with the same `idempotencyKey`)
+   */
+  set<T>(key: string, value: T & AsValue<T>, options?: WriteOptions): Promise<SetResult>;
+  /**
+   * Writes up to 1,000 values in one commit, and returns one result for each. The batch is atomic at every
+   * peer (docs/BATCHES.md).
+   * @throws those of `set`, and `BATCH_TOO_LARGE` above about 8 MiB (remote: see docs/CLIENT.md)
+   */
+  setMany<R extends readonly [key: string, value: unknown]>(
+    rows: Iterable<R & readonly [key: string, value: AsValue<R[1]>]>,
+    options?: BucketOption & CommitOptions,
+  ): Promise<SetResult[]>;
+  /**
+   * Writes and deletes up to 1,000 keys in one commit, and returns one result for each. If one condition
+   * fails, nothing is written. The batch is atomic at every peer (docs/BATCHES.md), except for deletes of
+   * whole sets. Errors as `setMany`.
+   */
+  batch<C extends KeyChange>(
+    changes: Iterable<C & { readonly value?: AsValue<C['value']> }>,
+    options?: BucketOption & CommitOptions,
+  ): Promise<MutationResult[]>;
+  /**
+   * Deletes a key; `found` says whether it existed. Of a set it removes the members that the peer has, 1,000
+   * per commit, so an error or a crash may leave a part of a larger set.
+   * @throws those of `set`, and `UNSUPPORTED_BY_POLICY` in a first-write-wins bucket
+   */
+  delete(key: string, options?: Omit<WriteOptions, 'ttlMs' | 'tags'>): Promise<MutationResult>;
+  /**
+   * Renews the TTL of a value, or without `ttlMs` makes it permanent. `found` says whether there was a value.
+   * The renewal applies only to the version that the peer has: a concurrent set, delete or invalidation at
+   * another peer wins. Errors as `set`.
+   */
+  touch(key: string, options?: BucketOption & Pick<WriteOptions, 'ttlMs'>): Promise<MutationResult>;
+  /**
+   * Deletes all keys of a range, 1,000 per commit, and returns their number. If it fails, some keys may
+   * already be deleted. `{ all: true }` deletes the whole bucket; `{ dryRun: true }` only counts.
+   * @throws `ARGUMENT_INVALID` for a missing or empty selector without `all`; otherwise as `delete`
+   */
+  clear(range: KeyRange & BulkDeleteOptions): Promise<number>;
+  /**
+   * Deletes all values with a tag, a prefix or a pattern (`*` matches any characters), in a bucket with the
+   * policy `lww` or `leader`. It deletes only the versions that the peer has now, and earlier ones that reach
+   * it within a minute. A later or concurrent set at another peer wins.
+   *
+   * A missing or empty selector, or the pattern `*`, needs `all: true`. `{ dryRun: true }` only counts.
+   * @returns the number of values that the peer had
+   * @throws those of `delete`, and `RATE_LIMITED` after too many different invalidations within a minute
+   */
+  invalidate(filter: BucketOption & InvalidateFilter & BulkDeleteOptions): Promise<number>;
+  /**
+   * Returns all concurrent values of a key in a bucket with the policy `siblings`, and the context with which
+   * a `set` replaces exactly these. @throws those of `get`, and `UNSUPPORTED_BY_POLICY`
+   */
+  siblings<T = Json>(key: string, options?: BucketOption): Promise<SiblingValues<T>>;
+  /**
+   * Adds to a counter in a bucket with the policy `counter` or `leader`, and returns the sum at the peer.
+   * @param by an integer, default 1; negative to decrement
+   * @throws those of `set`, and `VALUE_INVALID` if the sum would not be a safe integer
+   */
+  incr(key: string, by?: number, options?: BucketOption & IncrementOptions): Promise<IncrementResult>;
+  /**
+   * Adds up to 1,000 members to a set in a bucket with the policy `set` or `leader`. Errors as `set`.
+   * @returns how many of them were new
+   */
+  sadd(key: string, members: string | Iterable<string>, options?: MemberOptions): Promise<number>;
+  /** Removes members from a set, and returns how many of them it had. Errors as `set`. */
+  srem(key: string, members: string | Iterable<string>, options?: MemberOptions): Promise<number>;
+  /** Returns which peer wrote a value, when and how it arrived, and what it replaced. Errors as `get`. */
+  explain<T = Json>(key: string, options?: ReadOptions): Promise<KeyExplanation<T>>;
+  /**
+   * Streams every change from now on to keys that start with `prefix` (default: all), until the loop is left
+   * or the database is closed. A change is emitted when the peer applies it, before it is durable.
+   * @throws `DISK_FULL` or `DISK_FAILED`, as emitted changes may be undone: watch again, then read the current
+   * values; `WATCH_OVERFLOW` if more than 64 MiB of changes are unread: resume from `details.cursor`;
+   * `INTERNAL` for a value of a faulty peer that is not JSON
+   */
+  watch<T = Json>(options?: FeedOptions & { readonly since?: undefined }): AsyncStream<PeerChange<T>>;
+  /** With `since`, the same as `changes`. */
+  watch<T = Json>(options: FeedOptions): AsyncStream<FeedItem<T>>;
+  /**
+   * Streams the change feed: the current state of each key that has changed since a cursor, and then further
+   * changes. A reader that stores the last `cursor` can resume from it at any peer and misses nothing. A slow
+   * reader loses nothing and uses bounded memory. An item `{ upToDate: true }` marks the end of the backlog.
+   * @param options `since`: `now` (default), `start` for the current values first, or a cursor
+   * @throws `ARGUMENT_INVALID`, `KEY_INVALID`, `BUCKET_UNKNOWN`; `CURSOR_EXPIRED` if the peer may have
+   * forgotten a delete since the cursor (it remembers 5,000): discard what was read and begin with `start`
+   */
+  changes<T = Json>(options?: FeedOptions): AsyncStream<FeedItem<T>>;
+}
+
+/** The options of `sadd` and `srem`. */
+export type MemberOptions = BucketOption & Pick<CommitOptions, 'idempotencyKey'>;
+
+/** The options of a method of a `Bucket`: those of the database's method, without `bucket`. */
+export type WithoutBucket<O extends BucketOption = BucketOption> = Omit<O, 'bucket'>;
+
+/**
+ * One bucket with typed values. It has the methods of {@link KeyValueStore}, without the option `bucket`.
+ *
+ * With a schema, a write stores the schema's output. A read validates too, because other programs may have
+ * written the value. A mismatch fails with `VALUE_INVALID` and ends a stream. A schema must therefore accept
+ * its own output as JSON; defaults and coercions do.
+ */
+export interface Bucket<T = Json, Input = T> {
+  readonly name: string;
+  /** See {@link KeyReader.get}. */
+  get(key: string, options?: WithoutBucket<ReadOptions>): Promise<T | undefined>;
+  /** See {@link KeyReader.entry}. */
+  entry(key: string, options?: WithoutBucket<ReadOptions>): Promise<KeyValue<T> | undefined>;
+  /** See {@link KeyReader.has}. It does not apply the schema. */
+  has(key: string, options?: WithoutBucket<ReadOptions>): Promise<boolean>;
+  /** See {@link KeyReader.getMany}. */
+  getMany(keys: Iterable<string>, options?: WithoutBucket<ReadOptions>): Promise<(T | undefined)[]>;
+  /** See {@link KeyReader.smembers}. */
+  smembers(key: string, options?: WithoutBucket<ReadOptions>): AsyncStream<string>;
+  /** See {@link KeyReader.keys}. */
+  keys(range?: WithoutBucket<ScanOptions>): AsyncStream<string>;
+  /** See {@link KeyReader.entries}. */
+  entries(range?: WithoutBucket<ScanOptions>): AsyncStream<KeyValue<T>>;
+  /** See {@link KeyValueStore.set}. */
+  set(key: string, value: Input, options?: WithoutBucket<WriteOptions>): Promise<SetResult>;
+  /** See {@link KeyValueStore.setMany}. */
+  setMany(
+    rows: Iterable<readonly [key: string, value: Input]>,
+    options?: AbortOption & CommitOptions,
+  ): Promise<SetResult[]>;
+  /** See {@link KeyValueStore.batch}. */
+  batch(
+    changes: Iterable<KeyChange<Input>>,
+    options?: AbortOption & CommitOptions,
+  ): Promise<MutationResult[]>;
+  /** See {@link KeyValueStore.delete}. */
+  delete(key: string, options?: WithoutBucket<Omit<WriteOptions, 'ttlMs' | 'tags'>>): Promise<MutationResult>;
+  /** See {@link KeyValueStore.touch}. */
+  touch(key: string, options?: AbortOption & Pick<WriteOptions, 'ttlMs'>): Promise<MutationResult>;
+  /** See {@link KeyValueStore.clear}. */
+  clear(range: WithoutBucket<KeyRange> & BulkDeleteOptions): Promise<number>;
+  /** See {@link KeyValueStore.invalidate}. */
+  invalidate(filter: AbortOption & InvalidateFilter & BulkDeleteOptions): Promise<number>;
+  /** See {@link KeyValueStore.siblings}. */
+  siblings(key: string, options?: AbortOption): Promise<SiblingValues<T>>;
+  /** See {@link KeyValueStore.incr}. */
+  incr(key: string, by?: number, options?: AbortOption & IncrementOptions): Promise<IncrementResult>;
+  /** See {@link KeyValueStore.sadd}. */
+  sadd(
+    key: string,
+    members: string | Iterable<string>,
+    options?: WithoutBucket<MemberOptions>,
+  ): Promise<number>;
+  /** See {@link KeyValueStore.srem}. */
+  srem(
+    key: string,
+    members: string | Iterable<string>,
+    options?: WithoutBucket<MemberOptions>,
+  ): Promise<number>;
+  /** See {@link KeyValueStore.explain}. It does not apply the schema. */
+  explain(key: string, options?: WithoutBucket<ReadOptions>): Promise<KeyExplanation>;
+  /** See {@link KeyValueStore.watch}. */
+  watch(options?: WithoutBucket<FeedOptions> & { readonly since?: undefined }): AsyncStream<PeerChange<T>>;
+  /** With `since`, the same as `changes`. */
+  watch(options: WithoutBucket<FeedOptions>): AsyncStream<FeedItem<T>>;
+  /** See {@link KeyValueStore.changes}. */
+  changes(options?: WithoutBucket<FeedOptions>): AsyncStream<FeedItem<T>>;
+}
+
+/** Cluster-wide locks in the shape of the Web Locks API. They live in a leader bucket and work at any peer. */
+export interface Locks {
+  /**
+   * Waits for a lock, also while there is no leader, and holds it until the callback has ended. Resolves or
+   * rejects as the callback does. The longest waiter is next. Losing the lock does not stop the callback: see
+   * {@link Lock}.
+   *
+   * ```ts
+   * await db.locks.request('backup', ({ fencingToken, signal }) => upload({ fencingToken, signal }));
+   * ```
+   * @param name 1 to 256 bytes
+   * @throws `LOCKED` after `timeoutMs`; `ARGUMENT_INVALID`; `UNSUPPORTED_BY_POLICY` without a leader bucket;
+   * `LOCK_LOST` if `ttlMs` ends before the grant arrives; `NOT_LEADER` or `OUTCOME_UNKNOWN` if the wait is
+   * limited and no leader answers in time
+   */
+  request<T>(name: string, callback: (lock: Lock) => T | PromiseLike<T>): Promise<T>;
+  /** The same with options. */
+  request<T>(
+    name: string,
+    options: LockOptions & { readonly ifAvailable?: false },
+    callback: (lock: Lock) => T | PromiseLike<T>,
+  ): Promise<T>;
+  /** With `ifAvailable`, the callback receives `null` if the lock is taken. */
+  request<T>(
+    name: string,
+    options: LockOptions,
+    callback: (lock: Lock | null) => T | PromiseLike<T>,
+  ): Promise<T>;
+  /**
+   * Releases a lock for all of its holders. The next waiter gets it at once, with a higher fencing token. A
+   * former holder notices at its next renewal, within a third of its TTL; until then both may act.
+   * @returns the former holders; empty if the lock was not held
+   * @throws `ARGUMENT_INVALID`, `UNSUPPORTED_BY_POLICY`, `NOT_LEADER`; after `OUTCOME_UNKNOWN`, call `query`
+   * before trying again
+   */
+  forceUnlock(name: string, options?: LeaderOption): Promise<readonly LockInfo[]>;
+  /** Lists the holders and waiters of all locks. @throws `UNSUPPORTED_BY_POLICY`, `NOT_LEADER`, `TIMEOUT` */
+  query(options?: LeaderOption): Promise<LockState>;
+}
+
+/**
+ * Membership, tokens, voters and diagnostics. "The peer" is the embedded peer, or the peer that the client is
+ * connected to. The methods for invitations and tokens fail with `SECURITY_DISABLED` if its security is off.
+ */
+export interface Admin {
+  /** Returns the state of the peer, and how far it is in sync with its linked peers. */
+  status(options?: AbortOption): Promise<Status>;
+  /** Lists the other peers, linked or remembered, in the order of their URLs. */
+  getPeers(options?: AbortOption): Promise<PeerInfo[]>;
+  /** Links to another peer, now and after a restart. @param url a URL or `host:port` */
+  addPeer(url: string, options?: AbortOption): Promise<void>;
+  /**
+   * Unlinks a peer and refuses it until `addPeer`. With `evict`, all peers refuse it for good, and tombstone
+   * collection no longer waits for it.
+   * @param peer its URL, name or id
+   * @throws `NOT_FOUND`, `ARGUMENT_INVALID`; `INVALID_STATE` for evicting a linked voter
+   */
+  removePeer(peer: string, options?: AbortOption & { readonly evict?: boolean | undefined }): Promise<void>;
+  /** Creates an invitation that admits one peer to a secure cluster. */
+  invite(options?: AbortOption & InviteOptions): Promise<InviteResult>;
+  /**
+   * Makes the peer, and the members that it already has, members of the inviting cluster.
+   * @throws `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `PEER_REFUSED`, `CLOCK_DRIFT`, `CLUSTER_MISMATCH`
+   */
+  join(invitation: string, options?: AbortOption): Promise<JoinResult>;
+  /** Creates a client token that all members accept. Several tokens may have the same name. */
+  createToken(name: string, options: AbortOption & TokenOptions): Promise<NewToken>;
+  /** Lists the tokens that are not revoked, including expired ones, oldest first. */
+  tokens(options?: AbortOption): Promise<TokenInfo[]>;
+  /** Revokes all tokens of a name, or the one with this id, and ends their sessions. @throws `NOT_FOUND` */
+  revokeToken(nameOrId: string, options?: AbortOption): Promise<{ count: number }>;
+  /**
+   * Returns the leader and the voters of a bucket, as far as the peer knows.
+   * @throws `UNSUPPORTED_BY_POLICY`, `BUCKET_UNKNOWN`
+   */
+  voters(options?: LeaderOption): Promise<Leadership>;
+  /**
+   * Replaces the voters of a bucket. It needs a majority of the old and of the new voters, and loses nothing.
+   * @param peers their URLs, names or ids
+   * @throws those of `voters`, and `ARGUMENT_INVALID`, `NOT_FOUND`, `PEER_UNREACHABLE`, `NOT_LEADER`,
+   * `CONFIG_CHANGE_IN_PROGRESS`, `CATCHING_UP`, `OUTCOME_UNKNOWN`
+   */
+  setVoters(peers: Iterable<string>, options?: LeaderOption): Promise<Leadership>;
+  /**
+   * Makes the peer the only voter of a bucket whose majority is permanently lost. Acknowledged writes that
+   * only the lost voters had are lost.
+   * @throws `ARGUMENT_INVALID`, `CATCHING_UP`; `INVALID_STATE` while a majority is reachable
+   */
+  recoverQuorum(
+    options: AbortOption & { readonly bucket: string; readonly acceptDataLoss: true },
+  ): Promise<QuorumRecoveryResult>;
+  /** Compares version vectors with every linked peer now. Afterwards `status` shows the lag of each. */
+  checkSync(options?: AbortOption): Promise<SyncCheck>;
+  /**
+   * Compares the data with linked peers entry by entry, and returns the differences. It changes nothing, and
+   * takes a few round trips for each bucket. The result is empty without a linked peer.
+   * @throws `BUCKET_UNKNOWN`, `OVERLOADED`; `NOT_FOUND` for an unknown peer; `PEER_UNREACHABLE` for a peer
+   * without a link
+   */
+  verify(options?: VerifyOptions & AbortOption): Promise<BucketComparison[]>;
+  /** Collects the status of all peers. It takes a round trip to the farthest, or a second if one is silent. */
+  clusterStatus(options?: AbortOption): Promise<ClusterStatus>;
+  /**
+   * Returns when each peer received a write, from which peer, and over how many hops. Each peer remembers at
+   * least its last 5,000 writes.
+   * @param version as `set` returns it
+   * @throws `ARGUMENT_INVALID`, `BUCKET_UNKNOWN`, `OVERLOADED`
+   */
+  trace(version: string, options?: BucketOption): Promise<Trace>;
+  /** Returns the metrics of the peer for the last ten minutes, one sample for every two seconds. */
+  recentMetrics(options?: AbortOption): Promise<RecentMetrics>;
+}
+
+/**
+ * A Rumeur database: an embedded `Peer`, or a remote peer through `connect` of `rumeur/client`.
+ *
+ * Every method fails with a `RumeurError`, whose `code` is stable: `ARGUMENT_INVALID` for a bad argument or an
+ * unknown option, and `CLOSED` after `close`. An aborted call fails with the reason of its `signal`.
+ */
+export interface Database extends KeyValueStore, Admin {
+  /** Cluster-wide locks: `await db.locks.request('backup', async (lock) => ...)`. */
+  readonly locks: Locks;
+  /**
+   * Returns a bucket whose values are typed and validated by a Standard Schema, such as one of Zod or Valibot.
+   * If the bucket does not exist, its methods fail with `BUCKET_UNKNOWN`.
+   * @throws `ARGUMENT_INVALID`
+   */
+  bucket<S extends StandardSchema>(
+    name: string,
+    options: { readonly schema: S },
+  ): Bucket<OutputOf<S>, InputOf<S>>;
+  /** The same with a type that the caller names. */
+  bucket<T = Json>(name: string, options?: { readonly schema?: StandardSchema<unknown, T> }): Bucket<T>;
+  /**
+   * Returns the policy and the number of keys (of sets: members) of each bucket, by name. A client sees only
+   * the buckets that its token grants, and only `policy` of a bucket that it cannot read completely.
+   */
+  buckets(options?: AbortOption): Promise<Record<string, BucketInfo>>;
+  /**
+   * Sends a message to the current subscribers of a topic, at all peers. Delivery is at most once.
+   * @param message JSON or a `Uint8Array`
+   * @throws `KEY_EMPTY`, `KEY_TOO_LONG`, `VALUE_INVALID`, `VALUE_TOO_LARGE`
+   */
+  publish<T>(topic: string, message: T & AsValue<T>): Promise<void>;
+  /**
+   * Streams the messages published from now on to matching topics.
+   * @param pattern `*` matches any characters
+   * @throws `WATCH_OVERFLOW` if more than 64 MiB of messages are unread
+   */
+  subscribe<T = Json>(pattern: string, options?: AbortOption): AsyncStream<Message<T>>;
+  /**
+   * Ends all streams and locks. A `Peer` flushes, leaves the cluster and releases its port and store; a client
+   * disconnects. It may be called again.
+   */
+  close(): Promise<void>;
+  /** Closes the database at the end of an `await using` block. */
+  [Symbol.asyncDispose](): Promise<void>;
+}

@@ -1,0 +1,8 @@
+/* The key prefix that idempotency records reserve. The browser client loads this file, so it imports nothing. */
+
+/** The last Unicode code point, twice. It is a noncharacter, so no real text contains it. */
+export const RECORD_PREFIX = '\u{10FFFF}\u{10FFFF}';
+
+/** Whether a store key belongs to an idempotency record. */
+export const isIdempotencyRecordKey = (key: string): boolean =>
+  key.charCodeAt(0) === 0xdbff && key.startsWith(RECORD_PREFIX);

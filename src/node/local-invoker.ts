@@ -1,0 +1,88 @@
+/**
+ * The `Invoker` of an embedded peer. It calls the dispatcher directly: nothing is serialised, and a read that
+ * needs no I/O returns synchronously.
+ */
+import type { Invoker, StreamItem, StreamSource } from '../contract/invoker.js';
+import { formatChangeContent, STORED_CODEC } from '../contract/json-text.js';
+import { StreamBuffer } from '../contract/stream-buffer.js';
+import type { RowChange, Told } from '../contract/types/events.js';
+import type { Caller, Dispatcher } from '../services/dispatcher.js';
+import type { Services } from '../services/services.js';
+import { Bookmark } from '../services/watch/bookmark.js';
+import { createWatchEndedError } from '../services/watch/watchers.js';
+
+/** A further page costs no round trip, and small pages keep the event loop responsive. */
+const MAX_LOCAL_PAGE_BYTES = 2 ** 20;
+
+/** @param service replaces the dispatcher's services, such as with the reads of a snapshot */
+export function createLocalInvoker(
+  dispatcher: Dispatcher,
+  close: () => Promise<void>,
+  service = dispatcher.defaultCaller.service,
+): Invoker {
+  // The facade in this process has encoded the values, so they need no second check.
+  const codec = { ...STORED_CODEC, encode: (text: unknown) => text as string };
+  const caller: Caller = { ...dispatcher.defaultCaller, service, codec, maxPageBytes: MAX_LOCAL_PAGE_BYTES };
+  return {
+    limits: caller.limits,
+    call: (name, args, options, _kind, signal) =>
+      dispatcher.call(name, args, options, signal ? { ...caller, signal } : caller),
+    stream(name, args, options) {
+      let source: StreamSource | undefined;
+      const keep = (opened: StreamSource): string => ((source = opened), '');
+      const watches: Caller['watches'] = {
+        start: (bucket, prefix) => keep(openWatch(service, bucket, prefix)),
+        follow: (bucket, prefix, since) => keep(openFeed(service, bucket, prefix, since)),
+        subscribe: (pattern) => keep(openSubscription(service, pattern)),
+        stop: () => false,
+      };
+      // Both handlers are synchronous.
+      void dispatcher.call(name, args, options, { ...caller, watches });
+      return source as StreamSource;
+    },
+    close,
+  };
+}
+
+function toItem(change: RowChange): StreamItem {
+  const { bucket, key, version, timestamp } = change;
+  return { bucket, key, ...formatChangeContent(change, (value) => ({ value })), version, timestamp };
+}
+
+function openWatch({ watch }: Services, bucket: string, prefix: string): StreamSource {
+  const bookmark = new Bookmark(() => watch.cursor(bucket, prefix));
+  const buffer: StreamBuffer<StreamItem> = new StreamBuffer(
+    (push) => {
+      const onChange = (change: RowChange): void => {
+        bookmark.told();
+        push(toItem(change), change.key.length + (change.value?.length ?? 0));
+      };
+      return watch.watch(bucket, prefix, onChange, (error) => buffer.fail(createWatchEndedError(error)));
+    },
+    { getCursor: () => bookmark.cursor },
+  );
+  return buffer;
+}
+
+const openSubscription = ({ pubsub }: Services, pattern: string): StreamSource =>
+  new StreamBuffer((push) => pubsub.subscribe(pattern, (one) => push({ ...one }, one.message.length)));
+
+/** The reader pulls the feed from the store, so nothing is buffered. */
+function openFeed({ watch }: Services, bucket: string, prefix: string, since: string): StreamSource {
+  const ending = new AbortController();
+  const items = flattenFeed(watch.changes(bucket, prefix, since, ending.signal));
+  return {
+    next: () => items.next(),
+    // A generator that waits for the next change would not return before it.
+    return: () => (ending.abort(), items.return(undefined)),
+    end: () => ending.abort(),
+  };
+}
+
+async function* flattenFeed(feed: AsyncIterable<Told>): AsyncGenerator<StreamItem, undefined> {
+  for await (const { rows, cursor, isUpToDate } of feed) {
+    for (const [i, row] of rows.entries())
+      yield i < rows.length - 1 ? toItem(row) : { ...toItem(row), cursor };
+    if (isUpToDate) yield { upToDate: true, cursor };
+  }
+}
