@@ -4,8 +4,8 @@ import { type Cell, EMPTY_CELL, isLive, without } from '../src/model/cell.js';
 import type { Entry } from '../src/model/entry.js';
 import { STAMP_ZERO } from '../src/model/timestamp.js';
 import type { StoreBatch, StoredState } from '../src/replica/state/batch.js';
-import { boundsOf, type IndexRange } from '../src/model/key-range.js';
-import type { DotOrder, View } from '../src/replica/core/store-view.js';
+import { toKeyBounds, type IndexRange } from '../src/model/key-range.js';
+import type { DotOrder, StoreView } from '../src/replica/core/store-view.js';
 import type { SimStore } from './sim-store.js';
 
 /** What stands, by key and by dot. */
@@ -20,7 +20,7 @@ interface Rows {
  * out on demand what is hardly ever asked for there: the order of keys, tombstones, sums of ranges. It keeps nothing that
  * only a restart needs.
  */
-export class SimMemoryStore implements SimStore, View {
+export class SimMemoryStore implements SimStore, StoreView {
   readonly initial: StoredState;
   readonly #buckets = new Map<BucketName, Rows>();
 
@@ -35,7 +35,7 @@ export class SimMemoryStore implements SimStore, View {
     };
   }
 
-  get view(): View {
+  get view(): StoreView {
     return this;
   }
 
@@ -89,9 +89,9 @@ export class SimMemoryStore implements SimStore, View {
 
   *cells(bucket: BucketName, range: IndexRange): Generator<Cell, undefined, undefined> {
     const { cells } = this.#rows(bucket);
-    const { least, isBeyond } = boundsOf(range);
+    const { lower, isBeyond } = toKeyBounds(range);
     const keys = [...cells.keys()].filter(
-      (key) => key !== range.after && compareUtf8(key, least) >= 0 && !isBeyond(key),
+      (key) => key !== range.after && compareUtf8(key, lower) >= 0 && !isBeyond(key),
     );
     keys.sort(range.reverse === true ? (a, b) => compareUtf8(b, a) : compareUtf8);
     for (const key of keys) yield cells.get(key) ?? EMPTY_CELL;

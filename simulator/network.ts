@@ -2,12 +2,12 @@ import type { LinkId } from '../src/model/base/ids.js';
 import type { Random } from '../src/model/base/random.js';
 import { pairs } from '../src/model/vector/intervals.js';
 import { decodeMessage } from '../src/protocol/codec.js';
-import { entriesIn } from '../src/protocol/frame/group.js';
+import { collectEntries } from '../src/protocol/frame/group.js';
 import { listFrames } from '../src/protocol/push.js';
 import { FRAME_KIND } from '../src/protocol/frame/layout.js';
 import type { Message } from '../src/protocol/messages.js';
 import { type LinkEnd, LinkTable, type SimLink } from './links.js';
-import type { Input } from '../src/replica/core/step.js';
+import type { ReplicaInput } from '../src/replica/core/step.js';
 import type { PeerIdentity } from '../src/protocol/peer-identity.js';
 
 /** The part of a simulated peer that the network uses. */
@@ -16,7 +16,7 @@ interface NetworkPeer {
   readonly incarnation: number;
   readonly running: boolean;
   bytesSent: number;
-  take(input: Input): void;
+  take(input: ReplicaInput): void;
 }
 
 export interface NetworkObserver<Peer> {
@@ -178,7 +178,7 @@ export class SimNetwork<Peer extends NetworkPeer> {
     if (!observer.pushedTwice) return;
     const message = decodeMessage(bytes);
     if (message.type !== 'push') return;
-    for (const { origin, seq } of entriesIn(listFrames(message))) {
+    for (const { origin, seq } of collectEntries(listFrames(message))) {
       const dot = `${message.frame.bucket} ${origin}.${seq}`;
       const asked = to.askedFor.get(dot) ?? 0;
       if (to.pushed.has(dot)) {

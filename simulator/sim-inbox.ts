@@ -1,15 +1,15 @@
-import type { Input } from '../src/replica/core/step.js';
+import type { ReplicaInput } from '../src/replica/core/step.js';
 import type { VirtualTime } from './sim-timer.js';
 
 /** What a process that is stopped or slow has waiting. Messages that came in a row are taken in one turn, as in the product's loop. */
 class WaitingInputs {
-  #inputs: Input[] = [];
+  #inputs: ReplicaInput[] = [];
 
   get length(): number {
     return this.#inputs.length;
   }
 
-  add(input: Input): void {
+  add(input: ReplicaInput): void {
     const last = this.#inputs.at(-1);
     if (last?.kind === 'received' && input.kind === 'received') {
       this.#inputs[this.#inputs.length - 1] = {
@@ -22,7 +22,7 @@ class WaitingInputs {
   }
 
   /** Everything that waits, which is then gone. */
-  takeAll(): Input[] {
+  takeAll(): ReplicaInput[] {
     const inputs = this.#inputs;
     this.#inputs = [];
     return inputs;
@@ -32,7 +32,7 @@ class WaitingInputs {
 /** What comes to a process, which handles it at once, or late where it is stopped or slow. */
 export class SimInbox {
   readonly #time: VirtualTime;
-  readonly #handle: (input: Input) => void;
+  readonly #handle: (input: ReplicaInput) => void;
   readonly #waiting = new WaitingInputs();
   /** Counts the processes: what waits for a former one is gone. */
   #incarnation = 0;
@@ -41,7 +41,7 @@ export class SimInbox {
   /** The process looks at what came in only from time to time. */
   #slow: { readonly everyMs: number; readonly until: number } | undefined;
 
-  constructor(time: VirtualTime, handle: (input: Input) => void) {
+  constructor(time: VirtualTime, handle: (input: ReplicaInput) => void) {
     this.#time = time;
     this.#handle = handle;
   }
@@ -72,7 +72,7 @@ export class SimInbox {
     this.#waiting.takeAll();
   }
 
-  take(input: Input): void {
+  take(input: ReplicaInput): void {
     const { now } = this.#time;
     if (this.#slow && this.isAwake) {
       if (now < this.#slow.until) this.#stoppedUntil = now + this.#slow.everyMs;

@@ -3,10 +3,10 @@ import { type BucketName, DEFAULT_BUCKET, type OriginId, type PeerId } from '../
 import type { Random } from '../src/model/base/random.js';
 import type { LocalOp } from '../src/model/write-op.js';
 import type { PolicyName } from '../src/model/policies/policy.js';
-import type { Bucket } from '../src/replica/core/bucket.js';
+import type { BucketState } from '../src/replica/core/bucket.js';
 import { Replica } from '../src/replica/replica.js';
-import type { Input, LocalWrite, Note, ReplicaReply, Step } from '../src/replica/core/step.js';
-import type { View } from '../src/replica/core/store-view.js';
+import type { ReplicaInput, LocalWrite, LogEvent, ReplicaReply, Step } from '../src/replica/core/step.js';
+import type { StoreView } from '../src/replica/core/store-view.js';
 import type { Salvage } from '../src/storage/log/salvage.js';
 import { SimTimer } from './sim-timer.js';
 import { type DiskDamage, SimDisk, type FileCopy } from './disk/disk.js';
@@ -30,9 +30,9 @@ export interface SimObserver extends NetworkObserver<SimPeer> {
   /** A process has begun; nothing was handled yet. */
   started?(peer: SimPeer): void;
   /** An input is about to be handled. */
-  handling?(peer: SimPeer, input: Input): void;
+  handling?(peer: SimPeer, input: ReplicaInput): void;
   /** The step's batch is committed; nothing of it is sent yet. */
-  handled?(peer: SimPeer, input: Input, step: Step): void;
+  handled?(peer: SimPeer, input: ReplicaInput, step: Step): void;
   /** Callers are told that these are done. */
   acknowledged?(peer: SimPeer, writes: readonly AcknowledgedWrite[]): void;
   /** The peer's disk gives other bytes from now on than were written there. */
@@ -76,7 +76,7 @@ export class SimPeer {
   readonly disk = new SimDisk();
   /** What a loss of power would leave. */
   readonly durableState = new DurableState(this.disk);
-  readonly notes: Note[] = [];
+  readonly notes: LogEvent[] = [];
   sabotage: InjectedBugs = {};
   readonly #world: PeerHost;
   readonly #random: Random;
@@ -103,19 +103,19 @@ export class SimPeer {
     return this.options.policies[name] ?? this.#world.policies[name];
   }
 
-  getBucket(name: BucketName): Bucket {
+  getBucket(name: BucketName): BucketState {
     const bucket = this.replica.core.buckets.get(name);
     if (!bucket) throw new Error(`${this.url} has no bucket '${name}'`);
     return bucket;
   }
 
   /** The bucket of worlds that have only one. */
-  get bucket(): Bucket {
+  get bucket(): BucketState {
     return this.getBucket(DEFAULT_BUCKET);
   }
 
   /** What stands in its store. */
-  get view(): View {
+  get view(): StoreView {
     return this.store.view;
   }
 
@@ -300,7 +300,7 @@ export class SimPeer {
     this.#inbox.resume();
   }
 
-  take(input: Input): void {
+  take(input: ReplicaInput): void {
     if (this.running && !this.#hasFailed) this.#inbox.take(input);
   }
 
@@ -308,7 +308,7 @@ export class SimPeer {
     return this.#hasFailed;
   }
 
-  #handle(input: Input): void {
+  #handle(input: ReplicaInput): void {
     if (this.#isOver()) return;
     const { now, time, observer } = this.#world;
     this.#world.steps++;
@@ -339,7 +339,7 @@ export class SimPeer {
   }
 
   /** Callers hear of their writes, and the replica of its marks, once all that was persisted so far is on the disk. */
-  #acknowledge({ written: answers = [], flushMark }: Step, writes: readonly LocalWrite[]): void {
+  #acknowledge({ writeOutcomes: answers = [], flushMark }: Step, writes: readonly LocalWrite[]): void {
     const written = answers.flatMap((answer, i) => listAcknowledged(answer, writes[i]));
     const tell = (): void => {
       if (written.length > 0 && this.options.durable) this.#world.observer.acknowledged?.(this, written);

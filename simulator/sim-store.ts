@@ -1,5 +1,5 @@
 import type { StoreBatch, StoredState } from '../src/replica/state/batch.js';
-import type { View } from '../src/replica/core/store-view.js';
+import type { StoreView } from '../src/replica/core/store-view.js';
 import { isTransientError } from '../src/storage/disk-errors.js';
 import { BACKGROUND_FLUSH_MS } from '../src/storage/log-store.js';
 import { CorruptionError } from '../src/storage/log/corruption.js';
@@ -13,7 +13,7 @@ import { type DiskScheduler, SimFileSystem } from './disk/sim-file-system.js';
 
 /** What a simulated peer keeps its data in. */
 export interface SimStore {
-  readonly view: View;
+  readonly view: StoreView;
   readonly initial: StoredState;
   commit(batch: StoreBatch): void;
   /** Calls back when all that was committed so far is on the disk; never when the process ends before. */
@@ -65,7 +65,7 @@ export class SimLog implements SimStore {
     this.initial = runToCompletion(loadStoredState(found, ids));
   }
 
-  get view(): View {
+  get view(): StoreView {
     return this.log.index;
   }
 

@@ -148,17 +148,17 @@ export const buildPeerUrl = (index: number): string => `http://peer-${index + 1}
 
 function haveSameState(name: BucketName, [first, ...others]: readonly SimPeer[]): boolean {
   if (!first) return true;
-  const { vector, fingerprint, sums } = first.getBucket(name);
-  const hash = fingerprint.toText();
+  const { vector, stateHash, hashTree } = first.getBucket(name);
+  const hash = stateHash.toText();
   const cutoff = toCutoff(YEAR_2100);
   return others.every((peer) => {
     const other = peer.getBucket(name);
     // The data first: where somebody lacks a write that nearly always tells, and costs little.
     return (
-      other.fingerprint.toText() === hash &&
+      other.stateHash.toText() === hash &&
       other.vector.within(vector) &&
       vector.within(other.vector) &&
-      equalBytes(other.sums.ttl.read(cutoff), sums.ttl.read(cutoff))
+      equalBytes(other.hashTree.ttl.read(cutoff), hashTree.ttl.read(cutoff))
     );
   });
 }

@@ -1,7 +1,7 @@
 import { nanoid } from 'nanoid';
 import { DEFAULT_BUCKET, type OriginId } from '../../src/model/base/ids.js';
 import { sealEntry } from '../../src/model/entry.js';
-import { stampAt } from '../../src/model/timestamp.js';
+import { createStamp } from '../../src/model/timestamp.js';
 import { openStore } from '../../src/storage/open-store.js';
 import { Frame } from '../../src/protocol/frame/frame.js';
 
@@ -24,7 +24,7 @@ export async function createHistory(
     const entry = sealEntry({
       origin,
       seq,
-      stamp: stampAt(begunAt + n),
+      stamp: createStamp(begunAt + n),
       key: `job${n % 100}`,
       value: String(n),
     });

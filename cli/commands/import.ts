@@ -1,6 +1,6 @@
 import type { ValueLimits } from '../../src/contract/values.js';
 import { RumeurError } from '../../src/model/base/errors.js';
-import { getOrMake } from '../../src/model/base/get-or-make.js';
+import { getOrCreate } from '../../src/model/base/get-or-make.js';
 import type { Connection } from '../../src/client/connection.js';
 import { required, textOption, type CommandContext, type CommandModule } from '../command.js';
 import { EXIT } from '../exit-codes.js';
@@ -199,7 +199,7 @@ class Import {
 
   #senderTo({ bucket, policy }: Routed, progress: Progress): BatchSender {
     const { client, session } = this.#to;
-    return getOrMake(
+    return getOrCreate(
       this.#senders,
       bucket,
       () =>

@@ -61,8 +61,8 @@ async function fromNothing(invitation: string): Promise<Arrival> {
   const config = await loadConfig(draft);
   if (!isSecure(config)) throw securityOffError();
   const joined = await withKeyring(config, (keyring) => {
-    const { standing } = keyring.register;
-    if (standing.members.size > 0 && !standing.isMember(key))
+    const { state } = keyring.register;
+    if (state.members.size > 0 && !state.isMember(key))
       throw new RumeurError(
         'IN_USE',
         `${config.dataDir} is left of a member of other peers, who would come along`,

@@ -2,7 +2,7 @@ import type { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import { isLoopbackHost } from '../../src/model/base/addresses.js';
 import { RumeurError } from '../../src/model/base/errors.js';
-import { DIGEST, digestOf } from '../../src/model/security/names.js';
+import { DIGEST, computeDigest } from '../../src/model/security/names.js';
 import type { Config } from '../../src/config/config.js';
 import { SELF } from '../program-name.js';
 import { certificateOf } from './credential-files.js';
@@ -12,7 +12,7 @@ const ASK_THERE = `${SELF} <config> fingerprint prints on the peer's machine`;
 
 /** The fingerprint of the key in it. */
 export const pinOf = ({ publicKey }: X509Certificate): string =>
-  digestOf(publicKey.export({ type: 'spki', format: 'der' }));
+  computeDigest(publicKey.export({ type: 'spki', format: 'der' }));
 
 function holds(socket: TLSSocket, fingerprint: string): boolean {
   const shown = socket.getPeerX509Certificate();

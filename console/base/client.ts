@@ -2,7 +2,7 @@ import { io, WebSocket as Transport } from 'socket.io-client';
 import { Connection, isUnanswered } from '../../src/client/connection.js';
 import type { Reply } from '../../src/contract/operation.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
-import { getOrMake } from '../../src/model/base/get-or-make.js';
+import { getOrCreate } from '../../src/model/base/get-or-make.js';
 import { forgetProof, proofOf } from './login-session.js';
 
 const CONNECT_TIMEOUT_MS = 3_000;
@@ -27,7 +27,7 @@ export class Client {
   #disconnectedAt = -Infinity;
 
   static at(url: string): Client {
-    return getOrMake(Client.#all, url, () => new Client(url));
+    return getOrCreate(Client.#all, url, () => new Client(url));
   }
 
   private constructor(url: string) {

@@ -5,7 +5,7 @@ import {
   type ClusterPeer,
   LAG_THRESHOLD_MS,
 } from '../../src/contract/types/diagnostics.js';
-import { getOrMake } from '../../src/model/base/get-or-make.js';
+import { getOrCreate } from '../../src/model/base/get-or-make.js';
 import type { Leadership } from '../../src/model/consensus/leadership.js';
 import type { State } from '../base/state.js';
 import { duration, figure, lasting, sum } from '../base/format.js';
@@ -49,7 +49,7 @@ export function groupsOf(clusterStatus: ClusterStatus): Answering[][] {
     for (const { peer } of status.links)
       if (rootOf(peer) !== rootOf(id)) parents.set(rootOf(peer), rootOf(id));
   const groups = new Map<string, Answering[]>();
-  for (const peer of all) getOrMake(groups, rootOf(peer.id), () => []).push(peer);
+  for (const peer of all) getOrCreate(groups, rootOf(peer.id), () => []).push(peer);
   return [...groups.values()].sort((a, b) => b.length - a.length);
 }
 

@@ -1,4 +1,4 @@
-import { getOrMake } from '../../src/model/base/get-or-make.js';
+import { getOrCreate } from '../../src/model/base/get-or-make.js';
 import type { Arrival, Point } from './model.js';
 
 /** Where peers are drawn, within a circle of radius 1; `rings`: the radius of each hop, where they are arranged so. */
@@ -31,7 +31,7 @@ export function byHops(ids: readonly string[], arrivals: readonly Arrival[]): Pl
   if (!root) return onRing(ids);
   const children = new Map<string | null, string[]>();
   const known = arrivals.filter(({ hops }) => hops !== null);
-  for (const { peer, from } of known) getOrMake(children, from, () => []).push(peer);
+  for (const { peer, from } of known) getOrCreate(children, from, () => []).push(peer);
   const leaves = (id: string): number =>
     children.get(id)?.reduce((sum, child) => sum + leaves(child), 0) ?? 1;
   const deepest = Math.max(...known.map(({ hops }) => hops ?? 0));

@@ -2,7 +2,7 @@ import type { Dot } from '../../src/model/vector/dot.js';
 import { dotToText } from '../../src/model/vector/dot.js';
 import { decodeMessage } from '../../src/protocol/codec.js';
 import { listFrames } from '../../src/protocol/push.js';
-import { entriesIn } from '../../src/protocol/frame/group.js';
+import { collectEntries } from '../../src/protocol/frame/group.js';
 import type { SimPeer } from '../sim-peer.js';
 import type { SimObserver, World } from '../world.js';
 import { MeasurementWindow, type TrackedWrite } from './measurement-window.js';
@@ -67,7 +67,7 @@ export class DeliveryTracker {
   #open(bytes: Uint8Array): MessagePayload {
     const message = decodeMessage(bytes);
     if (message.type !== 'push' && message.type !== 'chunk') return EMPTY_PAYLOAD;
-    const dots = entriesIn(message.type === 'push' ? listFrames(message) : message.frames);
+    const dots = collectEntries(message.type === 'push' ? listFrames(message) : message.frames);
     const writes = dots.map((dot) => this.#writes.get(dotToText(dot))).filter((write) => write !== undefined);
     return { size: dots.length, writes };
   }

@@ -1,4 +1,4 @@
-import { getOrMake } from '../../src/model/base/get-or-make.js';
+import { getOrCreate } from '../../src/model/base/get-or-make.js';
 import { decodeMessage } from '../../src/protocol/codec.js';
 import { getMessageType } from '../network.js';
 
@@ -62,7 +62,7 @@ export class WriteTracer {
   }
 
   #way(from: number, to: number): Transit {
-    return getOrMake(this.#ways, `${from} ${to}`, () => ({ underWay: [], wasAsked: false }));
+    return getOrCreate(this.#ways, `${from} ${to}`, () => ({ underWay: [], wasAsked: false }));
   }
 }
 

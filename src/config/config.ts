@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { isSamePlace, parsePeerUrl } from '../model/base/url.js';
+import { isSameAddress, parsePeerUrl } from '../model/base/url.js';
 import { SYSTEM_BUCKETS } from '../model/system-buckets.js';
 import { EnvironmentOverrides } from './environment.js';
 import { configError, toProblems, formatValue, type ConfigProblem } from './config-errors.js';
@@ -10,7 +10,7 @@ import {
   resolveSecurityMode,
   findSecurityProblems,
 } from './security-schema.js';
-import { policyOf } from '../model/policies/registry.js';
+import { getPolicy } from '../model/policies/registry.js';
 
 /** What a config file or an embedding program may write; everything but `port` has a default. */
 export type ConfigInput = ReadonlyDeep<z.input<typeof configSchema>>;
@@ -97,13 +97,13 @@ function findLeaderProblems({
     problems.push({ path: ['leader', 'electionTimeoutMs'], text });
   }
   for (const [name, { policy, voters, forward }] of Object.entries(buckets)) {
-    if (!policyOf(policy).usesConsensus && (voters ?? forward) !== undefined)
+    if (!getPolicy(policy).usesConsensus && (voters ?? forward) !== undefined)
       problems.push({
         path: ['buckets', name, 'policy'],
         text: `found ${formatValue(policy)}, expected "leader" with voters or forward`,
       });
     const urls = voters?.map(parsePeerUrl) ?? [];
-    const twice = urls.find((url, i) => urls.slice(0, i).some((other) => isSamePlace(url, other)));
+    const twice = urls.find((url, i) => urls.slice(0, i).some((other) => isSameAddress(url, other)));
     if (twice !== undefined)
       problems.push({
         path: ['buckets', name, 'voters'],

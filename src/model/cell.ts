@@ -10,7 +10,7 @@ export type Cell = readonly Entry[];
 export const EMPTY_CELL: Cell = [];
 
 /** The key that a cell stands under; not for an empty one. */
-export const keyOf = (cell: Cell): string => (cell[0] as Entry).key;
+export const getCellKey = (cell: Cell): string => (cell[0] as Entry).key;
 
 export const isLive = ({ check }: Entry): boolean => isValueChecksum(check);
 
@@ -28,5 +28,5 @@ export function without(cell: Cell, other: Cell): Cell {
 }
 
 /** The entry of this dot, if it stands in the cell. */
-export const standing = (cell: Cell, dot: { origin: string; seq: number }): Entry | undefined =>
+export const findByDot = (cell: Cell, dot: { origin: string; seq: number }): Entry | undefined =>
   cell.find(({ origin, seq }) => origin === dot.origin && seq === dot.seq);

@@ -1,7 +1,7 @@
 import type { Buffer } from 'node:buffer';
 import { digest128, utf8 } from './base/bytes.js';
 import type { OriginId } from './base/ids.js';
-import { RecentMap } from './base/lru-map.js';
+import { LruMap } from './base/lru-map.js';
 import type { Entry } from './entry.js';
 
 /*
@@ -18,7 +18,7 @@ const scratch: [number, number, number, number] = [0, 0, 0, 0];
 /** Origins whose seeds are kept: as many as write at a time. */
 const MAX_CACHED_SEEDS = 1024;
 
-const seeds = new RecentMap<OriginId, Hash128>(MAX_CACHED_SEEDS);
+const seeds = new LruMap<OriginId, Hash128>(MAX_CACHED_SEEDS);
 /** Writes of one origin come one after the other. */
 let last: { readonly origin: OriginId; readonly seeds: Hash128 } | undefined;
 

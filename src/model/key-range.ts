@@ -16,15 +16,15 @@ export interface IndexRange {
 
 /** Where the keys of a range lie: none is below `least`, and no key above one that `isBeyond` is in the range. */
 export interface KeyBounds {
-  readonly least: string;
+  readonly lower: string;
   readonly isBeyond: (key: string) => boolean;
 }
 
-export function boundsOf({ prefix = '', from = '', to, after, reverse }: IndexRange): KeyBounds {
+export function toKeyBounds({ prefix = '', from = '', to, after, reverse }: IndexRange): KeyBounds {
   const lowest = greater(prefix, from);
   const below = [to, reverse === true ? after : undefined].filter((bound) => bound !== undefined);
   return {
-    least: reverse === true || after === undefined ? lowest : greater(lowest, after),
+    lower: reverse === true || after === undefined ? lowest : greater(lowest, after),
     isBeyond: (key) =>
       below.some((bound) => compareUtf8(key, bound) >= 0) ||
       (!key.startsWith(prefix) && compareUtf8(key, prefix) > 0),

@@ -8,7 +8,7 @@ export const STAMP_ZERO = 0n as Stamp;
 const MAX_MILLIS = 2 ** 48 - 1;
 
 /** The least stamp of a millisecond; out-of-range clocks are clamped. */
-export function stampAt(millis: number, counter = 0): Stamp {
+export function createStamp(millis: number, counter = 0): Stamp {
   const clamped = Math.min(Math.max(0, Math.floor(millis)), MAX_MILLIS);
   return ((BigInt(clamped) << 16n) | BigInt(counter)) as Stamp;
 }
@@ -23,6 +23,6 @@ export function stampFromText(text: string): Stamp | undefined {
 
 /** The next stamp after `last` at physical time `now`; the counter's overflow carries into the milliseconds. */
 export function nextStamp(last: Stamp, now: number): Stamp {
-  const physical = stampAt(now);
+  const physical = createStamp(now);
   return physical > last ? physical : ((last + 1n) as Stamp);
 }

@@ -10,7 +10,7 @@ import type { Entry } from './entry.js';
  */
 
 /** When a value ends, milliseconds since 1970; infinite where it does not. The value itself is not read. */
-export const endOf = (entry: Pick<Entry, 'check' | 'meta'>): number =>
+export const getExpiry = (entry: Pick<Entry, 'check' | 'meta'>): number =>
   // The check is in memory, while the metadata may have to be read from the disk.
   (isExpiringChecksum(entry.check) ? entry.meta?.expiresAt : undefined) ?? Infinity;
 
@@ -18,22 +18,22 @@ export const endOf = (entry: Pick<Entry, 'check' | 'meta'>): number =>
 export const hasValue = (entry: Entry): boolean => isLive(entry) || isExpiringChecksum(entry.check);
 
 /** Tells the time, milliseconds since 1970. It is asked only where a value ends. */
-export type Clock = () => number;
+export type WallClock = () => number;
 
 /** The values that a cell shows now, ascending. */
-export function shownIn(stored: Cell, now: Clock): Cell {
+export function filterVisible(stored: Cell, now: WallClock): Cell {
   const cell = withoutShadowed(stored);
   if (cell.every(isLive)) return cell;
-  return cell.filter((entry) => isLive(entry) || isUnexpired(endOf(entry), now));
+  return cell.filter((entry) => isLive(entry) || isUnexpired(getExpiry(entry), now));
 }
 
 /**
  * Returns when the last of these values expires, in milliseconds since 1970; infinite if one is permanent.
  */
 export const findLastExpiry = (values: Cell): number =>
-  values.reduce((latest, value) => Math.max(latest, endOf(value)), 0);
+  values.reduce((latest, value) => Math.max(latest, getExpiry(value)), 0);
 
-const isUnexpired = (end: number, now: Clock): boolean => end < Infinity && end > now();
+const isUnexpired = (end: number, now: WallClock): boolean => end < Infinity && end > now();
 
 /** How long an expired value is kept when all visible clocks agree that it has expired, in milliseconds. */
 export const MIN_RETENTION_MS = 60_000;

@@ -75,7 +75,7 @@ export interface InvalidateOp {
 }
 
 /** About what an operation takes in memory while it waits, in bytes: up to twice that where its text is not Latin. */
-export function sizeOfOp(op: LocalOp): number {
+export function estimateOpSize(op: LocalOp): number {
   if (!('value' in op)) return op.key.length + 8;
   const context = op.context ? 24 * op.context.dots.intervalCount() : 0;
   return op.key.length + (op.value?.length ?? 0) + context;

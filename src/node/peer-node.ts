@@ -9,7 +9,7 @@ import {
 } from '../runtime/store-opener.js';
 import { measureDiskSpace } from '../runtime/supervisor.js';
 import { createLogger, writeLogEvent } from '../runtime/logger.js';
-import { Complaints } from '../replica/core/log-throttle.js';
+import { LogThrottle } from '../replica/core/log-throttle.js';
 import { AdvertisedAddress } from '../net/advertised-address.js';
 import type { HttpMux } from '../net/http/http-mux.js';
 import { StandaloneHttpServer, type StandaloneHttpServerOptions } from '../net/http/standalone-server.js';
@@ -22,9 +22,9 @@ import { Dispatcher } from '../services/dispatcher.js';
 import { registerInstance } from './instance-registry.js';
 import type { FaultInjector } from '../services/diagnostics/fault-injector.js';
 import type { SecurityModule } from './security-module.js';
-import type { Note } from '../replica/core/step.js';
+import type { LogEvent } from '../replica/core/step.js';
 import { allowsUnauthenticated, isSecure } from '../config/security-mode.js';
-import { policyOf } from '../model/policies/registry.js';
+import { getPolicy } from '../model/policies/registry.js';
 import type { Services } from '../services/services.js';
 import { LocalEngine } from '../runtime/local-engine.js';
 import { TableRegistry } from '../model/base/table-registry.js';
@@ -149,16 +149,16 @@ export class PeerNode {
   static async #open(config: Config, clock: () => number, environment: NodeEnvironment): Promise<PeerNode> {
     const { server } = environment;
     // Loading HTTP at the first request can block the event loop for long enough to depose a leader.
-    const mayLead = Object.values(config.buckets).some(({ policy }) => policyOf(policy).usesConsensus);
+    const mayLead = Object.values(config.buckets).some(({ policy }) => getPolicy(policy).usesConsensus);
     if (mayLead) await import('../server/http/app.js');
     const logger = await createLogger(config.name, config.log);
-    const onLog = (note: Note): void => writeLogEvent(logger, note);
+    const onLog = (note: LogEvent): void => writeLogEvent(logger, note);
     const opener = new ConfiguredStoreOpener(config, onLog);
     const ownAddress: AdvertisedAddress = new AdvertisedAddress(config.advertise, () => http.address);
     const security = isSecure(config)
       ? await (await import('./security-module.js')).openSecurityModule(config, ownAddress, { clock, onLog })
       : undefined;
-    const complaints = new Complaints();
+    const complaints = new LogThrottle();
     const options: StandaloneHttpServerOptions & AttachedHttpServerOptions = {
       ...config,
       secureChannels: security?.secureChannels,

@@ -7,22 +7,22 @@ import { isSameBatch } from '../model/atomic-batch.js';
 import { RumeurError } from '../model/base/errors.js';
 import type { Entry } from '../model/entry.js';
 import { MAX_BATCH_BYTES, MAX_BATCH_WRITES } from './limits.js';
-import { type SizedWrite, roughSize } from './rough-size.js';
+import { type SizedWrite, estimateSize } from './rough-size.js';
 
-/** `measureWrite` is at most this many times `roughSize`: JSON escapes a control character in six bytes. */
+/** `measureWrite` is at most this many times `estimateSize`: JSON escapes a control character in six bytes. */
 const MAX_EXPANSION = 6;
 
 /** Returns an upper bound for the bytes of a write in a frame. It is exact for the key and the value. */
 function measureWrite(write: SizedWrite): number {
   const [key, value] = [write.key, write.value ?? ''];
-  const rest = roughSize(write) - key.length - value.length;
+  const rest = estimateSize(write) - key.length - value.length;
   return Buffer.byteLength(JSON.stringify(key)) + Buffer.byteLength(value) + 3 * rest;
 }
 
 /** @throws RumeurError `BATCH_TOO_LARGE` */
 export function checkBatchSize(writes: readonly SizedWrite[]): void {
   if (writes.length > MAX_BATCH_WRITES) throw createError(`${writes.length} writes`, MAX_BATCH_WRITES);
-  if (MAX_EXPANSION * writes.reduce((sum, write) => sum + roughSize(write), 0) <= MAX_BATCH_BYTES) return;
+  if (MAX_EXPANSION * writes.reduce((sum, write) => sum + estimateSize(write), 0) <= MAX_BATCH_BYTES) return;
   const bytes = writes.reduce((sum, write) => sum + measureWrite(write), 0);
   if (bytes > MAX_BATCH_BYTES) throw createError(`${bytes} bytes`, MAX_BATCH_BYTES);
 }

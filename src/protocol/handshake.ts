@@ -150,13 +150,13 @@ function* prove(
   if (!signer.verify(received.key, buildSignedText(side, theirs), received.signature))
     return yield* refuse('unproven');
   const key = computeFingerprint(received.key);
-  return side.trustStore.standing.isEvicted(key) ? yield* refuse('evicted') : { key, clock: received.clock };
+  return side.trustStore.state.isEvicted(key) ? yield* refuse('evicted') : { key, clock: received.clock };
 }
 
 /** A member that was away does not know who has come since: it is shown the way from itself to us. */
 function buildClaim(side: HandshakeContext, role: HandshakeRole, to: string): z.output<typeof claim> {
-  const { standing, self } = side.trustStore;
-  const path = standing.isMember(to) ? standing.path(to, self) : [];
+  const { state, self } = side.trustStore;
+  const path = state.isMember(to) ? state.path(to, self) : [];
   return { path: path.map(({ json }) => json), macs: [...side.macs(buildSignedText(side, role))] };
 }
 
@@ -167,8 +167,8 @@ function* authorize(
   { path, macs }: z.output<typeof claim>,
 ): HandshakeSteps<HandshakeResult['by']> {
   const { trustStore } = side;
-  if (!trustStore.standing.isMember(key)) trustStore.addAdmissionPath(path);
-  if (trustStore.standing.isMember(key)) return 'record';
+  if (!trustStore.state.isMember(key)) trustStore.addAdmissionPath(path);
+  if (trustStore.state.isMember(key)) return 'record';
   if (side.trusts(key)) return 'config';
   // How long this takes tells nothing: each channel has other MACs, and one try.
   if (side.macs(buildSignedText(side, role)).some((mac) => macs.includes(mac))) return 'secret';
@@ -183,14 +183,14 @@ function* admit(
   const { key, by, card: theirs } = result;
   if (cluster !== null && (theirs.cluster ?? cluster) !== cluster) return yield* refuse('cluster');
   // An invitation counts whatever is known: it is also what joins again the parts that an eviction has left apart.
-  if (by === 'invitation' || (by !== 'record' && !trustStore.standing.isMember(key)))
+  if (by === 'invitation' || (by !== 'record' && !trustStore.state.isMember(key)))
     trustStore.declare({ kind: 'admit', subject: key, name: theirs.name, url });
   // An eviction may have come while the two talked.
-  return trustStore.standing.isMember(key) ? result : yield* refuse('evicted');
+  return trustStore.state.isMember(key) ? result : yield* refuse('evicted');
 }
 
 const listOtherMembers = ({ trustStore }: HandshakeContext, key: string): string[] =>
-  [...trustStore.standing.members].flatMap(([other, name]) => (other === key ? [] : name));
+  [...trustStore.state.members].flatMap(([other, name]) => (other === key ? [] : name));
 
 function* receive<T>(shape: z.ZodType<T>): HandshakeSteps<T> {
   const line = yield undefined;

@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { RumeurError } from '../model/base/errors.js';
 import { parsePeerUrl } from '../model/base/url.js';
-import { digestOf } from '../model/security/names.js';
+import { computeDigest } from '../model/security/names.js';
 
 /** The parts of an invitation. */
 export interface ParsedInvitation {
@@ -17,7 +17,7 @@ export const SECRET_BYTES = 16;
 /** In characters: secret and fingerprint together; and the check, by which a mistake in copying is told from an attack. */
 const [BODY, CHECK] = [64, 4];
 
-const computeChecksum = (body: string): string => digestOf(body).slice(0, CHECK);
+const computeChecksum = (body: string): string => computeDigest(body).slice(0, CHECK);
 
 export const isInvitation = (text: string): boolean => /^\s*rumeurs?:\/\//.test(text);
 
@@ -26,7 +26,7 @@ export const isTruncated = (invitation: string): boolean =>
   (invitation.replace(/\s/g, '').split('#')[1] ?? '').length < BODY + CHECK;
 
 /** `rumeur://host:port/#...`; `rumeurs://` stands for `https://`. */
-export function writeInvitation({ url, key, secret }: ParsedInvitation): string {
+export function formatInvitation({ url, key, secret }: ParsedInvitation): string {
   const body = Buffer.concat([secret, key].map((part) => Buffer.from(part, 'base64url'))).toString(
     'base64url',
   );

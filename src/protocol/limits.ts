@@ -14,7 +14,7 @@ export const MAX_TEXT_BYTES = 1024;
 export const MAX_BUCKETS = 1024;
 export const MAX_ADDRESSES = 1024;
 /** Addresses in one `shuffle` or `shuffled`. */
-export const MAX_SHUFFLED = 16;
+export const MAX_SHUFFLE_ADDRESSES = 16;
 /** Elements of all lists of one message together: bounds what decoding allocates, version vectors above all. */
 export const MAX_ELEMENTS = 2 ** 20;
 /** Operations in one message. */
@@ -24,7 +24,7 @@ export const MAX_CONTEXT_INTERVALS = MAX_CAUSAL_INTERVALS;
 /** Blocks of dots in one `compare`. */
 export const MAX_BLOCKS = 4096;
 /** Entries in one `listing`. */
-export const MAX_LISTED = 4096;
+export const MAX_LISTED_ENTRIES = 4096;
 /** Member records in one message. */
 export const MAX_MEMBERS = 4096;
 /** Origins in one member record. */

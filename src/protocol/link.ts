@@ -1,4 +1,4 @@
-import { Allowance, type Rate } from '../model/base/token-bucket.js';
+import { TokenBucket, type Rate } from '../model/base/token-bucket.js';
 import type { BucketName, LinkId, PeerId, SessionId } from '../model/base/ids.js';
 import type { VersionVector } from '../model/vector/version-vector.js';
 import { MAX_ADDRESSES, MAX_ORIGINS, PUSH_WINDOW_BYTES } from './limits.js';
@@ -17,7 +17,7 @@ export interface Link {
   readonly remote: string;
   readonly openedAt: number;
   /** Absent between peers with security off. */
-  proven: PeerIdentity | undefined;
+  identity: PeerIdentity | undefined;
   /** The other side's HELLO, once it has come. */
   hello: Hello | undefined;
   /** It has ended, or we asked for its end; nothing more is sent or heeded. */
@@ -28,7 +28,7 @@ export interface Link {
   pingSentAt: number;
   ping: PendingPing | undefined;
   rttMs: number | null;
-  readonly roundTrips: RttEstimator;
+  readonly rtt: RttEstimator;
   /** Operations that had come here otherwise when the last ping was sent that was answered (`countWritesFromOthers`). */
   confirmedWrites: number | undefined;
   /**
@@ -43,11 +43,11 @@ export interface Link {
   /** Absent until a large version vector is involved. */
   patches: LinkPatches | undefined;
   /** Buckets of which it has told all that it covers, and nothing of that was forgotten. */
-  readonly told: Set<BucketName>;
+  readonly completeVectors: Set<BucketName>;
   /** The code with which either side ended the link. */
   goodbye: string | undefined;
   /** Since when, by our wall clock, the two sides are known to cover different operations of a bucket. */
-  readonly apartSince: Map<BucketName, number>;
+  readonly differsSince: Map<BucketName, number>;
   /** Buckets that are not replicated over this link, as the two configs disagree about them, and how. */
   readonly refused: Map<BucketName, string>;
   /** How many peers its other side knows, as it last said, if it keeps links to a few of them only; else 0. */
@@ -55,7 +55,7 @@ export interface Link {
   /** Questions about others that it was asked and has not answered. */
   pendingProbes: number;
   /** What the other side may still do of what a sound peer does rarely, if at all. */
-  readonly violationBudget: Allowance;
+  readonly violationBudget: TokenBucket;
   readonly quotas: Quotas;
 }
 
@@ -97,50 +97,50 @@ export interface LinkTraffic {
  * The misdeeds on one link that end it: a hundred at once; one a minute is forgiven. A link lives for months, and messages
  * cross now and then; whoever does it more often than that, for hours, is not sound.
  */
-const VIOLATION_RATE: Rate = { most: 100, perMs: 1 / 60_000 };
+const VIOLATION_RATE: Rate = { burst: 100, perMs: 1 / 60_000 };
 
 /** What the other side of a link may ask and tell, and what we send it. A unit is a question, an address, a mark, a row, a byte. */
 const QUOTAS = {
   /** Half of a cluster may fall silent at once, and each of us is asked about some of it, again and again. */
-  probes: { most: 64, perMs: 1 / 200 },
+  probes: { burst: 64, perMs: 1 / 200 },
   /**
    * Questions about others that we send it, well below what it takes: who comes and goes has us ask our neighbours, and none of
    * them is to end its link with us for it.
    */
-  probesSent: { most: 32, perMs: 1 / 400 },
+  probesSent: { burst: 32, perMs: 1 / 400 },
   /** A sound neighbour's own, and those that it passes on: about one in 20 s. */
-  shuffles: { most: 32, perMs: 1 / 1_000 },
+  shuffles: { burst: 32, perMs: 1 / 1_000 },
   /** Shuffles that we send it, well below that: what somebody sends without end is not passed on without end. */
-  shufflesSent: { most: 16, perMs: 1 / 2_000 },
+  shufflesSent: { burst: 16, perMs: 1 / 2_000 },
   /** All that anybody keeps, twice; then as many as peers ever join in a second. */
-  addresses: { most: 2 * MAX_ADDRESSES, perMs: 1 / 50 },
+  addresses: { burst: 2 * MAX_ADDRESSES, perMs: 1 / 50 },
   /** Changes of records, which are then written whole: all members that anybody keeps, then as many as ever go down in a second. */
-  marks: { most: 1024, perMs: 1 / 100 },
+  marks: { burst: 1024, perMs: 1 / 100 },
   /** Addresses that we tell it: with what a new neighbour is told at once, well below what it takes. */
-  addressesSent: { most: MAX_ADDRESSES / 2, perMs: 1 / 100 },
+  addressesSent: { burst: MAX_ADDRESSES / 2, perMs: 1 / 100 },
   /** See `affords`. Of pings that is one in 10 ms at the utmost, of acknowledgements one for 256 KiB that came. */
-  control: { most: 4_096, perMs: 4 },
+  control: { burst: 4_096, perMs: 4 },
   /** What we pass on of that for others, well below what it takes: who floods us does not make us flood it. */
-  relayed: { most: 2_048, perMs: 2 },
+  relayed: { burst: 2_048, perMs: 2 },
   /** A sound peer tells of each origin that writes a few times a second. */
-  haves: { most: 2 * MAX_ORIGINS, perMs: 50 },
+  haves: { burst: 2 * MAX_ORIGINS, perMs: 50 },
   /**
    * Pushes that bring no news, one for each KiB. Far more than trees cost while they are learned, and than a sound peer has under way
    * to one that was cut off or stalled (4 MiB): 64 MiB at once, and then as many in a second as a neighbour that floods all writes of
    * a busy cluster.
    */
-  duplicates: { most: 2 ** 16, perMs: 4 },
+  duplicates: { burst: 2 ** 16, perMs: 4 },
   /** Rows of grafts and prunes: a sound peer asks for little, and leaves each tree once. */
-  grafts: { most: 2 ** 16, perMs: 10 },
+  grafts: { burst: 2 ** 16, perMs: 10 },
   /** Bytes that it gets by grafts: what is lost in a second of a fast link, then 2 MB a second. */
-  graftBytes: { most: 4 * 2 ** 20, perMs: 2_000 },
+  graftBytes: { burst: 4 * 2 ** 20, perMs: 2_000 },
 } satisfies Record<string, Rate>;
 
-type Quotas = Readonly<Record<keyof typeof QUOTAS, Allowance>>;
+type Quotas = Readonly<Record<keyof typeof QUOTAS, TokenBucket>>;
 
 const createQuotas = (now: number): Quotas =>
   Object.fromEntries(
-    Object.entries(QUOTAS).map(([name, rate]) => [name, new Allowance(now, rate)]),
+    Object.entries(QUOTAS).map(([name, rate]) => [name, new TokenBucket(now, rate)]),
   ) as Quotas;
 
 export function openLink(
@@ -157,27 +157,27 @@ export function openLink(
     url,
     remote,
     openedAt: now,
-    proven: undefined,
+    identity: undefined,
     hello: undefined,
     closing: false,
     heardAt: awake,
     pingSentAt: 0,
     ping: undefined,
     rttMs: null,
-    roundTrips: new RttEstimator(),
+    rtt: new RttEstimator(),
     confirmedWrites: undefined,
     clock: { lead: 0, gap: NaN },
     flow: { sent: 0, acknowledged: 0, received: 0, receivedAcknowledged: 0, lagging: false },
     traffic: { pushesSent: 0, pushesReceived: 0, deltasSent: 0, deltasReceived: 0, rounds: 0 },
     vectors: new Map(),
     patches: undefined,
-    told: new Set(),
+    completeVectors: new Set(),
     goodbye: undefined,
-    apartSince: new Map(),
+    differsSince: new Map(),
     refused: new Map(),
     partialViewPeers: 0,
     pendingProbes: 0,
-    violationBudget: new Allowance(now, VIOLATION_RATE),
+    violationBudget: new TokenBucket(now, VIOLATION_RATE),
     quotas: createQuotas(now),
   };
 }

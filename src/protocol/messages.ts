@@ -40,13 +40,13 @@ import {
   MAX_BLOCKS,
   MAX_BUCKETS,
   MAX_GRAFT_DOTS,
-  MAX_LISTED,
+  MAX_LISTED_ENTRIES,
   MAX_MEMBER_ORIGINS,
   MAX_MEMBERS,
   MAX_ORIGINS,
   MAX_SUMMARY_BYTES,
   MAX_SENDERS,
-  MAX_SHUFFLED,
+  MAX_SHUFFLE_ADDRESSES,
   MAX_TRACED_WRITES,
   MAX_VOTERS,
 } from './limits.js';
@@ -62,16 +62,16 @@ const byBucket = <T>(item: Field<T>): Field<readonly (readonly [BucketName, T])[
   uniqueList(pair(bucket, item), MAX_BUCKETS, 'a bucket', ([name]) => name);
 const eachMember = <T extends { readonly peer: string }>(item: Field<T>): Field<readonly T[]> =>
   uniqueList(item, MAX_MEMBERS, 'a member', (member) => member.peer);
-const eachOrigin = (name: Field<OriginId>, most: number): Field<readonly OriginId[]> =>
-  uniqueList(name, most, 'an origin', (each) => each);
+const eachOrigin = (name: Field<OriginId>, max: number): Field<readonly OriginId[]> =>
+  uniqueList(name, max, 'an origin', (each) => each);
 
 const vectors = byBucket(vector);
 /** How a bucket stood where a comparison began. */
-export interface Start {
+export interface RepairStart {
   readonly vector: VersionVector;
-  readonly floor: VersionVector;
+  readonly gcWatermark: VersionVector;
   /** Only where it shows deletes that the vector does not cover: they lie up to this write of its leader. */
-  readonly wholeFrom?: number | undefined;
+  readonly consistentFrom?: number | undefined;
 }
 
 /** Says that one vector of a message holds only the rows that differ from the link's previous vector. */
@@ -171,7 +171,7 @@ export const MESSAGE_TABLE = {
         buckets: eachBucket(record({ bucket, policy: text, vectorHash: hash, stateHash: orNull(hash) })),
         // Version 2 had neither: it is told that it does not fit, as every version must.
         links: orElse(uint, 0),
-        crowd: orElse(uint, 0),
+        partialViewPeers: orElse(uint, 0),
       }),
       'large',
       uniqueList(bucket, MAX_BUCKETS, 'a bucket', (name) => name),
@@ -199,7 +199,7 @@ export const MESSAGE_TABLE = {
   ],
   deltaRequest: [
     7,
-    withPatches(record({ request: uint, bucket, vector, floor: vector, horizon: uint, credit: uint })),
+    withPatches(record({ request: uint, bucket, vector, gcWatermark: vector, horizon: uint, credit: uint })),
   ],
   chunk: [
     8,
@@ -228,7 +228,9 @@ export const MESSAGE_TABLE = {
       request: uint,
       n: uint,
       blocks: indexList(MAX_BLOCKS),
-      start: orNull(inList(record<Start>({ vector, floor: vector, wholeFrom: orElse(uint, undefined) }))),
+      start: orNull(
+        inList(record<RepairStart>({ vector, gcWatermark: vector, consistentFrom: orElse(uint, undefined) })),
+      ),
     }),
   ],
   listing: [
@@ -237,10 +239,13 @@ export const MESSAGE_TABLE = {
       request: uint,
       n: uint,
       bucket,
-      items: withOrigins((name) => uniqueList(listedEntry(name), MAX_LISTED, 'a dot', dotToText)),
+      items: withOrigins((name) => uniqueList(listedEntry(name), MAX_LISTED_ENTRIES, 'a dot', dotToText)),
     }),
   ],
-  answer: [19, record({ request: uint, n: uint, drop: indexList(MAX_LISTED), frames, answered: uint })],
+  answer: [
+    19,
+    record({ request: uint, n: uint, drop: indexList(MAX_LISTED_ENTRIES), frames, answered: uint }),
+  ],
   roster: [
     20,
     record({
@@ -254,8 +259,19 @@ export const MESSAGE_TABLE = {
   prune: [24, record({ origins: eachOrigin(origin, MAX_ORIGINS) })],
   probe: [25, record({ id: uint, peer })],
   probed: [26, record({ id: uint, peer, heardMsAgo: orNull(uint) })],
-  shuffle: [27, record({ id: uint, hops: uint, crowd: uint, addresses: listOf(address, MAX_SHUFFLED) })],
-  shuffled: [28, record({ id: uint, crowd: uint, addresses: listOf(address, MAX_SHUFFLED) })],
+  shuffle: [
+    27,
+    record({
+      id: uint,
+      hops: uint,
+      partialViewPeers: uint,
+      addresses: listOf(address, MAX_SHUFFLE_ADDRESSES),
+    }),
+  ],
+  shuffled: [
+    28,
+    record({ id: uint, partialViewPeers: uint, addresses: listOf(address, MAX_SHUFFLE_ADDRESSES) }),
+  ],
   topic: [29, record({ ...ephemeralHeader, topic: key, message: content })],
   ackRequest: [30, record({ ...ephemeralHeader, writes: asked, patienceMs: uint })],
   ackResponse: [31, record({ to: session, peer, buckets: vectors })],
@@ -272,17 +288,17 @@ export const MESSAGE_TABLE = {
     record({
       bucket,
       seat: text,
-      wish: listOf(peer, MAX_VOTERS),
+      proposedVoters: listOf(peer, MAX_VOTERS),
       founding: orNull(bootstrapConfig),
       isLeader: flag,
     }),
   ],
   requestVote: [35, record({ bucket, term: uint, preVote: flag, tailTerm: uint, last: uint })],
   vote: [36, record({ bucket, term: uint, preVote: flag, granted: flag })],
-  append: [37, record({ bucket, term: uint, round: uint, decided: uint, base: uint, frames })],
+  append: [37, record({ bucket, term: uint, round: uint, commitIndex: uint, base: uint, frames })],
   appendAck: [38, record({ bucket, term: uint, round: uint, last: uint })],
-  forward: [39, record({ bucket, request: uint, withinMs: uint, deed: command })],
-  forwardResult: [40, record({ bucket, request: uint, upTo: uint, ruling: commandResponse })],
+  forward: [39, record({ bucket, request: uint, withinMs: uint, command })],
+  forwardResult: [40, record({ bucket, request: uint, upTo: uint, response: commandResponse })],
   statusRequest: [
     41,
     record({ sender: session, round: uint, hops: uint, traced: listOf(traced, MAX_TRACED_WRITES) }),
@@ -315,15 +331,15 @@ export type Hello = Of<'hello'>;
 export type Goodbye = Of<'goodbye'>;
 export type BucketDigest = In<typeof digest>;
 export type Digest = Of<'digest'>;
-export type Same = Of<'same'>;
+export type SameMessage = Of<'same'>;
 export type Vectors = Of<'vectors'>;
 export type DeltaRequest = Of<'deltaRequest'>;
 export type Chunk = Of<'chunk'>;
-export type Compare = Of<'compare'>;
-export type Differ = Of<'differ'>;
+export type CompareMessage = Of<'compare'>;
+export type DifferMessage = Of<'differ'>;
 export type ListedEntry = In<ReturnType<typeof listedEntry>>;
-export type Listing = Of<'listing'>;
-export type Answer = Of<'answer'>;
+export type ListingMessage = Of<'listing'>;
+export type AnswerMessage = Of<'answer'>;
 export type RosterMessage = Of<'roster'>;
 export type MembersMessage = Of<'members'>;
 export type Have = Of<'have'>;

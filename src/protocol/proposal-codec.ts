@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { ERROR_CODES, type ErrorBody } from '../model/base/errors.js';
 import { isId, type PeerId, MAX_KEY_BYTES } from '../model/base/ids.js';
 import { isJson } from '../model/base/is-json.js';
-import type { AnswerRow, Deed, LockMode, Verdict } from '../model/consensus/proposal.js';
+import type { OpResultRow, LeaderCommand, LockMode, CommandResult } from '../model/consensus/proposal.js';
 import { bytes, type Field } from './codec/fields.js';
 import { MAX_LOCK_ROWS, MAX_VOTERS } from './limits.js';
 import { MalformedMessage } from './malformed.js';
@@ -26,12 +26,12 @@ const asJson = <T>(what: string, schema: z.ZodType<T>): Field<T> => ({
 });
 
 /** Of one that is too long no item is looked at. */
-export const boundedList = <T>(item: z.ZodType<T>, most: number): z.ZodType<T[]> =>
-  z.custom<unknown[]>((list) => Array.isArray(list) && list.length <= most).pipe(z.array(item));
+export const boundedList = <T>(item: z.ZodType<T>, max: number): z.ZodType<T[]> =>
+  z.custom<unknown[]>((list) => Array.isArray(list) && list.length <= max).pipe(z.array(item));
 
 export const createLockModeSchema = (): z.ZodType<LockMode> => z.enum(['exclusive', 'shared']);
 
-export function createResultRowsSchema(): z.ZodType<AnswerRow[]> {
+export function createResultRowsSchema(): z.ZodType<OpResultRow[]> {
   const text = z.string().exactOptional();
   return boundedList(
     z.object({ found: z.boolean(), version: text, timestamp: text, sum: z.number().exactOptional() }),
@@ -39,7 +39,7 @@ export function createResultRowsSchema(): z.ZodType<AnswerRow[]> {
   );
 }
 
-function createCommandSchema(): z.ZodType<Deed> {
+function createCommandSchema(): z.ZodType<LeaderCommand> {
   const word = z.string().max(MAX_KEY_BYTES);
   const ms = z.number().min(0).max(Number.MAX_SAFE_INTEGER);
   // The leader needs `ttlMs` only for the fingerprint of an idempotent request.
@@ -90,7 +90,7 @@ function createCommandSchema(): z.ZodType<Deed> {
 }
 
 /** A verdict, or why there is none. */
-export type CommandResponse = Verdict & { readonly error?: ErrorBody };
+export type CommandResponse = CommandResult & { readonly error?: ErrorBody };
 
 function createResponseSchema(): z.ZodType<CommandResponse> {
   const [text, number] = [z.string().exactOptional(), z.number().exactOptional()];

@@ -11,7 +11,7 @@ const CONTEXT_INTERVAL = 6;
 export type SizedWrite = Pick<UnsealedEntry, 'key' | 'value' | 'context' | 'meta'>;
 
 /** About how many bytes an operation takes in a message, at most three times as many: to pack messages to a size. */
-export function roughSize({ key, value, context, meta }: SizedWrite): number {
+export function estimateSize({ key, value, context, meta }: SizedWrite): number {
   const bytes = OVERHEAD + key.length + (value?.length ?? 0) + (meta ? formatMeta(meta).length : 0);
   if (context === undefined) return bytes;
   return bytes + context.size * CONTEXT_ORIGIN + context.intervalCount() * CONTEXT_INTERVAL;

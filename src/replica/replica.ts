@@ -1,21 +1,21 @@
 import type { BucketName, PeerId, SessionId } from '../model/base/ids.js';
 import { Random } from '../model/base/random.js';
-import type { RecentMap } from '../model/base/lru-map.js';
+import type { LruMap } from '../model/base/lru-map.js';
 import { findLargest, TableRegistry } from '../model/base/table-registry.js';
 import type { PolicyName } from '../model/policies/policy.js';
 import { AddressBook } from '../protocol/address-book.js';
 import { MAX_ORIGINS, PROTOCOL_MAX, PROTOCOL_MIN } from '../protocol/limits.js';
 import type { StoredState } from './state/batch.js';
-import { type Bucket, openBucket } from './core/bucket.js';
+import { type BucketState, openBucket } from './core/bucket.js';
 import { HybridClock } from './core/clock.js';
-import { type Core, createCounters, NO_MEMBERS, type ReplicaOptions } from './core/core.js';
-import { Deltas } from './anti-entropy/deltas.js';
+import { type ReplicaCore, createCounters, NO_MEMBERS, type ReplicaOptions } from './core/core.js';
+import { AntiEntropy } from './anti-entropy/deltas.js';
 import { IdempotencyTable } from './state/idempotency-table.js';
 import { MAX_RECENT_TOMBSTONES } from './state/recent-tombstones.js';
 import { Overlay } from './overlay/links.js';
 import type { LastSeenState } from './overlay/last-seen-state.js';
 import type { Liveness } from './overlay/suspicions.js';
-import type { Members } from './membership/members.js';
+import type { MemberTable } from './membership/members.js';
 import { Membership } from './membership/retention.js';
 import type { BroadcastStrategy } from './broadcast/broadcast-strategy.js';
 import { MemoryPressure } from './core/memory-pressure.js';
@@ -25,18 +25,18 @@ import { Plumtree } from './broadcast/plumtree.js';
 import { PauseDetector } from './core/pause-detector.js';
 import { ComponentHost } from './core/parts.js';
 import { MessageReceiver } from './sync/receiver.js';
-import { Reconciliation } from './repair/repair.js';
+import { Repair } from './repair/repair.js';
 import { PastWriters } from './retired/retired-writers.js';
-import type { Input, Now, Step } from './core/step.js';
-import { Trace } from './trace/trace.js';
+import type { ReplicaInput, Now, Step } from './core/step.js';
+import { DeliveryStats } from './trace/trace.js';
 import { Turn } from './core/turn.js';
-import type { View } from './core/store-view.js';
+import type { StoreView } from './core/store-view.js';
 import { AckCollector } from './ephemeral/quorums.js';
 import { ScatterGather } from './ephemeral/scatter-gather.js';
 import { PubSub } from './ephemeral/topics.js';
 import { EphemeralBroadcast } from './ephemeral/ephemeral-broadcast.js';
 import { WritePath } from './writes/writes.js';
-import type { Assembly } from './consensus/raft-group.js';
+import type { RaftGroup } from './consensus/raft-group.js';
 import type { ConsensusOptions } from './consensus/group-context.js';
 import { Consensus } from './consensus/consensus.js';
 import { TRUST_BUCKET } from '../model/security/names.js';
@@ -73,10 +73,10 @@ const plumtree = (isFullMesh: () => boolean): BroadcastStrategy => new Plumtree(
  * A step's batch must be committed to the store behind `view` before the next call.
  */
 export class Replica {
-  readonly core: Core;
-  readonly trace = new Trace();
+  readonly core: ReplicaCore;
+  readonly trace = new DeliveryStats();
   /** The buckets that have a leader. */
-  readonly assemblies: ReadonlyMap<BucketName, Assembly>;
+  readonly raftGroups: ReadonlyMap<BucketName, RaftGroup>;
   readonly #overlay: Overlay;
   readonly #membership: Membership;
   readonly #components: ComponentHost;
@@ -89,7 +89,7 @@ export class Replica {
   constructor(
     settings: ReplicaSettings,
     stored: StoredState,
-    view: View,
+    view: StoreView,
     seed: readonly [number, number, number, number],
   ) {
     const core = openCore(settings, stored, view, new Random(seed));
@@ -103,7 +103,7 @@ export class Replica {
     );
     this.core = core;
     registerCoreTables(core, settings);
-    this.assemblies = consensus.groups;
+    this.raftGroups = consensus.groups;
     this.#overlay = new Overlay(core);
     this.#membership = new Membership(core, stored.members);
     this.#components = new ComponentHost([
@@ -111,9 +111,9 @@ export class Replica {
       new PastWriters(core),
       // Before all that sends writes: a new link hears first under which founding they are.
       ...(consensus.groups.size > 0 ? [consensus] : []),
-      new Deltas(core),
+      new AntiEntropy(core),
       new Broadcast(core, broadcast),
-      new Reconciliation(core),
+      new Repair(core),
       this.#membership,
       new WritePath(core),
       ephemeral,
@@ -128,7 +128,7 @@ export class Replica {
   }
 
   /** The peers that tombstones wait for. */
-  get members(): Members {
+  get members(): MemberTable {
     return this.#membership.members;
   }
 
@@ -138,7 +138,7 @@ export class Replica {
   }
 
   /** What was known of peers when their last links ended. */
-  get partings(): Pick<RecentMap<PeerId, LastSeenState>, 'get'> {
+  get lastSeen(): Pick<LruMap<PeerId, LastSeenState>, 'get'> {
     return this.#overlay.lastSeen;
   }
 
@@ -157,7 +157,7 @@ export class Replica {
     return this.core.self.peer;
   }
 
-  handle(input: Input, now: Now): Step {
+  handle(input: ReplicaInput, now: Now): Step {
     const { core } = this;
     const { origin } = core;
     const { last } = core.clock;
@@ -179,19 +179,19 @@ export class Replica {
   }
 }
 
-function registerCoreTables({ tables, buckets, addresses }: Core, settings: ReplicaSettings): void {
-  const findLargestBucket = (readSize: (bucket: Bucket) => number): number =>
+function registerCoreTables({ tables, buckets, addresses }: ReplicaCore, settings: ReplicaSettings): void {
+  const findLargestBucket = (readSize: (bucket: BucketState) => number): number =>
     findLargest(buckets.values(), readSize);
   tables.register('writers', MAX_ORIGINS, () => findLargestBucket(({ vector }) => vector.size));
   tables.register('collected_tombstones', MAX_RECENT_TOMBSTONES, () =>
-    findLargestBucket(({ forgotten }) => forgotten.size),
+    findLargestBucket(({ recentTombstones }) => recentTombstones.size),
   );
   tables.register('addresses', settings.addresses, () => addresses.size);
   const { trustStore } = settings;
   if (trustStore) tables.register('trust_records', MAX_TRUST_RECORDS, () => trustStore.records.length);
 }
 
-function createTrustReplication(core: Core): TrustReplication[] {
+function createTrustReplication(core: ReplicaCore): TrustReplication[] {
   const [{ trustStore }, bucket] = [core.options, core.buckets.get(TRUST_BUCKET)];
   return trustStore && bucket ? [new TrustReplication(core, trustStore, bucket)] : [];
 }
@@ -204,7 +204,12 @@ function buildConsensusOptions(
   return { ...leader, forward, initialVoters: voters ?? peers, hasExplicitVoters: voters !== undefined };
 }
 
-function openCore(settings: ReplicaSettings, stored: StoredState, view: View, random: Random): Core {
+function openCore(
+  settings: ReplicaSettings,
+  stored: StoredState,
+  view: StoreView,
+  random: Random,
+): ReplicaCore {
   const backoff = { ownUrl: settings.url, capacity: settings.addresses, backoffMs: settings.dialBackoffMs };
   const initialVoters = Object.values(settings.buckets).flatMap(({ voters = [] }) => voters);
   return {
@@ -231,19 +236,19 @@ function openCore(settings: ReplicaSettings, stored: StoredState, view: View, ra
     idempotency: new IdempotencyTable(settings.idempotencyBytes),
     tables: new TableRegistry(),
     origin: stored.origin,
-    burnt: undefined,
+    writerRetiredReason: undefined,
     members: NO_MEMBERS,
     memory: 'ok',
     isPartialView: false,
     flushes: 0,
-    isWhole: !stored.isPartial,
+    isRecovered: !stored.isPartial,
   };
 }
 
 const openBuckets = (
   { buckets, trustStore }: ReplicaSettings,
   stored: StoredState,
-): Map<BucketName, Bucket> =>
+): Map<BucketName, BucketState> =>
   new Map(
     Object.entries<BucketSettings>(
       trustStore ? { [TRUST_BUCKET]: { policy: 'fww' }, ...buckets } : buckets,

@@ -1,5 +1,5 @@
 import { type ErrorCode, RumeurError } from '../model/base/errors.js';
-import type { Note } from '../replica/core/step.js';
+import type { LogEvent } from '../replica/core/step.js';
 
 const EVENTS: Readonly<Partial<Record<ErrorCode, string>>> = {
   DISK_FULL: 'disk-full',
@@ -10,7 +10,7 @@ const EVENTS: Readonly<Partial<Record<ErrorCode, string>>> = {
 const isDiskError = ({ code }: RumeurError): boolean => code === 'DISK_FULL' || code === 'DISK_FAILED';
 
 /** What operators read in the log when nothing can be written; `event` and `code` are for their machines. */
-export function buildFailureEvent(error: RumeurError): Note {
+export function buildFailureEvent(error: RumeurError): LogEvent {
   const isFull = error.code === 'DISK_FULL';
   const next = isFull
     ? 'writes are refused until there is room, which is looked for each second'
@@ -24,7 +24,7 @@ export function buildFailureEvent(error: RumeurError): Note {
 }
 
 /** @param ms how long nothing could be written */
-export const buildResumedEvent = (error: RumeurError, ms: number): Note => ({
+export const buildResumedEvent = (error: RumeurError, ms: number): LogEvent => ({
   level: 'warn',
   event: isDiskError(error) ? 'disk-resumed' : 'replica-restarted',
   message: `this peer can be written again, after ${Math.round(ms / 1000)} seconds`,
@@ -32,7 +32,7 @@ export const buildResumedEvent = (error: RumeurError, ms: number): Note => ({
 });
 
 /** A handle that did not want to be closed; the store is opened anew all the same. */
-export const buildReleaseFailedEvent = (error: RumeurError): Note => ({
+export const buildReleaseFailedEvent = (error: RumeurError): LogEvent => ({
   level: 'warn',
   event: 'disk-release-failed',
   message: `the store that failed could not be released: ${error.message}`,
@@ -40,7 +40,7 @@ export const buildReleaseFailedEvent = (error: RumeurError): Note => ({
 });
 
 /** The files do not hold what was written. Nothing of them is deleted before what nobody else has is back. */
-export const buildCorruptionEvent = (directory: string, error: Error): Note => ({
+export const buildCorruptionEvent = (directory: string, error: Error): LogEvent => ({
   level: 'error',
   event: 'store-damaged',
   message: `the store in ${directory} is damaged: ${error.message}; this peer begins a new one, fetches what the others have, and puts back what only the old one holds`,
@@ -55,7 +55,7 @@ export interface SalvageResult {
   readonly unreadable: number;
 }
 
-export const buildSalvagedEvent = ({ restored, unreadable }: SalvageResult): Note => ({
+export const buildSalvagedEvent = ({ restored, unreadable }: SalvageResult): LogEvent => ({
   level: 'warn',
   event: 'store-salvaged',
   message: `what nobody else had of the damaged store is back, writes: ${restored}; pieces of it that could not be read: ${unreadable}`,
@@ -63,7 +63,7 @@ export const buildSalvagedEvent = ({ restored, unreadable }: SalvageResult): Not
 });
 
 /** Somebody removed the files, or the file system lost them. */
-export const buildStoreMissingEvent = (directory: string): Note => ({
+export const buildStoreMissingEvent = (directory: string): LogEvent => ({
   level: 'error',
   event: 'store-missing',
   message: `the data that this peer had in ${directory} is gone: it starts empty, as a new one, and fetches all from the others`,
@@ -77,7 +77,7 @@ export const stalledError = (ms: number): RumeurError =>
   });
 
 /** @param ms how long a write has been on its way */
-export const buildSlowDiskEvent = (ms: number): Note => ({
+export const buildSlowDiskEvent = (ms: number): LogEvent => ({
   level: 'warn',
   event: 'disk-slow',
   message: `the disk has taken ${Math.round(ms / 1000)} seconds over a write and is not done: writes are refused until it is`,

@@ -89,7 +89,7 @@ export class DiskRecovery {
     return this.#waitBefore(MEASURE);
   }
 
-  /** @returns the next deed, `undefined` when all is well again */
+  /** @returns the next command, `undefined` when all is well again */
   next(outcome: RecoveryOutcome, now: number): RecoveryAction | undefined {
     switch (outcome.kind) {
       case 'closed':

@@ -3,16 +3,16 @@
  *
  * After a disk failure or an internal error, the supervisor replaces the store, the replica and the loop. An
  * `Engine` always refers to the current incarnation, so a service may keep the engine for the life of the
- * peer. It must not keep a `Bucket` or a `ReadableState` across turns of the event loop without checking that
+ * peer. It must not keep a `BucketState` or a `ReadableState` across turns of the event loop without checking that
  * it is still current.
  */
 import type { RumeurError } from '../model/base/errors.js';
 import type { BucketName, PeerId } from '../model/base/ids.js';
-import type { Deed } from '../model/consensus/proposal.js';
+import type { LeaderCommand } from '../model/consensus/proposal.js';
 import type { LocalOp } from '../model/write-op.js';
-import type { Bucket } from '../replica/core/bucket.js';
-import type { Change, Delivery, Input, OpResult } from '../replica/core/step.js';
-import type { View } from '../replica/core/store-view.js';
+import type { BucketState } from '../replica/core/bucket.js';
+import type { CellUpdate, Delivery, ReplicaInput, OpResult } from '../replica/core/step.js';
+import type { StoreView } from '../replica/core/store-view.js';
 import type { ReplicaInspector } from './inspection/replica-inspector.js';
 import type { ReplicaRequest, ReplyTo } from './loop-queues.js';
 import type { ConsensusState } from './inspection/consensus-state.js';
@@ -33,9 +33,9 @@ export interface Engine {
   /** Returns the wall clock, corrected by its offset from the cluster, in milliseconds since 1970. */
   now(): number;
   /** Returns a bucket of the config. The caller must not modify it. @throws RumeurError `BUCKET_UNKNOWN` */
-  bucket(name: string): Bucket;
+  bucket(name: string): BucketState;
   /** Returns the buckets of the config, without the system buckets. */
-  buckets(): Bucket[];
+  buckets(): BucketState[];
   /** The result stays current across incarnations. @param bucket a bucket whose policy uses consensus */
   consensusState(bucket: BucketName): ConsensusState;
   /** Whether this peer has already applied a write with this idempotency key. */
@@ -49,11 +49,11 @@ export interface Engine {
   /** Resolves when all queued writes are readable or have failed. Returns `undefined` if none is queued. */
   whenApplied(): Promise<void> | undefined;
   /** Submits a command to the leader of a bucket. @throws `failure` */
-  propose(bucket: BucketName, deed: Deed, timeoutMs: number): Promise<ReplyTo<'deed'>>;
+  propose(bucket: BucketName, command: LeaderCommand, timeoutMs: number): Promise<ReplyTo<'command'>>;
   /** Sends the replica an input that has a reply. @throws `failure` */
   request<Q extends ReplicaRequest>(input: Q): Promise<ReplyTo<Q['kind']>>;
   /** Sends the replica an input that has no reply. The input is dropped while `failure` is set. */
-  enqueue(input: Input): void;
+  enqueue(input: ReplicaInput): void;
 
   /** Listeners are called in the order in which they were added. */
   addListener(listener: EngineListener): void;
@@ -62,7 +62,7 @@ export interface Engine {
 /** The stored data of one incarnation. */
 export interface ReadableState {
   /** Read it only while `error` is `undefined`. */
-  readonly view: View;
+  readonly view: StoreView;
   /** Why the view must not be read any more: the store has failed, or the peer is closed. */
   readonly error: RumeurError | undefined;
   /** False while the peer recovers the data of a corrupt store. A missing key may then reappear. */
@@ -72,9 +72,9 @@ export interface ReadableState {
 /** The loop calls these methods synchronously. A listener that throws ends the incarnation. */
 export interface EngineListener {
   /** A commit has changed a key of a user bucket. @param at milliseconds since 1970 */
-  onChange?(change: Change, at: number): void;
+  onChange?(change: CellUpdate, at: number): void;
   /** A commit has removed an expired value. Readers saw no change, so `onChange` is not called. */
-  onCollect?(change: Change): void;
+  onCollect?(change: CellUpdate): void;
   /** A message that is not persisted has arrived. */
   onDelivery?(delivery: Delivery): void;
   /** The incarnation has failed. Changes that were reported but not flushed may be lost. */

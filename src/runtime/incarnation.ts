@@ -4,7 +4,7 @@ import { WRITERS_BUCKET } from '../model/system-buckets.js';
 import type { Config } from '../config/config.js';
 import type { StoredState } from '../replica/state/batch.js';
 import { Replica } from '../replica/replica.js';
-import type { View } from '../replica/core/store-view.js';
+import type { StoreView } from '../replica/core/store-view.js';
 import { processHeap } from './js-heap.js';
 import type { ReplicaLoop } from './replica-loop.js';
 import type { AdvertisedAddress } from '../net/advertised-address.js';
@@ -25,7 +25,7 @@ export interface StoreHandle {
 export interface Incarnation {
   readonly replica: Replica;
   /** The stored data. Read it only while `handle.closeReason` is `undefined`. */
-  readonly view: View;
+  readonly view: StoreView;
   readonly handle: StoreHandle;
   /** Absent where nothing can be written: see `failure`. */
   readonly loop: ReplicaLoop | undefined;
@@ -46,7 +46,7 @@ export interface IncarnationOptions {
 export const createReadOnlyIncarnation = (
   options: IncarnationOptions,
   stored: StoredState,
-  view: View,
+  view: StoreView,
   handle: StoreHandle,
   failure: RumeurError,
 ): Incarnation => ({ replica: createReplica(options, stored, view), view, handle, loop: undefined, failure });
@@ -66,7 +66,7 @@ export const createUnreadableIncarnation = (
 export function createReplica(
   { config, ownAddress, register }: IncarnationOptions,
   stored: StoredState,
-  view: View,
+  view: StoreView,
 ): Replica {
   const settings = {
     ...config,

@@ -1,15 +1,15 @@
 import { RumeurError } from '../model/base/errors.js';
 import type { BucketName, PeerId } from '../model/base/ids.js';
 import { isLive } from '../model/cell.js';
-import type { Deed } from '../model/consensus/proposal.js';
+import type { LeaderCommand } from '../model/consensus/proposal.js';
 import { toRecordId } from '../model/idempotency.js';
 import { isSystemBucket } from '../model/system-buckets.js';
 import { hasValue } from '../model/ttl.js';
 import type { LocalOp } from '../model/write-op.js';
-import type { Bucket } from '../replica/core/bucket.js';
-import { clockOffset } from '../replica/core/clock-offset.js';
-import type { Core } from '../replica/core/core.js';
-import type { Change, Input, OpResult } from '../replica/core/step.js';
+import type { BucketState } from '../replica/core/bucket.js';
+import { getClockOffset } from '../replica/core/clock-offset.js';
+import type { ReplicaCore } from '../replica/core/core.js';
+import type { CellUpdate, ReplicaInput, OpResult } from '../replica/core/step.js';
 import { ConsensusState } from './inspection/consensus-state.js';
 import type { Engine, EngineListener, ReadableState } from './engine.js';
 import type { Incarnation } from './incarnation.js';
@@ -57,7 +57,7 @@ export class LocalEngine implements Engine {
         return getClosedError() ?? incarnation.handle.closeReason;
       },
       get isComplete() {
-        return incarnation.replica.core.isWhole;
+        return incarnation.replica.core.isRecovered;
       },
     };
     this.#state = { incarnation, state };
@@ -68,7 +68,7 @@ export class LocalEngine implements Engine {
     return this.supervisor.incarnation.failure;
   }
 
-  get #core(): Core {
+  get #core(): ReplicaCore {
     return this.supervisor.incarnation.replica.core;
   }
 
@@ -81,10 +81,10 @@ export class LocalEngine implements Engine {
 
   now(): number {
     const wall = this.#options.wallClock();
-    return wall + clockOffset(this.#core, { now: performance.now(), wall });
+    return wall + getClockOffset(this.#core, { now: performance.now(), wall });
   }
 
-  bucket(name: string): Bucket {
+  bucket(name: string): BucketState {
     const bucket = this.#core.buckets.get(name as BucketName);
     if (bucket && !isSystemBucket(name)) return bucket;
     throw new RumeurError('BUCKET_UNKNOWN', `there is no bucket '${name}'`, {
@@ -92,7 +92,7 @@ export class LocalEngine implements Engine {
     });
   }
 
-  buckets(): Bucket[] {
+  buckets(): BucketState[] {
     return listUserBuckets(this.#core);
   }
 
@@ -117,15 +117,15 @@ export class LocalEngine implements Engine {
     return this.supervisor.incarnation.loop?.handled();
   }
 
-  propose(bucket: BucketName, deed: Deed, timeoutMs: number): Promise<ReplyTo<'deed'>> {
-    return this.#loop.deed(bucket, deed, timeoutMs);
+  propose(bucket: BucketName, command: LeaderCommand, timeoutMs: number): Promise<ReplyTo<'command'>> {
+    return this.#loop.command(bucket, command, timeoutMs);
   }
 
   request<Q extends ReplicaRequest>(input: Q): Promise<ReplyTo<Q['kind']>> {
     return this.#loop.ask(input);
   }
 
-  enqueue(input: Input): void {
+  enqueue(input: ReplicaInput): void {
     this.supervisor.incarnation.loop?.enqueue(input);
   }
 
@@ -133,7 +133,7 @@ export class LocalEngine implements Engine {
     this.#listeners.push(listener);
   }
 
-  #emitChange(change: Change, at: number): void {
+  #emitChange(change: CellUpdate, at: number): void {
     if (isSystemBucket(change.bucket)) return;
     if (isGarbageCollection(change)) for (const listener of this.#listeners) listener.onCollect?.(change);
     else for (const listener of this.#listeners) listener.onChange?.(change, at);
@@ -147,5 +147,5 @@ export class LocalEngine implements Engine {
 }
 
 /** Whether the change only removes an expired value. */
-const isGarbageCollection = ({ entry, cell, from }: Change): boolean =>
+const isGarbageCollection = ({ entry, cell, from }: CellUpdate): boolean =>
   !from && !isLive(entry) && hasValue(entry) && !cell.includes(entry);

@@ -1,6 +1,6 @@
 import { type Logger, pino } from 'pino';
 import type { LogConfig } from '../config/config.js';
-import type { Note } from '../replica/core/step.js';
+import type { LogEvent } from '../replica/core/step.js';
 
 /** The log of a peer on stderr, as stdout holds results: for people on a terminal, JSON lines elsewhere. */
 export async function createLogger(name: string, config: LogConfig): Promise<Logger> {
@@ -16,6 +16,6 @@ export async function createLogger(name: string, config: LogConfig): Promise<Log
   return pino({ name, level: config.level }, stream);
 }
 
-export function writeLogEvent(logger: Logger, { level, event, message, fields }: Note): void {
+export function writeLogEvent(logger: Logger, { level, event, message, fields }: LogEvent): void {
   logger[level]({ event, ...fields }, message);
 }

@@ -5,7 +5,7 @@
 import type { LinkId } from '../model/base/ids.js';
 import type {
   SubmittedCommand,
-  Input,
+  ReplicaInput,
   LocalWrite,
   ReceivedMessage,
   OpResult,
@@ -38,7 +38,7 @@ interface LinkQueue {
   /** In the queue. */
   queued: number;
   /** Behind the queue, oldest first; a message of it, or that the link is closed. */
-  overflow: (ReceivedMessage | Input)[];
+  overflow: (ReceivedMessage | ReplicaInput)[];
   /** How many of those have moved on. */
   moved: number;
   /** It is not read from. */
@@ -55,7 +55,7 @@ export type FlowControl = Pick<Transport, 'pause' | 'resume'>;
  * bound: beyond, it is left in the network.
  */
 export class Inbox {
-  #inputs: Input[] = [];
+  #inputs: ReplicaInput[] = [];
   /** Bytes and operations of the last input, if it is one that grows. */
   #turnBytes = 0;
   #turnWrites = 0;
@@ -78,14 +78,14 @@ export class Inbox {
     return this.#inputs.length + this.#overflowing.size;
   }
 
-  add(input: Input): void {
+  add(input: ReplicaInput): void {
     // What the link has brought comes first.
     const overflow = input.kind === 'linkClosed' && this.#overflowing.has(input.link);
     if (overflow) this.#waiting.get(input.link)?.overflow.push(input);
     else this.#inputs.push(input);
   }
 
-  /** @param bytes as `sizeOfOp`. @returns whether it is the first one of its turn */
+  /** @param bytes as `estimateOpSize`. @returns whether it is the first one of its turn */
   write(write: LocalWrite, bytes: number): boolean {
     const last = this.#inputs[this.#inputs.length - 1];
     const hasRoom = this.#turnBytes < MAX_TURN_BYTES && this.#turnWrites < MAX_TURN_WRITES;
@@ -102,11 +102,11 @@ export class Inbox {
   }
 
   /** Deeds that come in a row are proposed together. */
-  deed(asked: SubmittedCommand): void {
+  command(asked: SubmittedCommand): void {
     const last = this.#inputs.at(-1);
-    if (last?.kind === 'deeds' && last.commands.length < MAX_TURN_WRITES)
+    if (last?.kind === 'commands' && last.commands.length < MAX_TURN_WRITES)
       (last.commands as SubmittedCommand[]).push(asked);
-    else this.#inputs.push({ kind: 'deeds', commands: [asked] });
+    else this.#inputs.push({ kind: 'commands', commands: [asked] });
   }
 
   /** What is written from now on is not of one turn with what was written before. */
@@ -144,7 +144,7 @@ export class Inbox {
     }
   }
 
-  take(): Input | undefined {
+  take(): ReplicaInput | undefined {
     const input = this.#inputs.shift();
     if (input?.kind === 'received') for (const message of input.messages) this.#release(message);
     for (const link of this.#overflowing) this.#refill(link);
@@ -170,7 +170,7 @@ export class Inbox {
     if (!waiting || waiting.queued > 0) return;
     const { overflow } = waiting;
     while (waiting.moved < overflow.length && waiting.queued < SHARE_BYTES) {
-      const next = overflow[waiting.moved++] as ReceivedMessage | Input;
+      const next = overflow[waiting.moved++] as ReceivedMessage | ReplicaInput;
       if ('kind' in next) this.#inputs.push(next);
       else this.#queue(next, waiting);
     }
@@ -198,7 +198,7 @@ export const MAX_WRITE_BYTES = Math.min(64 * 2 ** 20, Math.floor(processHeap.max
 type Unnumbered<I> = I extends { readonly request: number } ? Omit<I, 'request'> : never;
 
 /** An input that is replied to, before it has its number. */
-export type ReplicaRequest = Unnumbered<Input>;
+export type ReplicaRequest = Unnumbered<ReplicaInput>;
 
 /** Those that are answered with more than `done`. */
 interface ReplyKinds {
@@ -206,7 +206,7 @@ interface ReplyKinds {
   confirm: 'confirmed';
   restore: 'restored';
   recoverQuorum: 'quorumRecovered';
-  deed: 'ruled';
+  command: 'commandResult';
 }
 
 export type ReplyTo<K> = Extract<

@@ -6,7 +6,7 @@ import {
   type MemoryState,
   type MemoryStatus,
 } from '../model/memory-state.js';
-import type { Note } from '../replica/core/step.js';
+import type { LogEvent } from '../replica/core/step.js';
 import type { Store } from '../storage/store.js';
 import type { JsHeap } from './js-heap.js';
 
@@ -36,7 +36,7 @@ export interface MemoryMonitorOptions {
   /** `limits.heapPercent`. */
   readonly heapPercent: number;
   /** Called when `state` has changed. */
-  readonly onChange: (note: Note) => void;
+  readonly onChange: (note: LogEvent) => void;
   /** Called when a compaction has failed. */
   readonly onError: (error: unknown) => void;
 }
@@ -193,7 +193,7 @@ export function createLoadCheck(heap: JsHeap, heapPercent: number): (indexBytes:
   };
 }
 
-function buildNote({ state, ...fields }: MemoryStatus): Note {
+function buildNote({ state, ...fields }: MemoryStatus): LogEvent {
   const usage = `${toMib(fields.usedBytes)} MB used, limit ${toMib(fields.limitBytes)} MB`;
   const event = `memory-${state}`;
   if (state === 'ok')

@@ -1,4 +1,4 @@
-import type { Core } from '../replica/core/core.js';
+import type { ReplicaCore } from '../replica/core/core.js';
 import type { SalvagedEntries } from '../storage/log/salvage.js';
 import type { Store } from '../storage/store.js';
 import type { SalvageResult } from './disk-log-events.js';
@@ -13,7 +13,7 @@ import type { ReplicaLoop } from './replica-loop.js';
 export async function replaySalvage(
   store: Store,
   loop: ReplicaLoop,
-  buckets?: Core['buckets'],
+  buckets?: ReplicaCore['buckets'],
 ): Promise<SalvageResult | undefined> {
   const salvage = await store.salvage();
   if (!salvage) return undefined;

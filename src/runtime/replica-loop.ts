@@ -1,14 +1,14 @@
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import type { BucketName } from '../model/base/ids.js';
 import type { Durability } from '../config/config.js';
-import type { Deed } from '../model/consensus/proposal.js';
-import { type LocalOp, sizeOfOp } from '../model/write-op.js';
+import type { LeaderCommand } from '../model/consensus/proposal.js';
+import { type LocalOp, estimateOpSize } from '../model/write-op.js';
 import type { Replica } from '../replica/replica.js';
 import type {
-  Change,
+  CellUpdate,
   Delivery,
-  Input,
-  Note,
+  ReplicaInput,
+  LogEvent,
   Now,
   OpResult,
   ReceivedMessage,
@@ -47,9 +47,9 @@ export interface LoopOptions {
   /** The wall clock, milliseconds since 1970. */
   readonly wallClock: () => number;
   /** @param at when its turn began, by the wall clock: before anybody else has heard of it from us */
-  readonly onChange: (change: Change, at: number) => void;
+  readonly onChange: (change: CellUpdate, at: number) => void;
   readonly onDelivery: (delivery: Delivery) => void;
-  readonly onLog: (note: Note) => void;
+  readonly onLog: (note: LogEvent) => void;
   /** The store or the replica failed: nothing more is handled. */
   readonly onFailure: (error: RumeurError) => void;
 }
@@ -136,7 +136,7 @@ export class ReplicaLoop {
     read: (results: readonly OpResult[]) => T,
   ): Promise<T> {
     let bytes = 0;
-    for (const op of ops) bytes += sizeOfOp(op);
+    for (const op of ops) bytes += estimateOpSize(op);
     const rejection = this.#failure ?? this.#stalled?.error ?? this.#requests.checkCapacity(bytes);
     if (rejection) return Promise.reject(rejection);
     const isFirst = this.#inbox.write({ bucket, ops }, bytes);
@@ -155,9 +155,9 @@ export class ReplicaLoop {
   }
 
   /** Asks the leader of a bucket, wherever it is. */
-  deed(bucket: BucketName, command: Deed, withinMs: number): Promise<ReplyTo<'deed'>> {
+  command(bucket: BucketName, command: LeaderCommand, withinMs: number): Promise<ReplyTo<'command'>> {
     return this.#request((request) => {
-      this.#inbox.deed({ request, bucket, command, withinMs });
+      this.#inbox.command({ request, bucket, command, withinMs });
       this.#schedule();
     });
   }
@@ -173,7 +173,7 @@ export class ReplicaLoop {
     this.#schedule();
   }
 
-  enqueue(input: Input): void {
+  enqueue(input: ReplicaInput): void {
     if (this.#failure) return;
     this.#inbox.add(input);
     this.#schedule();
@@ -213,7 +213,7 @@ export class ReplicaLoop {
   }
 
   /** What has come in goes first, as it may be what is waited for; but without end it must not put off everything else. */
-  #next(): Input | undefined {
+  #next(): ReplicaInput | undefined {
     // A new memory state overtakes the queue, which may hold more keys than the heap can.
     const state = this.#options.memory?.state ?? 'ok';
     if (state !== this.#replica.core.memory) return { kind: 'memory', state };
@@ -257,7 +257,7 @@ export class ReplicaLoop {
     for (const { link, bytes } of step.sends) this.#transport?.send(link, bytes);
     for (const { link, reason } of step.closes) this.#transport?.close(link, reason);
     for (const url of step.dials) this.#transport?.dial(url);
-    if (step.written) this.#acknowledge(step.written);
+    if (step.writeOutcomes) this.#acknowledge(step.writeOutcomes);
     for (const reply of step.replies) this.#requests.reply(reply);
     for (const change of step.changes) this.#options.onChange(change, wall);
     for (const delivery of step.deliveries ?? []) this.#options.onDelivery(delivery);
@@ -319,4 +319,4 @@ export class ReplicaLoop {
   }
 }
 
-const WAKE: Input = { kind: 'wake' };
+const WAKE: ReplicaInput = { kind: 'wake' };

@@ -1,8 +1,8 @@
 import { type RumeurError, toRumeurError } from '../model/base/errors.js';
 import { MAX_MESSAGE_BYTES } from '../protocol/limits.js';
 import type { Replica } from '../replica/replica.js';
-import type { Change, Delivery, Note } from '../replica/core/step.js';
-import type { View } from '../replica/core/store-view.js';
+import type { CellUpdate, Delivery, LogEvent } from '../replica/core/step.js';
+import type { StoreView } from '../replica/core/store-view.js';
 import type { Store, StoreSizes } from '../storage/store.js';
 import { type LinkServer, SocketIoTransport } from '../net/socket-io-transport.js';
 import type { TransportWrapper, TransportFactory, Transport, TransportEvents } from '../net/transport.js';
@@ -24,9 +24,9 @@ export interface RunningReplicaOptions extends IncarnationOptions {
   readonly wrapTransport?: TransportWrapper | undefined;
   /** The wall clock, milliseconds since 1970. */
   readonly wallClock: () => number;
-  readonly onChange: (change: Change, at: number) => void;
+  readonly onChange: (change: CellUpdate, at: number) => void;
   readonly onDelivery: (delivery: Delivery) => void;
-  readonly onLog: (note: Note) => void;
+  readonly onLog: (note: LogEvent) => void;
   /** The store or the replica failed: nothing more is handled. */
   readonly onFailure: (error: RumeurError) => void;
   /** What only a former life of the store held, which had ended by damage, is back. */
@@ -83,7 +83,7 @@ export class RunningReplica implements Incarnation {
     }
   }
 
-  get view(): View {
+  get view(): StoreView {
     return this.#storage.view;
   }
 

@@ -1,5 +1,5 @@
 import type { Config } from '../config/config.js';
-import type { Note } from '../replica/core/step.js';
+import type { LogEvent } from '../replica/core/step.js';
 import { openMemory, openStore, writeGitignore } from '../storage/open-store.js';
 import { MemoryFileSystem } from '../storage/log/memory-file-system.js';
 import type { ReadableStore, Store } from '../storage/store.js';
@@ -27,14 +27,14 @@ const MIN_NEW_IDENTITY_INTERVAL_MS = 3_600_000;
 /** Opens the store that the config describes, on disk or in memory. */
 export class ConfiguredStoreOpener implements StoreOpener {
   readonly #config: Config;
-  readonly #onLog: (note: Note) => void;
+  readonly #onLog: (note: LogEvent) => void;
   #newIdentityAt = -Infinity;
   /** Outlives the lives of a peer that keeps its data in memory. */
   readonly #memory = new MemoryFileSystem();
   /** The last life has left the disk in a state that nobody knows. */
   #isUnreliable = false;
 
-  constructor(config: Config, onLog: (note: Note) => void) {
+  constructor(config: Config, onLog: (note: LogEvent) => void) {
     this.#config = config;
     this.#onLog = onLog;
   }

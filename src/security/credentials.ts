@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
-import type { Note } from '../replica/core/step.js';
+import type { LogEvent } from '../replica/core/step.js';
 import { getErrorCode } from '../storage/disk-errors.js';
 import { MAX_SECRETS } from '../protocol/handshake.js';
 import type { Config } from '../config/config.js';
@@ -27,7 +27,7 @@ interface CredentialFiles {
 export interface SecurityHooks {
   /** Milliseconds since 1970. */
   readonly clock: () => number;
-  readonly onLog: (note: Note) => void;
+  readonly onLog: (note: LogEvent) => void;
 }
 
 /** Certificate, CA and secrets, as their files have them now. Links that stand are left alone by a change; a wrong file changes nothing. */

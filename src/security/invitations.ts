@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import { RecentMap } from '../model/base/lru-map.js';
-import { digestOf } from '../model/security/names.js';
+import { LruMap } from '../model/base/lru-map.js';
+import { computeDigest } from '../model/security/names.js';
 import type { InvitationRedeemer } from '../protocol/handshake.js';
 import { SECRET_BYTES } from '../protocol/invitation.js';
 
@@ -12,7 +12,7 @@ interface Issued {
 
 /** Known to who has invited alone, and in its memory alone: so "once" needs no agreement, and no restored disk brings one back. */
 export class Invitations {
-  readonly #issued = new RecentMap<string, Issued>(1024);
+  readonly #issued = new LruMap<string, Issued>(1024);
   readonly #clock: () => number;
 
   constructor(clock: () => number) {
@@ -22,13 +22,13 @@ export class Invitations {
   issue(ttlMs: number): { secret: string; expiresAt: number } {
     const secret = randomBytes(SECRET_BYTES).toString('base64url');
     const until = { mono: performance.now() + ttlMs, wall: Math.floor(this.#clock()) + ttlMs };
-    this.#issued.set(digestOf(secret), { until });
+    this.#issued.set(computeDigest(secret), { until });
     return { secret, expiresAt: until.wall };
   }
 
   /** The same key may come again: the answer may have been lost. */
   readonly redeem: InvitationRedeemer['redeem'] = (secret, key) => {
-    const issued = this.#issued.get(digestOf(secret));
+    const issued = this.#issued.get(computeDigest(secret));
     if (!issued) return 'uninvited';
     if ((issued.usedBy ?? key) !== key) return 'used';
     if (performance.now() >= issued.until.mono || this.#clock() >= issued.until.wall) return 'expired';

@@ -1,6 +1,6 @@
 import ip from 'ipaddr.js';
-import { Allowance } from '../model/base/token-bucket.js';
-import { RecentMap } from '../model/base/lru-map.js';
+import { TokenBucket } from '../model/base/token-bucket.js';
+import { LruMap } from '../model/base/lru-map.js';
 import type { Config } from '../config/config.js';
 import type { TableRegistry } from '../model/base/table-registry.js';
 
@@ -22,8 +22,8 @@ export function toAddressKey(address: string): string {
 }
 
 interface AddressBuckets {
-  readonly connects: Allowance;
-  readonly failures: Allowance;
+  readonly connects: TokenBucket;
+  readonly failures: TokenBucket;
 }
 
 const MAX_TRACKED_ADDRESSES = 32_768;
@@ -36,7 +36,7 @@ type Limits = Pick<Config['limits'], 'connectionsPerAddress' | 'connectsPerSecon
  */
 export class IpRateLimiter {
   readonly #limits: Limits;
-  readonly #buckets = new RecentMap<string, AddressBuckets>(MAX_TRACKED_ADDRESSES / 2);
+  readonly #buckets = new LruMap<string, AddressBuckets>(MAX_TRACKED_ADDRESSES / 2);
   readonly #open = new Map<string, number>();
 
   constructor(limits: Limits) {
@@ -90,9 +90,9 @@ export class IpRateLimiter {
   #getBuckets(key: string, now: number): AddressBuckets {
     const { connectsPerSecond, failuresPerSecond } = this.#limits;
     const buckets = this.#buckets.get(key) ?? {
-      connects: new Allowance(now, { most: 2 * connectsPerSecond, perMs: connectsPerSecond / 1000 }),
+      connects: new TokenBucket(now, { burst: 2 * connectsPerSecond, perMs: connectsPerSecond / 1000 }),
       // A whole mesh on one machine may prove itself at once.
-      failures: new Allowance(now, { most: 20 * failuresPerSecond, perMs: failuresPerSecond / 1000 }),
+      failures: new TokenBucket(now, { burst: 20 * failuresPerSecond, perMs: failuresPerSecond / 1000 }),
     };
     this.#buckets.set(key, buckets);
     return buckets;

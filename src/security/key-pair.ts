@@ -6,7 +6,7 @@ import {
   sign,
   verify,
 } from 'node:crypto';
-import { RecentMap } from '../model/base/lru-map.js';
+import { LruMap } from '../model/base/lru-map.js';
 import { computeFingerprint } from '../model/security/names.js';
 import type { Signer } from '../model/security/signer.js';
 
@@ -20,7 +20,7 @@ export class KeyPair implements Signer {
   readonly publicKey: string;
   readonly #privateKey: KeyObject;
   /** To read a key costs more than to verify with it. */
-  readonly #publicKeyCache = new RecentMap<string, KeyObject>(512);
+  readonly #publicKeyCache = new LruMap<string, KeyObject>(512);
 
   /** @param pem PKCS #8. @throws where that is no key of P-256 */
   constructor(pem: string = generateKey()) {

@@ -3,7 +3,7 @@ import { isIPv6, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { toRumeurError } from '../model/base/errors.js';
-import { Complaints } from '../replica/core/log-throttle.js';
+import { LogThrottle } from '../replica/core/log-throttle.js';
 import {
   type PeerProfile,
   listen,
@@ -18,7 +18,7 @@ import { dialMember } from './secure-dial.js';
 import { runAuthHandshake, waitForEvent } from './auth-handshake.js';
 import type { Keyring } from './keyring.js';
 import type { SecureListener } from './secure-listener.js';
-import { RecentMap } from '../model/base/lru-map.js';
+import { LruMap } from '../model/base/lru-map.js';
 import { allowsUnauthenticated } from '../config/security-mode.js';
 
 /** From the upgrade until a link is asked for, milliseconds. */
@@ -32,13 +32,13 @@ export class PeerAuthenticator implements SecureChannelProvider {
   readonly isOptional: boolean;
   readonly innerServer: Server = createServer();
   /** By url: why the last call there was refused, if it was. */
-  readonly refusals = new RecentMap<string, string | undefined>(512);
+  readonly refusals = new LruMap<string, string | undefined>(512);
   readonly #keyring: Keyring;
   readonly #secureListener: SecureListener;
   readonly #port: () => number | undefined;
   readonly #identities = new WeakMap<Duplex, PeerIdentity>();
   readonly #deadlines = new WeakMap<Duplex, NodeJS.Timeout>();
-  readonly #complaints = new Complaints();
+  readonly #complaints = new LogThrottle();
 
   /** @param port where we listen, if others are to add the address that they see us at */
   constructor(keyring: Keyring, secureListener: SecureListener, port: () => number | undefined) {
@@ -60,7 +60,7 @@ export class PeerAuthenticator implements SecureChannelProvider {
 
   isMemberConnection(socket: Duplex): boolean {
     const proven = this.#identities.get(socket);
-    return proven !== undefined && this.#keyring.register.standing.isMember(proven.key);
+    return proven !== undefined && this.#keyring.register.state.isMember(proven.key);
   }
 
   async dial(url: string, signal: AbortSignal): Promise<TLSSocket | undefined> {

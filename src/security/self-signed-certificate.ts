@@ -2,7 +2,7 @@ import { createPublicKey, randomBytes, sign, X509Certificate } from 'node:crypto
 import { isIP } from 'node:net';
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
 import * as x509 from '@peculiar/asn1-x509';
-import { digestOf } from '../model/security/names.js';
+import { computeDigest } from '../model/security/names.js';
 
 const ECDSA_WITH_SHA256 = '1.2.840.10045.4.3.2';
 const COMMON_NAME = '2.5.4.3';
@@ -19,7 +19,7 @@ export function createSelfSignedCertificate(
 ): string {
   const publicKey = createPublicKey(keyPem).export({ type: 'spki', format: 'der' });
   // Clients look certificates up by their subject: no two peers may have the same.
-  const value = new x509.AttributeValue({ utf8String: `Rumeur ${digestOf(publicKey)}` });
+  const value = new x509.AttributeValue({ utf8String: `Rumeur ${computeDigest(publicKey)}` });
   const subject = new x509.Name([
     new x509.RelativeDistinguishedName([new x509.AttributeTypeAndValue({ type: COMMON_NAME, value })]),
   ]);

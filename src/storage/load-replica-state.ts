@@ -1,6 +1,6 @@
 import { withoutShadowed } from '../model/amendment.js';
 import type { BucketName, OriginId, PeerId } from '../model/base/ids.js';
-import { hasLive, isLive, keyOf } from '../model/cell.js';
+import { hasLive, isLive, getCellKey } from '../model/cell.js';
 import { isIdempotencyRecordKey } from '../model/idempotency.js';
 import type { StoredBucket, StoredState } from '../replica/state/batch.js';
 import { RangeHashTree } from '../replica/state/range-hash-tree.js';
@@ -48,7 +48,11 @@ function* countEntries(
   const sums = new RangeHashTree();
   let [cells, keys, tombstones] = [0, 0, 0];
   for (const cell of index.all(name)) {
-    if (hasLive(withoutShadowed(cell)) && keyOf(cell) >= firstKey && !isIdempotencyRecordKey(keyOf(cell)))
+    if (
+      hasLive(withoutShadowed(cell)) &&
+      getCellKey(cell) >= firstKey &&
+      !isIdempotencyRecordKey(getCellKey(cell))
+    )
       keys++;
     for (const entry of cell)
       if (isLive(entry)) sums.add(entry);

@@ -1,7 +1,7 @@
 import { assert } from '../model/base/assert.js';
 import type { RumeurError } from '../model/base/errors.js';
 import type { StoreBatch, StoredState } from '../replica/state/batch.js';
-import type { View } from '../replica/core/store-view.js';
+import type { StoreView } from '../replica/core/store-view.js';
 import { toDiskError } from './disk-errors.js';
 import type { Log } from './log/log.js';
 import type { FileSystem } from './log/file-system.js';
@@ -54,7 +54,7 @@ export class LogStore implements Store {
     this.#scheduleFileCheck();
   }
 
-  get view(): View {
+  get view(): StoreView {
     return this.#log.index;
   }
 

@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { RumeurError } from '../model/base/errors.js';
-import { hasLive, isLive, keyOf } from '../model/cell.js';
+import { hasLive, isLive, getCellKey } from '../model/cell.js';
 import { isIdempotencyRecordKey } from '../model/idempotency.js';
 import { toDiskError } from './disk-errors.js';
 import { lockDirectory } from './lock/directory-lock.js';
@@ -119,7 +119,7 @@ function buildReport(index: LogIndex): Record<string, BucketReport> {
   const buckets = [...index.buckets].map((name): [string, BucketReport] => {
     let [keys, entries, tombstones] = [0, 0, 0];
     for (const cell of index.all(name)) {
-      if (isIdempotencyRecordKey(keyOf(cell))) continue;
+      if (isIdempotencyRecordKey(getCellKey(cell))) continue;
       if (hasLive(cell)) keys++;
       entries += cell.length;
       tombstones += cell.filter((entry) => !isLive(entry)).length;

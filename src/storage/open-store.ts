@@ -3,7 +3,7 @@ import { dirname, join, resolve } from 'node:path';
 import process from 'node:process';
 import { RumeurError } from '../model/base/errors.js';
 import type { StoredState } from '../replica/state/batch.js';
-import type { View } from '../replica/core/store-view.js';
+import type { StoreView } from '../replica/core/store-view.js';
 import {
   getErrorCode,
   getErrorField,
@@ -127,7 +127,7 @@ interface ReadableLogOptions extends Omit<StoreOptions, 'directory'> {
 }
 
 class ReadableLog implements ReadableStore {
-  readonly view: View;
+  readonly view: StoreView;
   readonly stored: StoredState | undefined;
   readonly #fs: FileSystem;
   #found: ReplayResult;

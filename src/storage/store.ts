@@ -1,6 +1,6 @@
 import type { RumeurError } from '../model/base/errors.js';
 import type { StoreBatch, StoredState } from '../replica/state/batch.js';
-import type { View } from '../replica/core/store-view.js';
+import type { StoreView } from '../replica/core/store-view.js';
 import type { Salvage } from './log/salvage.js';
 
 /**
@@ -25,7 +25,7 @@ export interface StoreSizes {
 /** A store that has been opened, and of which nothing has changed by that. */
 export interface ReadableStore {
   /** What is stored. */
-  readonly view: View;
+  readonly view: StoreView;
   /** The same beside the writes, with the ids of the run before; `undefined` where there is no store yet. */
   readonly stored: StoredState | undefined;
   /** `undefined` for a store without a disk. */
@@ -45,7 +45,7 @@ export interface ReadableStore {
  * A read of what cannot be read throws, and the store has failed then.
  */
 export interface Store {
-  readonly view: View;
+  readonly view: StoreView;
   readonly provenance: Provenance;
   /** What was stored when the store was opened, ids of this run included. */
   readonly initial: StoredState;

@@ -1,7 +1,7 @@
 import { expect } from '@jest/globals';
 import { type BucketName, DEFAULT_BUCKET, type OriginId } from '../../src/model/base/ids.js';
 import type { IndexRange } from '../../src/model/key-range.js';
-import type { View } from '../../src/replica/core/store-view.js';
+import type { StoreView } from '../../src/replica/core/store-view.js';
 import { ORIGINS, plain, plainRow, type StoreModel } from './store.model.js';
 
 export const BUCKETS = [DEFAULT_BUCKET, 'other' as BucketName];
@@ -39,7 +39,11 @@ const SEQS = [
 ] as const;
 
 /** All that can be read of a store against the model. */
-export function expectSame(store: View, model: StoreModel, ranges: readonly IndexRange[] = RANGES): void {
+export function expectSame(
+  store: StoreView,
+  model: StoreModel,
+  ranges: readonly IndexRange[] = RANGES,
+): void {
   for (const bucket of BUCKETS) {
     for (const key of KEYS) expect(plain(store.get(bucket, key))).toEqual(plain(model.get(bucket, key)));
     for (const range of ranges) {
@@ -49,7 +53,7 @@ export function expectSame(store: View, model: StoreModel, ranges: readonly Inde
   }
 }
 
-function expectSameDots(store: View, model: StoreModel, bucket: BucketName, origin: OriginId): void {
+function expectSameDots(store: StoreView, model: StoreModel, bucket: BucketName, origin: OriginId): void {
   for (const [lo, hi] of SEQS) {
     for (const order of ['falling', 'rising'] as const) {
       expect([...store.dots(bucket, origin, lo, hi, order)].map(plainRow)).toEqual(

@@ -97,7 +97,7 @@ export class StoreModel {
     seqs.set(origin, seq);
     vector.add(origin, seq, seq);
     this.clock = (this.clock + 1n) as Stamp;
-    const context = hasContext ? { context: VersionVector.ofDots(before.slice(0, 1)) } : {};
+    const context = hasContext ? { context: VersionVector.fromDots(before.slice(0, 1)) } : {};
     return sealEntry({ key, origin, seq, stamp: this.clock, value, ...context });
   }
 

@@ -191,7 +191,7 @@ describe('a peer that stops reading after HELLO', () => {
           request,
           bucket,
           vector: nothing,
-          floor: nothing,
+          gcWatermark: nothing,
           horizon,
           credit: 8,
         });

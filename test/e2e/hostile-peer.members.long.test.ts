@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
 import type { OriginId, PeerId } from '../../src/model/base/ids.js';
-import { stampAt } from '../../src/model/timestamp.js';
+import { createStamp } from '../../src/model/timestamp.js';
 import type { VersionVector } from '../../src/model/vector/version-vector.js';
 import type { MemberRecord } from '../../src/protocol/member-records.js';
 import type { Message } from '../../src/protocol/messages.js';
@@ -20,7 +20,7 @@ function record(changes: Partial<MemberRecord> = {}): MemberRecord {
     peer: nanoid<PeerId>(),
     name: 'made-up',
     url: null,
-    number: stampAt(Date.now()),
+    number: createStamp(Date.now()),
     origins: [nanoid<OriginId>()],
     vectors: [[BUCKET, vector([nanoid<OriginId>(), 1, HIGHEST])]],
     ...NO_STATUS_STAMPS,
@@ -49,8 +49,8 @@ describe('a hostile peer that speaks of members', () => {
 
   test('from the far future, or evicted there: they are left aside, and the log says so', async () => {
     const [future, early] = [
-      record({ number: stampAt(Date.now() + HOUR) }),
-      record({ number: stampAt(1), evictedUpTo: stampAt(Date.now() + HOUR) }),
+      record({ number: createStamp(Date.now() + HOUR) }),
+      record({ number: createStamp(1), evictedUpTo: createStamp(Date.now() + HOUR) }),
     ];
     scene.raw.send({ type: 'members', records: [future, early] });
     await eventually('the log says so', () => scene.news.includes('is from the future'));
@@ -63,8 +63,8 @@ describe('a hostile peer that speaks of members', () => {
     const { victim } = scene;
     const forged = record({
       peer: victim.id as PeerId,
-      number: stampAt(Date.now() + 1000),
-      evictedUpTo: stampAt(Date.now() + 1000),
+      number: createStamp(Date.now() + 1000),
+      evictedUpTo: createStamp(Date.now() + 1000),
     });
     scene.raw.send({ type: 'members', records: [forged] });
     await eventually('it announces itself anew', async () => {

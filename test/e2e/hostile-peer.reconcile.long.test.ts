@@ -4,8 +4,8 @@ import { nanoid } from 'nanoid';
 import type { OriginId } from '../../src/model/base/ids.js';
 import { STAMP_ZERO } from '../../src/model/timestamp.js';
 import { VersionVector } from '../../src/model/vector/version-vector.js';
-import { MAX_BLOCKS, MAX_LISTED } from '../../src/protocol/limits.js';
-import type { Compare, Differ, Message } from '../../src/protocol/messages.js';
+import { MAX_BLOCKS, MAX_LISTED_ENTRIES } from '../../src/protocol/limits.js';
+import type { CompareMessage, DifferMessage, Message } from '../../src/protocol/messages.js';
 import { eventually } from '../tools/eventually.js';
 import { BUCKET, FAST_GOSSIP, HIGHEST, HostileScene, op, vector } from '../tools/hostile-scene.js';
 import { longTest } from '../tools/long.js';
@@ -15,7 +15,7 @@ const KEPT_BYTES = 16 * 2 ** 20;
 /** Others are served within this, while one peer does what it can, on a machine that has other work too, milliseconds. */
 const PATIENCE_MS = 15_000;
 
-const blocksOf = (origin: OriginId, count: number): Compare['blocks'] =>
+const blocksOf = (origin: OriginId, count: number): CompareMessage['blocks'] =>
   Array.from({ length: count }, (_, index) => ({ origin, level: 0, index, sum: randomBytes(8) }));
 
 describe('a hostile peer that compares', () => {
@@ -37,17 +37,17 @@ describe('a hostile peer that compares', () => {
   }
 
   /** The victim asks what differs, as we claim that it is below our floor. */
-  async function compared(): Promise<Compare> {
+  async function compared(): Promise<CompareMessage> {
     scene.raw.send({ type: 'repairRequired', request: await asked() });
     return scene.raw.hears('compare');
   }
 
-  const differ = ({ request }: Compare, changes: Partial<Differ> = {}): Message => ({
+  const differ = ({ request }: CompareMessage, changes: Partial<DifferMessage> = {}): Message => ({
     type: 'differ',
     request,
     n: 0,
     blocks: [],
-    start: { vector: new VersionVector(), floor: new VersionVector() },
+    start: { vector: new VersionVector(), gcWatermark: new VersionVector() },
     ...changes,
   });
 
@@ -101,7 +101,7 @@ describe('a hostile peer that compares', () => {
     const { victim, friend, cluster, origin } = scene;
     const everything = vector([origin, 1, HIGHEST], [nanoid<OriginId>(), 1, HIGHEST]);
     const compare = await compared();
-    scene.raw.send(differ(compare, { start: { vector: everything, floor: everything } }));
+    scene.raw.send(differ(compare, { start: { vector: everything, gcWatermark: everything } }));
     await scene.read();
     await victim.set('then', 'written');
     await friend.set('then too', 'written');
@@ -134,7 +134,7 @@ describe('a hostile peer that compares', () => {
     scene.raw.send(
       differ(compare, {
         blocks: [...compare.blocks.keys()],
-        start: { vector: vector([scene.origin, 1, HIGHEST]), floor: new VersionVector() },
+        start: { vector: vector([scene.origin, 1, HIGHEST]), gcWatermark: new VersionVector() },
       }),
     );
     // Level by level, everything differs.
@@ -164,7 +164,7 @@ describe('a hostile peer that compares', () => {
       bucket: BUCKET,
       blocks: blocksOf(scene.origin, MAX_BLOCKS),
     };
-    const listed = Array.from({ length: MAX_LISTED }, (_, i) => ({
+    const listed = Array.from({ length: MAX_LISTED_ENTRIES }, (_, i) => ({
       ...op(scene.origin, i + 1, `before ${i}`),
       check: randomBytes(4).readUInt32LE(),
     }));
@@ -186,7 +186,7 @@ describe('a hostile peer that compares', () => {
       request: i,
       bucket: BUCKET,
       vector: huge,
-      floor: new VersionVector(),
+      gcWatermark: new VersionVector(),
       horizon: HIGHEST,
       credit: HIGHEST,
     });

@@ -8,7 +8,7 @@ import { encodeMessage } from '../../src/protocol/codec.js';
 import { packList } from '../../src/protocol/codec/pack.js';
 import { Frame } from '../../src/protocol/frame/frame.js';
 import type { MemberVersion } from '../../src/protocol/member-records.js';
-import type { Compare, Message } from '../../src/protocol/messages.js';
+import type { CompareMessage, Message } from '../../src/protocol/messages.js';
 import { eventually } from '../tools/eventually.js';
 import { BUCKET, FAST_GOSSIP, HIGHEST, HostileScene, op, push, vector } from '../tools/hostile-scene.js';
 import type { Cluster, PeerProcess } from '../tools/peer-process.js';
@@ -19,7 +19,7 @@ import { NO_STATUS_STAMPS } from '../../src/protocol/member-records.js';
 const CARTS = 'carts' as BucketName;
 const HOUR = 3_600_000;
 
-const block = (origin: OriginId): Compare['blocks'][number] => ({
+const block = (origin: OriginId): CompareMessage['blocks'][number] => ({
   origin,
   level: 2,
   index: 0,
@@ -32,7 +32,7 @@ const mark = (): MemberVersion => ({
   ...NO_STATUS_STAMPS,
 });
 
-const compare = (blocks: Compare['blocks']): Compare => ({
+const compare = (blocks: CompareMessage['blocks']): CompareMessage => ({
   type: 'compare',
   request: 1,
   n: 0,
@@ -78,7 +78,7 @@ describe('a hostile peer', () => {
       request: 1,
       bucket: BUCKET,
       vector: new VersionVector(),
-      floor: new VersionVector(),
+      gcWatermark: new VersionVector(),
       horizon: Date.now(),
       credit: 8,
     },
@@ -296,7 +296,7 @@ describe('a hostile peer', () => {
         request,
         bucket: BUCKET,
         vector: new VersionVector(),
-        floor: new VersionVector(),
+        gcWatermark: new VersionVector(),
         horizon: HIGHEST,
         credit: HIGHEST,
       });

@@ -70,7 +70,7 @@ describe('a hostile peer that covers what it likes', () => {
       const delta = await scene.raw.hears('deltaRequest');
       scene.raw.send({ type: 'repairRequired', request: delta.request });
       const { request } = await scene.raw.hears('compare');
-      const start = { vector: new VersionVector(), floor: gaps(MANY) };
+      const start = { vector: new VersionVector(), gcWatermark: gaps(MANY) };
       scene.raw.send({ type: 'differ', request, n: 0, blocks: [], start });
       await scene.read();
       scene.raw.send({ type: 'cancel', request: delta.request, reason: '' });

@@ -166,7 +166,7 @@ describe('the API reference', () => {
 const sourceAt = (path: string): ts.SourceFile =>
   ts.createSourceFile(path, readFileSync(path, 'utf8'), ts.ScriptTarget.Latest, true);
 
-/** The names that `turn.note(level, event, ...)` is called with, anywhere in the core. */
+/** The names that `turn.log(level, event, ...)` is called with, anywhere in the core. */
 function logEvents(): string[] {
   const folder = join(ROOT, 'src/replica');
   const events: string[] = [];
@@ -174,7 +174,7 @@ function logEvents(): string[] {
     if (
       ts.isCallExpression(node) &&
       ts.isPropertyAccessExpression(node.expression) &&
-      node.expression.name.text === 'note'
+      node.expression.name.text === 'log'
     ) {
       const event = node.arguments[1];
       if (event === undefined || !ts.isStringLiteral(event))

@@ -48,7 +48,7 @@ describe('at rest', () => {
     ahead.options.skewMs = 2 * 3_600_000;
     ahead.set('from', 'the future');
     ahead.options.skewMs = 0;
-    const holders = (): number => world.peers.filter((peer) => peer.bucket.held.size > 0).length;
+    const holders = (): number => world.peers.filter((peer) => peer.bucket.deferred.size > 0).length;
     // Each has to compare with the writer, and draws its neighbours by chance.
     expect(world.run(world.now + 3 * MINUTE_MS, () => holders() === 4)).toBe(true);
     const sent = oneMinute(world);

@@ -3,7 +3,7 @@ import type { SimPeer } from '../../simulator/sim-peer.js';
 import { BUCKET, buildPeerUrl, World } from '../../simulator/world.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { BucketName } from '../../src/model/base/ids.js';
-import type { Deed } from '../../src/model/consensus/proposal.js';
+import type { LeaderCommand } from '../../src/model/consensus/proposal.js';
 import type { MemoryState } from '../../src/model/memory-state.js';
 import type { LocalOp } from '../../src/model/write-op.js';
 import { memberKey, PRESENT } from '../../src/model/policies/set.js';
@@ -20,7 +20,7 @@ const advance = (world: World, ms: number): void => void world.run(world.now + m
 /** Commits the ops at the peer, and returns `ok` or the error code. */
 function commit(world: World, peer: SimPeer, ops: LocalOp[], bucket: BucketName = BUCKET): string {
   let outcome = 'unanswered';
-  world.observer.handled = (_peer, _input, { written: [result] = [] }) => {
+  world.observer.handled = (_peer, _input, { writeOutcomes: [result] = [] }) => {
     if (result) outcome = result instanceof RumeurError ? result.code : 'ok';
   };
   peer.take({ kind: 'writes', writes: [{ bucket, ops }] });
@@ -113,7 +113,7 @@ describe.each([1, 2, 3])('replication, seed %i', (seed) => {
 });
 
 describe('a leader bucket', () => {
-  const write = (key: string, value: string | null): Deed => ({
+  const write = (key: string, value: string | null): LeaderCommand => ({
     do: 'write',
     ops: [{ key, value }],
     isHasty: false,

@@ -70,8 +70,8 @@ test('a full heap accepts idempotent overwrites, and a critical heap still repla
   const peer = world.addPeer({});
   const outcomes: unknown[] = [];
   world.observer = {
-    handled: (_peer, _input, { written = [] }) =>
-      void outcomes.push(...written.map((one) => (one instanceof Error ? one.code : 'done'))),
+    handled: (_peer, _input, { writeOutcomes = [] }) =>
+      void outcomes.push(...writeOutcomes.map((one) => (one instanceof Error ? one.code : 'done'))),
   };
   const increment = (idempotencyKey: string): void =>
     peer.write(VISITS, { key: 'k', increment: 1, idempotencyKey });

@@ -1,6 +1,6 @@
 import { findShadowed, isRenewal } from '../../src/model/amendment.js';
 import { isIdempotencyRecordKey } from '../../src/model/idempotency.js';
-import { endOf, MIN_RETENTION_MS } from '../../src/model/ttl.js';
+import { getExpiry, MIN_RETENTION_MS } from '../../src/model/ttl.js';
 import type { BucketName, PeerId } from '../../src/model/base/ids.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import { YEAR_2100 } from '../../simulator/state-dump.js';
@@ -29,7 +29,7 @@ function evictLost(world: World): void {
   const present = new Set(world.running.map(({ replica }) => replica.peerId));
   const lost = new Map<PeerId, SimPeer>();
   for (const peer of world.running) {
-    for (const record of peer.replica.members.counted()) {
+    for (const record of peer.replica.members.listActive()) {
       if (!present.has(record.peer) && !lost.has(record.peer)) lost.set(record.peer, peer);
     }
   }
@@ -40,7 +40,7 @@ function evictLost(world: World): void {
 function readmitPresent(world: World): void {
   for (const peer of world.running)
     for (const other of world.running)
-      if (peer.replica.members.isBarred(other.replica.peerId)) peer.ask({ kind: 'addPeer', url: other.url });
+      if (peer.replica.members.isBanned(other.replica.peerId)) peer.ask({ kind: 'addPeer', url: other.url });
 }
 
 /**
@@ -50,10 +50,10 @@ function readmitPresent(world: World): void {
  */
 function replaceStranded(world: World): void {
   const isStranded = (peer: SimPeer, name: BucketName): boolean => {
-    const { policy, floor, vector } = peer.getBucket(name);
+    const { policy, gcWatermark, vector } = peer.getBucket(name);
     if (policy.name !== 'leader') return false;
     const vectors = world.running.map((other) => other.getBucket(name).vector);
-    const missing = floor.minus(vector);
+    const missing = gcWatermark.minus(vector);
     return vectors.some((other) => !other.equals(vector)) && !vectors.some((other) => missing.within(other));
   };
   const stranded = world.running.filter((peer) => world.buckets.some((name) => isStranded(peer, name)));
@@ -84,7 +84,7 @@ const endsIn = (world: World): number[] =>
   world.peers
     .flatMap(({ view }) => world.buckets.flatMap((name) => [...view.cells(name, {})].flat()))
     .filter(({ key }) => !isIdempotencyRecordKey(key))
-    .map(endOf)
+    .map(getExpiry)
     .filter((end) => end < Infinity);
 
 const hasShadowedRenewals = (world: World): boolean =>
@@ -98,7 +98,7 @@ const hasShadowedRenewals = (world: World): boolean =>
 function reasons(world: World): string {
   return world.peers
     .map(({ url, replica: { members } }) => {
-      const known = members.counted().map(({ name, number }) => `${name}@${number >> 16n}`);
+      const known = members.listActive().map(({ name, number }) => `${name}@${number >> 16n}`);
       return `${url} counts ${known.join(' ')}`;
     })
     .join('; ');

@@ -107,7 +107,7 @@ describe('who has a write on the disk', () => {
       kind: 'confirm',
       request,
       bucket: BUCKET,
-      dots: VersionVector.ofDots([{ origin, seq }]),
+      dots: VersionVector.fromDots([{ origin, seq }]),
       wanted,
       withinMs,
     });

@@ -72,7 +72,7 @@ export class RawPeer {
       version: '0',
       buckets: [{ bucket: 'default' as BucketName, policy: 'lww', ...strangeHashes() }],
       links: 0,
-      crowd: 0,
+      partialViewPeers: 0,
       ...changes,
     };
   }

@@ -7,7 +7,7 @@ export const equalBytes = (a: Uint8Array, b: Uint8Array): boolean =>
 export const utf8 = (text: string): Buffer => Buffer.from(text, 'utf8');
 
 /** A text of its own: a part of another one keeps all of that in memory. */
-export const copyOf = (text: string): string => utf8(text).toString();
+export const copyString = (text: string): string => utf8(text).toString();
 
 export const toHex = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('hex');

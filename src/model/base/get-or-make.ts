@@ -4,7 +4,7 @@ interface Table<K, V> {
 }
 
 /** What the table holds under a key; made first where there is nothing. */
-export function getOrMake<K, V>(table: Table<K, V>, key: K, create: () => NoInfer<V>): V {
+export function getOrCreate<K, V>(table: Table<K, V>, key: K, create: () => NoInfer<V>): V {
   let value = table.get(key);
   if (value === undefined) table.set(key, (value = create()));
   return value;

@@ -3,7 +3,7 @@
  * the older of which goes as a whole: to take single keys out of the head of a `Map` makes it look for its head among
  * all that was taken out before.
  */
-export class RecentMap<K, V> {
+export class LruMap<K, V> {
   readonly #minSize: number;
   #young = new Map<K, V>();
   #old = new Map<K, V>();

@@ -1,6 +1,6 @@
 /** How much may be used: `most` units at once, and what was used comes back at `perMs` units a millisecond. */
 export interface Rate {
-  readonly most: number;
+  readonly burst: number;
   readonly perMs: number;
 }
 
@@ -8,19 +8,19 @@ export interface Rate {
  * Keeps somebody to a rate. Something may be done while a unit is left, and what it costs may be known only afterwards:
  * then the debt is paid off before the next one.
  */
-export class Allowance {
+export class TokenBucket {
   readonly #rate: Rate;
   #tokens: number;
   #updatedAt: number;
 
   constructor(now: number, rate: Rate) {
     this.#rate = rate;
-    this.#tokens = rate.most;
+    this.#tokens = rate.burst;
     this.#updatedAt = now;
   }
 
   #countTokens(now: number): number {
-    return Math.min(this.#rate.most, this.#tokens + (now - this.#updatedAt) * this.#rate.perMs);
+    return Math.min(this.#rate.burst, this.#tokens + (now - this.#updatedAt) * this.#rate.perMs);
   }
 
   /** The first moment, not before `now`, at which a unit is left. */
@@ -31,7 +31,7 @@ export class Allowance {
 
   /** Whether nothing of what was used counts any more. */
   isFull(now: number): boolean {
-    return this.#countTokens(now) >= this.#rate.most;
+    return this.#countTokens(now) >= this.#rate.burst;
   }
 
   /** @returns whether a unit is left after that */

@@ -83,7 +83,7 @@ const invalid = (text: string, what: string, hint: string = FORMS): RumeurError 
 const LOCAL_HOSTS: ReadonlySet<string> = new Set(['localhost', '127.0.0.1', '[::1]']);
 
 /** Whether two canonical urls lead to the same port, as far as can be told without a network. */
-export function isSamePlace(a: string, b: string): boolean {
+export function isSameAddress(a: string, b: string): boolean {
   if (a === b) return true;
   const [one, other] = [new URL(a), new URL(b)];
   const isHere = LOCAL_HOSTS.has(one.hostname) && LOCAL_HOSTS.has(other.hostname);

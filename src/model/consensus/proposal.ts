@@ -2,7 +2,7 @@ import type { PeerId } from '../base/ids.js';
 import type { IncrementOp, PutOp, TouchOp } from '../write-op.js';
 
 /** Puts members into the array of strings under a key, or takes them out. */
-export interface MembersOp {
+export interface SetMembersOp {
   readonly key: string;
   readonly members: readonly string[];
   readonly areIn: boolean;
@@ -10,7 +10,7 @@ export interface MembersOp {
   readonly idempotencyKey?: string;
 }
 
-export type LeaderOp = Omit<PutOp, 'context'> | IncrementOp | TouchOp | MembersOp;
+export type LeaderOp = Omit<PutOp, 'context'> | IncrementOp | TouchOp | SetMembersOp;
 
 /** Of the name of a lock, and of its id. */
 export const MAX_LOCK_NAME_BYTES = 256;
@@ -18,7 +18,7 @@ export const MAX_LOCK_NAME_BYTES = 256;
 /** Whether a lock is held by one alone, or together with others who say so. */
 export type LockMode = 'exclusive' | 'shared';
 
-export interface LockWish {
+export interface LockCommand {
   readonly name: string;
   /** Made up by whoever wants it: asking again with it takes nothing twice. */
   readonly id: string;
@@ -37,12 +37,12 @@ export interface LockWish {
 }
 
 /** What may be asked of the leader of a bucket. */
-export type Deed =
+export type LeaderCommand =
   /** One transaction. `isHasty`: it is answered from the leader's disk alone, and may be lost. */
   | { readonly do: 'write'; readonly ops: readonly LeaderOp[]; readonly isHasty: boolean }
   /** Answered when this peer holds all that anybody was told before it was asked. */
   | { readonly do: 'read' }
-  | ({ readonly do: 'lock' } & LockWish)
+  | ({ readonly do: 'lock' } & LockCommand)
   | { readonly do: 'renew' | 'unlock'; readonly name: string; readonly id: string }
   | { readonly do: 'cancelWait'; readonly name: string; readonly requestId: string }
   | { readonly do: 'forceUnlock'; readonly name: string }
@@ -50,7 +50,7 @@ export type Deed =
   | { readonly do: 'voters'; readonly peers: readonly PeerId[] };
 
 /** What one op has come to. */
-export interface AnswerRow {
+export interface OpResultRow {
   readonly found: boolean;
   /** The write, as `origin.seq`, and its timestamp; absent when nothing was written. */
   readonly version?: string;
@@ -68,9 +68,9 @@ export interface LockInfo {
 }
 
 /** What a deed has come to: each fills in its own. */
-export interface Verdict {
+export interface CommandResult {
   /** Of `write`: one for each op. */
-  readonly rows?: readonly AnswerRow[];
+  readonly rows?: readonly OpResultRow[];
   /** Of `lock`, `renew` and `unlock`; absent where the caller does not hold it, or did not. */
   readonly held?: { readonly fencingToken: number; readonly ttlMs: number };
   /** For `locks`, the holders and waiters. For `forceUnlock`, the former holders. */

@@ -1,6 +1,6 @@
 import { RumeurError } from '../base/errors.js';
-import { firstWhere } from '../base/lower-bound.js';
-import { type Cell, hasLive, isLive, standing, without } from '../cell.js';
+import { lowerBound } from '../base/lower-bound.js';
+import { type Cell, hasLive, isLive, findByDot, without } from '../cell.js';
 import { compareEntries, compareWrites, type Entry, type UnsealedEntry } from '../entry.js';
 import { atMost, highest, subtract } from '../vector/intervals.js';
 import type { PutOp, WriteContext } from '../write-op.js';
@@ -50,11 +50,11 @@ export function createAdmit(
   supersedes: (later: Entry, earlier: Entry) => boolean,
 ): (cell: Cell, next: Entry) => Cell | undefined {
   return (cell, next) => {
-    const sameDot = standing(cell, next);
+    const sameDot = findByDot(cell, next);
     if (sameDot && compareEntries(next, sameDot) <= 0) return undefined;
     if (cell.some((entry) => entry !== sameDot && supersedes(entry, next))) return undefined;
     const rest = cell.filter((entry) => entry !== sameDot && !supersedes(next, entry));
-    const index = firstWhere(rest.length, (i) => compareEntries(rest[i] as Entry, next) >= 0);
+    const index = lowerBound(rest.length, (i) => compareEntries(rest[i] as Entry, next) >= 0);
     rest.splice(index, 0, next);
     return rest;
   };

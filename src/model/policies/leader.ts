@@ -29,7 +29,7 @@ export const toIndexStamp = (n: number, isLast: boolean): Stamp =>
 export const endsTransaction = (stamp: Stamp): boolean => stamp % 2n === 0n;
 
 /** Here a set is a value like any other: an array of strings. @throws RumeurError `VALUE_INVALID` for another one */
-export function membersIn(key: string, value = '[]'): string[] {
+export function parseSetMembers(key: string, value = '[]'): string[] {
   const members: unknown = JSON.parse(value);
   if (Array.isArray(members) && members.every((member) => typeof member === 'string')) return members;
   throw new RumeurError('VALUE_INVALID', `'${key}' holds no set: its value is not an array of strings`, {

@@ -6,7 +6,7 @@
  */
 import { digest128, toHex, utf8 } from '../base/bytes.js';
 import { RumeurError } from '../base/errors.js';
-import { type Cell, standing } from '../cell.js';
+import { type Cell, findByDot } from '../cell.js';
 import { dotToText } from '../vector/dot.js';
 import type { WriteContext } from '../write-op.js';
 import { type Stamp, STAMP_ZERO } from '../timestamp.js';
@@ -42,7 +42,7 @@ export function hasReceived(context: WriteContext, cell: Cell, vector: VersionVe
   for (const [origin, set] of context.dots.minus(vector).entries()) {
     for (let i = 0; i < set.length; i += 2) {
       for (let seq = set[i] as number; seq <= (set[i + 1] as number); seq++)
-        if (!standing(cell, { origin, seq })) return false;
+        if (!findByDot(cell, { origin, seq })) return false;
     }
   }
   return true;

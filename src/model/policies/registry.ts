@@ -8,4 +8,4 @@ import { leader } from './leader.js';
 
 const ALL: Readonly<Record<PolicyName, Policy>> = { lww, fww, siblings, counter, set, leader };
 
-export const policyOf = (name: PolicyName): Policy => ALL[name];
+export const getPolicy = (name: PolicyName): Policy => ALL[name];

@@ -7,8 +7,8 @@ export const TRUST_BUCKET = 'rumeur-trust' as BucketName;
 
 /** SHA-256 in base64url. */
 export const DIGEST = /^[\w-]{43}$/;
-export const digestOf = (data: string | Uint8Array): string => hash('sha256', data, 'base64url');
+export const computeDigest = (data: string | Uint8Array): string => hash('sha256', data, 'base64url');
 
 /** Names a member: the digest of its public key, as pins have it (RFC 7469, 2.4). @param publicKey SubjectPublicKeyInfo in base64url */
 export const computeFingerprint = (publicKey: string): string =>
-  digestOf(Buffer.from(publicKey, 'base64url'));
+  computeDigest(Buffer.from(publicKey, 'base64url'));

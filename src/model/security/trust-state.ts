@@ -1,4 +1,4 @@
-import { getOrMake } from '../base/get-or-make.js';
+import { getOrCreate } from '../base/get-or-make.js';
 import type { TrustStatement, StatementOf } from './signed-record.js';
 
 /** A statement whose signature is good. Whether its signer counts is another question. */
@@ -13,7 +13,7 @@ export interface SignedRecord<S extends TrustStatement = TrustStatement> {
 }
 
 export type AdmissionRecord = SignedRecord<StatementOf<'admit'>>;
-export type Token = StatementOf<'token'>;
+export type TokenStatement = StatementOf<'token'>;
 
 /**
  * What a set of records comes to. It depends on no order and no clock, so that who holds the same records agrees.
@@ -26,7 +26,7 @@ export class TrustState {
   /** By fingerprint, with the name that each was admitted under; without ourselves. */
   readonly members = new Map<string, string>();
   /** By digest: those that are not revoked, expired or not. */
-  readonly tokens = new Map<string, Token>();
+  readonly tokens = new Map<string, TokenStatement>();
   /** By peer id; `undefined` where several claim it. */
   readonly #keys = new Map<string, string | undefined>();
   readonly #records: readonly SignedRecord[];
@@ -37,7 +37,7 @@ export class TrustState {
 
   constructor(self: string, records: readonly SignedRecord[]) {
     this.#records = records;
-    for (const record of this.all('admit')) getOrMake(this.#admissionsBy, record.by, () => []).push(record);
+    for (const record of this.all('admit')) getOrCreate(this.#admissionsBy, record.by, () => []).push(record);
     // No eviction is known yet. What takes away counts from whoever was ever admitted: else one eviction could undo another.
     const ever = this.#walk(self);
     for (const { by, statement } of this.all('evict')) if (ever.has(by)) this.#evict(statement);
@@ -62,7 +62,7 @@ export class TrustState {
   }
 
   /** The key that says that it runs under this peer id, if just one does. */
-  keyOf(peer: string): string | undefined {
+  findKey(peer: string): string | undefined {
     return this.#keys.get(peer);
   }
 
@@ -88,7 +88,7 @@ export class TrustState {
   }
 
   /** What evicts this key, and keeps all that is known to hang on it. */
-  evictionOf(subject: string): StatementOf<'evict'> {
+  buildEviction(subject: string): StatementOf<'evict'> {
     const granted = [...this.all('admit'), ...this.all('token')].filter(({ by, statement }) =>
       this.#vouches(by, statement.subject),
     );

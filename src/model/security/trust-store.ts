@@ -1,5 +1,5 @@
 import { RumeurError } from '../base/errors.js';
-import { digestOf, computeFingerprint } from './names.js';
+import { computeDigest, computeFingerprint } from './names.js';
 import type { Signer } from './signer.js';
 import { type SignedRecord, TrustState } from './trust-state.js';
 import { readRecord, type TrustStatement } from './signed-record.js';
@@ -37,7 +37,7 @@ export class TrustStore {
   }
 
   /** The same object until a record comes. */
-  get standing(): TrustState {
+  get state(): TrustState {
     // By id: of two that say otherwise about one thing, the same must win everywhere.
     return (this.#state ??= new TrustState(
       this.self,
@@ -47,7 +47,7 @@ export class TrustStore {
 
   /** Where those are reached who have invited us: the way back in for who has nothing else. */
   get inviters(): string[] {
-    const { standing: state, self } = this;
+    const { state, self } = this;
     return state
       .all('admit')
       .flatMap(({ by, statement: { subject, url = [] } }) =>
@@ -82,7 +82,7 @@ export class TrustStore {
     if (!record) return false;
     const { says, key, signature, statement } = record;
     const by = computeFingerprint(key);
-    const id = digestOf(by + says);
+    const id = computeDigest(by + says);
     if (this.#ids.has(id)) return true;
     if (!isWanted(by, statement) || !this.signer.verify(key, signable(says), signature)) return false;
     this.#ids.add(id);
@@ -95,6 +95,6 @@ export class TrustStore {
   /** Takes admissions from anybody, as far as each follows from what is known: a stranger costs one verification, and leaves nothing. */
   addAdmissionPath(path: readonly string[]): void {
     // None of an evicted key, even if it is kept: a thief may have written that eviction, and held the admission back.
-    path.every((json) => this.add(json, (by, { kind }) => kind === 'admit' && this.standing.isMember(by)));
+    path.every((json) => this.add(json, (by, { kind }) => kind === 'admit' && this.state.isMember(by)));
   }
 }

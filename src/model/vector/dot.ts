@@ -19,7 +19,7 @@ export function dotFromText(text: string): Dot {
 }
 
 /** The origin alone, for who goes through many. */
-export const originIn = (text: string): OriginId => text.slice(0, text.indexOf('.')) as OriginId;
+export const parseDotOrigin = (text: string): OriginId => text.slice(0, text.indexOf('.')) as OriginId;
 
 /** Whether `dotToText` may have made it. */
 export const isDotText = (text: string): boolean => /^[\w-]{21}\.[1-9]\d{0,14}$/.test(text);

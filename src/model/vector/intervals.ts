@@ -1,4 +1,4 @@
-import { firstWhere } from '../base/lower-bound.js';
+import { lowerBound } from '../base/lower-bound.js';
 
 /**
  * A set of sequence numbers as disjoint, non-touching, ascending intervals in one flat list
@@ -25,7 +25,7 @@ export function count(set: Intervals): number {
 }
 
 export function has(set: Intervals, n: number): boolean {
-  const next = 2 * firstWhere(set.length / 2, (i) => (set[2 * i + 1] as number) >= n);
+  const next = 2 * lowerBound(set.length / 2, (i) => (set[2 * i + 1] as number) >= n);
   return next < set.length && (set[next] as number) <= n;
 }
 
@@ -96,13 +96,13 @@ export const atMost = (set: Intervals, to: number): Intervals =>
 /** Whether a list from outside is a sound interval list: whole, ascending, disjoint, not touching. */
 export function isIntervals(list: unknown): list is Intervals {
   if (!Array.isArray(list) || list.length % 2 !== 0) return false;
-  let least = 1;
+  let min = 1;
   for (let i = 0; i < list.length; i += 2) {
     const lo: unknown = list[i];
     const hi: unknown = list[i + 1];
     if (!Number.isSafeInteger(lo) || !Number.isSafeInteger(hi)) return false;
-    if ((lo as number) < least || (hi as number) < (lo as number)) return false;
-    least = (hi as number) + 2;
+    if ((lo as number) < min || (hi as number) < (lo as number)) return false;
+    min = (hi as number) + 2;
   }
   return true;
 }

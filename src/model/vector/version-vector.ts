@@ -38,7 +38,7 @@ export class VersionVector {
   }
 
   /** Exactly these dots; within an origin their seqs strictly fall or strictly rise. Linear time. */
-  static ofDots(dots: Iterable<Dot>): VersionVector {
+  static fromDots(dots: Iterable<Dot>): VersionVector {
     const lists = new Map<OriginId, number[]>();
     for (const { origin, seq } of dots) {
       const list = lists.get(origin);

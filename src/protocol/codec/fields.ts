@@ -186,7 +186,7 @@ export const inList = <T>(field: Field<T>): Field<T> => ({
 });
 
 /** Items one after the other in a list of their own, at most so many. */
-export const listOf = <T>(item: Field<T>, most: number): Field<readonly T[]> =>
+export const listOf = <T>(item: Field<T>, max: number): Field<readonly T[]> =>
   inList({
     write(items, to) {
       for (const each of items) item.write(each, to);
@@ -194,7 +194,7 @@ export const listOf = <T>(item: Field<T>, most: number): Field<readonly T[]> =>
     read(from) {
       const items: T[] = [];
       while (from.hasMore) {
-        if (items.length === most) throw new MalformedMessage('a list that is too long');
+        if (items.length === max) throw new MalformedMessage('a list that is too long');
         items.push(item.read(from));
       }
       return items;
@@ -207,10 +207,10 @@ export const listOf = <T>(item: Field<T>, most: number): Field<readonly T[]> =>
  */
 export const uniqueList = <T>(
   item: Field<T>,
-  most: number,
+  max: number,
   what: string,
   getName: (item: T) => string,
-): Field<readonly T[]> => checked(listOf(item, most), (items) => checkUnique(items.map(getName), what));
+): Field<readonly T[]> => checked(listOf(item, max), (items) => checkUnique(items.map(getName), what));
 
 /** @throws MalformedMessage when two of the names are the same */
 export function checkUnique(names: readonly string[], what: string): void {
@@ -218,8 +218,8 @@ export function checkUnique(names: readonly string[], what: string): void {
 }
 
 /** Rising numbers, each but the first as its difference to the one before: small ones. */
-const deltaEncoded = (most: number): Field<readonly number[]> => {
-  const steps = listOf(uint, most);
+const deltaEncoded = (max: number): Field<readonly number[]> => {
+  const steps = listOf(uint, max);
   return {
     write: (numbers, to) =>
       steps.write(
@@ -234,10 +234,10 @@ const deltaEncoded = (most: number): Field<readonly number[]> => {
 };
 
 /** Places in a list of at most `most` items, ascending. */
-export const indexList = (most: number): Field<readonly number[]> =>
-  checked(deltaEncoded(most), (numbers) => {
+export const indexList = (max: number): Field<readonly number[]> =>
+  checked(deltaEncoded(max), (numbers) => {
     const rise = numbers.every((number, i) => i === 0 || number > (numbers[i - 1] as number));
-    if (!rise || (numbers.at(-1) ?? 0) >= most) throw new MalformedMessage('not a list of places');
+    if (!rise || (numbers.at(-1) ?? 0) >= max) throw new MalformedMessage('not a list of places');
   });
 
 /** `[lo, length - 1, gap, length - 1, ...]`. */

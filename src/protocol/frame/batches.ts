@@ -4,7 +4,7 @@
  */
 import type { Buffer } from 'node:buffer';
 import type { BatchRange } from '../../model/atomic-batch.js';
-import { firstWhere } from '../../model/base/lower-bound.js';
+import { lowerBound } from '../../model/base/lower-bound.js';
 import type { Entry } from '../../model/entry.js';
 import { malformed } from './layout.js';
 
@@ -74,6 +74,6 @@ export function readBatchTable(
 
 /** Returns the batch of the write at this index of the frame. */
 export function findBatch(runs: readonly BatchRun[], index: number): BatchRange | undefined {
-  const run = runs[firstWhere(runs.length, (i) => (runs[i] as BatchRun).to > index)];
+  const run = runs[lowerBound(runs.length, (i) => (runs[i] as BatchRun).to > index)];
   return run && run.from <= index ? run.batch : undefined;
 }

@@ -1,4 +1,4 @@
-import { firstWhere } from '../../model/base/lower-bound.js';
+import { lowerBound } from '../../model/base/lower-bound.js';
 import { Buffer, isAscii } from 'node:buffer';
 import type { BatchRange } from '../../model/atomic-batch.js';
 import type { BucketName, OriginId } from '../../model/base/ids.js';
@@ -154,7 +154,7 @@ export class Frame {
   }
 
   /** Whether its bytes are those that were looked at when it came or was read, and need not be read again. */
-  get isAtHand(): boolean {
+  get isLoaded(): boolean {
     return this.#bytes !== undefined;
   }
 
@@ -211,7 +211,7 @@ export class Frame {
   /** The place of the first write with this seq or a greater one. */
   findIndex(seq: number): number {
     if (this.#seqs === undefined) return Math.min(Math.max(0, seq - this.first), this.count);
-    return firstWhere(this.count, (i) => this.seq(i) >= seq);
+    return lowerBound(this.count, (i) => this.seq(i) >= seq);
   }
 
   stamp(i: number): Stamp {
@@ -409,7 +409,7 @@ export class FrameEntry implements Entry {
   }
 
   /** The same, with another string of its key. */
-  under(key: string): FrameEntry {
+  withKey(key: string): FrameEntry {
     return new FrameEntry(key, this.frame, this.#i, this.check);
   }
 

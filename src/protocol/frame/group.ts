@@ -2,7 +2,7 @@ import { isSameBatch } from '../../model/atomic-batch.js';
 import type { BucketName, OriginId } from '../../model/base/ids.js';
 import type { Entry } from '../../model/entry.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
-import { roughSize } from '../rough-size.js';
+import { estimateSize } from '../rough-size.js';
 import { TARGET_FRAME_BYTES } from '../limits.js';
 import { Frame, FrameEntry } from './frame.js';
 import { FRAME_SPAN } from './layout.js';
@@ -37,13 +37,13 @@ function findSourceFrame(part: readonly Entry[]): Frame | undefined {
   const [first] = part;
   const frame = first instanceof FrameEntry ? first.frame : undefined;
   const isWhole =
-    frame?.isAtHand === true &&
+    frame?.isLoaded === true &&
     frame.count === part.length &&
     part.every((entry) => entry instanceof FrameEntry && entry.frame === frame);
   return isWhole ? frame : undefined;
 }
 
-export function framesOf(bucket: BucketName, entries: readonly Entry[]): Frame[] {
+export function buildFrames(bucket: BucketName, entries: readonly Entry[]): Frame[] {
   const builder = new FrameBuilder();
   for (const entry of entries) builder.add(bucket, entry);
   return builder.frames();
@@ -63,7 +63,7 @@ export function* splitIntoFrames(writes: readonly Entry[]): Iterable<Entry[]> {
   let batch = NO_BATCH;
   for (let i = 0; i < writes.length; i++) {
     const write = writes[i] as Entry;
-    const bytes = roughSize(write);
+    const bytes = estimateSize(write);
     let isFull = size + bytes > TARGET_FRAME_BYTES || write.seq - (part[0]?.seq ?? write.seq) >= FRAME_SPAN;
     if (i >= batch.end) {
       isFull ||= batch.isSeparate;
@@ -96,15 +96,15 @@ function measureBatch(writes: readonly Entry[], start: number): MeasuredBatch {
   let end = start + 1;
   while (end < writes.length && isSameBatch(first, writes[end] as Entry)) end++;
   if (end - start >= MIN_SEPARATE_BATCH_WRITES) return { end, bytes: 0, isSeparate: true };
-  const bytes = writes.slice(start, end).reduce((sum, write) => sum + roughSize(write), 0);
+  const bytes = writes.slice(start, end).reduce((sum, write) => sum + estimateSize(write), 0);
   return { end, bytes, isSeparate: bytes > TARGET_FRAME_BYTES };
 }
 
 /** The dots of all writes in these frames. */
-export function dotsIn(frames: readonly Frame[]): VersionVector {
+export function collectDots(frames: readonly Frame[]): VersionVector {
   const dots = new VersionVector();
   for (const { origin, seqs } of frames) dots.addAll(origin, seqs);
   return dots;
 }
 
-export const entriesIn = (frames: readonly Frame[]): Entry[] => frames.flatMap(({ entries }) => entries);
+export const collectEntries = (frames: readonly Frame[]): Entry[] => frames.flatMap(({ entries }) => entries);

@@ -1,9 +1,9 @@
 import type { Cell } from '../../model/cell.js';
 import { TRUST_BUCKET } from '../../model/security/names.js';
 import type { TrustStore } from '../../model/security/trust-store.js';
-import type { Bucket } from '../core/bucket.js';
-import type { Core } from '../core/core.js';
-import type { Part } from '../core/part.js';
+import type { BucketState } from '../core/bucket.js';
+import type { ReplicaCore } from '../core/core.js';
+import type { Component } from '../core/part.js';
 import type { Turn } from '../core/turn.js';
 
 /** What could not be written, as the clock is off, is tried again after so long, milliseconds. */
@@ -15,20 +15,20 @@ const MAX_RECORDS_PER_WRITE = 500;
  * Keeps the register and its bucket equal, so that records spread as all data does, and ends the links of who is no member any
  * more, in the turn in which that is heard. The register outlives the store: what it has and the bucket lacks is written again.
  */
-export class TrustReplication implements Part {
-  readonly name = 'admission';
-  readonly #core: Core;
+export class TrustReplication implements Component {
+  readonly name = 'trust';
+  readonly #core: ReplicaCore;
   readonly #trustStore: TrustStore;
-  readonly #bucket: Bucket;
+  readonly #bucket: BucketState;
   #hasBegun = false;
   /** So many of the register's records are in the bucket; by so many the links were judged. */
   #storedCount = 0;
   #appliedCount = 0;
   #writeAt = 0;
 
-  constructor(core: Core, register: TrustStore, bucket: Bucket) {
+  constructor(core: ReplicaCore, trustStore: TrustStore, bucket: BucketState) {
     this.#core = core;
-    this.#trustStore = register;
+    this.#trustStore = trustStore;
     this.#bucket = bucket;
   }
 
@@ -45,7 +45,7 @@ export class TrustReplication implements Part {
     for (const { bucket, cell } of turn.changes) if (bucket === TRUST_BUCKET) this.#loadCell(cell);
     if (this.#appliedCount === this.#trustStore.records.length) return;
     this.#appliedCount = this.#trustStore.records.length;
-    turn.tell({ kind: 'standing' });
+    turn.emit({ kind: 'trustChanged' });
   }
 
   #loadCell(cell: Cell): void {
@@ -60,7 +60,7 @@ export class TrustReplication implements Part {
     );
     const isLacking = ({ id }: { id: string }): boolean => turn.get(this.#bucket, id).length === 0;
     const ops = records.filter(isLacking).map(({ id, json }) => ({ key: id, value: json }));
-    if (ops.length > 0) turn.tell({ kind: 'unwritten', write: { bucket: TRUST_BUCKET, ops } });
+    if (ops.length > 0) turn.emit({ kind: 'internalWrite', write: { bucket: TRUST_BUCKET, ops } });
     if (records.some(isLacking)) this.#writeAt = turn.now + RETRY_MS;
     else this.#storedCount += records.length;
   }

@@ -2,7 +2,7 @@ import type { OriginId } from '../../model/base/ids.js';
 import type { Entry } from '../../model/entry.js';
 import { atLeast, atMost, subtract } from '../../model/vector/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
-import type { Bucket } from '../core/bucket.js';
+import type { BucketState } from '../core/bucket.js';
 
 /**
  * What whoever lacked all but `covered` covers besides what was sent. Rule 2: for each origin in the chunk, what we cover
@@ -11,8 +11,8 @@ import type { Bucket } from '../core/bucket.js';
  * supersede a part of it come before all of it in the scan.
  * @param sent in the order of the scan
  */
-export function claimsOf(
-  { vector, policy }: Bucket,
+export function buildClaims(
+  { vector, policy }: BucketState,
   covered: VersionVector,
   sent: readonly Entry[],
   exhausted: boolean,
@@ -22,9 +22,9 @@ export function claimsOf(
   const lastSent = new Map<OriginId, Entry>();
   for (const entry of sent) lastSent.set(entry.origin, entry);
   for (const [origin, { seq, batch }] of lastSent) {
-    const held = vector.get(origin);
+    const own = vector.get(origin);
     const known =
-      policy.superseder === 'newer' ? atLeast(held, batch?.first ?? seq) : atMost(held, batch?.last ?? seq);
+      policy.superseder === 'newer' ? atLeast(own, batch?.first ?? seq) : atMost(own, batch?.last ?? seq);
     claims.addAll(origin, subtract(known, covered.get(origin)));
   }
   return claims;

@@ -4,27 +4,27 @@ import { stampMillis } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { BatchCutter } from '../../protocol/batch-size.js';
 import { encodeMessage } from '../../protocol/codec.js';
-import { roughSize } from '../../protocol/rough-size.js';
+import { estimateSize } from '../../protocol/rough-size.js';
 import { type Frame, FrameEntry } from '../../protocol/frame/frame.js';
-import { dotsIn, framesOf } from '../../protocol/frame/group.js';
+import { collectDots, buildFrames } from '../../protocol/frame/group.js';
 import { DELTA_WINDOW_CHUNKS, MAX_OPERATIONS } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link.js';
 import { MalformedMessage } from '../../protocol/malformed.js';
 import type { Chunk, DeltaRequest } from '../../protocol/messages.js';
-import type { Bucket } from '../core/bucket.js';
-import { bucketOn, type Core } from '../core/core.js';
-import { claimsOf } from './claims.js';
-import { scan } from './scan.js';
-import { learn, MOST_KNOWN } from '../sync/remote-vectors.js';
+import type { BucketState } from '../core/bucket.js';
+import { getSharedBucket, type ReplicaCore } from '../core/core.js';
+import { buildClaims } from './claims.js';
+import { scanMissing } from './scan.js';
+import { mergeRemoteVector, MAX_REMOTE_INTERVALS } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn.js';
 
 /** Rough size of an entry beside its key and value. */
 const ENTRY_OVERHEAD = 20;
 
 /** A delta that we are sending. */
-interface Serving {
+interface OutgoingDelta {
   readonly link: Link;
-  readonly bucket: Bucket;
+  readonly bucket: BucketState;
   readonly request: DeltaRequest;
   /** R' of rule 1: the requester's vector and everything already sent or claimed in this request. */
   readonly covered: VersionVector;
@@ -38,26 +38,27 @@ interface Serving {
 
 /** Answers delta requests: chunk by chunk, superseders first, each chunk a fresh scan (rules 1 to 6 and 8). */
 export class DeltaSource {
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   /** One delta a bucket for each link: a new request takes the place of the former, which bounds what a peer may keep here. */
-  #serving: Serving[] = [];
+  #serving: OutgoingDelta[] = [];
 
-  constructor(core: Core) {
+  constructor(core: ReplicaCore) {
     this.#core = core;
   }
 
   request(turn: Turn, link: Link, request: DeltaRequest): void {
-    const bucket = bucketOn(this.#core, link, request.bucket);
+    const bucket = getSharedBucket(this.#core, link, request.bucket);
     if (!bucket) {
       const reason = 'this bucket is not replicated here';
       turn.send(link, { type: 'cancel', request: request.request, reason });
       return;
     }
     // The store is asked about each gap.
-    if (request.vector.intervalCount() > MOST_KNOWN) throw new MalformedMessage('a vector without end');
-    learn(link, bucket.name, request.vector);
+    if (request.vector.intervalCount() > MAX_REMOTE_INTERVALS)
+      throw new MalformedMessage('a vector without end');
+    mergeRemoteVector(link, bucket.name, request.vector);
     // What stands here may have been deleted by what it has been told is forgotten. Elsewhere a repair may follow; a leader's truth cannot wait for one.
-    if (bucket.policy.usesConsensus && !request.floor.minus(request.vector).within(bucket.vector))
+    if (bucket.policy.usesConsensus && !request.gcWatermark.minus(request.vector).within(bucket.vector))
       return turn.send(link, {
         type: 'cancel',
         request: request.request,
@@ -78,12 +79,12 @@ export class DeltaSource {
   }
 
   credit(link: Link, request: number, chunks: number): void {
-    const serving = this.#serving.find((one) => isOf(one, link, request));
+    const serving = this.#serving.find((one) => matchesRequest(one, link, request));
     if (serving) serving.credit = Math.min(serving.credit + chunks, DELTA_WINDOW_CHUNKS);
   }
 
   cancel(link: Link, request: number): void {
-    this.#serving = this.#serving.filter((one) => !isOf(one, link, request));
+    this.#serving = this.#serving.filter((one) => !matchesRequest(one, link, request));
   }
 
   /** Whether a chunk could be sent now. */
@@ -100,10 +101,10 @@ export class DeltaSource {
   }
 
   /** Sends the next chunk of a delta. @returns whether there is more to come */
-  #serveOne(turn: Turn, serving: Serving): boolean {
+  #serveOne(turn: Turn, serving: OutgoingDelta): boolean {
     const { link, request } = serving;
     // Rule 6, in each chunk's turn: tombstones may go while a delta is under way.
-    if (isBelow(serving)) {
+    if (isBehindGcWatermark(serving)) {
       turn.send(link, { type: 'repairRequired', request: request.request });
       return false;
     }
@@ -115,16 +116,16 @@ export class DeltaSource {
     link.traffic.deltasSent += count;
     this.#core.counters.deltaEntriesSent += count;
     this.#core.counters.deltaBytesSent += bytes.length;
-    noteSent(serving, chunk);
+    recordSent(serving, chunk);
     return !chunk.last;
   }
 
-  #chunk(serving: Serving): Chunk {
+  #chunk(serving: OutgoingDelta): Chunk {
     const { bucket, covered, request } = serving;
     const { entries, exhausted } = this.#scan(serving);
-    const frames = framesOf(bucket.name, entries);
-    const sent = dotsIn(frames);
-    const claims = serving.exact ? new VersionVector() : claimsOf(bucket, covered, entries, exhausted);
+    const frames = buildFrames(bucket.name, entries);
+    const sent = collectDots(frames);
+    const claims = serving.exact ? new VersionVector() : buildClaims(bucket, covered, entries, exhausted);
     covered.merge(sent);
     covered.merge(claims);
     return {
@@ -144,13 +145,13 @@ export class DeltaSource {
    * Returns the next current entries that the requester lacks, superseders first. It stops at the chunk size,
    * but never inside an atomic batch.
    */
-  #scan(serving: Serving): { entries: Entry[]; exhausted: boolean } {
+  #scan(serving: OutgoingDelta): { entries: Entry[]; exhausted: boolean } {
     const { bucket, covered, beyond, request } = serving;
-    const room = new ChunkRoom(this.#core.options.deltaChunkBytes);
+    const budget = new ChunkBudget(this.#core.options.deltaChunkBytes);
     const cutter = new BatchCutter();
     const entries: Entry[] = [];
-    for (const entry of scan(this.#core.view, bucket, covered, beyond)) {
-      if (cutter.endsBefore(entries.at(-1), entry, !room.has(entry)) || entries.length === MAX_OPERATIONS)
+    for (const entry of scanMissing(this.#core.view, bucket, covered, beyond)) {
+      if (cutter.endsBefore(entries.at(-1), entry, !budget.has(entry)) || entries.length === MAX_OPERATIONS)
         return { entries, exhausted: false };
       const millis = stampMillis(entry.stamp);
       if (millis > request.horizon) {
@@ -158,21 +159,21 @@ export class DeltaSource {
         serving.exact = true;
         serving.deferredUntil =
           serving.deferredUntil === 0 ? millis : Math.min(serving.deferredUntil, millis);
-        room.pass();
+        budget.skip();
       } else {
         entries.push(entry);
-        room.take(entry);
+        budget.take(entry);
       }
     }
     return { entries, exhausted: true };
   }
 }
 
-const isOf = (serving: Serving, link: Link, request: number): boolean =>
+const matchesRequest = (serving: OutgoingDelta, link: Link, request: number): boolean =>
   serving.link === link && serving.request.request === request;
 
 /** What still goes into a chunk. A frame that fits into one is not divided, as its bytes can then go as they lie. */
-class ChunkRoom {
+class ChunkBudget {
   readonly #size: number;
   #left: number;
   #frame: Frame | undefined;
@@ -189,25 +190,25 @@ class ChunkRoom {
 
   take(entry: Entry): void {
     const frame = entry instanceof FrameEntry ? entry.frame : undefined;
-    if (!frame || frame.length > this.#size) this.#left -= roughSize(entry);
+    if (!frame || frame.length > this.#size) this.#left -= estimateSize(entry);
     else if (frame !== this.#frame) this.#left -= frame.length;
     this.#frame = frame;
   }
 
   /** What is passed over takes room too, so that no turn lasts long. */
-  pass(): void {
+  skip(): void {
     this.#left -= ENTRY_OVERHEAD;
   }
 }
 
 /** What the other side covers by this chunk: at the end all of the delta, as it may have told an older vector meanwhile. */
-function noteSent({ link, bucket, covered }: Serving, { last, frames, claims }: Chunk): void {
-  if (last) return learn(link, bucket.name, covered);
+function recordSent({ link, bucket, covered }: OutgoingDelta, { last, frames, claims }: Chunk): void {
+  if (last) return mergeRemoteVector(link, bucket.name, covered);
   const known = link.vectors.get(bucket.name);
-  known?.merge(dotsIn(frames));
+  known?.merge(collectDots(frames));
   known?.merge(claims);
 }
 
 /** Rule 6: whether tombstones are gone here that the requester may not know of. */
-const isBelow = ({ bucket, covered, request }: Serving): boolean =>
-  !bucket.floor.minus(covered).within(request.floor);
+const isBehindGcWatermark = ({ bucket, covered, request }: OutgoingDelta): boolean =>
+  !bucket.gcWatermark.minus(covered).within(request.gcWatermark);

@@ -1,16 +1,16 @@
 import type { Link } from '../../protocol/link.js';
-import type { Bucket } from '../core/bucket.js';
-import { activeLinks, type Core } from '../core/core.js';
-import { lacking } from '../sync/remote-vectors.js';
+import type { BucketState } from '../core/bucket.js';
+import { activeLinks, type ReplicaCore } from '../core/core.js';
+import { findMissingDots } from '../sync/remote-vectors.js';
 import { isReplicationPaused } from '../core/memory-pressure.js';
-import { overstays } from '../sync/sync-fairness.js';
+import { findYieldReason } from '../sync/sync-fairness.js';
 import type { Turn } from '../core/turn.js';
 import type { DeltaPull } from './pull.js';
 
 /** How often deltas and sessions that keep a bucket to themselves are looked at, milliseconds. */
-const LOOK_MS = 5000;
+const FAIRNESS_CHECK_MS = 5000;
 /** How often the wall clock, which may jump, is looked at while writes are held back, milliseconds. */
-const HELD_CHECK_MS = 1000;
+const DEFERRED_CHECK_MS = 1000;
 /**
  * How often a peer with paused replication still requests a delta, milliseconds. The answer may be that
  * the other peers have collected tombstones. The repair that follows removes keys, and frees memory.
@@ -18,52 +18,52 @@ const HELD_CHECK_MS = 1000;
 const PAUSED_REQUEST_MS = 30_000;
 
 /** When we fetch what we lack, and of whom: one neighbour at a time for each bucket, as two would send the same. */
-export class PullChoice {
-  readonly #core: Core;
+export class PullScheduler {
+  readonly #core: ReplicaCore;
   readonly #pull: DeltaPull;
   /** When to look for something to fetch. */
   #dueAt = Infinity;
   /** When to look again whether others wait for who keeps a bucket too long. */
-  #lookAt = 0;
+  #fairnessCheckAt = 0;
   /** When each bucket last requested a delta while its replication was paused. */
-  readonly #pausedRequestAt = new Map<Bucket, number>();
+  readonly #pausedRequestAt = new Map<BucketState, number>();
 
-  constructor(core: Core, pull: DeltaPull) {
+  constructor(core: ReplicaCore, pull: DeltaPull) {
     this.#core = core;
     this.#pull = pull;
   }
 
   /** From then on there may be something to fetch that was not there, or nobody could be asked for. */
-  consider(at: number): void {
+  schedule(at: number): void {
     this.#dueAt = Math.min(this.#dueAt, at);
   }
 
   /** @returns whether a delta has begun */
   wake(turn: Turn): boolean {
-    this.#makeRoom(turn);
+    this.#preemptSlowSyncs(turn);
     if (turn.now < this.#dueAt) return false;
     this.#dueAt = Infinity;
     const buckets = [...this.#core.buckets.values()];
-    for (const bucket of buckets) this.#releaseHeld(turn, bucket);
+    for (const bucket of buckets) this.#releaseDeferred(turn, bucket);
     return buckets.filter((bucket) => this.#start(turn, bucket)).length > 0;
   }
 
-  #releaseHeld(turn: Turn, { held }: Bucket): void {
-    for (const [link, { until }] of held)
-      if (turn.wall >= until || !this.#core.links.has(link)) held.delete(link);
-    if (held.size > 0) this.consider(turn.now + HELD_CHECK_MS);
+  #releaseDeferred(turn: Turn, { deferred }: BucketState): void {
+    for (const [link, { until }] of deferred)
+      if (turn.wall >= until || !this.#core.links.has(link)) deferred.delete(link);
+    if (deferred.size > 0) this.schedule(turn.now + DEFERRED_CHECK_MS);
   }
 
   /** With the neighbour that has most of it; who has failed lately goes last, as anybody can say that it has much. */
-  #start(turn: Turn, bucket: Bucket): boolean {
-    if (bucket.occupancy) return false;
+  #start(turn: Turn, bucket: BucketState): boolean {
+    if (bucket.activeSync) return false;
     const isPaused = isReplicationPaused(this.#core, bucket);
     if (isPaused && turn.now < (this.#pausedRequestAt.get(bucket) ?? -Infinity) + PAUSED_REQUEST_MS)
       return false;
     let best: { link: Link; count: number; rank: number } | undefined;
     for (const link of activeLinks(this.#core)) {
-      const count = lacking(link, bucket).count();
-      const rank = bucket.setbacks.rank(link, turn.now);
+      const count = findMissingDots(link, bucket).count();
+      const rank = bucket.backoff.rank(link, turn.now);
       const isBetter = !best || rank < best.rank || (rank === best.rank && count > best.count);
       if (count > 0 && isBetter) best = { link, count, rank };
     }
@@ -73,34 +73,34 @@ export class PullChoice {
   }
 
   /** Ends what keeps a bucket too long while others wait, looking from time to time. Cutting does no harm (rules 7 and 13). */
-  #makeRoom(turn: Turn): void {
-    if (turn.now < this.#lookAt) return;
-    this.#lookAt = turn.now + LOOK_MS;
+  #preemptSlowSyncs(turn: Turn): void {
+    if (turn.now < this.#fairnessCheckAt) return;
+    this.#fairnessCheckAt = turn.now + FAIRNESS_CHECK_MS;
     for (const bucket of this.#core.buckets.values()) {
-      const { occupancy } = bucket;
-      const fault = occupancy && overstays(occupancy, turn.now);
-      if (!fault || occupancy.givesWay || !this.#isAwaited(turn, bucket, occupancy.link)) continue;
-      const { link, startedAt, taken } = occupancy;
-      bucket.setbacks.add(link, turn.now);
-      occupancy.givesWay = true;
+      const { activeSync } = bucket;
+      const reason = activeSync && findYieldReason(activeSync, turn.now);
+      if (!reason || activeSync.mustYield || !this.#hasWaitingSource(turn, bucket, activeSync.link)) continue;
+      const { link, startedAt, receivedBytes } = activeSync;
+      bucket.backoff.add(link, turn.now);
+      activeSync.mustYield = true;
       const message = `a peer takes long over bucket '${bucket.name}': others that wait go first`;
-      const fields = { peer: link.hello?.peer, ms: turn.now - startedAt, bytes: taken };
-      turn.note(fault === 'slow' ? 'warn' : 'debug', 'slow-peer', message, fields);
+      const fields = { peer: link.hello?.peer, ms: turn.now - startedAt, bytes: receivedBytes };
+      turn.log(reason === 'slow' ? 'warn' : 'debug', 'slow-peer', message, fields);
     }
   }
 
   /** Whether another neighbour that does not stand further back has something that we lack. */
-  #isAwaited({ now }: Turn, bucket: Bucket, slow: Link): boolean {
-    const rank = bucket.setbacks.rank(slow, now);
+  #hasWaitingSource({ now }: Turn, bucket: BucketState, slow: Link): boolean {
+    const rank = bucket.backoff.rank(slow, now);
     return activeLinks(this.#core).some((link) => {
-      if (link.hello?.peer === slow.hello?.peer || bucket.setbacks.rank(link, now) > rank) return false;
-      return lacking(link, bucket).size > 0;
+      if (link.hello?.peer === slow.hello?.peer || bucket.backoff.rank(link, now) > rank) return false;
+      return findMissingDots(link, bucket).size > 0;
     });
   }
 
   nextWakeAt(): number {
-    for (const { occupancy } of this.#core.buckets.values())
-      if (occupancy) return Math.min(this.#dueAt, this.#lookAt);
+    for (const { activeSync } of this.#core.buckets.values())
+      if (activeSync) return Math.min(this.#dueAt, this.#fairnessCheckAt);
     return this.#dueAt;
   }
 }

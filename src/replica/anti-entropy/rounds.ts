@@ -1,17 +1,17 @@
-import { getOrMake } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/get-or-make.js';
 import type { Link } from '../../protocol/link.js';
 import type { BucketDigest } from '../../protocol/messages.js';
-import { activeLinks, type Core, digestOf } from '../core/core.js';
+import { activeLinks, type ReplicaCore, buildDigest } from '../core/core.js';
 import type { Turn } from '../core/turn.js';
 import { buildTtlDigest } from './ttl-digest.js';
 
 /** Rounds with all neighbours begin at least so far apart, milliseconds: thousands of clients may ask for them, and share one. */
-const APART_MS = 20;
+const MIN_INTERVAL_MS = 20;
 /** A neighbour that has not answered by then is left out, milliseconds. */
-const ANSWER_MS = 5_000;
+const RESPONSE_TIMEOUT_MS = 5_000;
 
 /** The digests that a link was sent. */
-interface Asked {
+interface SentDigests {
   /** The number of the last one: those of a link are counted from 1 on. */
   round: number;
   /** That of the last one that was answered. */
@@ -22,74 +22,74 @@ interface Asked {
 }
 
 /** A round with each neighbour, for which people wait. */
-interface CommonRound {
+interface SharedRound {
   readonly requests: readonly number[];
   readonly awaited: ReadonlyMap<Link, number>;
   readonly dueAt: number;
 }
 
 /** Sends digests, by which neighbours find out whether they differ from us, and knows which of them were answered. */
-export class Rounds {
-  readonly #core: Core;
-  readonly #asked = new WeakMap<Link, Asked>();
+export class DigestRounds {
+  readonly #core: ReplicaCore;
+  readonly #sent = new WeakMap<Link, SentDigests>();
   /** When the next round with all neighbours begins, and who has asked for it. */
   #allAt = Infinity;
   #begunAt = -Infinity;
   #requests: number[] = [];
-  #running: CommonRound[] = [];
+  #running: SharedRound[] = [];
 
-  constructor(core: Core) {
+  constructor(core: ReplicaCore) {
     this.#core = core;
   }
 
   /** @returns the round */
-  ask(turn: Turn, link: Link): number {
+  sendDigest(turn: Turn, link: Link): number {
     this.#core.counters.rounds++;
-    const asked = getOrMake(this.#asked, link, () => ({ round: 0, answered: 0, confirmed: 0, buckets: [] }));
+    const sent = getOrCreate(this.#sent, link, () => ({ round: 0, answered: 0, confirmed: 0, buckets: [] }));
     const { refused } = link;
     const shared = [...this.#core.buckets.values()].filter(({ name }) => !refused.has(name));
-    const buckets = (asked.buckets = shared.map(digestOf));
-    const round = ++asked.round;
+    const buckets = (sent.buckets = shared.map(buildDigest));
+    const round = ++sent.round;
     const membersHash = this.#core.members.hash();
     turn.send(link, { type: 'digest', round, buckets, membersHash, ...buildTtlDigest(turn, link, shared) });
     return round;
   }
 
   /** Asks every neighbour, at once or shortly after. @param request is replied to when all have answered, or are late */
-  askAll(turn: Turn, request?: number): void {
+  sendDigestToAll(turn: Turn, request?: number): void {
     if (request !== undefined) this.#requests.push(request);
-    this.#allAt = Math.max(turn.now, this.#begunAt + APART_MS);
+    this.#allAt = Math.max(turn.now, this.#begunAt + MIN_INTERVAL_MS);
     this.wake(turn);
   }
 
   /** Each digest has one answer, in their order: vectors are that to the first that has none. */
   answeredByVectors(turn: Turn, link: Link, areEqual: boolean): void {
-    const asked = this.#asked.get(link);
-    if (!asked || asked.answered >= asked.round) return;
-    asked.answered++;
-    if (areEqual) asked.confirmed = asked.answered;
-    this.settle(turn);
+    const sent = this.#sent.get(link);
+    if (!sent || sent.answered >= sent.round) return;
+    sent.answered++;
+    if (areEqual) sent.confirmed = sent.answered;
+    this.completeRounds(turn);
   }
 
   /** The other side covers what we covered then. @returns that, when it was asked for nothing since */
   answeredBySame(turn: Turn, link: Link, round: number): readonly BucketDigest[] {
-    const asked = this.#asked.get(link);
+    const sent = this.#sent.get(link);
     // Said once more it is no news, and would have us compare once more.
-    if (!asked || round > asked.round || round <= asked.answered) return [];
-    asked.answered = asked.confirmed = round;
-    this.settle(turn);
-    return round === asked.round ? asked.buckets : [];
+    if (!sent || round > sent.round || round <= sent.answered) return [];
+    sent.answered = sent.confirmed = round;
+    this.completeRounds(turn);
+    return round === sent.round ? sent.buckets : [];
   }
 
   /** Replies to those whose round is over. */
-  settle(turn: Turn): void {
+  completeRounds(turn: Turn): void {
     this.#running = this.#running.filter(({ requests, awaited, dueAt }) => {
       const timedOut = [...awaited].filter(
-        ([link, round]) => !link.closing && (this.#asked.get(link)?.answered ?? 0) < round,
+        ([link, round]) => !link.closing && (this.#sent.get(link)?.answered ?? 0) < round,
       ).length;
       if (timedOut > 0 && turn.now < dueAt) return true;
       const isUnconfirmed = activeLinks(this.#core).some(
-        (link) => (this.#asked.get(link)?.confirmed ?? 0) < (awaited.get(link) ?? Infinity),
+        (link) => (this.#sent.get(link)?.confirmed ?? 0) < (awaited.get(link) ?? Infinity),
       );
       const details = timedOut > 0 ? { timedOut } : isUnconfirmed && { isUnconfirmed };
       for (const request of requests) turn.reply(request, { kind: 'done', ...details });
@@ -101,11 +101,12 @@ export class Rounds {
     if (turn.now >= this.#allAt) {
       this.#allAt = Infinity;
       this.#begunAt = turn.now;
-      const awaited = new Map(activeLinks(this.#core).map((link) => [link, this.ask(turn, link)]));
+      const awaited = new Map(activeLinks(this.#core).map((link) => [link, this.sendDigest(turn, link)]));
       const requests = this.#requests.splice(0);
-      if (requests.length > 0) this.#running.push({ requests, awaited, dueAt: turn.now + ANSWER_MS });
+      if (requests.length > 0)
+        this.#running.push({ requests, awaited, dueAt: turn.now + RESPONSE_TIMEOUT_MS });
     }
-    this.settle(turn);
+    this.completeRounds(turn);
   }
 
   nextWakeAt(): number {

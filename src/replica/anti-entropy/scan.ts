@@ -4,18 +4,18 @@ import { compareWrites, type Entry } from '../../model/entry.js';
 import { type Intervals, subtract } from '../../model/vector/intervals.js';
 import type { Policy } from '../../model/policies/policy.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { Bucket } from '../core/bucket.js';
-import type { DotOrder, View } from '../core/store-view.js';
+import type { BucketState } from '../core/bucket.js';
+import type { DotOrder, StoreView } from '../core/store-view.js';
 
-type Scanned = Pick<Bucket, 'name' | 'vector'> & { readonly policy: Pick<Policy, 'superseder'> };
+type Scanned = Pick<BucketState, 'name' | 'vector'> & { readonly policy: Pick<Policy, 'superseder'> };
 
 /**
  * All standing dots of a bucket outside `covered`, and below `beyond` for the origins named there, superseders first:
  * greatest write first, or least first where the older write supersedes (rule 5). One cursor for each origin that has
  * any, merged by a heap. Exact, because stamps never fall with seq within an origin.
  */
-export function* scan(
-  view: View,
+export function* scanMissing(
+  view: StoreView,
   bucket: Scanned,
   covered: VersionVector,
   beyond: ReadonlyMap<OriginId, number>,
@@ -31,7 +31,7 @@ export function* scan(
   try {
     for (const [origin, set] of bucket.vector.minus(covered).entries()) {
       const gaps = below(set, beyond.get(origin));
-      if (gaps.length > 0) advance(rowsIn(view, bucket, origin, gaps, isFalling ? 'falling' : 'rising'));
+      if (gaps.length > 0) advance(readRows(view, bucket, origin, gaps, isFalling ? 'falling' : 'rising'));
     }
     for (let top = heap.pop(); top; top = heap.pop()) {
       advance(top.rest);
@@ -45,8 +45,8 @@ export function* scan(
 const below = (set: Intervals, limit: number | undefined): Intervals =>
   limit === undefined ? set : subtract(set, [limit, Number.MAX_SAFE_INTEGER]);
 
-function* rowsIn(
-  view: View,
+function* readRows(
+  view: StoreView,
   bucket: Scanned,
   origin: OriginId,
   gaps: Intervals,

@@ -2,7 +2,7 @@ import { equalBytes } from '../../model/base/bytes.js';
 import { MIN_RETENTION_MS } from '../../model/ttl.js';
 import type { Link } from '../../protocol/link.js';
 import type { Digest } from '../../protocol/messages.js';
-import type { Bucket } from '../core/bucket.js';
+import type { BucketState } from '../core/bucket.js';
 import type { ClockReading } from '../core/clock-offset.js';
 import { toCutoff } from '../state/ttl-hash.js';
 
@@ -16,12 +16,12 @@ const chooseCutoff = ({ now, wall }: ClockReading, link: Link): number =>
 export function buildTtlDigest(
   times: ClockReading,
   link: Link,
-  buckets: readonly Bucket[],
+  buckets: readonly BucketState[],
 ): Pick<Digest, 'ttl'> {
   const cutoff = chooseCutoff(times, link);
   const hashes = buckets
-    .filter(({ sums }) => !sums.ttl.isEmpty)
-    .map(({ name, sums }) => ({ bucket: name, hash: sums.ttl.read(cutoff) }));
+    .filter(({ hashTree }) => !hashTree.ttl.isEmpty)
+    .map(({ name, hashTree }) => ({ bucket: name, hash: hashTree.ttl.read(cutoff) }));
   return hashes.length > 0 ? { ttl: { cutoff, hashes } } : {};
 }
 
@@ -32,12 +32,12 @@ export function buildTtlDigest(
 export function differsInTtlValues(
   times: ClockReading,
   link: Link,
-  bucket: Bucket,
+  bucket: BucketState,
   { ttl }: Digest,
 ): boolean {
   const cutoff = ttl?.cutoff ?? chooseCutoff(times, link);
   // After a long delay or a clock jump, this peer may have collected values that the sender has counted.
   if (cutoff < toCutoff(times.wall - MIN_RETENTION_MS)) return false;
   const theirs = ttl?.hashes.find((row) => row.bucket === bucket.name)?.hash ?? EMPTY_HASH;
-  return !equalBytes(theirs, bucket.sums.ttl.read(cutoff));
+  return !equalBytes(theirs, bucket.hashTree.ttl.read(cutoff));
 }

@@ -1,5 +1,5 @@
-import type { Core } from '../core/core.js';
-import type { Handlers, Listeners, Part } from '../core/part.js';
+import type { ReplicaCore } from '../core/core.js';
+import type { MessageHandlers, EventListeners, Component } from '../core/part.js';
 import type { Turn } from '../core/turn.js';
 import { LazyPush } from './lazy-push.js';
 import { GraftHandler } from './graft-handler.js';
@@ -9,15 +9,15 @@ import { EagerPush } from './pushes.js';
 import { SentFrames } from './sent.js';
 
 /** All that carries news from peer to peer: what is pushed, what is announced, what is asked for, and what is answered. */
-export class Broadcast implements Part {
-  readonly name = 'news';
+export class Broadcast implements Component {
+  readonly name = 'broadcast';
   readonly #grafts: GraftRequester;
   readonly #graftHandler: GraftHandler;
   readonly #lazyPush: LazyPush;
-  readonly handlers: Handlers;
-  readonly on: Listeners;
+  readonly handlers: MessageHandlers;
+  readonly on: EventListeners;
 
-  constructor(core: Core, broadcast: BroadcastStrategy) {
+  constructor(core: ReplicaCore, broadcast: BroadcastStrategy) {
     const sent = new SentFrames();
     const lazyPush = new LazyPush(core);
     const grafts = new GraftRequester(core, broadcast);
@@ -39,7 +39,7 @@ export class Broadcast implements Part {
     };
     this.on = {
       wrote: (turn, { bucket, entries }) => pushes.publish(turn, bucket, entries),
-      decided: (turn, { bucket, frame, from }) => pushes.publishFrame(turn, bucket, frame, from),
+      committed: (turn, { bucket, frame, from }) => pushes.publishFrame(turn, bucket, frame, from),
       linked: (_turn, { link, hello }) => {
         for (const other of core.links.values())
           if (other !== link && other.hello?.peer === hello.peer) broadcast.linkDown(other.id);

@@ -1,19 +1,19 @@
-import { getOrMake } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/get-or-make.js';
 import type { OriginId } from '../../model/base/ids.js';
 import type { Entry } from '../../model/entry.js';
 import { atMost, type Intervals, pairs } from '../../model/vector/intervals.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { BroadcastStrategy } from './broadcast-strategy.js';
 import { BatchCutter } from '../../protocol/batch-size.js';
-import { roughSize } from '../../protocol/rough-size.js';
+import { estimateSize } from '../../protocol/rough-size.js';
 import { Frame } from '../../protocol/frame/frame.js';
 import { splitIntoFrames } from '../../protocol/frame/group.js';
 import { MAX_EXACT_INTERVALS, TARGET_FRAME_BYTES } from '../../protocol/limits.js';
 import { canPush, type Link } from '../../protocol/link.js';
 import type { Graft, Prune } from '../../protocol/messages.js';
 import { countWrites, encodePush, groupIntoPushes, listSeqs } from '../../protocol/push.js';
-import type { Bucket } from '../core/bucket.js';
-import { bucketOn, type Core } from '../core/core.js';
+import type { BucketState } from '../core/bucket.js';
+import { getSharedBucket, type ReplicaCore } from '../core/core.js';
 import { addRemoteDots } from '../sync/remote-vectors.js';
 import { trySpend } from '../core/quotas.js';
 import type { Turn } from '../core/turn.js';
@@ -26,16 +26,16 @@ const GRAFT_BASE_COST = 16;
 const ROWS_PER_VIOLATION = 1_000;
 
 /** What a link has asked for and not got yet. */
-type Pending = Map<Bucket, VersionVector>;
+type Pending = Map<BucketState, VersionVector>;
 
 /** Answers grafts, by pushes of what still stands, and heeds what the other side wants to be pushed. */
 export class GraftHandler {
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   readonly #broadcast: BroadcastStrategy;
   readonly #sent: SentFrames;
   readonly #pending = new Map<Link, Pending>();
 
-  constructor(core: Core, broadcast: BroadcastStrategy, sent: SentFrames) {
+  constructor(core: ReplicaCore, broadcast: BroadcastStrategy, sent: SentFrames) {
     this.#sent = sent;
     this.#core = core;
     this.#broadcast = broadcast;
@@ -57,7 +57,7 @@ export class GraftHandler {
     const intervals = buckets.reduce((sum, [, vector]) => sum + vector.intervalCount(), 0);
     if (!this.#chargeQuota(turn, link, intervals)) return;
     for (const [name, vector] of buckets) {
-      const bucket = bucketOn(this.#core, link, name);
+      const bucket = getSharedBucket(this.#core, link, name);
       if (!bucket) continue;
       if (eager) for (const [origin] of vector.entries()) this.#broadcast.graft(origin, link.id);
       this.enqueue(link, bucket, vector.intersect(bucket.vector));
@@ -72,10 +72,10 @@ export class GraftHandler {
   }
 
   /** It is to be sent these. */
-  enqueue(link: Link, bucket: Bucket, requested: VersionVector): void {
+  enqueue(link: Link, bucket: BucketState, requested: VersionVector): void {
     if (requested.size === 0) return;
     const queued = getOrCreateVector(
-      getOrMake(this.#pending, link, () => new Map()),
+      getOrCreate(this.#pending, link, () => new Map()),
       bucket,
     );
     if (queued.intervalCount() + requested.intervalCount() <= MAX_EXACT_INTERVALS) queued.merge(requested);
@@ -98,7 +98,7 @@ export class GraftHandler {
     }
   }
 
-  #serveOne(turn: Turn, link: Link, pending: Pending, bucket: Bucket, requested: VersionVector): void {
+  #serveOne(turn: Turn, link: Link, pending: Pending, bucket: BucketState, requested: VersionVector): void {
     const [first] = requested.entries();
     if (!first) return void pending.delete(bucket);
     const [origin, set] = first;
@@ -122,14 +122,14 @@ export class GraftHandler {
    * Returns the current entries with these dots, ascending by seq, and the last seq that it examined. It
    * stops at the size of one frame, but never inside an atomic batch.
    */
-  #read(bucket: Bucket, origin: OriginId, set: Intervals): { entries: Entry[]; upTo: number } {
+  #read(bucket: BucketState, origin: OriginId, set: Intervals): { entries: Entry[]; upTo: number } {
     const { view } = this.#core;
     const entries: Entry[] = [];
     const cutter = new BatchCutter();
     let size = 0;
     for (const [lo, hi] of pairs(set)) {
       for (const entry of view.dots(bucket.name, origin, lo, hi, 'rising')) {
-        size += roughSize(entry);
+        size += estimateSize(entry);
         const isFull = entries.length > 0 && size > TARGET_FRAME_BYTES;
         if (cutter.endsBefore(entries.at(-1), entry, isFull)) return { entries, upTo: entry.seq - 1 };
         entries.push(entry);

@@ -1,15 +1,15 @@
-import { getOrMake } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/get-or-make.js';
 import type { OriginId } from '../../model/base/ids.js';
 import { count, type Intervals, NO_INTERVALS, subtract, union } from '../../model/vector/intervals.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import { MAX_GRAFT_DOTS } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link.js';
 import type { Have } from '../../protocol/messages.js';
-import type { Bucket } from '../core/bucket.js';
-import { activeLinks, bucketOn, type Core } from '../core/core.js';
-import { hasTooManyGaps, learn } from '../sync/remote-vectors.js';
+import type { BucketState } from '../core/bucket.js';
+import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/core.js';
+import { hasTooManyGaps, mergeRemoteVector } from '../sync/remote-vectors.js';
 import { isReplicationPaused } from '../core/memory-pressure.js';
-import { withoutRoom } from '../state/writer-limit.js';
+import { findOverWriterLimit } from '../state/writer-limit.js';
 import { trySpend } from '../core/quotas.js';
 import type { Turn } from '../core/turn.js';
 import type { BroadcastStrategy } from './broadcast-strategy.js';
@@ -32,7 +32,7 @@ const ROWS_PER_VIOLATION = 1_000;
 
 /** Writes of one origin, in one bucket. */
 interface WriteRange {
-  readonly bucket: Bucket;
+  readonly bucket: BucketState;
   readonly origin: OriginId;
   set: Intervals;
 }
@@ -52,7 +52,7 @@ interface PendingGraft extends WriteRange {
 }
 
 /** What one link is asked for in one turn. */
-type GraftRequest = Map<Bucket, VersionVector>;
+type GraftRequest = Map<BucketState, VersionVector>;
 
 const isSameSource = (a: WriteRange, b: WriteRange): boolean =>
   a.bucket === b.bucket && a.origin === b.origin;
@@ -62,7 +62,7 @@ const isSameSource = (a: WriteRange, b: WriteRange): boolean =>
  * link has told counts for itself: who tells of what it does not send keeps nobody else from being asked.
  */
 export class GraftRequester {
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   readonly #broadcast: BroadcastStrategy;
   readonly #missing = new Map<Link, Missing[]>();
   #pending: PendingGraft[] = [];
@@ -70,7 +70,7 @@ export class GraftRequester {
   readonly #unanswered = new WeakMap<Link, number>();
   #dueAt = Infinity;
 
-  constructor(core: Core, broadcast: BroadcastStrategy) {
+  constructor(core: ReplicaCore, broadcast: BroadcastStrategy) {
     this.#core = core;
     this.#broadcast = broadcast;
   }
@@ -85,12 +85,12 @@ export class GraftRequester {
       return false;
     }
     for (const [name, vector] of buckets) {
-      const bucket = bucketOn(this.#core, link, name);
+      const bucket = getSharedBucket(this.#core, link, name);
       if (!bucket) continue;
-      learn(link, name, vector);
+      mergeRemoteVector(link, name, vector);
       if (isReplicationPaused(this.#core, bucket)) continue;
       const fresh = vector.minus(bucket.vector);
-      const missing = fresh.size === 0 ? fresh : fresh.minus(withoutRoom(bucket.vector, fresh));
+      const missing = fresh.size === 0 ? fresh : fresh.minus(findOverWriterLimit(bucket.vector, fresh));
       for (const [origin, set] of missing.entries())
         this.#addMissing(turn, link, { bucket, origin, set, isLarge, dueAt: Infinity, tries: 0 });
     }
@@ -99,7 +99,7 @@ export class GraftRequester {
 
   #addMissing({ now }: Turn, link: Link, fresh: Missing): void {
     const { rttMs } = link;
-    const all = getOrMake(this.#missing, link, () => []);
+    const all = getOrCreate(this.#missing, link, () => []);
     let announced = all.find((one) => one.isLarge === fresh.isLarge && isSameSource(one, fresh));
     if (announced) announced.set = union(announced.set, fresh.set);
     else if (all.length < MAX_MISSING_PER_LINK) all.push((announced = fresh));
@@ -123,8 +123,8 @@ export class GraftRequester {
     // Another link to the same peer has taken its place.
     for (const link of this.#missing.keys()) if (!links.includes(link)) this.#missing.delete(link);
     for (const link of links.sort((a, b) => this.#rankLink(a) - this.#rankLink(b))) {
-      const eager: GraftRequest = new Map<Bucket, VersionVector>();
-      const once: GraftRequest = new Map<Bucket, VersionVector>();
+      const eager: GraftRequest = new Map<BucketState, VersionVector>();
+      const once: GraftRequest = new Map<BucketState, VersionVector>();
       const left = (this.#missing.get(link) ?? []).filter(
         (announced) =>
           announced.dueAt > turn.now ||
@@ -154,11 +154,11 @@ export class GraftRequester {
   /** @returns whether there is anything left to ask this link for later */
   #requestMissing(turn: Turn, link: Link, announced: Missing, request: GraftRequest): boolean {
     const { bucket, origin, isLarge } = announced;
-    const deferred = bucket.held.get(link.id)?.dots.get(origin) ?? NO_INTERVALS;
+    const deferred = bucket.deferred.get(link.id)?.dots.get(origin) ?? NO_INTERVALS;
     announced.set = subtract(subtract(announced.set, bucket.vector.get(origin)), deferred);
     if (announced.set.length === 0) return false;
     if (count(announced.set) > MAX_GRAFT_DOTS) {
-      turn.tell({ kind: 'mayFetch' });
+      turn.emit({ kind: 'mayFetch' });
       return false;
     }
     const inFlight = this.#pending.filter((one) => isSameSource(one, announced) && !one.link.closing);

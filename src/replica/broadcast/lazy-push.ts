@@ -1,10 +1,10 @@
-import { getOrMake } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/get-or-make.js';
 import type { OriginId } from '../../model/base/ids.js';
 import { type Intervals, NO_INTERVALS, subtract } from '../../model/vector/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { canPush, type Link } from '../../protocol/link.js';
-import type { Bucket } from '../core/bucket.js';
-import { activeLinks, type Core } from '../core/core.js';
+import type { BucketState } from '../core/bucket.js';
+import { activeLinks, type ReplicaCore } from '../core/core.js';
 import type { Turn } from '../core/turn.js';
 import { type DotsByBucket, RecentDots, filterUnknown } from './recent.js';
 
@@ -21,7 +21,7 @@ const ALERT_MS = 2_000;
  * no more of an origin from somebody.
  */
 export class LazyPush {
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   readonly #recent: RecentDots;
   /** What others have sent because we seemed to lack it. */
   readonly #repaired = new RecentDots(HISTORY_MS / 10, HISTORY_MS);
@@ -35,7 +35,7 @@ export class LazyPush {
   #lastWriteAt = -Infinity;
   #dueAt = Infinity;
 
-  constructor(core: Core) {
+  constructor(core: ReplicaCore) {
     this.#core = core;
     const { lazyPushIntervalMs, activeViewSize } = core.options;
     // Until the turn of each listener has come.
@@ -46,21 +46,21 @@ export class LazyPush {
   }
 
   /** News that came in or was written here: whoever is not known to have it when the time has come is told. */
-  announce(turn: Turn, bucket: Bucket, origin: OriginId, seqs: Intervals): void {
+  announce(turn: Turn, bucket: BucketState, origin: OriginId, seqs: Intervals): void {
     this.#recent.add(turn.now, bucket, origin, seqs);
     this.#lastWriteAt = turn.now;
     this.#scheduleRound(turn.now);
   }
 
   /** What is too large to be pushed unasked: whoever is not known to have it is told at once. */
-  offer(turn: Turn, bucket: Bucket, origin: OriginId, seqs: Intervals): void {
+  offer(turn: Turn, bucket: BucketState, origin: OriginId, seqs: Intervals): void {
     const dots = new Map([[bucket, new VersionVector([[origin, seqs]])]]);
     for (const link of activeLinks(this.#core)) this.#sendHave(turn, link, dots, true);
   }
 
   /** The other side of the link is to push no more of this origin's writes. */
   prune(turn: Turn, link: Link, origin: OriginId): void {
-    getOrMake(this.#prunes, link, () => new Set()).add(origin);
+    getOrCreate(this.#prunes, link, () => new Set()).add(origin);
     this.#scheduleRound(turn.now);
   }
 
@@ -71,14 +71,14 @@ export class LazyPush {
   }
 
   /** Somebody has sent what we lacked. */
-  onRepaired({ now }: Turn, bucket: Bucket, origin: OriginId, seqs: Intervals): void {
+  onRepaired({ now }: Turn, bucket: BucketState, origin: OriginId, seqs: Intervals): void {
     this.#alertUntil = now + ALERT_MS;
     this.#lossTimeoutMs = Math.max(LOSS_TIMEOUT_MS.min, 0.8 * this.#lossTimeoutMs);
     this.#repaired.add(now, bucket, origin, seqs);
   }
 
   /** Somebody has sent what had come by itself: we were too hasty. That two of them help is as it should be. */
-  onNeedlessRepair({ now }: Turn, bucket: Bucket, origin: OriginId, seqs: Intervals): void {
+  onNeedlessRepair({ now }: Turn, bucket: BucketState, origin: OriginId, seqs: Intervals): void {
     const helped = this.#repaired.between(now - HISTORY_MS, now).get(bucket);
     if (subtract(seqs, helped?.get(origin) ?? NO_INTERVALS).length > 0)
       this.#lossTimeoutMs = Math.min(LOSS_TIMEOUT_MS.max, 1.5 * this.#lossTimeoutMs);
@@ -137,7 +137,7 @@ export class LazyPush {
  * so in a mesh everybody is told by as many, and the bytes of announcements do not grow with it. A chance of its own would
  * leave some peers without any.
  */
-function selectTargets(core: Core): Link[] {
+function selectTargets(core: ReplicaCore): Link[] {
   const links = activeLinks(core);
   const { activeViewSize } = core.options;
   if (links.length <= 1.5 * activeViewSize) return links;

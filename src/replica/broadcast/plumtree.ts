@@ -1,6 +1,6 @@
-import { getOrMake } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/get-or-make.js';
 import type { LinkId, OriginId } from '../../model/base/ids.js';
-import { RecentMap } from '../../model/base/lru-map.js';
+import { LruMap } from '../../model/base/lru-map.js';
 import type { BroadcastStrategy } from './broadcast-strategy.js';
 
 /**
@@ -40,7 +40,7 @@ const createTree = (lazy: Iterable<LinkId>, directLink: LinkId | undefined): Tre
  */
 export class Plumtree implements BroadcastStrategy {
   readonly #links = new Set<LinkId>();
-  readonly #trees = new RecentMap<OriginId, Tree>(MIN_TRACKED_TREES);
+  readonly #trees = new LruMap<OriginId, Tree>(MIN_TRACKED_TREES);
   readonly #isFullMesh: () => boolean;
   readonly #pruneAfter: number;
 
@@ -86,7 +86,7 @@ export class Plumtree implements BroadcastStrategy {
 
   /** To note something in it; of origins without a tree all links are eager. */
   #getTree(origin: OriginId): Tree {
-    return getOrMake(this.#trees, origin, () => createTree([], undefined));
+    return getOrCreate(this.#trees, origin, () => createTree([], undefined));
   }
 
   delivered(origin: OriginId, link: LinkId): void {

@@ -6,7 +6,7 @@ import type { BroadcastStrategy } from './broadcast-strategy.js';
 import { MalformedMessage } from '../../protocol/malformed.js';
 import { checkStampsRise, validateFrame } from '../../protocol/frame/validate.js';
 import { Frame } from '../../protocol/frame/frame.js';
-import { entriesIn, splitIntoFrames } from '../../protocol/frame/group.js';
+import { collectEntries, splitIntoFrames } from '../../protocol/frame/group.js';
 import { EAGER_VALUE_BYTES, MAX_HOPS } from '../../protocol/limits.js';
 import { canPush, type Link } from '../../protocol/link.js';
 import type { Push } from '../../protocol/messages.js';
@@ -19,13 +19,13 @@ import {
   listSeqs,
   type PushFrames,
 } from '../../protocol/push.js';
-import type { Bucket } from '../core/bucket.js';
-import { checkCompact, isFragmented } from '../state/vector-limits.js';
-import { bucketOn, type Core } from '../core/core.js';
-import { take } from '../sync/apply-remote.js';
-import { remoteHas, addRemoteDots, learn } from '../sync/remote-vectors.js';
+import type { BucketState } from '../core/bucket.js';
+import { checkVectorGrowth, isFragmented } from '../state/vector-limits.js';
+import { getSharedBucket, type ReplicaCore } from '../core/core.js';
+import { applyRemoteWrite } from '../sync/apply-remote.js';
+import { remoteHas, addRemoteDots, mergeRemoteVector } from '../sync/remote-vectors.js';
 import { isReplicationPaused } from '../core/memory-pressure.js';
-import { leaveAside } from '../state/writer-limit.js';
+import { enforceWriterLimit } from '../state/writer-limit.js';
 import { trySpend } from '../core/quotas.js';
 import type { Turn } from '../core/turn.js';
 import type { LazyPush } from './lazy-push.js';
@@ -43,14 +43,14 @@ interface PushedWrites {
 
 /** Pushes news to the links that broadcast chooses, and takes the news of others. */
 export class EagerPush {
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   readonly #broadcast: BroadcastStrategy;
   readonly #lazyPush: LazyPush;
   readonly #grafts: GraftRequester;
   readonly #sent: SentFrames;
 
   constructor(
-    core: Core,
+    core: ReplicaCore,
     broadcast: BroadcastStrategy,
     lazyPush: LazyPush,
     grafts: GraftRequester,
@@ -64,13 +64,13 @@ export class EagerPush {
   }
 
   /** Sends our own new writes; `entries` ascend by seq. Each frame is encoded once: for the links and for the store. */
-  publish(turn: Turn, bucket: Bucket, entries: readonly Entry[]): void {
+  publish(turn: Turn, bucket: BucketState, entries: readonly Entry[]): void {
     for (const frames of encodePushes(bucket, entries, 1))
       this.#forward(turn, bucket, { frames, seqs: listSeqs(frames), hops: 0, from: undefined });
   }
 
   /** The same of writes that are a frame already. @param from the link to their writer, unless we are it */
-  publishFrame(turn: Turn, bucket: Bucket, frame: Frame, from?: Link): void {
+  publishFrame(turn: Turn, bucket: BucketState, frame: Frame, from?: Link): void {
     this.#forward(turn, bucket, { frames: [frame], seqs: frame.seqs, hops: from ? 1 : 0, from });
   }
 
@@ -80,7 +80,7 @@ export class EagerPush {
    */
   receive(turn: Turn, link: Link, push: Push): void {
     const { frame } = push;
-    const bucket = bucketOn(this.#core, link, frame.bucket);
+    const bucket = getSharedBucket(this.#core, link, frame.bucket);
     if (!bucket || !link.hello) return;
     const frames = listFrames(push);
     const seqs = listSeqs(frames);
@@ -96,7 +96,7 @@ export class EagerPush {
   #applyNewWrites(
     turn: Turn,
     link: Link,
-    bucket: Bucket,
+    bucket: BucketState,
     received: PushedWrites,
     isAllNew: boolean,
   ): boolean {
@@ -108,9 +108,9 @@ export class EagerPush {
       validateFrame(one);
       checkStampsRise(one);
     }
-    const entries = frames.length === 1 ? frame.entries : entriesIn(frames);
-    const accepted = frames.some((one) => clock.isBeyond(one.stamp(one.count - 1), turn.wall))
-      ? entries.filter(({ stamp }) => !clock.isBeyond(stamp, turn.wall))
+    const entries = frames.length === 1 ? frame.entries : collectEntries(frames);
+    const accepted = frames.some((one) => clock.isBeyondHorizon(one.stamp(one.count - 1), turn.wall))
+      ? entries.filter(({ stamp }) => !clock.isBeyondHorizon(stamp, turn.wall))
       : entries;
     const acceptedSeqs = accepted === entries ? received.seqs : collectSeqs(accepted);
     const uncovered = isAllNew ? accepted : accepted.filter((entry) => !bucket.vector.covers(entry));
@@ -123,19 +123,19 @@ export class EagerPush {
       throw new MalformedMessage('too many values of one key');
     const seqs = fresh === entries ? received.seqs : collectSeqs(fresh);
     const newDots = new VersionVector([[origin, seqs]]);
-    checkCompact(bucket.vector, newDots);
-    if (leaveAside(turn, link, bucket, newDots).size > 0) return true;
+    checkVectorGrowth(bucket.vector, newDots);
+    if (enforceWriterLimit(turn, link, bucket, newDots).size > 0) return true;
     if (isReplicationPaused(this.#core, bucket)) {
-      learn(link, bucket.name, newDots);
+      mergeRemoteVector(link, bucket.name, newDots);
       return true;
     }
     if (fresh.length > 0 && this.#wouldFragment(bucket, frame)) return true;
     // What is held back might be made up.
     addRemoteDots(link, bucket, origin, acceptedSeqs);
     // The sender has overwritten a part of the batch. A delta brings the rest with the overwriting writes.
-    if (fresh !== uncovered) turn.tell({ kind: 'mayFetch' });
+    if (fresh !== uncovered) turn.emit({ kind: 'mayFetch' });
     if (fresh.length === 0) return false;
-    for (const entry of fresh) take(this.#core, turn, bucket, entry);
+    for (const entry of fresh) applyRemoteWrite(this.#core, turn, bucket, entry);
     turn.cover(bucket, origin, seqs);
     this.#arrived(turn, link, bucket, received);
     if (fresh === entries) this.#forward(turn, bucket, received);
@@ -146,7 +146,7 @@ export class EagerPush {
   }
 
   /** Ways over which the same comes late are closed; what is announced stays announced. */
-  #duplicate(turn: Turn, link: Link, bucket: Bucket, { frames, seqs, hops }: PushedWrites): void {
+  #duplicate(turn: Turn, link: Link, bucket: BucketState, { frames, seqs, hops }: PushedWrites): void {
     const [{ origin }, count] = [frames[0], countWrites(frames)];
     this.#count(link, count, count);
     addRemoteDots(link, bucket, origin, seqs);
@@ -155,7 +155,7 @@ export class EagerPush {
   }
 
   /** A push has brought news: its way is good. */
-  #arrived(turn: Turn, link: Link, bucket: Bucket, { frames, seqs, hops }: PushedWrites): void {
+  #arrived(turn: Turn, link: Link, bucket: BucketState, { frames, seqs, hops }: PushedWrites): void {
     const { counters } = this.#core;
     const [{ origin }] = frames;
     counters.usefulBytesReceived += countBytes(frames);
@@ -170,7 +170,7 @@ export class EagerPush {
   }
 
   /** A push that leaves a gap in a vector full of gaps waits for anti-entropy, which brings what lies in between. */
-  #wouldFragment({ vector }: Bucket, { origin, first }: Frame): boolean {
+  #wouldFragment({ vector }: BucketState, { origin, first }: Frame): boolean {
     const leavesGap = first > 1 && !has(vector.get(origin), first - 1);
     return leavesGap && isFragmented(vector);
   }
@@ -185,9 +185,9 @@ export class EagerPush {
    * Hands the frames to the store, and sends them as one push to every link that broadcast names and that has
    * room. The other links get an announcement later.
    */
-  #forward(turn: Turn, bucket: Bucket, { frames, seqs, hops, from }: PushedWrites): void {
+  #forward(turn: Turn, bucket: BucketState, { frames, seqs, hops, from }: PushedWrites): void {
     const [{ origin }, count] = [frames[0], countWrites(frames)];
-    for (const frame of frames) turn.keep(frame);
+    for (const frame of frames) turn.keepFrame(frame);
     if (frames.some(isLargeValue)) return this.#lazyPush.offer(turn, bucket, origin, seqs);
     let bytes: Uint8Array | undefined;
     for (const id of this.#broadcast.targets(origin, from?.id, hops)) {
@@ -212,7 +212,7 @@ export class EagerPush {
 
 const isLargeValue = ({ length, count }: Frame): boolean => length > EAGER_VALUE_BYTES && count === 1;
 
-function encodePushes({ name }: Bucket, entries: readonly Entry[], hops: number): PushFrames[] {
+function encodePushes({ name }: BucketState, entries: readonly Entry[], hops: number): PushFrames[] {
   const frames: Frame[] = [];
   for (const part of splitIntoFrames(entries)) frames.push(Frame.of(name, part, hops));
   return groupIntoPushes(frames);

@@ -1,14 +1,14 @@
-import { getOrMake } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/get-or-make.js';
 import type { OriginId } from '../../model/base/ids.js';
 import type { Intervals } from '../../model/vector/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link.js';
-import type { Bucket } from '../core/bucket.js';
+import type { BucketState } from '../core/bucket.js';
 
-export type DotsByBucket = ReadonlyMap<Bucket, VersionVector>;
+export type DotsByBucket = ReadonlyMap<BucketState, VersionVector>;
 
 interface Slice {
-  readonly dots: Map<Bucket, VersionVector>;
+  readonly dots: Map<BucketState, VersionVector>;
   readonly since: number;
   /** When the last of it came. */
   until: number;
@@ -26,11 +26,11 @@ export class RecentDots {
     this.#historyMs = historyMs;
   }
 
-  add(now: number, bucket: Bucket, origin: OriginId, seqs: Intervals): void {
+  add(now: number, bucket: BucketState, origin: OriginId, seqs: Intervals): void {
     let last = this.#slices.at(-1);
     if (!last || now - last.since >= this.#sliceMs) {
       this.#slices = this.#slices.filter(({ since }) => now - since < this.#historyMs);
-      this.#slices.push((last = { dots: new Map<Bucket, VersionVector>(), since: now, until: now }));
+      this.#slices.push((last = { dots: new Map<BucketState, VersionVector>(), since: now, until: now }));
     }
     last.until = now;
     getOrCreateVector(last.dots, bucket).addAll(origin, seqs);
@@ -38,7 +38,7 @@ export class RecentDots {
 
   /** What came after `from`, and a moment before perhaps, up to `to`. */
   between(from: number, to: number): DotsByBucket {
-    const all = new Map<Bucket, VersionVector>();
+    const all = new Map<BucketState, VersionVector>();
     for (const { dots, until } of this.#slices)
       if (until > from && until <= to)
         for (const [bucket, vector] of dots) getOrCreateVector(all, bucket).merge(vector);
@@ -48,7 +48,7 @@ export class RecentDots {
 
 /** What of this the other side of a link is not known to have. */
 export function filterUnknown(link: Link, dots: DotsByBucket): DotsByBucket {
-  const rest = new Map<Bucket, VersionVector>();
+  const rest = new Map<BucketState, VersionVector>();
   for (const [bucket, vector] of dots) {
     if (link.refused.has(bucket.name)) continue;
     const known = link.vectors.get(bucket.name);
@@ -58,5 +58,7 @@ export function filterUnknown(link: Link, dots: DotsByBucket): DotsByBucket {
   return rest;
 }
 
-export const getOrCreateVector = (vectors: Map<Bucket, VersionVector>, bucket: Bucket): VersionVector =>
-  getOrMake(vectors, bucket, () => new VersionVector());
+export const getOrCreateVector = (
+  vectors: Map<BucketState, VersionVector>,
+  bucket: BucketState,
+): VersionVector => getOrCreate(vectors, bucket, () => new VersionVector());

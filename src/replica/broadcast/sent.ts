@@ -1,15 +1,15 @@
-import { getOrMake } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/get-or-make.js';
 import type { OriginId } from '../../model/base/ids.js';
 import type { Intervals } from '../../model/vector/intervals.js';
 import type { Link } from '../../protocol/link.js';
-import type { Bucket } from '../core/bucket.js';
+import type { BucketState } from '../core/bucket.js';
 import type { DotsByBucket } from './recent.js';
 
 /** Frames that are remembered of a link, at least: more than go over one while news is young. */
 const MIN_TRACKED = 2_048;
 
 interface SentFrame {
-  readonly bucket: Bucket;
+  readonly bucket: BucketState;
   readonly origin: OriginId;
   readonly seqs: Intervals;
 }
@@ -20,8 +20,8 @@ const none = (): SentFrame[] => [];
 export class SentFrames {
   readonly #frames = new WeakMap<Link, SentFrame[]>();
 
-  add(link: Link, bucket: Bucket, origin: OriginId, seqs: Intervals): void {
-    const frames = getOrMake(this.#frames, link, none);
+  add(link: Link, bucket: BucketState, origin: OriginId, seqs: Intervals): void {
+    const frames = getOrCreate(this.#frames, link, none);
     if (frames.length === 2 * MIN_TRACKED) frames.splice(0, MIN_TRACKED);
     frames.push({ bucket, origin, seqs });
   }

@@ -4,8 +4,8 @@ import type { BootstrapConfig, Voter } from '../../protocol/bootstrap-config.js'
 import type { Frame } from '../../protocol/frame/frame.js';
 import type { Link } from '../../protocol/link.js';
 import type { VoterHello } from '../../protocol/messages.js';
-import { peerIdOf } from '../core/core.js';
-import { forget } from '../sync/remote-vectors.js';
+import { resolvePeerId } from '../core/core.js';
+import { clearRemoteVector } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn.js';
 import type { GroupContext } from './group-context.js';
 
@@ -34,7 +34,7 @@ export class Bootstrapper {
   }
 
   sendHello(turn: Turn, link: Link): void {
-    const { bucket, voterId, hardState } = this.#context.ledger;
+    const { bucket, voterId, hardState } = this.#context.log;
     if (!link.hello || link.refused.has(bucket.name)) return;
     if (this.#isUnflushed) turn.close(link, 'a bucket is being founded');
     else
@@ -42,7 +42,7 @@ export class Bootstrapper {
         type: 'voterHello',
         bucket: bucket.name,
         seat: voterId,
-        wish: this.#proposedVoters,
+        proposedVoters: this.#proposedVoters,
         founding: hardState.founding,
         isLeader: this.#isLeader,
       });
@@ -62,50 +62,46 @@ export class Bootstrapper {
   }
 
   onHello(turn: Turn, link: Link, hello: VoterHello): void {
-    const { ledger, peers } = this.#context;
-    const [ours, theirs] = [ledger.hardState.founding, hello.founding];
+    const { log, peers } = this.#context;
+    const [ours, theirs] = [log.hardState.founding, hello.founding];
     // Rule 21: a vote is that of whoever sends it.
     if (!hello.seat.startsWith(link.hello?.peer ?? ''))
       return turn.reportViolation(link, 'the seat of another');
     peers.add(link, hello);
     if (!theirs || (ours && formatGroupId(ours) === formatGroupId(theirs))) return;
-    const conflict = ours && findConflict(theirs, ours, highest(ledger.covered));
+    const conflict = ours && findConflict(theirs, ours, highest(log.covered));
     if (conflict) return this.#refuse(turn, link, conflict);
     this.#adopt(turn, theirs, []);
     this.#sendHelloToAll(turn);
   }
 
   #refuse(turn: Turn, link: Link, why: string): void {
-    const { bucket } = this.#context.ledger;
+    const { bucket } = this.#context.log;
     this.#context.peers.remove(link);
     link.refused.set(bucket.name, why);
-    forget(link, bucket);
+    clearRemoteVector(link, bucket);
     const message = `bucket '${bucket.name}' is not replicated with ${link.hello?.name}: ${why}`;
-    turn.note('warn', 'group-id-mismatch', message, { peer: link.hello?.peer });
+    turn.log('warn', 'group-id-mismatch', message, { peer: link.hello?.peer });
   }
 
   #adopt(turn: Turn, config: BootstrapConfig, tail: readonly Frame[]): void {
-    const { core, ledger } = this.#context;
+    const { core, log } = this.#context;
     // Whatever is under way on them belongs to the former history.
-    if (ledger.hardState.founding)
+    if (log.hardState.founding)
       for (const link of core.links.values()) turn.close(link, 'the quorum of a bucket was recovered');
-    ledger.saveHardState(turn, { founding: config, tailTerm: 0 }, tail);
+    log.saveHardState(turn, { founding: config, tailTerm: 0 }, tail);
     this.#onBootstrapped(turn, false);
   }
 
   bootstrap(turn: Turn, config: BootstrapConfig, tail: readonly Frame[] = []): void {
-    const { ledger } = this.#context;
+    const { log } = this.#context;
     this.#adopt(turn, config, tail);
     this.#isUnflushed = true;
-    ledger.whenDurable(turn, (later) => {
+    log.whenDurable(turn, (later) => {
       this.#isUnflushed = false;
       this.#sendHelloToAll(later);
       const names = config.voters.map(({ name }) => name).join(', ');
-      later.note(
-        'info',
-        'bootstrapped',
-        `bucket '${ledger.bucket.name}' is founded; its voters are ${names}`,
-      );
+      later.log('info', 'bootstrapped', `bucket '${log.bucket.name}' is founded; its voters are ${names}`);
       this.#onBootstrapped(later, true);
     });
   }
@@ -114,21 +110,21 @@ export class Bootstrapper {
   tryBootstrap(turn: Turn): void {
     const { core, peers } = this.#context;
     const voters = this.#resolveVoters();
-    const wish = typeof voters === 'string' ? [] : voters.map(({ peer }) => peer);
-    if (wish.join() !== this.#proposedVoters.join()) {
-      this.#proposedVoters = wish;
+    const proposedVoters = typeof voters === 'string' ? [] : voters.map(({ peer }) => peer);
+    if (proposedVoters.join() !== this.#proposedVoters.join()) {
+      this.#proposedVoters = proposedVoters;
       this.#sendHelloToAll(turn);
     }
     if (typeof voters === 'string') return void (this.blockedReason = voters);
     const getProposedVoters = ({ peer }: Voter): readonly PeerId[] =>
-      peers.getHello(peers.findLink(peer))?.wish ?? wish;
+      peers.getHello(peers.findLink(peer))?.proposedVoters ?? proposedVoters;
     const other = voters.find(
-      (voter) => getProposedVoters(voter).toSorted().join() !== wish.toSorted().join(),
+      (voter) => getProposedVoters(voter).toSorted().join() !== proposedVoters.toSorted().join(),
     );
     if (other)
       return void (this.blockedReason = `${other.name} names other voters, or has not met all of them`);
     // The first one that is named; where that is not the same for all, the first by name.
-    const isAgreed = voters.every((voter) => getProposedVoters(voter)[0] === wish[0]);
+    const isAgreed = voters.every((voter) => getProposedVoters(voter)[0] === proposedVoters[0]);
     const inOrder = isAgreed
       ? voters
       : voters.toSorted((a, b) => (`${a.name} ${a.peer}` < `${b.name} ${b.peer}` ? -1 : 1));
@@ -139,17 +135,17 @@ export class Bootstrapper {
 
   /** The voters that the config means, or what is wrong. */
   #resolveVoters(): Voter[] | string {
-    const { core, options, ledger, peers } = this.#context;
-    if (!core.isWhole) return 'what its damaged store held is being put back';
-    if (ledger.bucket.vector.size > 0)
+    const { core, options, log, peers } = this.#context;
+    if (!core.isRecovered) return 'what its damaged store held is being put back';
+    if (log.bucket.vector.size > 0)
       return (
         'its founding was lost with a damaged store: unless another peer has it, ' +
-        `run \`rumeur <config> voters ${ledger.bucket.name} --recover-quorum\``
+        `run \`rumeur <config> voters ${log.bucket.name} --recover-quorum\``
       );
     const voters = new Map<PeerId, Voter>();
     if (!options.hasExplicitVoters) voters.set(core.self.peer, peers.toVoter(core.self.peer) as Voter);
     for (const url of options.initialVoters) {
-      const peer = core.addresses.get(url)?.self === true ? core.self.peer : peerIdOf(core, url);
+      const peer = core.addresses.get(url)?.self === true ? core.self.peer : resolvePeerId(core, url);
       const voter = peer && peers.toVoter(peer);
       if (!voter) return `all voters must be there once, and ${url} is not, or does not have the bucket`;
       if (options.hasExplicitVoters && voters.has(voter.peer))

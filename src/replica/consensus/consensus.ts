@@ -2,10 +2,10 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { Link } from '../../protocol/link.js';
 import type { StoredState } from '../state/batch.js';
-import type { Core } from '../core/core.js';
-import type { Handlers, Inputs, Listeners, Part } from '../core/part.js';
+import type { ReplicaCore } from '../core/core.js';
+import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/part.js';
 import type { Turn } from '../core/turn.js';
-import { Assembly } from './raft-group.js';
+import { RaftGroup } from './raft-group.js';
 import { GroupPeers } from './group-peers.js';
 import type { GroupContext, ConsensusOptions } from './group-context.js';
 import { RaftLog } from './raft-log.js';
@@ -13,40 +13,38 @@ import { findLargest } from '../../model/base/table-registry.js';
 import { MAX_LOCKS, MAX_PENDING_REQUESTS, MAX_PENDING_BYTES } from './limits.js';
 
 /** The buckets that have a leader: hands to each what is meant for it. A peer without any does not have this part. */
-export class Consensus implements Part {
+export class Consensus implements Component {
   readonly name = 'leader';
-  readonly groups = new Map<BucketName, Assembly>();
+  readonly groups = new Map<BucketName, RaftGroup>();
 
-  readonly handlers: Handlers = {
+  readonly handlers: MessageHandlers = {
     voterHello: (turn, link, hello) =>
       this.#findSharedGroup(link, hello)?.bootstrapper.onHello(turn, link, hello),
-    requestVote: (turn, link, ballot) =>
-      this.#findBootstrappedGroup(link, ballot)?.ballot(turn, link, ballot),
-    vote: (turn, link, vote) => this.#findBootstrappedGroup(link, vote)?.vote(turn, link, vote),
-    append: (turn, link, proposal) =>
-      this.#findBootstrappedGroup(link, proposal)?.propose(turn, link, proposal),
-    appendAck: (turn, link, accepted) =>
-      this.#findBootstrappedGroup(link, accepted)?.accepted(turn, link, accepted),
+    requestVote: (turn, link, request) =>
+      this.#findBootstrappedGroup(link, request)?.request(turn, link, request),
+    vote: (turn, link, vote) => this.#findBootstrappedGroup(link, vote)?.onVote(turn, link, vote),
+    append: (turn, link, append) => this.#findBootstrappedGroup(link, append)?.onAppend(turn, link, append),
+    appendAck: (turn, link, ack) => this.#findBootstrappedGroup(link, ack)?.onAppendAck(turn, link, ack),
     forward: (turn, link, forward) =>
       this.#findBootstrappedGroup(link, forward)?.onForward(turn, link, forward),
-    forwardResult: (turn, link, ruled) =>
-      this.#findBootstrappedGroup(link, ruled)?.queue.onForwardResult(turn, link, ruled),
+    forwardResult: (turn, link, result) =>
+      this.#findBootstrappedGroup(link, result)?.queue.onForwardResult(turn, link, result),
   };
 
-  readonly inputs: Inputs = {
-    deeds: (turn, { commands }) => {
-      for (const asked of commands)
-        this.#findRequestedGroup(turn, asked)?.queue.submit(
+  readonly inputs: InputHandlers = {
+    commands: (turn, { commands }) => {
+      for (const input of commands)
+        this.#findRequestedGroup(turn, input)?.queue.submit(
           turn,
-          asked.request,
-          asked.command,
-          asked.withinMs,
+          input.request,
+          input.command,
+          input.withinMs,
         );
     },
-    catchUp: (turn, asked) =>
-      this.#findRequestedGroup(turn, asked)?.readers.wait(turn, asked.request, asked.withinMs),
-    recoverQuorum: (turn, asked) => this.#findRequestedGroup(turn, asked)?.recoverQuorum(turn, asked.request),
-    flushed: (turn, { mark }) => this.#forEachGroup(({ hall }) => hall.ledger.flushed(turn, mark)),
+    catchUp: (turn, input) =>
+      this.#findRequestedGroup(turn, input)?.readBarrier.wait(turn, input.request, input.withinMs),
+    recoverQuorum: (turn, input) => this.#findRequestedGroup(turn, input)?.recoverQuorum(turn, input.request),
+    flushed: (turn, { mark }) => this.#forEachGroup(({ context }) => context.log.flushed(turn, mark)),
     leave: (turn) =>
       this.#forEachGroup((group) => {
         group.stepDown(turn);
@@ -54,14 +52,14 @@ export class Consensus implements Part {
       }),
   };
 
-  readonly on: Listeners = {
-    shed: (turn, { bucket, there }) => this.#markDirty(bucket.name)?.hall.ledger.onPurged(turn, there),
+  readonly on: EventListeners = {
+    purge: (turn, { bucket, there }) => this.#markDirty(bucket.name)?.context.log.onPurged(turn, there),
     linked: (turn, { link }) => this.#forEachGroup(({ bootstrapper }) => bootstrapper.sendHello(turn, link)),
     unlinked: (turn, { link }) => this.#forEachGroup((group) => group.onLinkDown(turn, link)),
   };
 
   constructor(
-    core: Core,
+    core: ReplicaCore,
     stored: StoredState,
     getOptions: (bucket: BucketName) => ConsensusOptions,
     isSuspect: GroupContext['isSuspect'],
@@ -71,9 +69,9 @@ export class Consensus implements Part {
       const log = new RaftLog(core, bucket, stored.buckets.get(name)?.raftLog);
       this.groups.set(
         name,
-        new Assembly({
+        new RaftGroup({
           core,
-          ledger: log,
+          log,
           options: getOptions(name),
           peers: new GroupPeers(core, log),
           isSuspect,
@@ -83,8 +81,8 @@ export class Consensus implements Part {
     if (this.groups.size > 0) this.#registerTables(core);
   }
 
-  #registerTables({ tables }: Core): void {
-    const largest = (readSize: (group: Assembly) => number) => (): number =>
+  #registerTables({ tables }: ReplicaCore): void {
+    const largest = (readSize: (group: RaftGroup) => number) => (): number =>
       findLargest(this.groups.values(), readSize);
     tables.register(
       'leader_requests',
@@ -99,7 +97,7 @@ export class Consensus implements Part {
     tables.register(
       'leader_reads',
       MAX_PENDING_REQUESTS,
-      largest(({ readers }) => readers.waitingCount),
+      largest(({ readBarrier }) => readBarrier.waitingCount),
     );
     tables.register(
       'locks',
@@ -108,30 +106,30 @@ export class Consensus implements Part {
     );
   }
 
-  #markDirty(bucket: BucketName): Assembly | undefined {
+  #markDirty(bucket: BucketName): RaftGroup | undefined {
     const group = this.groups.get(bucket);
     if (group) group.isDirty = true;
     return group;
   }
 
-  #forEachGroup(act: (group: Assembly) => void): void {
-    for (const bucket of this.groups.keys()) act(this.#markDirty(bucket) as Assembly);
+  #forEachGroup(act: (group: RaftGroup) => void): void {
+    for (const bucket of this.groups.keys()) act(this.#markDirty(bucket) as RaftGroup);
   }
 
-  #findSharedGroup(link: Link, { bucket }: { readonly bucket: BucketName }): Assembly | undefined {
+  #findSharedGroup(link: Link, { bucket }: { readonly bucket: BucketName }): RaftGroup | undefined {
     return link.refused.has(bucket) ? undefined : this.#markDirty(bucket);
   }
 
   /** Where the other side has told a founding, it is ours. */
-  #findBootstrappedGroup(link: Link, about: { readonly bucket: BucketName }): Assembly | undefined {
+  #findBootstrappedGroup(link: Link, about: { readonly bucket: BucketName }): RaftGroup | undefined {
     const group = this.#findSharedGroup(link, about);
-    return group?.hall.peers.getHello(link)?.founding ? group : undefined;
+    return group?.context.peers.getHello(link)?.founding ? group : undefined;
   }
 
   #findRequestedGroup(
     turn: Turn,
     { bucket, request }: { readonly bucket: BucketName; readonly request: number },
-  ): Assembly | undefined {
+  ): RaftGroup | undefined {
     const group = this.#markDirty(bucket);
     if (!group)
       turn.reply(request, new RumeurError('UNSUPPORTED_BY_POLICY', `the bucket '${bucket}' has no leader`));

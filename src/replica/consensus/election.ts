@@ -8,9 +8,9 @@ import { isMajority, type VoterSets, listVoters } from './majority.js';
 
 /** A ballot of ours, and who has said yes. */
 interface Campaign {
-  readonly ballot: RequestVote;
+  readonly request: RequestVote;
   /** As they were when it began: counted by a list that has come since, a few old votes could make a second leader. */
-  readonly lists: VoterSets;
+  readonly voterSets: VoterSets;
   readonly granted: Set<string>;
 }
 
@@ -34,9 +34,9 @@ export class Election {
   /** How our ballot stands, for people. */
   get progress(): Pick<Leadership, 'election'> {
     if (!this.#campaign) return {};
-    const { ballot, lists, granted } = this.#campaign;
-    const voters = listVoters(lists).filter((voter) => granted.has(voter.seat));
-    return { election: { preVote: ballot.preVote, votes: voters.map(({ name }) => name) } };
+    const { request, voterSets, granted } = this.#campaign;
+    const voters = listVoters(voterSets).filter((voter) => granted.has(voter.seat));
+    return { election: { preVote: request.preVote, votes: voters.map(({ name }) => name) } };
   }
 
   /** Gives up standing for so many time-outs, and by chance up to half of one more (rule 18). */
@@ -48,12 +48,12 @@ export class Election {
 
   /** Rule 15: first on trial, which changes nothing. */
   campaign(turn: Turn, preVote = true): void {
-    const { ledger, peers } = this.#context;
-    const { voterSets, lastIndex, bucket, hardState } = ledger;
+    const { log, peers } = this.#context;
+    const { voterSets, lastIndex, bucket, hardState } = log;
     this.resetTimer(turn, preVote ? 1 / 8 : 1);
-    if (!listVoters(voterSets).some(peers.isSelf) || ledger.isBehindGcWatermark) return this.resetTimer(turn);
+    if (!listVoters(voterSets).some(peers.isSelf) || log.isBehindGcWatermark) return this.resetTimer(turn);
     const term = hardState.term + 1;
-    const ballot: RequestVote = {
+    const request: RequestVote = {
       type: 'requestVote',
       bucket: bucket.name,
       term,
@@ -61,51 +61,54 @@ export class Election {
       tailTerm: hardState.tailTerm,
       last: lastIndex,
     };
-    const campaign = (this.#campaign = { ballot, lists: voterSets, granted: new Set([ledger.voterId]) });
-    if (!preVote) ledger.saveHardState(turn, { term, votedFor: ledger.voterId });
-    ledger.whenDurable(turn, (later) => {
+    const campaign = (this.#campaign = { request, voterSets, granted: new Set([log.voterId]) });
+    if (!preVote) log.saveHardState(turn, { term, votedFor: log.voterId });
+    log.whenDurable(turn, (later) => {
       if (this.#campaign !== campaign) return;
       for (const link of listVoters(voterSets).flatMap((voter) => peers.findVoterLink(voter) ?? []))
-        later.send(link, ballot);
+        later.send(link, request);
       this.#countVotes(later, campaign);
     });
   }
 
   /** Answers a ballot; the term of a real one has been entered. @param voterId of who stands */
-  onVoteRequest(turn: Turn, link: Link, voterId: string, ballot: RequestVote): void {
-    const { ledger } = this.#context;
-    const { term, votedFor } = ledger.hardState;
-    const { bucket, preVote } = ballot;
-    const isUpToDate = ledger.compareLog(ballot) >= 0;
-    const canVote = preVote ? ballot.term > term : ballot.term === term && (votedFor ?? voterId) === voterId;
+  onVoteRequest(turn: Turn, link: Link, voterId: string, request: RequestVote): void {
+    const { log } = this.#context;
+    const { term, votedFor } = log.hardState;
+    const { bucket, preVote } = request;
+    const isUpToDate = log.compareLog(request) >= 0;
+    const canVote = preVote
+      ? request.term > term
+      : request.term === term && (votedFor ?? voterId) === voterId;
     const granted = isUpToDate && canVote;
     if (granted && !preVote) {
-      if (votedFor !== voterId) ledger.saveHardState(turn, { votedFor: voterId });
+      if (votedFor !== voterId) log.saveHardState(turn, { votedFor: voterId });
       this.resetTimer(turn);
     }
-    ledger.whenDurable(turn, (later) =>
-      later.send(link, { type: 'vote', bucket, term: granted ? ballot.term : term, preVote, granted }),
+    log.whenDurable(turn, (later) =>
+      later.send(link, { type: 'vote', bucket, term: granted ? request.term : term, preVote, granted }),
     );
   }
 
   /** Somebody has said yes. */
   onVote(turn: Turn, link: Link, { term, preVote }: Vote): void {
     const campaign = this.#campaign;
-    if (campaign?.ballot.term !== term || campaign.ballot.preVote !== preVote) return;
-    for (const voter of listVoters(campaign.lists))
+    if (campaign?.request.term !== term || campaign.request.preVote !== preVote) return;
+    for (const voter of listVoters(campaign.voterSets))
       if (this.#context.peers.isVoterLink(link, voter)) campaign.granted.add(voter.seat);
     this.#countVotes(turn, campaign);
   }
 
-  #countVotes(turn: Turn, { ballot, lists, granted }: Campaign): void {
+  #countVotes(turn: Turn, { request, voterSets, granted }: Campaign): void {
     const hasVoted = ({ seat }: Voter): boolean => granted.has(seat);
     // The first election takes all: it shows that each has the founding on its disk.
-    if (!(ballot.last === 0 ? listVoters(lists).every(hasVoted) : isMajority(lists, hasVoted))) return;
-    if (ballot.preVote) return this.campaign(turn, false);
+    if (!(request.last === 0 ? listVoters(voterSets).every(hasVoted) : isMajority(voterSets, hasVoted)))
+      return;
+    if (request.preVote) return this.campaign(turn, false);
     // What gossip has brought meanwhile is of a later leader.
-    if (this.#context.ledger.lastIndex !== ballot.last) return this.resetTimer(turn);
+    if (this.#context.log.lastIndex !== request.last) return this.resetTimer(turn);
     this.#campaign = undefined;
     this.dueAt = Infinity;
-    this.#onWon(turn, lists);
+    this.#onWon(turn, voterSets);
   }
 }

@@ -4,7 +4,7 @@ import type { Frame } from '../../protocol/frame/frame.js';
 import type { Link } from '../../protocol/link.js';
 import { MalformedMessage } from '../../protocol/malformed.js';
 import type { Append } from '../../protocol/messages.js';
-import { learn } from '../sync/remote-vectors.js';
+import { mergeRemoteVector } from '../sync/remote-vectors.js';
 import { isReplicationPaused } from '../core/memory-pressure.js';
 import type { Turn } from '../core/turn.js';
 import { MAX_TRANSACTION_BYTES, weighFrames } from './limits.js';
@@ -35,19 +35,19 @@ export class Follower {
   }
 
   /** @throws MalformedMessage */
-  onAppend(turn: Turn, link: Link, proposal: Append): void {
-    const { ledger, options } = this.#context;
-    const { round, decided } = proposal;
+  onAppend(turn: Turn, link: Link, append: Append): void {
+    const { log, options } = this.#context;
+    const { round, commitIndex } = append;
     // Over an older link: on each new one the leader begins with its whole tail.
     if (round <= this.#round) return;
     const known = this.#received;
-    this.#receiveFrames(proposal);
+    this.#receiveFrames(append);
     this.heardAt = turn.now;
-    this.#commit(turn, link, known, decided);
-    if (ledger.commitIndex >= decided) this.#accept(turn);
-    else this.#fetch(turn, link, decided);
+    this.#commit(turn, link, known, commitIndex);
+    if (log.commitIndex >= commitIndex) this.#accept(turn);
+    else this.#fetch(turn, link, commitIndex);
     const last = this.#accepted;
-    ledger.whenDurable(turn, (later) => this.#sendAck(later, link, round, last));
+    log.whenDurable(turn, (later) => this.#sendAck(later, link, round, last));
     // A slow disk must not look like a cut to the leader (rule 17).
     if (turn.now - this.#ackedAt > options.electionTimeoutMs / 2)
       this.#sendAck(turn, link, round, this.#acked);
@@ -57,60 +57,59 @@ export class Follower {
     [this.#acked, this.#ackedAt] = [last, turn.now];
     turn.send(link, {
       type: 'appendAck',
-      bucket: this.#context.ledger.bucket.name,
+      bucket: this.#context.log.bucket.name,
       term: this.leaderRecord.term,
       round,
       last,
     });
   }
 
-  #receiveFrames({ bucket, base, frames, decided, round }: Append): void {
+  #receiveFrames({ bucket, base, frames, commitIndex, round }: Append): void {
     checkBucket(frames, bucket);
-    const isFullResend = base === decided;
-    if (!isFullResend && (base !== this.#last || base < decided))
+    const isFullResend = base === commitIndex;
+    if (!isFullResend && (base !== this.#last || base < commitIndex))
       throw new MalformedMessage('a proposal out of order');
     let last = base;
     for (const frame of frames) {
       const follows = frame.first <= last + 1 && frame.last > last && frame.seqs.length === 2;
-      if (!follows || frame.origin !== this.#context.ledger.origin)
+      if (!follows || frame.origin !== this.#context.log.origin)
         throw new MalformedMessage('a proposal with gaps');
       ({ last } = frame);
     }
     const received = isFullResend
       ? frames
-      : [...this.#received.filter((frame) => frame.last > decided), ...frames];
+      : [...this.#received.filter((frame) => frame.last > commitIndex), ...frames];
     if (weighFrames(received) > 4 * MAX_TRANSACTION_BYTES) throw new MalformedMessage('a tail without end');
     [this.#received, this.#last, this.#round] = [received, last, round];
   }
 
   /** What a leader says is decided counts only for what it has sent itself. */
   #commit(turn: Turn, link: Link, known: readonly Frame[], upTo: number): void {
-    const { ledger, peers, core } = this.#context;
-    const own = ledger.hardState.tailTerm === this.leaderRecord.term ? ledger.uncommitted : [];
+    const { log, peers, core } = this.#context;
+    const own = log.hardState.tailTerm === this.leaderRecord.term ? log.uncommitted : [];
     const frames = [...new Set([...own, ...known])].filter(({ last }) => last <= upTo);
-    if (frames.length === 0 || ledger.isBehindGcWatermark || isReplicationPaused(core, ledger.bucket)) return;
-    const voters = ledger.voters.flatMap((voter) => peers.findVoterLink(voter) ?? []);
-    for (const frame of frames) ledger.commit(turn, frame, voters, link);
+    if (frames.length === 0 || log.isBehindGcWatermark || isReplicationPaused(core, log.bucket)) return;
+    const voters = log.voters.flatMap((voter) => peers.findVoterLink(voter) ?? []);
+    for (const frame of frames) log.commit(turn, frame, voters, link);
   }
 
   #accept(turn: Turn): void {
-    const { ledger } = this.#context;
+    const { log } = this.#context;
     const { term } = this.leaderRecord;
     if (this.#accepted === this.#last) return;
     this.#accepted = this.#last;
-    if (ledger.hardState.tailTerm !== term)
-      return ledger.saveHardState(turn, { tailTerm: term }, this.#received);
-    ledger.append(
+    if (log.hardState.tailTerm !== term) return log.saveHardState(turn, { tailTerm: term }, this.#received);
+    log.append(
       turn,
-      this.#received.filter(({ last }) => last > ledger.lastIndex),
+      this.#received.filter(({ last }) => last > log.lastIndex),
     );
   }
 
   /** By an ordinary delta. */
   #fetch(turn: Turn, link: Link, upTo: number): void {
-    const { bucket, origin } = this.#context.ledger;
-    if (bucket.occupancy) return;
-    learn(link, bucket.name, new VersionVector([[origin, [1, upTo]]]));
-    turn.tell({ kind: 'mayFetch' });
+    const { bucket, origin } = this.#context.log;
+    if (bucket.activeSync) return;
+    mergeRemoteVector(link, bucket.name, new VersionVector([[origin, [1, upTo]]]));
+    turn.emit({ kind: 'mayFetch' });
   }
 }

@@ -1,5 +1,5 @@
 import type { PeerId } from '../../model/base/ids.js';
-import type { Core } from '../core/core.js';
+import type { ReplicaCore } from '../core/core.js';
 import type { GroupPeers } from './group-peers.js';
 import type { RaftLog } from './raft-log.js';
 
@@ -16,9 +16,9 @@ export interface ConsensusOptions {
 
 /** What all roles in one bucket share. */
 export interface GroupContext {
-  readonly core: Core;
+  readonly core: ReplicaCore;
   readonly options: ConsensusOptions;
-  readonly ledger: RaftLog;
+  readonly log: RaftLog;
   readonly peers: GroupPeers;
   /** Returns whether a peer has stopped responding. Only health reports use it. */
   readonly isSuspect: (peer: PeerId) => boolean;

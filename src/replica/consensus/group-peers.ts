@@ -2,16 +2,16 @@ import type { PeerId } from '../../model/base/ids.js';
 import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Link } from '../../protocol/link.js';
 import type { VoterHello } from '../../protocol/messages.js';
-import type { Core } from '../core/core.js';
+import type { ReplicaCore } from '../core/core.js';
 import type { RaftLog } from './raft-log.js';
 
 /** The neighbours that have a bucket with a leader too, and what they have said of themselves. */
 export class GroupPeers {
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   readonly #log: RaftLog;
   readonly #hellos = new Map<Link, VoterHello>();
 
-  constructor(core: Core, log: RaftLog) {
+  constructor(core: ReplicaCore, log: RaftLog) {
     this.#core = core;
     this.#log = log;
   }

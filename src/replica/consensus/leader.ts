@@ -50,16 +50,16 @@ export class Leader {
   }[] = [];
 
   constructor(context: GroupContext, turn: Turn, voterSets: VoterSets) {
-    const { core, ledger } = context;
+    const { core, log } = context;
     this.#context = context;
-    this.leaderRecord = { term: ledger.hardState.term, peer: core.self.peer, name: core.options.name };
-    this.#commitIndex = ledger.commitIndex;
-    this.#uncommitted = [...ledger.uncommitted];
-    this.pending = new PendingState(ledger, core);
+    this.leaderRecord = { term: log.hardState.term, peer: core.self.peer, name: core.options.name };
+    this.#commitIndex = log.commitIndex;
+    this.#uncommitted = [...log.uncommitted];
+    this.pending = new PendingState(log, core);
     this.pending.appendRecord(LEADER_KEY, this.leaderRecord);
-    this.#firstIndex = this.#configChangeIndex = this.pending.last;
+    this.#firstIndex = this.#configChangeIndex = this.pending.lastIndex;
     this.#setVoters(turn, voterSets);
-    ledger.saveHardState(turn, { tailTerm: this.leaderRecord.term });
+    log.saveHardState(turn, { tailTerm: this.leaderRecord.term });
     this.replicate(turn);
   }
 
@@ -74,11 +74,9 @@ export class Leader {
 
   /** Rule 17: whether a majority still answers; and whether it is a voter still. */
   checkQuorum({ now }: Turn): boolean {
-    const { ledger, options } = this.#context;
-    const heardAt = this.#getQuorumValue(({ voter, heardAt: at }) =>
-      voter.seat === ledger.voterId ? now : at,
-    );
-    return now - heardAt < 2 * options.electionTimeoutMs && this.#progress.has(ledger.voterId);
+    const { log, options } = this.#context;
+    const heardAt = this.#getQuorumValue(({ voter, heardAt: at }) => (voter.seat === log.voterId ? now : at));
+    return now - heardAt < 2 * options.electionTimeoutMs && this.#progress.has(log.voterId);
   }
 
   #getQuorumValue(getValue: (progress: Progress) => number): number {
@@ -99,7 +97,7 @@ export class Leader {
   /** Rule 14: until the new list is decided both count. */
   changeVoters(turn: Turn, voters: readonly Voter[]): void {
     this.pending.appendRecord(VOTERS_KEY, voters);
-    this.#configChangeIndex = this.pending.last;
+    this.#configChangeIndex = this.pending.lastIndex;
     this.#setVoters(turn, [...this.voterSets, voters]);
   }
 
@@ -108,14 +106,14 @@ export class Leader {
    * written, read or refused by the draft is the truth (rules 7, 9 and 10). Never, if this leader falls before.
    */
   whenConfirmed(then: (turn: Turn) => void): void {
-    this.#waiting.push({ upTo: this.pending.last, round: this.#round + 1, then });
+    this.#waiting.push({ upTo: this.pending.lastIndex, round: this.#round + 1, then });
     this.dueAt = 0;
   }
 
   onAppendAck({ now }: Turn, link: Link, { last, round }: AppendAck): void {
     for (const progress of this.#progress.values()) {
       if (!this.#context.peers.isVoterLink(link, progress.voter)) continue;
-      progress.matchIndex = Math.max(progress.matchIndex, Math.min(last, this.pending.last));
+      progress.matchIndex = Math.max(progress.matchIndex, Math.min(last, this.pending.lastIndex));
       progress.round = Math.max(progress.round, Math.min(round, this.#round));
       progress.heardAt = now;
     }
@@ -123,27 +121,27 @@ export class Leader {
 
   /** All that was drafted in this turn goes out together, while it is on its way to our own disk. */
   replicate(turn: Turn): void {
-    const { ledger, core } = this.#context;
+    const { log, core } = this.#context;
     const frames = this.pending.takeFrames();
     if (frames.length > 0) {
-      const [own, { last }] = [this.#progress.get(ledger.voterId), this.pending];
+      const [own, { lastIndex }] = [this.#progress.get(log.voterId), this.pending];
       for (const { count } of frames) core.counters.writes += count;
       this.#uncommitted.push(...frames);
-      ledger.append(turn, frames);
-      ledger.whenDurable(turn, () => own && (own.matchIndex = last));
+      log.append(turn, frames);
+      log.whenDurable(turn, () => own && (own.matchIndex = lastIndex));
     }
     if (frames.length > 0 || turn.now >= this.dueAt) this.broadcastAppend(turn);
   }
 
   /** A round: each voter is sent what it has not been sent yet, be it nothing. */
   broadcastAppend(turn: Turn): void {
-    const { ledger, peers, options } = this.#context;
-    const [round, decided] = [++this.#round, this.#commitIndex];
+    const { log, peers, options } = this.#context;
+    const [round, commitIndex] = [++this.#round, this.#commitIndex];
     const about = {
       type: 'append',
-      bucket: ledger.bucket.name,
+      bucket: log.bucket.name,
       term: this.leaderRecord.term,
-      decided,
+      commitIndex,
       round,
     } as const;
     let encoded: { readonly base: number; readonly bytes: Uint8Array } | undefined;
@@ -152,7 +150,7 @@ export class Leader {
       if (peers.isSelf(progress.voter)) progress.round = round;
       const link = peers.findVoterLink(progress.voter);
       if (!link || !canPush(link)) continue;
-      const base = link === progress.link ? Math.max(progress.sentIndex, decided) : decided;
+      const base = link === progress.link ? Math.max(progress.sentIndex, commitIndex) : commitIndex;
       const frames = this.#uncommitted.filter(({ last }) => last > base);
       if (encoded?.base !== base) encoded = { base, bytes: encodeMessage({ ...about, base, frames }) };
       turn.sendBytes(link, encoded.bytes);
@@ -177,7 +175,7 @@ export class Leader {
     );
     while ((this.#uncommitted[0]?.last ?? Infinity) <= upTo) {
       const frame = this.#uncommitted.shift() as Frame;
-      this.#context.ledger.commit(turn, frame, voters);
+      this.#context.log.commit(turn, frame, voters);
       this.pending.removeCommitted(frame);
       this.#commitIndex = frame.last;
     }

@@ -18,18 +18,16 @@ export class PinnedLinks {
 
   /** We have business with this peer now. */
   pin({ now }: Turn, peer: PeerId): void {
-    const { ledger, peers } = this.#context;
+    const { log, peers } = this.#context;
     const other =
-      this.#recent.get(peer)?.other ??
-      ledger.voters.find((voter) => voter.peer === peer) ??
-      peers.toVoter(peer);
+      this.#recent.get(peer)?.other ?? log.voters.find((voter) => voter.peer === peer) ?? peers.toVoter(peer);
     if (other) this.#recent.set(peer, { other, until: now + PIN_MS });
   }
 
   /** Tells those who look after links, if anything has changed. */
   publish(turn: Turn): void {
-    const { ledger, peers: company } = this.#context;
-    const { voterSets, bucket } = ledger;
+    const { log, peers: company } = this.#context;
+    const { voterSets, bucket } = log;
     const peers: Voter[] = [];
     if (voterSets.some((list) => list.some(company.isSelf)))
       for (const list of voterSets) peers.push(...list);
@@ -39,6 +37,6 @@ export class PinnedLinks {
     if (peers.length === this.#published.length && peers.every((voter, i) => voter === this.#published[i]))
       return;
     this.#published = peers;
-    turn.tell({ kind: 'needed', bucket, peers });
+    turn.emit({ kind: 'linksPinned', bucket, peers });
   }
 }

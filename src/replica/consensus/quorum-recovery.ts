@@ -5,12 +5,12 @@ import { highest, NO_INTERVALS, prefix } from '../../model/vector/intervals.js';
 import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
 import { toIndexStamp } from '../../model/policies/leader.js';
 import type { BootstrapConfig, Voter } from '../../protocol/bootstrap-config.js';
-import { entriesIn, framesOf } from '../../protocol/frame/group.js';
+import { collectEntries, buildFrames } from '../../protocol/frame/group.js';
 import { MAX_RECOVERIES } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link.js';
 import type { RequestVote } from '../../protocol/messages.js';
 import { activeLinks } from '../core/core.js';
-import { lacking } from '../sync/remote-vectors.js';
+import { findMissingDots } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn.js';
 import type { Bootstrapper } from './bootstrapper.js';
 import type { GroupContext } from './group-context.js';
@@ -36,21 +36,21 @@ export class QuorumRecovery {
   }
 
   /** Whoever is left stands for election again and again, and tells by that how much it has. */
-  onVoteRequest(link: Link, ballot: RequestVote): void {
-    if (this.#context.ledger.compareLog(ballot) > 0) this.#newerVoter = link.hello?.name;
+  onVoteRequest(link: Link, request: RequestVote): void {
+    if (this.#context.log.compareLog(request) > 0) this.#newerVoter = link.hello?.name;
   }
 
   /** Does it or refuses, and answers. @param hearsLeader whether one is alive for all that this peer can tell */
   finish(turn: Turn, bootstrapper: Bootstrapper, hearsLeader: boolean): void {
-    const { ledger, peers } = this.#context;
+    const { log, peers } = this.#context;
     const error = this.#findError(hearsLeader);
     if (error) return turn.reply(this.#request, error);
     const [config, kept] = [this.#buildNextConfig(), this.#listUncommitted(turn)];
     const [{ origin }, base] = [config, getBaseIndex(config)];
-    const missing = listVoters(ledger.voterSets).flatMap((voter) =>
+    const missing = listVoters(log.voterSets).flatMap((voter) =>
       peers.isConnected(voter) ? [] : voter.name,
     );
-    const complete = ledger.hardState.founding ? ledger.isWhole : base === 0;
+    const complete = log.hardState.founding ? log.isConsistent : base === 0;
     const result: QuorumRecoveryResult = {
       commitIndex: config.renewals.at(-1)?.upTo ?? 0,
       uncommitted: kept.length,
@@ -61,16 +61,16 @@ export class QuorumRecovery {
       const seq = base + 1 + i;
       return sealEntry({ key, value, meta, origin, seq, stamp: toIndexStamp(seq, i === kept.length - 1) });
     });
-    if (base > 0) turn.cover(ledger.bucket, origin, [1, base]);
-    bootstrapper.bootstrap(turn, config, framesOf(ledger.bucket.name, tail));
-    ledger.whenDurable(turn, (later) => later.reply(this.#request, { kind: 'quorumRecovered', result }));
+    if (base > 0) turn.cover(log.bucket, origin, [1, base]);
+    bootstrapper.bootstrap(turn, config, buildFrames(log.bucket.name, tail));
+    log.whenDurable(turn, (later) => later.reply(this.#request, { kind: 'quorumRecovered', result }));
   }
 
   /** Its writes come after all that are here, also where damage has left nothing else of the former one. */
   #buildNextConfig(): BootstrapConfig {
-    const { core, ledger, peers } = this.#context;
-    const former = ledger.hardState.founding;
-    const [[stored, covered] = [undefined, NO_INTERVALS]] = ledger.bucket.vector.entries();
+    const { core, log, peers } = this.#context;
+    const former = log.hardState.founding;
+    const [[stored, covered] = [undefined, NO_INTERVALS]] = log.bucket.vector.entries();
     const origin = former?.origin ?? stored ?? (core.random.id() as OriginId);
     const renewals = [...(former?.renewals ?? [])];
     const config = { origin, renewals, voters: [peers.toVoter(core.self.peer) as Voter] };
@@ -87,9 +87,9 @@ export class QuorumRecovery {
       lastLeader: leaderRecord,
       hardState,
       isBehindGcWatermark,
-    } = this.#context.ledger;
+    } = this.#context.log;
     if (isBehindGcWatermark || (leaderRecord?.term ?? 0) > hardState.tailTerm) return [];
-    return entriesIn(uncommitted)
+    return collectEntries(uncommitted)
       .filter(
         (entry) => !bucket.vector.covers(entry) && entry.seq > (turn.get(bucket, entry.key)[0]?.seq ?? 0),
       )
@@ -97,13 +97,11 @@ export class QuorumRecovery {
   }
 
   #findError(hearsLeader: boolean): RumeurError | undefined {
-    const { core, ledger, peers } = this.#context;
-    const { bucket, voterSets, hardState } = ledger;
+    const { core, log, peers } = this.#context;
+    const { bucket, voterSets, hardState } = log;
     // The first election takes all of them.
     const canElect =
-      ledger.lastIndex === 0
-        ? ledger.voters.every(peers.isConnected)
-        : isMajority(voterSets, peers.isConnected);
+      log.lastIndex === 0 ? log.voters.every(peers.isConnected) : isMajority(voterSets, peers.isConnected);
     if (hearsLeader || (hardState.founding && canElect))
       return createStateError(
         `a majority of the voters of '${bucket.name}' is there: nothing is lost`,
@@ -119,7 +117,8 @@ export class QuorumRecovery {
         `the quorum of '${bucket.name}' was recovered ${MAX_RECOVERIES} times, which is the limit`,
         'export it, and import it into a bucket of another name',
       );
-    if (core.isWhole && activeLinks(core).every((link) => lacking(link, bucket).size === 0)) return undefined;
+    if (core.isRecovered && activeLinks(core).every((link) => findMissingDots(link, bucket).size === 0))
+      return undefined;
     return new RumeurError('CATCHING_UP', `more of '${bucket.name}' is on its way to this peer`, {
       hint: 'run `rumeur <config> wait --synced`, then try again',
     });

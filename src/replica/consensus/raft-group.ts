@@ -24,11 +24,11 @@ import { PinnedLinks } from './pinned-links.js';
 const MAX_TERMS_AHEAD = 2 ** 32;
 
 /** One bucket with a leader at one peer: which role it has, and when that changes. The rules are in docs/LEADER.md. */
-export class Assembly {
-  readonly hall: GroupContext;
+export class RaftGroup {
+  readonly context: GroupContext;
   readonly bootstrapper: Bootstrapper;
   readonly queue: ProposalQueue;
-  readonly readers: ReadBarrier;
+  readonly readBarrier: ReadBarrier;
   readonly #election: Election;
   /** At most one of the two. */
   #leader: Leader | undefined;
@@ -44,11 +44,11 @@ export class Assembly {
   dueAt = 0;
 
   constructor(context: GroupContext) {
-    this.hall = context;
+    this.context = context;
     this.#pinnedLinks = new PinnedLinks(context);
-    this.readers = new ReadBarrier(context);
-    this.queue = new ProposalQueue(context, this.readers, () =>
-      createNotLeaderError(context.ledger.bucket.name, this.leadership),
+    this.readBarrier = new ReadBarrier(context);
+    this.queue = new ProposalQueue(context, this.readBarrier, () =>
+      createNotLeaderError(context.log.bucket.name, this.leadership),
     );
     this.#election = new Election(context, (turn, voterSets) => this.#becomeLeader(turn, voterSets));
     this.bootstrapper = new Bootstrapper(context, (turn, isOurs) => {
@@ -72,10 +72,10 @@ export class Assembly {
    * from the bucket, so it may be stale.
    */
   get knownLeader(): LeaderRecord | undefined {
-    const { core, ledger, peers } = this.hall;
+    const { core, log, peers } = this.context;
     const current = (this.#leader ?? this.#activeFollower)?.leaderRecord;
-    if (current ?? ledger.voters.some(peers.isSelf)) return current;
-    const { lastLeader: leaderRecord } = ledger;
+    if (current ?? log.voters.some(peers.isSelf)) return current;
+    const { lastLeader: leaderRecord } = log;
     return leaderRecord && leaderRecord.peer !== core.self.peer && !core.members.isDown(leaderRecord.peer)
       ? leaderRecord
       : undefined;
@@ -84,7 +84,8 @@ export class Assembly {
   /** The leader that this peer reports: `reign`, unless there is no evidence that it still leads. */
   get confirmedLeader(): LeaderRecord | undefined {
     const { knownLeader: leaderRecord } = this;
-    return leaderRecord && ((this.#leader ?? this.#activeFollower) || isStillLeader(this.hall, leaderRecord))
+    return leaderRecord &&
+      ((this.#leader ?? this.#activeFollower) || isStillLeader(this.context, leaderRecord))
       ? leaderRecord
       : undefined;
   }
@@ -96,34 +97,34 @@ export class Assembly {
 
   get leadership(): Leadership {
     return {
-      ...buildLeadership(this.hall, this.role, this.confirmedLeader, this.bootstrapper.blockedReason),
+      ...buildLeadership(this.context, this.role, this.confirmedLeader, this.bootstrapper.blockedReason),
       ...this.#election.progress,
     };
   }
 
-  ballot(turn: Turn, link: Link, ballot: RequestVote): void {
-    const { peers, options } = this.hall;
+  request(turn: Turn, link: Link, request: RequestVote): void {
+    const { peers, options } = this.context;
     const voterId = peers.getHello(link)?.seat;
-    this.#quorumRecovery?.onVoteRequest(link, ballot);
+    this.#quorumRecovery?.onVoteRequest(link, request);
     // Rule 16.
     const hearsLeader =
       this.#leader !== undefined ||
       turn.now - (this.#follower?.heardAt ?? -Infinity) < options.electionTimeoutMs;
     if (voterId === undefined || hearsLeader) return;
-    if (!ballot.preVote) this.#observeTerm(turn, ballot.term);
-    this.#election.onVoteRequest(turn, link, voterId, ballot);
+    if (!request.preVote) this.#observeTerm(turn, request.term);
+    this.#election.onVoteRequest(turn, link, voterId, request);
   }
 
-  vote(turn: Turn, link: Link, vote: Vote): void {
+  onVote(turn: Turn, link: Link, vote: Vote): void {
     this.#readSystemKeys(turn);
     if (vote.granted) this.#election.onVote(turn, link, vote);
     else if (this.#isVoterLink(link)) this.#observeTerm(turn, vote.term);
   }
 
-  propose(turn: Turn, link: Link, proposal: Append): void {
-    const { bucket, term } = proposal;
+  onAppend(turn: Turn, link: Link, append: Append): void {
+    const { bucket, term } = append;
     this.#observeTerm(turn, term);
-    const own = this.hall.ledger.hardState.term;
+    const own = this.context.log.hardState.term;
     if (term < own || !link.hello)
       return turn.send(link, { type: 'appendAck', bucket, term: own, last: 0, round: 0 });
     const { peer, name } = link.hello;
@@ -131,27 +132,29 @@ export class Assembly {
     if (((this.#leader ?? this.#follower)?.leaderRecord.peer ?? peer) !== peer)
       throw new MalformedMessage('a second leader of one term');
     if (!this.#follower)
-      turn.note('info', 'leader-discovered', `${name} leads bucket '${bucket}' in term ${term}`, {
+      turn.log('info', 'leader-discovered', `${name} leads bucket '${bucket}' in term ${term}`, {
         peer,
         term,
       });
-    this.#follower ??= new Follower(this.hall, { term, peer, name });
-    this.#follower.onAppend(turn, link, proposal);
+    this.#follower ??= new Follower(this.context, { term, peer, name });
+    this.#follower.onAppend(turn, link, append);
     this.#election.resetTimer(turn);
   }
 
-  accepted(turn: Turn, link: Link, accepted: AppendAck): void {
-    if (accepted.term === this.#leader?.leaderRecord.term) this.#leader.onAppendAck(turn, link, accepted);
-    else if (this.#isVoterLink(link)) this.#observeTerm(turn, accepted.term);
+  onAppendAck(turn: Turn, link: Link, ack: AppendAck): void {
+    if (ack.term === this.#leader?.leaderRecord.term) this.#leader.onAppendAck(turn, link, ack);
+    else if (this.#isVoterLink(link)) this.#observeTerm(turn, ack.term);
   }
 
   #isVoterLink(link: Link): boolean {
-    return listVoters(this.hall.ledger.voterSets).some((voter) => this.hall.peers.isVoterLink(link, voter));
+    return listVoters(this.context.log.voterSets).some((voter) =>
+      this.context.peers.isVoterLink(link, voter),
+    );
   }
 
   /** A leader whose last link has ended is not waited for: if it lives, the others turn our ballot down. */
   onLinkDown(turn: Turn, link: Link): void {
-    const { peers } = this.hall;
+    const { peers } = this.context;
     peers.remove(link);
     this.queue.dropLink(turn, link);
     const follower = this.#activeFollower;
@@ -162,19 +165,19 @@ export class Assembly {
 
   /** A higher term makes a follower of anybody. */
   #observeTerm(turn: Turn, term: number): void {
-    const { ledger } = this.hall;
-    if (term <= ledger.hardState.term) return;
-    if (term > ledger.hardState.term + MAX_TERMS_AHEAD) throw new MalformedMessage('a term out of reach');
-    ledger.saveHardState(turn, { term, votedFor: null });
+    const { log } = this.context;
+    if (term <= log.hardState.term) return;
+    if (term > log.hardState.term + MAX_TERMS_AHEAD) throw new MalformedMessage('a term out of reach');
+    log.saveHardState(turn, { term, votedFor: null });
     this.stepDown(turn);
   }
 
   #becomeLeader(turn: Turn, voterSets: VoterSets): void {
-    const { bucket, hardState } = this.hall.ledger;
+    const { bucket, hardState } = this.context.log;
     this.queue.failInFlight(turn);
     this.#follower = undefined;
-    this.#leader = new Leader(this.hall, turn, voterSets);
-    turn.note('info', 'elected', `this peer leads bucket '${bucket.name}' in term ${hardState.term}`, {
+    this.#leader = new Leader(this.context, turn, voterSets);
+    turn.log('info', 'elected', `this peer leads bucket '${bucket.name}' in term ${hardState.term}`, {
       term: hardState.term,
     });
   }
@@ -187,7 +190,7 @@ export class Assembly {
     // What was forwarded goes on as long as the way is the same: a new voter enters the term of the leader that it had.
     if (!leader) return;
     this.queue.failInFlight(turn);
-    turn.note('info', 'stepped-down', `this peer leads bucket '${this.hall.ledger.bucket.name}' no more`, {
+    turn.log('info', 'stepped-down', `this peer leads bucket '${this.context.log.bucket.name}' no more`, {
       term: leader.leaderRecord.term,
     });
   }
@@ -198,7 +201,7 @@ export class Assembly {
   }
 
   recoverQuorum(turn: Turn, request: number): void {
-    for (const { peer } of this.hall.ledger.voters) this.#pinnedLinks.pin(turn, peer);
+    for (const { peer } of this.context.log.voters) this.#pinnedLinks.pin(turn, peer);
     if (this.#quorumRecovery)
       turn.reply(
         request,
@@ -207,18 +210,18 @@ export class Assembly {
           'a quorum recovery of this bucket is already in progress',
         ),
       );
-    else this.#quorumRecovery = new QuorumRecovery(this.hall, turn, request);
+    else this.#quorumRecovery = new QuorumRecovery(this.context, turn, request);
   }
 
   /** After each input: whatever has happened, what follows from it is done here. */
   advance(turn: Turn): void {
-    const { ledger, options } = this.hall;
-    if (!this.isDirty && turn.now < this.dueAt && ledger.covered === this.#lastCovered) return;
+    const { log, options } = this.context;
+    if (!this.isDirty && turn.now < this.dueAt && log.covered === this.#lastCovered) return;
     this.isDirty = false;
     // Should a mistake end this, it is not tried again at once.
     this.dueAt = turn.now + options.heartbeatMs;
-    if (ledger.hardState.seat !== ledger.voterId) ledger.saveHardState(turn, {});
-    if (!ledger.hardState.founding) this.bootstrapper.tryBootstrap(turn);
+    if (log.hardState.seat !== log.voterId) log.saveHardState(turn, {});
+    if (!log.hardState.founding) this.bootstrapper.tryBootstrap(turn);
     this.#readSystemKeys(turn);
     if (!turn.wrote) this.#finishQuorumRecovery(turn);
     this.queue.wake(turn, this.#leader !== undefined);
@@ -228,13 +231,13 @@ export class Assembly {
     this.#readSystemKeys(turn);
     this.#pinnedLinks.publish(turn);
     this.bootstrapper.announceRole(turn, this.#leader !== undefined);
-    this.readers.advance(turn);
+    this.readBarrier.advance(turn);
     const workAt = this.#handler?.dueAt ?? (this.#leader?.hasCommittedInTerm === true ? turn.now : Infinity);
     this.dueAt = Math.min(
       workAt,
       (this.#leader ?? this.#election).dueAt,
       this.queue.dueAt,
-      this.readers.dueAt,
+      this.readBarrier.dueAt,
       this.#quorumRecovery?.dueAt ?? Infinity,
     );
   }
@@ -255,16 +258,16 @@ export class Assembly {
 
   #forwardRequests(turn: Turn): void {
     const { knownLeader: leaderRecord } = this;
-    this.queue.forward(turn, leaderRecord && this.hall.peers.findLink(leaderRecord.peer));
+    this.queue.forward(turn, leaderRecord && this.context.peers.findLink(leaderRecord.peer));
     if (leaderRecord && !this.queue.isEmpty) this.#pinnedLinks.pin(turn, leaderRecord.peer);
   }
 
   #runLeader(turn: Turn, leader: Leader): void {
-    if (this.hall.ledger.isBehindGcWatermark) return this.stepDown(turn);
+    if (this.context.log.isBehindGcWatermark) return this.stepDown(turn);
     leader.advance(turn);
     if (!leader.checkQuorum(turn)) return this.stepDown(turn);
     if (leader.hasCommittedInTerm && !turn.wrote)
-      this.#handler ??= new ProposalHandler(this.hall, leader, turn);
+      this.#handler ??= new ProposalHandler(this.context, leader, turn);
     if (this.#handler) this.#handler.process(turn, this.queue.next);
     else leader.replicate(turn);
     // A single voter is its own majority.
@@ -272,14 +275,14 @@ export class Assembly {
   }
 
   #readSystemKeys(turn: Turn): void {
-    const { ledger } = this.hall;
-    if (ledger.covered === this.#lastCovered) return;
-    this.#lastCovered = ledger.covered;
-    const before = ledger.voters.length;
-    if (!ledger.refresh(turn)) return;
-    const { voters, bucket } = ledger;
+    const { log } = this.context;
+    if (log.covered === this.#lastCovered) return;
+    this.#lastCovered = log.covered;
+    const before = log.voters.length;
+    if (!log.refresh(turn)) return;
+    const { voters, bucket } = log;
 
     const warning = voters.length === before ? undefined : describeEvenVoters(voters.length);
-    if (warning !== undefined) turn.note('warn', 'even-voters', `bucket '${bucket.name}': ${warning}`);
+    if (warning !== undefined) turn.log('warn', 'even-voters', `bucket '${bucket.name}': ${warning}`);
   }
 }

@@ -6,20 +6,20 @@ import type { BootstrapConfig, Voter } from '../../protocol/bootstrap-config.js'
 import { Frame } from '../../protocol/frame/frame.js';
 
 import type { Link } from '../../protocol/link.js';
-import type { Bucket } from '../core/bucket.js';
-import type { Core } from '../core/core.js';
+import type { BucketState } from '../core/bucket.js';
+import type { ReplicaCore } from '../core/core.js';
 import { addRemoteDots } from '../sync/remote-vectors.js';
 import { EMPTY_HARD_STATE, type HardState, type StoredRaftLog } from '../core/hard-state.js';
 import type { Turn } from '../core/turn.js';
 import type { VoterSets } from './majority.js';
 import { LEADER_KEY, parseVoters, type LeaderRecord, parseLeaderRecord, VOTERS_KEY } from './system-keys.js';
-import type { RequestVote, Start } from '../../protocol/messages.js';
+import type { RequestVote, RepairStart } from '../../protocol/messages.js';
 
 /** Numbers that each founding has to itself: so none is given twice, and fencing tokens rise, whatever was lost before it. */
-export const NUMBERS_A_FOUNDING = 2 ** 40;
+export const INDEXES_PER_EPOCH = 2 ** 40;
 
 /** The writes of a founding come after this one. */
-export const getBaseIndex = ({ renewals }: BootstrapConfig): number => renewals.length * NUMBERS_A_FOUNDING;
+export const getBaseIndex = ({ renewals }: BootstrapConfig): number => renewals.length * INDEXES_PER_EPOCH;
 
 interface VoterChange {
   readonly seq: number;
@@ -37,12 +37,12 @@ const findVoterChanges = (frames: readonly Frame[]): VoterChange[] =>
 
 /** What one peer keeps of a bucket with a leader: its pledge, the tail of undecided writes, and in the store the decided ones. */
 export class RaftLog {
-  readonly bucket: Bucket;
+  readonly bucket: BucketState;
   readonly voterId: string;
   /** The list in force and the last leader, as the store has them. */
   voters: readonly Voter[] = [];
   lastLeader: LeaderRecord | undefined;
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   #hardState: HardState;
   #uncommitted: readonly Frame[];
   /** The lists of voters in it. */
@@ -56,7 +56,7 @@ export class RaftLog {
   /** A write that is known to end its transaction. */
   #transactionEnd = 0;
 
-  constructor(core: Core, bucket: Bucket, stored: StoredRaftLog | undefined) {
+  constructor(core: ReplicaCore, bucket: BucketState, stored: StoredRaftLog | undefined) {
     this.#core = core;
     this.bucket = bucket;
     this.#hardState = stored?.pledge ?? EMPTY_HARD_STATE;
@@ -64,7 +64,7 @@ export class RaftLog {
     this.#changes = findVoterChanges(this.#uncommitted);
     // Rule 13: who may have forgotten a vote, or runs from a copy of another, is somebody else from now on.
     const [{ seat }, { peer }] = [this.#hardState, core.self];
-    const mayHaveForgotten = stored !== undefined || !core.isWhole;
+    const mayHaveForgotten = stored !== undefined || !core.isRecovered;
     this.voterId =
       seat?.startsWith(peer) === true ? seat : mayHaveForgotten ? `${peer}/${core.random.id()}` : peer;
   }
@@ -110,14 +110,14 @@ export class RaftLog {
 
   /** Others have forgotten deletes that are still to come here: an old write of the tail would bring back what they deleted. */
   get isBehindGcWatermark(): boolean {
-    return !this.bucket.floor.within(this.bucket.vector);
+    return !this.bucket.gcWatermark.within(this.bucket.vector);
   }
 
   /** Rule 12: whether the store shows the bucket as it once was. It is not asked in a turn that has written. */
-  get isWhole(): boolean {
+  get isConsistent(): boolean {
     const { covered, commitIndex } = this;
     if (commitIndex !== (covered.at(-1) ?? 0) || this.isBehindGcWatermark) return false;
-    if (commitIndex < this.bucket.wholeFrom) return false;
+    if (commitIndex < this.bucket.consistentFrom) return false;
     if (commitIndex === this.#transactionEnd) return true;
     const [newest] = this.#core.view.dots(this.bucket.name, this.origin, commitIndex, commitIndex, 'rising');
     if (newest && !endsTransaction(newest.stamp)) return false;
@@ -126,12 +126,12 @@ export class RaftLog {
   }
 
   /** The store shows deletes that it has from a peer that stood so. */
-  onPurged(turn: Turn, remote: Start): void {
+  onPurged(turn: Turn, remote: RepairStart): void {
     const wholeFrom = this.#hardState.founding
-      ? Math.max(highest(remote.vector.get(this.origin)), remote.wholeFrom ?? 0)
+      ? Math.max(highest(remote.vector.get(this.origin)), remote.consistentFrom ?? 0)
       : 0;
-    if (wholeFrom <= this.bucket.wholeFrom) return;
-    this.bucket.wholeFrom = wholeFrom;
+    if (wholeFrom <= this.bucket.consistentFrom) return;
+    this.bucket.consistentFrom = wholeFrom;
     this.saveHardState(turn, { wholeFrom });
   }
 
@@ -197,6 +197,6 @@ export class RaftLog {
     turn.cover(bucket, origin, seqs);
     if (endsTransaction(frame.stamp(count - 1))) this.#transactionEnd = last;
     for (const link of voters) addRemoteDots(link, bucket, origin, seqs);
-    if (fresh.length === count) turn.tell({ kind: 'decided', bucket, frame, from });
+    if (fresh.length === count) turn.emit({ kind: 'committed', bucket, frame, from });
   }
 }

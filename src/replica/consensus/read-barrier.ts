@@ -31,8 +31,8 @@ export class ReadBarrier {
 
   /** Whether a read that begins now need not wait. */
   get isReady(): boolean {
-    const { ledger } = this.#context;
-    return ledger.commitIndex >= this.#readIndex && ledger.isWhole;
+    const { log } = this.#context;
+    return log.commitIndex >= this.#readIndex && log.isConsistent;
   }
 
   wait(turn: Turn, request: number, withinMs: number): void {
@@ -43,24 +43,24 @@ export class ReadBarrier {
 
   /** After each input. */
   advance(turn: Turn): void {
-    const { core, ledger } = this.#context;
+    const { core, log } = this.#context;
     if (this.#waiting.length > 0 && !turn.wrote) this.#releaseReads(turn);
-    if (this.#waiting.length === 0 && ledger.commitIndex === highest(ledger.covered)) {
+    if (this.#waiting.length === 0 && log.commitIndex === highest(log.covered)) {
       this.dueAt = this.#fetchAt = Infinity;
       return;
     }
     // What was replaced since comes with no push, and anti-entropy takes its time.
     const isLate = turn.now >= this.#fetchAt;
-    const link = isLate && !ledger.bucket.occupancy ? core.random.pick(activeLinks(core)) : undefined;
-    if (link) turn.tell({ kind: 'behind', link });
+    const link = isLate && !log.bucket.activeSync ? core.random.pick(activeLinks(core)) : undefined;
+    if (link) turn.emit({ kind: 'behind', link });
     if (isLate || this.#fetchAt === Infinity) this.#fetchAt = turn.now + FETCH_DELAY_MS;
     this.dueAt = turn.wrote && this.#waiting.length > 0 ? turn.now : this.#fetchAt;
   }
 
   #releaseReads(turn: Turn): void {
-    const { commitIndex, isWhole } = this.#context.ledger;
+    const { commitIndex, isConsistent } = this.#context.log;
     this.#waiting = this.#waiting.filter(({ request, upTo, until }) => {
-      const isReady = isWhole && commitIndex >= upTo;
+      const isReady = isConsistent && commitIndex >= upTo;
       if (!isReady && turn.now < until) return true;
       turn.reply(request, isReady ? { kind: 'done' } : this.#createCatchingUpError());
       return false;
@@ -70,7 +70,7 @@ export class ReadBarrier {
   #createCatchingUpError(): RumeurError {
     return new RumeurError(
       'CATCHING_UP',
-      `this peer is fetching writes of '${this.#context.ledger.bucket.name}', and would show some without those before`,
+      `this peer is fetching writes of '${this.#context.log.bucket.name}', and would show some without those before`,
       {
         hint: 'try again, or ask another peer',
       },

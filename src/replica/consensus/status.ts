@@ -20,7 +20,7 @@ export function buildLeadership(
   leaderRecord: LeaderRecord | undefined,
   blockedReason: string,
 ): Leadership {
-  const { core, ledger, peers } = context;
+  const { core, log, peers } = context;
   const toVoterInfo = (voter: Voter): VoterInfo => ({
     id: voter.peer,
     name: voter.name,
@@ -28,18 +28,18 @@ export function buildLeadership(
     linked: peers.isConnected(voter),
     state: getVoterState(context, voter),
   });
-  const voterSets = ledger.voterSets.map((list) => list.map(toVoterInfo));
+  const voterSets = log.voterSets.map((list) => list.map(toVoterInfo));
   const [voters = [], nextVoters] = voterSets;
-  const chosen = ledger.voters.find(({ seat }) => seat === ledger.hardState.votedFor);
-  const isInMemoryVoter = !core.options.durable && ledger.voters.some(peers.isSelf);
-  const warning = ledger.hardState.founding
-    ? (describeMissingVoters(ledger.bucket.name, voters) ??
+  const chosen = log.voters.find(({ seat }) => seat === log.hardState.votedFor);
+  const isInMemoryVoter = !core.options.durable && log.voters.some(peers.isSelf);
+  const warning = log.hardState.founding
+    ? (describeMissingVoters(log.bucket.name, voters) ??
       describeEvenVoters(voters.length) ??
       (isInMemoryVoter ? IN_MEMORY_VOTER_WARNING : undefined))
     : `it is not founded yet: ${blockedReason}`;
   return {
     role,
-    term: Math.max(ledger.hardState.term, leaderRecord?.term ?? 0),
+    term: Math.max(log.hardState.term, leaderRecord?.term ?? 0),
     leader: leaderRecord
       ? { id: leaderRecord.peer, name: leaderRecord.name, url: peers.findUrl(leaderRecord.peer) }
       : null,
@@ -47,8 +47,8 @@ export function buildLeadership(
     failureTolerance: countFailureTolerance(voterSets),
     ...(nextVoters ? { nextVoters } : {}),
     ...(chosen ? { votedFor: chosen.name } : {}),
-    commitIndex: ledger.commitIndex,
-    uncommitted: ledger.lastIndex - ledger.commitIndex,
+    commitIndex: log.commitIndex,
+    uncommitted: log.lastIndex - log.commitIndex,
     ...(warning === undefined ? {} : { warning }),
   };
 }

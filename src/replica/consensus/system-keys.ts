@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { isId, type PeerId } from '../../model/base/ids.js';
 import type { Entry } from '../../model/entry.js';
 import { RESERVED_PREFIX } from '../../model/policies/leader.js';
-import type { LockWish } from '../../model/consensus/proposal.js';
+import type { LockCommand } from '../../model/consensus/proposal.js';
 import { boundedList, createLockModeSchema } from '../../protocol/proposal-codec.js';
 import type { Voter } from '../../protocol/bootstrap-config.js';
 import { MAX_VOTERS } from '../../protocol/limits.js';
@@ -23,7 +23,7 @@ export interface LeaderRecord {
   readonly name: string;
 }
 
-export interface LockHolder extends Pick<LockWish, 'id' | 'mode' | 'ttlMs' | 'by' | 'caller'> {
+export interface LockHolder extends Pick<LockCommand, 'id' | 'mode' | 'ttlMs' | 'by' | 'caller'> {
   /** The number of the write that gave it. */
   readonly token: number;
 }

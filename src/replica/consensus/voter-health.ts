@@ -18,19 +18,19 @@ export function getVoterState(context: GroupContext, voter: Voter): VoterState {
   if (peers.findVoterLink(voter)) return context.isSuspect(voter.peer) ? 'down' : 'up';
   // The same peer id with another seat means that its store was damaged.
   if (peers.toVoter(voter.peer) || hasSuccessor(context, voter)) return 'replaced';
-  const isGone = core.members.isDown(voter.peer) || core.members.isBarred(voter.peer);
+  const isGone = core.members.isDown(voter.peer) || core.members.isBanned(voter.peer);
   return expectsLinks(context) || isGone ? 'down' : 'up';
 }
 
 /** In a large cluster a non-voter keeps no links to the voters. It relies on the failure detector. */
-const expectsLinks = ({ core, ledger, peers }: GroupContext): boolean =>
-  !core.isPartialView || ledger.voters.some(peers.isSelf);
+const expectsLinks = ({ core, log, peers }: GroupContext): boolean =>
+  !core.isPartialView || log.voters.some(peers.isSelf);
 
-function hasSuccessor({ core, ledger, peers }: GroupContext, voter: Voter): boolean {
+function hasSuccessor({ core, log, peers }: GroupContext, voter: Voter): boolean {
   const ids = new Set([core.self.peer, ...activeLinks(core).flatMap(({ hello }) => hello?.peer ?? [])]);
   const running = [...ids].flatMap((peer) => peers.toVoter(peer) ?? []);
   // Another voter with the same name or address is not a successor.
-  const isAmbiguous = ledger.voters.some(
+  const isAmbiguous = log.voters.some(
     (other) => other.seat !== voter.seat && peers.isConnected(other) && isReplaced(voter, [other]),
   );
   return !isAmbiguous && isReplaced({ name: voter.name, url: peers.findUrl(voter.peer) }, running);
@@ -38,12 +38,12 @@ function hasSuccessor({ core, ledger, peers }: GroupContext, voter: Voter): bool
 
 /** Returns whether the leader that a non-voter has read from the bucket still leads. */
 export function isStillLeader(context: GroupContext, { peer }: LeaderRecord): boolean {
-  const { ledger, peers } = context;
+  const { log, peers } = context;
   const said = peers.getHello(peers.findLink(peer));
   if (said) return said.isLeader && !context.isSuspect(peer);
   if (expectsLinks(context)) return false;
-  const up = ledger.voters.filter((voter) => getVoterState(context, voter) === 'up');
-  return up.length >= countQuorum(ledger.voters) && up.some((voter) => voter.peer === peer);
+  const up = log.voters.filter((voter) => getVoterState(context, voter) === 'up');
+  return up.length >= countQuorum(log.voters) && up.some((voter) => voter.peer === peer);
 }
 
 /** Returns how many more voters may fail. During a change of voters, each of the lists needs a quorum. */

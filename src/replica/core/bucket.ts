@@ -1,14 +1,14 @@
 import type { BucketName, LinkId } from '../../model/base/ids.js';
 import type { SetHash } from '../../model/set-hash.js';
-import { policyOf } from '../../model/policies/registry.js';
+import { getPolicy } from '../../model/policies/registry.js';
 import type { Policy, PolicyName } from '../../model/policies/policy.js';
 import { RecentWriters } from '../../model/vector/recent-writers.js';
 import { type Stamp, STAMP_ZERO } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { StoredBucket } from '../state/batch.js';
 import { ConflictIndex } from '../state/conflicts.js';
-import { Forgotten } from '../state/recent-tombstones.js';
-import type { Occupancy } from '../sync/sync-fairness.js';
+import { RecentTombstones } from '../state/recent-tombstones.js';
+import type { ActiveSync } from '../sync/sync-fairness.js';
 import { PeerBackoff } from '../sync/peer-backoff.js';
 import { RangeHashTree } from '../state/range-hash-tree.js';
 
@@ -21,21 +21,21 @@ export interface DeferredWrites {
 }
 
 /** The part of a bucket's state that is kept in memory; entries and the dot index are in the store. */
-export interface Bucket {
+export interface BucketState {
   readonly name: BucketName;
   readonly policy: Policy;
   readonly vector: VersionVector;
   readonly recentWriters: RecentWriters;
   /** The version vector of what was dropped here: tombstones within it may be gone (rule 11). */
-  readonly floor: VersionVector;
+  readonly gcWatermark: VersionVector;
   /** Under a leader: values were shed for deletes that lie up to this write. */
-  wholeFrom: number;
+  consistentFrom: number;
   /** Tombstones that were dropped lately. */
-  readonly forgotten: Forgotten;
+  readonly recentTombstones: RecentTombstones;
   /** Over the live entries. */
-  readonly fingerprint: SetHash;
+  readonly stateHash: SetHash;
   /** The same, and by blocks of dots. */
-  readonly sums: RangeHashTree;
+  readonly hashTree: RangeHashTree;
   /** Live keys. */
   keys: number;
   /** Only under `siblings`: other policies make one value of all that stands. */
@@ -48,41 +48,45 @@ export interface Bucket {
   ownSeq: number;
   ownSeqAtOpen: number;
   /** By link: what one neighbour withholds says nothing about what another one has. */
-  readonly held: Map<LinkId, DeferredWrites>;
+  readonly deferred: Map<LinkId, DeferredWrites>;
   /** When people were last told that there is no room for more origins. */
   writerLimitLoggedAt: number;
   /** Who is asked last. */
-  readonly setbacks: PeerBackoff;
+  readonly backoff: PeerBackoff;
   /** The delta, or the comparison that may change it entry by entry, that is under way: there is one at a time. */
-  occupancy: Occupancy | undefined;
+  activeSync: ActiveSync | undefined;
 }
 
-export function openBucket(name: BucketName, policy: PolicyName, stored: StoredBucket | undefined): Bucket {
-  const sums = stored?.sums ?? new RangeHashTree();
-  const floor = stored?.gcWatermark.clone() ?? new VersionVector();
+export function openBucket(
+  name: BucketName,
+  policy: PolicyName,
+  stored: StoredBucket | undefined,
+): BucketState {
+  const hashTree = stored?.sums ?? new RangeHashTree();
+  const gcWatermark = stored?.gcWatermark.clone() ?? new VersionVector();
   return {
     name,
-    policy: policyOf(policy),
+    policy: getPolicy(policy),
     vector: stored?.vector.clone() ?? new VersionVector(),
     recentWriters: new RecentWriters(stored?.recentWriters),
-    floor,
-    wholeFrom: stored?.raftLog?.pledge.wholeFrom ?? 0,
-    forgotten: new Forgotten(floor),
-    fingerprint: sums.total,
-    sums,
+    gcWatermark,
+    consistentFrom: stored?.raftLog?.pledge.wholeFrom ?? 0,
+    recentTombstones: new RecentTombstones(gcWatermark),
+    stateHash: hashTree.total,
+    hashTree,
     keys: stored?.keys ?? 0,
-    conflicts: policyOf(policy).keepsSiblings ? new ConflictIndex(stored?.findSiblingCells?.()) : undefined,
+    conflicts: getPolicy(policy).keepsSiblings ? new ConflictIndex(stored?.findSiblingCells?.()) : undefined,
     tombstones: stored?.tombstones ?? 0,
     droppedUpTo: stored?.droppedUpTo ?? STAMP_ZERO,
     ownSeq: 0,
     ownSeqAtOpen: 0,
-    held: new Map(),
+    deferred: new Map(),
     writerLimitLoggedAt: -Infinity,
-    setbacks: new PeerBackoff(),
-    occupancy: undefined,
+    backoff: new PeerBackoff(),
+    activeSync: undefined,
   };
 }
 
 /** Whether it shows deletes that its vector does not cover yet: another with that vector may hold more, and both are right. */
-export const isAhead = ({ wholeFrom, vector }: Bucket): boolean =>
-  wholeFrom > 0 && wholeFrom > vector.count();
+export const hasUncoveredDeletes = ({ consistentFrom, vector }: BucketState): boolean =>
+  consistentFrom > 0 && consistentFrom > vector.count();

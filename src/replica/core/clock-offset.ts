@@ -1,7 +1,7 @@
 import { RumeurError } from '../../model/base/errors.js';
-import { stampAt } from '../../model/timestamp.js';
+import { createStamp } from '../../model/timestamp.js';
 import { isExhausted } from './clock.js';
-import { activeLinks, type Core } from './core.js';
+import { activeLinks, type ReplicaCore } from './core.js';
 import type { Turn } from './turn.js';
 
 /** The two clocks of this machine, read at one moment. */
@@ -14,21 +14,21 @@ export const CLOCK_JUMP_MS = 1_000;
  * How far each neighbour's clock is ahead of ours now, milliseconds. What was measured before ours jumped ahead proves nothing: the
  * machine may have slept. One that jumps back was set.
  */
-export const listClockOffsets = (core: Core, { now, wall }: ClockReading): number[] =>
+export const listClockOffsets = (core: ReplicaCore, { now, wall }: ClockReading): number[] =>
   activeLinks(core)
     .filter(({ clock }) => wall - now - clock.gap < CLOCK_JUMP_MS)
     .map(({ clock }) => clock.lead + now - wall);
 
 /** How far our clock is off the cluster's now, milliseconds: above 0 when it is behind. */
-export const clockOffset = (core: Core, times: ClockReading): number =>
-  ownClockOffset(listClockOffsets(core, times));
+export const getClockOffset = (core: ReplicaCore, times: ClockReading): number =>
+  computeMedianOffset(listClockOffsets(core, times));
 
 /**
  * How far our clock is off the cluster's, from the differences to our neighbours' clocks (theirs minus ours): the
  * median, ourselves counted as one, and of two middles the one nearer to us. So one wrong neighbour never makes us
  * doubt, and two that agree do.
  */
-export function ownClockOffset(neighbours: readonly number[]): number {
+export function computeMedianOffset(neighbours: readonly number[]): number {
   const sorted = [0, ...neighbours].sort((a, b) => a - b);
   const high = sorted[sorted.length >> 1] ?? 0;
   const low = sorted[(sorted.length - 1) >> 1] ?? 0;
@@ -36,13 +36,13 @@ export function ownClockOffset(neighbours: readonly number[]): number {
 }
 
 /** Returns the error with which local writes are rejected while the clock is wrong, or `undefined`. */
-export function findClockError(core: Core, times: ClockReading): RumeurError | undefined {
-  if (isExhausted(stampAt(times.wall))) {
+export function findClockError(core: ReplicaCore, times: ClockReading): RumeurError | undefined {
+  if (isExhausted(createStamp(times.wall))) {
     return new RumeurError('CLOCK_DRIFT', "this machine's clock is beyond the range of timestamps", {
       hint: 'set the clock right (NTP) and write again; reads go on',
     });
   }
-  const offset = clockOffset(core, times);
+  const offset = getClockOffset(core, times);
   if (Math.abs(offset) <= core.options.maxClockDriftMs) return undefined;
   const seconds = Math.round(Math.abs(offset) / 1000);
   return new RumeurError(

@@ -1,4 +1,4 @@
-import { type Stamp, stampAt, STAMP_ZERO, stampMillis } from '../../model/timestamp.js';
+import { type Stamp, createStamp, STAMP_ZERO, stampMillis } from '../../model/timestamp.js';
 
 /**
  * A neighbour at the edge of the horizon draws our stamps there too, and a wall clock is adjusted by moments all the time:
@@ -11,7 +11,7 @@ const RAN_AHEAD_SLACK_MS = 1000;
  * room for the counter, so a write that has passed its checks can always be encoded.
  */
 const MAX_STAMP_MS = 2 ** 48 - 2 ** 32;
-const MAX_STAMP = stampAt(MAX_STAMP_MS, 0xffff);
+const MAX_STAMP = createStamp(MAX_STAMP_MS, 0xffff);
 
 /** Whether no write may follow this stamp, whatever the wall clock says. */
 export const isExhausted = (stamp: Stamp): boolean => stamp > MAX_STAMP;
@@ -44,9 +44,9 @@ export class HybridClock {
     return Math.min(now + this.#maxDriftMs, MAX_STAMP_MS);
   }
 
-  isBeyond(stamp: Stamp, now: number): boolean {
+  isBeyondHorizon(stamp: Stamp, now: number): boolean {
     if (now !== this.#horizonComputedAt)
-      [this.#horizonComputedAt, this.#horizonStamp] = [now, stampAt(this.horizon(now), 0xffff)];
+      [this.#horizonComputedAt, this.#horizonStamp] = [now, createStamp(this.horizon(now), 0xffff)];
     return stamp > this.#horizonStamp;
   }
 
@@ -70,7 +70,7 @@ export class HybridClock {
 
   /** Goes back to `now`, for a new origin only. */
   restart(now: number): void {
-    this.#last = stampAt(Math.min(now, MAX_STAMP_MS));
+    this.#last = createStamp(Math.min(now, MAX_STAMP_MS));
   }
 
   /**
@@ -80,7 +80,7 @@ export class HybridClock {
   next(now: number, replaced: Stamp | undefined): Stamp {
     const lowerBound = replaced !== undefined && replaced > this.#last ? replaced : this.#last;
     // All writes of a turn are made at one moment.
-    if (now !== this.#now) [this.#now, this.#earliest] = [now, stampAt(now)];
+    if (now !== this.#now) [this.#now, this.#earliest] = [now, createStamp(now)];
     this.#last = this.#earliest > lowerBound ? this.#earliest : ((lowerBound + 1n) as Stamp);
     return this.#last;
   }

@@ -6,11 +6,11 @@ import type { AddressBook } from '../../protocol/address-book.js';
 import type { Frame } from '../../protocol/frame/frame.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
 import type { BucketDigest } from '../../protocol/messages.js';
-import { type Bucket, isAhead } from './bucket.js';
+import { type BucketState, hasUncoveredDeletes } from './bucket.js';
 import type { HybridClock } from './clock.js';
 import type { IdempotencyTable } from '../state/idempotency-table.js';
 import type { PauseDetector } from './pause-detector.js';
-import type { View } from './store-view.js';
+import type { StoreView } from './store-view.js';
 import type { TrustStore } from '../../model/security/trust-store.js';
 import type { MemoryState } from '../../model/memory-state.js';
 
@@ -100,33 +100,33 @@ export interface MemberDirectory {
   /** Whether this peer was confirmed down and has announced nothing since; never of who is no member. */
   isDown(peer: PeerId): boolean;
   /** Whether it was evicted by hand: nobody lets it in until somebody adds it again. */
-  isBarred(peer: PeerId): boolean;
+  isBanned(peer: PeerId): boolean;
   /** Whether there is anybody but ourselves. */
   readonly hasOthers: boolean;
   /** Equal when two peers have heard the same of the same members. */
   hash(): Uint8Array;
   /** All but the evicted ones. */
-  counted(): readonly MemberRecord[];
+  listActive(): readonly MemberRecord[];
 }
 
 export const NO_MEMBERS: MemberDirectory = {
   get: () => undefined,
   isDown: () => false,
-  isBarred: () => false,
+  isBanned: () => false,
   hasOthers: false,
   hash: () => new Uint8Array(16),
-  counted: () => [],
+  listActive: () => [],
 };
 
 /** The state that the replica's parts share. */
-export interface Core {
+export interface ReplicaCore {
   readonly options: ReplicaOptions;
   readonly self: LocalIdentity;
   readonly random: Random;
-  readonly view: View;
+  readonly view: StoreView;
   readonly clock: HybridClock;
   readonly pauses: PauseDetector;
-  readonly buckets: ReadonlyMap<BucketName, Bucket>;
+  readonly buckets: ReadonlyMap<BucketName, BucketState>;
   readonly links: Map<LinkId, Link>;
   readonly addresses: AddressBook;
   readonly counters: ReplicaCounters;
@@ -136,7 +136,7 @@ export interface Core {
   /** The origin under which we write now. */
   origin: OriginId;
   /** Why nothing may be written under it any more: a new one follows before the next input. */
-  burnt: string | undefined;
+  writerRetiredReason: string | undefined;
   members: MemberDirectory;
   /** How full the heap is, as the shell last reported it. */
   memory: MemoryState;
@@ -148,11 +148,11 @@ export interface Core {
    * Whether all that a former life of the store held is back, as far as there is somebody or something to bring it. Before, this peer announces
    * nothing and drops no tombstones: what comes back may be older than tombstones that others keep for it alone.
    */
-  isWhole: boolean;
+  isRecovered: boolean;
 }
 
 /** The one link to each peer that carries gossip. */
-export function activeLinks(core: Core): Link[] {
+export function activeLinks(core: ReplicaCore): Link[] {
   const byPeer = new Map<PeerId, Link>();
   for (const link of core.links.values()) {
     if (!link.hello || link.closing) continue;
@@ -166,19 +166,19 @@ export function activeLinks(core: Core): Link[] {
  * Whether there is a link to a peer, as it is now. One that is about to end counts: whoever is leaving would not answer a
  * dial, and when its link has ended there is a pause first.
  */
-export function linkedPeers(core: Core): (id: PeerId) => boolean {
+export function linkedPeers(core: ReplicaCore): (id: PeerId) => boolean {
   const linked = new Set<PeerId>();
   for (const { hello } of core.links.values()) if (hello) linked.add(hello.peer);
   return (id) => linked.has(id);
 }
 
-export function linkTo(core: Core, id: PeerId): Link | undefined {
+export function findLink(core: ReplicaCore, id: PeerId): Link | undefined {
   const links = [...core.links.values()].filter((link) => link.hello?.peer === id && !link.closing);
   return findNewestLink(links);
 }
 
 /** Whom a peer id or a canonical url names: that of a peer that was met, or of one that a link is to. */
-export function peerIdOf(core: Core, target: string): PeerId | undefined {
+export function resolvePeerId(core: ReplicaCore, target: string): PeerId | undefined {
   if (isId(target)) return target as PeerId;
   const known = core.addresses.get(target)?.record.id;
   if (known !== undefined) return known;
@@ -187,11 +187,11 @@ export function peerIdOf(core: Core, target: string): PeerId | undefined {
 }
 
 /** The bucket of this name, unless the two sides of the link disagree about its policy. */
-export const bucketOn = (core: Core, link: Link, name: BucketName): Bucket | undefined =>
+export const getSharedBucket = (core: ReplicaCore, link: Link, name: BucketName): BucketState | undefined =>
   link.refused.has(name) ? undefined : core.buckets.get(name);
 
-export const digestOf = (bucket: Bucket): BucketDigest => ({
+export const buildDigest = (bucket: BucketState): BucketDigest => ({
   bucket: bucket.name,
   vectorHash: bucket.vector.hash(),
-  stateHash: isAhead(bucket) ? null : bucket.fingerprint.toBytes(),
+  stateHash: hasUncoveredDeletes(bucket) ? null : bucket.stateHash.toBytes(),
 });

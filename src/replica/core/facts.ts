@@ -3,9 +3,9 @@ import type { Cell } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link.js';
-import type { Hello, Start } from '../../protocol/messages.js';
-import type { Bucket } from './bucket.js';
-import type { ReconcileReport } from './repair-result.js';
+import type { Hello, RepairStart } from '../../protocol/messages.js';
+import type { BucketState } from './bucket.js';
+import type { RepairReport } from './repair-result.js';
 import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Frame } from '../../protocol/frame/frame.js';
 
@@ -19,66 +19,66 @@ export type ReplicaEvent =
   /** Another link to the same peer has ended, and this one carries gossip. What was sent over the other may be lost if this one is older. */
   | { readonly kind: 'resumed'; readonly link: Link; readonly isOlder: boolean }
   /** Something that may happen once, when messages cross: the other side is sent away when it weighs too much, all together. */
-  | { readonly kind: 'misdeed'; readonly link: Link; readonly what: string; readonly weight: number }
+  | { readonly kind: 'violation'; readonly link: Link; readonly what: string; readonly weight: number }
   /** The other side has broken the protocol: its link ends. */
   | { readonly kind: 'malformed'; readonly link: Link; readonly why: string }
   /** We have written; the entries ascend by seq. */
   | {
       readonly kind: 'wrote';
-      readonly bucket: Bucket;
+      readonly bucket: BucketState;
       readonly entries: readonly Entry[];
       /** The entries have waited for a flush. A neighbour may have fetched them by a delta meanwhile. */
       readonly wasDelayed?: true;
     }
   /** An idempotency record was stored, or deleted if `cell` is empty. */
-  | { readonly kind: 'recorded'; readonly bucket: Bucket; readonly key: string; readonly cell: Cell }
+  | { readonly kind: 'recorded'; readonly bucket: BucketState; readonly key: string; readonly cell: Cell }
   /** A majority has these writes, which are all new here. `from`: the link to their leader, unless we are it. */
   | {
-      readonly kind: 'decided';
-      readonly bucket: Bucket;
+      readonly kind: 'committed';
+      readonly bucket: BucketState;
       readonly frame: Frame;
       readonly from: Link | undefined;
     }
   /** For this bucket we must be linked to these peers, however many others there are. */
-  | { readonly kind: 'needed'; readonly bucket: Bucket; readonly peers: readonly Voter[] }
+  | { readonly kind: 'linksPinned'; readonly bucket: BucketState; readonly peers: readonly Voter[] }
   /** Somebody waits for writes that are missing here: the other side may have them. */
   | { readonly kind: 'behind'; readonly link: Link }
   /** The other side has told all that it covers of a bucket. */
   | {
-      readonly kind: 'told';
+      readonly kind: 'remoteVector';
       readonly link: Link;
-      readonly bucket: Bucket;
+      readonly bucket: BucketState;
       readonly covered: VersionVector;
     }
   /** Both sides cover the same writes of a bucket, and hold the same, or other data. */
-  | { readonly kind: 'same'; readonly bucket: Bucket }
+  | { readonly kind: 'same'; readonly bucket: BucketState }
   | {
       readonly kind: 'diverged';
       readonly link: Link;
-      readonly bucket: Bucket;
+      readonly bucket: BucketState;
       readonly hasTtlDifference: boolean;
     }
   /** The other side has dropped tombstones of which we may hold what they deleted (rule 6): no delta before we have shed that. */
-  | { readonly kind: 'below'; readonly link: Link; readonly bucket: Bucket }
+  | { readonly kind: 'repairRequired'; readonly link: Link; readonly bucket: BucketState }
   /** Values were taken out here whose deletes are forgotten: those lie among what the other side shows. */
-  | { readonly kind: 'shed'; readonly bucket: Bucket; readonly there: Start }
+  | { readonly kind: 'purge'; readonly bucket: BucketState; readonly there: RepairStart }
   /** There may be something to fetch that was not there, or nobody could be asked for. */
   | { readonly kind: 'mayFetch' }
   /** A comparison entry by entry has ended, whatever came of it. */
   | {
-      readonly kind: 'reconciled';
+      readonly kind: 'repairEnded';
       readonly link: Link;
-      readonly bucket: Bucket;
-      readonly report: ReconcileReport;
+      readonly bucket: BucketState;
+      readonly report: RepairReport;
     }
   /** The other side has other records of members than we. */
   | { readonly kind: 'membersDiffer'; readonly link: Link }
   /** Somebody has evicted this peer, or added it again. */
-  | { readonly kind: 'barred' | 'readmitted'; readonly peer: PeerId }
+  | { readonly kind: 'banned' | 'readmitted'; readonly peer: PeerId }
   /** The register of a secure cluster has grown. */
-  | { readonly kind: 'standing' }
+  | { readonly kind: 'trustChanged' }
   /** The peer itself has this to write: nobody waits for it. */
-  | { readonly kind: 'unwritten'; readonly write: LocalWrite }
+  | { readonly kind: 'internalWrite'; readonly write: LocalWrite }
   /** Several have not heard this peer for long, and it cannot be reached. */
   | { readonly kind: 'down'; readonly peer: PeerId };
 

@@ -1,4 +1,4 @@
-import { RecentMap } from '../../model/base/lru-map.js';
+import { LruMap } from '../../model/base/lru-map.js';
 
 /** A complaint is made again after this, milliseconds. */
 const REPEAT_MS = 600_000;
@@ -6,8 +6,8 @@ const REPEAT_MS = 600_000;
 const MIN_TRACKED = 512;
 
 /** Keeps a peer that comes back again and again from filling the log with the same complaint. */
-export class Complaints {
-  readonly #loggedAt = new RecentMap<string, number>(MIN_TRACKED);
+export class LogThrottle {
+  readonly #loggedAt = new LruMap<string, number>(MIN_TRACKED);
 
   /** `warn` for the first complaint of its kind about somebody, `debug` for those that follow it soon. */
   level(about: string, kind: string, now: number): 'warn' | 'debug' {

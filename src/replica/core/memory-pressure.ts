@@ -2,9 +2,9 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { Cell } from '../../model/cell.js';
 import { MEMORY_EFFECTS, MEMORY_HINT, type MemoryState } from '../../model/memory-state.js';
 import { TRUST_BUCKET } from '../../model/security/names.js';
-import type { Bucket } from './bucket.js';
-import { activeLinks, type Core } from './core.js';
-import type { Inputs, Part } from './part.js';
+import type { BucketState } from './bucket.js';
+import { activeLinks, type ReplicaCore } from './core.js';
+import type { InputHandlers, Component } from './part.js';
 
 /**
  * Applies the memory state, which the shell measures and passes in as the input `memory`.
@@ -12,18 +12,18 @@ import type { Inputs, Part } from './part.js';
  * Local writes stop at `full`, and replication stops only at `critical`. The gap lets peers with equal heaps
  * converge: each peer still has memory for the keys that the others accepted last.
  */
-export class MemoryPressure implements Part {
+export class MemoryPressure implements Component {
   readonly name = 'memory';
-  readonly inputs: Inputs;
+  readonly inputs: InputHandlers;
 
-  constructor(core: Core) {
+  constructor(core: ReplicaCore) {
     this.inputs = {
       memory: (turn, { state }) => {
         const wasPaused = core.memory === 'critical';
         core.memory = state;
         if (!wasPaused) return;
-        turn.tell({ kind: 'mayFetch' });
-        for (const link of activeLinks(core)) turn.tell({ kind: 'behind', link });
+        turn.emit({ kind: 'mayFetch' });
+        for (const link of activeLinks(core)) turn.emit({ kind: 'behind', link });
       },
     };
   }
@@ -33,7 +33,7 @@ export class MemoryPressure implements Part {
  * Returns whether writes from other peers must be left out. The version vector does not cover them, so
  * anti-entropy fetches them later. Evictions and token revocations always replicate; their number is limited.
  */
-export const isReplicationPaused = ({ memory }: Core, { name }: Bucket): boolean =>
+export const isReplicationPaused = ({ memory }: ReplicaCore, { name }: BucketState): boolean =>
   memory === 'critical' && name !== TRUST_BUCKET;
 
 /**

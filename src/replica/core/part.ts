@@ -1,7 +1,7 @@
 import type { Link } from '../../protocol/link.js';
 import type { Message } from '../../protocol/messages.js';
 import type { ReplicaEvent, ReplicaEventOf } from './facts.js';
-import type { Input } from './step.js';
+import type { ReplicaInput } from './step.js';
 import type { Turn } from './turn.js';
 
 /**
@@ -16,13 +16,13 @@ export type MessageHandler<T extends Message['type']> = (
 ) => unknown;
 
 /** By type of message. Several parts may take the same. */
-export type Handlers = { readonly [T in Message['type']]?: MessageHandler<T> };
+export type MessageHandlers = { readonly [T in Message['type']]?: MessageHandler<T> };
 /** By kind of input. */
-export type Inputs = {
-  readonly [K in Input['kind']]?: (turn: Turn, input: Extract<Input, { kind: K }>) => void;
+export type InputHandlers = {
+  readonly [K in ReplicaInput['kind']]?: (turn: Turn, input: Extract<ReplicaInput, { kind: K }>) => void;
 };
 /** By kind of fact, whoever tells it. */
-export type Listeners = {
+export type EventListeners = {
   readonly [K in ReplicaEvent['kind']]?: (turn: Turn, event: ReplicaEventOf<K>) => void;
 };
 
@@ -30,12 +30,12 @@ export type Listeners = {
  * One job of the replica. It knows the core that all share, the turn, and the facts that others tell, and no other part. Each field
  * may be left out; a part that has nothing to do in a turn is not called.
  */
-export interface Part {
+export interface Component {
   /** For the log. */
   readonly name: string;
-  readonly handlers?: Handlers;
-  readonly inputs?: Inputs;
-  readonly on?: Listeners;
+  readonly handlers?: MessageHandlers;
+  readonly inputs?: InputHandlers;
+  readonly on?: EventListeners;
   /** Before every input. */
   begin?(turn: Turn): void;
   /** After every input: what it has changed is known. */

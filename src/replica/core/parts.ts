@@ -1,26 +1,26 @@
-import { getOrMake } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/get-or-make.js';
 import type { Link } from '../../protocol/link.js';
 import type { Message } from '../../protocol/messages.js';
 import type { ReplicaEvent } from './facts.js';
-import type { Part } from './part.js';
-import type { Input } from './step.js';
+import type { Component } from './part.js';
+import type { ReplicaInput } from './step.js';
 import type { Turn } from './turn.js';
 
 /** A part that has failed when it was woken is left alone for so long, milliseconds. */
 const FAILURE_BACKOFF_MS = 1_000;
 
-type Listener<T> = readonly [part: Part, handle: (turn: Turn, ...about: T[]) => unknown];
+type Listener<T> = readonly [part: Component, handle: (turn: Turn, ...about: T[]) => unknown];
 
 /** Hands messages, inputs and facts to the parts that take them, and keeps what goes wrong in one from the others. */
 export class ComponentHost {
-  readonly #components: readonly Part[];
+  readonly #components: readonly Component[];
   readonly #handlers: ReadonlyMap<string, readonly Listener<unknown>[]>;
   readonly #inputs: ReadonlyMap<string, readonly Listener<unknown>[]>;
   readonly #events: ReadonlyMap<string, readonly Listener<unknown>[]>;
   /** Of those that have failed when they were woken. */
-  readonly #backoffUntil = new Map<Part, number>();
+  readonly #backoffUntil = new Map<Component, number>();
 
-  constructor(components: readonly Part[]) {
+  constructor(components: readonly Component[]) {
     this.#components = components;
     this.#handlers = this.#listeners(({ handlers }) => handlers);
     this.#inputs = this.#listeners(({ inputs }) => inputs);
@@ -28,12 +28,12 @@ export class ComponentHost {
   }
 
   #listeners(
-    getTable: (component: Part) => object | undefined,
+    getTable: (component: Component) => object | undefined,
   ): ReadonlyMap<string, readonly Listener<unknown>[]> {
     const all = new Map<string, Listener<unknown>[]>();
     for (const component of this.#components)
       for (const [kind, handle] of Object.entries(getTable(component) ?? {}))
-        getOrMake(all, kind, () => []).push([component, handle as Listener<unknown>[1]]);
+        getOrCreate(all, kind, () => []).push([component, handle as Listener<unknown>[1]]);
     return all;
   }
 
@@ -55,7 +55,7 @@ export class ComponentHost {
   }
 
   /** A link or a disk of which only a half was noted would be worse than a new start: what is thrown ends this life of the peer. */
-  input(turn: Turn, input: Input): void {
+  input(turn: Turn, input: ReplicaInput): void {
     for (const [, handle] of this.#inputs.get(input.kind) ?? []) handle(turn, input);
   }
 
@@ -83,7 +83,7 @@ export class ComponentHost {
   }
 
   /** @returns whether nothing went wrong */
-  #guard(turn: Turn, component: Part, run: () => unknown): boolean {
+  #guard(turn: Turn, component: Component, run: () => unknown): boolean {
     try {
       run();
       return true;
@@ -104,7 +104,7 @@ const BUG_ERRORS = [TypeError, RangeError, ReferenceError];
 export function reportFailure(turn: Turn, what: string, error: unknown): void {
   const bug = BUG_ERRORS.some((kind) => error instanceof kind) ? (error as Error) : undefined;
   if (!bug) throw error;
-  turn.note('error', 'component-error', `a mistake in Rumeur, in ${what}: ${bug.message}`, {
+  turn.log('error', 'component-error', `a mistake in Rumeur, in ${what}: ${bug.message}`, {
     part: what,
     stack: bug.stack,
   });

@@ -1,4 +1,4 @@
-import type { Allowance } from '../../model/base/token-bucket.js';
+import type { TokenBucket } from '../../model/base/token-bucket.js';
 import type { Link } from '../../protocol/link.js';
 import type { Message } from '../../protocol/messages.js';
 
@@ -38,7 +38,7 @@ export function chargeMessageQuota({ quotas }: Link, message: Message, now: numb
 }
 
 /** Takes units, or says that there are none left: what is refused costs nothing. */
-export function trySpend(budget: Allowance, now: number, units: number): boolean {
+export function trySpend(budget: TokenBucket, now: number, units: number): boolean {
   if (budget.readyAt(now) > now) return false;
   budget.spend(now, units);
   return true;

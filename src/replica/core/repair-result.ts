@@ -7,7 +7,7 @@ import type { Dot } from '../../model/vector/dot.js';
  * - `repair`: both cover the same writes and hold other data.
  * - `verify`: differences are reported, and nothing is changed.
  */
-export type ReconcileMode = 'shed' | 'repair' | 'verify';
+export type RepairMode = 'purge' | 'repair' | 'verify';
 
 /**
  * How a session ended:
@@ -19,11 +19,11 @@ export type ReconcileMode = 'shed' | 'repair' | 'verify';
  * - `overdue`: there is more to compare than `verify` may take time for; of the others: it took long, and others waited.
  * - `interrupted`: it was to change nothing, and the bucket had to be mended meanwhile.
  */
-export type ReconcileOutcome =
+export type RepairOutcome =
   'done' | 'deferred' | 'restless' | 'cancelled' | 'stalled' | 'linkDown' | 'overdue' | 'interrupted';
 
 /** A live entry that only one of the sides holds although both cover it. */
-export interface Difference extends Dot {
+export interface EntryDifference extends Dot {
   readonly key: string;
   /**
    * - `absent`: it stands here only, and nothing that supersedes it stands there; it is to go here.
@@ -35,7 +35,7 @@ export interface Difference extends Dot {
 }
 
 /** What a session counts. */
-export const newTally = () => ({
+export const createRepairStats = () => ({
   /** How often everything was compared: more than once when writes came in meanwhile. */
   passes: 0,
   /** Blocks of the finest level that differed. */
@@ -47,7 +47,7 @@ export const newTally = () => ({
   /** Entries that only one side holds, perhaps because of a write that only one side covers yet; counted by `verify`. */
   inconclusive: 0,
   /** The first of the differences. */
-  examples: new Array<Difference>(),
+  examples: new Array<EntryDifference>(),
   /** Entries that were taken out here with nothing in their place. */
   dropped: 0,
   /** Entries of the other side that came to stand here. */
@@ -59,12 +59,12 @@ export const newTally = () => ({
   bytes: 0,
 });
 
-export type Tally = ReturnType<typeof newTally>;
+export type RepairStats = ReturnType<typeof createRepairStats>;
 
 /** What a session did. */
-export interface ReconcileReport extends Readonly<Tally> {
-  readonly mode: ReconcileMode;
-  readonly outcome: ReconcileOutcome;
+export interface RepairReport extends Readonly<RepairStats> {
+  readonly mode: RepairMode;
+  readonly outcome: RepairOutcome;
   /** What the other side said when it gave up. */
   readonly reason: string | undefined;
   readonly ms: number;
@@ -75,24 +75,24 @@ export interface ReconcileReport extends Readonly<Tally> {
 /** Differences that a report names. */
 const MAX_EXAMPLES = 100;
 
-export function noteDifference(
-  stats: Tally,
+export function recordDifference(
+  stats: RepairStats,
   { origin, seq, key }: Dot & { key: string },
-  kind: Difference['kind'],
+  kind: EntryDifference['kind'],
 ): void {
   stats.differences++;
   if (stats.examples.length < MAX_EXAMPLES) stats.examples.push({ origin, seq, key, kind });
 }
 
 /** What was found in one bucket between a linked peer and us. */
-export interface Comparison {
+export interface VerifyResult {
   readonly peer: PeerId;
   readonly bucket: BucketName;
   /**
    * How the session ended, or why there was none: the two sides give the bucket different policies (`refused`), the other
    * side does not have it (`absent`), or it was being reconciled all the time (`busy`).
    */
-  readonly outcome: ReconcileOutcome | 'refused' | 'busy';
+  readonly outcome: RepairOutcome | 'refused' | 'busy';
   /** What the session found, as far as it went; `undefined` when there was none. */
-  readonly report: ReconcileReport | undefined;
+  readonly report: RepairReport | undefined;
 }

@@ -6,8 +6,8 @@ import type { LocalOp } from '../../model/write-op.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Quorum } from '../../model/quorum.js';
 import type { StoreBatch } from '../state/batch.js';
-import type { Comparison } from './repair-result.js';
-import type { Deed, Verdict } from '../../model/consensus/proposal.js';
+import type { VerifyResult } from './repair-result.js';
+import type { LeaderCommand, CommandResult } from '../../model/consensus/proposal.js';
 import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
 import type { TracedWrite, StatusResponse, StatusRequest } from '../../protocol/messages.js';
 import type { PeerIdentity } from '../../protocol/peer-identity.js';
@@ -20,7 +20,7 @@ export interface LocalWrite {
 }
 
 /** Everything that can happen to a replica. Inputs of the same kind that arrived together come together. */
-export type Input =
+export type ReplicaInput =
   | { readonly kind: 'writes'; readonly writes: readonly LocalWrite[] }
   | { readonly kind: 'received'; readonly messages: readonly ReceivedMessage[] }
   | {
@@ -77,7 +77,7 @@ export type Input =
   | { readonly kind: 'statusRequest'; readonly round: number; readonly traced: readonly TracedWrite[] }
   | { readonly kind: 'statusResponse'; readonly to: SessionId; readonly round: number; readonly text: string }
   /** For the leaders of buckets. */
-  | { readonly kind: 'deeds'; readonly commands: readonly SubmittedCommand[] }
+  | { readonly kind: 'commands'; readonly commands: readonly SubmittedCommand[] }
   /** Waits until a bucket with a leader may be read here. */
   | {
       readonly kind: 'catchUp';
@@ -99,7 +99,7 @@ export type Input =
 export interface SubmittedCommand {
   readonly request: number;
   readonly bucket: BucketName;
-  readonly command: Deed;
+  readonly command: LeaderCommand;
   readonly withinMs: number;
 }
 
@@ -119,8 +119,8 @@ export interface ReplicaReply {
 /** What a request was for, or nothing but that it is done. */
 export type RequestOutcome =
   | { readonly kind: 'restored'; readonly count: number }
-  | { readonly kind: 'verified'; readonly comparisons: readonly Comparison[] }
-  | { readonly kind: 'ruled'; readonly verdict: Verdict }
+  | { readonly kind: 'verified'; readonly comparisons: readonly VerifyResult[] }
+  | { readonly kind: 'commandResult'; readonly result: CommandResult }
   | { readonly kind: 'quorumRecovered'; readonly result: QuorumRecoveryResult }
   /** `members`: of how many peers. */
   | {
@@ -149,13 +149,13 @@ export interface OpResult {
 }
 
 /** Who a write came from, and how. */
-export interface Source {
+export interface ChangeSource {
   readonly peer: PeerId;
   readonly via: 'push' | 'delta' | 'repair';
 }
 
 /** A key whose live content has changed. */
-export interface Change {
+export interface CellUpdate {
   readonly bucket: BucketName;
   /** The write that came; where one was taken out without another in its place, that one. */
   readonly entry: Entry;
@@ -164,11 +164,11 @@ export interface Change {
   /** What stands under the key now. */
   readonly cell: Cell;
   /** Absent for what was written here. */
-  readonly from: Source | undefined;
+  readonly from: ChangeSource | undefined;
 }
 
 /** A message to whoever listens to its topic now. */
-export interface Published {
+export interface PublishedMessage {
   readonly topic: string;
   /** As a value is stored. */
   readonly message: string;
@@ -176,7 +176,7 @@ export interface Published {
 }
 
 /** What the replica only carries. */
-export type Delivery = Published | StatusRequest | StatusResponse;
+export type Delivery = PublishedMessage | StatusRequest | StatusResponse;
 
 /** The two times of an input. Deadlines live on the monotonic one, so that a wall clock that jumps stops nothing. */
 export interface Now {
@@ -187,7 +187,7 @@ export interface Now {
 }
 
 /** Something that people should read in the log. */
-export interface Note {
+export interface LogEvent {
   readonly level: 'debug' | 'info' | 'warn' | 'error';
   /** A stable name for machines. */
   readonly event: string;
@@ -206,10 +206,10 @@ export interface Step {
   readonly dials: readonly string[];
   readonly replies: readonly ReplicaReply[];
   /** Of an input of writes, what each of them has come to. */
-  readonly written: readonly WriteOutcome[] | undefined;
-  readonly changes: readonly Change[];
+  readonly writeOutcomes: readonly WriteOutcome[] | undefined;
+  readonly changes: readonly CellUpdate[];
   readonly deliveries: readonly Delivery[] | undefined;
-  readonly logEvents: readonly Note[];
+  readonly logEvents: readonly LogEvent[];
   /** When given, `flushed` with this mark is to follow once all that was persisted up to this step is on the disk. */
   readonly flushMark: number | undefined;
   /** On the monotonic clock; in the past means at once, infinite never. */

@@ -11,7 +11,7 @@ export type DotOrder = 'falling' | 'rising';
  *
  * A read gives exactly what was written, or throws.
  */
-export interface View {
+export interface StoreView {
   /** What stands under a key, tombstones included; empty when nothing does. */
   get(bucket: BucketName, key: string): Cell;
   /** The standing entries of an origin with lo <= seq <= hi, by seq. */

@@ -1,7 +1,7 @@
 import { withoutShadowed } from '../../model/amendment.js';
-import { getOrMake } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/get-or-make.js';
 import type { BucketName, LinkId, OriginId, PeerId } from '../../model/base/ids.js';
-import { type Cell, hasLive, isLive, standing, without } from '../../model/cell.js';
+import { type Cell, hasLive, isLive, findByDot, without } from '../../model/cell.js';
 import { type Entry, isSameWrite } from '../../model/entry.js';
 import { isIdempotencyRecordKey } from '../../model/idempotency.js';
 import { hasValue } from '../../model/ttl.js';
@@ -16,11 +16,20 @@ import type { Message } from '../../protocol/messages.js';
 import { compress, hasLargeVector, LinkPatches, mapVectors } from '../../protocol/vector-patches.js';
 import type { Stamp } from '../../model/timestamp.js';
 import type { StoreBatch, CellChange, VectorRow } from '../state/batch.js';
-import type { Bucket } from './bucket.js';
+import type { BucketState } from './bucket.js';
 import type { ReplicaCounters } from './core.js';
 import type { ReplicaEvent } from './facts.js';
-import type { Change, Delivery, Note, Now, ReplicaReply, Source, Step, WriteOutcome } from './step.js';
-import type { View } from './store-view.js';
+import type {
+  CellUpdate,
+  Delivery,
+  LogEvent,
+  Now,
+  ReplicaReply,
+  ChangeSource,
+  Step,
+  WriteOutcome,
+} from './step.js';
+import type { StoreView } from './store-view.js';
 import type { RaftLogChange } from './hard-state.js';
 
 /** Entries of a cell from which on not every change of it is told to watchers. */
@@ -43,16 +52,16 @@ export class Turn {
   readonly now: number;
   /** The wall clock, for stamps: milliseconds since 1970. It may jump. */
   readonly wall: number;
-  readonly #view: View;
+  readonly #view: StoreView;
   readonly #counters: ReplicaCounters;
   readonly #emit: Emit;
   // Most turns change little or nothing: what collects changes is made with the first of them.
   /** What this turn has put, one for each key; the cell may change once more. */
   #puts: Map<BucketName, Map<string, OpenPut>> | undefined;
-  #vectors: Map<Bucket, Set<OriginId>> | undefined;
-  #gcWatermarks: Map<Bucket, Set<OriginId>> | undefined;
+  #vectors: Map<BucketState, Set<OriginId>> | undefined;
+  #gcWatermarks: Map<BucketState, Set<OriginId>> | undefined;
   /** Buckets whose `droppedUpTo` has changed. */
-  #dropped: Set<Bucket> | undefined;
+  #dropped: Set<BucketState> | undefined;
   /** Records that changed; `undefined` where one is taken out. */
   #members: Map<PeerId, MemberRecord | undefined> | undefined;
   readonly #sends: { link: LinkId; bytes: Uint8Array }[] = [];
@@ -63,8 +72,8 @@ export class Turn {
   #raftLogChanges: RaftLogChange[] | undefined;
   #deliveries: Delivery[] | undefined;
   /** What watchers are told. */
-  readonly changes: Change[] = [];
-  readonly #logEvents: Note[] = [];
+  readonly changes: CellUpdate[] = [];
+  readonly #logEvents: LogEvent[] = [];
   /** Frames of which all writes were applied, and how many those are. */
   readonly #frames: Frame[] = [];
   #framed = 0;
@@ -75,9 +84,9 @@ export class Turn {
   #others = 0;
   #flushMark: number | undefined;
   /** How what is applied from here on came to us; `undefined`: written here. */
-  source: Source | undefined;
+  source: ChangeSource | undefined;
 
-  constructor(now: Now, view: View, counters: ReplicaCounters, emit: Emit = () => undefined) {
+  constructor(now: Now, view: StoreView, counters: ReplicaCounters, emit: Emit = () => undefined) {
     this.now = now.mono;
     this.wall = Math.max(0, Math.floor(now.wall));
     this.#view = view;
@@ -85,17 +94,17 @@ export class Turn {
     this.#emit = emit;
   }
 
-  tell(event: ReplicaEvent): void {
+  emit(event: ReplicaEvent): void {
     this.#emit(this, event);
   }
 
   /** Takes note of a misdeed of a link's other side. @param weight a hundred at once are too much */
   reportViolation(link: Link, what: string, weight = 1): void {
-    this.tell({ kind: 'misdeed', link, what, weight });
+    this.emit({ kind: 'violation', link, what, weight });
   }
 
   /** What stands under a key, this turn's own writes included. */
-  get(bucket: Bucket, key: string): Cell {
+  get(bucket: BucketState, key: string): Cell {
     return this.#puts?.get(bucket.name)?.get(key)?.after ?? this.#view.get(bucket.name, key);
   }
 
@@ -103,7 +112,7 @@ export class Turn {
    * Takes `entry` into its cell if the bucket's policy says that it stands; the dot is not covered by this.
    * @param before what stands under its key, for callers who have just got it
    */
-  apply(bucket: Bucket, entry: Entry, before = this.get(bucket, entry.key)): boolean {
+  apply(bucket: BucketState, entry: Entry, before = this.get(bucket, entry.key)): boolean {
     const after = bucket.policy.admit(before, entry);
     if (!after) {
       this.#others++;
@@ -114,9 +123,9 @@ export class Turn {
   }
 
   /** Takes exactly this entry out, with nothing in its place; the dot stays covered. */
-  remove(bucket: Bucket, entry: Entry): boolean {
+  remove(bucket: BucketState, entry: Entry): boolean {
     const before = this.get(bucket, entry.key);
-    const stored = standing(before, entry);
+    const stored = findByDot(before, entry);
     if (!stored || !isSameWrite(stored, entry)) return false;
     this.#replace(
       bucket,
@@ -127,7 +136,7 @@ export class Turn {
     return true;
   }
 
-  #replace(bucket: Bucket, entry: Entry, before: Cell, after: Cell): void {
+  #replace(bucket: BucketState, entry: Entry, before: Cell, after: Cell): void {
     const removed = without(before, after);
     const added = without(after, before);
     for (const old of removed) countEntry(bucket, old, -1);
@@ -137,7 +146,7 @@ export class Turn {
     else this.#replaced++;
     this.#put(bucket, entry.key, before, after);
     if (isIdempotencyRecordKey(entry.key))
-      return this.tell({ kind: 'recorded', bucket, key: entry.key, cell: after });
+      return this.emit({ kind: 'recorded', bucket, key: entry.key, cell: after });
     if (bucket.policy.isReserved?.(entry.key) === true) return;
     const [was, is] = [withoutShadowed(before), withoutShadowed(after)];
     bucket.keys += Number(hasLive(is)) - Number(hasLive(was));
@@ -149,16 +158,16 @@ export class Turn {
       this.#recordChange({ bucket: bucket.name, entry, before: was, cell: is, from: this.source });
   }
 
-  #put(bucket: Bucket, key: string, before: Cell, after: Cell): void {
+  #put(bucket: BucketState, key: string, before: Cell, after: Cell): void {
     this.#puts ??= new Map();
-    const puts = getOrMake(this.#puts, bucket.name, createPuts);
+    const puts = getOrCreate(this.#puts, bucket.name, createPuts);
     const former = puts.get(key);
     if (former) former.after = after;
     else puts.set(key, { bucket: bucket.name, key, before, after });
   }
 
   /** Of a cell that has become large only its last change is told: each would hold all of it. */
-  #recordChange(change: Change): void {
+  #recordChange(change: CellUpdate): void {
     const last = this.changes.at(-1);
     const isSame = last?.entry.key === change.entry.key && last.bucket === change.bucket;
     const { before } =
@@ -167,44 +176,44 @@ export class Turn {
   }
 
   /** All writes of this frame have been applied in this turn: the store may keep it as it is. */
-  keep(frame: Frame): void {
+  keepFrame(frame: Frame): void {
     this.#frames.push(frame);
     this.#framed += frame.count;
   }
 
-  cover(bucket: Bucket, origin: OriginId, set: Intervals): void {
+  cover(bucket: BucketState, origin: OriginId, set: Intervals): void {
     bucket.vector.addAll(origin, set);
     this.#vectorChanged(bucket, origin);
   }
 
-  coverAll(bucket: Bucket, dots: VersionVector): void {
+  coverAll(bucket: BucketState, dots: VersionVector): void {
     for (const [origin, set] of dots.entries()) this.cover(bucket, origin, set);
   }
 
   /** For dots whose content this store does not hold although it covers them: an origin that was used twice. */
-  uncover(bucket: Bucket, origin: OriginId, set: Intervals): void {
+  uncover(bucket: BucketState, origin: OriginId, set: Intervals): void {
     bucket.vector.removeAll(origin, set);
     this.#counters.vectorRollbacks++;
     this.#vectorChanged(bucket, origin);
   }
 
-  #vectorChanged(bucket: Bucket, origin: OriginId): void {
+  #vectorChanged(bucket: BucketState, origin: OriginId): void {
     bucket.recentWriters.add(origin);
     this.#vectors ??= new Map();
     markChanged(this.#vectors, bucket, origin);
   }
 
   /** Tombstones of these dots may be gone from here on (rule 11). */
-  raiseFloor(bucket: Bucket, dots: VersionVector): void {
-    for (const [origin, set] of dots.minus(bucket.floor).entries()) {
-      bucket.floor.addAll(origin, set);
+  raiseGcWatermark(bucket: BucketState, dots: VersionVector): void {
+    for (const [origin, set] of dots.minus(bucket.gcWatermark).entries()) {
+      bucket.gcWatermark.addAll(origin, set);
       this.#gcWatermarks ??= new Map();
       markChanged(this.#gcWatermarks, bucket, origin);
     }
   }
 
   /** Tombstones up to this stamp have been dropped. */
-  setDropped(bucket: Bucket, upTo: Stamp): void {
+  setDropped(bucket: BucketState, upTo: Stamp): void {
     bucket.droppedUpTo = upTo;
     (this.#dropped ??= new Set()).add(bucket);
   }
@@ -296,7 +305,7 @@ export class Turn {
     this.#replies.push({ request, outcome });
   }
 
-  note(level: Note['level'], event: string, message: string, fields?: Note['fields']): void {
+  log(level: LogEvent['level'], event: string, message: string, fields?: LogEvent['fields']): void {
     this.#logEvents.push({ level, event, message, ...(fields ? { fields } : {}) });
   }
 
@@ -308,7 +317,7 @@ export class Turn {
       closes: this.#closes,
       dials: this.#dials,
       replies: this.#replies,
-      written: this.#written,
+      writeOutcomes: this.#written,
       changes: this.changes,
       deliveries: this.#deliveries,
       logEvents: this.#logEvents,
@@ -340,7 +349,7 @@ export class Turn {
       frames: isWhole ? this.#frames : undefined,
       areNew: isWhole && this.#replaced === 0,
       vectors: buildRows(this.#vectors, (bucket) => bucket.vector),
-      gcWatermarks: buildRows(this.#gcWatermarks, (bucket) => bucket.floor),
+      gcWatermarks: buildRows(this.#gcWatermarks, (bucket) => bucket.gcWatermark),
       dropped: [...(this.#dropped ?? [])].map(({ name, droppedUpTo }) => ({
         bucket: name,
         upTo: droppedUpTo,
@@ -355,23 +364,23 @@ export class Turn {
   }
 }
 
-function countEntry(bucket: Bucket, entry: Entry, by: 1 | -1): void {
+function countEntry(bucket: BucketState, entry: Entry, by: 1 | -1): void {
   if (isLive(entry)) {
-    if (by > 0) bucket.sums.add(entry);
-    else bucket.sums.remove(entry);
+    if (by > 0) bucket.hashTree.add(entry);
+    else bucket.hashTree.remove(entry);
   } else if (!isIdempotencyRecordKey(entry.key)) {
     bucket.tombstones += by;
-    bucket.sums.ttl.update(by > 0 ? 'add' : 'remove', entry);
+    bucket.hashTree.ttl.update(by > 0 ? 'add' : 'remove', entry);
   }
 }
 
-function markChanged(changed: Map<Bucket, Set<OriginId>>, bucket: Bucket, origin: OriginId): void {
-  getOrMake(changed, bucket, () => new Set()).add(origin);
+function markChanged(changed: Map<BucketState, Set<OriginId>>, bucket: BucketState, origin: OriginId): void {
+  getOrCreate(changed, bucket, () => new Set()).add(origin);
 }
 
 const buildRows = (
-  changed: ReadonlyMap<Bucket, ReadonlySet<OriginId>> | undefined,
-  getVector: (bucket: Bucket) => VersionVector,
+  changed: ReadonlyMap<BucketState, ReadonlySet<OriginId>> | undefined,
+  getVector: (bucket: BucketState) => VersionVector,
 ): VectorRow[] =>
   [...(changed ?? [])].flatMap(([bucket, origins]) =>
     [...origins].map((origin) => ({ bucket: bucket.name, origin, intervals: getVector(bucket).get(origin) })),

@@ -2,7 +2,7 @@ import type { SessionId } from '../../model/base/ids.js';
 import { atLeast, type Intervals, NO_INTERVALS, subtract, union } from '../../model/vector/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { AckRequest, AckResponse } from '../../protocol/messages.js';
-import type { Core } from '../core/core.js';
+import type { ReplicaCore } from '../core/core.js';
 import type { Turn } from '../core/turn.js';
 
 /** What may be asked at a time, of all askers together: an asker counts as one more. */
@@ -34,7 +34,7 @@ interface PendingAck {
 
 /** Tells whoever has asked which of their writes are on our disk, as they get there. */
 export class AckResponder {
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   readonly #send: (turn: Turn, holds: AckResponse) => void;
   readonly #requesters = new Map<SessionId, Requester>();
   #rowCount = 0;
@@ -45,7 +45,7 @@ export class AckResponder {
   /** When somebody who rests has news. */
   nextAt = Infinity;
 
-  constructor(core: Core, send: (turn: Turn, holds: AckResponse) => void) {
+  constructor(core: ReplicaCore, send: (turn: Turn, holds: AckResponse) => void) {
     this.#core = core;
     this.#send = send;
     core.tables.register('quorum_questions', MAX_REQUESTED_ROWS, () => this.#rowCount);
@@ -101,7 +101,7 @@ export class AckResponder {
     }
     const isFar = this.#core.isPartialView && to !== this.#core.self.session;
     if (found.length > before && isFar)
-      requester.throttledUntil = now + this.#core.members.counted().length / ACKS_PER_MS;
+      requester.throttledUntil = now + this.#core.members.listActive().length / ACKS_PER_MS;
   }
 
   /** The same list as long as nothing has changed. */

@@ -4,9 +4,9 @@ import { encodeMessage } from '../../protocol/codec.js';
 import { MAX_HOPS } from '../../protocol/limits.js';
 import { canPush, type Link } from '../../protocol/link.js';
 import type { Message, EphemeralHeader } from '../../protocol/messages.js';
-import { activeLinks, type Core } from '../core/core.js';
+import { activeLinks, type ReplicaCore } from '../core/core.js';
 import { isFullMesh } from '../core/mesh.js';
-import type { Handlers, Listeners, Part } from '../core/part.js';
+import type { MessageHandlers, EventListeners, Component } from '../core/part.js';
 import { trySpend } from '../core/quotas.js';
 import type { Turn } from '../core/turn.js';
 
@@ -57,18 +57,18 @@ const createSender = (at: number): Sender => ({
  * is shorter, and is sent no more over the other. As a parent is always nearer to the sender than its child, no part of the tree ever hangs
  * on itself. What is lost is lost; but who is told that a neighbour has heard more is sent what that one hears from then on.
  */
-export class EphemeralBroadcast implements Part {
-  readonly name = 'waves';
-  readonly #core: Core;
+export class EphemeralBroadcast implements Component {
+  readonly name = 'ephemeral';
+  readonly #core: ReplicaCore;
   readonly #senders = new Map<SessionId, Sender>();
   #sent = 0;
   #compareAt = Infinity;
   #forgetAt = 0;
   #turn = 0;
-  readonly handlers: Handlers;
-  readonly on: Listeners;
+  readonly handlers: MessageHandlers;
+  readonly on: EventListeners;
 
-  constructor(core: Core) {
+  constructor(core: ReplicaCore) {
     this.#core = core;
     this.handlers = {
       seenSeqs: (turn, link, { senders }) =>

@@ -1,17 +1,17 @@
-import { getOrMake } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/get-or-make.js';
 import type { BucketName, OriginId, PeerId } from '../../model/base/ids.js';
 import { type Intervals, NO_INTERVALS, subtract, union } from '../../model/vector/intervals.js';
 import { MAX_BUCKETS } from '../../protocol/limits.js';
 import type { AckRequest, AckResponse } from '../../protocol/messages.js';
-import type { Core } from '../core/core.js';
-import type { Handlers, Inputs, Part } from '../core/part.js';
-import type { Input } from '../core/step.js';
+import type { ReplicaCore } from '../core/core.js';
+import type { MessageHandlers, InputHandlers, Component } from '../core/part.js';
+import type { ReplicaInput } from '../core/step.js';
 import type { Turn } from '../core/turn.js';
 import { countQuorumMembers, isQuorumMember } from './quorum-size.js';
 import type { EphemeralBroadcast } from './ephemeral-broadcast.js';
 import { AckResponder } from './ack-responder.js';
 
-type Request = Extract<Input, { kind: 'confirm' }>;
+type Request = Extract<ReplicaInput, { kind: 'confirm' }>;
 
 /** Who has come since, or was cut off, is asked after so long, milliseconds. */
 const RETRY_MS = 1_000;
@@ -51,9 +51,9 @@ const hasAll = (peer: PeerId, { request, rows }: Waiter): boolean =>
  * Finds out which peers have a write on their disk. Everybody is asked once a second, while somebody waits, to tell us which of our writes are
  * there, and tells it as they get there: so one question serves all who wait.
  */
-export class AckCollector implements Part {
-  readonly name = 'quorums';
-  readonly #core: Core;
+export class AckCollector implements Component {
+  readonly name = 'acks';
+  readonly #core: ReplicaCore;
   readonly #ephemeral: EphemeralBroadcast;
   readonly #responder: AckResponder;
   readonly #rows = new Map<string, Row>();
@@ -63,10 +63,10 @@ export class AckCollector implements Part {
   /** When everybody is asked again, and when the first one stops waiting. */
   #askAt = Infinity;
   #nextDeadline = Infinity;
-  readonly handlers: Handlers;
-  readonly inputs: Inputs;
+  readonly handlers: MessageHandlers;
+  readonly inputs: InputHandlers;
 
-  constructor(core: Core, ephemeral: EphemeralBroadcast) {
+  constructor(core: ReplicaCore, ephemeral: EphemeralBroadcast) {
     this.#core = core;
     this.#ephemeral = ephemeral;
     this.#responder = new AckResponder(core, (turn, holds) => this.#onAck(turn, holds));
@@ -104,7 +104,7 @@ export class AckCollector implements Part {
   }
 
   #join(turn: Turn, waiter: Waiter, bucket: BucketName, origin: OriginId): void {
-    const row = getOrMake(this.#rows, toRowKey(bucket, origin), (): Row => ({
+    const row = getOrCreate(this.#rows, toRowKey(bucket, origin), (): Row => ({
       bucket,
       origin,
       from: Infinity,

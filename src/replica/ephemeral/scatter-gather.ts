@@ -1,58 +1,57 @@
 import { Buffer } from 'node:buffer';
-import { Allowance } from '../../model/base/token-bucket.js';
-import { getOrMake } from '../../model/base/get-or-make.js';
+import { TokenBucket } from '../../model/base/token-bucket.js';
+import { getOrCreate } from '../../model/base/get-or-make.js';
 import type { LinkId, SessionId } from '../../model/base/ids.js';
-import { RecentMap } from '../../model/base/lru-map.js';
+import { LruMap } from '../../model/base/lru-map.js';
 import { encodeMessage } from '../../protocol/codec.js';
 import { MAX_HOPS, MAX_MEMBERS, MAX_SUMMARY_BYTES } from '../../protocol/limits.js';
 import { canPush, type Link } from '../../protocol/link.js';
 import type { StatusResponse, StatusRequest } from '../../protocol/messages.js';
-import { activeLinks, type Core } from '../core/core.js';
-import type { Handlers, Inputs, Part } from '../core/part.js';
+import { activeLinks, type ReplicaCore } from '../core/core.js';
+import type { MessageHandlers, InputHandlers, Component } from '../core/part.js';
 import { trySpend } from '../core/quotas.js';
 import type { Turn } from '../core/turn.js';
 
 /** New status requests that are taken from one link: more than where somebody looks at each peer of a cluster. */
-const REQUEST_RATE = { most: 200, perMs: 0.1 };
+const REQUEST_RATE = { burst: 200, perMs: 0.1 };
 
 /**
  * Floods a question, and carries each answer back the way that it came first (Chang, "Echo Algorithms", 1982). A tree that is kept would cost less;
  * but one peer that hangs would silence all behind it, just when people look. What is answered is not the replica's business.
  */
-export class ScatterGather implements Part {
+export class ScatterGather implements Component {
   readonly name = 'scatter-gather';
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   /** The last round of each who has asked, and where it came from. */
-  readonly #requesters = new RecentMap<SessionId, { readonly round: number; readonly from: LinkId }>(
+  readonly #requesters = new LruMap<SessionId, { readonly round: number; readonly from: LinkId }>(
     MAX_MEMBERS,
   );
-  readonly #budgets = new WeakMap<Link, Allowance>();
+  readonly #budgets = new WeakMap<Link, TokenBucket>();
 
-  readonly handlers: Handlers = {
+  readonly handlers: MessageHandlers = {
     statusRequest: (turn, link, request) => this.#onQuery(turn, link, request),
     statusResponse: (turn, _link, response) =>
       response.to === this.#core.self.session ? turn.deliver(response) : this.#sendBack(turn, response),
   };
 
-  readonly inputs: Inputs = {
+  readonly inputs: InputHandlers = {
     statusRequest: (turn, { round, traced }) =>
       this.#flood(turn, { type: 'statusRequest', sender: this.#core.self.session, round, hops: 1, traced }),
     statusResponse: (turn, { to, round, text }) => {
       if (Buffer.byteLength(text) <= MAX_SUMMARY_BYTES)
         this.#sendBack(turn, { type: 'statusResponse', to, round, text });
-      else
-        turn.note('warn', 'summary-too-large', 'this peer has too many origins to answer a status request');
+      else turn.log('warn', 'summary-too-large', 'this peer has too many origins to answer a status request');
     },
   };
 
-  constructor(core: Core) {
+  constructor(core: ReplicaCore) {
     this.#core = core;
   }
 
   #onQuery(turn: Turn, link: Link, request: StatusRequest): void {
     const { sender, round, hops } = request;
     if (sender === this.#core.self.session || round <= (this.#requesters.get(sender)?.round ?? 0)) return;
-    const budget = getOrMake(this.#budgets, link, () => new Allowance(turn.now, REQUEST_RATE));
+    const budget = getOrCreate(this.#budgets, link, () => new TokenBucket(turn.now, REQUEST_RATE));
     if (!trySpend(budget, turn.now, 1)) return;
     this.#requesters.set(sender, { round, from: link.id });
     turn.deliver(request);

@@ -1,15 +1,15 @@
 import { isJson } from '../../model/base/is-json.js';
-import type { Core } from '../core/core.js';
-import type { Handlers, Inputs, Part } from '../core/part.js';
+import type { ReplicaCore } from '../core/core.js';
+import type { MessageHandlers, InputHandlers, Component } from '../core/part.js';
 import type { EphemeralBroadcast } from './ephemeral-broadcast.js';
 
 /** Messages to whoever listens now, at any peer: at most once, never on a disk. */
-export class PubSub implements Part {
-  readonly name = 'topics';
-  readonly handlers: Handlers;
-  readonly inputs: Inputs;
+export class PubSub implements Component {
+  readonly name = 'pubsub';
+  readonly handlers: MessageHandlers;
+  readonly inputs: InputHandlers;
 
-  constructor(core: Core, ephemeral: EphemeralBroadcast) {
+  constructor(core: ReplicaCore, ephemeral: EphemeralBroadcast) {
     this.handlers = {
       topic: (turn, link, message) => {
         if (!ephemeral.accept(turn, link, message)) return;

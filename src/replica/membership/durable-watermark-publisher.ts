@@ -1,4 +1,4 @@
-import { Allowance, type Rate } from '../../model/base/token-bucket.js';
+import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
 import type { OriginId } from '../../model/base/ids.js';
 import { nextStamp, type Stamp, STAMP_ZERO, stampMillis } from '../../model/timestamp.js';
 import {
@@ -9,11 +9,11 @@ import {
   NO_STATUS_STAMPS,
   pickStatusStamps,
 } from '../../protocol/member-records.js';
-import { Complaints } from '../core/log-throttle.js';
-import type { Bucket } from '../core/bucket.js';
-import type { Core } from '../core/core.js';
+import { LogThrottle } from '../core/log-throttle.js';
+import type { BucketState } from '../core/bucket.js';
+import type { ReplicaCore } from '../core/core.js';
 import { MAX_RECORD_INTERVALS, countIntervals } from './limits.js';
-import { ANNOUNCEMENTS_BEFORE_EVICTION, type Members } from './members.js';
+import { ANNOUNCEMENTS_BEFORE_EVICTION, type MemberTable } from './members.js';
 import type { MembershipSync } from './membership-sync.js';
 import { trySpend } from '../core/quotas.js';
 import type { Turn } from '../core/turn.js';
@@ -29,7 +29,7 @@ const CLUSTER_BYTES_PER_SECOND = 16 * 2 ** 10;
  * Who is said to be down, or to have said what it has not, answers at once; should that go on, as rarely as it announces
  * itself otherwise: who is slandered does not flood the cluster.
  */
-const REFUTATIONS: Rate = { most: 4, perMs: 1 / 60_000 };
+const REFUTATIONS: Rate = { burst: 4, perMs: 1 / 60_000 };
 
 /** Origins that an announcement names at most: the present one and the latest former ones. */
 const MAX_OWN_ORIGINS = 8;
@@ -39,21 +39,21 @@ const MAX_OWN_ORIGINS = 8;
  * peers with a durable store, and always of a state that was flushed before.
  */
 export class DurableWatermarkPublisher {
-  readonly #core: Core;
-  readonly #members: Members;
+  readonly #core: ReplicaCore;
+  readonly #members: MemberTable;
   readonly #roster: MembershipSync;
-  readonly #logThrottle = new Complaints();
+  readonly #logThrottle = new LogThrottle();
   #checkAt = 0;
   /** When the last announcement was begun. */
   #begunAt = -Infinity;
   /** It is due although nothing has changed: others say of us what is wrong. */
   #mustRefute = false;
-  readonly #refutations = new Allowance(0, REFUTATIONS);
+  readonly #refutations = new TokenBucket(0, REFUTATIONS);
   /** What is announced once it is on the disk. */
   #flushing:
     (Pick<MemberRecord, 'vectors'> & { readonly mark: number; readonly vectorRollbacks: number }) | undefined;
 
-  constructor(core: Core, members: Members, roster: MembershipSync) {
+  constructor(core: ReplicaCore, members: MemberTable, roster: MembershipSync) {
     this.#core = core;
     this.#members = members;
     this.#roster = roster;
@@ -86,7 +86,8 @@ export class DurableWatermarkPublisher {
   #hasChanged(): boolean {
     const { buckets } = this.#core;
     const announced = new Map(this.#members.own?.vectors);
-    const isChanged = ({ name, vector }: Bucket): boolean => announced.get(name)?.equals(vector) !== true;
+    const isChanged = ({ name, vector }: BucketState): boolean =>
+      announced.get(name)?.equals(vector) !== true;
     return announced.size !== buckets.size || [...buckets.values()].some(isChanged);
   }
 
@@ -94,7 +95,7 @@ export class DurableWatermarkPublisher {
   getIntervalMs(): number {
     const own = this.#members.own;
     const bytes = own ? RECORD_BYTES + INTERVAL_BYTES * countIntervals(own) : 0;
-    const ofAll = bytes * this.#members.counted().length;
+    const ofAll = bytes * this.#members.listActive().length;
     return Math.max(this.#core.options.durableWatermarkIntervalMs, (1000 * ofAll) / CLUSTER_BYTES_PER_SECOND);
   }
 
@@ -134,7 +135,7 @@ export class DurableWatermarkPublisher {
     if (countIntervals(record) > MAX_RECORD_INTERVALS) {
       const message = 'what this peer covers is too fragmented to be announced: tombstones wait for it';
       const level = this.#logThrottle.level('us', 'too large', turn.now);
-      return turn.note(level, 'announcement-too-large', message);
+      return turn.log(level, 'announcement-too-large', message);
     }
     this.#mustRefute = false;
     this.#members.announce(turn, record);
@@ -144,7 +145,7 @@ export class DurableWatermarkPublisher {
   /** The greatest number of ours, unless it is from the future. */
   #formerNumber({ wall }: Turn): Stamp {
     const { ownUpTo } = this.#members;
-    return this.#core.clock.isBeyond(ownUpTo, wall) ? STAMP_ZERO : ownUpTo;
+    return this.#core.clock.isBeyondHorizon(ownUpTo, wall) ? STAMP_ZERO : ownUpTo;
   }
 
   nextWakeAt(): number {

@@ -2,8 +2,8 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { PeerId } from '../../model/base/ids.js';
 import { STAMP_ZERO } from '../../model/timestamp.js';
 import { type MemberRecord, NO_STATUS_STAMPS } from '../../protocol/member-records.js';
-import { type Core, linkTo, peerIdOf } from '../core/core.js';
-import type { Members } from './members.js';
+import { type ReplicaCore, findLink, resolvePeerId } from '../core/core.js';
+import type { MemberTable } from './members.js';
 import type { Turn } from '../core/turn.js';
 
 /**
@@ -11,8 +11,8 @@ import type { Turn } from '../core/turn.js';
  * @param target its peer id, or an address at which it was met
  * @throws RumeurError `NOT_FOUND`, `ARGUMENT_INVALID`
  */
-export function evict(core: Core, members: Members, turn: Turn, target: string): MemberRecord {
-  const peer = peerIdOf(core, target);
+export function evict(core: ReplicaCore, members: MemberTable, turn: Turn, target: string): MemberRecord {
+  const peer = resolvePeerId(core, target);
   const record = peer && (members.get(peer) ?? createEmptyRecord(core, peer));
   if (!record) {
     const hint = 'only who was met can be evicted; to forget an address, remove it without evicting';
@@ -26,9 +26,9 @@ export function evict(core: Core, members: Members, turn: Turn, target: string):
 }
 
 /** A peer without a durable store announces nothing, and yet may be evicted. */
-function createEmptyRecord(core: Core, peer: PeerId): MemberRecord | undefined {
+function createEmptyRecord(core: ReplicaCore, peer: PeerId): MemberRecord | undefined {
   const known = [...core.addresses.active()].find(({ record }) => record.id === peer)?.record;
-  const hello = linkTo(core, peer)?.hello;
+  const hello = findLink(core, peer)?.hello;
   if (!known && !hello) return undefined;
   return {
     peer,

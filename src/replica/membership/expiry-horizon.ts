@@ -1,6 +1,6 @@
 import { MAX_RETENTION_MS, MIN_RETENTION_MS } from '../../model/ttl.js';
-import { clockOffset, listClockOffsets, type ClockReading } from '../core/clock-offset.js';
-import type { Core } from '../core/core.js';
+import { getClockOffset, listClockOffsets, type ClockReading } from '../core/clock-offset.js';
+import type { ReplicaCore } from '../core/core.js';
 
 /**
  * Decides which expired values may be garbage-collected.
@@ -10,13 +10,13 @@ import type { Core } from '../core/core.js';
  * `MAX_RETENTION_MS` by the clock that the cluster agrees on.
  */
 export class ExpiryHorizon {
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   /**
    * The smallest recent difference between the wall clock and the monotonic clock, and when it was last seen.
    */
   #baseline = { gap: Infinity, seenAt: 0 };
 
-  constructor(core: Core) {
+  constructor(core: ReplicaCore) {
     this.#core = core;
   }
 
@@ -32,7 +32,7 @@ export class ExpiryHorizon {
    * @param hasOtherMembers whether other peers exist whose clocks could contradict ours
    */
   read(times: ClockReading, hasOtherMembers: boolean): number {
-    const offset = clockOffset(this.#core, times);
+    const offset = getClockOffset(this.#core, times);
     if (Math.abs(offset) > this.#core.options.maxClockDriftMs) return -Infinity;
     const latest = times.wall + offset - MAX_RETENTION_MS;
     const leads = listClockOffsets(this.#core, times);

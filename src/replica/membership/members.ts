@@ -1,7 +1,7 @@
 import type { BucketName, PeerId } from '../../model/base/ids.js';
 import { readHash128 } from '../../model/entry-hash.js';
 import { SetHash } from '../../model/set-hash.js';
-import { nextStamp, type Stamp, STAMP_ZERO, stampAt } from '../../model/timestamp.js';
+import { nextStamp, type Stamp, STAMP_ZERO, createStamp } from '../../model/timestamp.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link.js';
 import {
@@ -18,8 +18,8 @@ import {
   clampDownStamp,
   mergeStatusStamps,
 } from '../../protocol/member-records.js';
-import { clockOffset } from '../core/clock-offset.js';
-import { type Core, linkTo } from '../core/core.js';
+import { getClockOffset } from '../core/clock-offset.js';
+import { type ReplicaCore, findLink } from '../core/core.js';
 import { trySpend } from '../core/quotas.js';
 import {
   compareByStaleness,
@@ -51,8 +51,8 @@ export interface MembersObserver {
  * The members of the cluster, ourselves included: the peers that tombstones wait for (rule 10), each with what it has
  * announced. That nobody is left out who should count is a matter of economy: floors keep deletes safe from anyone.
  */
-export class Members {
-  readonly #core: Core;
+export class MemberTable {
+  readonly #core: ReplicaCore;
   readonly #observer: MembersObserver;
   /** In the order in which they changed last. */
   readonly #records = new Map<PeerId, MemberRecord>();
@@ -63,7 +63,7 @@ export class Members {
   #ownUpTo: Stamp = STAMP_ZERO;
 
   /** @param stored the records that the store held when it was opened */
-  constructor(core: Core, stored: readonly MemberRecord[], observer: MembersObserver) {
+  constructor(core: ReplicaCore, stored: readonly MemberRecord[], observer: MembersObserver) {
     this.#core = core;
     this.#observer = observer;
     this.#log = new MembershipLog(core.self.peer);
@@ -129,13 +129,13 @@ export class Members {
   }
 
   /** The members that count: all but the evicted ones. */
-  counted(): MemberRecord[] {
+  listActive(): MemberRecord[] {
     return [...this.#records.values()].filter((record) => !isEvicted(record));
   }
 
   /** What each member that counts and has this bucket has announced of it. */
   *announced(bucket: BucketName): Iterable<readonly [MemberRecord, VersionVector]> {
-    for (const record of this.counted()) {
+    for (const record of this.listActive()) {
       const row = record.vectors.find(([name]) => name === bucket);
       if (row) yield [record, row[1]];
     }
@@ -161,14 +161,14 @@ export class Members {
   setBanStamp(turn: Turn, record: MemberRecord, field: 'barredAt' | 'readmittedAt'): MemberRecord {
     const at = nextStamp(
       maxStamp(record.barredAt, record.readmittedAt),
-      turn.wall + clockOffset(this.#core, turn),
+      turn.wall + getClockOffset(this.#core, turn),
     );
-    const decided = { ...record, [field]: at };
-    this.#replace(turn, this.#records.get(record.peer), decided);
-    return decided;
+    const commitIndex = { ...record, [field]: at };
+    this.#replace(turn, this.#records.get(record.peer), commitIndex);
+    return commitIndex;
   }
 
-  isBarred(peer: PeerId): boolean {
+  isBanned(peer: PeerId): boolean {
     const record = this.#records.get(peer);
     return record !== undefined && isBanned(record);
   }
@@ -223,7 +223,7 @@ export class Members {
   /** Of a peer that we are linked to, only what it says itself counts, as nothing is signed. */
   #isSecondHand(link: Link, peer: PeerId): boolean {
     return (
-      link.hello?.peer !== peer && peer !== this.#core.self.peer && linkTo(this.#core, peer) !== undefined
+      link.hello?.peer !== peer && peer !== this.#core.self.peer && findLink(this.#core, peer) !== undefined
     );
   }
 
@@ -259,7 +259,7 @@ export class Members {
     this.#store(next);
     turn.putMember(next);
     this.#log.changed(turn, former, next);
-    if (isBanned(next) && !(former && isBanned(former))) turn.tell({ kind: 'barred', peer: next.peer });
+    if (isBanned(next) && !(former && isBanned(former))) turn.emit({ kind: 'banned', peer: next.peer });
   }
 
   /**
@@ -277,7 +277,7 @@ export class Members {
     const excess = growth > 0 ? this.#intervalCount + growth - MAX_ALL_INTERVALS : 0;
     const isOneTooMany = !former && this.size >= MAX_KEPT_MEMBERS;
     if (!isOneTooMany && excess <= 0) return [];
-    const silentSince = stampAt(wall - this.#core.options.evictAfterMs);
+    const silentSince = createStamp(wall - this.#core.options.evictAfterMs);
     const isNeighbour = this.isSelfOrLinked(record.peer);
     if (!isNeighbour && (excess > 0 || isEvicted(record) || record.number < silentSince)) return undefined;
     const others = [...this.#records.values()]
@@ -291,12 +291,12 @@ export class Members {
 
   /** Whether an announcement or a mark lies further in the future than any clock of the cluster may be ahead. */
   isBeyondHorizon(record: MemberRecord, wall: number): boolean {
-    return this.#core.clock.isBeyond(getLatestStamp(record), wall);
+    return this.#core.clock.isBeyondHorizon(getLatestStamp(record), wall);
   }
 
   /** Ourselves and those we are linked to: nobody else takes their place. */
   isSelfOrLinked(peer: PeerId): boolean {
-    return peer === this.#core.self.peer || linkTo(this.#core, peer) !== undefined;
+    return peer === this.#core.self.peer || findLink(this.#core, peer) !== undefined;
   }
 
   #forget(turn: Turn, victim: MemberRecord, winner: MemberRecord): void {

@@ -2,13 +2,13 @@ import type { PeerId } from '../../model/base/ids.js';
 import { stampMillis } from '../../model/timestamp.js';
 import type { Link } from '../../protocol/link.js';
 import { isDown, isEvicted, type MemberRecord } from '../../protocol/member-records.js';
-import { Complaints } from '../core/log-throttle.js';
+import { LogThrottle } from '../core/log-throttle.js';
 import type { Turn } from '../core/turn.js';
 
 /** Tells people what changes among the members. Whoever says such things again and again does not fill the log. */
 export class MembershipLog {
   readonly #self: PeerId;
-  readonly #logThrottle = new Complaints();
+  readonly #logThrottle = new LogThrottle();
 
   constructor(self: PeerId) {
     this.#self = self;
@@ -18,12 +18,12 @@ export class MembershipLog {
     const from = link.hello?.peer ?? link.remote;
     const level = this.#logThrottle.level(from, `member that ${why}`, turn.now);
     const message = `what ${describeRemote(link)} says of member ${record.name} ${why}`;
-    turn.note(level, 'member-refused', message, { peer: record.peer, from });
+    turn.log(level, 'member-refused', message, { peer: record.peer, from });
   }
 
   forgotten(turn: Turn, victim: MemberRecord, winner: MemberRecord): void {
     const message = `member ${victim.name} is forgotten to make room for ${winner.name}`;
-    turn.note('warn', 'member-forgotten', message, { peer: victim.peer });
+    turn.log('warn', 'member-forgotten', message, { peer: victim.peer });
   }
 
   /** An announcement of ours that we know nothing of. */
@@ -31,7 +31,7 @@ export class MembershipLog {
     const from = link.hello?.peer ?? link.remote;
     const message = `${describeRemote(link)} tells an announcement that this peer has not made: this store was restored from an older copy, or somebody made it up`;
     const fields = { from, number: stampMillis(record.number) };
-    turn.note(
+    turn.log(
       this.#logThrottle.level(from, 'own record', turn.now),
       'unknown-own-announcement',
       message,
@@ -46,14 +46,13 @@ export class MembershipLog {
     const fields = { peer: next.peer, number: stampMillis(next.number) };
     const warn = (): 'warn' | 'debug' => this.#logThrottle.level(next.peer, after, turn.now);
     if (after === 'evicted')
-      turn.note(warn(), 'member-evicted', `${name} was evicted: tombstones no longer wait for it`, fields);
-    else if (!before)
-      turn.note('info', 'member-joined', `${name} has joined: tombstones wait for it`, fields);
+      turn.log(warn(), 'member-evicted', `${name} was evicted: tombstones no longer wait for it`, fields);
+    else if (!before) turn.log('info', 'member-joined', `${name} has joined: tombstones wait for it`, fields);
     else if (before === 'evicted')
-      turn.note('info', 'member-returned', `${name} is back: tombstones wait for it again`, fields);
+      turn.log('info', 'member-returned', `${name} is back: tombstones wait for it again`, fields);
     else if (after === 'down')
-      turn.note(warn(), 'member-down', `${name} is down: tombstones wait for it`, fields);
-    else turn.note('info', 'member-up', `${name} is up again`, fields);
+      turn.log(warn(), 'member-down', `${name} is down: tombstones wait for it`, fields);
+    else turn.log('info', 'member-up', `${name} is up again`, fields);
   }
 }
 

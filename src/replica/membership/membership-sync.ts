@@ -1,4 +1,4 @@
-import { Allowance } from '../../model/base/token-bucket.js';
+import { TokenBucket } from '../../model/base/token-bucket.js';
 import type { LinkId, PeerId } from '../../model/base/ids.js';
 import { MAX_MEMBERS } from '../../protocol/limits.js';
 import { canPush, type Link } from '../../protocol/link.js';
@@ -9,9 +9,9 @@ import {
   toMemberVersion,
 } from '../../protocol/member-records.js';
 import type { MembersMessage, RosterMessage as RosterMessage } from '../../protocol/messages.js';
-import { activeLinks, type Core } from '../core/core.js';
+import { activeLinks, type ReplicaCore } from '../core/core.js';
 import { MAX_RECORD_INTERVALS, sumIntervals, countIntervals } from './limits.js';
-import type { Members } from './members.js';
+import type { MemberTable } from './members.js';
 import type { Turn } from '../core/turn.js';
 
 /** A neighbour is asked for its records once in this time, milliseconds: two that refuse each other's never end else. */
@@ -31,7 +31,7 @@ const MESSAGE_INTERVALS = 2 ** 14;
  * What one link may have told: a unit for each record and each interval. All that is kept may go out in one answer; the
  * next one waits until that is paid off.
  */
-const SEND_RATE = { most: 2 * MAX_RECORD_INTERVALS, perMs: 1_000 };
+const SEND_RATE = { burst: 2 * MAX_RECORD_INTERVALS, perMs: 1_000 };
 
 /** What was said of members on one link. */
 interface LinkState {
@@ -47,7 +47,7 @@ interface LinkState {
   hasResponded: boolean;
   /** What the other side has, as far as it was told, or tells. */
   readonly theirs: Map<PeerId, MemberVersion>;
-  readonly budget: Allowance;
+  readonly budget: TokenBucket;
 }
 
 /**
@@ -56,14 +56,14 @@ interface LinkState {
  * all, later ones mostly what has changed since: in a large cluster something always has, and all of it would be a lot.
  */
 export class MembershipSync {
-  readonly #core: Core;
-  readonly #members: Members;
+  readonly #core: ReplicaCore;
+  readonly #members: MemberTable;
   readonly #states = new Map<LinkId, LinkState>();
   /** Who is being asked. */
   #asked: LinkId | undefined;
   #deadline = 0;
 
-  constructor(core: Core, members: Members) {
+  constructor(core: ReplicaCore, members: MemberTable) {
     this.#core = core;
     this.#members = members;
   }
@@ -84,7 +84,7 @@ export class MembershipSync {
         sentVersion: 0,
         hasResponded: false,
         theirs: new Map(),
-        budget: new Allowance(now, SEND_RATE),
+        budget: new TokenBucket(now, SEND_RATE),
       };
       this.#states.set(link.id, state);
     }

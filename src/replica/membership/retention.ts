@@ -1,13 +1,13 @@
-import { stampAt } from '../../model/timestamp.js';
+import { createStamp } from '../../model/timestamp.js';
 import { isBanned, type MemberRecord } from '../../protocol/member-records.js';
-import { clockOffset } from '../core/clock-offset.js';
-import type { Core } from '../core/core.js';
-import type { Handlers, Inputs, Listeners, Part } from '../core/part.js';
+import { getClockOffset } from '../core/clock-offset.js';
+import type { ReplicaCore } from '../core/core.js';
+import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/part.js';
 import { withReply } from '../core/requests.js';
 import type { Turn } from '../core/turn.js';
 import { DurableWatermarkPublisher } from './durable-watermark-publisher.js';
 import { evict } from './evictions.js';
-import { ANNOUNCEMENTS_BEFORE_EVICTION, Members } from './members.js';
+import { ANNOUNCEMENTS_BEFORE_EVICTION, MemberTable } from './members.js';
 import { MembershipSync } from './membership-sync.js';
 import { TombstoneCollector } from './tombstones.js';
 
@@ -15,21 +15,21 @@ import { TombstoneCollector } from './tombstones.js';
 const CHECK_MS = 60_000;
 
 /** How long deletes are remembered: until every member has them (rules 10 to 12). */
-export class Membership implements Part {
-  readonly name = 'retention';
-  readonly members: Members;
-  readonly #core: Core;
+export class Membership implements Component {
+  readonly name = 'membership';
+  readonly members: MemberTable;
+  readonly #core: ReplicaCore;
   readonly #sync: MembershipSync;
   readonly #publisher: DurableWatermarkPublisher;
   /** When the age of announcements is looked at next. */
   #checkAt: number | undefined;
   readonly #collector: TombstoneCollector;
-  readonly handlers: Handlers;
-  readonly inputs: Inputs;
-  readonly on: Listeners;
+  readonly handlers: MessageHandlers;
+  readonly inputs: InputHandlers;
+  readonly on: EventListeners;
 
-  constructor(core: Core, stored: readonly MemberRecord[]) {
-    const members = new Members(core, stored, {
+  constructor(core: ReplicaCore, stored: readonly MemberRecord[]) {
+    const members = new MemberTable(core, stored, {
       markedDown: (turn, record) => sync.publishVersion(turn, record),
       contradicted: (turn) => publisher.refute(turn.now),
     });
@@ -62,9 +62,9 @@ export class Membership implements Part {
 
   wake(turn: Turn): void {
     this.#sync.wake(turn);
-    if (this.#core.isWhole) this.#publisher.wake(turn);
+    if (this.#core.isRecovered) this.#publisher.wake(turn);
     this.#evictStale(turn);
-    if (this.#core.isWhole) this.#collector.wake(turn);
+    if (this.#core.isRecovered) this.#collector.wake(turn);
   }
 
   /** Evicts members that have fallen silent for so long that they will not come back. */
@@ -76,9 +76,9 @@ export class Membership implements Part {
     if (turn.now < this.#checkAt) return;
     this.#checkAt = turn.now + Math.min(CHECK_MS, intervalMs);
     // By a clock that is off, all others seem old.
-    if (Math.abs(clockOffset(this.#core, turn)) > maxClockDriftMs) return;
-    const last = stampAt(turn.wall - evictAfterMs);
-    for (const record of this.members.counted())
+    if (Math.abs(getClockOffset(this.#core, turn)) > maxClockDriftMs) return;
+    const last = createStamp(turn.wall - evictAfterMs);
+    for (const record of this.members.listActive())
       if (record.number <= last && !this.members.isSelfOrLinked(record.peer))
         this.members.evict(turn, record);
   }
@@ -86,7 +86,7 @@ export class Membership implements Part {
   nextWakeAt(now: number): number {
     const checkAt = this.members.size > 0 ? (this.#checkAt ?? 0) : Infinity;
     const first = Math.min(this.#sync.nextWakeAt(), checkAt);
-    if (!this.#core.isWhole) return first;
+    if (!this.#core.isRecovered) return first;
     return Math.min(first, this.#publisher.nextWakeAt(), this.#collector.nextWakeAt(now));
   }
 }

@@ -1,15 +1,15 @@
 import type { Entry } from '../../model/entry.js';
 import { isIdempotencyRecordKey } from '../../model/idempotency.js';
 import { pairs } from '../../model/vector/intervals.js';
-import { endOf } from '../../model/ttl.js';
-import { type Stamp, stampAt } from '../../model/timestamp.js';
+import { getExpiry } from '../../model/ttl.js';
+import { type Stamp, createStamp } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { DurableWatermarkPublisher } from './durable-watermark-publisher.js';
-import type { Bucket } from '../core/bucket.js';
-import { activeLinks, type Core } from '../core/core.js';
+import type { BucketState } from '../core/bucket.js';
+import { activeLinks, type ReplicaCore } from '../core/core.js';
 import { invalidateShadowedBy } from '../state/stale-renewals.js';
 import { ExpiryHorizon } from './expiry-horizon.js';
-import type { Members } from './members.js';
+import type { MemberTable } from './members.js';
 import type { MembershipSync } from './membership-sync.js';
 import type { Turn } from '../core/turn.js';
 
@@ -44,17 +44,22 @@ interface Progress {
  * yet to us, would come after the drop and stand up again. What may be missing here since is in the floor.
  */
 export class TombstoneCollector {
-  readonly #core: Core;
-  readonly #members: Members;
+  readonly #core: ReplicaCore;
+  readonly #members: MemberTable;
   readonly #sync: MembershipSync;
   readonly #publisher: DurableWatermarkPublisher;
   readonly #horizon: ExpiryHorizon;
-  readonly #progress = new Map<Bucket, Progress>();
+  readonly #progress = new Map<BucketState, Progress>();
   /** Buckets that are being looked through. */
-  readonly #due = new Set<Bucket>();
+  readonly #due = new Set<BucketState>();
   #scanAt = 0;
 
-  constructor(core: Core, members: Members, sync: MembershipSync, publisher: DurableWatermarkPublisher) {
+  constructor(
+    core: ReplicaCore,
+    members: MemberTable,
+    sync: MembershipSync,
+    publisher: DurableWatermarkPublisher,
+  ) {
     this.#core = core;
     this.#members = members;
     this.#sync = sync;
@@ -82,7 +87,7 @@ export class TombstoneCollector {
     return Infinity;
   }
 
-  #begin({ now }: Turn, bucket: Bucket): void {
+  #begin({ now }: Turn, bucket: BucketState): void {
     const former = this.#progress.get(bucket);
     const isKnown = former !== undefined && now < former.fullScanAt;
     this.#progress.set(bucket, {
@@ -98,7 +103,7 @@ export class TombstoneCollector {
    * Rule 10. Where no peer has a durable store, nobody announces anything: those that we are linked to stand in, and
    * tombstones wait besides for as long as an absent member would be waited for.
    */
-  #findCollectable(turn: Turn, bucket: Bucket): Collectable | undefined {
+  #findCollectable(turn: Turn, bucket: BucketState): Collectable | undefined {
     if (!this.#sync.isSettled(turn.now)) return undefined;
     const announced = [...this.#members.announced(bucket.name)].map(([, vector]) => vector);
     const isAlone = announced.length === 0;
@@ -106,18 +111,18 @@ export class TombstoneCollector {
     if (!vectors.every((vector) => vector.within(bucket.vector))) return undefined;
     return {
       dots: vectors.reduce((all, vector) => all.intersect(vector), bucket.vector.clone()),
-      upTo: isAlone ? stampAt(turn.wall - this.#core.options.evictAfterMs) : undefined,
+      upTo: isAlone ? createStamp(turn.wall - this.#core.options.evictAfterMs) : undefined,
     };
   }
 
-  #listRemoteVectors(bucket: Bucket): VersionVector[] {
+  #listRemoteVectors(bucket: BucketState): VersionVector[] {
     return activeLinks(this.#core)
       .filter(({ refused }) => !refused.has(bucket.name))
       .map(({ vectors }) => vectors.get(bucket.name) ?? new VersionVector());
   }
 
   /** One slice of a bucket. @returns whether there may be more to do at once */
-  #sweep(turn: Turn, bucket: Bucket): boolean {
+  #sweep(turn: Turn, bucket: BucketState): boolean {
     const collectable = this.#findCollectable(turn, bucket);
     const progress = this.#progress.get(bucket);
     if (!collectable || !progress) return false;
@@ -126,7 +131,7 @@ export class TombstoneCollector {
     for (const row of this.#candidates(bucket, progress, collectable)) {
       if (scanned++ === MAX_SCANNED_PER_TURN) break;
       if (isIdempotencyRecordKey(row.key)) continue;
-      const end = endOf(row);
+      const end = getExpiry(row);
       if (end < Infinity && end > expiredUpTo) continue;
       if (
         this.#isAwaited(bucket, row) ||
@@ -137,30 +142,30 @@ export class TombstoneCollector {
         continue;
       }
       dropped++;
-      bucket.forgotten.add(row, bucket.floor);
+      bucket.recentTombstones.add(row, bucket.gcWatermark);
       if (row.stamp > upTo) upTo = row.stamp;
     }
     if (dropped > 0) {
       // Rule 11: the floor belongs to the transaction of the drop.
-      turn.raiseFloor(bucket, collectable.dots);
+      turn.raiseGcWatermark(bucket, collectable.dots);
       turn.setDropped(bucket, upTo);
       this.#core.counters.tombstonesDropped += dropped;
       const message = `${dropped} tombstones of bucket '${bucket.name}' are gone`;
-      turn.note('debug', 'tombstones-dropped', message, { standing: bucket.tombstones });
+      turn.log('debug', 'tombstones-dropped', message, { standing: bucket.tombstones });
     }
     return scanned > MAX_SCANNED_PER_TURN;
   }
 
   /** Tombstones that were not looked at yet, by origin and seq. Those that were taken are noted. */
   *#candidates(
-    bucket: Bucket,
+    bucket: BucketState,
     { seen, kept, isIncremental }: Progress,
     { dots, upTo }: Collectable,
   ): Iterable<Entry> {
     for (const [origin, set] of dots.minus(seen).entries()) {
       for (const [lo, hi] of pairs(set)) {
         for (const row of this.#core.view.tombstones(bucket.name, origin, lo, hi)) {
-          if (upTo !== undefined && row.stamp > upTo && endOf(row) === Infinity) {
+          if (upTo !== undefined && row.stamp > upTo && getExpiry(row) === Infinity) {
             kept.add(origin, row.seq, hi);
             // Stamps rise with seq: what follows is too young as well, but for values that end. Those are looked for now and then.
             if (isIncremental) break;
@@ -178,7 +183,7 @@ export class TombstoneCollector {
    * A tombstone that names what it supersedes stays while somebody whom we are linked to has of that what we lack: its
    * author need not be a member, and then nobody has announced it. What nobody has, a crash may have lost for good.
    */
-  #isAwaited(bucket: Bucket, { context }: Entry): boolean {
+  #isAwaited(bucket: BucketState, { context }: Entry): boolean {
     if (!context || context.within(bucket.vector)) return false;
     const missing = context.minus(bucket.vector);
     return this.#listRemoteVectors(bucket).some((known) => known.intersect(missing).size > 0);

@@ -1,4 +1,4 @@
-import { RecentMap } from '../../model/base/lru-map.js';
+import { LruMap } from '../../model/base/lru-map.js';
 import type { PeerId } from '../../model/base/ids.js';
 import { isLoopbackHost } from '../../model/base/addresses.js';
 import type { AddressBook } from '../../protocol/address-book.js';
@@ -32,7 +32,7 @@ const MIN_TRACKED = 2_048;
  * have new ones. Nobody is shut out for good.
  */
 export class BanList {
-  readonly #scores = new RecentMap<string, Score>(MIN_TRACKED);
+  readonly #scores = new LruMap<string, Score>(MIN_TRACKED);
 
   /** A link was ended for abuse. */
   recordOffence(link: Link, now: number): void {

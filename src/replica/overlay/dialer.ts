@@ -1,5 +1,5 @@
 import type { KnownAddress } from '../../protocol/address-book.js';
-import { activeLinks, type Core, linkedPeers } from '../core/core.js';
+import { activeLinks, type ReplicaCore, linkedPeers } from '../core/core.js';
 import type { Turn } from '../core/turn.js';
 import type { Liveness } from './suspicions.js';
 import type { PartialView } from './views.js';
@@ -18,14 +18,14 @@ const MAX_VERIFIED_FAILURES = 3;
  * is tried now and then: so links are renewed, addresses are tested, and two crowds that were apart for long meet again.
  */
 export class Dialer {
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   readonly #view: PartialView;
   readonly #liveness: Liveness;
   /** Dials that failed in a row: the more do, the more are tried at once. */
   #failing = 0;
   #renewAt = 0;
 
-  constructor(core: Core, view: PartialView, liveness: Liveness) {
+  constructor(core: ReplicaCore, view: PartialView, liveness: Liveness) {
     this.#core = core;
     this.#view = view;
     this.#liveness = liveness;

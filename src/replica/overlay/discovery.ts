@@ -6,7 +6,7 @@ import type { PeerId } from '../../model/base/ids.js';
 import { MAX_ADDRESSES } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link.js';
 import type { PeerAddress, Hello } from '../../protocol/messages.js';
-import { activeLinks, type Core, linkedPeers } from '../core/core.js';
+import { activeLinks, type ReplicaCore, linkedPeers } from '../core/core.js';
 import type { Turn } from '../core/turn.js';
 import { getRemoteHost } from './ban-list.js';
 import { trySpend } from '../core/quotas.js';
@@ -22,7 +22,7 @@ const MAX_ADDRESSES_PER_MESSAGE = 256;
 
 /** Which peers there are and where: what neighbours tell. In a mesh everybody hears of everybody, in a crowd of some. */
 export class Discovery {
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   readonly #view: PartialView;
   readonly #liveness: Liveness;
 
@@ -30,7 +30,7 @@ export class Discovery {
   readonly #pending: PeerAddress[] = [];
   #forwardAt = 0;
 
-  constructor(core: Core, view: PartialView, liveness: Liveness) {
+  constructor(core: ReplicaCore, view: PartialView, liveness: Liveness) {
     this.#core = core;
     this.#view = view;
     this.#liveness = liveness;

@@ -2,8 +2,8 @@ import { RumeurError } from '../../model/base/errors.js';
 import { type BucketMismatch, findBucketMismatches, checkHello, type Link } from '../../protocol/link.js';
 import type { Hello } from '../../protocol/messages.js';
 import { LinkPatches } from '../../protocol/vector-patches.js';
-import { Complaints } from '../core/log-throttle.js';
-import { activeLinks, type Core, digestOf } from '../core/core.js';
+import { LogThrottle } from '../core/log-throttle.js';
+import { activeLinks, type ReplicaCore, buildDigest } from '../core/core.js';
 import type { Turn } from '../core/turn.js';
 import type { BanList } from './ban-list.js';
 import type { PartialView } from './views.js';
@@ -37,12 +37,12 @@ const UPGRADE_TO_TLS: LinkRejection = {
 
 /** What peers say of themselves when a link begins, and who gets in. */
 export class HelloValidator {
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   readonly #view: PartialView;
   readonly #banList: BanList;
-  readonly #logThrottle = new Complaints();
+  readonly #logThrottle = new LogThrottle();
 
-  constructor(core: Core, view: PartialView, banList: BanList) {
+  constructor(core: ReplicaCore, view: PartialView, banList: BanList) {
     this.#core = core;
     this.#view = view;
     this.#banList = banList;
@@ -50,7 +50,7 @@ export class HelloValidator {
 
   buildHello(link: Link, wall: number): Hello {
     const { self, options } = this.#core;
-    if (options.trustStore && !link.proven) link.refused.set(TRUST_BUCKET, 'it has proven no key');
+    if (options.trustStore && !link.identity) link.refused.set(TRUST_BUCKET, 'it has proven no key');
     const buckets = [...this.#core.buckets.values()].filter(({ name }) => !link.refused.has(name));
     const large = buckets.filter(({ vector }) => vector.isLarge);
     for (const { name, vector } of large)
@@ -65,9 +65,9 @@ export class HelloValidator {
       url: options.url,
       clock: wall,
       version: options.version,
-      buckets: buckets.map((bucket) => ({ ...digestOf(bucket), policy: bucket.policy.name })),
+      buckets: buckets.map((bucket) => ({ ...buildDigest(bucket), policy: bucket.policy.name })),
       links: activeLinks(this.#core).length,
-      crowd: this.#view.advertisedPeerCount,
+      partialViewPeers: this.#view.advertisedPeerCount,
       ...(large.length > 0 && { large: large.map(({ name }) => name) }),
     };
   }
@@ -83,8 +83,8 @@ export class HelloValidator {
       return check.self ? { ...check, level: 'debug' } : check;
     }
     if (link.url !== undefined && addresses.identify(link.url, hello.peer, hello.name))
-      turn.tell({ kind: 'readmitted', peer: hello.peer });
-    if (addresses.isRemoved(hello.url, hello.peer) || members.isBarred(hello.peer))
+      turn.emit({ kind: 'readmitted', peer: hello.peer });
+    if (addresses.isRemoved(hello.url, hello.peer) || members.isBanned(hello.peer))
       return rejectRemoved(this.#core.options.name);
     const pause = this.#banList.getRemainingBanMs(link, hello.peer, addresses, turn.now);
     if (pause <= 0) return undefined;
@@ -93,10 +93,10 @@ export class HelloValidator {
   }
 
   /** Why a link of a secure cluster cannot be, as the members are now. */
-  checkTrust({ proven, hello }: Link): LinkRejection | undefined {
-    const trust = this.#core.options.trustStore?.standing;
+  checkTrust({ identity, hello }: Link): LinkRejection | undefined {
+    const trust = this.#core.options.trustStore?.state;
     if (!trust) return undefined;
-    if (proven) return trust.isMember(proven.key) ? undefined : EVICTED;
+    if (identity) return trust.isMember(identity.key) ? undefined : EVICTED;
     // A guess by the name: a wrong one costs a dial.
     return hello && [...trust.members.values()].includes(hello.name) ? UPGRADE_TO_TLS : undefined;
   }
@@ -111,7 +111,7 @@ export class HelloValidator {
     const duplicate = isOurs ? 'this peer' : other?.hello?.name;
     if (duplicate === undefined) return;
     const message = `${name} and ${duplicate} both say that they are reached at ${url}: set advertise of one of them right, or others will not find it`;
-    turn.note(this.#logThrottle.level(peer, url, turn.now), 'duplicate-advertised-url', message, {
+    turn.log(this.#logThrottle.level(peer, url, turn.now), 'duplicate-advertised-url', message, {
       peer,
       url,
     });
@@ -125,7 +125,7 @@ export class HelloValidator {
       if (bucket === WRITERS_BUCKET) continue;
       const level = this.#logThrottle.level(hello.peer, `policy of ${bucket}`, turn.now);
       const message = `bucket '${bucket}' is not replicated with ${hello.name}: ${describeMismatch({ ours, theirs })}`;
-      turn.note(level, 'policy-mismatch', message, { peer: hello.peer, ours, theirs });
+      turn.log(level, 'policy-mismatch', message, { peer: hello.peer, ours, theirs });
     }
   }
 }

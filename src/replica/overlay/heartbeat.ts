@@ -1,7 +1,7 @@
 import type { Link, PendingPing } from '../../protocol/link.js';
 import type { Ping, Pong } from '../../protocol/messages.js';
-import { clockOffset, CLOCK_JUMP_MS } from '../core/clock-offset.js';
-import { activeLinks, type Core } from '../core/core.js';
+import { getClockOffset, CLOCK_JUMP_MS } from '../core/clock-offset.js';
+import { activeLinks, type ReplicaCore } from '../core/core.js';
 import type { Turn } from '../core/turn.js';
 import { countWritesFromOthers } from '../sync/unconfirmed.js';
 
@@ -16,14 +16,14 @@ const CLOCK_WARNING_MS = 60_000;
  * no more. Only after `pingTimeoutMs` is the link closed. Time that we slept through ourselves does not count.
  */
 export class Heartbeat {
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   readonly #onTimeout: (turn: Turn, link: Link) => void;
   #lastPing = 0;
   /** From our monotonic clock to our wall clock. */
   #gap = 0;
   #clockWarnedAt = -Infinity;
 
-  constructor(core: Core, onTimeout: (turn: Turn, link: Link) => void) {
+  constructor(core: ReplicaCore, onTimeout: (turn: Turn, link: Link) => void) {
     this.#core = core;
     this.#onTimeout = onTimeout;
   }
@@ -45,7 +45,7 @@ export class Heartbeat {
     for (const link of links.values()) {
       if (!link.hello || link.closing) continue;
       if (awake - link.heardAt >= options.pingTimeoutMs) {
-        turn.note('warn', 'heartbeat-timeout', `${link.hello.name} has fallen silent`, {
+        turn.log('warn', 'heartbeat-timeout', `${link.hello.name} has fallen silent`, {
           peer: link.hello.peer,
         });
         turn.close(link, 'silent');
@@ -86,9 +86,9 @@ export class Heartbeat {
   }
 
   /** How long the other side of this link may take to answer, milliseconds. */
-  timeoutMs({ roundTrips }: Link): number {
+  timeoutMs({ rtt }: Link): number {
     // So that both tries and the questions to others fit in before the link is given up.
-    return roundTrips.timeoutMs(this.#core.options.pingTimeoutMs / 4);
+    return rtt.timeoutMs(this.#core.options.pingTimeoutMs / 4);
   }
 
   /** A ping that is still unanswered is sent again under its id: on a slow link the first answer tells the round trip. */
@@ -109,7 +109,7 @@ export class Heartbeat {
   onPong(turn: Turn, link: Link, message: Pong): void {
     if (link.ping?.id !== message.id) return;
     link.rttMs = Math.max(0, turn.now - link.ping.sentAt);
-    link.roundTrips.addSample(Math.max(0, this.#core.pauses.toAwakeTime(turn.now) - link.ping.awakeAt));
+    link.rtt.addSample(Math.max(0, this.#core.pauses.toAwakeTime(turn.now) - link.ping.awakeAt));
     link.confirmedWrites = link.ping.writeCount;
     link.ping = undefined;
     link.clock = { lead: message.clock + link.rttMs / 2 - turn.now, gap: turn.wall - turn.now };
@@ -117,12 +117,12 @@ export class Heartbeat {
 
   #checkClockSkew(turn: Turn): void {
     const { maxClockDriftMs } = this.#core.options;
-    const offset = clockOffset(this.#core, turn);
+    const offset = getClockOffset(this.#core, turn);
     if (Math.abs(offset) <= maxClockDriftMs / 2 || turn.now - this.#clockWarnedAt < CLOCK_WARNING_MS) return;
     this.#clockWarnedAt = turn.now;
     const refused = Math.abs(offset) > maxClockDriftMs ? '; writes are refused until it is set right' : '';
     const seconds = Math.round(Math.abs(offset) / 1000);
     const way = offset > 0 ? 'behind' : 'ahead of';
-    turn.note('warn', 'clock-skew', `this machine's clock is ${seconds} s ${way} the other peers'${refused}`);
+    turn.log('warn', 'clock-skew', `this machine's clock is ${seconds} s ${way} the other peers'${refused}`);
   }
 }

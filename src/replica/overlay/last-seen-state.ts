@@ -1,10 +1,10 @@
 import type { BucketName } from '../../model/base/ids.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link.js';
-import type { Core } from '../core/core.js';
-import { isLevel } from '../sync/remote-vectors.js';
+import type { ReplicaCore } from '../core/core.js';
+import { isPresumedInSync } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn.js';
-import { unconfirmedOn } from '../sync/unconfirmed.js';
+import { countUnconfirmed } from '../sync/unconfirmed.js';
 
 /** How things stood with a peer when its last link ended: what it announced may be much older. */
 export interface LastSeenState {
@@ -17,9 +17,9 @@ export interface LastSeenState {
 }
 
 /** What the other side of a link that has ended knew is ours to keep. */
-export function captureLastSeenState(core: Core, turn: Turn, link: Link): LastSeenState {
+export function captureLastSeenState(core: ReplicaCore, turn: Turn, link: Link): LastSeenState {
   const { vectors } = link;
   for (const bucket of core.buckets.values())
-    if (isLevel(link, bucket)) vectors.get(bucket.name)?.merge(bucket.vector);
-  return { at: turn.wall, vectors, unconfirmed: unconfirmedOn(core, link) };
+    if (isPresumedInSync(link, bucket)) vectors.get(bucket.name)?.merge(bucket.vector);
+  return { at: turn.wall, vectors, unconfirmed: countUnconfirmed(core, link) };
 }

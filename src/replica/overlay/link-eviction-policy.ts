@@ -1,14 +1,14 @@
-import { Allowance, type Rate } from '../../model/base/token-bucket.js';
+import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
 import type { PeerId } from '../../model/base/ids.js';
 import type { Link } from '../../protocol/link.js';
 import type { Hello } from '../../protocol/messages.js';
-import type { Core } from '../core/core.js';
+import type { ReplicaCore } from '../core/core.js';
 import { trySpend } from '../core/quotas.js';
 
 /** Who is so young was wanted just now, and is spared; and may be gone as fast as it came, milliseconds. */
 export const NEW_LINK_MS = 5_000;
 /** Links that make room for a peer which has none: a few at once, then one in two seconds. */
-const EVICTION_RATE: Rate = { most: 16, perMs: 1 / 2_000 };
+const EVICTION_RATE: Rate = { burst: 16, perMs: 1 / 2_000 };
 
 /** How many links a peer in a crowd wants, and how many it takes. */
 export interface ViewLimits {
@@ -22,12 +22,12 @@ export interface ViewLimits {
  * counts little, but may have nobody else.
  */
 export class LinkEvictionPolicy {
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   readonly #limits: ViewLimits;
-  readonly #evictions = new Allowance(0, EVICTION_RATE);
-  readonly #undialableEvictions = new Allowance(0, EVICTION_RATE);
+  readonly #evictions = new TokenBucket(0, EVICTION_RATE);
+  readonly #undialableEvictions = new TokenBucket(0, EVICTION_RATE);
 
-  constructor(core: Core, limits: ViewLimits) {
+  constructor(core: ReplicaCore, limits: ViewLimits) {
     this.#core = core;
     this.#limits = limits;
   }

@@ -1,15 +1,15 @@
-import { Allowance, type Rate } from '../../model/base/token-bucket.js';
+import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
 import type { LinkId, PeerId } from '../../model/base/ids.js';
 import { isCanonicalUrl } from '../../model/base/url.js';
-import { RecentMap } from '../../model/base/lru-map.js';
+import { LruMap } from '../../model/base/lru-map.js';
 import { type Link, openLink, findDuplicateLinks } from '../../protocol/link.js';
 import { MalformedMessage } from '../../protocol/malformed.js';
 import type { Goodbye, Hello } from '../../protocol/messages.js';
-import { Complaints } from '../core/log-throttle.js';
-import type { Handlers, Inputs, Listeners, Part } from '../core/part.js';
+import { LogThrottle } from '../core/log-throttle.js';
+import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/part.js';
 import { withReply } from '../core/requests.js';
-import type { Input } from '../core/step.js';
-import { activeLinks, type Core, linkTo } from '../core/core.js';
+import type { ReplicaInput } from '../core/step.js';
+import { activeLinks, type ReplicaCore, findLink } from '../core/core.js';
 import { trySpend } from '../core/quotas.js';
 import { Dialer } from './dialer.js';
 import { Discovery, toAddresses } from './discovery.js';
@@ -30,37 +30,37 @@ const USUAL_GOODBYES: ReadonlySet<string> = new Set(['LEAVING', 'DUPLICATE', 'RE
 /** These happen all the time in a crowd. */
 const PARTIAL_VIEW_GOODBYES: ReadonlySet<string> = new Set(['OVERLOADED', 'SURPLUS']);
 /** Who comes and goes is said of a mesh of 50 that goes and comes back at once; then of one in two seconds. */
-const CONNECT_LOG_RATE: Rate = { most: 128, perMs: 1 / 2_000 };
+const CONNECT_LOG_RATE: Rate = { burst: 128, perMs: 1 / 2_000 };
 /** Enough to see that hearsay leads nowhere. */
-const DIAL_FAILURE_LOG_RATE: Rate = { most: 32, perMs: 1 / 10_000 };
+const DIAL_FAILURE_LOG_RATE: Rate = { burst: 32, perMs: 1 / 10_000 };
 
 type Table = Readonly<Record<string, unknown>>;
 
 /** Who there is, who we are linked to, and who is gone: dials, handshakes, one link a peer, goodbyes. */
-export class Overlay implements Part {
+export class Overlay implements Component {
   readonly name = 'links';
-  readonly handlers: Handlers;
-  readonly inputs: Inputs;
-  readonly on: Listeners;
-  readonly #core: Core;
+  readonly handlers: MessageHandlers;
+  readonly inputs: InputHandlers;
+  readonly on: EventListeners;
+  readonly #core: ReplicaCore;
   readonly failureDetector: FailureDetector;
   readonly views: PartialView;
   /** Of the peers that we lately had a link to; of more than a mesh has, announcements tell enough. */
-  readonly lastSeen = new RecentMap<PeerId, LastSeenState>(32);
+  readonly lastSeen = new LruMap<PeerId, LastSeenState>(32);
   readonly #heartbeat: Heartbeat;
   readonly #shuffles: Shuffles;
   readonly #discovery: Discovery;
   readonly #dialer: Dialer;
-  readonly #logThrottle = new Complaints();
+  readonly #logThrottle = new LogThrottle();
   readonly #banList = new BanList();
   readonly #validator: HelloValidator;
-  readonly #connectLogBudget = new Allowance(0, CONNECT_LOG_RATE);
-  readonly #failureLogBudget = new Allowance(0, DIAL_FAILURE_LOG_RATE);
+  readonly #connectLogBudget = new TokenBucket(0, CONNECT_LOG_RATE);
+  readonly #failureLogBudget = new TokenBucket(0, DIAL_FAILURE_LOG_RATE);
   #leaving = false;
   /** To walk all links and addresses in each turn would cost more than the turn: known until something happens here. */
   #wakeAt: number | undefined;
 
-  constructor(core: Core) {
+  constructor(core: ReplicaCore) {
     const heartbeat = new Heartbeat(core, (turn, link) => failureDetector.suspect(turn, link));
     const failureDetector = new FailureDetector(core, heartbeat);
     const view = new PartialView(core, failureDetector);
@@ -86,7 +86,7 @@ export class Overlay implements Part {
         peers: (_, link, { addresses }) => discovery.learn(link, addresses),
         shuffle: (turn, link, message) => shuffles.shuffle(turn, link, message),
         shuffled: (turn, link, message) => shuffles.shuffled(turn, link, message),
-      } satisfies Handlers),
+      } satisfies MessageHandlers),
     };
     this.inputs = this.#withReschedule({
       linkOpened: (turn, input) => this.#opened(turn, input),
@@ -102,21 +102,21 @@ export class Overlay implements Part {
         for (const link of core.links.values())
           this.#refuse(turn, link, 'LEAVING', 'this peer is leaving', 'debug');
       },
-    } satisfies Inputs);
+    } satisfies InputHandlers);
     this.on = this.#withReschedule({
       // Something that may happen once, when messages cross: too much of it ends the link, with the reason.
-      misdeed: (turn, { link, what, weight }) => {
+      violation: (turn, { link, what, weight }) => {
         if (!link.violationBudget.spend(turn.now, weight) && !link.closing)
           this.#ban(turn, link, `repeated abuse: ${what}`);
       },
       malformed: (turn, { link, why }) => this.#ban(turn, link, `malformed message: ${why}`),
-      needed: (_turn, { bucket, peers }) =>
+      linksPinned: (_turn, { bucket, peers }) =>
         core.addresses.pin(
           bucket.name,
           peers.filter(({ peer }) => peer !== core.self.peer),
         ),
-      standing: (turn) => core.links.forEach((link) => this.#recheckTrust(turn, link)),
-      barred: (turn, { peer }) => {
+      trustChanged: (turn) => core.links.forEach((link) => this.#recheckTrust(turn, link)),
+      banned: (turn, { peer }) => {
         for (const link of core.links.values())
           if (link.hello?.peer === peer && !link.closing)
             this.#refuse(
@@ -127,7 +127,7 @@ export class Overlay implements Part {
               'debug',
             );
       },
-    } satisfies Listeners);
+    } satisfies EventListeners);
     core.tables.register('links', core.options.links, () => activeLinks(core).length);
   }
 
@@ -144,10 +144,10 @@ export class Overlay implements Part {
 
   #opened(
     turn: Turn,
-    { link: id, direction, remote, url, identity }: Extract<Input, { kind: 'linkOpened' }>,
+    { link: id, direction, remote, url, identity }: Extract<ReplicaInput, { kind: 'linkOpened' }>,
   ): void {
     const link = openLink(id, direction, remote, url, turn.now, this.#core.pauses.toAwakeTime(turn.now));
-    link.proven = identity;
+    link.identity = identity;
     this.#core.links.set(id, link);
     this.#recheckTrust(turn, link);
     turn.send(link, this.#validator.buildHello(link, turn.wall));
@@ -165,7 +165,7 @@ export class Overlay implements Part {
   #hello(turn: Turn, link: Link, received: Hello): void {
     if (link.hello) throw new MalformedMessage('a second hello');
     // An address that is none is as good as none.
-    const url = received.url ?? link.proven?.url ?? null;
+    const url = received.url ?? link.identity?.url ?? null;
     const hello = { ...received, url: url !== null && isCanonicalUrl(url) ? url : null };
     const rejection = this.#validator.checkHello(turn, link, hello);
     if (rejection) {
@@ -177,7 +177,7 @@ export class Overlay implements Part {
     const others = [...this.#core.links.values()].filter((l) => l.hello?.peer === hello.peer && !l.closing);
     if (others.length === 0 && !this.#ensureSlot(turn, link, hello)) return;
     link.hello = hello;
-    link.partialViewPeers = hello.crowd;
+    link.partialViewPeers = hello.partialViewPeers;
     this.#validator.reportMismatches(turn, link, hello);
     link.clock = { lead: hello.clock - turn.now, gap: turn.wall - turn.now };
     if (link.url !== undefined) this.#core.addresses.dialSucceeded(link.url, hello.peer, hello.name);
@@ -187,7 +187,7 @@ export class Overlay implements Part {
       if (isFormer)
         this.#refuse(turn, duplicate, 'REPLACED', 'another process runs under the same id', 'debug');
       else this.#refuse(turn, duplicate, 'DUPLICATE', 'another link to the same peer stays', 'debug');
-      if (duplicate !== link) turn.tell({ kind: 'unlinked', link: duplicate });
+      if (duplicate !== link) turn.emit({ kind: 'unlinked', link: duplicate });
     }
     if (!link.closing) this.#activate(turn, link, hello, others);
   }
@@ -211,7 +211,7 @@ export class Overlay implements Part {
   /** The link carries gossip from now on, instead of any older one to the same peer. */
   #activate(turn: Turn, link: Link, hello: Hello, others: readonly Link[]): void {
     if (others.length === 0) {
-      turn.note(this.#pickLogLevel(this.#connectLogBudget, turn), 'connected', `connected to ${hello.name}`, {
+      turn.log(this.#pickLogLevel(this.#connectLogBudget, turn), 'connected', `connected to ${hello.name}`, {
         peer: hello.peer,
         url: hello.url ?? link.remote,
         direction: link.direction,
@@ -219,7 +219,7 @@ export class Overlay implements Part {
     }
     if (link.direction === 'out') this.#dialer.succeeded();
     this.#heartbeat.ping(turn, link);
-    turn.tell({ kind: 'linked', link, hello });
+    turn.emit({ kind: 'linked', link, hello });
     this.#discovery.share(turn, link, hello);
   }
 
@@ -229,7 +229,7 @@ export class Overlay implements Part {
     turn.close(link, reason);
     link.goodbye ??= code;
     const remote = link.url ?? link.remote;
-    turn.note(
+    turn.log(
       level ?? this.#logThrottle.level(describeRemote(link), code, turn.now),
       'link-refused',
       `link with ${remote} refused: ${reason}`,
@@ -245,7 +245,7 @@ export class Overlay implements Part {
     link.goodbye = code;
     const isUsual = USUAL_GOODBYES.has(code) || (this.#core.isPartialView && PARTIAL_VIEW_GOODBYES.has(code));
     const level = isUsual ? 'debug' : this.#logThrottle.level(describeRemote(link), code, turn.now);
-    turn.note(level, 'remote-close', `${link.hello?.name ?? link.url ?? link.remote}: ${reason}`, { code });
+    turn.log(level, 'remote-close', `${link.hello?.name ?? link.url ?? link.remote}: ${reason}`, { code });
     turn.close(link, message.reason);
   }
 
@@ -264,10 +264,10 @@ export class Overlay implements Part {
       if (url !== undefined) this.#dialer.failed(url, turn.now);
       return;
     }
-    turn.tell({ kind: 'unlinked', link });
-    const successor = linkTo(this.#core, hello.peer);
+    turn.emit({ kind: 'unlinked', link });
+    const successor = findLink(this.#core, hello.peer);
     if (successor)
-      return turn.tell({ kind: 'resumed', link: successor, isOlder: successor.openedAt <= link.openedAt });
+      return turn.emit({ kind: 'resumed', link: successor, isOlder: successor.openedAt <= link.openedAt });
     const isUsual = this.#core.isPartialView && PARTIAL_VIEW_GOODBYES.has(link.goodbye ?? '');
     if (!isUsual) this.lastSeen.set(hello.peer, captureLastSeenState(this.#core, turn, link));
     const refused = link.goodbye !== undefined && !USUAL_GOODBYES.has(link.goodbye);
@@ -276,7 +276,7 @@ export class Overlay implements Part {
     else if (!refused && !this.#leaving) this.failureDetector.suspect(turn, link);
     // Of two links to one peer the one that went first is not news when the other follows.
     if (link.goodbye === 'DUPLICATE' || link.goodbye === 'REPLACED') return;
-    turn.note(
+    turn.log(
       isUsual ? 'debug' : this.#pickLogLevel(this.#connectLogBudget, turn),
       'disconnected',
       `disconnected from ${hello.name}: ${link.goodbye ?? reason}`,
@@ -292,11 +292,11 @@ export class Overlay implements Part {
     const isUnverified = record?.source === 'gossip' && !isVerified;
     const level =
       failures > 1 ? 'debug' : isUnverified ? this.#pickLogLevel(this.#failureLogBudget, turn) : 'info';
-    turn.note(level, 'dial-failed', `cannot reach ${url}: ${reason}; will try again`);
+    turn.log(level, 'dial-failed', `cannot reach ${url}: ${reason}; will try again`);
   }
 
   /** Those who come and go, or tell of made-up addresses, are not to fill the log. */
-  #pickLogLevel(budget: Allowance, { now }: Turn): 'info' | 'debug' {
+  #pickLogLevel(budget: TokenBucket, { now }: Turn): 'info' | 'debug' {
     return trySpend(budget, now, 1) ? 'info' : 'debug';
   }
 

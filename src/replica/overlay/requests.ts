@@ -1,17 +1,17 @@
 import { RumeurError } from '../../model/base/errors.js';
 import { isId } from '../../model/base/ids.js';
 import type { Link } from '../../protocol/link.js';
-import { type Core, peerIdOf } from '../core/core.js';
+import { type ReplicaCore, resolvePeerId } from '../core/core.js';
 import type { Turn } from '../core/turn.js';
 
 /** @throws RumeurError `OVERLOADED` when no further address can be kept */
-export function addPeer({ addresses }: Core, turn: Turn, url: string): void {
+export function addPeer({ addresses }: ReplicaCore, turn: Turn, url: string): void {
   if (addresses.isFull && !addresses.get(url)) {
     const hint = 'remove peers that are gone, or raise limits.addresses';
     throw new RumeurError('OVERLOADED', 'no further address can be kept', { hint });
   }
   addresses.add(url);
-  turn.note('info', 'peer-added', `added ${url}`);
+  turn.log('info', 'peer-added', `added ${url}`);
 }
 
 /**
@@ -19,9 +19,9 @@ export function addPeer({ addresses }: Core, turn: Turn, url: string): void {
  * @returns the links to it, which are to end; one without a HELLO yet is refused when that comes, as it tells the id to keep out
  * @throws RumeurError `NOT_FOUND`
  */
-export function removePeer(core: Core, turn: Turn, target: string): Link[] {
+export function removePeer(core: ReplicaCore, turn: Turn, target: string): Link[] {
   const { addresses } = core;
-  const id = peerIdOf(core, target);
+  const id = resolvePeerId(core, target);
   const links = [...core.links.values()].filter(({ hello }) => hello && hello.peer === id);
   const isKnown = [...addresses.active()].some(
     ({ record }) => record.url === target || (id !== undefined && record.id === id),
@@ -38,6 +38,6 @@ export function removePeer(core: Core, turn: Turn, target: string): Link[] {
     if (hello?.url && (owner === undefined || owner === id)) urls.add(hello.url);
   }
   addresses.remove([...urls], id);
-  turn.note('info', 'peer-removed', `removed ${target}`, { id });
+  turn.log('info', 'peer-removed', `removed ${target}`, { id });
   return links;
 }

@@ -1,7 +1,7 @@
 import type { LinkId } from '../../model/base/ids.js';
 import type { Link } from '../../protocol/link.js';
 import type { Shuffle, Shuffled } from '../../protocol/messages.js';
-import { activeLinks, type Core } from '../core/core.js';
+import { activeLinks, type ReplicaCore } from '../core/core.js';
 import type { Turn } from '../core/turn.js';
 import { type Discovery, toAddresses } from './discovery.js';
 import type { PartialView } from './views.js';
@@ -24,14 +24,14 @@ interface Route {
 
 /** Keeps the address books of a crowd random samples of all: by and by everybody swaps a few addresses with somebody. */
 export class Shuffles {
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   readonly #view: PartialView;
   readonly #discovery: Discovery;
   readonly #routes = new Map<number, Route>();
   #lastId = 0;
   #dueAt = 0;
 
-  constructor(core: Core, view: PartialView, discovery: Discovery) {
+  constructor(core: ReplicaCore, view: PartialView, discovery: Discovery) {
     this.#core = core;
     this.#view = view;
     this.#discovery = discovery;
@@ -69,32 +69,37 @@ export class Shuffles {
     to.quotas.shufflesSent.spend(turn.now, 1);
     this.#routes.set(id, { to: to.id, from });
     this.#routes.delete(id - MAX_ROUTES);
-    turn.send(to, { type: 'shuffle', id, hops, crowd: this.#view.advertisedPeerCount, addresses });
+    turn.send(to, { type: 'shuffle', id, hops, partialViewPeers: this.#view.advertisedPeerCount, addresses });
   }
 
-  shuffle(turn: Turn, link: Link, { id, hops, crowd, addresses }: Shuffle): void {
-    link.partialViewPeers = crowd;
+  shuffle(turn: Turn, link: Link, { id, hops, partialViewPeers, addresses }: Shuffle): void {
+    link.partialViewPeers = partialViewPeers;
     const others = this.#listLinksWithQuota(turn.now).filter((other) => other !== link);
     const next = hops > 0 ? this.#core.random.pick(others) : undefined;
     if (next)
       return this.#send(turn, next, { hops: Math.min(hops, HOPS) - 1, addresses }, { link: link.id, id });
     const answer = this.#discovery.samplePassive(addresses.length, addresses);
     this.#discovery.learn(link, addresses);
-    turn.send(link, { type: 'shuffled', id, crowd: this.#view.advertisedPeerCount, addresses: answer });
+    turn.send(link, {
+      type: 'shuffled',
+      id,
+      partialViewPeers: this.#view.advertisedPeerCount,
+      addresses: answer,
+    });
   }
 
-  shuffled(turn: Turn, link: Link, { id, crowd, addresses }: Shuffled): 'unasked' | undefined {
+  shuffled(turn: Turn, link: Link, { id, partialViewPeers, addresses }: Shuffled): 'unasked' | undefined {
     const route = this.#routes.get(id);
     if (route?.to !== link.id) return 'unasked';
     this.#routes.delete(id);
-    link.partialViewPeers = crowd;
+    link.partialViewPeers = partialViewPeers;
     const back = route.from && this.#core.links.get(route.from.link);
     if (!route.from) this.#discovery.learn(link, addresses);
     else if (back)
       turn.send(back, {
         type: 'shuffled',
         id: route.from.id,
-        crowd: this.#view.advertisedPeerCount,
+        partialViewPeers: this.#view.advertisedPeerCount,
         addresses,
       });
     return undefined;

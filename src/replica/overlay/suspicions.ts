@@ -2,7 +2,7 @@ import type { LinkId, PeerId } from '../../model/base/ids.js';
 import type { Stamp } from '../../model/timestamp.js';
 import type { Link } from '../../protocol/link.js';
 import type { Probe, Probed } from '../../protocol/messages.js';
-import { activeLinks, type Core, linkTo } from '../core/core.js';
+import { activeLinks, type ReplicaCore, findLink } from '../core/core.js';
 import { trySpend } from '../core/quotas.js';
 import type { Turn } from '../core/turn.js';
 import type { Heartbeat } from './heartbeat.js';
@@ -59,12 +59,12 @@ interface Suspicion {
  * After SWIM (Das, Gupta and Motivala, 2002), with suspicion and indirect probes, over links instead of datagrams.
  */
 export class FailureDetector implements Liveness {
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   readonly #heartbeat: Heartbeat;
   readonly #suspected = new Map<PeerId, Suspicion>();
   #lastRound = 0;
 
-  constructor(core: Core, heartbeat: Heartbeat) {
+  constructor(core: ReplicaCore, heartbeat: Heartbeat) {
     this.#core = core;
     this.#heartbeat = heartbeat;
     core.tables.register('suspicions', MAX_SUSPICIONS, () => this.#suspected.size);
@@ -114,7 +114,7 @@ export class FailureDetector implements Liveness {
 
   isDown(peer: PeerId): boolean {
     // Whoever has just come back may not have told the others yet.
-    if (linkTo(this.#core, peer)) return false;
+    if (findLink(this.#core, peer)) return false;
     const { members } = this.#core;
     const down = this.#suspected.get(peer)?.down;
     const isForUs = down !== undefined && down.number === members.get(peer)?.number;
@@ -122,13 +122,13 @@ export class FailureDetector implements Liveness {
   }
 
   #isHeard({ peer, since }: Suspicion): boolean {
-    return (linkTo(this.#core, peer)?.heardAt ?? -Infinity) >= since;
+    return (findLink(this.#core, peer)?.heardAt ?? -Infinity) >= since;
   }
 
   /** A neighbour asks whether we hear a peer. */
   probe(turn: Turn, link: Link, { id, peer }: Probe): void {
     const awake = this.#core.pauses.toAwakeTime(turn.now);
-    const other = linkTo(this.#core, peer);
+    const other = findLink(this.#core, peer);
     const isSelf = peer === this.#core.self.peer;
     const heardAt = isSelf ? awake : (other?.heardAt ?? this.#suspected.get(peer)?.heardAt);
     if (other && awake - other.heardAt > RECENT_MS) this.#heartbeat.ping(turn, other);
@@ -173,9 +173,9 @@ export class FailureDetector implements Liveness {
     const { peer, name, round } = suspicion;
     if (round && getRoundEnd(round) <= awake) this.#finishProbeRound(turn, suspicion, round, awake);
     if (suspicion.down) return suspicion.down.until;
-    const link = linkTo(this.#core, peer);
+    const link = findLink(this.#core, peer);
     if (link && suspicion.closeAt <= awake) {
-      turn.note('info', 'link-broken', `others hear ${name}, we do not: it is dialled anew`, { peer });
+      turn.log('info', 'link-broken', `others hear ${name}, we do not: it is dialled anew`, { peer });
       turn.close(link, 'broken: others hear the peer');
     }
     const closeAt = link ? suspicion.closeAt : Infinity;
@@ -233,7 +233,7 @@ export class FailureDetector implements Liveness {
 
   /** The peer lived when our ping should long have been answered. */
   #scheduleLinkClose(suspicion: Suspicion, heardAt: number, awake: number): void {
-    const link = linkTo(this.#core, suspicion.peer);
+    const link = findLink(this.#core, suspicion.peer);
     if (!link?.ping || suspicion.closeAt < Infinity) return;
     const timeoutMs = this.#heartbeat.timeoutMs(link);
     if (heardAt > Math.max(link.ping.awakeAt, link.heardAt) + timeoutMs)
@@ -242,7 +242,7 @@ export class FailureDetector implements Liveness {
 
   /** Silent for long, without a link, and not to be reached at any address that we know. */
   #isExpired({ peer, deadline }: Suspicion, awake: number): boolean {
-    if (awake < deadline || linkTo(this.#core, peer)) return false;
+    if (awake < deadline || findLink(this.#core, peer)) return false;
     if (awake >= deadline + this.#core.options.pingTimeoutMs) return true;
     for (const { record, failures, dialing } of this.#core.addresses.active()) {
       if (record.id === peer && (dialing || failures === 0)) return false;
@@ -256,20 +256,20 @@ export class FailureDetector implements Liveness {
     const witnesses = result.kind === 'silent' ? result.witnesses : 0;
     const isConfirmed = witnesses > 0 || (result.kind === 'unknown' && isGone);
     const wasKnown = members.isDown(peer);
-    if (isConfirmed) turn.tell({ kind: 'down', peer });
+    if (isConfirmed) turn.emit({ kind: 'down', peer });
     this.#markDown(suspicion, awake);
     const message = `${name} is down: silent for ${Math.round((awake - heardAt) / 1000)} s`;
     const fields = { peer, witnesses };
     // The log has it already, and those that found it out may not remember any more when they heard the peer.
-    if (wasKnown) turn.note('debug', 'peer-down', `${message}; others have said so before`, fields);
+    if (wasKnown) turn.log('debug', 'peer-down', `${message}; others have said so before`, fields);
     else if (isConfirmed) {
       const isMember = members.isDown(peer);
       const waiting = isMember ? '; tombstones wait for it' : '';
       const why = `${describeConfirmation(witnesses)}${waiting}`;
-      turn.note(isMember ? 'warn' : 'info', 'peer-down', `${message}, ${why}`, fields);
+      turn.log(isMember ? 'warn' : 'info', 'peer-down', `${message}, ${why}`, fields);
     } else if (result.kind === 'unanswered') {
-      turn.note('info', 'peer-down', `${message}, nobody is there to ask`, fields);
-    } else turn.note('debug', 'peer-unreachable', `${message}, and nobody whom we asked knows it`, fields);
+      turn.log('info', 'peer-down', `${message}, nobody is there to ask`, fields);
+    } else turn.log('debug', 'peer-unreachable', `${message}, and nobody whom we asked knows it`, fields);
   }
 }
 

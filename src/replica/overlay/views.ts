@@ -1,7 +1,7 @@
 import type { Link } from '../../protocol/link.js';
 import type { Hello } from '../../protocol/messages.js';
 import type { SampleLimit } from '../../protocol/address-book.js';
-import { activeLinks, type Core, linkedPeers } from '../core/core.js';
+import { activeLinks, type ReplicaCore, linkedPeers } from '../core/core.js';
 import { LinkEvictionPolicy, NEW_LINK_MS } from './link-eviction-policy.js';
 import type { Liveness } from './suspicions.js';
 
@@ -15,14 +15,14 @@ const TRIM_MS = 1_000;
  * Rodrigues, 2007) views are full at all times, and a join pushes somebody out; here most joins push out nobody.
  */
 export class PartialView {
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   readonly #liveness: Liveness;
   readonly #evictionPolicy: LinkEvictionPolicy;
   /** Live peers that we know, as far as we know. */
   #known = 0;
   #trimAt = 0;
 
-  constructor(core: Core, liveness: Liveness) {
+  constructor(core: ReplicaCore, liveness: Liveness) {
     this.#core = core;
     this.#liveness = liveness;
     this.#evictionPolicy = new LinkEvictionPolicy(core, this);

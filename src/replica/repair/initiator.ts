@@ -1,23 +1,29 @@
 import { encodeMessage } from '../../protocol/codec.js';
 import type { Link } from '../../protocol/link.js';
 import { MalformedMessage } from '../../protocol/malformed.js';
-import type { Answer, Compare, Differ, Listing, Start } from '../../protocol/messages.js';
-import type { Bucket } from '../core/bucket.js';
-import { checkCompact } from '../state/vector-limits.js';
-import { bucketOn, type Core } from '../core/core.js';
-import { withoutRoom } from '../state/writer-limit.js';
+import type {
+  AnswerMessage,
+  CompareMessage,
+  DifferMessage,
+  ListingMessage,
+  RepairStart,
+} from '../../protocol/messages.js';
+import type { BucketState } from '../core/bucket.js';
+import { checkVectorGrowth } from '../state/vector-limits.js';
+import { getSharedBucket, type ReplicaCore } from '../core/core.js';
+import { findOverWriterLimit } from '../state/writer-limit.js';
 import {
-  newTally,
-  type ReconcileMode,
-  type ReconcileOutcome,
-  type ReconcileReport,
+  createRepairStats,
+  type RepairMode,
+  type RepairOutcome,
+  type RepairReport,
 } from '../core/repair-result.js';
 import type { Turn } from '../core/turn.js';
-import { MAX_PASSES, ROUND_TRIP_WORTH, STALL_MS, VERIFY_MS } from './limits.js';
-import { noteDifferences } from './differences.js';
-import { hasBegun, type Session } from './session.js';
-import { takeAnswer } from './apply-diff.js';
-import { type Question, Walk } from './walk.js';
+import { MAX_PASSES, ROUND_TRIP_COST_BYTES, STALL_MS, VERIFY_TIMEOUT_MS } from './limits.js';
+import { recordDifferences } from './differences.js';
+import { hasStarted, type RepairSession } from './session.js';
+import { applyAnswer } from './apply-diff.js';
+import { type RepairQuery, HashTreeWalk } from './walk.js';
 
 /**
  * Compares buckets with other peers and mends our own side (rule 13): what the other side covers and does not hold was
@@ -25,12 +31,12 @@ import { type Question, Walk } from './walk.js';
  *
  * A session is cut at any moment without harm: every answer is true by itself, and the floor is raised at the end only.
  */
-export class Asker {
-  readonly #core: Core;
-  readonly #sessions = new Map<Bucket, Session>();
+export class RepairInitiator {
+  readonly #core: ReplicaCore;
+  readonly #sessions = new Map<BucketState, RepairSession>();
   #lastRequest: number;
 
-  constructor(core: Core) {
+  constructor(core: ReplicaCore) {
     this.#core = core;
     this.#lastRequest = core.random.uint32();
   }
@@ -43,126 +49,128 @@ export class Asker {
   start(
     turn: Turn,
     link: Link,
-    bucket: Bucket,
-    mode: ReconcileMode,
-    listsTtlValues = mode === 'shed',
+    bucket: BucketState,
+    mode: RepairMode,
+    listsTtlValues = mode === 'purge',
   ): boolean {
-    const isUsable = !link.closing && bucketOn(this.#core, link, bucket.name) === bucket;
+    const isUsable = !link.closing && getSharedBucket(this.#core, link, bucket.name) === bucket;
     const current = this.#sessions.get(bucket);
-    const isInTheWay = mode === 'verify' ? current : bucket.occupancy;
-    if (!isUsable || isInTheWay) return false;
+    const isBlocked = mode === 'verify' ? current : bucket.activeSync;
+    if (!isUsable || isBlocked) return false;
     if (current) this.#end(turn, current, 'interrupted');
-    this.#open({ link, bucket, mode, listsTtlValues, startedAt: turn.now, tally: newTally() });
+    this.#open({ link, bucket, mode, listsTtlValues, startedAt: turn.now, stats: createRepairStats() });
     this.#core.counters.reconciliations++;
     return true;
   }
 
   /** Everything is compared from the beginning. */
-  #open(about: Pick<Session, 'link' | 'bucket' | 'mode' | 'listsTtlValues' | 'startedAt' | 'tally'>): void {
-    const { link, bucket, mode, listsTtlValues, startedAt, tally } = about;
-    tally.passes++;
-    const session: Session = {
+  #open(
+    about: Pick<RepairSession, 'link' | 'bucket' | 'mode' | 'listsTtlValues' | 'startedAt' | 'stats'>,
+  ): void {
+    const { link, bucket, mode, listsTtlValues, startedAt, stats } = about;
+    stats.passes++;
+    const session: RepairSession = {
       link,
       bucket,
       mode,
       listsTtlValues,
       startedAt,
-      tally,
+      stats,
       request: ++this.#lastRequest,
       n: 0,
-      walk: new Walk(this.#core.view, bucket, mode === 'verify'),
+      walk: new HashTreeWalk(this.#core.view, bucket, mode === 'verify'),
       known: bucket.vector.clone(),
       start: undefined,
       isDeferred: false,
-      hasTwins: false,
-      asked: undefined,
-      get taken() {
-        return tally.bytes + tally.roundTrips * ROUND_TRIP_WORTH;
+      hasDuplicateDots: false,
+      pending: undefined,
+      get receivedBytes() {
+        return stats.bytes + stats.roundTrips * ROUND_TRIP_COST_BYTES;
       },
-      givesWay: false,
+      mustYield: false,
     };
     this.#sessions.set(bucket, session);
-    if (mode !== 'verify') bucket.occupancy = session;
+    if (mode !== 'verify') bucket.activeSync = session;
   }
 
   /** Asks what is to be asked next. Questions are read from the store, which is behind in a turn that has written. */
   wake(turn: Turn): void {
     for (const session of this.#sessions.values()) {
-      const { asked, link, givesWay } = session;
+      const { pending, link, mustYield } = session;
       if (link.closing) this.#end(turn, session, 'linkDown');
-      else if (givesWay || turn.now >= overdueAt(session)) this.#end(turn, session, 'overdue');
-      else if (asked && turn.now - asked.at >= STALL_MS) this.#end(turn, session, 'stalled');
-      else if (!asked && !turn.wrote) this.#askNext(turn, session);
+      else if (mustYield || turn.now >= getDeadline(session)) this.#end(turn, session, 'overdue');
+      else if (pending && turn.now - pending.at >= STALL_MS) this.#end(turn, session, 'stalled');
+      else if (!pending && !turn.wrote) this.#sendNextQuery(turn, session);
     }
   }
 
-  #askNext(turn: Turn, session: Session): void {
+  #sendNextQuery(turn: Turn, session: RepairSession): void {
     const { walk, listsTtlValues, start } = session;
-    const next = walk.next() ?? (listsTtlValues && start ? walk.nextMortals(start.vector) : undefined);
-    if (next) this.#ask(turn, session, next);
+    const next = walk.next() ?? (listsTtlValues && start ? walk.nextExpiring(start.vector) : undefined);
+    if (next) this.#sendQuery(turn, session, next);
     // Without anything to compare, the other side is still asked what it covers and dropped.
-    else if (session.n === 0) this.#ask(turn, session, { kind: 'compare', blocks: [] });
+    else if (session.n === 0) this.#sendQuery(turn, session, { kind: 'compare', blocks: [] });
     else this.#finish(turn, session);
   }
 
-  #ask(turn: Turn, session: Session, question: Question): void {
-    const { link, bucket, tally } = session;
+  #sendQuery(turn: Turn, session: RepairSession, query: RepairQuery): void {
+    const { link, bucket, stats } = session;
     const head = { request: session.request, n: session.n++, bucket: bucket.name };
-    const message: Compare | Listing =
-      question.kind === 'compare'
-        ? { type: 'compare', ...head, blocks: question.blocks }
-        : { type: 'listing', ...head, items: question.items };
+    const message: CompareMessage | ListingMessage =
+      query.kind === 'compare'
+        ? { type: 'compare', ...head, blocks: query.blocks }
+        : { type: 'listing', ...head, items: query.items };
     const bytes = encodeMessage(message);
     turn.sendBytes(link, bytes);
-    tally.bytes += bytes.length;
-    if (question.kind === 'listing') tally.listed += question.items.length;
-    session.asked = { question, at: turn.now };
+    stats.bytes += bytes.length;
+    if (query.kind === 'listing') stats.listed += query.items.length;
+    session.pending = { query, at: turn.now };
   }
 
-  #finish(turn: Turn, session: Session): void {
-    const { mode, bucket, tally } = session;
-    if (mode !== 'shed') this.#end(turn, session, 'done');
-    else if (wasDisturbed(session)) {
-      if (tally.passes >= MAX_PASSES) this.#end(turn, session, 'restless');
+  #finish(turn: Turn, session: RepairSession): void {
+    const { mode, bucket, stats } = session;
+    if (mode !== 'purge') this.#end(turn, session, 'done');
+    else if (hasConcurrentWrites(session)) {
+      if (stats.passes >= MAX_PASSES) this.#end(turn, session, 'restless');
       else this.#open(session);
     } else if (!session.start || session.isDeferred) this.#end(turn, session, 'deferred');
     else {
-      turn.raiseFloor(bucket, session.start.floor);
-      bucket.forgotten.unknown.merge(session.start.floor);
+      turn.raiseGcWatermark(bucket, session.start.gcWatermark);
+      bucket.recentTombstones.unknown.merge(session.start.gcWatermark);
       this.#end(turn, session, 'done');
     }
   }
 
   /** @param size the bytes of the message @returns `unasked` when that is not, or no longer, under way */
-  differ(link: Link, message: Differ, size: number): 'unasked' | undefined {
+  differ(link: Link, message: DifferMessage, size: number): 'unasked' | undefined {
     const session = this.#find(link, message.request);
     if (!session) return 'unasked';
-    const question = questionOf(session, message, size);
+    const query = takeQuery(session, message, size);
     const { n, start } = message;
-    if (question.kind !== 'compare' || (n === 0) !== (start !== null))
+    if (query.kind !== 'compare' || (n === 0) !== (start !== null))
       throw new MalformedMessage('not the answer to the question');
-    if (start) session.start = begin(session, start);
-    const blocks = message.blocks.map((place) => {
-      const block = question.blocks[place];
+    if (start) session.start = acceptStart(session, start);
+    const blocks = message.blocks.map((index) => {
+      const block = query.blocks[index];
       if (!block) throw new MalformedMessage('an answer about a block that was not compared');
       return block;
     });
-    session.tally.blocks += blocks.filter(({ level }) => level === 0).length;
+    session.stats.blocks += blocks.filter(({ level }) => level === 0).length;
     session.walk.differ(blocks);
     return undefined;
   }
 
-  answer(turn: Turn, link: Link, message: Answer, size: number): 'unasked' | undefined {
+  answer(turn: Turn, link: Link, message: AnswerMessage, size: number): 'unasked' | undefined {
     const session = this.#find(link, message.request);
     if (!session) return 'unasked';
-    const question = questionOf(session, message, size);
-    if (question.kind !== 'listing' || !hasBegun(session))
+    const query = takeQuery(session, message, size);
+    if (query.kind !== 'listing' || !hasStarted(session))
       throw new MalformedMessage('not the answer to the question');
     const answered =
       session.mode === 'verify'
-        ? noteDifferences(turn, session, question.items, message)
-        : takeAnswer(this.#core, turn, session, question.items, message);
-    session.walk.listAgain(question, answered);
+        ? recordDifferences(turn, session, query.items, message)
+        : applyAnswer(this.#core, turn, session, query.items, message);
+    session.walk.listAgain(query, answered);
     return undefined;
   }
 
@@ -171,53 +179,60 @@ export class Asker {
     if (session) this.#end(turn, session, 'cancelled', reason);
   }
 
-  #find(link: Link, request: number): Session | undefined {
+  #find(link: Link, request: number): RepairSession | undefined {
     for (const session of this.#sessions.values())
       if (session.link === link && session.request === request) return session;
     return undefined;
   }
 
-  #end(turn: Turn, session: Session, outcome: ReconcileOutcome, reason?: string): void {
-    const { bucket, link, mode, tally, startedAt } = session;
+  #end(turn: Turn, session: RepairSession, outcome: RepairOutcome, reason?: string): void {
+    const { bucket, link, mode, stats, startedAt } = session;
     this.#sessions.delete(bucket);
-    if (bucket.occupancy === session) bucket.occupancy = undefined;
-    this.#core.counters.repairRemoved += tally.dropped;
-    this.#core.counters.repaired += tally.repaired;
-    const report = { mode, outcome, reason, ...tally, ms: turn.now - startedAt, lag: lagOf(session) };
-    turn.tell({ kind: 'reconciled', link, bucket, report });
+    if (bucket.activeSync === session) bucket.activeSync = undefined;
+    this.#core.counters.repairRemoved += stats.dropped;
+    this.#core.counters.repaired += stats.repaired;
+    const report = { mode, outcome, reason, ...stats, ms: turn.now - startedAt, lag: measureLag(session) };
+    turn.emit({ kind: 'repairEnded', link, bucket, report });
   }
 
   nextWakeAt(now: number): number {
     let next = Infinity;
     for (const session of this.#sessions.values()) {
-      const { asked, link, givesWay } = session;
-      if (!asked || link.closing || givesWay) return now;
-      next = Math.min(next, asked.at + STALL_MS, overdueAt(session));
+      const { pending, link, mustYield } = session;
+      if (!pending || link.closing || mustYield) return now;
+      next = Math.min(next, pending.at + STALL_MS, getDeadline(session));
     }
     return next;
   }
 }
 
 /** Somebody waits for a comparison that only reports; it must not take for ever. */
-const overdueAt = ({ mode, startedAt }: Session): number =>
-  mode === 'verify' ? startedAt + VERIFY_MS : Infinity;
+const getDeadline = ({ mode, startedAt }: RepairSession): number =>
+  mode === 'verify' ? startedAt + VERIFY_TIMEOUT_MS : Infinity;
 
 /**
  * All of the floor is taken that there is room for, also what its owner has not covered again after it shed: else nobody could
  * ever pass it on.
  */
-function begin({ link, bucket }: Session, { vector, floor, wholeFrom }: Start): Start {
-  checkCompact(bucket.floor, floor);
+function acceptStart(
+  { link, bucket }: RepairSession,
+  { vector, gcWatermark, consistentFrom }: RepairStart,
+): RepairStart {
+  checkVectorGrowth(bucket.gcWatermark, gcWatermark);
   link.vectors.set(bucket.name, vector.clone());
-  return { vector, wholeFrom, floor: floor.minus(withoutRoom(bucket.floor, floor)) };
+  return {
+    vector,
+    consistentFrom,
+    gcWatermark: gcWatermark.minus(findOverWriterLimit(bucket.gcWatermark, gcWatermark)),
+  };
 }
 
 /** Whether writes came in since it began, by other ways, that the other side covered then. */
-const wasDisturbed = ({ bucket, known, start }: Session): boolean =>
+const hasConcurrentWrites = ({ bucket, known, start }: RepairSession): boolean =>
   start === undefined || bucket.vector.minus(known).intersect(start.vector).size > 0;
 
 /** What each side lacked of what the other had when it began, unless it has come since. */
-function lagOf({ bucket, link, known, start }: Session): ReconcileReport['lag'] {
+function measureLag({ bucket, link, known, start }: RepairSession): RepairReport['lag'] {
   if (!start) return undefined;
   const sent = link.vectors.get(bucket.name);
   const ahead = known.minus(start.vector);
@@ -228,11 +243,15 @@ function lagOf({ bucket, link, known, start }: Session): ReconcileReport['lag'] 
 }
 
 /** Takes the question that a message answers out of the session. */
-function questionOf(session: Session, message: Differ | Answer, size: number): Question {
-  const { asked, tally } = session;
-  if (!asked || message.n !== session.n - 1) throw new MalformedMessage('an answer that was not asked for');
-  session.asked = undefined;
-  tally.roundTrips++;
-  tally.bytes += size;
-  return asked.question;
+function takeQuery(
+  session: RepairSession,
+  message: DifferMessage | AnswerMessage,
+  size: number,
+): RepairQuery {
+  const { pending, stats } = session;
+  if (!pending || message.n !== session.n - 1) throw new MalformedMessage('an answer that was not asked for');
+  session.pending = undefined;
+  stats.roundTrips++;
+  stats.bytes += size;
+  return pending.query;
 }

@@ -1,35 +1,35 @@
 import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { Bucket } from '../core/bucket.js';
-import type { Occupancy } from '../sync/sync-fairness.js';
-import type { ReconcileMode, Tally } from '../core/repair-result.js';
-import type { Question, Walk } from './walk.js';
-import type { Start } from '../../protocol/messages.js';
+import type { BucketState } from '../core/bucket.js';
+import type { ActiveSync } from '../sync/sync-fairness.js';
+import type { RepairMode, RepairStats } from '../core/repair-result.js';
+import type { RepairQuery, HashTreeWalk } from './walk.js';
+import type { RepairStart } from '../../protocol/messages.js';
 
 /** A comparison of one bucket with one peer, from our side: one way through all blocks, and one question. */
-export interface Session extends Occupancy {
-  readonly bucket: Bucket;
-  readonly mode: ReconcileMode;
+export interface RepairSession extends ActiveSync {
+  readonly bucket: BucketState;
+  readonly mode: RepairMode;
   /** Whether the session ends with a listing of all values with a TTL. */
   readonly listsTtlValues: boolean;
-  readonly tally: Tally;
+  readonly stats: RepairStats;
   /** Its number on the wire. */
   readonly request: number;
   /** The number of the next question. */
   n: number;
-  readonly walk: Walk;
+  readonly walk: HashTreeWalk;
   /** What we covered when it began, and what it brought since. */
   readonly known: VersionVector;
   /** What the other side covered, and had dropped tombstones of, when it began; known from the first answer on. */
-  start: Start | undefined;
+  start: RepairStart | undefined;
   /** A tombstone within the other side's floor could not be taken. */
   isDeferred: boolean;
   /** A dot was found to be used twice, of which people were told. */
-  hasTwins: boolean;
+  hasDuplicateDots: boolean;
   /** The question that waits for its answer since then. */
-  asked: { readonly question: Question; readonly at: number } | undefined;
+  pending: { readonly query: RepairQuery; readonly at: number } | undefined;
 }
 
 /** One that has had its first answer. */
-export type Begun = Session & { readonly start: NonNullable<Session['start']> };
+export type StartedSession = RepairSession & { readonly start: NonNullable<RepairSession['start']> };
 
-export const hasBegun = (session: Session): session is Begun => session.start !== undefined;
+export const hasStarted = (session: RepairSession): session is StartedSession => session.start !== undefined;

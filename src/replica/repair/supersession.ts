@@ -1,19 +1,19 @@
 import { toVersionRef } from '../../model/amendment.js';
 import type { OriginId } from '../../model/base/ids.js';
-import { type Cell, isLive, standing } from '../../model/cell.js';
+import { type Cell, isLive, findByDot } from '../../model/cell.js';
 import { type Dot, isSameDot } from '../../model/vector/dot.js';
 import { type Entry, isSameWrite } from '../../model/entry.js';
 import type { Policy } from '../../model/policies/policy.js';
 import { type Stamp, STAMP_ZERO } from '../../model/timestamp.js';
 import { SUM_BYTES } from '../../protocol/ranges.js';
 import type { ListedEntry } from '../../protocol/messages.js';
-import type { Bucket } from '../core/bucket.js';
+import type { BucketState } from '../core/bucket.js';
 
 /** What a sum is compared by. */
 export const shortHash = (bytes: Uint8Array): Uint8Array => bytes.subarray(0, SUM_BYTES);
 
 /** The sum of a block without live entries, which has no row. */
-export const SUM_OF_NOTHING = new Uint8Array(SUM_BYTES);
+export const EMPTY_BLOCK_HASH = new Uint8Array(SUM_BYTES);
 
 /**
  * A listed entry in the form that policies judge. Its value and context are not known, which is enough: whether another
@@ -31,8 +31,8 @@ const toLowestPrecedence = (item: ListedEntry): Entry => ({
 });
 
 /** Whether `rival`, another write of the same key, may supersede the listed one. */
-export const supersedes = (policy: Policy, rival: Entry, item: ListedEntry): boolean =>
-  rival.key === item.key && !isSameDot(rival, item) && !policy.admit([rival], toLowestPrecedence(item));
+export const supersedes = (policy: Policy, other: Entry, item: ListedEntry): boolean =>
+  other.key === item.key && !isSameDot(other, item) && !policy.admit([other], toLowestPrecedence(item));
 
 /** Whether the listed entry would take the place of a live one, as far as dots and stamps tell. */
 export function replacesLive(policy: Policy, cell: Cell, item: ListedEntry): boolean {
@@ -47,7 +47,7 @@ const NO_KEY = '\u0000';
  * A listed entry that does not stand here: asks what stands under a dot on the other side, which must send another
  * content of it that it holds, under whatever key.
  */
-export const inquiryAbout = (origin: OriginId, seq: number): ListedEntry => ({
+export const createDotQuery = (origin: OriginId, seq: number): ListedEntry => ({
   origin,
   seq,
   stamp: STAMP_ZERO,
@@ -55,11 +55,11 @@ export const inquiryAbout = (origin: OriginId, seq: number): ListedEntry => ({
   check: 0,
 });
 
-export const isInquiry = ({ key, stamp }: ListedEntry): boolean => key === NO_KEY && stamp === STAMP_ZERO;
+export const isDotQuery = ({ key, stamp }: ListedEntry): boolean => key === NO_KEY && stamp === STAMP_ZERO;
 
 /** The listed entry, if it stands in the cell as it was listed. */
-export function listedIn(cell: Cell, item: ListedEntry): Entry | undefined {
-  const entry = standing(cell, item);
+export function findListed(cell: Cell, item: ListedEntry): Entry | undefined {
+  const entry = findByDot(cell, item);
   return entry && isSameWrite(entry, item) ? entry : undefined;
 }
 
@@ -67,7 +67,7 @@ export function listedIn(cell: Cell, item: ListedEntry): Entry | undefined {
  * Whether a write that we cover and do not hold may have been superseded by a tombstone that is gone: then it must not
  * come back. A tombstone is above what it replaces; where the older write supersedes there are none.
  */
-export const mayBeBuried = (bucket: Bucket, write: Dot & { readonly stamp: Stamp }): boolean =>
+export const mayBeCollected = (bucket: BucketState, write: Dot & { readonly stamp: Stamp }): boolean =>
   bucket.policy.superseder === 'newer' &&
   bucket.vector.covers(write) &&
-  (bucket.floor.covers(write) || write.stamp <= bucket.droppedUpTo);
+  (bucket.gcWatermark.covers(write) || write.stamp <= bucket.droppedUpTo);

@@ -1,19 +1,19 @@
 import type { OriginId } from '../../model/base/ids.js';
-import { isLive, standing } from '../../model/cell.js';
+import { isLive, findByDot } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
 import { isIdempotencyRecordKey } from '../../model/idempotency.js';
 import { pairs } from '../../model/vector/intervals.js';
-import { endOf } from '../../model/ttl.js';
+import { getExpiry } from '../../model/ttl.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
-import { roughSize } from '../../protocol/rough-size.js';
-import type { Compare, ListedEntry } from '../../protocol/messages.js';
-import type { Bucket } from '../core/bucket.js';
+import { estimateSize } from '../../protocol/rough-size.js';
+import type { CompareMessage, ListedEntry } from '../../protocol/messages.js';
+import type { BucketState } from '../core/bucket.js';
 import { RANGE_SHIFTS, type RangeBlock, type RangeLevel } from '../../protocol/ranges.js';
-import type { View } from '../core/store-view.js';
-import { BLOCKS_ASKED, ENTRIES_LISTED, LISTED_BYTES } from './limits.js';
-import { inquiryAbout, shortHash, SUM_OF_NOTHING } from './supersession.js';
+import type { StoreView } from '../core/store-view.js';
+import { MAX_QUERY_BLOCKS, MAX_LISTING_ENTRIES, MAX_LISTING_BYTES } from './limits.js';
+import { createDotQuery, shortHash, EMPTY_BLOCK_HASH } from './supersession.js';
 
-type SummedBlock = Compare['blocks'][number];
+type SummedBlock = CompareMessage['blocks'][number];
 
 /** Something that differs, or may: an origin, or a block of a level, and what of it is still to be looked into. */
 interface Span {
@@ -23,10 +23,10 @@ interface Span {
   readonly from: number;
   readonly to: number;
   /** Only values that end are listed, instead of live entries. */
-  readonly isMortal?: true;
+  readonly isExpiring?: true;
 }
 
-export type Question =
+export type RepairQuery =
   | { readonly kind: 'compare'; readonly blocks: readonly SummedBlock[] }
   | { readonly kind: 'listing'; readonly items: readonly ListedEntry[]; readonly spans: readonly Span[] };
 
@@ -38,7 +38,7 @@ const FAN_OUT = 64;
  * Coarsest blocks without live entries that a thorough walk asks about: 2^30 dots that were deleted or overwritten. One
  * lie about an origin would else be a walk of years.
  */
-const MOST_EMPTY = 2 ** 14;
+const MAX_EMPTY_BLOCKS = 2 ** 14;
 
 /**
  * The way through a bucket's blocks of dots, question by question: those of the coarsest level first, then depth first
@@ -47,19 +47,19 @@ const MOST_EMPTY = 2 ** 14;
  * To find out what is to go here, it is enough to ask about what stands here. A thorough walk also finds what stands on
  * the other side only: it goes through blocks without live entries, and asks about each dot that is covered.
  */
-export class Walk {
-  readonly #view: View;
-  readonly #bucket: Bucket;
+export class HashTreeWalk {
+  readonly #view: StoreView;
+  readonly #bucket: BucketState;
   readonly #isThorough: boolean;
   /** What was not looked into yet, the next one last. */
   readonly #stack: Span[];
   /** Coarsest blocks without live entries that may still be asked about. */
-  #emptyLeft = MOST_EMPTY;
-  #hasListedMortals = false;
+  #emptyLeft = MAX_EMPTY_BLOCKS;
+  #hasListedExpiring = false;
   /** Entries of the next listing. */
-  #mostListed = ENTRIES_LISTED;
+  #listingLimit = MAX_LISTING_ENTRIES;
 
-  constructor(view: View, bucket: Bucket, isThorough: boolean) {
+  constructor(view: StoreView, bucket: BucketState, isThorough: boolean) {
     this.#view = view;
     this.#bucket = bucket;
     this.#isThorough = isThorough;
@@ -68,7 +68,7 @@ export class Walk {
   }
 
   /** The next question, `undefined` when there is none. The store must show all that the turn knows. */
-  next(): Question | undefined {
+  next(): RepairQuery | undefined {
     for (let top = this.#stack.at(-1); top; top = this.#stack.at(-1)) {
       if (top.level === 0) {
         const listing = this.#list();
@@ -88,26 +88,26 @@ export class Walk {
    * @param covered the version vector of the other side
    * @returns `undefined` if they were already listed
    */
-  nextMortals(covered: VersionVector): Question | undefined {
-    if (this.#hasListedMortals) return undefined;
-    this.#hasListedMortals = true;
+  nextExpiring(covered: VersionVector): RepairQuery | undefined {
+    if (this.#hasListedExpiring) return undefined;
+    this.#hasListedExpiring = true;
     for (const [origin, set] of covered.entries())
-      for (const [from, to] of pairs(set)) this.#stack.push({ origin, level: 0, from, to, isMortal: true });
+      for (const [from, to] of pairs(set)) this.#stack.push({ origin, level: 0, from, to, isExpiring: true });
     return this.next();
   }
 
   /** These blocks of a question differ. */
   differ(blocks: readonly RangeBlock[]): void {
-    this.#push(blocks.map(spanOf));
+    this.#push(blocks.map(toSpan));
   }
 
   /**
    * The entries of a listing from the place `judged` on have not been answered. Each listing costs what it holds: whoever
    * answers few of them is asked about few.
    */
-  listAgain({ items, spans }: Extract<Question, { kind: 'listing' }>, judged: number): void {
-    const first = items[judged];
-    this.#mostListed = Math.min(ENTRIES_LISTED, 2 * (first ? judged : this.#mostListed));
+  listAgain({ items, spans }: Extract<RepairQuery, { kind: 'listing' }>, answered: number): void {
+    const first = items[answered];
+    this.#listingLimit = Math.min(MAX_LISTING_ENTRIES, 2 * (first ? answered : this.#listingLimit));
     if (!first) return;
     const at = spans.findIndex(
       ({ origin, from, to }) => origin === first.origin && from <= first.seq && first.seq <= to,
@@ -125,7 +125,7 @@ export class Walk {
     for (let top = this.#stack.at(-1); top?.level === level; top = this.#stack.at(-1)) {
       this.#stack.pop();
       for (const block of this.#blocks(top.origin, (level - 1) as RangeLevel, top.from, top.to)) {
-        if (blocks.length === BLOCKS_ASKED) {
+        if (blocks.length === MAX_QUERY_BLOCKS) {
           this.#stack.push({ ...top, from: block.index });
           return blocks;
         }
@@ -142,7 +142,7 @@ export class Walk {
     to: number,
   ): Generator<SummedBlock, undefined, undefined> {
     let next = from;
-    for (const { index, sum } of this.#bucket.sums.blocks(origin, level, from, to)) {
+    for (const { index, sum } of this.#bucket.hashTree.blocks(origin, level, from, to)) {
       if (this.#isThorough) yield* this.#emptyBlocks(origin, level, next, index - 1);
       yield { origin, level, index, sum: shortHash(sum) };
       next = index + 1;
@@ -166,67 +166,68 @@ export class Walk {
       const last = Math.min(to, Math.floor((covered[i + 1] as number) / size));
       for (next = Math.max(next, first); next <= last; next++) {
         if (level === COARSEST && --this.#emptyLeft < 0) return undefined;
-        yield { origin, level, index: next, sum: SUM_OF_NOTHING };
+        yield { origin, level, index: next, sum: EMPTY_BLOCK_HASH };
       }
     }
     return undefined;
   }
 
   /** The live entries of the next blocks of the finest level, and inquiries about the other dots. */
-  #list(): Extract<Question, { kind: 'listing' }> {
+  #list(): Extract<RepairQuery, { kind: 'listing' }> {
     const items: ListedEntry[] = [];
     const spans: Span[] = [];
     let bytes = 0;
     for (let top = this.#stack.at(-1); top?.level === 0; top = this.#stack.at(-1)) {
-      if (items.length >= this.#mostListed || bytes >= LISTED_BYTES) break;
+      if (items.length >= this.#listingLimit || bytes >= MAX_LISTING_BYTES) break;
       const { origin } = top;
       this.#stack.pop();
       let next = top.from;
-      for (const { seq, key } of this.#entriesOf({ ...top, from: next })) {
-        if (items.length >= this.#mostListed || bytes >= LISTED_BYTES) {
+      for (const { seq, key } of this.#readEntries({ ...top, from: next })) {
+        if (items.length >= this.#listingLimit || bytes >= MAX_LISTING_BYTES) {
           this.#stack.push({ ...top, from: next });
           return { kind: 'listing', items, spans: [...spans, { ...top, to: next - 1 }] };
         }
         const cell = this.#view.get(this.#bucket.name, key);
-        const entry = standing(cell, { origin, seq });
-        const isListed = entry !== undefined && (top.isMortal ? endOf(entry) < Infinity : isLive(entry));
-        items.push(...this.#inquiries(origin, next, isListed ? seq - 1 : seq));
-        if (isListed) items.push(listed(entry));
-        for (const one of cell) bytes += roughSize(one);
+        const entry = findByDot(cell, { origin, seq });
+        const isListed =
+          entry !== undefined && (top.isExpiring ? getExpiry(entry) < Infinity : isLive(entry));
+        items.push(...this.#buildDotQueries(origin, next, isListed ? seq - 1 : seq));
+        if (isListed) items.push(toListedEntry(entry));
+        for (const one of cell) bytes += estimateSize(one);
         next = seq + 1;
       }
-      items.push(...this.#inquiries(origin, next, top.to));
+      items.push(...this.#buildDotQueries(origin, next, top.to));
       spans.push(top);
     }
     return { kind: 'listing', items, spans };
   }
 
-  #entriesOf({ origin, from, to, isMortal }: Span): Entry[] {
+  #readEntries({ origin, from, to, isExpiring }: Span): Entry[] {
     const { name } = this.#bucket;
-    if (!isMortal) return [...this.#view.dots(name, origin, from, to, 'rising')];
+    if (!isExpiring) return [...this.#view.dots(name, origin, from, to, 'rising')];
     const entries: Entry[] = [];
     // One more than is listed, so that the rest is come back to.
     for (const entry of this.#view.tombstones(name, origin, from, to))
-      if (isIdempotencyRecordKey(entry.key) || endOf(entry) === Infinity) continue;
-      else if (entries.push(entry) > this.#mostListed) break;
+      if (isIdempotencyRecordKey(entry.key) || getExpiry(entry) === Infinity) continue;
+      else if (entries.push(entry) > this.#listingLimit) break;
     return entries;
   }
 
   /** About the dots that are covered, of those that have no live entry here. */
-  #inquiries(origin: OriginId, from: number, to: number): ListedEntry[] {
-    const inquiries: ListedEntry[] = [];
+  #buildDotQueries(origin: OriginId, from: number, to: number): ListedEntry[] {
+    const queries: ListedEntry[] = [];
     for (let seq = from; this.#isThorough && seq <= to; seq++)
-      if (this.#bucket.vector.covers({ origin, seq })) inquiries.push(inquiryAbout(origin, seq));
-    return inquiries;
+      if (this.#bucket.vector.covers({ origin, seq })) queries.push(createDotQuery(origin, seq));
+    return queries;
   }
 }
 
-function spanOf({ origin, level, index }: RangeBlock): Span {
+function toSpan({ origin, level, index }: RangeBlock): Span {
   const size = level === 0 ? 2 ** RANGE_SHIFTS[0] : FAN_OUT;
   return { origin, level: level as RangeLevel, from: index * size, to: (index + 1) * size - 1 };
 }
 
-const listed = ({ origin, seq, stamp, key, check }: Entry): ListedEntry => ({
+const toListedEntry = ({ origin, seq, stamp, key, check }: Entry): ListedEntry => ({
   origin,
   seq,
   stamp,

@@ -8,14 +8,14 @@
  * vector is sent in full.
  */
 import { equalBytes } from '../../model/base/bytes.js';
-import { getOrMake } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/get-or-make.js';
 import type { BucketName, OriginId } from '../../model/base/ids.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link.js';
 import { MalformedMessage } from '../../protocol/malformed.js';
 import type { Hello, PastWritersMessage } from '../../protocol/messages.js';
-import type { Core } from '../core/core.js';
-import type { Handlers, Listeners, Part } from '../core/part.js';
+import type { ReplicaCore } from '../core/core.js';
+import type { MessageHandlers, EventListeners, Component } from '../core/part.js';
 import type { Turn } from '../core/turn.js';
 
 /** How many of its most recent writers each side has excluded after each round. */
@@ -27,15 +27,17 @@ interface Negotiation {
   expects: 'writers' | 'hash';
 }
 
-export class PastWriters implements Part {
-  readonly name = 'retired';
-  readonly #core: Core;
+export class PastWriters implements Component {
+  readonly name = 'past-writers';
+  readonly #core: ReplicaCore;
   /** By the table under negotiation, which the link holds. */
   readonly #negotiations = new WeakMap<VersionVector, Negotiation>();
-  readonly handlers: Handlers = { pastWriters: (turn, link, message) => this.#receive(turn, link, message) };
-  readonly on: Listeners = { linked: (turn, { link, hello }) => this.#begin(turn, link, hello) };
+  readonly handlers: MessageHandlers = {
+    pastWriters: (turn, link, message) => this.#receive(turn, link, message),
+  };
+  readonly on: EventListeners = { linked: (turn, { link, hello }) => this.#begin(turn, link, hello) };
 
-  constructor(core: Core) {
+  constructor(core: ReplicaCore) {
     this.#core = core;
   }
 
@@ -61,7 +63,7 @@ export class PastWriters implements Part {
   /** Both sides compare the same two hashes, so both take the same decision. */
   #compare(turn: Turn, link: Link, bucket: BucketName, table: VersionVector, hash: Uint8Array): void {
     if (equalBytes(table.hash(), hash)) return finish(turn, link, bucket, table);
-    const negotiation = getOrMake(this.#negotiations, table, (): Negotiation => ({
+    const negotiation = getOrCreate(this.#negotiations, table, (): Negotiation => ({
       rounds: 0,
       expects: 'hash',
     }));

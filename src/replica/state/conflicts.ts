@@ -1,13 +1,13 @@
-import { copyOf } from '../../model/base/bytes.js';
-import { type Cell, EMPTY_CELL, isLive, keyOf } from '../../model/cell.js';
-import { KeyOrder } from './key-order.js';
+import { copyString } from '../../model/base/bytes.js';
+import { type Cell, EMPTY_CELL, isLive, getCellKey } from '../../model/cell.js';
+import { SortedKeys } from './key-order.js';
 import type { IndexRange } from '../../model/key-range.js';
 
 const isConflict = (cell: Cell): boolean => cell.length > 1 && cell.filter(isLive).length > 1;
 
 /** The keys of a bucket under which several values stand: they are counted and listed without a look at any other. */
 export class ConflictIndex {
-  readonly #keys = new KeyOrder();
+  readonly #keys = new SortedKeys();
   #count = 0;
 
   /** @param stored at least those cells in which several writes stand */
@@ -22,8 +22,8 @@ export class ConflictIndex {
   /** What stands under a key has changed. */
   changed(before: Cell, after: Cell): void {
     const change = Number(isConflict(after)) - Number(isConflict(before));
-    if (change > 0) this.#keys.add(copyOf(keyOf(after)));
-    if (change < 0) this.#keys.remove(keyOf(before));
+    if (change > 0) this.#keys.add(copyString(getCellKey(after)));
+    if (change < 0) this.#keys.remove(getCellKey(before));
     this.#count += change;
   }
 

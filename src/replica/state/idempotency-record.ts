@@ -1,7 +1,7 @@
 /* The content of an idempotency record. Leader buckets and all other buckets use the same format. */
 import * as z from 'zod';
 import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
-import type { AnswerRow, LeaderOp } from '../../model/consensus/proposal.js';
+import type { OpResultRow, LeaderOp } from '../../model/consensus/proposal.js';
 import type { Entry } from '../../model/entry.js';
 import { hashText, RECORD_TTL_MS } from '../../model/idempotency.js';
 import { buildMeta } from '../../model/entry-metadata.js';
@@ -24,7 +24,7 @@ const FINAL_CODES = [
 ] as const satisfies readonly ErrorCode[];
 
 /** One result for each op of a request, or the rejection of the whole request. */
-export type RecordedOutcome = readonly AnswerRow[] | RumeurError;
+export type RecordedOutcome = readonly OpResultRow[] | RumeurError;
 
 export interface IdempotencyRecord {
   /** See `fingerprintRequest`. */

@@ -1,7 +1,7 @@
-import { copyOf } from '../../model/base/bytes.js';
+import { copyString } from '../../model/base/bytes.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { FairShare } from '../../model/base/fair-share.js';
-import { getOrMake } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/get-or-make.js';
 import { Heap } from '../../model/base/binary-heap.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { readCaller, readRecordId } from '../../model/idempotency.js';
@@ -69,9 +69,9 @@ export class IdempotencyTable {
   /** Adds a record, or replaces the record with the same store key. */
   add(bucket: BucketName, key: string, valueBytes: number, deleteAt: number): void {
     this.remove(bucket, key);
-    const record = { bucket, key: copyOf(key), bytes: RECORD_OVERHEAD_BYTES + valueBytes, deleteAt };
+    const record = { bucket, key: copyString(key), bytes: RECORD_OVERHEAD_BYTES + valueBytes, deleteAt };
     const id = readRecordId(record.key);
-    getOrMake(this.#records, bucket, () => new Map()).set(id, this.find(bucket, id).concat(record));
+    getOrCreate(this.#records, bucket, () => new Map()).set(id, this.find(bucket, id).concat(record));
     this.#deadlines.push(record);
     this.#shares.charge(readCaller(key), record.bytes);
   }

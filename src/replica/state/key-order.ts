@@ -1,6 +1,6 @@
 import { compareUtf8 } from '../../model/base/bytes.js';
-import { firstWhere } from '../../model/base/lower-bound.js';
-import { boundsOf, type KeyBounds, type IndexRange } from '../../model/key-range.js';
+import { lowerBound } from '../../model/base/lower-bound.js';
+import { toKeyBounds, type KeyBounds, type IndexRange } from '../../model/key-range.js';
 
 /** Keys in a block at most. */
 const MAX_BLOCK_KEYS = 512;
@@ -16,7 +16,7 @@ interface Block {
  * The keys of a bucket in the order of their UTF-8 bytes. Writes only find the block to which a new key belongs; a block is put in
  * order when somebody reads it, or when it is full.
  */
-export class KeyOrder {
+export class SortedKeys {
   readonly #blocks: Block[] = [{ from: '', keys: [], isSorted: true }];
   /** Where the last key belonged: others often do too. */
   #last = 0;
@@ -41,18 +41,18 @@ export class KeyOrder {
 
   /** The keys of a range. Nothing may be added or removed meanwhile. */
   *within(range: IndexRange): Generator<string, undefined, undefined> {
-    const { least, isBeyond } = boundsOf(range);
-    if (range.reverse === true) return yield* this.#descend(least, isBeyond);
-    for (let at = this.#findBlock(least); at < this.#blocks.length; at++)
+    const { lower, isBeyond } = toKeyBounds(range);
+    if (range.reverse === true) return yield* this.#descend(lower, isBeyond);
+    for (let at = this.#findBlock(lower); at < this.#blocks.length; at++)
       for (const key of sortBlock(this.#blocks[at] as Block)) {
         if (isBeyond(key)) return undefined;
-        if (key !== range.after && compareUtf8(key, least) >= 0) yield key;
+        if (key !== range.after && compareUtf8(key, lower) >= 0) yield key;
       }
     return undefined;
   }
 
   *#descend(least: string, isBeyond: KeyBounds['isBeyond']): Generator<string, undefined, undefined> {
-    const end = firstWhere(this.#blocks.length, (at) => isBeyond((this.#blocks[at] as Block).from));
+    const end = lowerBound(this.#blocks.length, (at) => isBeyond((this.#blocks[at] as Block).from));
     for (let at = end - 1; at >= 0; at--)
       for (const key of sortBlock(this.#blocks[at] as Block).toReversed()) {
         if (compareUtf8(key, least) < 0) return undefined;
@@ -68,7 +68,7 @@ export class KeyOrder {
       return block === undefined || compareUtf8(block.from, key) > 0;
     };
     if (isBehind(this.#last) || !isBehind(this.#last + 1))
-      this.#last = firstWhere(this.#blocks.length, isBehind) - 1;
+      this.#last = lowerBound(this.#blocks.length, isBehind) - 1;
     return this.#last;
   }
 }

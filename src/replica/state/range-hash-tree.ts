@@ -1,4 +1,4 @@
-import { getOrMake } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/get-or-make.js';
 import type { OriginId } from '../../model/base/ids.js';
 import type { Entry } from '../../model/entry.js';
 import { hashEntry } from '../../model/entry-hash.js';
@@ -49,12 +49,12 @@ export class RangeHashTree {
   #getBlock({ origin, seq }: Entry): SetHash {
     const index = getBlockIndex(seq, 0);
     if (this.#last?.index === index && this.#last.origin === origin) return this.#last.sum;
-    const fine = getOrMake(
-      getOrMake(this.#origins, origin, createBlocks),
+    const fine = getOrCreate(
+      getOrCreate(this.#origins, origin, createBlocks),
       getBlockIndex(seq, 2),
       createHashes,
     );
-    this.#last = { origin, index, sum: getOrMake(fine, index, createHash) };
+    this.#last = { origin, index, sum: getOrCreate(fine, index, createHash) };
     return this.#last.sum;
   }
 
@@ -73,7 +73,7 @@ export class RangeHashTree {
       const sums = new Map<number, SetHash>();
       for (const [fine, sum] of all.get(index) ?? []) {
         const block = Math.floor(fine * getSizeRatio(0, level));
-        if (block >= from && block <= to) getOrMake(sums, block, createHash).add(sum.words);
+        if (block >= from && block <= to) getOrCreate(sums, block, createHash).add(sum.words);
       }
       for (const block of [...sums.keys()].sort(rising))
         yield { index: block, sum: (sums.get(block) as SetHash).toBytes() };

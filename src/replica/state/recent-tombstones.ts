@@ -1,4 +1,4 @@
-import { copyOf } from '../../model/base/bytes.js';
+import { copyString } from '../../model/base/bytes.js';
 import type { Entry } from '../../model/entry.js';
 import { atMost } from '../../model/vector/intervals.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
@@ -11,7 +11,7 @@ export const MAX_RECENT_TOMBSTONES = 2 * MIN_RECENT_TOMBSTONES;
  * The tombstones of a bucket that were dropped lately, for those who ask what has changed: a floor says that there were some,
  * not of which keys. Peers do without: they compare. It is in memory only, so a restart leaves what the floor says.
  */
-export class Forgotten {
+export class RecentTombstones {
   /** Among these dots are deletes of which nobody knows here any more what they deleted. */
   readonly unknown: VersionVector;
   #list: Entry[] = [];
@@ -45,7 +45,7 @@ export class Forgotten {
 
   /** @param gcWatermark of the bucket: it names what was dropped before */
   add({ key, origin, seq, stamp, check }: Entry, gcWatermark: VersionVector): void {
-    this.#list.push({ key: copyOf(key), origin, seq, stamp, check, value: null });
+    this.#list.push({ key: copyString(key), origin, seq, stamp, check, value: null });
     if (this.#list.length < MAX_RECENT_TOMBSTONES) return;
     // One by one they would leave gaps without end.
     for (const old of this.#list.splice(0, MIN_RECENT_TOMBSTONES))

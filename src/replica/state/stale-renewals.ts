@@ -1,7 +1,7 @@
 import { findShadowed, isRenewal, getVersion } from '../../model/amendment.js';
 import { isSameDot } from '../../model/vector/dot.js';
 import { compareWrites, type Entry } from '../../model/entry.js';
-import type { Bucket } from '../core/bucket.js';
+import type { BucketState } from '../core/bucket.js';
 import type { Turn } from '../core/turn.js';
 
 /*
@@ -16,7 +16,7 @@ import type { Turn } from '../core/turn.js';
  * tombstone. Call it after the clock has observed the entry and before the entry is applied, so that readers
  * never see the value.
  */
-export function invalidateIfCollected(turn: Turn, bucket: Bucket, incoming: Entry): void {
+export function invalidateIfCollected(turn: Turn, bucket: BucketState, incoming: Entry): void {
   if (!isRenewal(incoming)) return;
   const version = getVersion(incoming);
   if (!bucket.vector.covers(version)) return;
@@ -30,7 +30,7 @@ export function invalidateIfCollected(turn: Turn, bucket: Bucket, incoming: Entr
  * Invalidates the renewals that `entry` shadows. Call it before removing an entry that nothing supersedes.
  * @returns whether the entry can be removed now; `false` while this peer refuses writes
  */
-export function invalidateShadowedBy(turn: Turn, bucket: Bucket, entry: Entry): boolean {
+export function invalidateShadowedBy(turn: Turn, bucket: BucketState, entry: Entry): boolean {
   const findRenewal = (): Entry | undefined => {
     const cell = turn.get(bucket, entry.key);
     // A shadowed entry shadows those after it in turn.
@@ -44,7 +44,7 @@ export function invalidateShadowedBy(turn: Turn, bucket: Bucket, entry: Entry): 
   return findRenewal() === undefined;
 }
 
-function invalidate(turn: Turn, { name }: Bucket, renewal: Entry): void {
+function invalidate(turn: Turn, { name }: BucketState, renewal: Entry): void {
   const op = { key: renewal.key, invalidates: getVersion(renewal) };
-  turn.tell({ kind: 'unwritten', write: { bucket: name, ops: [op] } });
+  turn.emit({ kind: 'internalWrite', write: { bucket: name, ops: [op] } });
 }

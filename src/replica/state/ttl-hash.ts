@@ -1,8 +1,8 @@
-import { getOrMake } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/get-or-make.js';
 import type { Entry } from '../../model/entry.js';
 import { hashEntry } from '../../model/entry-hash.js';
 import { SetHash } from '../../model/set-hash.js';
-import { endOf } from '../../model/ttl.js';
+import { getExpiry } from '../../model/ttl.js';
 
 const MINUTE_MS = 60_000;
 
@@ -30,10 +30,10 @@ export class TtlHash {
 
   /** Adds or removes an entry. Entries without a TTL are ignored. */
   update(change: 'add' | 'remove', entry: Entry): void {
-    const minute = toCutoff(endOf(entry));
+    const minute = toCutoff(getExpiry(entry));
     if (minute === Infinity) return;
     const words = hashEntry(entry);
-    const hash = getOrMake(this.#byMinute, minute, createHash);
+    const hash = getOrCreate(this.#byMinute, minute, createHash);
     hash[change](words);
     if (hash.isZero) this.#byMinute.delete(minute);
     if (minute > this.#cutoff) this.#afterCutoff[change](words);

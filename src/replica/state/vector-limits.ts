@@ -13,10 +13,10 @@ export const isFragmented = (vector: VersionVector): boolean =>
 /**
  * What another peer claims is kept, and told to others: it must not make a vector outgrow the messages that carry it.
  * Claims of sound peers fill gaps; two vectors at their bounds are together within twice of them. What origins there is room
- * for is another matter, see `leaveAside`.
+ * for is another matter, see `enforceWriterLimit`.
  * @throws MalformedMessage
  */
-export function checkCompact(vector: VersionVector, more: VersionVector): void {
+export function checkVectorGrowth(vector: VersionVector, more: VersionVector): void {
   if (more.size > MAX_ORIGINS) throw new MalformedMessage('claims of too many origins');
   if (vector.intervalCount() + more.intervalCount() <= MAX_GAPS + vector.size) return;
   const whole = vector.clone();
@@ -29,7 +29,7 @@ export function checkCompact(vector: VersionVector, more: VersionVector): void {
  * What to raise a floor by that is to name dots which are covered and gone. Where it is full of gaps: all that is covered of
  * their origins up to them. A floor may name whatever its vector covers; the worst of it is that others compare once more.
  */
-export function floorFor(
+export function widenGcWatermark(
   gcWatermark: VersionVector,
   dots: VersionVector,
   vector: VersionVector,

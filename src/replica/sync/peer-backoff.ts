@@ -1,5 +1,5 @@
 import type { PeerId } from '../../model/base/ids.js';
-import { RecentMap } from '../../model/base/lru-map.js';
+import { LruMap } from '../../model/base/lru-map.js';
 import type { Link } from '../../protocol/link.js';
 
 /** Who has failed once stands back for this long, milliseconds; twice as long each further time, up to the longest. */
@@ -20,7 +20,7 @@ interface BackoffState {
  * after all others. By peer, as whoever fails could dial again. Nobody is left out: what only they have is still had.
  */
 export class PeerBackoff {
-  readonly #byPeer = new RecentMap<PeerId, BackoffState>(MIN_TRACKED);
+  readonly #byPeer = new LruMap<PeerId, BackoffState>(MIN_TRACKED);
 
   add({ hello }: Link, now: number): void {
     if (!hello) return;

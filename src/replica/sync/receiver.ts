@@ -4,17 +4,17 @@ import type { Link } from '../../protocol/link.js';
 import { MalformedMessage } from '../../protocol/malformed.js';
 import type { Message } from '../../protocol/messages.js';
 import { expand, hasLargeVector, LinkPatches } from '../../protocol/vector-patches.js';
-import type { Core } from '../core/core.js';
+import type { ReplicaCore } from '../core/core.js';
 import { type ComponentHost, reportFailure } from '../core/parts.js';
 import { chargeMessageQuota } from '../core/quotas.js';
-import type { ReceivedMessage, Source } from '../core/step.js';
+import type { ReceivedMessage, ChangeSource } from '../core/step.js';
 import type { Turn } from '../core/turn.js';
 
 /** What it weighs as a misdeed to send what we stumble over: ten in a row are too many. */
 const HANDLER_ERROR_WEIGHT = 10;
 
 /** Messages with writes, and how these have come. */
-const DELIVERY_PATHS: Partial<Record<Message['type'], Source['via']>> = {
+const DELIVERY_PATHS: Partial<Record<Message['type'], ChangeSource['via']>> = {
   push: 'push',
   append: 'push',
   chunk: 'delta',
@@ -23,10 +23,10 @@ const DELIVERY_PATHS: Partial<Record<Message['type'], Source['via']>> = {
 
 /** Opens what comes in on the links, and hands it to the parts that take it; who breaks the protocol is sent away. */
 export class MessageReceiver {
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   readonly #components: ComponentHost;
 
-  constructor(core: Core, components: ComponentHost) {
+  constructor(core: ReplicaCore, components: ComponentHost) {
     this.#core = core;
     this.#components = components;
   }
@@ -43,7 +43,7 @@ export class MessageReceiver {
       this.#dispatch(turn, link, this.#expand(link, message), bytes.length);
     } catch (error) {
       if (error instanceof MalformedMessage)
-        return turn.tell({ kind: 'malformed', link, why: error.message });
+        return turn.emit({ kind: 'malformed', link, why: error.message });
       reportFailure(turn, what, error);
       turn.reportViolation(link, `a ${what} that we stumbled over`, HANDLER_ERROR_WEIGHT);
     } finally {

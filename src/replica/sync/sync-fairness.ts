@@ -8,22 +8,25 @@ const MIN_BYTES_PER_SECOND = 1024;
 const MAX_SYNC_MS = 120_000;
 
 /** What keeps a bucket to itself: a delta or a session with one neighbour. Others wait meanwhile. */
-export interface Occupancy {
+export interface ActiveSync {
   readonly link: Link;
   readonly startedAt: number;
   /** Rough bytes of what it has really brought us: what is merely said can be said for ever. */
-  readonly taken: number;
+  readonly receivedBytes: number;
   /** Others wait: whoever looks after it is to end it. */
-  givesWay: boolean;
+  mustYield: boolean;
 }
 
 /**
  * Whether it should make room if others wait. If nobody does it may go on, however slow: an honest neighbour behind a poor
  * line, which we may have to share with other buckets, is better than none.
  */
-export function overstays({ startedAt, taken }: Occupancy, now: number): 'slow' | 'long' | undefined {
+export function findYieldReason(
+  { startedAt, receivedBytes }: ActiveSync,
+  now: number,
+): 'slow' | 'long' | undefined {
   const ms = now - startedAt;
   if (ms < GRACE_MS) return undefined;
-  if (taken * 1000 < MIN_BYTES_PER_SECOND * ms) return 'slow';
+  if (receivedBytes * 1000 < MIN_BYTES_PER_SECOND * ms) return 'slow';
   return ms < MAX_SYNC_MS ? undefined : 'long';
 }

@@ -1,8 +1,8 @@
 import type { Link } from '../../protocol/link.js';
-import type { Core } from '../core/core.js';
+import type { ReplicaCore } from '../core/core.js';
 
 /** Operations that have come here since the start by other ways than this link: what its other side has to get from us. */
-export function countWritesFromOthers({ counters }: Core, { traffic }: Link): number {
+export function countWritesFromOthers({ counters }: ReplicaCore, { traffic }: Link): number {
   const { writes, pushesReceived, pushesDuplicate, deltaEntriesReceived } = counters;
   const all = writes + pushesReceived - pushesDuplicate + deltaEntriesReceived;
   return all - traffic.pushesReceived - traffic.deltasReceived;
@@ -17,5 +17,5 @@ const isUnresponsive = ({ ping, heardAt }: Link): boolean =>
  * the last ping that it answered. As nothing overtakes on a link, what was sent before that has arrived. 0 of a link that
  * is not silent.
  */
-export const unconfirmedOn = (core: Core, link: Link): number =>
+export const countUnconfirmed = (core: ReplicaCore, link: Link): number =>
   isUnresponsive(link) ? Math.max(0, countWritesFromOthers(core, link) - (link.confirmedWrites ?? 0)) : 0;

@@ -1,21 +1,21 @@
 import type { PeerId } from '../../model/base/ids.js';
-import { RecentMap } from '../../model/base/lru-map.js';
-import type { Part } from '../core/part.js';
-import type { Source } from '../core/step.js';
+import { LruMap } from '../../model/base/lru-map.js';
+import type { Component } from '../core/part.js';
+import type { ChangeSource } from '../core/step.js';
 import type { Turn } from '../core/turn.js';
 
 /** Peers that are remembered, at least: those that brought something last. */
 const MIN_TRACKED = 256;
 
 /** Changes of what keys hold, by how they came. */
-export type Brought = Readonly<Record<Source['via'], number>>;
+export type Brought = Readonly<Record<ChangeSource['via'], number>>;
 
 /** Counts who has brought what since the start. */
-export class Trace implements Part {
-  readonly name = 'trace';
-  readonly #counts = new RecentMap<PeerId, Record<Source['via'], number>>(MIN_TRACKED);
+export class DeliveryStats implements Component {
+  readonly name = 'stats';
+  readonly #counts = new LruMap<PeerId, Record<ChangeSource['via'], number>>(MIN_TRACKED);
 
-  of(peer: PeerId): Brought | undefined {
+  get(peer: PeerId): Brought | undefined {
     return this.#counts.get(peer);
   }
 

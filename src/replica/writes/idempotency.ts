@@ -1,14 +1,14 @@
 import { RumeurError } from '../../model/base/errors.js';
-import type { AnswerRow } from '../../model/consensus/proposal.js';
+import type { OpResultRow } from '../../model/consensus/proposal.js';
 import { dotFromText, dotToText } from '../../model/vector/dot.js';
 import { compareWrites } from '../../model/entry.js';
 import { toRecordId } from '../../model/idempotency.js';
 import type { LocalOp } from '../../model/write-op.js';
 import type { WriteContent } from '../../model/policies/policy.js';
 import { stampFromText, stampToText, STAMP_ZERO } from '../../model/timestamp.js';
-import type { Bucket } from '../core/bucket.js';
-import { clockOffset } from '../core/clock-offset.js';
-import type { Core } from '../core/core.js';
+import type { BucketState } from '../core/bucket.js';
+import { getClockOffset } from '../core/clock-offset.js';
+import type { ReplicaCore } from '../core/core.js';
 import {
   createKeyReusedError,
   decodeRecord,
@@ -23,7 +23,7 @@ import type { Turn } from '../core/turn.js';
 
 /** A write with an idempotency key, in a bucket without a leader. */
 export interface IdempotentWrite {
-  readonly bucket: Bucket;
+  readonly bucket: BucketState;
   readonly idempotencyKey: string;
   readonly ops: readonly LocalOp[];
   /** Applies the ops, or rejects all of them. */
@@ -36,7 +36,7 @@ export interface IdempotentWrite {
  * Returns the recorded outcome if this peer has a record of the key. Otherwise executes the write and records
  * its outcome, which may be a no-op or a final rejection.
  */
-export function writeIdempotent(core: Core, turn: Turn, write: IdempotentWrite): WriteOutcome {
+export function writeIdempotent(core: ReplicaCore, turn: Turn, write: IdempotentWrite): WriteOutcome {
   const { bucket, ops } = write;
   const [recordId, fingerprint] = [toRecordId(write.idempotencyKey), fingerprintRequest(ops)];
   const known = findOutcome(readRecords(core, turn, bucket, recordId), fingerprint);
@@ -47,12 +47,17 @@ export function writeIdempotent(core: Core, turn: Turn, write: IdempotentWrite):
   if (written instanceof RumeurError && !isFinalRejection(written)) return written;
   // The dot makes the store key unique, so no record supersedes another one, whatever the policy is.
   const key = recordId + dotToText({ origin: core.origin, seq: bucket.ownSeq + 1 });
-  write.append(key, encodeRecord({ fingerprint, outcome }, turn.wall + clockOffset(core, turn)));
+  write.append(key, encodeRecord({ fingerprint, outcome }, turn.wall + getClockOffset(core, turn)));
   return written;
 }
 
 /** Returns the records of an idempotency key, oldest first. */
-const readRecords = (core: Core, turn: Turn, bucket: Bucket, recordId: string): IdempotencyRecord[] =>
+const readRecords = (
+  core: ReplicaCore,
+  turn: Turn,
+  bucket: BucketState,
+  recordId: string,
+): IdempotencyRecord[] =>
   core.idempotency
     .find(bucket.name, recordId)
     .flatMap(({ key }) => turn.get(bucket, key))
@@ -75,14 +80,14 @@ function findOutcome(
 const hasWritten = (outcome: RecordedOutcome): boolean =>
   !(outcome instanceof RumeurError) && outcome.some(({ version }) => version !== undefined);
 
-const toRow = ({ found, entry, sum }: OpResult): AnswerRow => ({
+const toRow = ({ found, entry, sum }: OpResult): OpResultRow => ({
   found,
   ...(entry ? { version: dotToText(entry), timestamp: stampToText(entry.stamp) } : {}),
   ...(sum === undefined ? {} : { sum }),
 });
 
 /** As the write itself gave it, but for what stands under the key by now. */
-function toResult({ found, version, timestamp, sum }: AnswerRow, key: string): OpResult {
+function toResult({ found, version, timestamp, sum }: OpResultRow, key: string): OpResult {
   const again = { found, cell: [], ...(sum === undefined ? {} : { sum }) };
   if (version === undefined) return again;
   const written = stampFromText(timestamp ?? '') ?? STAMP_ZERO;

@@ -1,10 +1,10 @@
 import type { BucketName } from '../../model/base/ids.js';
 import { type Cell, isLive } from '../../model/cell.js';
 import { RECORD_PREFIX, RECORD_TTL_MS } from '../../model/idempotency.js';
-import { endOf } from '../../model/ttl.js';
+import { getExpiry } from '../../model/ttl.js';
 import { FrameEntry } from '../../protocol/frame/frame.js';
-import { clockOffset } from '../core/clock-offset.js';
-import type { Core } from '../core/core.js';
+import { getClockOffset } from '../core/clock-offset.js';
+import type { ReplicaCore } from '../core/core.js';
 import type { Turn } from '../core/turn.js';
 
 const MAX_DELETES_PER_TURN = 1_000;
@@ -18,10 +18,10 @@ const DEADLINE_STEP_MS = 1_000;
  * members and without raising the floor, and a member that is down does not make the table grow.
  */
 export class RecordRetention {
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   #isLoaded = false;
 
-  constructor(core: Core) {
+  constructor(core: ReplicaCore) {
     this.#core = core;
     core.tables.register('idempotency_bytes', core.options.idempotencyBytes, () => core.idempotency.bytes);
   }
@@ -41,9 +41,9 @@ export class RecordRetention {
     const { idempotency, options } = this.#core;
     // A record without an expiry is forged. It counts in the state hash, so this peer must not delete it.
     if (!entry || isLive(entry)) return idempotency.remove(bucket, key);
-    const now = turn.wall + clockOffset(this.#core, turn);
+    const now = turn.wall + getClockOffset(this.#core, turn);
     // The writer's clock may be behind. Later jumps of the wall clock do not move the deadline.
-    const leftMs = Math.min(endOf(entry) + options.maxClockDriftMs - now, RECORD_TTL_MS);
+    const leftMs = Math.min(getExpiry(entry) + options.maxClockDriftMs - now, RECORD_TTL_MS);
     const deleteAt = Math.ceil((turn.now + leftMs) / DEADLINE_STEP_MS) * DEADLINE_STEP_MS;
     // At a start, this saves one read from the disk for each record.
     const bytes = entry instanceof FrameEntry ? entry.valueBytes : (entry.value?.length ?? 0);

@@ -3,8 +3,8 @@ import type { Entry } from '../../model/entry.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link.js';
 import type { Graft } from '../../protocol/messages.js';
-import type { Bucket } from '../core/bucket.js';
-import { activeLinks, type Core } from '../core/core.js';
+import type { BucketState } from '../core/bucket.js';
+import { activeLinks, type ReplicaCore } from '../core/core.js';
 import type { Turn } from '../core/turn.js';
 
 /** What it weighs as a misdeed when a link's other side knows of our origin what we do not: three in a row are too many. */
@@ -15,18 +15,18 @@ const ROLLBACK_CLAIM_WEIGHT = 34;
  * it has gone back to an earlier state. The origin is burnt by that; who finds such writes again and again makes them up.
  */
 export class RollbackDetector {
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   /** What we wrote while nobody was linked to us, until a link has told what its other side covers. */
-  readonly #offlineWrites = new Map<Bucket, Intervals>();
+  readonly #offlineWrites = new Map<BucketState, Intervals>();
 
-  constructor(core: Core) {
+  constructor(core: ReplicaCore) {
     this.#core = core;
     // What was stored shows nothing of those that we link to now.
-    for (const bucket of core.buckets.values()) this.#check(bucket, bucket.floor);
+    for (const bucket of core.buckets.values()) this.#check(bucket, bucket.gcWatermark);
   }
 
   /** Only where our origin is older than this life: what is new has no other writes under its names. */
-  onLocalWrite(bucket: Bucket, entries: readonly Entry[]): void {
+  onLocalWrite(bucket: BucketState, entries: readonly Entry[]): void {
     const [first, last] = [entries[0], entries.at(-1)];
     if (bucket.ownSeqAtOpen === 0 || !first || !last || activeLinks(this.#core).length > 0) return;
     this.#offlineWrites.set(
@@ -39,13 +39,13 @@ export class RollbackDetector {
    * The other side of the link has told all that it covers of a bucket. If it is the first one that does, and covers what we wrote while we were
    * alone, it has other writes under these dots, of a time that our store has gone back behind (a snapshot of a machine or a disk).
    */
-  onRemoteVector(turn: Turn, link: Link, bucket: Bucket, covered: VersionVector): void {
+  onRemoteVector(turn: Turn, link: Link, bucket: BucketState, covered: VersionVector): void {
     const offline = this.#offlineWrites.get(bucket) ?? NO_INTERVALS;
     this.clearOfflineWrites(bucket);
-    const { origin, burnt } = this.#core;
-    if (bucket.ownSeqAtOpen === 0 || burnt !== undefined) return;
+    const { origin, writerRetiredReason } = this.#core;
+    if (bucket.ownSeqAtOpen === 0 || writerRetiredReason !== undefined) return;
     if (equal(subtract(offline, covered.get(origin)), offline)) return;
-    this.#core.burnt = 'another peer knows other writes under the names of ours';
+    this.#core.writerRetiredReason = 'another peer knows other writes under the names of ours';
     turn.reportViolation(link, 'other writes under the names of ours', ROLLBACK_CLAIM_WEIGHT);
   }
 
@@ -57,14 +57,14 @@ export class RollbackDetector {
     }
   }
 
-  clearOfflineWrites(bucket: Bucket): void {
+  clearOfflineWrites(bucket: BucketState): void {
     this.#offlineWrites.delete(bucket);
   }
 
   /** After a message of the link: what has come with it is its own affair. */
   check(turn: Turn, link: Link): void {
     for (const bucket of this.#core.buckets.values()) {
-      const known = [bucket.vector, bucket.floor, link.vectors.get(bucket.name)];
+      const known = [bucket.vector, bucket.gcWatermark, link.vectors.get(bucket.name)];
       if (known.some((dots) => dots && this.#check(bucket, dots)))
         turn.reportViolation(link, 'writes of our origin that we never made', ROLLBACK_CLAIM_WEIGHT);
     }
@@ -74,10 +74,10 @@ export class RollbackDetector {
    * Our store is an older copy of another where others cover more, or its last writes were lost after they had been sent.
    * @returns whether this is what burns our origin
    */
-  #check(bucket: Bucket, covered: VersionVector): boolean {
-    const { origin, burnt } = this.#core;
-    if (burnt !== undefined || highest(covered.get(origin)) <= bucket.ownSeq) return false;
-    this.#core.burnt = 'another peer knows writes of our origin that we never made';
+  #check(bucket: BucketState, covered: VersionVector): boolean {
+    const { origin, writerRetiredReason } = this.#core;
+    if (writerRetiredReason !== undefined || highest(covered.get(origin)) <= bucket.ownSeq) return false;
+    this.#core.writerRetiredReason = 'another peer knows writes of our origin that we never made';
     return true;
   }
 }

@@ -1,14 +1,14 @@
 import type { Entry } from '../../model/entry.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link.js';
-import type { Bucket } from '../core/bucket.js';
-import { activeLinks, bucketOn, type Core } from '../core/core.js';
-import { lacking } from '../sync/remote-vectors.js';
+import type { BucketState } from '../core/bucket.js';
+import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/core.js';
+import { findMissingDots } from '../sync/remote-vectors.js';
 import { invalidateIfCollected } from '../state/stale-renewals.js';
-import type { Input } from '../core/step.js';
+import type { ReplicaInput } from '../core/step.js';
 import type { Turn } from '../core/turn.js';
 
-type SalvagedBatch = Extract<Input, { kind: 'restore' }>;
+type SalvagedBatch = Extract<ReplicaInput, { kind: 'restore' }>;
 
 /** How long somebody who may come is waited for, milliseconds. */
 const CONNECT_WAIT_MS = 5_000;
@@ -29,14 +29,14 @@ interface Awaited {
  * or there are none. Before that nobody knows what of it has been deleted since.
  */
 export class SalvageReplay {
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   /** What waits for the neighbours, one part at a time. */
   #batch: SalvagedBatch | undefined;
   /** When there was last a neighbour, as far as somebody has looked. */
   #linkedAt: number | undefined;
   readonly #awaited = new WeakMap<Link, Awaited>();
 
-  constructor(core: Core) {
+  constructor(core: ReplicaCore) {
     this.#core = core;
   }
 
@@ -95,10 +95,10 @@ export class SalvageReplay {
   /** How many writes there are to fetch; without end while the neighbour has not said what it has. */
   #countMissing(link: Link): number {
     const buckets = (link.hello?.buckets ?? []).flatMap(
-      ({ bucket }) => bucketOn(this.#core, link, bucket) ?? [],
+      ({ bucket }) => getSharedBucket(this.#core, link, bucket) ?? [],
     );
-    if (buckets.some(({ name }) => !link.told.has(name))) return Infinity;
-    return buckets.reduce((sum, bucket) => sum + lacking(link, bucket).count(), 0);
+    if (buckets.some(({ name }) => !link.completeVectors.has(name))) return Infinity;
+    return buckets.reduce((sum, bucket) => sum + findMissingDots(link, bucket).count(), 0);
   }
 }
 
@@ -106,15 +106,20 @@ export class SalvageReplay {
  * Under their own dots, as far as nothing covers them yet; exactly those are covered by that (rule 15).
  * @returns how many
  */
-function applySalvaged(core: Core, turn: Turn, bucket: Bucket, entries: readonly Entry[]): number {
+function applySalvaged(
+  core: ReplicaCore,
+  turn: Turn,
+  bucket: BucketState,
+  entries: readonly Entry[],
+): number {
   const lost = entries.filter((entry) => !bucket.vector.covers(entry));
   for (const entry of lost) {
     // One from the future was taken once, and must not draw our clock there.
-    if (!core.clock.isBeyond(entry.stamp, turn.wall)) core.clock.observe(entry.stamp);
+    if (!core.clock.isBeyondHorizon(entry.stamp, turn.wall)) core.clock.observe(entry.stamp);
     invalidateIfCollected(turn, bucket, entry);
     turn.apply(bucket, entry);
   }
   const dots = lost.map(({ origin, seq }) => ({ origin, seq })).sort((a, b) => a.seq - b.seq);
-  turn.coverAll(bucket, VersionVector.ofDots(dots));
+  turn.coverAll(bucket, VersionVector.fromDots(dots));
   return lost.length;
 }

@@ -1,6 +1,6 @@
 import { splitIntoBatches } from '../../model/atomic-batch.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { getOrMake } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/get-or-make.js';
 import type { OriginId } from '../../model/base/ids.js';
 import { type Cell, EMPTY_CELL } from '../../model/cell.js';
 import { checkPrecondition } from '../../model/condition.js';
@@ -13,7 +13,7 @@ import {
   NO_INTERVALS,
   subtract,
 } from '../../model/vector/intervals.js';
-import { shownIn } from '../../model/ttl.js';
+import { filterVisible } from '../../model/ttl.js';
 import type { LocalOp } from '../../model/write-op.js';
 import { counterValue } from '../../model/policies/counter.js';
 import type { WriteContent, WriterState } from '../../model/policies/policy.js';
@@ -21,10 +21,10 @@ import type { Stamp } from '../../model/timestamp.js';
 import { checkBatchSize } from '../../protocol/batch-size.js';
 import type { SizedWrite } from '../../protocol/rough-size.js';
 import { isSystemBucket } from '../../model/system-buckets.js';
-import type { Bucket } from '../core/bucket.js';
+import type { BucketState } from '../core/bucket.js';
 import { isExhausted } from '../core/clock.js';
-import { clockOffset, findClockError } from '../core/clock-offset.js';
-import { activeLinks, type Core } from '../core/core.js';
+import { getClockOffset, findClockError } from '../core/clock-offset.js';
+import { activeLinks, type ReplicaCore } from '../core/core.js';
 import { checkMemory } from '../core/memory-pressure.js';
 import { reportFailure } from '../core/parts.js';
 import type { LocalWrite, OpResult, WriteOutcome } from '../core/step.js';
@@ -50,18 +50,18 @@ interface RecordSlot {
 }
 
 /** New entries, by bucket. */
-type NewEntries = Map<Bucket, Entry[]>;
+type NewEntries = Map<BucketState, Entry[]>;
 
 /** Takes local writes: gives each a dot and a stamp, and hands what is new to gossip. */
 export class LocalWriter {
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   /**
    * Writes that are to be made once go out when they are on the disk, with what they have come to: would others bring them back after a crash, nobody here
    * knew that they had been made.
    */
   readonly #awaitingFlush: { readonly mark: number; readonly fresh: NewEntries }[] = [];
 
-  constructor(core: Core) {
+  constructor(core: ReplicaCore) {
     this.#core = core;
     for (const bucket of core.buckets.values())
       bucket.ownSeq = bucket.ownSeqAtOpen = highest(bucket.vector.get(core.origin));
@@ -99,7 +99,7 @@ export class LocalWriter {
   flushed(turn: Turn, upTo: number): void {
     while ((this.#awaitingFlush[0]?.mark ?? Infinity) <= upTo)
       for (const [bucket, entries] of this.#awaitingFlush.shift()?.fresh ?? [])
-        turn.tell({ kind: 'wrote', bucket, entries, wasDelayed: true });
+        turn.emit({ kind: 'wrote', bucket, entries, wasDelayed: true });
   }
 
   /** Also where a mistake of ours cuts it short, what has been written until then is covered and goes out. */
@@ -121,7 +121,7 @@ export class LocalWriter {
         execute: () => rejection ?? this.#writeOne(turn, write, fresh, slot),
         append: (key, content) => {
           const record = this.#issue(turn, bucket, key, EMPTY_CELL, content, slot.batch);
-          getOrMake(fresh, bucket, () => []).push(record);
+          getOrCreate(fresh, bucket, () => []).push(record);
         },
       });
     } catch (error) {
@@ -162,7 +162,7 @@ export class LocalWriter {
   }
 
   /** @throws RumeurError when it must be refused */
-  #validateOp(turn: Turn, bucket: Bucket, op: LocalOp): Prepared {
+  #validateOp(turn: Turn, bucket: BucketState, op: LocalOp): Prepared {
     const prepared = this.#prepare(turn, bucket, op);
     this.#checkHorizon(turn, op.key, prepared.content?.above);
     return prepared;
@@ -177,7 +177,7 @@ export class LocalWriter {
    */
   #validateBatch(
     turn: Turn,
-    bucket: Bucket,
+    bucket: BucketState,
     ops: readonly LocalOp[],
     prepared: (Prepared | undefined)[],
     planned: Planned[],
@@ -198,7 +198,7 @@ export class LocalWriter {
   }
 
   /** Goes through the ops as if each were written. @throws RumeurError of the first that must be refused */
-  #validateInOrder(turn: Turn, bucket: Bucket, ops: readonly LocalOp[], planned: Planned[]): void {
+  #validateInOrder(turn: Turn, bucket: BucketState, ops: readonly LocalOp[], planned: Planned[]): void {
     const { clock, origin } = this.#core;
     const simulated = new Map<string, Cell>();
     const simulatedStamps = new Map<string, Stamp>();
@@ -221,7 +221,7 @@ export class LocalWriter {
   }
 
   /** @throws RumeurError */
-  #prepare(turn: Turn, bucket: Bucket, op: LocalOp, cell = turn.get(bucket, op.key)): Prepared {
+  #prepare(turn: Turn, bucket: BucketState, op: LocalOp, cell = turn.get(bucket, op.key)): Prepared {
     const visible = this.#filterVisible(turn, cell);
     if ('ifVersion' in op) checkPrecondition(visible, op);
     const content = bucket.policy.prepare(cell, op, this.#getWriterState(bucket), visible);
@@ -234,15 +234,15 @@ export class LocalWriter {
   }
 
   #filterVisible(turn: Turn, cell: Cell): Cell {
-    return shownIn(cell, () => turn.wall + clockOffset(this.#core, turn));
+    return filterVisible(cell, () => turn.wall + getClockOffset(this.#core, turn));
   }
 
   #checkHorizon(turn: Turn, key: string, above: Stamp | undefined): void {
     if (above === undefined || (this.#isAlone && !isExhausted(above))) return;
-    if (this.#core.clock.isBeyond(above, turn.wall)) throw createFutureStampError(key);
+    if (this.#core.clock.isBeyondHorizon(above, turn.wall)) throw createFutureStampError(key);
   }
 
-  #getWriterState(bucket: Bucket): WriterState {
+  #getWriterState(bucket: BucketState): WriterState {
     const { ownSeqAtOpen, vector, droppedUpTo } = bucket;
     return { origin: this.#core.origin, firstSeq: ownSeqAtOpen + 1, vector, droppedUpTo };
   }
@@ -250,7 +250,7 @@ export class LocalWriter {
   /** The next write of our origin, where `cell` stands; who calls covers it. What it replaces was checked to lie within the horizon. */
   #issue(
     turn: Turn,
-    bucket: Bucket,
+    bucket: BucketState,
     key: string,
     cell: Cell,
     content: WriteContent,
@@ -274,15 +274,15 @@ export class LocalWriter {
    * dots are uncovered, to be fetched.
    */
   replaceRetiredWriter(turn: Turn): void {
-    const { origin: former, burnt } = this.#core;
-    if (burnt === undefined) return;
+    const { origin: former, writerRetiredReason } = this.#core;
+    if (writerRetiredReason === undefined) return;
     const lost = [...this.#core.buckets.values()].map((bucket) => ({
       bucket,
       writer: this.#getWriterState(bucket),
       ...this.#listWritesSinceOpen(turn, bucket, former),
     }));
-    this.#changeOrigin(turn, burnt);
-    this.#core.burnt = undefined;
+    this.#changeOrigin(turn, writerRetiredReason);
+    this.#core.writerRetiredReason = undefined;
     for (const { bucket, writer, entries, dots } of lost) {
       const fresh = splitIntoBatches(entries).flatMap((group) => this.#reissue(turn, bucket, group, writer));
       // This includes the seqs of overwritten writes of batches.
@@ -297,7 +297,7 @@ export class LocalWriter {
    * for each overwritten write. Other peers then fetch it by a delta, which brings the overwriting writes
    * first.
    */
-  #reissue(turn: Turn, bucket: Bucket, entries: readonly Entry[], writer: WriterState): Entry[] {
+  #reissue(turn: Turn, bucket: BucketState, entries: readonly Entry[], writer: WriterState): Entry[] {
     const { stamp: formerStamp, batch: former } = entries[0] as Entry;
     const contents = entries.map((entry): WriteContent =>
       isIdempotencyRecordKey(entry.key)
@@ -325,13 +325,17 @@ export class LocalWriter {
    * The dots that were given away since the opening, and what still stands of their writes, oldest first. What lies
    * beyond the horizon is left out of both: it cannot be replaced yet.
    */
-  #listWritesSinceOpen(turn: Turn, bucket: Bucket, origin: OriginId): { entries: Entry[]; dots: Intervals } {
+  #listWritesSinceOpen(
+    turn: Turn,
+    bucket: BucketState,
+    origin: OriginId,
+  ): { entries: Entry[]; dots: Intervals } {
     const { view, clock } = this.#core;
     const [first, last] = [bucket.ownSeqAtOpen + 1, bucket.ownSeq];
     if (last < first) return { entries: [], dots: NO_INTERVALS };
     const rows = [...view.dots(bucket.name, origin, first, last, 'rising')];
-    const future = rows.filter(({ stamp }) => clock.isBeyond(stamp, turn.wall)).map(({ seq }) => seq);
-    const entries = rows.filter(({ stamp }) => !clock.isBeyond(stamp, turn.wall));
+    const future = rows.filter(({ stamp }) => clock.isBeyondHorizon(stamp, turn.wall)).map(({ seq }) => seq);
+    const entries = rows.filter(({ stamp }) => !clock.isBeyondHorizon(stamp, turn.wall));
     return { entries, dots: subtract([first, last], fromAscending(future)) };
   }
 
@@ -340,7 +344,7 @@ export class LocalWriter {
     this.#core.origin = this.#core.random.id() as OriginId;
     if (this.#core.clock.ranAhead(turn.wall)) this.#core.clock.restart(turn.wall);
     for (const bucket of this.#core.buckets.values()) bucket.ownSeq = bucket.ownSeqAtOpen = 0;
-    turn.note('warn', 'writer-id-changed', `writing under a new origin: ${reason}`, {
+    turn.log('warn', 'writer-id-changed', `writing under a new origin: ${reason}`, {
       former,
       origin: this.#core.origin,
     });
@@ -362,12 +366,12 @@ const hasKeyTwice = (ops: readonly LocalOp[]): boolean =>
   ops.length > 1 && new Set(ops.map(({ key }) => key)).size < ops.length;
 
 /** Our own new writes follow each other. */
-function publish(turn: Turn, bucket: Bucket, entries: readonly Entry[]): void {
+function publish(turn: Turn, bucket: BucketState, entries: readonly Entry[]): void {
   cover(turn, bucket, entries);
-  if (entries.length > 0) turn.tell({ kind: 'wrote', bucket, entries });
+  if (entries.length > 0) turn.emit({ kind: 'wrote', bucket, entries });
 }
 
-function cover(turn: Turn, bucket: Bucket, entries: readonly Entry[]): void {
+function cover(turn: Turn, bucket: BucketState, entries: readonly Entry[]): void {
   const [first] = entries;
   if (first) turn.cover(bucket, first.origin, fromAscending(entries.map(({ seq }) => seq)));
 }

@@ -1,6 +1,6 @@
 import type { Link } from '../../protocol/link.js';
-import { bucketOn, type Core } from '../core/core.js';
-import type { Handlers, Inputs, Listeners, Part } from '../core/part.js';
+import { getSharedBucket, type ReplicaCore } from '../core/core.js';
+import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/part.js';
 import type { Turn } from '../core/turn.js';
 import { RollbackDetector } from './rollback-detector.js';
 import { RecordRetention } from './record-retention.js';
@@ -8,17 +8,17 @@ import { SalvageReplay } from './salvage-replay.js';
 import { LocalWriter } from './writer.js';
 
 /** What is written here, and the origin under which it is: no dot may ever name two writes (invariant 3). */
-export class WritePath implements Part {
+export class WritePath implements Component {
   readonly name = 'writes';
-  readonly #core: Core;
+  readonly #core: ReplicaCore;
   readonly #writer: LocalWriter;
   readonly #salvage: SalvageReplay;
   readonly #records: RecordRetention;
-  readonly handlers: Handlers;
-  readonly inputs: Inputs;
-  readonly on: Listeners;
+  readonly handlers: MessageHandlers;
+  readonly inputs: InputHandlers;
+  readonly on: EventListeners;
 
-  constructor(core: Core) {
+  constructor(core: ReplicaCore) {
     const writer = new LocalWriter(core);
     const rollbackDetector = new RollbackDetector(core);
     const salvage = new SalvageReplay(core);
@@ -39,7 +39,7 @@ export class WritePath implements Part {
       answer: check,
       graft: (_turn, _link, message) => rollbackDetector.onGraft(message),
       deltaRequest: (turn, link, { bucket: name, vector }) => {
-        const bucket = bucketOn(core, link, name);
+        const bucket = getSharedBucket(core, link, name);
         // From the answer on it covers what is ours.
         if (bucket) rollbackDetector.onRemoteVector(turn, link, bucket, vector);
       },
@@ -48,19 +48,20 @@ export class WritePath implements Part {
       writes: (turn, { writes }) => writer.write(turn, writes),
       flushed: (turn, { mark }) => writer.flushed(turn, mark),
       restore: (turn, input) => salvage.enqueue(turn, input),
-      restored: () => void (core.isWhole = true),
+      restored: () => void (core.isRecovered = true),
     };
     this.on = {
-      unwritten: (turn, { write }) => writer.write(turn, [write], false),
+      internalWrite: (turn, { write }) => writer.write(turn, [write], false),
       wrote: (_turn, { bucket, entries, wasDelayed }) => {
         if (!wasDelayed) rollbackDetector.onLocalWrite(bucket, entries);
       },
       recorded: (turn, { bucket, key, cell }) => this.#records.update(turn, bucket.name, key, cell),
-      told: (turn, { link, bucket, covered }) => rollbackDetector.onRemoteVector(turn, link, bucket, covered),
+      remoteVector: (turn, { link, bucket, covered }) =>
+        rollbackDetector.onRemoteVector(turn, link, bucket, covered),
       same: (_turn, { bucket }) => rollbackDetector.clearOfflineWrites(bucket),
-      reconciled: (turn, { link, report }) => {
+      repairEnded: (turn, { link, report }) => {
         // The floor of the other side is ours too.
-        if (report.mode === 'shed' && report.outcome === 'done') check(turn, link);
+        if (report.mode === 'purge' && report.outcome === 'done') check(turn, link);
       },
     };
   }
@@ -76,7 +77,7 @@ export class WritePath implements Part {
   }
 
   nextWakeAt(now: number): number {
-    if (this.#core.burnt !== undefined) return now;
+    if (this.#core.writerRetiredReason !== undefined) return now;
     return Math.min(this.#salvage.nextWakeAt(now), this.#core.idempotency.nextDeleteAt);
   }
 }

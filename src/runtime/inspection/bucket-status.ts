@@ -2,10 +2,10 @@ import { toHex } from '../../model/base/bytes.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link.js';
-import type { Bucket } from '../../replica/core/bucket.js';
-import type { Core } from '../../replica/core/core.js';
-import type { Members } from '../../replica/membership/members.js';
-import type { View } from '../../replica/core/store-view.js';
+import type { BucketState } from '../../replica/core/bucket.js';
+import type { ReplicaCore } from '../../replica/core/core.js';
+import type { MemberTable } from '../../replica/membership/members.js';
+import type { StoreView } from '../../replica/core/store-view.js';
 import { isInSync } from './replication-lag.js';
 import type { BucketInfo, BucketStatus, GcBlocker } from '../../contract/types/status.js';
 import { isSystemBucket } from '../../model/system-buckets.js';
@@ -21,11 +21,11 @@ const MAX_SHOWN_WRITERS = 10;
  * @param view what is stored; without one nobody is named that holds tombstones
  */
 export function buildBucketStatuses(
-  core: Core,
+  core: ReplicaCore,
   links: readonly Link[],
   hasStopped: boolean,
-  members: Members,
-  view: View | undefined,
+  members: MemberTable,
+  view: StoreView | undefined,
 ): Record<string, BucketStatus> {
   const isCutOff = hasStopped || (links.length === 0 && [...core.addresses.active()].length > 0);
   return Object.fromEntries(
@@ -36,7 +36,7 @@ export function buildBucketStatuses(
         {
           ...buildBucketInfo(bucket),
           tombstones: bucket.tombstones,
-          hash: bucket.fingerprint.toText(),
+          hash: bucket.stateHash.toText(),
           ...describeVectors(bucket),
           gcBlockedBy: view ? findGcBlockers(view, members, bucket) : [],
           inSync,
@@ -47,7 +47,7 @@ export function buildBucketStatuses(
 }
 
 /** @param expiring values that will end: the replica does not count them as keys */
-export const buildBucketInfo = ({ policy, keys, conflicts }: Bucket, expiring = 0): BucketInfo => ({
+export const buildBucketInfo = ({ policy, keys, conflicts }: BucketState, expiring = 0): BucketInfo => ({
   policy: policy.name,
   keys: keys + expiring,
   ...(conflicts && conflicts.count > 0 && { conflicts: conflicts.count }),
@@ -56,15 +56,15 @@ export const buildBucketInfo = ({ policy, keys, conflicts }: Bucket, expiring = 
 /** Shows only the most recent writers of a large vector, so that the status does not grow with history. */
 function describeVectors({
   vector,
-  floor,
+  gcWatermark,
   recentWriters,
-}: Bucket): Pick<BucketStatus, 'vector' | 'gcWatermark' | 'writers'> {
+}: BucketState): Pick<BucketStatus, 'vector' | 'gcWatermark' | 'writers'> {
   const recent = vector.isLarge ? recentWriters.newest(MAX_SHOWN_WRITERS) : undefined;
   const show = (all: VersionVector): Record<string, string> =>
     formatIntervals(recent ? new VersionVector(recent.map((origin) => [origin, all.get(origin)])) : all);
   return {
     vector: show(vector),
-    ...(floor.size > 0 && { gcWatermark: show(floor) }),
+    ...(gcWatermark.size > 0 && { gcWatermark: show(gcWatermark) }),
     ...(recent && { writers: { count: vector.size, hash: toHex(vector.hash()) } }),
   };
 }
@@ -79,16 +79,16 @@ function formatIntervals(vector: VersionVector): Record<string, string> {
 }
 
 /** Until when writes from the future are held back, milliseconds since 1970, by bucket. */
-export function findDeferredUntil(core: Core): Record<BucketName, number> {
+export function findDeferredUntil(core: ReplicaCore): Record<BucketName, number> {
   const held: Record<BucketName, number> = {};
-  for (const { name, held: byLink } of core.buckets.values()) {
+  for (const { name, deferred: byLink } of core.buckets.values()) {
     if (byLink.size > 0) held[name] = Math.min(...[...byLink.values()].map(({ until }) => until));
   }
   return held;
 }
 
 /** Returns the buckets of the config, without the system buckets. */
-export const listUserBuckets = ({ buckets }: Core): Bucket[] =>
+export const listUserBuckets = ({ buckets }: ReplicaCore): BucketState[] =>
   [...buckets.values()].filter(({ name }) => !isSystemBucket(name));
 
 /** Members that are named at most. */
@@ -97,7 +97,11 @@ const MAX_GC_BLOCKERS = 8;
 const MAX_RANGES = 10_000;
 
 /** Who has not announced some of the tombstones that stand in a bucket, the longest silent first; nobody while the store cannot be read. */
-export function findGcBlockers(view: View, members: Members, bucket: Bucket): readonly GcBlocker[] {
+export function findGcBlockers(
+  view: StoreView,
+  members: MemberTable,
+  bucket: BucketState,
+): readonly GcBlocker[] {
   try {
     return bucket.tombstones === 0 ? [] : listGcBlockers(view, members, bucket);
   } catch (error) {
@@ -106,7 +110,7 @@ export function findGcBlockers(view: View, members: Members, bucket: Bucket): re
   }
 }
 
-function listGcBlockers(view: View, members: Members, bucket: Bucket): GcBlocker[] {
+function listGcBlockers(view: StoreView, members: MemberTable, bucket: BucketState): GcBlocker[] {
   const budget = { ranges: MAX_RANGES };
   const holders: GcBlocker[] = [];
   const announced = [...members.announced(bucket.name)].sort(([a], [b]) => (a.number < b.number ? -1 : 1));
@@ -119,7 +123,12 @@ function listGcBlockers(view: View, members: Members, bucket: Bucket): GcBlocker
 }
 
 /** Whether a tombstone of one of these dots stands; beyond the budget it is taken for granted. */
-function hasTombstone(view: View, bucket: Bucket, dots: VersionVector, budget: { ranges: number }): boolean {
+function hasTombstone(
+  view: StoreView,
+  bucket: BucketState,
+  dots: VersionVector,
+  budget: { ranges: number },
+): boolean {
   for (const [origin, set] of dots.entries()) {
     for (let i = 0; i < set.length; i += 2) {
       if (budget.ranges-- <= 0) return true;

@@ -1,6 +1,6 @@
 import type { BucketName } from '../../model/base/ids.js';
 import type { Leadership, Role } from '../../model/consensus/leadership.js';
-import type { Assembly } from '../../replica/consensus/raft-group.js';
+import type { RaftGroup } from '../../replica/consensus/raft-group.js';
 import { countFailureTolerance } from '../../replica/consensus/voter-health.js';
 import type { Supervisor } from '../supervisor.js';
 
@@ -14,8 +14,8 @@ export class ConsensusState {
     this.#bucket = bucket;
   }
 
-  get #group(): Assembly {
-    return this.#supervisor.incarnation.replica.assemblies.get(this.#bucket) as Assembly;
+  get #group(): RaftGroup {
+    return this.#supervisor.incarnation.replica.raftGroups.get(this.#bucket) as RaftGroup;
   }
 
   /** A failed replica handles no more input, and may still consider itself the leader. */
@@ -54,11 +54,11 @@ export class ConsensusState {
 
   /** Whether the bucket shows a prefix of the log that ends with a whole transaction. */
   get isConsistent(): boolean {
-    return this.#group.hall.ledger.isWhole;
+    return this.#group.context.log.isConsistent;
   }
 
   /** Whether it also shows every write that this peer has acknowledged to a caller. */
   get isReadable(): boolean {
-    return this.#group.readers.isReady;
+    return this.#group.readBarrier.isReady;
   }
 }

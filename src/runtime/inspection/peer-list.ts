@@ -1,9 +1,9 @@
 import type { PeerId } from '../../model/base/ids.js';
 import type { KnownAddress } from '../../protocol/address-book.js';
 import type { Link } from '../../protocol/link.js';
-import type { Core } from '../../replica/core/core.js';
+import type { ReplicaCore } from '../../replica/core/core.js';
 import type { Liveness } from '../../replica/overlay/suspicions.js';
-import type { Members } from '../../replica/membership/members.js';
+import type { MemberTable } from '../../replica/membership/members.js';
 import { isReplaced } from '../../replica/core/peer-replacement.js';
 import type { PeerInfo, PeerState, Status } from '../../contract/types/status.js';
 
@@ -17,11 +17,11 @@ export interface MembershipView {
   readonly liveness: Liveness;
   /** Whether there are too many to be linked to all. */
   readonly isCrowded: boolean;
-  readonly members: Members;
+  readonly members: MemberTable;
 }
 
 /** One row for each peer, linked or remembered. */
-export function listPeers(core: Core, links: readonly Link[], health: MembershipView): PeerInfo[] {
+export function listPeers(core: ReplicaCore, links: readonly Link[], health: MembershipView): PeerInfo[] {
   const byId = new Map(links.map((link) => [link.hello?.peer, link]));
   const rows: PeerInfo[] = [];
   const listed = new Set<PeerId>();
@@ -30,7 +30,7 @@ export function listPeers(core: Core, links: readonly Link[], health: Membership
   const addresses = [...core.addresses.active()].sort((a, b) => rankAddress(b, byId) - rankAddress(a, byId));
   for (const address of addresses) {
     const { id, url } = address.record;
-    if (id === undefined ? linkedAt.has(url) : listed.has(id) || core.members.isBarred(id)) continue;
+    if (id === undefined ? linkedAt.has(url) : listed.has(id) || core.members.isBanned(id)) continue;
     if (id !== undefined) listed.add(id);
     rows.push(describeAddress(address, id === undefined ? undefined : byId.get(id), health));
   }
@@ -101,11 +101,11 @@ const describeInboundLink = (link: Link, health: MembershipView): PeerInfo => ({
 
 /** Members that we have neither a link to nor the address of. */
 function listUnaddressedMembers(
-  core: Core,
+  core: ReplicaCore,
   listed: ReadonlySet<PeerId>,
   { members, liveness }: MembershipView,
 ): PeerInfo[] {
-  return members.counted().flatMap(({ peer, name, url }): PeerInfo[] => {
+  return members.listActive().flatMap(({ peer, name, url }): PeerInfo[] => {
     if (peer === core.self.peer || listed.has(peer) || core.addresses.isRemoved(null, peer)) return [];
     const state = getSuspicion(peer, liveness) ?? 'alive';
     return [{ url, id: peer, name, state, rttMs: null, direction: null, discoveredVia: 'gossip' }];
@@ -114,7 +114,7 @@ function listUnaddressedMembers(
 
 /** What there is beside the peers that were ever met, and how many of them are to be linked to us. */
 export function describeOverlay(
-  core: Core,
+  core: ReplicaCore,
   links: readonly Link[],
   health: MembershipView & { readonly activeView: Status['activeView'] },
 ): Pick<Status, 'unreachedSeeds' | 'activeView'> {
@@ -126,7 +126,10 @@ export function describeOverlay(
 }
 
 /** Returns the members whose address now belongs to a running peer with another id. */
-export function listReplacedMembers(core: Core, links: readonly Link[]): Pick<Status, 'replacedMembers'> {
+export function listReplacedMembers(
+  core: ReplicaCore,
+  links: readonly Link[],
+): Pick<Status, 'replacedMembers'> {
   const { self, options, members } = core;
   const running = new Map([[self.peer, { name: options.name, url: options.url }]]);
   for (const { hello } of links) if (hello) running.set(hello.peer, hello);
@@ -134,7 +137,7 @@ export function listReplacedMembers(core: Core, links: readonly Link[]): Pick<St
   const known = new Set([...core.addresses.active()].map(({ record }) => record.id));
   const locations = [...running.values()];
   const replacedMembers = members
-    .counted()
+    .listActive()
     .filter((member) => !running.has(member.peer) && !known.has(member.peer) && isReplaced(member, locations))
     .slice(0, MAX_REPLACED_MEMBERS)
     .map(({ peer: id, name }) => ({ id, name }));

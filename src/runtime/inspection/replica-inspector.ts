@@ -8,11 +8,11 @@ import type { Leadership } from '../../model/consensus/leadership.js';
 import type { MemoryState } from '../../model/memory-state.js';
 import { TRUST_BUCKET } from '../../model/security/names.js';
 import type { Link } from '../../protocol/link.js';
-import type { Bucket } from '../../replica/core/bucket.js';
+import type { BucketState } from '../../replica/core/bucket.js';
 import { activeLinks, type ReplicaCounters } from '../../replica/core/core.js';
 import type { Replica } from '../../replica/replica.js';
-import { lacking } from '../../replica/sync/remote-vectors.js';
-import { unconfirmedOn } from '../../replica/sync/unconfirmed.js';
+import { findMissingDots } from '../../replica/sync/remote-vectors.js';
+import { countUnconfirmed } from '../../replica/sync/unconfirmed.js';
 import type { Supervisor, DiskState } from '../supervisor.js';
 import {
   countAhead,
@@ -101,7 +101,7 @@ export class ReplicaInspector {
   }
 
   /** @param expiring the number of values with a TTL, which the replica does not count as keys */
-  describeBucket(bucket: Bucket, expiring: number): BucketInfo {
+  describeBucket(bucket: BucketState, expiring: number): BucketInfo {
     return buildBucketInfo(bucket, expiring);
   }
 
@@ -125,7 +125,7 @@ export class ReplicaInspector {
 
   /** Returns the members that count for a write quorum. */
   members(): PeerRef[] {
-    return this.#replica.members.counted().map(({ peer: id, name }) => ({ id, name }));
+    return this.#replica.members.listActive().map(({ peer: id, name }) => ({ id, name }));
   }
 
   /** Whether a peer has ever announced a member record. */
@@ -144,16 +144,16 @@ export class ReplicaInspector {
 
   /** Like `peers`, and also lists the members without a known address. */
   knownPeers(): KnownPeer[] {
-    const { core, liveness, members, partings } = this.#replica;
+    const { core, liveness, members, lastSeen } = this.#replica;
     return listPeers(core, this.#links, { liveness, members, isCrowded: true }).map((peer) => ({
       ...peer,
-      disconnectedAt: peer.id === null ? undefined : partings.get(peer.id)?.at,
+      disconnectedAt: peer.id === null ? undefined : lastSeen.get(peer.id)?.at,
     }));
   }
 
   /** Maps each linked peer to the fingerprint of its authenticated key, if it has one. */
   linkFingerprints(): Map<PeerId | undefined, string | undefined> {
-    return new Map(this.#links.map(({ hello, proven }) => [hello?.peer, proven?.key]));
+    return new Map(this.#links.map(({ hello, identity }) => [hello?.peer, identity?.key]));
   }
 
   /** Returns the links on which the other peer responds. */
@@ -175,12 +175,12 @@ export class ReplicaInspector {
    */
   lagByName(): Record<string, number> {
     const { core } = this.#replica;
-    const sum = (count: (bucket: Bucket) => number): number =>
+    const sum = (count: (bucket: BucketState) => number): number =>
       listUserBuckets(core).reduce((total, bucket) => total + count(bucket), 0);
-    const own = sum((bucket) => (bucket.occupancy ? countBehind(bucket, bucket.occupancy.link) : 0));
+    const own = sum((bucket) => (bucket.activeSync ? countBehind(bucket, bucket.activeSync.link) : 0));
     const others = this.#links.map((link) => {
       const unsent = link.flow.lagging ? sum((bucket) => countAhead(bucket, link)) : 0;
-      return [link.hello?.name ?? '', unsent + unconfirmedOn(core, link)] as const;
+      return [link.hello?.name ?? '', unsent + countUnconfirmed(core, link)] as const;
     });
     return Object.fromEntries(
       [[core.options.name, own] as const, ...others].filter(([, writes]) => writes > 0),
@@ -190,7 +190,7 @@ export class ReplicaInspector {
   /** Whether a neighbour is known to have writes that this peer lacks. */
   isBehind(): boolean {
     const buckets = [...this.#replica.core.buckets.values()];
-    return this.#links.some((link) => buckets.some((bucket) => lacking(link, bucket).size > 0));
+    return this.#links.some((link) => buckets.some((bucket) => findMissingDots(link, bucket).size > 0));
   }
 
   /** Whether this peer has all writes of its neighbours. Without neighbours it must know no other peer. */
@@ -201,7 +201,8 @@ export class ReplicaInspector {
     return links.every((link) =>
       [...buckets.values()].every(
         (bucket) =>
-          link.refused.has(bucket.name) || (link.told.has(bucket.name) && lacking(link, bucket).size === 0),
+          link.refused.has(bucket.name) ||
+          (link.completeVectors.has(bucket.name) && findMissingDots(link, bucket).size === 0),
       ),
     );
   }
@@ -214,7 +215,7 @@ export class ReplicaInspector {
     // Unresponsive links stay open until the ping timeout, but prove nothing.
     const isIsolated =
       links.length > 0 && links.every(({ hello }) => hello && replica.liveness.isSuspect(hello.peer));
-    const hasStopped = failure !== undefined || !core.isWhole || isIsolated;
+    const hasStopped = failure !== undefined || !core.isRecovered || isIsolated;
     const buckets = buildBucketStatuses(
       core,
       links,
@@ -224,7 +225,7 @@ export class ReplicaInspector {
     );
     const trust = core.buckets.get(TRUST_BUCKET);
     const isLinkInSync = (link: Link): boolean =>
-      !describeRefusedBuckets(link).refused && (!trust || !link.proven || isInSync(core, trust, link));
+      !describeRefusedBuckets(link).refused && (!trust || !link.identity || isInSync(core, trust, link));
     const deferredUntil = findDeferredUntil(core);
     return {
       buckets,

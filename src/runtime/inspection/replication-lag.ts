@@ -1,42 +1,44 @@
 import type { Link } from '../../protocol/link.js';
-import type { Bucket } from '../../replica/core/bucket.js';
-import type { Core } from '../../replica/core/core.js';
-import { isLevel } from '../../replica/sync/remote-vectors.js';
-import { unconfirmedOn } from '../../replica/sync/unconfirmed.js';
+import type { BucketState } from '../../replica/core/bucket.js';
+import type { ReplicaCore } from '../../replica/core/core.js';
+import { isPresumedInSync } from '../../replica/sync/remote-vectors.js';
+import { countUnconfirmed } from '../../replica/sync/unconfirmed.js';
 import type { PeerId } from '../../model/base/ids.js';
 import { stampMillis } from '../../model/timestamp.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import { isEvicted } from '../../protocol/member-records.js';
 import type { Replica } from '../../replica/replica.js';
-import type { Trace } from '../../replica/trace/trace.js';
+import type { DeliveryStats } from '../../replica/trace/trace.js';
 import type { BucketLag, PeerInfo, PeerSync } from '../../contract/types/status.js';
 import { type MembershipView, listPeers } from './peer-list.js';
 import { isSystemBucket } from '../../model/system-buckets.js';
 
 /** Operations that the other side of a link is known to have and we have not. */
-export function countBehind(bucket: Bucket, link: Link): number {
+export function countBehind(bucket: BucketState, link: Link): number {
   const known = link.vectors.get(bucket.name);
   return !known || known.within(bucket.vector) ? 0 : known.minus(bucket.vector).count();
 }
 
 /** The other way round. */
-export function countAhead(bucket: Bucket, link: Link): number {
+export function countAhead(bucket: BucketState, link: Link): number {
   const known = link.vectors.get(bucket.name);
   if (!known) return bucket.vector.count();
-  return isLevel(link, bucket) || bucket.vector.within(known) ? 0 : bucket.vector.minus(known).count();
+  return isPresumedInSync(link, bucket) || bucket.vector.within(known)
+    ? 0
+    : bucket.vector.minus(known).count();
 }
 
 /** Whether the hashes of the two vectors differ, and the other side has not sent its vector yet. */
-const isVectorPending = ({ name }: Bucket, { apartSince, told }: Link): boolean =>
-  apartSince.has(name) && !told.has(name);
+const isVectorPending = ({ name }: BucketState, { differsSince, completeVectors }: Link): boolean =>
+  differsSince.has(name) && !completeVectors.has(name);
 
 /** Whether both sides cover the same of a bucket, as far as is known, and the other side answers when there is news. */
-export const isInSync = (core: Core, bucket: Bucket, link: Link): boolean =>
+export const isInSync = (core: ReplicaCore, bucket: BucketState, link: Link): boolean =>
   !link.refused.has(bucket.name) &&
   !isVectorPending(bucket, link) &&
   countBehind(bucket, link) === 0 &&
   countAhead(bucket, link) === 0 &&
-  unconfirmedOn(core, link) === 0;
+  countUnconfirmed(core, link) === 0;
 
 /** Returns the user buckets that are not replicated over a link, with the reasons. */
 export function describeRefusedBuckets(link: Link): { refused?: Record<string, string> } {
@@ -46,8 +48,8 @@ export function describeRefusedBuckets(link: Link): { refused?: Record<string, s
 
 /** What is known of peers that there is no link to. */
 export interface PeerHistory {
-  readonly partings: Replica['partings'];
-  readonly trace: Pick<Trace, 'of'>;
+  readonly lastSeen: Replica['lastSeen'];
+  readonly trace: Pick<DeliveryStats, 'get'>;
 }
 
 /** What can be told of how far a peer is from us. */
@@ -55,7 +57,7 @@ type PeerLag = Pick<PeerSync, 'buckets' | 'refused' | 'traffic' | 'unconfirmed' 
 
 /** How far each known peer is from us, in operations; one without a link as far as it was last known to be. */
 export function listPeerLags(
-  core: Core,
+  core: ReplicaCore,
   links: readonly Link[],
   health: MembershipView & PeerHistory,
 ): PeerSync[] {
@@ -67,7 +69,7 @@ export function listPeerLags(
     const lags = Object.values(buckets);
     const behind = lags.reduce((sum, lag) => sum + lag.behind, 0);
     const ahead = lags.reduce((sum, lag) => sum + lag.ahead, 0);
-    const brought = health.trace.of(id);
+    const brought = health.trace.get(id);
     return [
       {
         id,
@@ -84,10 +86,10 @@ export function listPeerLags(
   });
 }
 
-function measureLinkLag(core: Core, link: Link): PeerLag {
+function measureLinkLag(core: ReplicaCore, link: Link): PeerLag {
   return {
     buckets: measureBucketLags(core, link),
-    ...toUnconfirmedField(unconfirmedOn(core, link)),
+    ...toUnconfirmedField(countUnconfirmed(core, link)),
     ...describeRefusedBuckets(link),
     traffic: { ...link.traffic },
   };
@@ -97,12 +99,12 @@ const toUnconfirmedField = (unconfirmed: number): Pick<PeerSync, 'unconfirmed'> 
   unconfirmed > 0 ? { unconfirmed } : {};
 
 /** The buckets in which we and the other side differ, of those that are replicated between us. */
-function measureBucketLags(core: Core, link: Link): Record<string, BucketLag> {
+function measureBucketLags(core: ReplicaCore, link: Link): Record<string, BucketLag> {
   const lags: [string, BucketLag][] = [];
   for (const bucket of core.buckets.values()) {
     if (link.refused.has(bucket.name)) continue;
     const lag = { behind: countBehind(bucket, link), ahead: countAhead(bucket, link) };
-    const since = link.apartSince.get(bucket.name) ?? null;
+    const since = link.differsSince.get(bucket.name) ?? null;
     if (lag.behind + lag.ahead > 0) lags.push([bucket.name, { ...lag, since }]);
   }
   return Object.fromEntries(lags);
@@ -113,13 +115,13 @@ function measureBucketLags(core: Core, link: Link): Record<string, BucketLag> {
  * one that was evicted; of others that never announced anything nothing is known.
  */
 function findLastKnownLag(
-  core: Core,
+  core: ReplicaCore,
   peer: PeerId,
-  { members, partings }: MembershipView & PeerHistory,
+  { members, lastSeen }: MembershipView & PeerHistory,
 ): PeerLag {
   const record = members.get(peer);
   if (record && isEvicted(record)) return { buckets: {} };
-  const parting = partings.get(peer);
+  const parting = lastSeen.get(peer);
   const announced = record && { at: stampMillis(record.number), vectors: new Map(record.vectors) };
   const isByLink = parting !== undefined && parting.at >= (announced?.at ?? 0) && parting.vectors.size > 0;
   const last = isByLink ? parting : announced;
@@ -137,7 +139,10 @@ function findLastKnownLag(
   };
 }
 
-const compareVectors = ({ vector }: Bucket, other: VersionVector): Pick<BucketLag, 'behind' | 'ahead'> => ({
+const compareVectors = (
+  { vector }: BucketState,
+  other: VersionVector,
+): Pick<BucketLag, 'behind' | 'ahead'> => ({
   behind: other.minus(vector).count(),
   ahead: vector.minus(other).count(),
 });

@@ -1,14 +1,14 @@
 import type { RumeurError } from '../../model/base/errors.js';
 import type { Leadership } from '../../model/consensus/leadership.js';
 import { findClockError } from '../../replica/core/clock-offset.js';
-import type { Core } from '../../replica/core/core.js';
+import type { ReplicaCore } from '../../replica/core/core.js';
 import { explainMissingLeader } from '../../replica/consensus/status.js';
 import { findMemoryError } from '../../replica/core/memory-pressure.js';
 import type { WriteError } from '../../contract/types/health.js';
 
 /** The state of a peer that decides whether it accepts writes. */
 export interface WriteConditions {
-  readonly core: Core;
+  readonly core: ReplicaCore;
   /** Why the store accepts no writes: a full, failed or stalled disk, or a closed peer. */
   readonly storeError: RumeurError | undefined;
   /** The monotonic clock and the wall clock, in milliseconds. */

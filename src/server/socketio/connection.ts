@@ -1,6 +1,6 @@
 import type { Socket } from 'socket.io';
 import { type ErrorBody, toRumeurError, type RumeurError } from '../../model/base/errors.js';
-import { sizeOfOp, type WriteOp } from '../../model/write-op.js';
+import { estimateOpSize, type WriteOp } from '../../model/write-op.js';
 import {
   type Services,
   type Caller,
@@ -86,7 +86,7 @@ export class ClientConnection implements Caller {
   }
 
   write(bucket: string, ops: readonly WriteOp[], options?: Options): Promise<WriteResult[]> {
-    const bytes = ops.reduce((total, op) => total + sizeOfOp(op), 0);
+    const bytes = ops.reduce((total, op) => total + estimateOpSize(op), 0);
     return this.underWay(bytes, () => this.service.kv.write(bucket, ops, options));
   }
 

@@ -1,11 +1,11 @@
 import { join } from 'node:path';
-import { Allowance } from '../../model/base/token-bucket.js';
-import { RecentMap } from '../../model/base/lru-map.js';
+import { TokenBucket } from '../../model/base/token-bucket.js';
+import { LruMap } from '../../model/base/lru-map.js';
 import type { Config } from '../../config/config.js';
 import type { SecurityHooks } from '../../security/credentials.js';
 import { toAddressKey } from '../../security/ip-rate-limiter.js';
-import { Complaints } from '../../replica/core/log-throttle.js';
-import type { Note } from '../../replica/core/step.js';
+import { LogThrottle } from '../../replica/core/log-throttle.js';
+import type { LogEvent } from '../../replica/core/step.js';
 import { AuditFile } from './audit-file.js';
 
 /** Each has files of its own: no flood of one rotates another away. */
@@ -20,7 +20,7 @@ const KEPT: Readonly<Record<Config['audit']['level'], readonly Kind[]>> = {
 };
 
 /** Lines of one caller at one address, of what costs him nothing. Further ones are counted in his next. */
-const CHEAP_LINES = { most: 60, perMs: 1 / 1000 };
+const CHEAP_LINES = { burst: 60, perMs: 1 / 1000 };
 
 /** What was done, and to what. Never a value, nor a secret. */
 export interface Deed {
@@ -38,12 +38,12 @@ interface Line extends Deed {
 /** Who has done what at this peer, and from where: a line of JSON for each act. */
 export class Audit {
   readonly #files = new Map<Kind, AuditFile>();
-  readonly #shares = new RecentMap<string, { readonly lines: Allowance; skipped: number }>(16_384);
+  readonly #shares = new LruMap<string, { readonly lines: TokenBucket; skipped: number }>(16_384);
   readonly #clock: () => number;
 
   constructor({ audit, dataDir }: Config, { clock, onLog }: SecurityHooks) {
     this.#clock = clock;
-    const complaints = new Complaints();
+    const complaints = new LogThrottle();
     const onLoss = (why: string): void =>
       onLog({
         level: complaints.level('audit', why, performance.now()),
@@ -69,7 +69,7 @@ export class Audit {
       performance.now(),
       `${kind === 'administration' ? line.act : kind} ${line.id} ${toAddressKey(line.from)}`,
     ];
-    const share = this.#shares.get(caller) ?? { lines: new Allowance(now, CHEAP_LINES), skipped: 0 };
+    const share = this.#shares.get(caller) ?? { lines: new TokenBucket(now, CHEAP_LINES), skipped: 0 };
     this.#shares.set(caller, share);
     const skipped = share.skipped++;
     if (share.lines.readyAt(now) > now) return undefined;
@@ -79,7 +79,7 @@ export class Audit {
   }
 
   /** Of what happens between peers, who came in and who failed to. */
-  noted({ event, fields = {} }: Note): void {
+  noted({ event, fields = {} }: LogEvent): void {
     const { fingerprint, by, from } = fields;
     const where = { who: null, from: String(from) };
     if (event === 'member-added')

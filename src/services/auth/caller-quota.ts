@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { Allowance } from '../../model/base/token-bucket.js';
+import { TokenBucket } from '../../model/base/token-bucket.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { Config } from '../../config/config.js';
 
@@ -7,7 +7,7 @@ type Bounds = Config['limits']['token'];
 export type Held = 'watches' | 'connections' | 'pendingRequests';
 
 /** To refuse costs as much as to answer: beyond this a caller is not listened to for a while. */
-const REFUSALS = { most: 120, perMs: 20 / 1000 };
+const REFUSALS = { burst: 120, perMs: 20 / 1000 };
 /** A client that would have to pause for longer would miss its heartbeat, milliseconds. */
 export const LONGEST_PAUSE_MS = 10_000;
 /** What a polling client may send at once, however low its bounds are. */
@@ -16,16 +16,16 @@ const PACKETS = 10_000;
 /** The bytes of each connection that somebody has paid for: behind a proxy it carries the requests of many. */
 const PAID = new WeakMap<Socket, number>();
 
-const perSecond = (units: number): Allowance =>
-  new Allowance(performance.now(), { most: 2 * units, perMs: units / 1000 });
+const perSecond = (units: number): TokenBucket =>
+  new TokenBucket(performance.now(), { burst: 2 * units, perMs: units / 1000 });
 
 /** What one token, or one address without a token, has used of this peer. */
 export class Account {
   readonly #bounds: Bounds;
   readonly #section: string;
-  readonly #operations: Allowance;
-  readonly #bytes: Allowance;
-  readonly #refusals = new Allowance(performance.now(), REFUSALS);
+  readonly #operations: TokenBucket;
+  readonly #bytes: TokenBucket;
+  readonly #refusals = new TokenBucket(performance.now(), REFUSALS);
   readonly #held = { watches: 0, connections: 0, pendingRequests: 0 };
 
   /** @param section where in `limits` the bounds stand */

@@ -1,5 +1,5 @@
 import { parse, serialize } from 'cookie';
-import { digestOf } from '../../model/security/names.js';
+import { computeDigest } from '../../model/security/names.js';
 import { CLIENTS_PATH } from '../../net/paths.js';
 import type { Holder } from './principal-store.js';
 import { newSecret } from './tokens.js';
@@ -39,22 +39,22 @@ export class Logins {
     const own = [...this.#open].filter(([, login]) => login.holder.id === holder.id);
     for (const [key] of own.slice(0, 1 - MOST_LOGINS)) this.#open.delete(key);
     const [proof, cookie, endsAt] = [newSecret(), newSecret(), this.#clock() + LOGIN_MS];
-    const key = digestOf(proof);
+    const key = computeDigest(proof);
     const lapse = (): string | undefined =>
       this.#open.has(key) && this.#clock() < endsAt ? holder.lapse?.() : 'this login has ended';
-    this.#open.set(key, { cookie: digestOf(cookie), holder: { ...holder, lapse } });
+    this.#open.set(key, { cookie: computeDigest(cookie), holder: { ...holder, lapse } });
     return { proof, cookie };
   }
 
   /** @param cookies as in the header */
   holderOf(proof: unknown, cookies = ''): Holder | undefined {
-    const login = typeof proof === 'string' ? this.#open.get(digestOf(proof)) : undefined;
-    return login?.cookie === digestOf(parse(cookies)[this.#cookieName] ?? '') ? login.holder : undefined;
+    const login = typeof proof === 'string' ? this.#open.get(computeDigest(proof)) : undefined;
+    return login?.cookie === computeDigest(parse(cookies)[this.#cookieName] ?? '') ? login.holder : undefined;
   }
 
   /** @returns whose it was */
   end(proof: string): Holder | undefined {
-    const key = digestOf(proof);
+    const key = computeDigest(proof);
     const login = this.#open.get(key);
     this.#open.delete(key);
     return login?.holder;

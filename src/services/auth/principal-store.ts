@@ -1,8 +1,8 @@
-import { RecentMap } from '../../model/base/lru-map.js';
-import { getOrMake } from '../../model/base/get-or-make.js';
+import { LruMap } from '../../model/base/lru-map.js';
+import { getOrCreate } from '../../model/base/get-or-make.js';
 import { type Grant, parseGrant } from '../../model/security/grant.js';
-import { digestOf } from '../../model/security/names.js';
-import type { Token } from '../../model/security/trust-state.js';
+import { computeDigest } from '../../model/security/names.js';
+import type { TokenStatement } from '../../model/security/trust-state.js';
 import type { Keyring } from '../../security/keyring.js';
 import { toAddressKey } from '../../security/ip-rate-limiter.js';
 import type { Identity } from '../../contract/operation.js';
@@ -36,21 +36,21 @@ export class Holders {
   readonly #adminDigest: string;
   readonly #anonymousGrants: readonly Grant[];
   readonly #byDigest = new Map<string, Holder>();
-  readonly #byQuarter = new RecentMap<string, Holder>(16_384);
+  readonly #byQuarter = new LruMap<string, Holder>(16_384);
 
   constructor(keyring: Keyring) {
     this.#keyring = keyring;
-    this.#adminDigest = digestOf(keyring.adminToken);
+    this.#adminDigest = computeDigest(keyring.adminToken);
     this.#anonymousGrants = parsed(keyring.config.security.anonymousGrants);
   }
 
   ofToken(secret: unknown): Holder | undefined {
     if (typeof secret !== 'string') return undefined;
     // As it is read from a file, with the end of its line.
-    const digest = digestOf(secret.trim());
+    const digest = computeDigest(secret.trim());
     if (digest === this.#adminDigest) return ADMINISTRATOR;
-    const token = this.#keyring.register.standing.tokens.get(digest);
-    return token && getOrMake(this.#byDigest, digest, () => this.#holderOf(token));
+    const token = this.#keyring.register.state.tokens.get(digest);
+    return token && getOrCreate(this.#byDigest, digest, () => this.#holderOf(token));
   }
 
   ofAddress(address: string): Holder {
@@ -66,7 +66,7 @@ export class Holders {
     return holder;
   }
 
-  #holderOf(token: Token): Holder {
+  #holderOf(token: TokenStatement): Holder {
     const { config, register, hooks } = this.#keyring;
     const { subject, name, grants, expiresAt } = token;
     return {
@@ -75,7 +75,7 @@ export class Holders {
       grants: [...parsed(grants), ...this.#anonymousGrants],
       account: new Account(config.limits.token, 'token'),
       lapse: () => {
-        if (!register.standing.tokens.has(subject)) return 'this token was revoked';
+        if (!register.state.tokens.has(subject)) return 'this token was revoked';
         return expiresAt !== null && hooks.clock() >= expiresAt ? 'this token has expired' : undefined;
       },
     };

@@ -2,8 +2,8 @@ import { Buffer } from 'node:buffer';
 import { randomBytes } from 'node:crypto';
 import { RumeurError } from '../../model/base/errors.js';
 import { parseGrant } from '../../model/security/grant.js';
-import { digestOf } from '../../model/security/names.js';
-import type { Token } from '../../model/security/trust-state.js';
+import { computeDigest } from '../../model/security/names.js';
+import type { TokenStatement } from '../../model/security/trust-state.js';
 import type { Keyring } from '../../security/keyring.js';
 import { quote } from '../../contract/suggest.js';
 import type { NewToken, TokenInfo, TokenOptions, TokenService } from '../../contract/types/tokens.js';
@@ -19,7 +19,8 @@ const GRANTS =
 export const newSecret = (): string => randomBytes(32).toString('base64url');
 
 /** In hex: on a command line it must not begin with a dash. */
-export const idOf = ({ subject }: Token): string => Buffer.from(subject, 'base64url').toString('hex', 0, 8);
+export const idOf = ({ subject }: TokenStatement): string =>
+  Buffer.from(subject, 'base64url').toString('hex', 0, 8);
 
 /** Tokens as people ask for them: each is a statement in the register, which holds its digest. */
 export class Tokens implements TokenService {
@@ -38,9 +39,9 @@ export class Tokens implements TokenService {
     const token = PREFIX + newSecret();
     const createdAt = Math.floor(this.#keyring.hooks.clock());
     const expiresAt = ttlMs === undefined ? null : createdAt + ttlMs;
-    const said: Token = {
+    const said: TokenStatement = {
       kind: 'token',
-      subject: digestOf(token),
+      subject: computeDigest(token),
       name,
       grants: [...grants],
       createdAt,
@@ -65,12 +66,12 @@ export class Tokens implements TokenService {
     return { count: meant.length };
   }
 
-  get #standing(): Token[] {
-    return [...this.#keyring.register.standing.tokens.values()];
+  get #standing(): TokenStatement[] {
+    return [...this.#keyring.register.state.tokens.values()];
   }
 }
 
-function infoOf(token: Token): TokenInfo {
+function infoOf(token: TokenStatement): TokenInfo {
   const { name, grants, createdAt, expiresAt } = token;
   return { id: idOf(token), name, grants: [...grants], createdAt, expiresAt };
 }

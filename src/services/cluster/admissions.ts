@@ -4,7 +4,7 @@ import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import { join } from '../../security/join.js';
 import type { Keyring } from '../../security/keyring.js';
 import { listOwnAddresses } from '../../security/certificate-renewal.js';
-import { writeInvitation } from '../../protocol/invitation.js';
+import { formatInvitation } from '../../protocol/invitation.js';
 import type { InviteResult, InviteOptions, JoinResult } from '../../contract/types/admission.js';
 import type { PeerInfo } from '../../contract/types/status.js';
 import { quote } from '../../contract/suggest.js';
@@ -35,7 +35,7 @@ export class Admissions {
       given ?? this.#ownAddress.advertisedUrl ?? this.#ownAddress.buildUrl(listOwnAddresses()[0]),
     );
     const { secret, expiresAt } = this.#keyring.invitations.issue(ttlMs);
-    return { invitation: writeInvitation({ url, key: this.#keyring.register.self, secret }), expiresAt };
+    return { invitation: formatInvitation({ url, key: this.#keyring.register.self, secret }), expiresAt };
   }
 
   join(invitation: string): Promise<JoinResult> {
@@ -47,16 +47,16 @@ export class Admissions {
     rows: readonly PeerInfo[],
     onLinks: ReadonlyMap<PeerId | undefined, string | undefined>,
   ): PeerInfo[] {
-    const { standing } = this.#keyring.register;
+    const { state } = this.#keyring.register;
     const known = rows.flatMap((plain): PeerInfo[] => {
       const lastError = plain.direction === null && this.#peerAuthenticator.refusals.get(plain.url ?? '');
       const row = lastError ? { ...plain, lastError } : plain;
-      const fingerprint = row.id && (onLinks.has(row.id) ? onLinks.get(row.id) : standing.keyOf(row.id));
+      const fingerprint = row.id && (onLinks.has(row.id) ? onLinks.get(row.id) : state.findKey(row.id));
       if (!fingerprint) return [row];
-      return standing.isMember(fingerprint) ? [{ ...row, fingerprint }] : [];
+      return state.isMember(fingerprint) ? [{ ...row, fingerprint }] : [];
     });
     const listed = new Set(known.map(({ fingerprint }) => fingerprint));
-    const unlisted = [...standing.members].filter(([fingerprint]) => !listed.has(fingerprint));
+    const unlisted = [...state.members].filter(([fingerprint]) => !listed.has(fingerprint));
     return [...known, ...unlisted.map(([fingerprint, name]) => ({ ...UNSEEN_MEMBER, name, fingerprint }))];
   }
 
@@ -68,7 +68,7 @@ export class Admissions {
       throw new RumeurError('ARGUMENT_INVALID', `${quote(named)} has the key of this peer`, {
         hint: 'evict it at another one',
       });
-    if (register.standing.isMember(key)) return this.#keyring.declare(register.standing.evictionOf(key));
+    if (register.state.isMember(key)) return this.#keyring.declare(register.state.buildEviction(key));
     // Among peers with security off there is no more than an id to keep out. Else it would only seem to be done.
     if (allowsUnauthenticated(config) && row?.id) return;
     throw new RumeurError('NOT_FOUND', `no key of a member is known for ${quote(named)}`, {

@@ -4,7 +4,7 @@ import type { BucketComparison, VerifyOptions } from '../../contract/types/compa
 import type { PeerInfo, SyncCheck } from '../../contract/types/status.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { isId, type PeerId } from '../../model/base/ids.js';
-import { isSamePlace, parsePeerUrl } from '../../model/base/url.js';
+import { isSameAddress, parsePeerUrl } from '../../model/base/url.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import type { Engine } from '../../runtime/engine.js';
 import type { JoinResult } from '../../model/security/join-result.js';
@@ -50,7 +50,7 @@ export class ClusterService {
   /** @throws `ARGUMENT_INVALID` for an invalid url, or the url of this peer */
   async addPeer(url: string): Promise<void> {
     const canonical = parsePeerUrl(url);
-    if (isSamePlace(canonical, this.#dependencies.address.url)) throw createSelfError(url);
+    if (isSameAddress(canonical, this.#dependencies.address.url)) throw createSelfError(url);
     await this.#engine.request({ kind: 'addPeer', url: canonical });
   }
 

@@ -1,6 +1,6 @@
 import { RumeurError } from '../../model/base/errors.js';
 import { isId, type PeerId } from '../../model/base/ids.js';
-import { isSamePlace, parsePeerUrl } from '../../model/base/url.js';
+import { isSameAddress, parsePeerUrl } from '../../model/base/url.js';
 import type { PeerInfo } from '../../contract/types/status.js';
 import { quote } from '../../contract/suggest.js';
 
@@ -31,8 +31,8 @@ export function resolvePeerTarget(
   }
   const url = parsePeerUrl(given);
   const there = peers.find((peer) => peer.url === url);
-  if (!there && isSamePlace(url, self.url)) return self.id;
-  const near = there ?? peers.find((peer) => peer.url !== null && isSamePlace(url, peer.url));
+  if (!there && isSameAddress(url, self.url)) return self.id;
+  const near = there ?? peers.find((peer) => peer.url !== null && isSameAddress(url, peer.url));
   return near ? getPeerTarget(near) : url;
 }
 

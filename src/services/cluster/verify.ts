@@ -1,6 +1,6 @@
 import { dotToText } from '../../model/vector/dot.js';
 import { splitMemberKey } from '../../model/policies/set.js';
-import type { Comparison, Difference, ReconcileReport } from '../../replica/core/repair-result.js';
+import type { VerifyResult, EntryDifference, RepairReport } from '../../replica/core/repair-result.js';
 import type { BucketComparison, DifferentWrite } from '../../contract/types/comparison.js';
 import type { PeerRef } from '../../contract/types/explanation.js';
 import type { PeerInfo } from '../../contract/types/status.js';
@@ -8,7 +8,7 @@ import type { Policy } from '../../model/policies/policy.js';
 
 /** A comparison for people and programs. @param peers the rows of `getPeers` */
 export function toBucketComparison(
-  compared: Comparison,
+  compared: VerifyResult,
   policy: Policy | undefined,
   { name }: PeerRef,
   peers: readonly PeerInfo[],
@@ -35,8 +35,8 @@ export function toBucketComparison(
 }
 
 function classifyResult(
-  outcome: Comparison['outcome'],
-  report: ReconcileReport | undefined,
+  outcome: VerifyResult['outcome'],
+  report: RepairReport | undefined,
 ): BucketComparison['result'] {
   if (outcome === 'refused') return 'refused';
   if (outcome !== 'done' || !report?.lag) return 'failed';
@@ -45,11 +45,11 @@ function classifyResult(
   return behind + ahead + report.inconclusive > 0 ? 'lagging' : 'equal';
 }
 
-function explainOutcome({ outcome, report }: Comparison): string | null {
+function explainOutcome({ outcome, report }: VerifyResult): string | null {
   return outcome === 'cancelled' ? `the other peer gave up: ${report?.reason ?? ''}` : REASONS[outcome];
 }
 
-const REASONS: Readonly<Record<Exclude<Comparison['outcome'], 'cancelled'>, string | null>> = {
+const REASONS: Readonly<Record<Exclude<VerifyResult['outcome'], 'cancelled'>, string | null>> = {
   done: null,
   refused: 'only one of the two peers has this bucket, or they give it different policies',
   busy: 'this bucket was being repaired all the time',
@@ -66,11 +66,11 @@ const DIFFERENCE_LABELS = {
   superseded: 'replaced-there',
   missing: 'only-there',
   content: 'content',
-} as const satisfies Record<Difference['kind'], DifferentWrite['where']>;
+} as const satisfies Record<EntryDifference['kind'], DifferentWrite['where']>;
 
 function toDifferentWrite(
   policy: Policy | undefined,
-  { key, origin, seq, kind }: Difference,
+  { key, origin, seq, kind }: EntryDifference,
 ): DifferentWrite {
   const named = policy?.storesMembers ? splitMemberKey(key) : { key };
   return { ...named, version: dotToText({ origin, seq }), where: DIFFERENCE_LABELS[kind] };

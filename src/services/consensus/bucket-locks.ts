@@ -2,24 +2,24 @@ import { Buffer } from 'node:buffer';
 import { randomUUID } from 'node:crypto';
 import { RumeurError } from '../../model/base/errors.js';
 import {
-  type Deed,
+  type LeaderCommand,
   type LockInfo,
   MAX_LOCK_NAME_BYTES,
-  type LockWish,
-  type Verdict,
+  type LockCommand,
+  type CommandResult,
 } from '../../model/consensus/proposal.js';
 import { whenAborted } from '../../contract/abort.js';
 import { checkString } from '../../contract/values.js';
 import { locked, lockLost, retryWhile } from '../../contract/lock-retry.js';
 import type { LockState } from '../../contract/types/locks.js';
 
-type Grant = NonNullable<Verdict['held']>;
-type Wish = Omit<LockWish, 'by'>;
+type Grant = NonNullable<CommandResult['held']>;
+type Wish = Omit<LockCommand, 'by'>;
 
 interface Proposer {
   readonly defaultTimeoutMs: number;
   readonly isClosed: boolean;
-  propose(deed: Deed, withinMs?: number): Promise<Verdict>;
+  propose(command: LeaderCommand, withinMs?: number): Promise<CommandResult>;
 }
 
 /** The locks of one bucket, at any peer: a follower hands these deeds to its leader whatever its config says. */
@@ -36,8 +36,8 @@ export class BucketLocks {
   }
 
   async lock(wish: Wish): Promise<Grant> {
-    const deed = { do: 'lock', ...wish, by: this.#peerName } as const;
-    const { held } = await this.#proposer.propose(deed, wish.waitMs + this.patienceMs);
+    const command = { do: 'lock', ...wish, by: this.#peerName } as const;
+    const { held } = await this.#proposer.propose(command, wish.waitMs + this.patienceMs);
     if (held) return held;
     throw locked(wish.name);
   }

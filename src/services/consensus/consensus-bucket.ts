@@ -1,12 +1,12 @@
 import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
-import type { Deed, Verdict } from '../../model/consensus/proposal.js';
+import type { LeaderCommand, CommandResult } from '../../model/consensus/proposal.js';
 import type { Leadership, QuorumRecoveryResult, Role } from '../../model/consensus/leadership.js';
 import type { Soon } from '../../contract/maybe-promise.js';
 import { BucketLocks } from './bucket-locks.js';
 import type { ConsensusState, Engine } from '../../runtime/engine.js';
 
-const READ_BARRIER: Deed = { do: 'read' };
+const READ_BARRIER: LeaderCommand = { do: 'read' };
 
 /** One leader bucket: its role, proposals and read barriers. It stays valid across incarnations. */
 export class ConsensusBucket {
@@ -42,8 +42,8 @@ export class ConsensusBucket {
   }
 
   /** @throws `NOT_LEADER`, `OVERLOADED`, `TIMEOUT`: nothing was done; `OUTCOME_UNKNOWN`: it may still commit */
-  async propose(deed: Deed, timeoutMs = this.defaultTimeoutMs): Promise<Verdict> {
-    return (await this.#engine.propose(this.name, deed, timeoutMs)).verdict;
+  async propose(command: LeaderCommand, timeoutMs = this.defaultTimeoutMs): Promise<CommandResult> {
+    return (await this.#engine.propose(this.name, command, timeoutMs)).result;
   }
 
   /** Resolves when reads at this peer include every write that the leader has acknowledged so far. */

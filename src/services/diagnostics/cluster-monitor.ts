@@ -1,5 +1,5 @@
 import { RumeurError } from '../../model/base/errors.js';
-import type { Input } from '../../replica/core/step.js';
+import type { ReplicaInput } from '../../replica/core/step.js';
 import type { TracedWrite, StatusResponse, StatusRequest } from '../../protocol/messages.js';
 import { listExpectedPeers, readLocalMetrics, type LocalState, buildNodeSummary } from './node-summary.js';
 import { SAMPLE_INTERVAL_MS, type MetricsRecorder } from './metrics-recorder.js';
@@ -16,7 +16,7 @@ export interface MonitorContext {
   readonly clock: () => number;
   readState(): LocalState;
   /** To the replica, if it runs. */
-  enqueue(input: Input): void;
+  enqueue(input: ReplicaInput): void;
 }
 
 /** Starts status queries, responds to those of other peers, and samples this peer's metrics. */

@@ -3,7 +3,7 @@ import type { Explanation } from '../../contract/types/explanation.js';
 import type { OriginId } from '../../model/base/ids.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
-import type { Change, Delivery } from '../../replica/core/step.js';
+import type { CellUpdate, Delivery } from '../../replica/core/step.js';
 import type { EngineListener } from '../../runtime/engine.js';
 import { VERSION } from '../../model/base/package-version.js';
 import type { KvService } from '../kv/kv-service.js';
@@ -67,7 +67,7 @@ export class DiagnosticsService implements EngineListener {
     return this.#dependencies.engine.inspector.identifyWriter(origin)?.name ?? undefined;
   }
 
-  onChange(change: Change, at: number): void {
+  onChange(change: CellUpdate, at: number): void {
     // A write that arrives by repair is old, so it says nothing about replication latency.
     const isReplicated = change.from !== undefined && change.from.via !== 'repair';
     this.#recorder.addWrite(

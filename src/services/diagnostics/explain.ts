@@ -2,10 +2,10 @@ import { Buffer } from 'node:buffer';
 import { withoutShadowed } from '../../model/amendment.js';
 import type { Cell } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
-import { type Clock, endOf, shownIn } from '../../model/ttl.js';
+import { type WallClock, getExpiry, filterVisible } from '../../model/ttl.js';
 import { memberKey } from '../../model/policies/set.js';
 import { stampMillis } from '../../model/timestamp.js';
-import type { Bucket } from '../../replica/core/bucket.js';
+import type { BucketState } from '../../replica/core/bucket.js';
 import { decodeWriteValue, formatWriteId, measureOversizedValue } from '../kv/reads/rows.js';
 import type {
   ExplainedArrival,
@@ -28,16 +28,16 @@ export class Explainer {
   readonly #reader: Reader;
   readonly #provenance: ProvenanceLog;
   readonly #names: PeerNames;
-  readonly #now: Clock;
+  readonly #now: WallClock;
 
-  constructor(reader: Reader, provenance: ProvenanceLog, names: PeerNames, now: Clock) {
+  constructor(reader: Reader, provenance: ProvenanceLog, names: PeerNames, now: WallClock) {
     this.#reader = reader;
     this.#provenance = provenance;
     this.#names = names;
     this.#now = now;
   }
 
-  explain(bucket: Bucket, key: string, maxValueBytes?: number): Explanation {
+  explain(bucket: BucketState, key: string, maxValueBytes?: number): Explanation {
     const about = { bucket: bucket.name, key, policy: bucket.policy.name };
     if (bucket.policy.storesMembers) return { ...about, ...this.#explainSet(bucket, key) };
     const cell = this.#reader.cell(bucket, key);
@@ -53,7 +53,7 @@ export class Explainer {
     };
   }
 
-  #explainSet(bucket: Bucket, key: string): Pick<Explanation, 'writes' | 'replaced' | 'more'> {
+  #explainSet(bucket: BucketState, key: string): Pick<Explanation, 'writes' | 'replaced' | 'more'> {
     const writes: CurrentWrite[] = [];
     const replaced: ReplacedWrite[] = [];
     let members = 0;
@@ -68,15 +68,15 @@ export class Explainer {
     return { writes, replaced, more: false };
   }
 
-  #explainCurrent(bucket: Bucket, cell: Cell, maxValueBytes?: number): CurrentWrite[] {
+  #explainCurrent(bucket: BucketState, cell: Cell, maxValueBytes?: number): CurrentWrite[] {
     const { policy } = bucket;
-    const visible = shownIn(cell, this.#now);
+    const visible = filterVisible(cell, this.#now);
     // A renewal that lost against another write has no effect, and must not look like a delete.
     return withoutShadowed(cell).map((entry) => {
       // The store keeps an expired value for a while, but no reader may get it.
       const isVisible = visible.includes(entry);
       const omitted = isVisible ? measureOversizedValue(policy, entry, maxValueBytes) : undefined;
-      const expiresAt = endOf(entry);
+      const expiresAt = getExpiry(entry);
       const tags = entry.meta?.tags?.length ?? 0;
       return {
         ...(omitted === undefined
@@ -89,7 +89,7 @@ export class Explainer {
     });
   }
 
-  #explainReplaced(bucket: Bucket, replacedEntry: ReplacedEntry): ReplacedWrite {
+  #explainReplaced(bucket: BucketState, replacedEntry: ReplacedEntry): ReplacedWrite {
     const { preview, bytes, replacedAt, arrival } = replacedEntry;
     const isWhole = preview && Buffer.byteLength(preview) === bytes;
     const shown = isWhole ? decodeWriteValue(bucket.policy, { value: preview }) : preview;
@@ -102,7 +102,7 @@ export class Explainer {
   }
 
   #explainWrite(
-    { policy }: Bucket,
+    { policy }: BucketState,
     entry: Pick<Entry, 'origin' | 'seq' | 'stamp'>,
     arrival: Arrival | undefined,
   ): ExplainedWrite {

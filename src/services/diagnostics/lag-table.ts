@@ -1,7 +1,7 @@
-import { getOrMake } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/get-or-make.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
-import { ownClockOffset } from '../../replica/core/clock-offset.js';
-import { NUMBERS_A_FOUNDING } from '../../replica/consensus/raft-log.js';
+import { computeMedianOffset } from '../../replica/core/clock-offset.js';
+import { INDEXES_PER_EPOCH } from '../../replica/consensus/raft-log.js';
 import type { PeerResponse } from './response-collector.js';
 import type { ClusterPeer } from '../../contract/types/diagnostics.js';
 
@@ -42,7 +42,7 @@ export class LagTable {
     const previous = now - this.#updatedAt < MAX_ROW_AGE_MS ? this.#rows : new Map<string, Row>();
     [this.#rows, this.#updatedAt] = [new Map<string, Row>(), now];
     const watermark = { at: now, all: mergeVectors(responses) };
-    const median = ownClockOffset(responses.slice(1).map(({ clockOffsetMs }) => clockOffsetMs));
+    const median = computeMedianOffset(responses.slice(1).map(({ clockOffsetMs }) => clockOffsetMs));
     const responsive = responses.map((last): ClusterPeer => {
       const { id, name, url, status, clockOffsetMs } = last;
       const watermarks = [...(previous.get(id)?.watermarks ?? []), watermark].filter(
@@ -113,14 +113,14 @@ export function findMissing(
 /** Under another policy, or another founding, it is another bucket. */
 function identifyBucket({ status }: PeerResponse, bucket: string): string {
   const { policy, leadership } = status.buckets[bucket] ?? {};
-  return `${bucket} ${policy} ${Math.floor((leadership?.commitIndex ?? 0) / NUMBERS_A_FOUNDING)}`;
+  return `${bucket} ${policy} ${Math.floor((leadership?.commitIndex ?? 0) / INDEXES_PER_EPOCH)}`;
 }
 
 function mergeVectors(responses: readonly PeerResponse[]): Watermark['all'] {
   const all = new Map<string, VersionVector>();
   for (const one of responses)
     for (const [bucket, vector] of one.vectors)
-      getOrMake(all, identifyBucket(one, bucket), () => new VersionVector()).merge(vector);
+      getOrCreate(all, identifyBucket(one, bucket), () => new VersionVector()).merge(vector);
   return new Map([...all].map(([kind, dots]) => [kind, { dots, count: dots.count() }]));
 }
 

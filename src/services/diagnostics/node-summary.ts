@@ -1,7 +1,7 @@
 import process from 'node:process';
 import { dotToText } from '../../model/vector/dot.js';
 import { splitMemberKey } from '../../model/policies/set.js';
-import { isAhead } from '../../replica/core/bucket.js';
+import { hasUncoveredDeletes } from '../../replica/core/bucket.js';
 import type { TracedWrite } from '../../protocol/messages.js';
 import type { ProvenanceLog } from './provenance-log.js';
 import type { LocalMetrics } from './metrics-recorder.js';
@@ -34,7 +34,7 @@ export function buildNodeSummary(local: LocalState, traced: readonly TracedWrite
   const { inspector } = engine;
   const [infos, all] = [local.buckets(), engine.buckets()];
   const buckets = all.map((one) => {
-    const [bucket, hash] = [one.name, isAhead(one) ? null : one.fingerprint.toText()];
+    const [bucket, hash] = [one.name, hasUncoveredDeletes(one) ? null : one.stateHash.toText()];
     return [bucket, { ...infos[bucket], hash } as BucketSummary] as const;
   });
   return {

@@ -1,15 +1,15 @@
 import { Buffer } from 'node:buffer';
 import { StringDecoder } from 'node:string_decoder';
-import { copyOf } from '../../model/base/bytes.js';
+import { copyString } from '../../model/base/bytes.js';
 import type { BucketName, OriginId } from '../../model/base/ids.js';
-import { RecentMap } from '../../model/base/lru-map.js';
+import { LruMap } from '../../model/base/lru-map.js';
 import { isLive, without } from '../../model/cell.js';
 import type { Dot } from '../../model/vector/dot.js';
 import type { Entry } from '../../model/entry.js';
 import { hasValue } from '../../model/ttl.js';
 import type { Stamp } from '../../model/timestamp.js';
 import { FrameEntry } from '../../protocol/frame/frame.js';
-import type { Change, Source } from '../../replica/core/step.js';
+import type { CellUpdate, ChangeSource } from '../../replica/core/step.js';
 import { FileRemovedError } from '../../storage/log/file-system.js';
 import { findLargest, type TableRegistry } from '../../model/base/table-registry.js';
 
@@ -28,7 +28,7 @@ export interface Arrival {
   /** Milliseconds since 1970. */
   readonly at: number;
   /** `undefined`: it was written here. */
-  readonly from: Source | undefined;
+  readonly from: ChangeSource | undefined;
 }
 
 /** Writes of one origin, one after the other, that came together. */
@@ -70,7 +70,7 @@ const TOMBSTONE: Preview = { preview: null, bytes: 0 };
  */
 export class ProvenanceLog {
   readonly #runs: Run[] = [];
-  readonly #replaced = new Map<string, RecentMap<string, readonly StoredEntry[]>>();
+  readonly #replaced = new Map<string, LruMap<string, readonly StoredEntry[]>>();
 
   registerTables(tables: TableRegistry): void {
     tables.register('history_arrivals', 2 * MIN_RUNS, () => this.#runs.length);
@@ -80,7 +80,7 @@ export class ProvenanceLog {
   }
 
   /** @param at milliseconds since 1970 */
-  add({ bucket, entry, before, cell, from }: Change, at: number): void {
+  add({ bucket, entry, before, cell, from }: CellUpdate, at: number): void {
     this.#recordArrival(bucket, entry, at, from);
     // A preview must not outlive a delete or a TTL. An empty cell means that one of the two was collected.
     const isOverwrite = before.length > 0 && cell.length > 0 && before.every(isLive) && cell.every(isLive);
@@ -89,8 +89,8 @@ export class ProvenanceLog {
     const gone = without(before, cell).slice(-MAX_REPLACED).reverse();
     if (gone.length === 0) return;
     let byKey = this.#replaced.get(bucket);
-    if (!byKey) this.#replaced.set(bucket, (byKey = new RecentMap(MIN_KEYS)));
-    const key = copyOf(entry.key);
+    if (!byKey) this.#replaced.set(bucket, (byKey = new LruMap(MIN_KEYS)));
+    const key = copyString(entry.key);
     const replaced = gone.map((old) => (isOverwrite ? retainValue(old, key, at) : omitValue(old, at)));
     byKey.set(key, [...replaced, ...(byKey.get(key) ?? [])].slice(0, MAX_REPLACED));
   }
@@ -100,7 +100,12 @@ export class ProvenanceLog {
     for (const stored of entries ?? []) if (stored.value?.preview !== null) stored.value = ERASED;
   }
 
-  #recordArrival(bucket: BucketName, { origin, seq }: Entry, at: number, from: Source | undefined): void {
+  #recordArrival(
+    bucket: BucketName,
+    { origin, seq }: Entry,
+    at: number,
+    from: ChangeSource | undefined,
+  ): void {
     const run = this.#runs.at(-1);
     const goesOn = run?.last === seq - 1 && run.at === at && run.from === from;
     if (goesOn && run.origin === origin && run.bucket === bucket) {
@@ -141,8 +146,8 @@ export class ProvenanceLog {
 /** What lies in the log is read when somebody asks; unless it would keep much more than itself in memory until then. */
 function retainValue(old: Entry, key: string, at: number): StoredEntry {
   const isLight =
-    old instanceof FrameEntry && !(old.frame.isAtHand && old.frame.length > MAX_PINNED_FRAME_BYTES);
-  if (isLight) return { entry: old.under(key), value: undefined, at };
+    old instanceof FrameEntry && !(old.frame.isLoaded && old.frame.length > MAX_PINNED_FRAME_BYTES);
+  if (isLight) return { entry: old.withKey(key), value: undefined, at };
   const { origin, seq, stamp } = old;
   return { entry: { origin, seq, stamp }, value: buildPreview(old), at };
 }

@@ -15,13 +15,13 @@ import type {
 import type { BucketInfo } from '../../contract/types/status.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
-import type { MembersOp } from '../../model/consensus/proposal.js';
+import type { SetMembersOp } from '../../model/consensus/proposal.js';
 import type { Policy } from '../../model/policies/policy.js';
 import type { Quorum } from '../../model/quorum.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { IncrementOp, WriteOp } from '../../model/write-op.js';
-import type { Bucket } from '../../replica/core/bucket.js';
-import type { Change, OpResult } from '../../replica/core/step.js';
+import type { BucketState } from '../../replica/core/bucket.js';
+import type { CellUpdate, OpResult } from '../../replica/core/step.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { LatencyTracker } from '../status/latency-tracker.js';
@@ -124,7 +124,7 @@ export class KvService implements Reads, EngineListener {
   }
 
   /** Runs `read` when the earlier writes to the bucket are readable. */
-  whenReadable<T>(bucket: Bucket, read: () => Soon<T>): Soon<T> {
+  whenReadable<T>(bucket: BucketState, read: () => Soon<T>): Soon<T> {
     return this.#getBucketEngine(bucket).whenReadable(read);
   }
 
@@ -200,7 +200,7 @@ export class KvService implements Reads, EngineListener {
     return this.#changeMembers(bucket, { key, members, areIn: false }, idempotencyKey);
   }
 
-  #changeMembers(name: string, op: MembersOp, idempotencyKey?: string): Promise<number> {
+  #changeMembers(name: string, op: SetMembersOp, idempotencyKey?: string): Promise<number> {
     const bucket = requireFeature(this.#engine, name, 'sets', 'or set a value that is an array');
     return this.#getBucketEngine(bucket).changeMembers(op, idempotencyKey);
   }
@@ -251,18 +251,18 @@ export class KvService implements Reads, EngineListener {
     };
   }
 
-  onChange(change: Change): void {
+  onChange(change: CellUpdate): void {
     this.#reads.recordChange(change);
     this.#invalidations.recordChange(change);
     this.#snapshots.recordChange(change);
   }
 
-  onCollect(change: Change): void {
+  onCollect(change: CellUpdate): void {
     this.#invalidations.recordChange(change);
   }
 
   /** Call an optional method of the result only after `requireFeature`. */
-  #getBucketEngine({ name }: Bucket): Required<BucketEngine> {
+  #getBucketEngine({ name }: BucketState): Required<BucketEngine> {
     return this.#bucketEngines.get(name) as Required<BucketEngine>;
   }
 
@@ -276,7 +276,7 @@ export class KvService implements Reads, EngineListener {
 
 const hasMetadata = (op: WriteOp): boolean => (op.ttlMs ?? op.expiresAt) !== undefined || 'tags' in op;
 
-function createBucketEngine(bucket: Bucket, dependencies: KvDependencies): BucketEngine {
+function createBucketEngine(bucket: BucketState, dependencies: KvDependencies): BucketEngine {
   const { name, policy } = bucket;
   const { engine, latency, consensus } = dependencies;
   if (policy.usesConsensus) return new ConsensusEngine(consensus.bucket(name), engine, latency);

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { RumeurError } from '../../model/base/errors.js';
-import { originIn } from '../../model/vector/dot.js';
+import { parseDotOrigin } from '../../model/vector/dot.js';
 import {
   AMOUNT,
   CHANGES,
@@ -308,7 +308,7 @@ function createEntryFormat({ service, codec }: Caller, options: Options): RowFor
   // A scan has many rows and few writers.
   const writers = new Map<string, string | undefined>();
   const format = ({ key, value, ...rest }: Row): object => {
-    const origin = originIn(rest.version);
+    const origin = parseDotOrigin(rest.version);
     if (!writers.has(origin)) writers.set(origin, service.diagnostics.writerOf(origin));
     return {
       key,

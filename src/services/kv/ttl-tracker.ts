@@ -3,15 +3,15 @@ import { withoutShadowed } from '../../model/amendment.js';
 import { Heap } from '../../model/base/binary-heap.js';
 import type { BucketName, OriginId } from '../../model/base/ids.js';
 import { ShardedMap } from '../../model/base/sharded-map.js';
-import { copyOf } from '../../model/base/bytes.js';
+import { copyString } from '../../model/base/bytes.js';
 import { type Cell, isLive } from '../../model/cell.js';
 import { isIdempotencyRecordKey } from '../../model/idempotency.js';
-import { type Clock, findLastExpiry, hasValue } from '../../model/ttl.js';
-import type { Bucket } from '../../replica/core/bucket.js';
-import type { View } from '../../replica/core/store-view.js';
+import { type WallClock, findLastExpiry, hasValue } from '../../model/ttl.js';
+import type { BucketState } from '../../replica/core/bucket.js';
+import type { StoreView } from '../../replica/core/store-view.js';
 import type { Entry } from '../../model/entry.js';
 import type { Engine, EngineListener, ReadableState } from '../../runtime/engine.js';
-import type { Change } from '../../replica/core/step.js';
+import type { CellUpdate } from '../../replica/core/step.js';
 
 /** Ends that are told of, and tombstones that are looked at, in one turn of the event loop. */
 const MAX_KEYS_PER_TURN = 1_000;
@@ -48,7 +48,7 @@ const createHeap = (): Heap<QueuedExpiry> =>
  * stops showing a value by itself.
  */
 export class ExpiryQueue {
-  readonly #now: Clock;
+  readonly #now: WallClock;
   readonly #onExpiry: (bucket: BucketName, key: string, at: number) => void;
   /** By bucket and key, milliseconds since 1970. */
   readonly #expiryTimes = new Map<BucketName, ShardedMap<number>>();
@@ -58,7 +58,7 @@ export class ExpiryQueue {
   #generation = 0;
   #order = 0;
 
-  constructor(now: Clock, onEnd: (bucket: BucketName, key: string, at: number) => void) {
+  constructor(now: WallClock, onEnd: (bucket: BucketName, key: string, at: number) => void) {
     this.#now = now;
     this.#onExpiry = onEnd;
   }
@@ -71,7 +71,7 @@ export class ExpiryQueue {
   /** What stands under a key now. */
   update(bucket: BucketName, key: string, cell: Cell): void {
     const at = findKeyExpiry(cell);
-    if (at < Infinity && at > this.#now()) this.#add({ bucket, key: copyOf(key), at });
+    if (at < Infinity && at > this.#now()) this.#add({ bucket, key: copyString(key), at });
     else this.#expiryTimes.get(bucket)?.delete(key);
   }
 
@@ -96,7 +96,7 @@ export class ExpiryQueue {
   }
 
   /** A store was opened: what ends in it is looked for, little by little. @throws what the store does when it cannot be read */
-  async load(view: View, buckets: Iterable<Bucket>, isOver: () => boolean): Promise<void> {
+  async load(view: StoreView, buckets: Iterable<BucketState>, isOver: () => boolean): Promise<void> {
     const life = ++this.#generation;
     // What was noted before the first look stays: it would count for nothing until it is found again.
     if (life > 1) {
@@ -116,8 +116,8 @@ export class ExpiryQueue {
 
   /** @returns the seq to go on from, 0 at the end */
   #loadSlice(
-    view: View,
-    { name: bucket, policy }: Pick<Bucket, 'name' | 'policy'>,
+    view: StoreView,
+    { name: bucket, policy }: Pick<BucketState, 'name' | 'policy'>,
     origin: OriginId,
     from: number,
   ): number {
@@ -128,7 +128,7 @@ export class ExpiryQueue {
         continue;
       const at = findKeyExpiry(view.get(bucket, entry.key));
       if (this.#expiryTimes.get(bucket)?.get(entry.key) === at) continue;
-      if (at < Infinity && at > this.#now()) this.#add({ bucket, key: copyOf(entry.key), at });
+      if (at < Infinity && at > this.#now()) this.#add({ bucket, key: copyString(entry.key), at });
     }
     return 0;
   }
@@ -207,7 +207,7 @@ export class TtlTracker implements EngineListener {
     return this.#engine.failure ? 0 : this.#expiries.count(bucket);
   }
 
-  onChange({ bucket, entry, cell }: Change): void {
+  onChange({ bucket, entry, cell }: CellUpdate): void {
     if (this.#engine.bucket(bucket).policy.canExpire) this.#expiries.update(bucket, entry.key, cell);
   }
 

@@ -10,7 +10,7 @@ export interface FeedCursor {
   /** What it has been told, and what that replaces. */
   readonly covered: VersionVector;
   /** Deletes that may be missing there: they were forgotten before it began. */
-  readonly floor: VersionVector;
+  readonly gcWatermark: VersionVector;
   /** What stood when it began with `start`: deletes among that are of values that it has never seen. */
   readonly former: VersionVector;
   /** Up to `MAX_SCANS`, the furthest first. */
@@ -55,10 +55,10 @@ export function cursorToText(scope: FeedScope, cursor: FeedCursor, tables?: Tabl
   const { covered, former, scans = [] } = cursor;
   const encode = (vector: VersionVector): string => encodeVector(vector, tables?.get(vector));
   // Beyond what is covered there is next to nothing, once all is told.
-  const floor = encode(cursor.floor.minus(covered).minus(former));
+  const gcWatermark = encode(cursor.gcWatermark.minus(covered).minus(former));
   const parts = [
     encode(covered),
-    tables && floor.length > MAX_FLOOR_CHARACTERS ? '' : floor,
+    tables && gcWatermark.length > MAX_FLOOR_CHARACTERS ? '' : gcWatermark,
     encode(tables?.has(former) === true ? former : former.minus(covered)),
     ...scans.flatMap(({ vector, last }) => [encode(vector), stampToText(last.stamp), dotToText(last)]),
   ];
@@ -94,8 +94,8 @@ export function cursorFromText(
     if (table) tables?.set(vector, table);
     return vector;
   };
-  const [covered, floor, former] = [0, 1, 2].map(decode);
-  if (!covered || !floor || !former) return undefined;
+  const [covered, gcWatermark, former] = [0, 1, 2].map(decode);
+  if (!covered || !gcWatermark || !former) return undefined;
   const scans: ScanProgress[] = [];
   for (let i = 3; i < parts.length; i += 3) {
     const [stamp, dot = ''] = [stampFromText(parts[i + 1] ?? ''), parts[i + 2]];
@@ -105,7 +105,7 @@ export function cursorFromText(
     if (!vector) return undefined;
     scans.push({ vector, last: { ...dotFromText(dot), stamp } });
   }
-  return { covered, floor, former, scans };
+  return { covered, gcWatermark, former, scans };
 }
 
 const computeChecksum = ({ prefix }: FeedScope, body: string): string =>

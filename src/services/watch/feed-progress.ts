@@ -1,8 +1,8 @@
 import { compareWrites, type Entry } from '../../model/entry.js';
 import { atLeast, atMost, highest } from '../../model/vector/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
-import type { Bucket } from '../../replica/core/bucket.js';
-import type { View } from '../../replica/core/store-view.js';
+import type { BucketState } from '../../replica/core/bucket.js';
+import type { StoreView } from '../../replica/core/store-view.js';
 import {
   MAX_SCANS,
   type FeedCursor,
@@ -33,7 +33,7 @@ export class FeedProgress {
   readonly #tableOf: TablesOfVectors = new WeakMap();
   /** The cursor of the client, until this peer has the writer tables that it names. */
   #unresolved: string | undefined;
-  #compact: FeedCursor = { covered: NOTHING, floor: NOTHING, former: NOTHING };
+  #compact: FeedCursor = { covered: NOTHING, gcWatermark: NOTHING, former: NOTHING };
   /**
    * The exact cursor. `Reading` adds delivered writes to `covered`. `scans` is set only until `resume` has
    * merged the scans into `covered`.
@@ -41,7 +41,7 @@ export class FeedProgress {
   at: FeedCursor = this.#compact;
 
   /** @param since `now`, `start` or a cursor. @throws `ARGUMENT_INVALID` */
-  constructor(scope: FeedScope, bucket: Bucket, since: string, tables?: WriterTables) {
+  constructor(scope: FeedScope, bucket: BucketState, since: string, tables?: WriterTables) {
     this.#scope = scope;
     this.#tables = tables;
     if (since !== 'now' && since !== 'start') {
@@ -49,9 +49,11 @@ export class FeedProgress {
       this.resolve();
       return;
     }
-    const [all, floor] = [this.#snapshot(bucket), bucket.forgotten.unknown.clone()];
+    const [all, gcWatermark] = [this.#snapshot(bucket), bucket.recentTombstones.unknown.clone()];
     this.#begin(
-      since === 'now' ? { covered: all, floor, former: NOTHING } : { covered: NOTHING, floor, former: all },
+      since === 'now'
+        ? { covered: all, gcWatermark, former: NOTHING }
+        : { covered: NOTHING, gcWatermark, former: all },
     );
   }
 
@@ -71,7 +73,7 @@ export class FeedProgress {
     return true;
   }
 
-  #snapshot({ name, vector }: Bucket): VersionVector {
+  #snapshot({ name, vector }: BucketState): VersionVector {
     const copy = vector.clone();
     const table = copy.size > MAX_LISTED_WRITERS ? this.#tables?.select(name, copy) : undefined;
     if (table) this.#tableOf.set(copy, table);
@@ -79,7 +81,7 @@ export class FeedProgress {
   }
 
   /** Adds what the scans of the cursor have delivered to `covered`. The peer must cover their vectors. */
-  resume(view: View, bucket: Bucket): void {
+  resume(view: StoreView, bucket: BucketState): void {
     const { scans, ...rest } = this.at;
     if (!scans) return;
     for (const scan of scans) addDelivered(rest.covered, view, bucket, scan);
@@ -87,11 +89,11 @@ export class FeedProgress {
   }
 
   /** Call after each read. @param last the last entry of a read that has not finished the scan */
-  advance(bucket: Bucket, last: Entry | undefined): void {
-    const { scans = [], floor } = this.#compact;
+  advance(bucket: BucketState, last: Entry | undefined): void {
+    const { scans = [], gcWatermark } = this.#compact;
     const vector = this.#snapshot(bucket);
     if (!last) {
-      this.#compact = { covered: vector, floor, former: NOTHING };
+      this.#compact = { covered: vector, gcWatermark, former: NOTHING };
       return;
     }
     const further = scans.filter((scan) => isFurther(bucket, scan.last, last)).slice(0, MAX_SCANS - 1);
@@ -101,21 +103,26 @@ export class FeedProgress {
 
   toText(): string {
     if (this.#unresolved !== undefined) return this.#unresolved;
-    const { covered, former, floor, scans = [] } = this.at;
-    const writers = Math.max(covered.size, former.size, floor.size);
+    const { covered, former, gcWatermark, scans = [] } = this.at;
+    const writers = Math.max(covered.size, former.size, gcWatermark.size);
     if (writers <= MAX_LISTED_WRITERS && scans.length === 0) return cursorToText(this.#scope, this.at);
     return cursorToText(this.#scope, this.#compact, this.#tableOf);
   }
 }
 
 /** Whether a scan reaches `a` after `b`. */
-function isFurther({ policy }: Bucket, a: ScanProgress['last'], b: ScanProgress['last']): boolean {
+function isFurther({ policy }: BucketState, a: ScanProgress['last'], b: ScanProgress['last']): boolean {
   const order = compareWrites(a, b);
   return policy.superseder === 'newer' ? order < 0 : order > 0;
 }
 
 /** A writer's stamps never decrease, so a binary search finds the last delivered entry of each writer. */
-function addDelivered(covered: VersionVector, view: View, bucket: Bucket, scan: ScanProgress): void {
+function addDelivered(
+  covered: VersionVector,
+  view: StoreView,
+  bucket: BucketState,
+  scan: ScanProgress,
+): void {
   const isNewestFirst = bucket.policy.superseder === 'newer';
   for (const [origin, set] of scan.vector.minus(covered).entries()) {
     const [lo, hi] = [set[0] as number, highest(set)];
@@ -126,7 +133,7 @@ function addDelivered(covered: VersionVector, view: View, bucket: Bucket, scan: 
       return entry;
     };
     let edge: Entry | undefined;
-    // Not `firstWhere`: sequence numbers exceed its 32 bits.
+    // Not `lowerBound`: sequence numbers exceed its 32 bits.
     for (let [low, high] = [0, hi - lo + 1]; low < high;) {
       const middle = low + Math.floor((high - low) / 2);
       const entry = findEntry(middle);

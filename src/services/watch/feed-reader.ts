@@ -4,13 +4,13 @@ import type { OriginId } from '../../model/base/ids.js';
 import type { Cell } from '../../model/cell.js';
 import { type Dot, dotFromText } from '../../model/vector/dot.js';
 import { compareWrites, type Entry } from '../../model/entry.js';
-import type { Clock } from '../../model/ttl.js';
+import type { WallClock } from '../../model/ttl.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
-import type { Bucket } from '../../replica/core/bucket.js';
-import { claimsOf } from '../../replica/anti-entropy/claims.js';
-import { scan } from '../../replica/anti-entropy/scan.js';
-import type { Forgotten } from '../../replica/state/recent-tombstones.js';
-import type { View } from '../../replica/core/store-view.js';
+import type { BucketState } from '../../replica/core/bucket.js';
+import { buildClaims } from '../../replica/anti-entropy/claims.js';
+import { scanMissing } from '../../replica/anti-entropy/scan.js';
+import type { RecentTombstones } from '../../replica/state/recent-tombstones.js';
+import type { StoreView } from '../../replica/core/store-view.js';
 import { BatchCutter } from '../../protocol/batch-size.js';
 import { toRowChange } from './row-change.js';
 import { measureTags } from '../kv/reads/rows.js';
@@ -26,13 +26,13 @@ const CHANGE_CHARACTERS = 100;
 
 /** What can be read in this turn. */
 export interface FeedState {
-  readonly view: View;
-  readonly bucket: Bucket;
+  readonly view: StoreView;
+  readonly bucket: BucketState;
   /** How often dots were uncovered here: they may come to name other writes. */
   readonly vectorRollbacks: number;
   /** How many values were taken out here because others had forgotten their deletes. */
   readonly repairRemoved: number;
-  readonly now: Clock;
+  readonly now: WallClock;
 }
 
 /** The changes of one turn, in the order of their writes. */
@@ -52,16 +52,16 @@ export class FeedReader {
   readonly #progress: FeedProgress;
   readonly #tables: WriterTables | undefined;
   /** Where the last read left nothing. A store that is opened anew has other buckets. */
-  #caughtUpWith: Bucket | undefined;
+  #caughtUpWith: BucketState | undefined;
   #vectorRollbacks: number | undefined;
   /** Deletes whose tombstones were gone when it read last. */
-  #lastRead: { readonly of: Forgotten; readonly count: number; readonly shed: number } | undefined;
+  #lastRead: { readonly of: RecentTombstones; readonly count: number; readonly shed: number } | undefined;
 
   /** Deletes whose tombstones are gone and that belong to a later page. */
   #deferredDeletes: readonly Entry[] = [];
 
   /** @param since `now`, `start` or a cursor. @throws `ARGUMENT_INVALID` */
-  constructor(bucket: Bucket, prefix: string, since: string, tables?: WriterTables) {
+  constructor(bucket: BucketState, prefix: string, since: string, tables?: WriterTables) {
     this.#scope = { bucket: bucket.name, prefix };
     this.#tables = tables;
     this.#progress = new FeedProgress(this.#scope, bucket, since, tables);
@@ -82,7 +82,7 @@ export class FeedReader {
   }
 
   /** Whether it knows of what this peer has not heard of yet: to go on here would lead it back. */
-  isAheadOf({ vector }: Bucket): boolean {
+  isAheadOf({ vector }: BucketState): boolean {
     if (!this.#progress.resolve()) return true;
     const { covered, former, scans = [] } = this.#at;
     return [covered, former, ...scans.map((one) => one.vector)].some((known) => !known.within(vector));
@@ -98,7 +98,7 @@ export class FeedReader {
     this.#caughtUpWith = undefined;
     const writes = isFew
       ? listNewWrites(state, keys, covered)
-      : scan(view, bucket, covered, NO_SCAN_PROGRESS);
+      : scanMissing(view, bucket, covered, NO_SCAN_PROGRESS);
     if (!this.#canReportAllDeletes(state))
       throw createCursorExpiredError('deletes of that time are forgotten');
     if (vectorRollbacks !== (this.#vectorRollbacks ??= vectorRollbacks))
@@ -120,8 +120,8 @@ export class FeedReader {
       rows.push(row);
       left -= CHANGE_CHARACTERS + row.key.length + (row.value?.length ?? 0) + measureTags(row);
     }
-    const told = VersionVector.ofDots(dots);
-    const claims = claimsOf(bucket, covered, dots, isLast);
+    const told = VersionVector.fromDots(dots);
+    const claims = buildClaims(bucket, covered, dots, isLast);
     covered.merge(told);
     covered.merge(claims);
     this.#progress.advance(bucket, isLast ? undefined : dots.at(-1));
@@ -141,22 +141,26 @@ export class FeedReader {
   }
 
   /** Whether every delete that it may have missed can still be told. */
-  #canReportAllDeletes({ bucket: { forgotten }, repairRemoved: shed }: FeedState): boolean {
-    const { covered, floor, former } = this.#at;
+  #canReportAllDeletes({ bucket: { recentTombstones }, repairRemoved: shed }: FeedState): boolean {
+    const { covered, gcWatermark, former } = this.#at;
     const lastRead = this.#lastRead;
     // Who was here all along misses nothing when this peer learns what others forgot before, as any newcomer does.
-    if (lastRead?.of === forgotten && lastRead.shed === shed && forgotten.remembersAfter(lastRead.count))
+    if (
+      lastRead?.of === recentTombstones &&
+      lastRead.shed === shed &&
+      recentTombstones.remembersAfter(lastRead.count)
+    )
       return true;
-    return forgotten.unknown.minus(covered).minus(former).within(floor);
+    return recentTombstones.unknown.minus(covered).minus(former).within(gcWatermark);
   }
 
   /** Deletes that it has not heard of, and of which nothing stands any more. */
   #listCollectedDeletes({ view, bucket, repairRemoved: shed }: FeedState): Entry[] {
-    const { name, forgotten } = bucket;
+    const { name, recentTombstones } = bucket;
     const { covered, former } = this.#at;
-    const lastRead = this.#lastRead?.of === forgotten ? this.#lastRead.count : 0;
-    this.#lastRead = { of: forgotten, count: forgotten.count, shed };
-    return [...this.#deferredDeletes, ...forgotten.after(lastRead)].filter(
+    const lastRead = this.#lastRead?.of === recentTombstones ? this.#lastRead.count : 0;
+    this.#lastRead = { of: recentTombstones, count: recentTombstones.count, shed };
+    return [...this.#deferredDeletes, ...recentTombstones.after(lastRead)].filter(
       (entry) => !covered.covers(entry) && !former.covers(entry) && view.get(name, entry.key).length === 0,
     );
   }

@@ -1,8 +1,8 @@
 import { hasLive } from '../../model/cell.js';
 import { isIdempotencyRecordKey } from '../../model/idempotency.js';
-import type { Clock } from '../../model/ttl.js';
+import type { WallClock } from '../../model/ttl.js';
 import { splitMemberKey } from '../../model/policies/set.js';
-import type { Change } from '../../replica/core/step.js';
+import type { CellUpdate } from '../../replica/core/step.js';
 import { addTags, formatWriteId, readVisibleValue } from '../kv/reads/rows.js';
 import type { RowChange } from '../../contract/types/events.js';
 import type { Policy } from '../../model/policies/policy.js';
@@ -13,8 +13,8 @@ import type { Policy } from '../../model/policies/policy.js';
  */
 export function toRowChange(
   policy: Policy,
-  { bucket, entry, cell }: Pick<Change, 'bucket' | 'entry' | 'cell'>,
-  now: Clock,
+  { bucket, entry, cell }: Pick<CellUpdate, 'bucket' | 'entry' | 'cell'>,
+  now: WallClock,
   prefix = '',
 ): RowChange | undefined {
   if (isIdempotencyRecordKey(entry.key)) return undefined;

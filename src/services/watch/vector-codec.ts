@@ -5,7 +5,7 @@
  * name of a writer table. The rows then replace those of the table, a row without numbers removes one, and a
  * writer that is in the table is given by its index among the table's sorted writers.
  */
-import { firstWhere } from '../../model/base/lower-bound.js';
+import { lowerBound } from '../../model/base/lower-bound.js';
 import { isId, type OriginId } from '../../model/base/ids.js';
 import { type Intervals, isIntervals, NO_INTERVALS } from '../../model/vector/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
@@ -42,7 +42,7 @@ export function encodeVector(vector: VersionVector, table?: WriterTable): string
   const shorten = (origin: OriginId): string => {
     if (table.vector.get(origin).length === 0) return origin;
     const { writers } = table;
-    return firstWhere(writers.length, (i) => (writers[i] as OriginId) >= origin).toString(36);
+    return lowerBound(writers.length, (i) => (writers[i] as OriginId) >= origin).toString(36);
   };
   return `*${table.name}!${changes.map(([origin, set]) => encodeRow(shorten(origin), set)).join('')}`;
 }

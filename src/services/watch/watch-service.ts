@@ -6,13 +6,13 @@ import type { TtlTracker } from '../kv/ttl-tracker.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import { Watchers } from './watchers.js';
 import { WriterTables } from './writer-tables.js';
-import type { Clock } from '../../model/ttl.js';
+import type { WallClock } from '../../model/ttl.js';
 import type { KvDependencies } from '../kv/engines/bucket-engine.js';
 import { WRITERS_BUCKET } from '../../model/system-buckets.js';
 import { formatWriteId } from '../kv/reads/rows.js';
 import type { RowChange, Told } from '../../contract/types/events.js';
 import type { RumeurError } from '../../model/base/errors.js';
-import type { Change } from '../../replica/core/step.js';
+import type { CellUpdate } from '../../replica/core/step.js';
 
 /** Delivers changes of keys: live to watchers, and from a cursor to readers of the change feed. */
 export class WatchService implements EngineListener {
@@ -22,7 +22,7 @@ export class WatchService implements EngineListener {
   readonly #consensus: ConsensusService;
   readonly #watchers: Watchers;
   readonly #writerTables: WriterTables;
-  readonly #now: Clock = () => this.#engine.now();
+  readonly #now: WallClock = () => this.#engine.now();
 
   constructor({ engine, reads, ttl, consensus, tables }: Omit<KvDependencies, 'latency' | 'limits'>) {
     this.#engine = engine;
@@ -92,7 +92,7 @@ export class WatchService implements EngineListener {
     return { view, bucket: this.#engine.bucket(name), vectorRollbacks, repairRemoved: shed, now: this.#now };
   }
 
-  onChange(change: Change): void {
+  onChange(change: CellUpdate): void {
     this.#watchers.emitChange(this.#engine.bucket(change.bucket).policy, change, this.#now);
   }
 

@@ -1,8 +1,8 @@
 import { RumeurError } from '../../model/base/errors.js';
-import { getOrMake } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/get-or-make.js';
 import type { BucketName } from '../../model/base/ids.js';
-import type { Clock } from '../../model/ttl.js';
-import type { Change } from '../../replica/core/step.js';
+import type { WallClock } from '../../model/ttl.js';
+import type { CellUpdate } from '../../replica/core/step.js';
 import { PrefixIndex } from '../../model/base/prefix-index.js';
 import { readVisibleValue } from '../kv/reads/rows.js';
 import { toRowChange } from './row-change.js';
@@ -47,7 +47,7 @@ export class Watchers {
   /** @returns a function that removes the watcher. @throws RumeurError `OVERLOADED` */
   add(bucket: BucketName, watcher: Watcher): () => void {
     checkWatchCount(this.#count);
-    const watchers = getOrMake(this.#byBucket, bucket, () => new PrefixIndex());
+    const watchers = getOrCreate(this.#byBucket, bucket, () => new PrefixIndex());
     watchers.add(watcher);
     this.#count++;
     return () => {
@@ -64,7 +64,7 @@ export class Watchers {
     for (const { onEnd: ended } of all) ended(error);
   }
 
-  emitChange(policy: Policy, change: Change, now: Clock): void {
+  emitChange(policy: Policy, change: CellUpdate, now: WallClock): void {
     if (this.#byBucket.get(change.bucket)?.isEmpty !== false) return;
     const row = toRowChange(policy, change, now);
     // Of a value that had ended before it goes that was told.

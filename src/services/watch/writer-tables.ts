@@ -10,16 +10,16 @@
  * cursor that a client sends never creates one.
  */
 import { Buffer } from 'node:buffer';
-import { Allowance, type Rate } from '../../model/base/token-bucket.js';
-import { getOrMake } from '../../model/base/get-or-make.js';
+import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
+import { getOrCreate } from '../../model/base/get-or-make.js';
 import { isId, type OriginId } from '../../model/base/ids.js';
-import { RecentMap } from '../../model/base/lru-map.js';
-import { hasLive, keyOf } from '../../model/cell.js';
+import { LruMap } from '../../model/base/lru-map.js';
+import { hasLive, getCellKey } from '../../model/cell.js';
 import { type Intervals, isIntervals } from '../../model/vector/intervals.js';
 import type { PutOp } from '../../model/write-op.js';
 import { WRITERS_BUCKET } from '../../model/system-buckets.js';
 import { type VectorPatch, VersionVector } from '../../model/vector/version-vector.js';
-import type { View } from '../../replica/core/store-view.js';
+import type { StoreView } from '../../replica/core/store-view.js';
 import { encodeVector, WriterTable } from './vector-codec.js';
 
 /** Characters of one vector in a cursor. A cursor holds three vectors at most. */
@@ -27,7 +27,7 @@ const MAX_VECTOR_CHARACTERS = 550;
 /** This many new writers always justify a table. The limit on writers bounds the number of these tables. */
 const MIN_NEW_WRITERS = 8;
 /** Tables that only update known writers: a burst of 32, then one per hour and bucket. */
-const UPDATE_RATE: Rate = { most: 32, perMs: 1 / 3_600_000 };
+const UPDATE_RATE: Rate = { burst: 32, perMs: 1 / 3_600_000 };
 /** Rows in the patches of one generation. The next table is stored whole and begins a new generation. */
 const MAX_GENERATION_ROWS = 2 ** 16;
 /** Pause after a table could not be written, milliseconds. */
@@ -38,7 +38,7 @@ const CACHED_TABLES = 8;
 /** What `WriterTables` needs from the peer. */
 export interface TableStore {
   /** `undefined` while the store cannot be read. */
-  view(): View | undefined;
+  view(): StoreView | undefined;
   /** Writes to the system bucket. Resolves when the write is stored. */
   write(ops: readonly PutOp[]): Promise<unknown>;
   /** Monotonic milliseconds. */
@@ -56,10 +56,10 @@ interface StoredTable {
 export class WriterTables {
   readonly #store: TableStore;
   /** By key. */
-  #cache = new RecentMap<string, WriterTable>(CACHED_TABLES);
+  #cache = new LruMap<string, WriterTable>(CACHED_TABLES);
   /** By bucket. */
   readonly #current = new Map<string, WriterTable>();
-  readonly #updates = new Map<string, Allowance>();
+  readonly #updates = new Map<string, TokenBucket>();
   #retryAt = -Infinity;
   #writing: Promise<void> | undefined;
 
@@ -117,7 +117,7 @@ export class WriterTables {
     let tries = 0;
     const range = { prefix: `${bucket}/`, reverse: true };
     for (const cell of this.#store.view()?.cells(WRITERS_BUCKET, range) ?? []) {
-      const table = this.resolve(bucket, keyOf(cell).slice(bucket.length + 1));
+      const table = this.resolve(bucket, getCellKey(cell).slice(bucket.length + 1));
       if (table || ++tries === 4) return table;
     }
     return undefined;
@@ -128,7 +128,7 @@ export class WriterTables {
     if (now < this.#retryAt) return undefined;
     const patch = vector.diff(base?.vector ?? new VersionVector());
     if (base && vector.size - base.vector.size < MIN_NEW_WRITERS) {
-      const updates = getOrMake(this.#updates, bucket, () => new Allowance(now, UPDATE_RATE));
+      const updates = getOrCreate(this.#updates, bucket, () => new TokenBucket(now, UPDATE_RATE));
       if (updates.readyAt(now) > now) return undefined;
       updates.spend(now, 1);
     }
@@ -156,7 +156,7 @@ export class WriterTables {
     if (generation < 2) return [];
     const range = { prefix: `${bucket}/`, to: `${bucket}/${toDigits(generation - 1)}` };
     const cells = [...(this.#store.view()?.cells(WRITERS_BUCKET, range) ?? [])];
-    return cells.filter(hasLive).map((cell) => ({ key: keyOf(cell), value: null }));
+    return cells.filter(hasLive).map((cell) => ({ key: getCellKey(cell), value: null }));
   }
 
   #save(bucket: string, table: WriterTable, value: string, deletes: readonly PutOp[] = []): WriterTable {
@@ -173,7 +173,7 @@ export class WriterTables {
   /** The disk is full, for example. Feeds continue with longer cursors; `status` reports the disk. */
   #discard(table: WriterTable): void {
     table.isLost = true;
-    this.#cache = new RecentMap(CACHED_TABLES);
+    this.#cache = new LruMap(CACHED_TABLES);
     this.#current.clear();
     this.#retryAt = this.#store.now() + RETRY_MS;
   }

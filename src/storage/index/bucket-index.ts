@@ -1,6 +1,6 @@
 import type { OriginId } from '../../model/base/ids.js';
 import { ShardedMap } from '../../model/base/sharded-map.js';
-import { KeyOrder } from '../../replica/state/key-order.js';
+import { SortedKeys } from '../../replica/state/key-order.js';
 import { type FrameLocation, OriginFrames } from './origin-frames.js';
 
 /** The slots of the live writes of a key. Most keys have exactly one. */
@@ -14,7 +14,7 @@ const KEY_BYTES = 72;
 /** What is known in memory of a bucket: of each key where its writes lie, of each origin its frames. */
 export class BucketIndex {
   readonly slots = new ShardedMap<Slots>();
-  readonly order = new KeyOrder();
+  readonly order = new SortedKeys();
   readonly #origins = new Map<OriginId, OriginFrames>();
   /** Estimated heap bytes of the keys. */
   keyBytes = 0;

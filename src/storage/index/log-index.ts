@@ -1,4 +1,4 @@
-import { firstWhere } from '../../model/base/lower-bound.js';
+import { lowerBound } from '../../model/base/lower-bound.js';
 import type { BucketName, OriginId } from '../../model/base/ids.js';
 import { type Cell, EMPTY_CELL } from '../../model/cell.js';
 import { isValueChecksum } from '../../model/checksum.js';
@@ -6,7 +6,7 @@ import { type Dot, isSameDot } from '../../model/vector/dot.js';
 import { compareEntries, type Entry } from '../../model/entry.js';
 import type { Frame } from '../../protocol/frame/frame.js';
 import type { IndexRange } from '../../model/key-range.js';
-import type { View } from '../../replica/core/store-view.js';
+import type { StoreView } from '../../replica/core/store-view.js';
 import { BucketIndex, type Slots } from './bucket-index.js';
 import { ChunkedArray } from './chunked-array.js';
 import type { FrameLocation } from './origin-frames.js';
@@ -24,7 +24,7 @@ export const FRAME_BYTES = 400;
  * The in-memory index of the log: maps each key to the position of its live writes. Commits and replay apply
  * their changes to it in log order.
  */
-export class LogIndex implements View {
+export class LogIndex implements StoreView {
   readonly #buckets = new Map<BucketName, BucketIndex>();
   /** In the order of the log. */
   #frames: FrameLocation[] = [];
@@ -144,7 +144,7 @@ export class LogIndex implements View {
 
   /** Nothing stands in this segment any more, the oldest one: its frames are forgotten. */
   forget(segment: number): void {
-    const from = firstWhere(
+    const from = lowerBound(
       this.#frames.length,
       (i) => (this.#frames[i] as FrameLocation).segment !== segment,
     );
@@ -175,15 +175,15 @@ export class LogIndex implements View {
       yield this.#cell(key, bucket?.slots.get(key) as Slots);
   }
 
-  dots(...range: Parameters<View['dots']>): Iterable<Entry> {
+  dots(...range: Parameters<StoreView['dots']>): Iterable<Entry> {
     return this.#rows(false, ...range);
   }
 
-  tombstones(...range: Parameters<View['tombstones']>): Iterable<Entry> {
+  tombstones(...range: Parameters<StoreView['tombstones']>): Iterable<Entry> {
     return this.#rows(true, ...range, 'rising');
   }
 
-  #rows(deadOnly: boolean, ...range: Parameters<View['dots']>): Iterable<Entry> {
+  #rows(deadOnly: boolean, ...range: Parameters<StoreView['dots']>): Iterable<Entry> {
     const [name, origin, lo, hi, order] = range;
     const frames = this.#buckets.get(name)?.getFrames(origin);
     return (
@@ -234,7 +234,7 @@ export class LogIndex implements View {
 
   #find(slot: number): FrameLocation {
     return this.#frames[
-      firstWhere(this.#frames.length, (i) => (this.#frames[i] as FrameLocation).base > slot) - 1
+      lowerBound(this.#frames.length, (i) => (this.#frames[i] as FrameLocation).base > slot) - 1
     ] as FrameLocation;
   }
 

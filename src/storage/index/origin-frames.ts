@@ -1,4 +1,4 @@
-import { firstWhere } from '../../model/base/lower-bound.js';
+import { lowerBound } from '../../model/base/lower-bound.js';
 import type { Entry } from '../../model/entry.js';
 import type { DotOrder } from '../../replica/core/store-view.js';
 import type { Frame } from '../../protocol/frame/frame.js';
@@ -79,10 +79,10 @@ export class OriginFrames {
   }
 
   #firstAbove(seq: number): number {
-    return firstWhere(this.#frames.length, (i) => (this.#frames[i] as FrameLocation).frame.first > seq);
+    return lowerBound(this.#frames.length, (i) => (this.#frames[i] as FrameLocation).frame.first > seq);
   }
 
   #firstReaching(seq: number): number {
-    return firstWhere(this.#maxSeqs.length, (i) => (this.#maxSeqs[i] as number) >= seq);
+    return lowerBound(this.#maxSeqs.length, (i) => (this.#maxSeqs[i] as number) >= seq);
   }
 }

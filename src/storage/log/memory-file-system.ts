@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import { firstWhere } from '../../model/base/lower-bound.js';
+import { lowerBound } from '../../model/base/lower-bound.js';
 import { type IoCallback, FileRemovedError, type FileSystem, type FileIdentity } from './file-system.js';
 
 /** The parts of a file, and where each begins. */
@@ -39,7 +39,7 @@ export class MemoryFileSystem implements FileSystem {
   read(name: string, at: number, length: number): Buffer {
     const { parts, starts, size } = this.#file(name);
     if (at >= size) return Buffer.alloc(0);
-    const i = firstWhere(starts.length, (n) => (starts[n] as number) > at) - 1;
+    const i = lowerBound(starts.length, (n) => (starts[n] as number) > at) - 1;
     const part = parts[i];
     if (part === undefined) return Buffer.alloc(0);
     const start = at - (starts[i] as number);

@@ -4,7 +4,7 @@ import type { Intervals } from '../../model/vector/intervals.js';
 import { lww } from '../../model/policies/lww.js';
 import type { Policy } from '../../model/policies/policy.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
-import { scan } from '../../replica/anti-entropy/scan.js';
+import { scanMissing } from '../../replica/anti-entropy/scan.js';
 import { BatchCutter } from '../../protocol/batch-size.js';
 import { type Frame, FrameEntry } from '../../protocol/frame/frame.js';
 import { LogIndex } from '../index/log-index.js';
@@ -101,7 +101,7 @@ export class Salvage {
       for (const bucket of index.buckets) {
         const policy = buckets?.get(bucket)?.policy ?? lww;
         const vector = new VersionVector(Array.from(index.origins(bucket), (origin) => [origin, ALL_SEQS]));
-        const all = scan(index, { name: bucket, vector, policy }, new VersionVector(), new Map());
+        const all = scanMissing(index, { name: bucket, vector, policy }, new VersionVector(), new Map());
         for (const entries of splitIntoParts(all)) yield { bucket, entries };
       }
   }

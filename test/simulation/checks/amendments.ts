@@ -3,7 +3,7 @@ import type { BucketName } from '../../../src/model/base/ids.js';
 import type { Cell } from '../../../src/model/cell.js';
 import { type Dot, dotToText } from '../../../src/model/vector/dot.js';
 import { compareWrites, type Entry } from '../../../src/model/entry.js';
-import { endOf, shownIn } from '../../../src/model/ttl.js';
+import { getExpiry, filterVisible } from '../../../src/model/ttl.js';
 import type { LocalOp } from '../../../src/model/write-op.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { YEAR_2100 } from '../../../simulator/state-dump.js';
@@ -18,7 +18,7 @@ interface Intent {
 }
 
 /** The value that readers see if TTLs are ignored. */
-const findValue = (cell: Cell): Entry | undefined => shownIn(cell, () => 0).at(-1);
+const findValue = (cell: Cell): Entry | undefined => filterVisible(cell, () => 0).at(-1);
 
 /**
  * Checks the invariant "No resurrection" for renewals and invalidations in `lww` buckets.
@@ -44,8 +44,8 @@ export class AmendmentWatch {
     const target = getVersion(entry);
     const endsTarget = (op: Entry): boolean => {
       const intent = this.#intentOf(name, op);
-      if (!intent) return isSameDot(op, target) ? endOf(op) < YEAR_2100 : compareWrites(op, target) > 0;
-      return isSameDot(intent.target, target) && (intent.kind !== 'renewal' || endOf(op) < YEAR_2100);
+      if (!intent) return isSameDot(op, target) ? getExpiry(op) < YEAR_2100 : compareWrites(op, target) > 0;
+      return isSameDot(intent.target, target) && (intent.kind !== 'renewal' || getExpiry(op) < YEAR_2100);
     };
     if (!log.of(entry.key).some((op) => !isSameDot(op, entry) && endsTarget(op)))
       throw new Violation('cleanup', `${peer.url} invalidates ${dotToText(target)}, which is still current`);
@@ -82,9 +82,9 @@ export class AmendmentWatch {
       return intent && winner && isSameDot(intent.target, winner);
     });
     const last = amendments.at(-1) ?? winner;
-    const isGone = !last || endOf(last) < YEAR_2100 || amendments.some(({ value }) => value === null);
+    const isGone = !last || getExpiry(last) < YEAR_2100 || amendments.some(({ value }) => value === null);
     const expected = isGone ? null : last.value;
-    const shown = shownIn(peer.view.get(name, key), () => YEAR_2100).at(-1)?.value ?? null;
+    const shown = filterVisible(peer.view.get(name, key), () => YEAR_2100).at(-1)?.value ?? null;
     if (shown !== expected)
       throw new Violation('amended', `'${key}' of '${name}' holds ${shown}, and should hold ${expected}`);
   }

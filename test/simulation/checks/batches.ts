@@ -1,7 +1,7 @@
 import type { BucketName } from '../../../src/model/base/ids.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import type { Entry } from '../../../src/model/entry.js';
-import type { Input, Step } from '../../../src/replica/core/step.js';
+import type { ReplicaInput, Step } from '../../../src/replica/core/step.js';
 import type { DiskDamage } from '../../../simulator/disk/disk.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
@@ -36,9 +36,9 @@ export class BatchWatch {
     this.#damaged = touched && this.#damaged && new Set([...this.#damaged, ...touched]);
   }
 
-  handled(peer: SimPeer, input: Input, { persist, written = [] }: Step): void {
+  handled(peer: SimPeer, input: ReplicaInput, { persist, writeOutcomes = [] }: Step): void {
     for (const [i, { bucket }] of (input.kind === 'writes' ? input.writes : []).entries()) {
-      const results = written[i];
+      const results = writeOutcomes[i];
       if (results === undefined || results instanceof Error) continue;
       const entries = results.flatMap(({ entry, cell }) => (entry && cell.length > 0 ? entry : []));
       const log = this.#log.of(peer, bucket);

@@ -2,7 +2,7 @@ import type { BucketName } from '../../../src/model/base/ids.js';
 import { type Cell, isLive } from '../../../src/model/cell.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import { type Entry, isSameWrite } from '../../../src/model/entry.js';
-import type { Bucket } from '../../../src/replica/core/bucket.js';
+import type { BucketState } from '../../../src/replica/core/bucket.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
 import { type BucketLog, isSameDot } from './op-log.js';
@@ -22,7 +22,9 @@ export function checkCell(
   const bucket = peer.getBucket(name);
   const held = peer.view.get(name, key);
   const covered = log.of(key).filter((op) => bucket.vector.covers(op));
-  const dropped = log.of(key).filter((op) => !isLive(op) && bucket.floor.covers(op) && !stands(held, op));
+  const dropped = log
+    .of(key)
+    .filter((op) => !isLive(op) && bucket.gcWatermark.covers(op) && !stands(held, op));
   const fail = (kind: string, text: string): never => {
     throw new Violation(kind, `${peer.url}, bucket '${name}', key '${key}': ${text}`);
   };
@@ -48,7 +50,7 @@ const isGone = (log: BucketLog, gone: readonly Entry[], op: Entry): boolean =>
 
 /** What is held was written by somebody, is what they wrote, and is covered. */
 function checkHeld(
-  bucket: Bucket,
+  bucket: BucketState,
   entry: Entry,
   log: BucketLog,
   fail: (kind: string, text: string) => never,

@@ -2,7 +2,7 @@ import { isAmendment } from '../../../src/model/amendment.js';
 import type { Cell } from '../../../src/model/cell.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import type { Entry } from '../../../src/model/entry.js';
-import { endOf } from '../../../src/model/ttl.js';
+import { getExpiry } from '../../../src/model/ttl.js';
 import type { IncrementOp } from '../../../src/model/write-op.js';
 import { parseTotalValue } from '../../../src/model/policies/counter.js';
 import { Violation } from '../violation.js';
@@ -17,14 +17,14 @@ const CLOCK_ERROR_MS = 60_000;
  */
 export function checkIncrement(op: IncrementOp, before: Cell, entry: Entry, now: number): void {
   const totals = before.filter(({ value }) => value !== null);
-  if (totals.some((total) => Math.abs(endOf(total) - now) < CLOCK_ERROR_MS)) return;
-  const open = totals.filter((total) => endOf(total) > now);
+  if (totals.some((total) => Math.abs(getExpiry(total) - now) < CLOCK_ERROR_MS)) return;
+  const open = totals.filter((total) => getExpiry(total) > now);
   const own = open.findLast(({ origin }) => origin === entry.origin);
-  const ends = open.length === 0 ? [op.endsAt ?? Infinity] : open.map(endOf);
-  if (!ends.includes(endOf(entry)))
+  const ends = open.length === 0 ? [op.endsAt ?? Infinity] : open.map(getExpiry);
+  if (!ends.includes(getExpiry(entry)))
     throw new Violation(
       'window',
-      `${dotToText(entry)} expires at ${endOf(entry)}, not at ${ends.join(' or ')}`,
+      `${dotToText(entry)} expires at ${getExpiry(entry)}, not at ${ends.join(' or ')}`,
     );
   const expected = parseTotalValue(own?.value ?? '') + op.increment;
   if (parseTotalValue(entry.value ?? '') !== expected)
@@ -34,9 +34,9 @@ export function checkIncrement(op: IncrementOp, before: Cell, entry: Entry, now:
 /** Checks that garbage collection removes a value only after it has expired by the true time. */
 export function checkCollected(entry: Entry, before: Cell, now: number): void {
   const isShadowed = isAmendment(entry) && before[0] !== entry;
-  if (endOf(entry) < Infinity && endOf(entry) > now && !isShadowed)
+  if (getExpiry(entry) < Infinity && getExpiry(entry) > now && !isShadowed)
     throw new Violation(
       'early',
-      `${dotToText(entry)} is collected ${endOf(entry) - now} ms before it expires`,
+      `${dotToText(entry)} is collected ${getExpiry(entry) - now} ms before it expires`,
     );
 }

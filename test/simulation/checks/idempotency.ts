@@ -7,7 +7,7 @@ import {
   RECORD_PREFIX,
   toRecordId,
 } from '../../../src/model/idempotency.js';
-import type { Input, Step, WriteOutcome } from '../../../src/replica/core/step.js';
+import type { ReplicaInput, Step, WriteOutcome } from '../../../src/replica/core/step.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { EPOCH, type World } from '../../../simulator/world.js';
 import { QUIET_CALLER } from '../plan/retries.js';
@@ -61,7 +61,7 @@ export class IdempotencyWatch {
     this.#mayLoseRecords = true;
   }
 
-  handled(peer: SimPeer, input: Input, step: Step): void {
+  handled(peer: SimPeer, input: ReplicaInput, step: Step): void {
     const { tainted, time, now } = this.#world;
     this.#mayLoseRecords ||= tainted || peer.options.skewMs !== 0 || time - now > EPOCH + 1;
     for (const attempt of listAttempts(input, step)) this.#checkAttempt(peer, attempt);
@@ -135,13 +135,13 @@ function coversAny(peer: SimPeer, { bucket, writes, record }: Execution): boolea
 }
 
 /** Pairs the idempotent writes of an input with their results, and with the records that they added. */
-function listAttempts(input: Input, { persist, written = [] }: Step): Attempt[] {
+function listAttempts(input: ReplicaInput, { persist, writeOutcomes = [] }: Step): Attempt[] {
   if (input.kind !== 'writes') return [];
   const added = new Set(
     persist?.puts.flatMap(({ key, after }) => (isIdempotencyRecordKey(key) ? after : [])),
   );
   return input.writes.flatMap(({ bucket, ops }, i) => {
-    const [idempotencyKey, result] = [ops[0]?.idempotencyKey, written[i]];
+    const [idempotencyKey, result] = [ops[0]?.idempotencyKey, writeOutcomes[i]];
     if (idempotencyKey === undefined || result === undefined) return [];
     const id = toRecordId(idempotencyKey);
     const record = [...added].find(({ key }) => key.startsWith(id));

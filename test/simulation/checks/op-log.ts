@@ -3,7 +3,7 @@ import type { BucketName, OriginId } from '../../../src/model/base/ids.js';
 import { type Dot, dotToText } from '../../../src/model/vector/dot.js';
 import type { Entry } from '../../../src/model/entry.js';
 import { isIdempotencyRecordKey } from '../../../src/model/idempotency.js';
-import { policyOf } from '../../../src/model/policies/registry.js';
+import { getPolicy } from '../../../src/model/policies/registry.js';
 import type { Policy } from '../../../src/model/policies/policy.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
@@ -72,7 +72,7 @@ export class OpLog {
 
   of(peer: SimPeer, name: BucketName): BucketLog {
     // The true one, whatever a test has made of that of a peer.
-    const policy = policyOf(peer.getBucket(name).policy.name);
+    const policy = getPolicy(peer.getBucket(name).policy.name);
     const id = `${name} ${policy.name}`;
     let log = this.#logs.get(id);
     if (!log) this.#logs.set(id, (log = new BucketLog(policy)));

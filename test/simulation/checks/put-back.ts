@@ -67,9 +67,9 @@ function checkPut(
   { bucket, key, before, after }: CellChange,
   covered = new VersionVector(),
 ): void {
-  const { policy, held } = peer.getBucket(bucket);
+  const { policy, deferred } = peer.getBucket(bucket);
   // What has taken its place may come from the future, and does not count yet.
-  if (policy.name !== other.getBucket(bucket).policy.name || held.size > 0) return;
+  if (policy.name !== other.getBucket(bucket).policy.name || deferred.size > 0) return;
   for (const entry of after) {
     const isBack = isLive(entry) && !before.some((former) => isSameDot(former, entry));
     if (!isBack || !covered.covers(entry)) continue;

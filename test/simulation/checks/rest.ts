@@ -44,9 +44,9 @@ function checkGroup(world: World, witness: Witness, name: BucketName, group: rea
   for (const peer of group) {
     if (dumpState(peer, name) !== state)
       throw new Violation('state', `${peer.url} holds other data than ${first.url}`);
-    const { vector, floor } = peer.getBucket(name);
+    const { vector, gcWatermark } = peer.getBucket(name);
     // What was in nobody's vector any more when it came, as its writers were wiped, stays beyond.
-    const beyond = floor.minus(vector);
+    const beyond = gcWatermark.minus(vector);
     if (group.some((other) => other.getBucket(name).vector.intersect(beyond).size > 0) && !world.tainted) {
       throw new Violation('floor', `at rest the floor of ${peer.url} in '${name}' lies beyond its vector`);
     }
@@ -107,10 +107,10 @@ const wasDeleted = ({ harmed, dropped }: Witness, name: BucketName, entry: Entry
   log.of(entry.key).some((op) => dropped.has(`${name} ${dotToText(op)}`) && isAboveOrSame(log, op, entry));
 
 function isKept(peer: SimPeer, name: BucketName, entry: Entry, log: BucketLog): boolean {
-  const { floor } = peer.getBucket(name);
+  const { gcWatermark } = peer.getBucket(name);
   const isAbove = (other: Entry): boolean => isAboveOrSame(log, other, entry);
   if (peer.view.get(name, entry.key).some(isAbove)) return true;
-  return log.of(entry.key).some((op) => !isLive(op) && floor.covers(op) && isAbove(op));
+  return log.of(entry.key).some((op) => !isLive(op) && gcWatermark.covers(op) && isAbove(op));
 }
 
 /** Among peers that all keep the rules nobody complains of the others. */

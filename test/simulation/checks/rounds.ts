@@ -1,5 +1,5 @@
 import { decodeMessage } from '../../../src/protocol/codec.js';
-import type { Input, Step } from '../../../src/replica/core/step.js';
+import type { ReplicaInput, Step } from '../../../src/replica/core/step.js';
 import { getMessageType } from '../../../simulator/network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
@@ -43,7 +43,7 @@ export class RoundWatch {
     }
   }
 
-  handled(peer: SimPeer, input: Input, step: Step, now: number): void {
+  handled(peer: SimPeer, input: ReplicaInput, step: Step, now: number): void {
     this.#noteFetches(peer, input, step, now);
     if (!this.#rounds) return;
     const open = setOf(this.#open, peer);
@@ -68,7 +68,7 @@ export class RoundWatch {
     this.#open.delete(peer);
   }
 
-  #noteFetches(peer: SimPeer, input: Input, { sends, logEvents }: Step, now: number): void {
+  #noteFetches(peer: SimPeer, input: ReplicaInput, { sends, logEvents }: Step, now: number): void {
     const awaited = setOf(this.#awaited, peer);
     if (input.kind === 'received') {
       for (const { link, bytes } of input.messages) {

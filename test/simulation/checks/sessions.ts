@@ -1,5 +1,5 @@
 import { decodeMessage } from '../../../src/protocol/codec.js';
-import type { Input, Step } from '../../../src/replica/core/step.js';
+import type { ReplicaInput, Step } from '../../../src/replica/core/step.js';
 import { getMessageType } from '../../../simulator/network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
@@ -8,7 +8,7 @@ import { Violation } from '../violation.js';
 export class SessionWatch {
   readonly #asked = new Set<string>();
 
-  handled(peer: SimPeer, input: Input, step: Step): void {
+  handled(peer: SimPeer, input: ReplicaInput, step: Step): void {
     if (input.kind === 'received') {
       const strange = input.messages.filter(({ link, bytes }) => this.#isStrange(peer, link, bytes));
       const vectors = step.persist?.vectors.length ?? 0;

@@ -9,8 +9,8 @@ import { SetHash } from '../../../src/model/set-hash.js';
 import { isIdempotencyRecordKey } from '../../../src/model/idempotency.js';
 import { RANGE_SHIFTS } from '../../../src/protocol/ranges.js';
 import type { RangeLevel } from '../../../src/protocol/ranges.js';
-import type { Bucket } from '../../../src/replica/core/bucket.js';
-import { endOf } from '../../../src/model/ttl.js';
+import type { BucketState } from '../../../src/replica/core/bucket.js';
+import { getExpiry } from '../../../src/model/ttl.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
 
@@ -31,11 +31,11 @@ export function checkStore(peer: SimPeer): void {
     if (tombstones !== bucket.tombstones) fail(`counts ${bucket.tombstones} tombstones of ${tombstones}`);
     const sum = new SetHash();
     for (const entry of entries) if (isLive(entry)) sum.add(hashEntry(entry));
-    if (sum.toText() !== bucket.fingerprint.toText()) fail('its hash is not that of its entries');
+    if (sum.toText() !== bucket.stateHash.toText()) fail('its hash is not that of its entries');
     const ttlSum = new SetHash();
     for (const entry of entries)
-      if (endOf(entry) < Infinity && !isIdempotencyRecordKey(entry.key)) ttlSum.add(hashEntry(entry));
-    if (!equalBytes(ttlSum.toBytes(), bucket.sums.ttl.read(-1)))
+      if (getExpiry(entry) < Infinity && !isIdempotencyRecordKey(entry.key)) ttlSum.add(hashEntry(entry));
+    if (!equalBytes(ttlSum.toBytes(), bucket.hashTree.ttl.read(-1)))
       fail('its TTL hash is not that of its entries');
     const byOrigin = new Map<OriginId, Entry[]>();
     for (const entry of entries) byOrigin.set(entry.origin, [...(byOrigin.get(entry.origin) ?? []), entry]);
@@ -77,7 +77,7 @@ function checkIndexes(
 }
 
 function checkSums(
-  { sums }: Bucket,
+  { hashTree }: BucketState,
   origin: OriginId,
   level: RangeLevel,
   entries: readonly Entry[],
@@ -91,7 +91,7 @@ function checkSums(
     sum.add(hashEntry(entry));
     expected.set(index, sum);
   }
-  for (const { index, sum } of sums.blocks(origin, level, 0, Number.MAX_SAFE_INTEGER)) {
+  for (const { index, sum } of hashTree.blocks(origin, level, 0, Number.MAX_SAFE_INTEGER)) {
     const own = expected.get(index);
     if (!own || !equalBytes(own.toBytes(), sum))
       fail(`block ${level}/${index} of ${origin} has another sum than its entries`);

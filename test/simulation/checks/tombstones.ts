@@ -5,7 +5,7 @@ import type { Entry } from '../../../src/model/entry.js';
 import { type Intervals, subtract } from '../../../src/model/vector/intervals.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import type { CellChange } from '../../../src/replica/state/batch.js';
-import type { Input, Step } from '../../../src/replica/core/step.js';
+import type { ReplicaInput, Step } from '../../../src/replica/core/step.js';
 import { isEvicted, type MemberRecord } from '../../../src/protocol/member-records.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
@@ -68,8 +68,9 @@ export class FloorWatch {
   readonly #floors = new Map<string, Intervals>();
 
   started(peer: SimPeer): void {
-    for (const { name, floor } of peer.replica.core.buckets.values()) {
-      for (const [origin, set] of floor.entries()) this.#floors.set(`${peer.url} ${name} ${origin}`, set);
+    for (const { name, gcWatermark } of peer.replica.core.buckets.values()) {
+      for (const [origin, set] of gcWatermark.entries())
+        this.#floors.set(`${peer.url} ${name} ${origin}`, set);
     }
   }
 
@@ -95,7 +96,7 @@ export const isTombstone = (entry: Entry): boolean => !isLive(entry);
  * A member announces only what a crash would leave it. Its own record also changes when it is evicted, and when others
  * tell what a former process of it announced: that says nothing of the disk of today.
  */
-export function checkAnnouncements(peer: SimPeer, input: Input, step: Step): void {
+export function checkAnnouncements(peer: SimPeer, input: ReplicaInput, step: Step): void {
   if (input.kind !== 'flushed') return;
   const own = step.persist?.members.find((record) => record.peer === peer.replica.peerId);
   if (!own) return;

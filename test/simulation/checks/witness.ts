@@ -1,13 +1,13 @@
 import type { BucketName, OriginId, PeerId } from '../../../src/model/base/ids.js';
 import { isLive } from '../../../src/model/cell.js';
 import { isIdempotencyRecordKey } from '../../../src/model/idempotency.js';
-import { endOf, MAX_RETENTION_MS } from '../../../src/model/ttl.js';
+import { getExpiry, MAX_RETENTION_MS } from '../../../src/model/ttl.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import type { Entry } from '../../../src/model/entry.js';
 import { has, type Intervals, subtract } from '../../../src/model/vector/intervals.js';
 import type { MemberRecord } from '../../../src/protocol/member-records.js';
 import type { CellChange, VectorRow } from '../../../src/replica/state/batch.js';
-import type { Input, Step } from '../../../src/replica/core/step.js';
+import type { ReplicaInput, Step } from '../../../src/replica/core/step.js';
 import type { DiskDamage } from '../../../simulator/disk/disk.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { AcknowledgedWrite } from '../../../simulator/sim-peer-options.js';
@@ -141,11 +141,11 @@ export class Witness implements SimObserver {
     if (isIdempotencyRecordKey(key)) return;
     const shed = this.#shed.get(peer);
     const isShed = (op: Entry): boolean =>
-      shed?.has(`${name} ${dotToText(op)}`) === true && peer.getBucket(name).floor.covers(op);
+      shed?.has(`${name} ${dotToText(op)}`) === true && peer.getBucket(name).gcWatermark.covers(op);
     checkCell(peer, name, key, this.log.of(peer, name), isShed);
   }
 
-  handled(peer: SimPeer, input: Input, step: Step): void {
+  handled(peer: SimPeer, input: ReplicaInput, step: Step): void {
     if (this.#world.steps > MOST_STEPS)
       throw new Violation('storm', `more than ${MOST_STEPS} steps: somebody is busy for nothing`);
     this.rounds.handled(peer, input, step, this.#world.now);
@@ -177,7 +177,7 @@ export class Witness implements SimObserver {
     this.#putBack.handled(peer, step);
   }
 
-  #checkRevived(peer: SimPeer, input: Input, { persist, logEvents }: Step): void {
+  #checkRevived(peer: SimPeer, input: ReplicaInput, { persist, logEvents }: Step): void {
     // Under a new origin what was written twice is fetched anew.
     if (logEvents.some(({ event }) => event === 'writer-id-changed')) return;
     for (const put of persist?.puts ?? []) {
@@ -211,11 +211,11 @@ export class Witness implements SimObserver {
   }
 
   /** Of several writes of one key the batch shows what the last one left. */
-  #recordWrites(peer: SimPeer, input: Input, { persist, written = [] }: Step): void {
+  #recordWrites(peer: SimPeer, input: ReplicaInput, { persist, writeOutcomes = [] }: Step): void {
     if (input.kind !== 'writes') return;
     const cells = new Map(persist?.puts.map((put) => [placeOf(put.bucket, put.key), put.before]));
     for (const [i, { bucket, ops }] of input.writes.entries()) {
-      const results = written[i];
+      const results = writeOutcomes[i];
       if (results === undefined || results instanceof Error) continue;
       for (const [j, { entry, cell }] of results.entries()) {
         const op = ops[j];
@@ -291,8 +291,8 @@ export class Witness implements SimObserver {
     const { bucket: name } = put;
     const log = this.log.of(peer, name);
     for (const entry of vanished(put, log)) {
-      const isMortal = endOf(entry) < Infinity;
-      const isEnded = endOf(entry) < YEAR_2100;
+      const isMortal = getExpiry(entry) < Infinity;
+      const isEnded = getExpiry(entry) < YEAR_2100;
       if (isLive(entry) || (isMortal && !isSweep)) {
         if (!isEnded) checkShed(peer, entry, log);
         setOf(this.#shed, peer).add(`${name} ${dotToText(entry)}`);

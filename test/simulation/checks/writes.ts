@@ -4,7 +4,7 @@ import { dotToText } from '../../../src/model/vector/dot.js';
 import { type Entry, isSameWrite } from '../../../src/model/entry.js';
 import { has, type Intervals } from '../../../src/model/vector/intervals.js';
 import type { CellChange } from '../../../src/replica/state/batch.js';
-import type { Input } from '../../../src/replica/core/step.js';
+import type { ReplicaInput } from '../../../src/replica/core/step.js';
 import { getMessageType } from '../../../simulator/network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
@@ -34,7 +34,7 @@ export function checkSeen(entry: Entry, before: Cell, after: Cell): void {
  */
 export function checkRevived(
   peer: SimPeer,
-  input: Input,
+  input: ReplicaInput,
   { bucket, before, after }: CellChange,
   covered: (name: BucketName, entry: Entry) => Intervals,
 ): void {

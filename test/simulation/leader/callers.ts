@@ -1,7 +1,12 @@
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { BUCKET } from '../../../simulator/world.js';
 import type { Random } from '../../../src/model/base/random.js';
-import type { AnswerRow, Deed, LeaderOp, LockMode } from '../../../src/model/consensus/proposal.js';
+import type {
+  OpResultRow,
+  LeaderCommand,
+  LeaderOp,
+  LockMode,
+} from '../../../src/model/consensus/proposal.js';
 import { dotFromText } from '../../../src/model/vector/dot.js';
 import { Violation } from '../violation.js';
 import { COUNTER, type History, KEYS, MORE } from './history.js';
@@ -47,7 +52,7 @@ export class Callers {
     const key = this.#random.pick(KEYS) as string;
     const value = `"${++this.#count}"`;
     if (this.#idempotent.tryAct(peer, key, value)) return;
-    const deeds = [
+    const commands = [
       () => this.#write(peer, [{ key, value }]),
       () => this.#write(peer, [{ key, value: null }]),
       () => this.#write(peer, [{ key, value, idempotencyKey: value }]),
@@ -58,12 +63,12 @@ export class Callers {
       () => this.read(peer),
       () => this.#lock(peer, value),
     ];
-    this.#random.pick(deeds)?.();
+    this.#random.pick(commands)?.();
   }
 
   #dotOf(peer: SimPeer, key: string): string | null {
     const present = this.#history.valueAt(key, Infinity);
-    return present ? `${assemblyOf(peer).hall.ledger.hardState.founding?.origin}.${present.seq}` : null;
+    return present ? `${assemblyOf(peer).context.log.hardState.founding?.origin}.${present.seq}` : null;
   }
 
   /** Now and then too large for one frame. */
@@ -99,7 +104,7 @@ export class Callers {
     });
   }
 
-  #written(op: LeaderOp, { version, found, sum }: AnswerRow, before: number): void {
+  #written(op: LeaderOp, { version, found, sum }: OpResultRow, before: number): void {
     this.acknowledged++;
     const seq = seqOf(version);
     if (seq === undefined) return this.#onceWas(op.key, before, (present) => present === undefined);
@@ -135,7 +140,7 @@ export class Callers {
   read(peer: SimPeer): void {
     const [before, { incarnation: life }] = [this.#history.writes.length, peer];
     const look = (outcome: unknown): void => {
-      if (outcome instanceof Error || peer.incarnation !== life || !assemblyOf(peer).hall.ledger.isWhole)
+      if (outcome instanceof Error || peer.incarnation !== life || !assemblyOf(peer).context.log.isConsistent)
         return;
       const n = this.#history.read(peer);
       this.reads++;
@@ -163,7 +168,11 @@ export class Callers {
   }
 
   /** He counts from before he asked; then he renews it, gives it back, or dies. */
-  #hold(peer: SimPeer, command: Deed & { readonly name: string; readonly id: string }, mode: LockMode): void {
+  #hold(
+    peer: SimPeer,
+    command: LeaderCommand & { readonly name: string; readonly id: string },
+    mode: LockMode,
+  ): void {
     const { world } = this.#stage;
     const [{ name, id }, until] = [command, world.now + TTL_MS];
     this.#stage.ask(peer, command, (outcome) => {

@@ -73,8 +73,8 @@ export class Faults {
       observer.handled?.(peer, input, step);
       const hasPromised = step.persist?.raftLogChanges?.some(({ pledge }) => pledge?.founding) === true;
       if (!hasPromised || world.now > FAULTS_MS - 100) return;
-      const { role, hall } = assemblyOf(peer);
-      const isFounder = hall.ledger.hardState.term === 0 && peer.index === 0;
+      const { role, context } = assemblyOf(peer);
+      const isFounder = context.log.hardState.term === 0 && peer.index === 0;
       if (random.float() > (role === 'leader' || isFounder ? 0.7 : 0.04)) return;
       world.after(random.integer(0, 40), () => {
         if (role !== 'leader' || random.float() < 0.3) return this.#crash(peer);
@@ -148,13 +148,13 @@ export class Faults {
   /** Under the seat of each voter it says yes to everything. */
   #lie(liar: SimPeer, to: SimPeer): void {
     const { world } = this.#stage;
-    const { hardState, voters, voterId: own } = assemblyOf(liar).hall.ledger;
-    const term = Math.max(...world.peers.map((peer) => assemblyOf(peer).hall.ledger.hardState.term));
+    const { hardState, voters, voterId: own } = assemblyOf(liar).context.log;
+    const term = Math.max(...world.peers.map((peer) => assemblyOf(peer).context.log.hardState.term));
     const seatOf = (voterId: string): Message => ({
       type: 'voterHello',
       bucket: BUCKET,
       seat: voterId,
-      wish: [],
+      proposedVoters: [],
       founding: hardState.founding,
       isLeader: false,
     });

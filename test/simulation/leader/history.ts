@@ -41,10 +41,10 @@ export class History {
   }
 
   #watch(peer: SimPeer): void {
-    const { ledger } = assemblyOf(peer).hall;
-    const decide = ledger.commit.bind(ledger);
-    ledger.commit = (turn, frame, ...rest) => {
-      for (const entry of frame.entries) if (!ledger.bucket.vector.covers(entry)) this.#add(peer, entry);
+    const { log } = assemblyOf(peer).context;
+    const decide = log.commit.bind(log);
+    log.commit = (turn, frame, ...rest) => {
+      for (const entry of frame.entries) if (!log.bucket.vector.covers(entry)) this.#add(peer, entry);
       decide(turn, frame, ...rest);
     };
   }
@@ -69,7 +69,7 @@ export class History {
         throw new Violation(`note ${event}`, `${peer.url}: ${message} ${JSON.stringify(fields)}`);
     }
 
-    if (persist && persist.vectors.length > 0 && assemblyOf(peer).hall.ledger.isWhole) this.read(peer);
+    if (persist && persist.vectors.length > 0 && assemblyOf(peer).context.log.isConsistent) this.read(peer);
   }
 
   #elected({ url }: SimPeer, term: number): void {
@@ -80,7 +80,7 @@ export class History {
 
   /** Reads all keys at a peer that says that it may be read. @returns after which write the bucket was so */
   read(peer: SimPeer): number {
-    const n = highest(assemblyOf(peer).hall.ledger.covered);
+    const n = highest(assemblyOf(peer).context.log.covered);
     if (this.writes[n - 1]?.value?.includes(MORE) === true)
       throw new Violation('transactions whole', `${peer.url} shows a transaction up to write ${n}`);
     for (const key of [...KEYS, COUNTER]) {

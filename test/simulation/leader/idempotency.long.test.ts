@@ -24,6 +24,9 @@ test('a record in a leader bucket lasts ten minutes across an election, and then
   first.start();
   world.run(670_000);
   for (const peer of peers)
-    expect([peer.replica.core.idempotency.bytes, assemblyOf(peer).hall.ledger.isWhole]).toEqual([0, true]);
+    expect([peer.replica.core.idempotency.bytes, assemblyOf(peer).context.log.isConsistent]).toEqual([
+      0,
+      true,
+    ]);
   expect(increment(first)).toMatchObject({ rows: [{ sum: 2 }] });
 });

@@ -15,7 +15,7 @@ const mutant = (name: string, found: RegExp, ...patches: Mutant['patches']): Mut
   patches,
 });
 
-const RANK = 'ledger.compareLog(ballot) >= 0';
+const RANK = 'log.compareLog(request) >= 0';
 
 export const MUTANTS: readonly Mutant[] = [
   mutant('1: answers before the disk has it', SPLIT, [
@@ -24,11 +24,11 @@ export const MUTANTS: readonly Mutant[] = [
     'true',
   ]),
   mutant('2: votes for who has less', SPLIT, ['election', RANK, 'true']),
-  mutant('3: the longer tail wins', SPLIT, ['election', RANK, 'ballot.last >= ledger.lastIndex']),
+  mutant('3: the longer tail wins', SPLIT, ['election', RANK, 'request.last >= log.lastIndex']),
   mutant('4: a majority of those who can be reached', SPLIT, [
     'election',
-    'const { voterSets, lastIndex, bucket, hardState } = ledger;',
-    'const { lastIndex, bucket, hardState } = ledger, voterSets = ledger.voterSets.map((list) => list.filter(peers.isConnected));',
+    'const { voterSets, lastIndex, bucket, hardState } = log;',
+    'const { lastIndex, bucket, hardState } = log, voterSets = log.voterSets.map((list) => list.filter(peers.isConnected));',
   ]),
   mutant('5: half a tail under the new term', SPLIT, [
     'leader',
@@ -43,7 +43,7 @@ export const MUTANTS: readonly Mutant[] = [
   mutant('7: answers when its number is decided', /acknowledged is kept/, [
     'leader',
     'one.upTo > this.#commitIndex || one.round > answered',
-    'one.upTo > this.#context.ledger.commitIndex || (one.upTo <= this.#commitIndex && one.round > answered)',
+    'one.upTo > this.#context.log.commitIndex || (one.upTo <= this.#commitIndex && one.round > answered)',
   ]),
   mutant('8: judges before its first write is decided', /conditions|once|one holder/, [
     'leader',
@@ -66,8 +66,8 @@ export const MUTANTS: readonly Mutant[] = [
     /never was|conditions|all hold the same/,
     [
       'leader',
-      'this.pending = new PendingState(ledger, core);',
-      'this.pending = new PendingState(ledger, core); this.pending.wall = BigInt(turn.wall) << 16n;',
+      'this.pending = new PendingState(log, core);',
+      'this.pending = new PendingState(log, core); this.pending.wall = BigInt(turn.wall) << 16n;',
     ],
     ['proposals/pending-state', 'toIndexStamp(seq, false)', 'this.wall + toIndexStamp(seq, false)'],
     ['proposals/pending-state', 'toIndexStamp(one.seq, true)', 'this.wall + toIndexStamp(one.seq, true)'],
@@ -80,7 +80,7 @@ export const MUTANTS: readonly Mutant[] = [
   ]),
   mutant('13: a damaged store votes on', SPLIT, [
     'raft-log',
-    'stored !== undefined || !core.isWhole',
+    'stored !== undefined || !core.isRecovered',
     'false',
   ]),
   mutant('14: the new list alone decides', SPLIT, ['leader', '[...this.voterSets, voters]', '[voters]']),

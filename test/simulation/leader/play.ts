@@ -50,7 +50,7 @@ function playOn(stage: Stage): Tally {
   if (!hasLost) random.pick([keepsSoundLeader, replacesDeafLeader, ...new Array<undefined>(10)])?.(stage);
   callers.checkAll();
   const { acknowledged, reads, locks } = callers;
-  const floors = world.peers.filter(({ bucket }) => bucket.floor.size > 0).length;
+  const floors = world.peers.filter(({ bucket }) => bucket.gcWatermark.size > 0).length;
   const done = { terms: history.terms, writes: history.writes.length, acknowledged, reads, locks };
   return {
     steps: world.steps,

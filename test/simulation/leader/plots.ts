@@ -53,7 +53,7 @@ const forgetfulWitness: Plot = (stage) => {
 
 const hastyFounder: Plot = (stage) => {
   const [bootstrapper, other] = [stage.add([0], { flushMs: [1, 60] }), stage.add([0])];
-  stage.world.run(1_000, () => assemblyOf(other).hall.ledger.hardState.founding !== null);
+  stage.world.run(1_000, () => assemblyOf(other).context.log.hardState.founding !== null);
   bootstrapper.crash();
 };
 

@@ -2,15 +2,15 @@ import type { NetworkOptions } from '../../../simulator/network.js';
 import type { SimPeerOptions } from '../../../simulator/sim-peer-options.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { BUCKET, buildPeerUrl, World } from '../../../simulator/world.js';
-import type { Deed, Verdict } from '../../../src/model/consensus/proposal.js';
+import type { LeaderCommand, CommandResult } from '../../../src/model/consensus/proposal.js';
 import type { RumeurError } from '../../../src/model/base/errors.js';
-import type { Assembly } from '../../../src/replica/consensus/raft-group.js';
-import type { Input, ReplicaReply } from '../../../src/replica/core/step.js';
+import type { RaftGroup } from '../../../src/replica/consensus/raft-group.js';
+import type { ReplicaInput, ReplicaReply } from '../../../src/replica/core/step.js';
 
 export const ELECTION_MS = 200;
 export const WITHIN_MS = 1_000;
 
-export const assemblyOf = (peer: SimPeer): Assembly => peer.replica.assemblies.get(BUCKET) as Assembly;
+export const assemblyOf = (peer: SimPeer): RaftGroup => peer.replica.raftGroups.get(BUCKET) as RaftGroup;
 
 /** A world whose one bucket has a leader, and callers who hear what becomes of their requests. */
 export class Stage {
@@ -47,7 +47,7 @@ export class Stage {
 
   /** Those who believe that they lead, the latest first. */
   get leaders(): SimPeer[] {
-    const termOf = (peer: SimPeer): number => assemblyOf(peer).hall.ledger.hardState.term;
+    const termOf = (peer: SimPeer): number => assemblyOf(peer).context.log.hardState.term;
     return this.world.running
       .filter((peer) => assemblyOf(peer).role === 'leader')
       .sort((a, b) => termOf(b) - termOf(a));
@@ -63,24 +63,32 @@ export class Stage {
 
   request(
     peer: SimPeer,
-    inputOf: (request: number) => Input,
+    inputOf: (request: number) => ReplicaInput,
     then: (outcome: ReplicaReply['outcome']) => void,
   ): void {
     this.#open.set(++this.#lastRequest, then);
     peer.take(inputOf(this.#lastRequest));
   }
 
-  ask(peer: SimPeer, command: Deed, then: (outcome: Verdict | RumeurError) => void = () => undefined): void {
+  ask(
+    peer: SimPeer,
+    command: LeaderCommand,
+    then: (outcome: CommandResult | RumeurError) => void = () => undefined,
+  ): void {
     this.request(
       peer,
-      (request) => ({ kind: 'deeds', commands: [{ request, bucket: BUCKET, command, withinMs: WITHIN_MS }] }),
-      (outcome) => then(outcome instanceof Error ? outcome : outcome.kind === 'ruled' ? outcome.verdict : {}),
+      (request) => ({
+        kind: 'commands',
+        commands: [{ request, bucket: BUCKET, command, withinMs: WITHIN_MS }],
+      }),
+      (outcome) =>
+        then(outcome instanceof Error ? outcome : outcome.kind === 'commandResult' ? outcome.result : {}),
     );
   }
 
   /** Lets time pass until it is answered. */
-  answerTo(peer: SimPeer, command: Deed): Verdict | RumeurError | undefined {
-    let answer: Verdict | RumeurError | undefined;
+  answerTo(peer: SimPeer, command: LeaderCommand): CommandResult | RumeurError | undefined {
+    let answer: CommandResult | RumeurError | undefined;
     this.ask(peer, command, (outcome) => (answer = outcome));
     this.world.run(this.world.now + 2 * WITHIN_MS, () => answer !== undefined);
     return answer;

@@ -2,7 +2,12 @@ import { beforeEach, describe, expect, test } from '@jest/globals';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { BUCKET, buildPeerUrl } from '../../../simulator/world.js';
 import type { PeerId } from '../../../src/model/base/ids.js';
-import type { Deed, LeaderOp, LockWish, Verdict } from '../../../src/model/consensus/proposal.js';
+import type {
+  LeaderCommand,
+  LeaderOp,
+  LockCommand,
+  CommandResult,
+} from '../../../src/model/consensus/proposal.js';
 import { sealEntry } from '../../../src/model/entry.js';
 import { toIndexStamp } from '../../../src/model/policies/leader.js';
 import { VOTERS_KEY } from '../../../src/replica/consensus/system-keys.js';
@@ -14,11 +19,11 @@ type Peers = [SimPeer, SimPeer, SimPeer, SimPeer, SimPeer];
 let stage: Stage;
 beforeEach(() => void (stage = new Stage(1)));
 
-const write = (...ops: LeaderOp[]): Deed => ({ do: 'write', ops, isHasty: false });
+const write = (...ops: LeaderOp[]): LeaderCommand => ({ do: 'write', ops, isHasty: false });
 const set = (peer: SimPeer, key: string, value = '1'): unknown => stage.answerTo(peer, write({ key, value }));
 const valueAt = (peer: SimPeer, key: string): string | null | undefined =>
   peer.view.get(BUCKET, key)[0]?.value;
-const lock = (id: string, more: Partial<LockWish> = {}): Deed => ({
+const lock = (id: string, more: Partial<LockCommand> = {}): LeaderCommand => ({
   do: 'lock',
   name: 'door',
   id,
@@ -29,7 +34,7 @@ const lock = (id: string, more: Partial<LockWish> = {}): Deed => ({
   by: id,
   ...more,
 });
-const tokenOf = (answer: unknown): number => (answer as Verdict).held?.fencingToken ?? NaN;
+const tokenOf = (answer: unknown): number => (answer as CommandResult).held?.fencingToken ?? NaN;
 const idsOf = (...peers: SimPeer[]): PeerId[] => peers.map(({ replica }) => replica.peerId);
 const DONE = { rows: [expect.objectContaining({ version: expect.any(String) })] };
 
@@ -147,7 +152,7 @@ describe('a voter', () => {
     const [one, ...others] = stage.world.peers as Peers;
     stage.within(30_000);
     const near = others
-      .filter(({ replica }) => assemblyOf(one).hall.peers.findLink(replica.peerId))
+      .filter(({ replica }) => assemblyOf(one).context.peers.findLink(replica.peerId))
       .slice(0, 3);
     expect(stage.answerTo(one, { do: 'voters', peers: idsOf(...near) })).toEqual({});
     stage.within(20_000);
@@ -271,7 +276,7 @@ describe('at the bounds', () => {
 
   test('a record that is none breaks nothing', () => {
     const [one, two] = open(1, 2);
-    const { origin } = assemblyOf(two).hall.ledger;
+    const { origin } = assemblyOf(two).context.log;
     const { bytes } = Frame.of(BUCKET, [
       sealEntry({ origin, seq: 99, stamp: toIndexStamp(99, true), key: VOTERS_KEY, value: '[null]' }),
     ]);

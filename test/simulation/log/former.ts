@@ -1,5 +1,5 @@
 import type { BucketName } from '../../../src/model/base/ids.js';
-import { type Cell, standing } from '../../../src/model/cell.js';
+import { type Cell, findByDot } from '../../../src/model/cell.js';
 import type { FileSystem } from '../../../src/storage/log/file-system.js';
 import { Salvage } from '../../../src/storage/log/salvage.js';
 import { policyIn } from './turn.js';
@@ -45,7 +45,7 @@ export class Former {
       for (const entry of entries) {
         const known = found.get(`${bucket}/${entry.key}`)?.cell ?? [];
         // Another life may hold the same write.
-        const cell = standing(known, entry) ? known : (policyIn(bucket).admit(known, entry) ?? known);
+        const cell = findByDot(known, entry) ? known : (policyIn(bucket).admit(known, entry) ?? known);
         found.set(`${bucket}/${entry.key}`, { bucket, cell });
       }
     this.#check(found);

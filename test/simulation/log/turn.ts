@@ -3,23 +3,23 @@ import { type Cell, without } from '../../../src/model/cell.js';
 import type { Entry } from '../../../src/model/entry.js';
 import { type Intervals, subtract } from '../../../src/model/vector/intervals.js';
 import type { PolicyName } from '../../../src/model/policies/policy.js';
-import { policyOf } from '../../../src/model/policies/registry.js';
+import { getPolicy } from '../../../src/model/policies/registry.js';
 import type { AddressRecord } from '../../../src/protocol/address-book.js';
 import type { MemberRecord } from '../../../src/protocol/member-records.js';
 import { Frame } from '../../../src/protocol/frame/frame.js';
 import type { StoreBatch } from '../../../src/replica/state/batch.js';
-import type { View } from '../../../src/replica/core/store-view.js';
+import type { StoreView } from '../../../src/replica/core/store-view.js';
 import type { Ideal } from './ideal.js';
 import { Violation } from '../violation.js';
 
 /** Buckets are called after their policies. */
-export const policyIn = (bucket: BucketName): ReturnType<typeof policyOf> =>
-  policyOf(bucket as string as PolicyName);
+export const policyIn = (bucket: BucketName): ReturnType<typeof getPolicy> =>
+  getPolicy(bucket as string as PolicyName);
 
 /** What a replica changes in one turn: in the ideal store, and in a batch for the real one. */
 export class Turn {
   readonly ideal: Ideal;
-  readonly #view: Pick<View, 'get'>;
+  readonly #view: Pick<StoreView, 'get'>;
   readonly #puts = new Map<string, { bucket: BucketName; key: string; before: Cell; after: Cell }>();
   readonly #vectors = new Map<string, readonly [BucketName, OriginId]>();
   readonly #floors = new Map<string, readonly [BucketName, OriginId]>();
@@ -33,7 +33,7 @@ export class Turn {
   #origin: OriginId | undefined;
 
   /** @param ideal as it becomes with this turn */
-  constructor(ideal: Ideal, view: Pick<View, 'get'>) {
+  constructor(ideal: Ideal, view: Pick<StoreView, 'get'>) {
     this.ideal = ideal;
     this.#view = view;
   }

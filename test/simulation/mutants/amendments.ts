@@ -2,7 +2,7 @@ import { comparePrecedence, withoutShadowed } from '../../../src/model/amendment
 import { buildMeta } from '../../../src/model/entry-metadata.js';
 import { createAdmit } from '../../../src/model/policies/causal.js';
 import type { Policy } from '../../../src/model/policies/policy.js';
-import type { View } from '../../../src/replica/core/store-view.js';
+import type { StoreView } from '../../../src/replica/core/store-view.js';
 import type { World } from '../../../simulator/world.js';
 import { drawPlan } from '../plan/draw.js';
 import type { Action } from '../plan/plan.js';
@@ -33,7 +33,7 @@ const hideShadowed = peers(() => ({
   replica(replica) {
     const { view } = replica.core;
     let isCollecting = false;
-    const blind: View = {
+    const blind: StoreView = {
       get: (name, key) => (isCollecting ? withoutShadowed(view.get(name, key)) : view.get(name, key)),
       dots: (...range) => view.dots(...range),
       tombstones: (...range) => view.tombstones(...range),
@@ -101,10 +101,10 @@ export const AMENDMENT_MUTANTS: readonly Mutant[] = [
   {
     name: 'expiry: peers do not compare their values with a TTL',
     plan: () => drawPlan(TTL_DIVERGENCE_SEEDS[0]),
-    sabotage: buckets(({ sums }) => {
-      const read = sums.ttl.read.bind(sums.ttl);
+    sabotage: buckets(({ hashTree }) => {
+      const read = hashTree.ttl.read.bind(hashTree.ttl);
       // The store check reads the hash of all values, with a negative cutoff.
-      sums.ttl.read = (cutoff) => (cutoff < 0 ? read(cutoff) : new Uint8Array(16));
+      hashTree.ttl.read = (cutoff) => (cutoff < 0 ? read(cutoff) : new Uint8Array(16));
     }),
     found: /^state: /,
   },

@@ -3,9 +3,9 @@ import { type Entry, sealEntry } from '../../../src/model/entry.js';
 import { atLeast } from '../../../src/model/vector/intervals.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { Frame } from '../../../src/protocol/frame/frame.js';
-import { entriesIn, framesOf } from '../../../src/protocol/frame/group.js';
+import { collectEntries, buildFrames } from '../../../src/protocol/frame/group.js';
 import type { Chunk } from '../../../src/protocol/messages.js';
-import type { Input } from '../../../src/replica/core/step.js';
+import type { ReplicaInput } from '../../../src/replica/core/step.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { Action } from '../plan/plan.js';
 import {
@@ -48,9 +48,9 @@ function claimFromLowestSeq(chunk: Chunk): VersionVector {
 
 /** Leaves out the last write of the scan if it belongs to a batch. */
 function cutInsideBatch(chunk: Chunk, from: SimPeer): Chunk {
-  const [last, ...rest] = entriesIn(chunk.frames);
+  const [last, ...rest] = collectEntries(chunk.frames);
   if (chunk.frames.length !== 1 || !last?.batch || rest.length === 0) return chunk;
-  const shorter = { ...chunk, frames: framesOf(bucketOf(from).name, rest) };
+  const shorter = { ...chunk, frames: buildFrames(bucketOf(from).name, rest) };
   return { ...shorter, claims: claimFromLowestSeq(shorter) };
 }
 
@@ -67,14 +67,14 @@ const separateWrites = peers(() => ({
       },
       step: (step, input) => {
         if (input.kind !== 'writes') return step;
-        const results = (step.written ?? []).map((one) => (one instanceof Error ? [] : one));
-        return { ...step, written: sizes.map((size) => results.splice(0, size).flat()) };
+        const results = (step.writeOutcomes ?? []).map((one) => (one instanceof Error ? [] : one));
+        return { ...step, writeOutcomes: sizes.map((size) => results.splice(0, size).flat()) };
       },
     });
   },
 }));
 
-const cutSalvage = (input: Input): Input =>
+const cutSalvage = (input: ReplicaInput): ReplicaInput =>
   input.kind === 'restore'
     ? { ...input, entries: input.entries.filter(({ seq, batch }) => seq !== batch?.first) }
     : input;
@@ -152,8 +152,8 @@ export const BATCH_MUTANTS: readonly Mutant[] = [
     draw: { ...draw, setup: { durableWatermarkIntervalMs: 100, membersOnly: false } },
     sabotage: messages((message, from) => {
       if (message.type !== 'answer') return message;
-      const entries = entriesIn(message.frames).map((entry) => withBatch(entry, undefined));
-      return { ...message, frames: framesOf(bucketOf(from).name, entries) };
+      const entries = collectEntries(message.frames).map((entry) => withBatch(entry, undefined));
+      return { ...message, frames: buildFrames(bucketOf(from).name, entries) };
     }),
     found: TORN,
   },

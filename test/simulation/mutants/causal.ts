@@ -4,13 +4,13 @@ import { compareWrites, type Entry } from '../../../src/model/entry.js';
 import { createAdmit } from '../../../src/model/policies/causal.js';
 import type { Policy } from '../../../src/model/policies/policy.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { entriesIn } from '../../../src/protocol/frame/group.js';
+import { collectEntries } from '../../../src/protocol/frame/group.js';
 import type { World } from '../../../simulator/world.js';
 import { bucketOf, buckets, chunks, LINKS, type Mutant } from './mutant.js';
 
 /** All that the writes under a key have seen, and themselves: a context for the key instead of one for each sibling. */
 function mergedContext(cell: Cell): VersionVector {
-  const all = VersionVector.ofDots([]);
+  const all = VersionVector.fromDots([]);
   for (const { origin, seq, context } of cell) {
     all.add(origin, seq, seq);
     if (context) all.merge(context);
@@ -37,7 +37,7 @@ function oneContextPerKey(world: World): void {
   })(world);
   chunks((chunk, from) => {
     const { name } = bucketOf(from);
-    for (const entry of entriesIn(chunk.frames)) {
+    for (const entry of collectEntries(chunk.frames)) {
       contexts.set(dotToText(entry), mergedContext(from.view.get(name, entry.key)));
     }
     return chunk;
@@ -53,7 +53,7 @@ function withoutTransitivePart(policy: Policy): Policy {
     ),
     prepare: (cell, op, writer) => {
       const content = policy.prepare(cell, op, writer);
-      const context = VersionVector.ofDots([]);
+      const context = VersionVector.fromDots([]);
       for (const { origin, seq } of cell)
         if (content?.context?.covers({ origin, seq })) context.add(origin, seq, seq);
       return content?.context && context.size > 0 ? { ...content, context } : content;

@@ -1,6 +1,6 @@
 import type { BucketName, PeerId } from '../../../src/model/base/ids.js';
 import type { StoredBucket, StoredState } from '../../../src/replica/state/batch.js';
-import type { Bucket } from '../../../src/replica/core/bucket.js';
+import type { BucketState } from '../../../src/replica/core/bucket.js';
 import type { Replica } from '../../../src/replica/replica.js';
 import { RangeHashTree } from '../../../src/replica/state/range-hash-tree.js';
 import type { InjectedBugs } from '../../../simulator/sim-peer-options.js';
@@ -13,10 +13,10 @@ const renewed = (change: (stored: StoredState) => StoredState): Mutant['sabotage
 
 /** Goes on with what the former life covered, and without what it held. */
 function keepsVector(): InjectedBugs {
-  const former = new Map<PeerId, ReadonlyMap<BucketName, Bucket>>();
-  const emptied = ({ vector, floor, droppedUpTo }: Bucket): StoredBucket => ({
+  const former = new Map<PeerId, ReadonlyMap<BucketName, BucketState>>();
+  const emptied = ({ vector, gcWatermark, droppedUpTo }: BucketState): StoredBucket => ({
     ...{ keys: 0, tombstones: 0, sums: new RangeHashTree(), droppedUpTo },
-    ...{ vector, gcWatermark: floor },
+    ...{ vector, gcWatermark },
   });
   return {
     opened: (stored) => {

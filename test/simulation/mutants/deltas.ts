@@ -3,7 +3,7 @@ import { compareWrites } from '../../../src/model/entry.js';
 import type { Stamp } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
-import { entriesIn, framesOf } from '../../../src/protocol/frame/group.js';
+import { collectEntries, buildFrames } from '../../../src/protocol/frame/group.js';
 import type { Chunk } from '../../../src/protocol/messages.js';
 import type { ReceivedMessage } from '../../../src/replica/core/step.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
@@ -26,12 +26,12 @@ function cursor(): (world: World) => void {
   return chunks((chunk, from, to) => {
     const key = `${from.url} ${to.url} ${chunk.request}`;
     const former = reached.get(key);
-    const all = entriesIn(chunk.frames).sort((a, b) => compareWrites(b, a));
+    const all = collectEntries(chunk.frames).sort((a, b) => compareWrites(b, a));
     const entries = former === undefined ? all : all.filter(({ stamp }) => stamp < former);
     const last = entries.at(-1);
     if (last) reached.set(key, last.stamp);
     if (entries.length === all.length) return chunk;
-    return { ...chunk, frames: framesOf(bucketOf(from).name, entries) };
+    return { ...chunk, frames: buildFrames(bucketOf(from).name, entries) };
   });
 }
 

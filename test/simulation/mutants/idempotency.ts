@@ -1,10 +1,10 @@
 import { RumeurError } from '../../../src/model/base/errors.js';
 import { isIdempotencyRecordKey, scopeToCaller, toRecordId } from '../../../src/model/idempotency.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import type { Core } from '../../../src/replica/core/core.js';
+import type { ReplicaCore } from '../../../src/replica/core/core.js';
 import { decodeRecord, type RecordedOutcome } from '../../../src/replica/state/idempotency-record.js';
 import type { IdempotencyTable } from '../../../src/replica/state/idempotency-table.js';
-import { entriesIn, framesOf } from '../../../src/protocol/frame/group.js';
+import { collectEntries, buildFrames } from '../../../src/protocol/frame/group.js';
 import type { World } from '../../../simulator/world.js';
 import type { Action } from '../plan/plan.js';
 import { BUSY_CALLER, QUIET_CALLER, SMALL_LIMIT_BYTES } from '../plan/retries.js';
@@ -14,7 +14,7 @@ type TableMethods = Pick<IdempotencyTable, 'add' | 'find' | 'checkRoom' | 'takeE
 
 /** Replaces methods of every peer's table. `real` has the original ones. */
 const patchTables = (
-  patch: (real: TableMethods, core: Core, world: World) => Partial<TableMethods>,
+  patch: (real: TableMethods, core: ReplicaCore, world: World) => Partial<TableMethods>,
 ): Mutant['sabotage'] =>
   peers((world) => ({
     replica: ({ core }) => {
@@ -40,11 +40,11 @@ const forget = (isForgotten: (outcome: RecordedOutcome) => boolean): Mutant['sab
   }));
 
 const claimRecordsWithoutSending = chunks((chunk, from) => {
-  const entries = entriesIn(chunk.frames);
-  const claims = VersionVector.ofDots(entries.filter(({ key }) => isIdempotencyRecordKey(key)));
+  const entries = collectEntries(chunk.frames);
+  const claims = VersionVector.fromDots(entries.filter(({ key }) => isIdempotencyRecordKey(key)));
   claims.merge(chunk.claims);
   const values = entries.filter(({ key }) => !isIdempotencyRecordKey(key));
-  return { ...chunk, claims, frames: framesOf(bucketOf(from).name, values) };
+  return { ...chunk, claims, frames: buildFrames(bucketOf(from).name, values) };
 });
 
 const refusal = new RumeurError('IDEMPOTENCY_LIMIT', 'the table is full');

@@ -3,9 +3,9 @@ import type { OriginId } from '../../../src/model/base/ids.js';
 import type { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
 import type { Chunk, Message } from '../../../src/protocol/messages.js';
-import type { Bucket } from '../../../src/replica/core/bucket.js';
+import type { BucketState } from '../../../src/replica/core/bucket.js';
 import type { Replica } from '../../../src/replica/replica.js';
-import type { Input, Now, Step } from '../../../src/replica/core/step.js';
+import type { ReplicaInput, Now, Step } from '../../../src/replica/core/step.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { InjectedBugs } from '../../../simulator/sim-peer-options.js';
 import type { World } from '../../../simulator/world.js';
@@ -52,7 +52,7 @@ export function huntMutant(mutant: Mutant, mostSeeds: number): { seeds: number; 
 }
 
 /** Mutants live in worlds with one bucket. */
-export function bucketOf(peer: SimPeer): Bucket {
+export function bucketOf(peer: SimPeer): BucketState {
   const [bucket] = peer.replica.core.buckets.values();
   if (!bucket) throw new Error(`${peer.url} has no bucket`);
   return bucket;
@@ -92,7 +92,7 @@ export function peers(make: (world: World) => InjectedBugs): (world: World) => v
 }
 
 /** Does something to each bucket of every replica that is made. */
-export const buckets = (change: (bucket: Bucket, replica: Replica) => void): ((world: World) => void) =>
+export const buckets = (change: (bucket: BucketState, replica: Replica) => void): ((world: World) => void) =>
   peers(() => ({
     replica: (replica) => {
       for (const bucket of replica.core.buckets.values()) change(bucket, replica);
@@ -105,11 +105,11 @@ export function around(
   {
     input: changeInput,
     step: changeStep,
-  }: { input?: (input: Input) => Input; step?: (step: Step, input: Input) => Step },
+  }: { input?: (input: ReplicaInput) => ReplicaInput; step?: (step: Step, input: ReplicaInput) => Step },
 ): void {
   const handle = replica.handle.bind(replica);
   Object.assign(replica, {
-    handle: (input: Input, now: Now): Step => {
+    handle: (input: ReplicaInput, now: Now): Step => {
       const given = changeInput?.(input) ?? input;
       const step = handle(given, now);
       return changeStep?.(step, given) ?? step;

@@ -1,5 +1,5 @@
-import type { ListedEntry, Listing } from '../../../src/protocol/messages.js';
-import { standing } from '../../../src/model/cell.js';
+import type { ListedEntry, ListingMessage } from '../../../src/protocol/messages.js';
+import { findByDot } from '../../../src/model/cell.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { encodeMessage } from '../../../src/protocol/codec.js';
 import type { Action } from '../plan/plan.js';
@@ -7,12 +7,12 @@ import { bucketOf, messages, type Mutant, planned, story } from './mutant.js';
 import type { World } from '../../../simulator/world.js';
 
 const holds = (peer: SimPeer, item: ListedEntry): boolean =>
-  standing(peer.view.get(bucketOf(peer).name, item.key), item) !== undefined;
+  findByDot(peer.view.get(bucketOf(peer).name, item.key), item) !== undefined;
 
 /** Answers that drop too much: by what the answerer held when it was asked, and covers when it answers. */
 function drops(mayDrop: (answerer: SimPeer, item: ListedEntry) => boolean): (world: World) => void {
   return (world) => {
-    const asked = new Map<string, { listing: Listing; missing: Set<number> }>();
+    const asked = new Map<string, { listing: ListingMessage; missing: Set<number> }>();
     messages((message, from, to) => {
       if (message.type === 'listing') {
         const missing = new Set(

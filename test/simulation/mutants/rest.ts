@@ -1,12 +1,12 @@
 import { isLive } from '../../../src/model/cell.js';
 import type { Policy } from '../../../src/model/policies/policy.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import type { Bucket } from '../../../src/replica/core/bucket.js';
-import { digestOf } from '../../../src/replica/core/core.js';
+import type { BucketState } from '../../../src/replica/core/bucket.js';
+import { buildDigest } from '../../../src/replica/core/core.js';
 import { bucketOf, buckets, messages, type Mutant, story } from './mutant.js';
 
 /** Last writer wins alone: what is older than a dropped tombstone is taken for deleted where nothing stands. */
-function withoutLateWrites(bucket: Bucket): Policy {
+function withoutLateWrites(bucket: BucketState): Policy {
   const { policy } = bucket;
   return {
     ...policy,
@@ -44,7 +44,10 @@ export const REST_MUTANTS: readonly Mutant[] = [
     sabotage: messages((message, _, to) => {
       if (message.type === 'digest') return message.round % 4 === 0 ? message : undefined;
       if (message.type !== 'hello') return message;
-      return { ...message, buckets: message.buckets.map((row) => ({ ...row, ...digestOf(bucketOf(to)) })) };
+      return {
+        ...message,
+        buckets: message.buckets.map((row) => ({ ...row, ...buildDigest(bucketOf(to)) })),
+      };
     }),
     found: /^rounds: /,
   },

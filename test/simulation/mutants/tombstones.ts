@@ -37,11 +37,11 @@ const union = (a: VersionVector, b: VersionVector): VersionVector => {
 
 /** Another way for the floor to rise. */
 const floors = (
-  raise: (floor: VersionVector, ...added: Parameters<VersionVector['addAll']>) => void,
+  raise: (gcWatermark: VersionVector, ...added: Parameters<VersionVector['addAll']>) => void,
 ): Mutant['sabotage'] =>
-  buckets(({ floor }) => {
-    Object.assign(floor, {
-      addAll: (...added: Parameters<VersionVector['addAll']>) => raise(floor, ...added),
+  buckets(({ gcWatermark }) => {
+    Object.assign(gcWatermark, {
+      addAll: (...added: Parameters<VersionVector['addAll']>) => raise(gcWatermark, ...added),
     });
   });
 
@@ -78,7 +78,7 @@ function saysTheAbsentAreDown(message: Message, { replica }: SimPeer): Message {
 }
 
 function forgetsTheDown({ members }: Replica): void {
-  const truly = members.counted.bind(members);
+  const truly = members.listActive.bind(members);
   Object.assign(members, { counted: () => truly().filter((record) => !isDown(record)) });
 }
 
@@ -111,7 +111,7 @@ function prune(world: World, replica: Replica, forgotten: Set<string>): void {
   const own = world.running.find((peer) => peer.replica === replica);
   if (!own) return;
   const { name, vector } = bucketOf(own);
-  const counted = new Set(replica.members.counted().map(({ peer }) => peer));
+  const counted = new Set(replica.members.listActive().map(({ peer }) => peer));
   const members = world.running.filter((peer) => counted.has(peer.replica.peerId));
   const isOpen = (origin: string): boolean =>
     world.running.some((peer) => peer.replica.core.origin === origin);
@@ -132,8 +132,8 @@ export const TOMBSTONE_MUTANTS: readonly Mutant[] = [
     name: 'rule 6: the floor is not checked',
     plan: story(STRAGGLER),
     sabotage: messages((message, _, to) =>
-      message.type === 'deltaRequest' && bucketOf(to).floor.size > 0
-        ? { ...message, floor: union(message.floor, bucketOf(to).floor) }
+      message.type === 'deltaRequest' && bucketOf(to).gcWatermark.size > 0
+        ? { ...message, gcWatermark: union(message.gcWatermark, bucketOf(to).gcWatermark) }
         : message,
     ),
     found: LOST,
@@ -180,7 +180,7 @@ export const TOMBSTONE_MUTANTS: readonly Mutant[] = [
       lostPushes: 0.5,
       peers: planned(3).map((peer) => ({ ...peer, flushMs: [900, 900] })),
     }),
-    sabotage: floors((floor, origin, set: Intervals) => floor.add(origin, 1, highest(set))),
+    sabotage: floors((gcWatermark, origin, set: Intervals) => gcWatermark.add(origin, 1, highest(set))),
     found: /^floor: .* which it does not cover$/,
   },
   {
@@ -191,7 +191,7 @@ export const TOMBSTONE_MUTANTS: readonly Mutant[] = [
     ] as Parameters<typeof story>[0]),
     sabotage: messages((message) =>
       message.type === 'differ' && message.start && message.blocks.length === 0
-        ? { ...message, start: { ...message.start, floor: new VersionVector() } }
+        ? { ...message, start: { ...message.start, gcWatermark: new VersionVector() } }
         : message,
     ),
     found: /^(unequal|storm): /,

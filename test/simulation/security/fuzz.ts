@@ -3,7 +3,7 @@ import { assert } from '../../../src/model/base/assert.js';
 import { RumeurError } from '../../../src/model/base/errors.js';
 import type { LinkId } from '../../../src/model/base/ids.js';
 import { Random } from '../../../src/model/base/random.js';
-import { digestOf } from '../../../src/model/security/names.js';
+import { computeDigest } from '../../../src/model/security/names.js';
 import { TrustStore } from '../../../src/model/security/trust-store.js';
 import { KeyPair } from '../../../src/security/key-pair.js';
 import { encodeMessage } from '../../../src/protocol/codec.js';
@@ -69,11 +69,11 @@ export function fuzzHandshakes(seed: number, lines: number): Tally {
   const own = stranger.records[0]?.json ?? '';
   const forged = own.replace(stranger.signer.publicKey, member.signer.publicKey);
   const claims = [{ path: [own] }, { path: [forged] }, { path: [], invitation: 'guessed' }].map((claim) =>
-    JSON.stringify({ ...claim, macs: [digestOf('guessed')] }),
+    JSON.stringify({ ...claim, macs: [computeDigest('guessed')] }),
   );
   const side = sideOf(member, {
     card: { name: 'canary', cluster: 'canary' },
-    macs: (text) => [digestOf(`secret ${text}`)],
+    macs: (text) => [computeDigest(`secret ${text}`)],
   });
   const proofs = [dial(sideOf(stranger)), listen(sideOf(stranger), RECEPTION)].map(
     (talk) => talk.next().value as string,
@@ -125,7 +125,7 @@ function fuzzWorld(world: SecureWorld): number {
   member.set('late', 'sound');
   world.pass(6000);
   const { buckets = [] } = [...victim.replica.core.links.values()][0]?.hello ?? {};
-  const { standing } = registerAt(victim);
+  const { state } = registerAt(victim);
   let ended = 0;
   for (let i = 0; i < A_WORLD; i++) {
     const link = (1000 + ended) as LinkId;
@@ -151,7 +151,7 @@ function fuzzWorld(world: SecureWorld): number {
     ended++;
   }
   assert(!victim.hasLogged('component-error'), 'no message is stumbled over');
-  assert(registerAt(victim).standing === standing, 'no record has come');
+  assert(registerAt(victim).state === state, 'no record has come');
   for (const { key, value } of [...victim.view.cells(BUCKET, {})].flat())
     assert(/^(early|late) "sound"$/.test(`${key} ${value}`), `no value has come, as ${key}: ${value}`);
   return ended;

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { BUCKET } from '../../../simulator/world.js';
-import { digestOf } from '../../../src/model/security/names.js';
+import { computeDigest } from '../../../src/model/security/names.js';
 import { isLong } from '../../tools/long.js';
 import { SecureWorld, keyOf, registerAt } from './secure-world.js';
 
@@ -29,7 +29,7 @@ class Cut {
   act(): void {
     const { random } = this.#world;
     const [at, old, other] = [this.#all, this.#old, this.#all].map((peers) => random.pick(peers));
-    if (!at || !old || !other || !registerAt(at).standing.isMember(keyOf(at))) return;
+    if (!at || !old || !other || !registerAt(at).state.isMember(keyOf(at))) return;
     const restart = (end: () => void) => () => {
       end();
       at.start();
@@ -47,7 +47,7 @@ class Cut {
   }
 
   #admit(by: SimPeer): void {
-    if (!registerAt(by).standing.isMember(keyOf(by))) return;
+    if (!registerAt(by).state.isMember(keyOf(by))) return;
     const peer = this.#world.admit(by);
     if (this.#half.has(by)) this.#half.add(peer);
     this.#all.push(peer);
@@ -55,15 +55,15 @@ class Cut {
   }
 
   #token(at: SimPeer): void {
-    const subject = digestOf(this.#world.random.id());
+    const subject = computeDigest(this.#world.random.id());
     this.#world.declare(at, { kind: 'token', subject, name: 't', grants: [], createdAt: 0, expiresAt: null });
     this.#granted.set(subject, at);
   }
 
   #evict(by: SimPeer, whom: SimPeer): boolean {
-    const { standing } = registerAt(by);
-    if (by === whom || !standing.isMember(keyOf(whom))) return false;
-    this.#world.declare(by, standing.evictionOf(keyOf(whom)));
+    const { state } = registerAt(by);
+    if (by === whom || !state.isMember(keyOf(whom))) return false;
+    this.#world.declare(by, state.buildEviction(keyOf(whom)));
     this.#evictions.push([by, whom]);
     return true;
   }
@@ -112,8 +112,8 @@ class Cut {
 
 /** Members and tokens. */
 function insideFor(peer: SimPeer): string[] {
-  const { self, standing } = registerAt(peer);
-  return [self, ...standing.members.keys(), ...standing.tokens.keys()].sort();
+  const { self, state } = registerAt(peer);
+  return [self, ...state.members.keys(), ...state.tokens.keys()].sort();
 }
 
 test.each(Array.from({ length: SEEDS }, (_, i) => FIRST + i))(

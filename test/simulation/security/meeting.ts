@@ -1,4 +1,4 @@
-import { digestOf } from '../../../src/model/security/names.js';
+import { computeDigest } from '../../../src/model/security/names.js';
 import { TrustStore } from '../../../src/model/security/trust-store.js';
 import type {
   InvitationRedeemer,
@@ -8,10 +8,10 @@ import type {
 
 /** With signatures that anybody could make and nobody here does: those of ECDSA draw chance, and a seed is to give one run. */
 export function registerOf(name: string, kept: readonly string[] = []): TrustStore {
-  const publicKey = digestOf(name);
-  const sign = (text: string): string => digestOf(publicKey + text);
+  const publicKey = computeDigest(name);
+  const sign = (text: string): string => computeDigest(publicKey + text);
   return new TrustStore(
-    { publicKey, sign, verify: (key, text, signature) => signature === digestOf(key + text) },
+    { publicKey, sign, verify: (key, text, signature) => signature === computeDigest(key + text) },
     kept,
   );
 }

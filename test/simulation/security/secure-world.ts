@@ -28,8 +28,8 @@ export class SecureWorld extends World {
       }
     };
     this.observer.handled = (peer) => {
-      for (const { proven, closing } of peer.replica.core.links.values())
-        assert(closing || registerAt(peer).standing.isMember(proven?.key ?? ''), 'links are to members');
+      for (const { identity, closing } of peer.replica.core.links.values())
+        assert(closing || registerAt(peer).state.isMember(identity?.key ?? ''), 'links are to members');
     };
   }
 

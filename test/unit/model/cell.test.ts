@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import type { OriginId } from '../../../src/model/base/ids.js';
-import { EMPTY_CELL, hasLive, isLive, standing, without } from '../../../src/model/cell.js';
+import { EMPTY_CELL, hasLive, isLive, findByDot, without } from '../../../src/model/cell.js';
 import { sealEntry } from '../../../src/model/entry.js';
 import type { Stamp } from '../../../src/model/timestamp.js';
 
@@ -16,9 +16,9 @@ describe('a cell', () => {
   });
 
   test('gives the write of a dot, if it stands', () => {
-    expect(standing([gone, there], { origin, seq: 2 })).toBe(there);
-    expect(standing([gone], { origin, seq: 2 })).toBeUndefined();
-    expect(standing([gone, there], { origin: 'p'.repeat(21), seq: 2 })).toBeUndefined();
+    expect(findByDot([gone, there], { origin, seq: 2 })).toBe(there);
+    expect(findByDot([gone], { origin, seq: 2 })).toBeUndefined();
+    expect(findByDot([gone, there], { origin: 'p'.repeat(21), seq: 2 })).toBeUndefined();
   });
 
   test('without another one: what only it has', () => {

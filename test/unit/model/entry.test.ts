@@ -13,9 +13,9 @@ import {
   sealEntry,
   type UnsealedEntry,
 } from '../../../src/model/entry.js';
-import { policyOf } from '../../../src/model/policies/registry.js';
+import { getPolicy } from '../../../src/model/policies/registry.js';
 import { lww } from '../../../src/model/policies/lww.js';
-import { type Stamp, stampAt } from '../../../src/model/timestamp.js';
+import { type Stamp, createStamp } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 
 /** Few of each, so that ties are common, the reused dot with two contents among them. */
@@ -57,11 +57,11 @@ describe('the order of writes', () => {
       key: 'k',
       origin: 'b'.repeat(21) as OriginId,
       seq: 5,
-      stamp: stampAt(5),
+      stamp: createStamp(5),
       value: null,
     });
     const other = (change: Partial<Entry>): Entry => sealEntry({ ...base, ...change });
-    expect(compareWrites(other({ stamp: stampAt(6), seq: 1 }), base)).toBeGreaterThan(0);
+    expect(compareWrites(other({ stamp: createStamp(6), seq: 1 }), base)).toBeGreaterThan(0);
     expect(compareWrites(other({ origin: 'a'.repeat(21) as OriginId, seq: 9 }), base)).toBeLessThan(0);
     expect(compareWrites(other({ seq: 6 }), base)).toBeGreaterThan(0);
     expect(compareWrites(other({ value: '1' }), base)).toBe(0);
@@ -71,7 +71,7 @@ describe('the order of writes', () => {
   test('the last writer wins, and nothing wins over itself', () => {
     fc.assert(
       fc.property(entry, entry, (a, b) => {
-        expect(policyOf('lww')).toBe(lww);
+        expect(getPolicy('lww')).toBe(lww);
         expect([lww.admit([b], a), lww.admit([a], b)].filter(Boolean)).toHaveLength(same(a, b) ? 0 : 1);
       }),
     );
@@ -83,7 +83,7 @@ describe('the check of an entry', () => {
     key: 'Ville é',
     origin: 'V1StGXR8_Z5jdHi6B-myT' as OriginId,
     seq: 7,
-    stamp: stampAt(1_700_000_000_000, 3),
+    stamp: createStamp(1_700_000_000_000, 3),
     value: '123456789',
   };
   const context = new VersionVector([[base.origin, [1, 6]]]);
@@ -115,7 +115,7 @@ describe('the check of an entry', () => {
   test('tells contents of one dot from each other, together with key and stamp', () => {
     const changes: Partial<UnsealedEntry>[] = [
       { key: 'Ville e' },
-      { stamp: stampAt(1_700_000_000_000, 4) },
+      { stamp: createStamp(1_700_000_000_000, 4) },
       { value: '"Nice"' },
       { value: null },
       { context },

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from '@jest/globals';
-import { digestOf } from '../../../src/model/security/names.js';
+import { computeDigest } from '../../../src/model/security/names.js';
 import type { TrustStore } from '../../../src/model/security/trust-store.js';
 import { registerOf } from '../../simulation/security/meeting.js';
 
@@ -14,13 +14,12 @@ function introduce(one: TrustStore, other: TrustStore): void {
   other.declare({ kind: 'admit', subject: one.self, name: 'peer' });
 }
 
-const evict = (by: TrustStore, whom: TrustStore): void => by.declare(by.standing.evictionOf(whom.self));
-const membersAt = ({ standing }: TrustStore): boolean[] =>
-  [a, b, c, d].map(({ self }) => standing.isMember(self));
+const evict = (by: TrustStore, whom: TrustStore): void => by.declare(by.state.buildEviction(whom.self));
+const membersAt = ({ state }: TrustStore): boolean[] => [a, b, c, d].map(({ self }) => state.isMember(self));
 const token = (name: string) =>
   ({
     kind: 'token',
-    subject: digestOf(name),
+    subject: computeDigest(name),
     name,
     grants: [] as string[],
     createdAt: 0,
@@ -43,7 +42,7 @@ test('a thief keeps neither a second key nor a token by evicting itself first', 
   evict(b, b);
   hear(c, b, d, a);
   expect(membersAt(c)).toEqual([true, false, true, false]);
-  expect([...c.standing.tokens.keys()]).toEqual([digestOf('known')]);
+  expect([...c.state.tokens.keys()]).toEqual([computeDigest('known')]);
 });
 
 test('two that evict each other are both out', () => {
@@ -58,5 +57,5 @@ test('what somebody signs who was never admitted counts for nothing', () => {
   d.declare(token('own'));
   evict(d, b);
   hear(a, d);
-  expect([membersAt(a), a.standing.tokens.size]).toEqual([[true, true, true, false], 0]);
+  expect([membersAt(a), a.state.tokens.size]).toEqual([[true, true, true, false], 0]);
 });

@@ -4,7 +4,7 @@ import {
   nextStamp,
   type Stamp,
   STAMP_ZERO,
-  stampAt,
+  createStamp,
   stampFromText,
   stampMillis,
   stampToText,
@@ -30,19 +30,19 @@ describe('stamps', () => {
     fc.assert(
       fc.property(fc.bigInt({ min: 0n, max: STAMP_MAX - 1n }), fc.nat(2 ** 31), (last, now) => {
         const next = nextStamp(last as Stamp, now);
-        expect(next > last && next >= stampAt(now)).toBe(true);
+        expect(next > last && next >= createStamp(now)).toBe(true);
       }),
     );
   });
 
   test('the counter carries into the milliseconds', () => {
-    expect(nextStamp(stampAt(1000, 0xffff), 1000)).toBe(stampAt(1001));
-    expect(stampMillis(stampAt(1000, 0xffff))).toBe(1000);
+    expect(nextStamp(createStamp(1000, 0xffff), 1000)).toBe(createStamp(1001));
+    expect(stampMillis(createStamp(1000, 0xffff))).toBe(1000);
   });
 
   test('a clock out of range is clamped', () => {
-    expect(stampAt(-5)).toBe(STAMP_ZERO);
-    expect(stampMillis(stampAt(2 ** 60))).toBe(2 ** 48 - 1);
-    expect(stampAt(1.9)).toBe(stampAt(1));
+    expect(createStamp(-5)).toBe(STAMP_ZERO);
+    expect(stampMillis(createStamp(2 ** 60))).toBe(2 ** 48 - 1);
+    expect(createStamp(1.9)).toBe(createStamp(1));
   });
 });

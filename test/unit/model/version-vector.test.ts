@@ -99,7 +99,7 @@ describe('a version vector', () => {
     fc.assert(
       fc.property(dots, (x) => {
         const falling = [...new Map(x.map((d) => [dotToText(d), d])).values()].sort((a, b) => b.seq - a.seq);
-        expect(VersionVector.ofDots(falling).toText()).toBe(vectorOf(x).toText());
+        expect(VersionVector.fromDots(falling).toText()).toBe(vectorOf(x).toText());
       }),
     );
   });

@@ -5,9 +5,9 @@ import { sealEntry, type UnsealedEntry } from '../../../src/model/entry.js';
 import type { Stamp } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { Frame } from '../../../src/protocol/frame/frame.js';
-import { framesOf } from '../../../src/protocol/frame/group.js';
+import { buildFrames } from '../../../src/protocol/frame/group.js';
 import type { MemberRecord } from '../../../src/protocol/member-records.js';
-import type { BucketDigest, Compare, ListedEntry, Message } from '../../../src/protocol/messages.js';
+import type { BucketDigest, CompareMessage, ListedEntry, Message } from '../../../src/protocol/messages.js';
 import { RANGE_SHIFTS } from '../../../src/protocol/ranges.js';
 
 const ALPHABET = Array.from('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-');
@@ -70,7 +70,7 @@ export const ops = origin.chain((own) =>
 /** Frames of a few origins, seqs rising within each from frame to frame. */
 const frames = fc
   .tuple(bucket, fc.uniqueArray(ops, { selector: (list) => list[0]?.origin, maxLength: 3 }))
-  .map(([name, lists]) => framesOf(name, lists.flat().map(sealEntry)));
+  .map(([name, lists]) => buildFrames(name, lists.flat().map(sealEntry)));
 
 /** One of the operations alone, or all that lie near enough to each other. */
 export const frame = fc
@@ -78,12 +78,12 @@ export const frame = fc
     bucket,
     ops.filter((list) => list.length > 0),
   )
-  .map(([name, list]) => framesOf(name, list.map(sealEntry))[0] as Frame);
+  .map(([name, list]) => buildFrames(name, list.map(sealEntry))[0] as Frame);
 
 const places = fc.uniqueArray(fc.nat(4095), { maxLength: 10 }).map((list) => list.sort((a, b) => a - b));
 
 /** Runs of blocks next to each other, some as long as the highest index allows. */
-const blocks: fc.Arbitrary<Compare['blocks']> = fc
+const blocks: fc.Arbitrary<CompareMessage['blocks']> = fc
   .array(
     fc.tuple(
       origin,
@@ -133,7 +133,7 @@ const rows = (of: fc.Arbitrary<VersionVector>): fc.Arbitrary<(readonly [BucketNa
 /** Of each origin no more dots than a graft may name. */
 const fewDots = fc
   .uniqueArray(fc.tuple(origin, seq), { selector: ([name]) => name, maxLength: 3 })
-  .map((dots) => VersionVector.ofDots(dots.map(([name, at]) => ({ origin: name, seq: at }))));
+  .map((dots) => VersionVector.fromDots(dots.map(([name, at]) => ({ origin: name, seq: at }))));
 
 const session = id.map((t) => t as SessionId);
 const asked = fc.uniqueArray(fc.record({ bucket, origin, from: seq }), {
@@ -149,7 +149,7 @@ const founding = fc.record({
   }),
   renewals: fc.array(fc.record({ id, upTo: count }), { maxLength: 2 }),
 });
-const deed = fc.record({
+const command = fc.record({
   do: fc.constant('write' as const),
   ops: fc.array(fc.record({ key, increment: count }), { maxLength: 3 }),
   isHasty: fc.boolean(),
@@ -169,7 +169,7 @@ export const MESSAGES: Readonly<Record<Message['type'], fc.Arbitrary<Message>>> 
     version: text,
     buckets: digests.map((list) => list.map((d) => ({ ...d, policy: 'lww' }))),
     links: count,
-    crowd: count,
+    partialViewPeers: count,
   }),
   goodbye: of('goodbye', { code: text, reason: text }),
   push: of('push', { hops: fc.nat(127), frame }),
@@ -195,7 +195,7 @@ export const MESSAGES: Readonly<Record<Message['type'], fc.Arbitrary<Message>>> 
     request: count,
     bucket,
     vector,
-    floor: vector,
+    gcWatermark: vector,
     horizon: count,
     credit: count,
   }),
@@ -221,7 +221,7 @@ export const MESSAGES: Readonly<Record<Message['type'], fc.Arbitrary<Message>>> 
     request: count,
     n: count,
     blocks: places,
-    start: fc.option(fc.record({ vector, floor: vector })),
+    start: fc.option(fc.record({ vector, gcWatermark: vector })),
   }),
   listing: of('listing', { request: count, n: count, bucket, items: listed }),
   answer: of('answer', { request: count, n: count, drop: places, frames, answered: count }),
@@ -236,8 +236,8 @@ export const MESSAGES: Readonly<Record<Message['type'], fc.Arbitrary<Message>>> 
     records: fc.uniqueArray(record, { selector: (member) => member.peer, maxLength: 3 }),
   }),
   probe: of('probe', { id: count, peer }),
-  shuffle: of('shuffle', { id: count, hops: count, crowd: count, addresses }),
-  shuffled: of('shuffled', { id: count, crowd: count, addresses }),
+  shuffle: of('shuffle', { id: count, hops: count, partialViewPeers: count, addresses }),
+  shuffled: of('shuffled', { id: count, partialViewPeers: count, addresses }),
   probed: of('probed', { id: count, peer, heardMsAgo: fc.option(count) }),
   topic: of('topic', { ...wave, topic: key, message: fc.string({ unit: anyCharacter }) }),
   ackRequest: of('ackRequest', { ...wave, writes: asked, patienceMs: count }),
@@ -261,7 +261,7 @@ export const MESSAGES: Readonly<Record<Message['type'], fc.Arbitrary<Message>>> 
   voterHello: of('voterHello', {
     bucket,
     seat: id,
-    wish: fc.array(peer, { maxLength: 3 }),
+    proposedVoters: fc.array(peer, { maxLength: 3 }),
     founding: fc.option(founding),
     isLeader: fc.boolean(),
   }),
@@ -273,14 +273,14 @@ export const MESSAGES: Readonly<Record<Message['type'], fc.Arbitrary<Message>>> 
     last: count,
   }),
   vote: of('vote', { bucket, term: count, preVote: fc.boolean(), granted: fc.boolean() }),
-  append: of('append', { bucket, term: count, round: count, decided: count, base: count, frames }),
+  append: of('append', { bucket, term: count, round: count, commitIndex: count, base: count, frames }),
   appendAck: of('appendAck', { bucket, term: count, round: count, last: count }),
-  forward: of('forward', { bucket, request: count, withinMs: count, deed }),
+  forward: of('forward', { bucket, request: count, withinMs: count, command }),
   forwardResult: of('forwardResult', {
     bucket,
     request: count,
     upTo: count,
-    ruling: fc.record({ held: fc.record({ fencingToken: count, ttlMs: count }) }),
+    response: fc.record({ held: fc.record({ fencingToken: count, ttlMs: count }) }),
   }),
   seenSeqs: of('seenSeqs', {
     senders: fc.uniqueArray(fc.tuple(session, seq), { selector: ([name]) => name, maxLength: 3 }),

@@ -3,7 +3,12 @@ import type { OriginId } from '../../../src/model/base/ids.js';
 import { decodeMessage } from '../../../src/protocol/codec.js';
 import { packList } from '../../../src/protocol/codec/pack.js';
 import { MalformedMessage } from '../../../src/protocol/malformed.js';
-import { MAX_BLOCKS, MAX_LISTED, MAX_MEMBER_ORIGINS, MAX_MEMBERS } from '../../../src/protocol/limits.js';
+import {
+  MAX_BLOCKS,
+  MAX_LISTED_ENTRIES,
+  MAX_MEMBER_ORIGINS,
+  MAX_MEMBERS,
+} from '../../../src/protocol/limits.js';
 import { forge } from './frame/forge.js';
 
 /*
@@ -97,12 +102,12 @@ describe('refused is', () => {
     ['a listed check of 33 bits', listing({ 5: [0, 1, 1, 'k', 2 ** 32] }), 'expected 32 bits'],
     [
       'a listing without end',
-      listing({ 5: Array.from({ length: MAX_LISTED + 1 }, (_, i) => [0, i + 1, 1, 'k', 5]).flat() }),
+      listing({ 5: Array.from({ length: MAX_LISTED_ENTRIES + 1 }, (_, i) => [0, i + 1, 1, 'k', 5]).flat() }),
       'too long',
     ],
 
     ['an answer that does not say how far it goes', answer({}).slice(0, 5), 'a field is missing'],
-    ['a drop beyond any listing', answer({ 3: [MAX_LISTED] }), 'not a list of places'],
+    ['a drop beyond any listing', answer({ 3: [MAX_LISTED_ENTRIES] }), 'not a list of places'],
     ['an answer with a dot twice', answer({ 4: [forge(), forge()] }), 'frames out of order'],
     ['an answer without its frames', answer({ 4: null }), 'expected a list'],
 
@@ -158,7 +163,7 @@ test('the bounds themselves are kept to', () => {
   for (const message of [
     compare({ 5: [0, 0, 0, new Uint8Array(8 * MAX_BLOCKS)] }),
     differ({ 3: many.map((i) => Math.min(i, 1)) }),
-    listing({ 5: many.slice(0, MAX_LISTED).flatMap((i) => [0, i + 1, 1, 'k', 5]) }),
+    listing({ 5: many.slice(0, MAX_LISTED_ENTRIES).flatMap((i) => [0, i + 1, 1, 'k', 5]) }),
     roster({ 2: many.slice(0, MAX_MEMBERS).flatMap((i) => [idOf(i), 1, 0, 0, 0, 0]) }),
     withOrigins(MAX_MEMBER_ORIGINS),
   ]) {

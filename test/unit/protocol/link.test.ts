@@ -30,7 +30,7 @@ function hello(peer: PeerId, session = NOW): Hello {
     version: '1',
     buckets: [],
     links: 0,
-    crowd: 0,
+    partialViewPeers: 0,
   };
 }
 

@@ -3,7 +3,7 @@ import fc from '../../tools/properties.js';
 import { createHash } from 'node:crypto';
 import { toHex } from '../../../src/model/base/bytes.js';
 import type { BucketName, OriginId, PeerId } from '../../../src/model/base/ids.js';
-import { stampAt } from '../../../src/model/timestamp.js';
+import { createStamp } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import {
   isDown,
@@ -18,7 +18,7 @@ import {
 import { record, shown } from './arbitrary.js';
 
 const P = 'p'.repeat(21) as PeerId;
-const stamps = fc.nat(3).map((millis) => stampAt(millis));
+const stamps = fc.nat(3).map((millis) => createStamp(millis));
 /** Records of one member, often of the same number, though with other content. */
 const ofOne = record.chain((one) =>
   fc
@@ -29,7 +29,7 @@ const base: MemberRecord = {
   peer: P,
   name: 'one',
   url: null,
-  number: stampAt(2),
+  number: createStamp(2),
   origins: [],
   vectors: [],
   ...NO_STATUS_STAMPS,
@@ -48,18 +48,21 @@ describe('merging records of a member', () => {
   });
 
   test('keeps the later announcement, eviction and down mark, wherever each comes from', () => {
-    const down = { ...base, downUpTo: stampAt(7) };
-    expect(mergeRecord({ ...base, number: stampAt(9) }, down)).toEqual({ ...down, number: stampAt(9) });
-    expect(mergeRecord(down, { ...base, downUpTo: stampAt(6) })).toBe(down);
-    const announced = { ...base, number: stampAt(9), name: 'new' };
-    const evicted = { ...base, evictedUpTo: stampAt(5) };
-    expect(mergeRecord(announced, evicted)).toEqual({ ...announced, evictedUpTo: stampAt(5) });
-    expect(mergeRecord(evicted, announced)).toEqual({ ...announced, evictedUpTo: stampAt(5) });
+    const down = { ...base, downUpTo: createStamp(7) };
+    expect(mergeRecord({ ...base, number: createStamp(9) }, down)).toEqual({
+      ...down,
+      number: createStamp(9),
+    });
+    expect(mergeRecord(down, { ...base, downUpTo: createStamp(6) })).toBe(down);
+    const announced = { ...base, number: createStamp(9), name: 'new' };
+    const evicted = { ...base, evictedUpTo: createStamp(5) };
+    expect(mergeRecord(announced, evicted)).toEqual({ ...announced, evictedUpTo: createStamp(5) });
+    expect(mergeRecord(evicted, announced)).toEqual({ ...announced, evictedUpTo: createStamp(5) });
   });
 
   test('gives back the first when the second says nothing new', () => {
-    const known = { ...base, number: stampAt(9), evictedUpTo: stampAt(5), downUpTo: stampAt(5) };
-    for (const old of [base, { ...base, evictedUpTo: stampAt(5) }, { ...known, origins: [] }])
+    const known = { ...base, number: createStamp(9), evictedUpTo: createStamp(5), downUpTo: createStamp(5) };
+    for (const old of [base, { ...base, evictedUpTo: createStamp(5) }, { ...known, origins: [] }])
       expect(mergeRecord(known, old)).toBe(known);
   });
 
@@ -89,7 +92,7 @@ describe('an evicted member', () => {
     const evicted = { ...base, evictedUpTo: base.number };
     expect(isEvicted(base)).toBe(false);
     expect(isEvicted(evicted)).toBe(true);
-    expect(isEvicted({ ...evicted, number: stampAt(2, 1) })).toBe(false);
+    expect(isEvicted({ ...evicted, number: createStamp(2, 1) })).toBe(false);
   });
 });
 
@@ -99,7 +102,7 @@ describe('a member that is down', () => {
     expect(isDown(base)).toBe(false);
     expect(isDown(down)).toBe(true);
     expect(isEvicted(down)).toBe(false);
-    expect(isDown({ ...down, number: stampAt(2, 1) })).toBe(false);
+    expect(isDown({ ...down, number: createStamp(2, 1) })).toBe(false);
   });
 });
 
@@ -107,7 +110,7 @@ describe('a mark', () => {
   test('is news when its number, its eviction or its down mark is later', () => {
     expect(hasNewerStamps(base, undefined)).toBe(true);
     expect(hasNewerStamps(base, base)).toBe(false);
-    const later = [{ number: stampAt(3) }, { evictedUpTo: stampAt(1) }, { downUpTo: stampAt(1) }];
+    const later = [{ number: createStamp(3) }, { evictedUpTo: createStamp(1) }, { downUpTo: createStamp(1) }];
     for (const change of later) {
       expect(hasNewerStamps({ ...base, ...change }, base)).toBe(true);
       expect(hasNewerStamps(base, { ...base, ...change })).toBe(false);
@@ -115,16 +118,20 @@ describe('a mark', () => {
   });
 
   test('takes nothing back when it is put on a record, and leaves the announcement as it is', () => {
-    const record = { ...base, evictedUpTo: stampAt(5), downUpTo: stampAt(1) };
-    const said = { ...base, number: stampAt(9), evictedUpTo: stampAt(4), downUpTo: stampAt(6) };
-    expect(mergeStatusStamps(record, said)).toEqual({ ...record, downUpTo: stampAt(6) });
+    const record = { ...base, evictedUpTo: createStamp(5), downUpTo: createStamp(1) };
+    const said = { ...base, number: createStamp(9), evictedUpTo: createStamp(4), downUpTo: createStamp(6) };
+    expect(mergeStatusStamps(record, said)).toEqual({ ...record, downUpTo: createStamp(6) });
     expect(mergeStatusStamps(record, base)).toBe(record);
   });
 
   test('has the digest that docs/PROTOCOL.md describes, another one for each other mark', () => {
     const text = [P, '0000000000020000', ...Array<string>(4).fill('0000000000000000')].join(':');
     expect(toHex(hashMemberVersion(base))).toBe(createHash('sha256').update(text).digest('hex').slice(0, 32));
-    const changes = [{ number: stampAt(3) }, { evictedUpTo: stampAt(1) }, { downUpTo: stampAt(1) }];
+    const changes = [
+      { number: createStamp(3) },
+      { evictedUpTo: createStamp(1) },
+      { downUpTo: createStamp(1) },
+    ];
     const digests = [base, ...changes.map((change) => ({ ...base, ...change }))]
       .map(hashMemberVersion)
       .map(toHex);

@@ -69,7 +69,7 @@ function reviveFrame(described: unknown): Frame {
   return Frame.of(bucket, entries);
 }
 
-const VECTORS = new Set(['vector', 'floor', 'claims', 'context']);
+const VECTORS = new Set(['vector', 'gcWatermark', 'claims', 'context']);
 const HASHES = new Set(['vectorHash', 'stateHash', 'membersHash', 'sum', 'hash']);
 const STAMPS = new Set(['stamp', 'number', 'seenUpTo', ...STATUS_FIELDS]);
 

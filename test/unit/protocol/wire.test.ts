@@ -2,7 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import { toHex } from '../../../src/model/base/bytes.js';
 import { DEFAULT_BUCKET, type OriginId, type PeerId, type SessionId } from '../../../src/model/base/ids.js';
 import { sealEntry } from '../../../src/model/entry.js';
-import { STAMP_ZERO, stampAt } from '../../../src/model/timestamp.js';
+import { STAMP_ZERO, createStamp } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
 import { Frame } from '../../../src/protocol/frame/frame.js';
@@ -22,10 +22,10 @@ const context = new VersionVector([
   [B, [2, 2]],
 ]);
 const digest = { bucket: DEFAULT_BUCKET, vectorHash: hash(1), stateHash: hash(2) };
-const op = { origin: A, seq: 301, stamp: stampAt(NOW, 7), key: 'é', value: '42' };
+const op = { origin: A, seq: 301, stamp: createStamp(NOW, 7), key: 'é', value: '42' };
 const frame = Frame.of(
   DEFAULT_BUCKET,
-  [op, { ...op, seq: 303, stamp: stampAt(NOW, 8), value: null, context }].map(sealEntry),
+  [op, { ...op, seq: 303, stamp: createStamp(NOW, 8), value: null, context }].map(sealEntry),
 );
 const short = (byte: number): Uint8Array => new Uint8Array(8).fill(byte);
 const P = 'PPPPPPPPPPPPPPPPPPPPP' as PeerId;
@@ -45,7 +45,7 @@ const WIRE: readonly (readonly [Message, string])[] = [
       version: '0.1.0',
       buckets: [{ ...digest, policy: 'lww' }],
       links: 3,
-      crowd: 200,
+      partialViewPeers: 200,
     },
     '9c01920202a672756d657572b5505050505050505050505050505050505050505050b5535353535353535353535353535353535353535353a36f6e65c0cf0000018bcfe56800a5302e312e3094a764656661756c74a36c7777c41001010101010101010101010101010101c4100202020202020202020202020202020203ccc8',
   ],
@@ -69,7 +69,7 @@ const WIRE: readonly (readonly [Message, string])[] = [
       request: 9,
       bucket: DEFAULT_BUCKET,
       vector,
-      floor: new VersionVector(),
+      gcWatermark: new VersionVector(),
       horizon: NOW + 60_000,
       credit: 8,
     },
@@ -115,7 +115,13 @@ const WIRE: readonly (readonly [Message, string])[] = [
     '96100401a764656661756c7492b5414141414141414141414141414141414141414141b54242424242424242424242424242424242424242429c000100c41001010101010101010202020202020202000103c4080303030303030303010104c4080404040404040404',
   ],
   [
-    { type: 'differ', request: 4, n: 0, blocks: [0, 1, 300], start: { vector, floor: new VersionVector() } },
+    {
+      type: 'differ',
+      request: 4,
+      n: 0,
+      blocks: [0, 1, 300],
+      start: { vector, gcWatermark: new VersionVector() },
+    },
     '95110400930001cd012b9294b541414141414141414141414141414141414141414194010403cd0124b542424242424242424242424242424242424242424292020090',
   ],
   [
@@ -124,7 +130,7 @@ const WIRE: readonly (readonly [Message, string])[] = [
       request: 4,
       n: 2,
       bucket: DEFAULT_BUCKET,
-      items: [{ origin: A, seq: 7, stamp: stampAt(NOW), key: 'k', check: 0x05050505 }],
+      items: [{ origin: A, seq: 7, stamp: createStamp(NOW), key: 'k', check: 0x05050505 }],
     },
     '96120402a764656661756c7491b5414141414141414141414141414141414141414141950007cf018bcfe568000000a16bce05050505',
   ],
@@ -136,7 +142,7 @@ const WIRE: readonly (readonly [Message, string])[] = [
     {
       type: 'roster',
       full: true,
-      members: [{ peer: P, number: stampAt(NOW), ...NO_STATUS_STAMPS, downUpTo: stampAt(NOW) }],
+      members: [{ peer: P, number: createStamp(NOW), ...NO_STATUS_STAMPS, downUpTo: createStamp(NOW) }],
     },
     '9314c396b5505050505050505050505050505050505050505050cf018bcfe56800000000cf018bcfe5680000000000',
   ],
@@ -148,7 +154,7 @@ const WIRE: readonly (readonly [Message, string])[] = [
           peer: P,
           name: 'one',
           url: 'http://one:1',
-          number: stampAt(NOW),
+          number: createStamp(NOW),
           origins: [A, B],
           vectors: [[DEFAULT_BUCKET, vector]],
           ...NO_STATUS_STAMPS,

@@ -97,7 +97,7 @@ test('an answer that comes after its session was given up changes nothing, and a
   subject.pass(20_000);
   const request = subject.sent('compare')[0]?.request ?? 0;
   expect(subject.notes).toContain('reconciled');
-  const start = { vector: vector('a:1-5'), floor: vector('') };
+  const start = { vector: vector('a:1-5'), gcWatermark: vector('') };
   late.push({ type: 'differ', request, n: 0, blocks: [], start });
   expect(hasFault()).toBe(false);
   subject.say(link, ...late);
@@ -125,7 +125,7 @@ test('who says again and again that our origin wrote what it did not is sent awa
 });
 
 describe('a floor that another peer tells', () => {
-  function told(start: (own: OriginId) => { vector: VersionVector; floor: VersionVector }): Subject {
+  function told(start: (own: OriginId) => { vector: VersionVector; gcWatermark: VersionVector }): Subject {
     const subject = new Subject();
     const link = subject.meet('A');
     subject.write(['k', 'v']);
@@ -143,14 +143,14 @@ describe('a floor that another peer tells', () => {
   const beyond = (own: OriginId): VersionVector => new VersionVector([[own, [1, 1_000]]]);
 
   test('is taken whole: what lies beyond its vector could never be passed on else', () => {
-    const subject = told(() => ({ vector: vector('a:1-5'), floor: vector('a:1-4 b:1-2') }));
-    expect(shown(subject.bucket.floor)).toBe('a:1-4 b:1-2');
+    const subject = told(() => ({ vector: vector('a:1-5'), gcWatermark: vector('a:1-4 b:1-2') }));
+    expect(shown(subject.bucket.gcWatermark)).toBe('a:1-4 b:1-2');
     expect(subject.replica.core.origin).toBe(origin('m'));
   });
 
   test.each([
-    ['vector', (own: OriginId) => ({ vector: beyond(own), floor: vector('') })],
-    ['floor', (own: OriginId) => ({ vector: vector('a:1-5'), floor: beyond(own) })],
+    ['vector', (own: OriginId) => ({ vector: beyond(own), gcWatermark: vector('') })],
+    ['floor', (own: OriginId) => ({ vector: vector('a:1-5'), gcWatermark: beyond(own) })],
   ])('with writes of our origin that we never made in its %s: we go on under another', (_, start) => {
     const subject = told(start);
     expect(subject.replica.core.origin).not.toBe(origin('m'));

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import type { UnsealedEntry } from '../../../src/model/entry.js';
-import { entriesIn } from '../../../src/protocol/frame/group.js';
+import { collectEntries } from '../../../src/protocol/frame/group.js';
 import { EAGER_VALUE_BYTES, MAX_BATCH_BYTES } from '../../../src/protocol/limits.js';
 import type { Message } from '../../../src/protocol/messages.js';
 import { listFrames } from '../../../src/protocol/push.js';
@@ -132,5 +132,5 @@ test('a delta brings the overwriting write first, then the rest of the batch wit
   const chunks = subject.sent('chunk', b);
   expect(dotsIn(chunks)).toEqual(['b1', 'a3 a4', 'a1']);
   expect(shown(chunks[1]?.claims ?? vector(''))).toBe('a:2-4');
-  expect(entriesIn(chunks[1]?.frames ?? []).map(({ batch }) => batch?.first)).toEqual([2, 2]);
+  expect(collectEntries(chunks[1]?.frames ?? []).map(({ batch }) => batch?.first)).toEqual([2, 2]);
 });

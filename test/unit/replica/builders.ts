@@ -8,19 +8,26 @@ import {
 } from '../../../src/model/base/ids.js';
 import { type Entry, type UnsealedEntry, sealEntry } from '../../../src/model/entry.js';
 import { hashEntry } from '../../../src/model/entry-hash.js';
-import { STAMP_ZERO, stampAt } from '../../../src/model/timestamp.js';
+import { STAMP_ZERO, createStamp } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
 import { Frame } from '../../../src/protocol/frame/frame.js';
-import { entriesIn, framesOf } from '../../../src/protocol/frame/group.js';
+import { collectEntries, buildFrames } from '../../../src/protocol/frame/group.js';
 import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../../src/protocol/limits.js';
-import type { Answer, Chunk, DeltaRequest, Hello, Message, Push } from '../../../src/protocol/messages.js';
+import type {
+  AnswerMessage,
+  Chunk,
+  DeltaRequest,
+  Hello,
+  Message,
+  Push,
+} from '../../../src/protocol/messages.js';
 import { listFrames } from '../../../src/protocol/push.js';
-import type { Bucket } from '../../../src/replica/core/bucket.js';
+import type { BucketState } from '../../../src/replica/core/bucket.js';
 import { activeLinks } from '../../../src/replica/core/core.js';
 import { Replica, type ReplicaSettings } from '../../../src/replica/replica.js';
 import type { LocalOp } from '../../../src/model/write-op.js';
-import type { Input, Step, WriteOutcome } from '../../../src/replica/core/step.js';
+import type { ReplicaInput, Step, WriteOutcome } from '../../../src/replica/core/step.js';
 import { TestStore } from './store.js';
 
 /** The wall clock at the beginning of every test. */
@@ -43,7 +50,7 @@ export function op(
   return {
     origin: origin(o),
     seq,
-    stamp: stampAt(EPOCH + at),
+    stamp: createStamp(EPOCH + at),
     key,
     value: value === null ? null : JSON.stringify(value),
   };
@@ -81,15 +88,15 @@ export const frameOf = (...ops: UnsealedEntry[]): Frame => Frame.of(BUCKET, ops.
 export const push = (...ops: UnsealedEntry[]): Push => ({ type: 'push', hops: 1, frame: frameOf(...ops) });
 
 /** `a1 b2`: the dots of what these messages bring, one text for each of them. */
-export const dotsIn = (messages: readonly (Push | Chunk | Answer)[]): string[] =>
-  messages.map((m) => dotsOf(entriesIn(m.type === 'push' ? listFrames(m) : m.frames)));
+export const dotsIn = (messages: readonly (Push | Chunk | AnswerMessage)[]): string[] =>
+  messages.map((m) => dotsOf(collectEntries(m.type === 'push' ? listFrames(m) : m.frames)));
 
 export const request = (change: Partial<DeltaRequest> = {}): DeltaRequest => ({
   type: 'deltaRequest',
   request: 1,
   bucket: BUCKET,
   vector: new VersionVector(),
-  floor: new VersionVector(),
+  gcWatermark: new VersionVector(),
   horizon: EPOCH + 60_000,
   credit: 8,
   ...change,
@@ -102,7 +109,7 @@ export const chunk = ({ entries = [], ...change }: With<Chunk>): Chunk => ({
   type: 'chunk',
   request: 1,
   n: 0,
-  frames: framesOf(BUCKET, entries.map(sealEntry)),
+  frames: buildFrames(BUCKET, entries.map(sealEntry)),
   claims: new VersionVector(),
   exact: false,
   last: false,
@@ -111,12 +118,12 @@ export const chunk = ({ entries = [], ...change }: With<Chunk>): Chunk => ({
   ...change,
 });
 
-export const answer = ({ entries = [], ...change }: With<Answer>): Answer => ({
+export const answer = ({ entries = [], ...change }: With<AnswerMessage>): AnswerMessage => ({
   type: 'answer',
   request: 1,
   n: 0,
   drop: [],
-  frames: framesOf(BUCKET, entries.map(sealEntry)),
+  frames: buildFrames(BUCKET, entries.map(sealEntry)),
   answered: 1,
   ...change,
 });
@@ -182,7 +189,7 @@ export class Subject {
     );
   }
 
-  get bucket(): Bucket {
+  get bucket(): BucketState {
     const bucket = this.replica.core.buckets.get(BUCKET);
     if (!bucket) throw new Error('no bucket');
     return bucket;
@@ -192,7 +199,7 @@ export class Subject {
     return shown(this.bucket.vector);
   }
 
-  take(input: Input): Step {
+  take(input: ReplicaInput): Step {
     const step = this.replica.handle(input, { mono: this.now, wall: EPOCH + this.now + this.skew });
     if (step.persist) this.storage.commit(step.persist);
     this.#outbox.push(...step.sends.map(({ link, bytes }) => ({ link, message: decodeMessage(bytes) })));
@@ -254,7 +261,7 @@ export class Subject {
       kind: 'writes',
       writes: [{ bucket: BUCKET, ops: list }],
     });
-    return wrote.written?.[0] as WriteOutcome;
+    return wrote.writeOutcomes?.[0] as WriteOutcome;
   }
 
   /** Makes separate writes in one turn, whereas `write` makes one atomic batch. */
@@ -310,15 +317,15 @@ export const helloOf = (letter: string, change: Partial<Hello> = {}): Hello => (
   version: 'test',
   buckets: [digestOf('')],
   links: 0,
-  crowd: 0,
+  partialViewPeers: 0,
   ...change,
 });
 
 /** The digest that a peer which covers this and holds these entries would send. */
 export function digestOf(covered: string, entries: readonly UnsealedEntry[] = []): Hello['buckets'][number] {
   const other = new Subject();
-  for (const entry of entries) other.bucket.fingerprint.add(hashEntry(sealEntry(entry)));
-  const stateHash = other.bucket.fingerprint.toBytes();
+  for (const entry of entries) other.bucket.stateHash.add(hashEntry(sealEntry(entry)));
+  const stateHash = other.bucket.stateHash.toBytes();
   return { bucket: BUCKET, policy: 'lww', vectorHash: vector(covered).hash(), stateHash };
 }
 

@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from '../../tools/properties.js';
-import { STAMP_ZERO, stampAt, stampMillis } from '../../../src/model/timestamp.js';
+import { STAMP_ZERO, createStamp, stampMillis } from '../../../src/model/timestamp.js';
 import { HybridClock } from '../../../src/replica/core/clock.js';
-import { ownClockOffset } from '../../../src/replica/core/clock-offset.js';
+import { computeMedianOffset } from '../../../src/replica/core/clock-offset.js';
 
 const DRIFT = 60_000;
 
@@ -15,7 +15,7 @@ describe('the clock', () => {
         let last = STAMP_ZERO;
         for (const wall of walls) {
           const next = clock.next(wall, undefined);
-          expect(next > last && next >= stampAt(wall)).toBe(true);
+          expect(next > last && next >= createStamp(wall)).toBe(true);
           last = next;
         }
       }),
@@ -23,36 +23,36 @@ describe('the clock', () => {
   });
 
   test('exceeds what it replaces and what it has seen', () => {
-    const clock = new HybridClock(stampAt(100), DRIFT);
-    expect(clock.next(50, stampAt(200))).toBe(stampAt(200, 1));
-    clock.observe(stampAt(300));
-    clock.observe(stampAt(250));
-    expect(clock.next(50, undefined)).toBe(stampAt(300, 1));
-    expect(clock.next(400, undefined)).toBe(stampAt(400));
+    const clock = new HybridClock(createStamp(100), DRIFT);
+    expect(clock.next(50, createStamp(200))).toBe(createStamp(200, 1));
+    clock.observe(createStamp(300));
+    clock.observe(createStamp(250));
+    expect(clock.next(50, undefined)).toBe(createStamp(300, 1));
+    expect(clock.next(400, undefined)).toBe(createStamp(400));
   });
 
   test('a full counter carries, even at the horizon', () => {
-    const clock = new HybridClock(stampAt(DRIFT, 0xfffe), DRIFT);
-    expect(clock.next(0, undefined)).toBe(stampAt(DRIFT, 0xffff));
-    expect(clock.next(0, undefined)).toBe(stampAt(DRIFT + 1));
+    const clock = new HybridClock(createStamp(DRIFT, 0xfffe), DRIFT);
+    expect(clock.next(0, undefined)).toBe(createStamp(DRIFT, 0xffff));
+    expect(clock.next(0, undefined)).toBe(createStamp(DRIFT + 1));
   });
 
   test('a stamp is from the future beyond the drift bound', () => {
     const clock = new HybridClock(STAMP_ZERO, DRIFT);
-    expect(clock.isBeyond(stampAt(1000 + DRIFT, 0xffff), 1000)).toBe(false);
-    expect(clock.isBeyond(stampAt(1001 + DRIFT), 1000)).toBe(true);
-    expect(clock.isBeyond(stampAt(1001 + DRIFT), clock.dueAt(stampMillis(stampAt(1001 + DRIFT))))).toBe(
-      false,
-    );
+    expect(clock.isBeyondHorizon(createStamp(1000 + DRIFT, 0xffff), 1000)).toBe(false);
+    expect(clock.isBeyondHorizon(createStamp(1001 + DRIFT), 1000)).toBe(true);
+    expect(
+      clock.isBeyondHorizon(createStamp(1001 + DRIFT), clock.dueAt(stampMillis(createStamp(1001 + DRIFT)))),
+    ).toBe(false);
   });
 
   test('ran ahead when its own last stamp is from the future', () => {
-    const clock = new HybridClock(stampAt(1000 + DRIFT), DRIFT);
+    const clock = new HybridClock(createStamp(1000 + DRIFT), DRIFT);
     expect(clock.ranAhead(0)).toBe(false);
     expect(clock.ranAhead(-1)).toBe(true);
     clock.restart(999);
     expect(clock.ranAhead(999)).toBe(false);
-    expect(clock.next(999, undefined)).toBe(stampAt(999, 1));
+    expect(clock.next(999, undefined)).toBe(createStamp(999, 1));
   });
 });
 
@@ -68,14 +68,14 @@ describe('how far our own clock is off', () => {
     ['three that agree', [7_000, 7_001, 7_002], 7_000],
     ['two wrong and two right', [0, 1, 7_000, 7_000], 1],
   ])('%s', (_, neighbours, expected) => {
-    expect(ownClockOffset(neighbours)).toBe(expected);
+    expect(computeMedianOffset(neighbours)).toBe(expected);
   });
 
   test('is never more than what half of the neighbours say', () => {
     const offset = fc.integer({ min: -1e6, max: 1e6 });
     fc.assert(
       fc.property(fc.array(offset, { minLength: 1, maxLength: 9 }), (neighbours) => {
-        const own = ownClockOffset(neighbours);
+        const own = computeMedianOffset(neighbours);
         if (own === 0) return;
         const asFar = neighbours.filter((n) => (own > 0 ? n >= own : n <= own)).length;
         expect(asFar).toBeGreaterThanOrEqual(neighbours.length / 2);

@@ -1,11 +1,11 @@
 import { describe, expect, test } from '@jest/globals';
 import type { LinkId } from '../../../src/model/base/ids.js';
 import { sealEntry } from '../../../src/model/entry.js';
-import { stampAt } from '../../../src/model/timestamp.js';
+import { createStamp } from '../../../src/model/timestamp.js';
 import { Frame } from '../../../src/protocol/frame/frame.js';
 import type { Link } from '../../../src/protocol/link.js';
 import type { Chunk, DeltaRequest } from '../../../src/protocol/messages.js';
-import { lacking } from '../../../src/replica/sync/remote-vectors.js';
+import { findMissingDots } from '../../../src/replica/sync/remote-vectors.js';
 import { BUCKET, chunk, digestOf, EPOCH, op, peerId, push, shown, Subject, vector } from './builders.js';
 
 /** A replica that has asked a neighbour, which covers this, for a delta. */
@@ -42,7 +42,7 @@ describe('a delta that comes in', () => {
     subject.skew = 7;
     ask(subject, link, 'a:1-3 b:2-2', (request) => {
       expect(shown(request.vector)).toBe('b:2-2');
-      expect(request.floor.size).toBe(0);
+      expect(request.gcWatermark.size).toBe(0);
       expect(request.horizon).toBe(EPOCH + 7 + 60_000);
     });
   });
@@ -186,7 +186,7 @@ describe('a delta that comes in', () => {
 describe('rule 9: what a claim covers without showing it', () => {
   test('lies below what is written here then, such as the tombstone that the source has dropped', () => {
     const { subject, link, request } = pulling('a:1-2');
-    const seenUpTo = stampAt(EPOCH + 50_000);
+    const seenUpTo = createStamp(EPOCH + 50_000);
     subject.say(link, chunk({ request, claims: vector('a:1-2'), last: true, seenUpTo }));
     subject.write(['k', 'v']);
     expect(subject.replica.core.clock.last).toBeGreaterThan(seenUpTo);
@@ -196,10 +196,10 @@ describe('rule 9: what a claim covers without showing it', () => {
     const { subject, link, request } = pulling('a:1-2');
     subject.say(
       link,
-      chunk({ request, claims: vector('a:1-2'), last: true, seenUpTo: stampAt(EPOCH + 3_600_000) }),
+      chunk({ request, claims: vector('a:1-2'), last: true, seenUpTo: createStamp(EPOCH + 3_600_000) }),
     );
     subject.write(['k', 'v']);
-    expect(subject.replica.core.clock.last).toBeLessThan(stampAt(EPOCH + 1000));
+    expect(subject.replica.core.clock.last).toBeLessThan(createStamp(EPOCH + 1000));
   });
 });
 
@@ -216,7 +216,7 @@ describe('rule 8: writes from the future', () => {
       chunk({ request, n: 1, claims: vector('a:1-2'), exact: true, last: true, deferredUntil }),
     );
     expect(subject.covered).toBe('a:3-3');
-    const held = subject.bucket.held.get(link);
+    const held = subject.bucket.deferred.get(link);
     expect(shown(held?.dots ?? vector(''))).toBe('a:1-2 b:1-1');
     expect(held?.until).toBe(deferredUntil - 60_000 + 1);
     expect(subject.notes).toContain('writes-deferred');
@@ -232,7 +232,7 @@ describe('rule 8: writes from the future', () => {
     expect(subject.covered).toBe('a:2-2');
     expect(subject.data).toEqual({ y: 'y' });
     expect(subject.get('x')).toBeUndefined();
-    expect(subject.replica.core.clock.last).toBe(stampAt(EPOCH + 5));
+    expect(subject.replica.core.clock.last).toBe(createStamp(EPOCH + 5));
   });
 
   test('what was applied in the chunk before it was held back is covered exactly', () => {
@@ -264,7 +264,7 @@ describe('rule 8: writes from the future', () => {
       }),
     );
     expect(subject.covered).toBe('a:1-2');
-    expect(subject.bucket.held.size).toBe(0);
+    expect(subject.bucket.deferred.size).toBe(0);
   });
 
   test('a wall clock that jumps back does not make a busy loop', () => {
@@ -280,7 +280,7 @@ describe('rule 8: writes from the future', () => {
     subject.say(link, chunk({ request, exact: true, last: true, deferredUntil: EPOCH + FUTURE }));
     subject.say(link, push(op('a', 3, 50, 'z')));
     expect(subject.covered).toBe('a:3-3');
-    expect(lacking(linkOf(subject), subject.bucket).size).toBe(0);
+    expect(findMissingDots(linkOf(subject), subject.bucket).size).toBe(0);
   });
 });
 

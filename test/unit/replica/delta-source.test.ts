@@ -182,7 +182,7 @@ describe('rule 5: where the first write stands', () => {
 
 describe('rule 6: the floor', () => {
   const dropped = (source: Subject, text: string): void => {
-    for (const [o, set] of vector(text).entries()) source.bucket.floor.addAll(o, set);
+    for (const [o, set] of vector(text).entries()) source.bucket.gcWatermark.addAll(o, set);
   };
 
   test('who lacks what tombstones of were dropped is told, and reconciles instead', () => {
@@ -197,7 +197,7 @@ describe('rule 6: the floor', () => {
   test('who covers all of it, or has a floor of its own there, is served', () => {
     const { source, link } = sourceOf(op('a', 1, 1, 'x'), op('a', 2, 2, 'y'), op('b', 1, 3, 'z'));
     dropped(source, 'a:1-2');
-    source.say(link, request({ vector: vector('a:1-1'), floor: vector('a:2-2') }));
+    source.say(link, request({ vector: vector('a:1-1'), gcWatermark: vector('a:2-2') }));
     expect(restOf(source, link)).toEqual(['b1 | b:1-1', 'a2 | a:2-2 last']);
   });
 

@@ -1,13 +1,16 @@
 import { expect, test } from '@jest/globals';
 import { MAX_RETENTION_MS, MIN_RETENTION_MS } from '../../../src/model/ttl.js';
-import type { Core } from '../../../src/replica/core/core.js';
+import type { ReplicaCore } from '../../../src/replica/core/core.js';
 import { ExpiryHorizon } from '../../../src/replica/membership/expiry-horizon.js';
 
 const WALL = 1_700_000_000_000;
 const HOUR_MS = 3_600_000;
 
 function readAfter(...moments: { now: number; wall: number }[]): (hasOtherMembers: boolean) => number {
-  const horizon = new ExpiryHorizon({ links: new Map(), options: { maxClockDriftMs: 60_000 } } as Core);
+  const horizon = new ExpiryHorizon({
+    links: new Map(),
+    options: { maxClockDriftMs: 60_000 },
+  } as ReplicaCore);
   for (const moment of moments) horizon.observe(moment);
   return (hasOtherMembers) => horizon.read(moments.at(-1) ?? { now: 0, wall: 0 }, hasOtherMembers);
 }

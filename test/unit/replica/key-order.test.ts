@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import fc, { tries } from '../../tools/properties.js';
 import { compareUtf8 } from '../../../src/model/base/bytes.js';
-import { KeyOrder } from '../../../src/replica/state/key-order.js';
+import { SortedKeys } from '../../../src/replica/state/key-order.js';
 
 type Step = readonly ['put' | 'take' | 'read', number];
 
@@ -13,7 +13,7 @@ const KEYS = Array.from({ length: 3_000 }, (_, i) => {
 
 function play(steps: readonly Step[]): void {
   const there = new Set<string>();
-  const order = new KeyOrder();
+  const order = new SortedKeys();
   const compare = (least: string): void => {
     const expected = [...there].filter((key) => compareUtf8(key, least) >= 0).sort(compareUtf8);
     expect([...order.within({ from: least })]).toEqual(expected);

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import type { LinkId } from '../../../src/model/base/ids.js';
-import { type Stamp, stampAt } from '../../../src/model/timestamp.js';
+import { type Stamp, createStamp } from '../../../src/model/timestamp.js';
 import type { MemberRecord } from '../../../src/protocol/member-records.js';
 import type { Message } from '../../../src/protocol/messages.js';
 import { Turn } from '../../../src/replica/core/turn.js';
@@ -98,7 +98,7 @@ describe('who hears that it is down itself', () => {
     const subject = new Subject({ ...PATIENT, durable: true });
     const link = subject.meet('A');
     subject.pass(3000);
-    const ahead = stampAt(EPOCH + 40_000);
+    const ahead = createStamp(EPOCH + 40_000);
     const { number } = own(subject);
     subject.say(link, rosterOf([{ ...own(subject), downUpTo: (ahead << 1n) as Stamp }], false));
     expect(known(subject)).toBe('subject@0');
@@ -113,14 +113,17 @@ describe('marks without end', () => {
   const written = (subject: Subject, link: LinkId, message: Message): number =>
     subject.say(link, message).persist?.members.length ?? 0;
   /** The record of C, marked to have been evicted up to `at`. */
-  const evictedUpTo = (at: number): MemberRecord => ({ ...member('C', 0), evictedUpTo: stampAt(EPOCH + at) });
+  const evictedUpTo = (at: number): MemberRecord => ({
+    ...member('C', 0),
+    evictedUpTo: createStamp(EPOCH + at),
+  });
 
   test('of a member that is down write nothing, however far ahead they lie', () => {
     const subject = new Subject(PATIENT);
     const link = subject.meet('A');
     tell(subject, link, member('C', 5000));
     const rows = Array.from({ length: 20 }, (_, i) => {
-      const said = { ...member('C', 0), downUpTo: stampAt(EPOCH + 6000 + i) };
+      const said = { ...member('C', 0), downUpTo: createStamp(EPOCH + 6000 + i) };
       const isRoster = i % 2 === 0;
       return written(
         subject,
@@ -130,7 +133,7 @@ describe('marks without end', () => {
     });
     // What comes as a record counts as of its own number.
     expect(rows).toEqual([1, ...Array.from({ length: 19 }, () => 0)]);
-    expect(subject.replica.members.get(peerId('C'))?.downUpTo).toBe(stampAt(EPOCH + 5000));
+    expect(subject.replica.members.get(peerId('C'))?.downUpTo).toBe(createStamp(EPOCH + 5000));
   });
 
   test('write each time a little message comes as many records as are kept, and then few', () => {
@@ -165,7 +168,7 @@ describe('marks without end', () => {
     tell(right, link, down(member('C', 6000)));
     left.clear();
     left.say(link, rosterOf(right.replica.members.all(), false));
-    expect(left.replica.members.get(peerId('C'))?.downUpTo).toBe(stampAt(EPOCH + 5000));
+    expect(left.replica.members.get(peerId('C'))?.downUpTo).toBe(createStamp(EPOCH + 5000));
     tell(left, link, member('C', 6000));
     expect(known(left)).toBe('C@6');
     left.say(link, rosterOf(right.replica.members.all(), false));
@@ -179,9 +182,9 @@ describe('a record that somebody else has raised', () => {
     const subject = new Subject(PATIENT);
     const [liar, victim] = [subject.meet('L'), subject.meet('V')];
     tell(subject, victim, member('V', 5000, 'a:1-3'));
-    tell(subject, liar, { ...member('V', 9000, 'a:1-9'), downUpTo: stampAt(EPOCH + 1) });
+    tell(subject, liar, { ...member('V', 9000, 'a:1-9'), downUpTo: createStamp(EPOCH + 1) });
     expect(known(subject)).toBe('V@5');
-    expect(subject.replica.members.get(peerId('V'))?.downUpTo).toBe(stampAt(EPOCH + 1));
+    expect(subject.replica.members.get(peerId('V'))?.downUpTo).toBe(createStamp(EPOCH + 1));
     // Nor before the victim has said anything.
     tell(subject, liar, member('W', 1000));
     subject.meet('W');
@@ -197,7 +200,7 @@ describe('a record that somebody else has raised', () => {
     subject.pass(3000);
     for (const letter of ['p', 'q']) {
       const said = subject.notes.length;
-      const raised = { ...own(subject), number: stampAt(EPOCH + subject.now + 500), name: letter };
+      const raised = { ...own(subject), number: createStamp(EPOCH + subject.now + 500), name: letter };
       tell(subject, liar, raised);
       if (letter === 'p') expect(subject.notes.slice(said)).toContain('unknown-own-announcement');
       subject.clear();

@@ -1,11 +1,11 @@
 import { describe, expect, test } from '@jest/globals';
-import { stampAt } from '../../../src/model/timestamp.js';
+import { createStamp } from '../../../src/model/timestamp.js';
 import type { MemberRecord } from '../../../src/protocol/member-records.js';
 import { EPOCH, peerId, Subject } from './builders.js';
 import { evicted, known, member, tell } from './members.builders.js';
 
 const HOUR = 3_600_000;
-const upTo = (at: number): Partial<MemberRecord> => ({ evictedUpTo: stampAt(EPOCH + at) });
+const upTo = (at: number): Partial<MemberRecord> => ({ evictedUpTo: createStamp(EPOCH + at) });
 const ownNumber = (subject: Subject): number =>
   Number((subject.replica.members.own?.number ?? 0n) >> 16n) - EPOCH;
 

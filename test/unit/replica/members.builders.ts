@@ -1,5 +1,5 @@
 import type { LinkId } from '../../../src/model/base/ids.js';
-import { stampAt } from '../../../src/model/timestamp.js';
+import { createStamp } from '../../../src/model/timestamp.js';
 import {
   isDown,
   isEvicted,
@@ -20,7 +20,7 @@ export const member = (
   peer: peerId(letter),
   name: letter,
   url: null,
-  number: stampAt(EPOCH + at),
+  number: createStamp(EPOCH + at),
   origins: [origin(letter.toLowerCase())],
   vectors: [[BUCKET, vector(covered)]],
   ...NO_STATUS_STAMPS,

@@ -26,7 +26,11 @@ const largest = (letter: string): MemberRecord => {
 
 const reopened = (storage: TestStore): TestStore => new TestStore(undefined, storage);
 
-function crowd(subject: Subject, at: (n: number) => number, change = (record: MemberRecord) => record): void {
+function partialViewPeers(
+  subject: Subject,
+  at: (n: number) => number,
+  change = (record: MemberRecord) => record,
+): void {
   const link = subject.meet('H');
   const list = Array.from({ length: MAX_KEPT_MEMBERS }, (_, n) => change(made(n, at(n))));
   tell(subject, link, ...list);
@@ -112,7 +116,7 @@ describe('made-up members', () => {
     const friend = subject.meet('F');
     subject.pass(1);
     tell(subject, friend, member('F', 1000), member('G', 2000));
-    crowd(subject, (n) => 10_000 + n);
+    partialViewPeers(subject, (n) => 10_000 + n);
     expect(subject.replica.members.size).toBe(MAX_KEPT_MEMBERS);
     expect(subject.replica.members.get(peerId('G'))).toBeDefined();
     expect(subject.replica.members.own).toBeDefined();
@@ -129,7 +133,7 @@ describe('made-up members', () => {
 
   test('a member that was evicted long ago makes room for one that announces itself now', () => {
     const subject = new Subject({ evictAfterMs: 1000 });
-    crowd(subject, (n) => n - 5000, evicted);
+    partialViewPeers(subject, (n) => n - 5000, evicted);
     const link = subject.meet('A');
     tell(subject, link, evicted(member('B', 0)), member('C', -2000));
     expect(subject.replica.members.get(peerId('B'))).toBeUndefined();
@@ -143,7 +147,7 @@ describe('made-up members', () => {
   test('one that makes room is forgotten by the store too', () => {
     const storage = new TestStore();
     const subject = new Subject({ links: 8 }, storage);
-    crowd(subject, (n) => 10_000 + n);
+    partialViewPeers(subject, (n) => 10_000 + n);
     const newcomer = subject.meet('N');
     tell(subject, newcomer, member('N', 20_000));
     const ids = (): PeerId[] => reopened(storage).initial.members.map(({ peer }) => peer);
@@ -188,7 +192,7 @@ describe('evicting by hand', () => {
     const subject = new Subject();
     subject.meet('B', { hello: { url: 'http://b:1' } });
     expect(error(subject, 'http://b:1')).toBeUndefined();
-    expect(subject.replica.members.isBarred(peerId('B'))).toBe(true);
+    expect(subject.replica.members.isBanned(peerId('B'))).toBe(true);
   });
 
   test('who is not known cannot be evicted, nor can we ourselves', () => {

@@ -2,8 +2,8 @@ import { describe, expect, test } from '@jest/globals';
 import type { LinkId, OriginId } from '../../../src/model/base/ids.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { MAX_ORIGINS } from '../../../src/protocol/limits.js';
-import type { Bucket } from '../../../src/replica/core/bucket.js';
-import { checkCompact } from '../../../src/replica/state/vector-limits.js';
+import type { BucketState } from '../../../src/replica/core/bucket.js';
+import { checkVectorGrowth } from '../../../src/replica/state/vector-limits.js';
 import { BUCKET, chunk, EPOCH, op, origin, Subject, vector } from './builders.js';
 import { Side, talk } from './repair/sides.js';
 
@@ -12,7 +12,7 @@ const MOST = MAX_ORIGINS - 1024;
 const numbered = (i: number): OriginId => String(i).padStart(21, '0') as OriginId;
 
 /** Fills the bucket up with origins, but for so many. */
-function fill(bucket: Bucket, room = 0): void {
+function fill(bucket: BucketState, room = 0): void {
   for (let i = 0; bucket.vector.size < MOST - room; i++) bucket.vector.add(numbered(i), 1, 1);
 }
 
@@ -67,7 +67,7 @@ describe('where there is no room for more origins', () => {
     expect([covers(subject, 'x'), covers(subject, 'b')]).toEqual([[], [1, 1, 3, 3]]);
     expect([subject.closes, told(subject)]).toEqual([[], 1]);
     // Not again and again, but it may come as something that stands.
-    expect(subject.bucket.held.get(link)?.until).toBeGreaterThan(EPOCH + 60_000);
+    expect(subject.bucket.deferred.get(link)?.until).toBeGreaterThan(EPOCH + 60_000);
     subject.pass(2_000);
     expect(subject.sent('deltaRequest')).toEqual([]);
   });
@@ -81,7 +81,7 @@ describe('where there is no room for more origins', () => {
     );
     expect([covers(subject, 'x'), covers(subject, 'b')]).toEqual([[], [1, 5]]);
     const [found] = subject.replica.core.links.values();
-    expect(found && subject.bucket.setbacks.rank(found, subject.now)).toBe(0);
+    expect(found && subject.bucket.backoff.rank(found, subject.now)).toBe(0);
   });
 
   test.each([
@@ -92,7 +92,7 @@ describe('where there is no room for more origins', () => {
     a.learn(op('x', 1, 1, 'k'));
     b.learn(op('x', 1, 1, 'k'), op('y', 1, 2, 'k'));
     fill(a.bucket, room);
-    a.start('shed');
+    a.start('purge');
     talk(a, b);
     expect(a.live).toBe(live);
     expect(a.last.deferred).toBe(deferred);
@@ -101,19 +101,19 @@ describe('where there is no room for more origins', () => {
   test('a floor is taken as far as there is room', () => {
     const [a, b] = [new Side('A'), new Side('B')];
     b.cover(vector('x:1-1 y:1-1'));
-    b.turn((turn) => turn.raiseFloor(b.bucket, vector('x:1-1 y:1-1')));
-    for (let i = 0; a.bucket.floor.size < MOST - 1; i++) a.bucket.floor.add(numbered(i), 1, 1);
-    a.start('shed');
+    b.turn((turn) => turn.raiseGcWatermark(b.bucket, vector('x:1-1 y:1-1')));
+    for (let i = 0; a.bucket.gcWatermark.size < MOST - 1; i++) a.bucket.gcWatermark.add(numbered(i), 1, 1);
+    a.start('purge');
     talk(a, b);
     expect(a.last.outcome).toBe('done');
-    expect(['x', 'y'].map((o) => a.bucket.floor.get(origin(o)).length)).toEqual([2, 0]);
+    expect(['x', 'y'].map((o) => a.bucket.gcWatermark.get(origin(o)).length)).toEqual([2, 0]);
   });
 });
 
 test('a message that claims more origins by itself than there may be is malformed', () => {
   const many = new VersionVector();
   for (let i = 0; i < MAX_ORIGINS; i++) many.add(numbered(i), 1, 1);
-  expect(() => checkCompact(vector('x:1-1'), many)).not.toThrow();
+  expect(() => checkVectorGrowth(vector('x:1-1'), many)).not.toThrow();
   many.add(origin('x'), 1, 1);
-  expect(() => checkCompact(new VersionVector(), many)).toThrow('claims of too many origins');
+  expect(() => checkVectorGrowth(new VersionVector(), many)).toThrow('claims of too many origins');
 });

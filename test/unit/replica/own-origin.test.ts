@@ -40,7 +40,7 @@ describe('writes of our origin that we never made', () => {
     subject.pass(100);
     subject.say(link, { type: 'repairRequired', request: subject.sent('deltaRequest')[0]?.request ?? 0 });
     subject.pass(1);
-    const start = { vector: vector('a:1-2'), floor: vector('') };
+    const start = { vector: vector('a:1-2'), gcWatermark: vector('') };
     for (let n = 0; n < 3; n++) {
       const { request } = subject.sent('compare')[0] ?? { request: 0 };
       subject.say(link, { type: 'differ', request, n, blocks: [0], start: n === 0 ? start : null });

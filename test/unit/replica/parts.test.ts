@@ -1,17 +1,17 @@
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import type { Message } from '../../../src/protocol/messages.js';
-import { AntiEntropy } from '../../../src/replica/anti-entropy/anti-entropy.js';
-import { Deltas } from '../../../src/replica/anti-entropy/deltas.js';
+import { DigestExchange } from '../../../src/replica/anti-entropy/anti-entropy.js';
+import { AntiEntropy } from '../../../src/replica/anti-entropy/deltas.js';
 import { Heartbeat } from '../../../src/replica/overlay/heartbeat.js';
 import { Overlay } from '../../../src/replica/overlay/links.js';
 import { Membership } from '../../../src/replica/membership/retention.js';
 import { MembershipSync } from '../../../src/replica/membership/membership-sync.js';
 import { Broadcast } from '../../../src/replica/broadcast/broadcast.js';
 import { EagerPush } from '../../../src/replica/broadcast/pushes.js';
-import type { Part } from '../../../src/replica/core/part.js';
+import type { Component } from '../../../src/replica/core/part.js';
 import { ComponentHost } from '../../../src/replica/core/parts.js';
-import { Answerer } from '../../../src/replica/repair/responder.js';
-import { Reconciliation } from '../../../src/replica/repair/repair.js';
+import { RepairResponder } from '../../../src/replica/repair/responder.js';
+import { Repair } from '../../../src/replica/repair/repair.js';
 import { RollbackDetector } from '../../../src/replica/writes/rollback-detector.js';
 import { WritePath } from '../../../src/replica/writes/writes.js';
 import { BUCKET, dotsIn, op, push, Subject, vector } from './builders.js';
@@ -42,10 +42,10 @@ describe('a mistake of ours', () => {
 
   test.each([
     ['links', Heartbeat.prototype, 'pinged', ping],
-    ['deltas', AntiEntropy.prototype, 'digest', digest],
-    ['news', EagerPush.prototype, 'receive', push(op('a', 1, 1, 'x'))],
-    ['reconciliation', Answerer.prototype, 'ask', compare],
-    ['retention', MembershipSync.prototype, 'roster', roster],
+    ['anti-entropy', DigestExchange.prototype, 'digest', digest],
+    ['broadcast', EagerPush.prototype, 'receive', push(op('a', 1, 1, 'x'))],
+    ['repair', RepairResponder.prototype, 'ask', compare],
+    ['membership', MembershipSync.prototype, 'roster', roster],
     ['writes', RollbackDetector.prototype, 'check', vectors],
   ])('in %s costs a message, and ten of them the link', (_name, prototype, method, message) => {
     const subject = new Subject();
@@ -62,7 +62,7 @@ describe('a mistake of ours', () => {
     expectLife(subject);
   });
 
-  test.each([Overlay, Deltas, Broadcast, Reconciliation, Membership, WritePath])(
+  test.each([Overlay, AntiEntropy, Broadcast, Repair, Membership, WritePath])(
     'in what is due costs that, for a second: %p',
     ({ prototype }) => {
       const subject = new Subject();
@@ -92,14 +92,14 @@ describe('a mistake of ours', () => {
 
   test('costs nobody else what another part tells', () => {
     const heard: string[] = [];
-    const hears = (name: string): Part => ({ name, on: { mayFetch: () => void heard.push(name) } });
+    const hears = (name: string): Component => ({ name, on: { mayFetch: () => void heard.push(name) } });
     const parts = new ComponentHost([
       hears('first'),
       { name: 'second', on: { mayFetch: broken } },
       hears('third'),
     ]);
     const notes: string[] = [];
-    parts.emit({ note: (_level: string, event: string) => notes.push(event) } as never, { kind: 'mayFetch' });
+    parts.emit({ log: (_level: string, event: string) => notes.push(event) } as never, { kind: 'mayFetch' });
     expect([heard, notes]).toEqual([['first', 'third'], ['component-error']]);
   });
 });

@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
 import type { LinkId } from '../../../src/model/base/ids.js';
 import { sealEntry, type UnsealedEntry } from '../../../src/model/entry.js';
-import { stampAt } from '../../../src/model/timestamp.js';
+import { createStamp } from '../../../src/model/timestamp.js';
 import type { StoreBatch } from '../../../src/replica/state/batch.js';
-import type { Input, ReplicaReply, Step } from '../../../src/replica/core/step.js';
+import type { ReplicaInput, ReplicaReply, Step } from '../../../src/replica/core/step.js';
 import { BUCKET, chunk, digestOf, EPOCH, op, origin, push, shown, Subject, vector } from './builders.js';
 
 const HOUR = 3_600_000;
@@ -23,7 +23,7 @@ class Survivor extends Subject {
     if (other !== null) this.replica.core.addresses.add(other);
   }
 
-  override take(input: Input): Step {
+  override take(input: ReplicaInput): Step {
     const step = super.take(input);
     this.replies.push(...step.replies);
     if (step.persist) this.batches.push(step.persist);
@@ -101,16 +101,16 @@ describe('what only a former life of the store held', () => {
     subject.pass(ALONE);
     subject.write(['x', 'new']);
     expect(subject.data).toEqual({ x: 'new' });
-    expect(subject.get('x')?.stamp).toBe(stampAt(EPOCH + 30_000, 1));
+    expect(subject.get('x')?.stamp).toBe(createStamp(EPOCH + 30_000, 1));
   });
 
   test('does not draw our clock into the future', () => {
     const subject = new Survivor().restore(op('a', 1, HOUR, 'x'), op('a', 2, 10, 'y'));
     subject.pass(ALONE);
     expect(subject.data).toEqual({ x: 'x', y: 'y' });
-    expect(subject.replica.core.clock.last).toBe(stampAt(EPOCH + 10));
+    expect(subject.replica.core.clock.last).toBe(createStamp(EPOCH + 10));
     subject.write(['z', 'z']);
-    expect(subject.get('z')?.stamp).toBe(stampAt(EPOCH + ALONE));
+    expect(subject.get('z')?.stamp).toBe(createStamp(EPOCH + ALONE));
   });
 
   test('is told to neighbours, who lack it', () => {

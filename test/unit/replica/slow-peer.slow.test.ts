@@ -96,7 +96,7 @@ test('a session that hardly goes on gives way too', () => {
   for (let i = 0; i < 3; i++) {
     scene.pass(0);
     for (const { request, n, blocks } of scene.sent('compare', scene.a)) {
-      const start = n === 0 ? { vector: vector('z:1-900000'), floor: vector('') } : null;
+      const start = n === 0 ? { vector: vector('z:1-900000'), gcWatermark: vector('') } : null;
       scene.say(scene.a, { type: 'differ', request, n, blocks: [...blocks.keys()], start });
     }
     scene.live(10);
@@ -118,7 +118,7 @@ describe('another neighbour is asked first', () => {
     scene.say(scene.a, { type: 'repairRequired', request: scene.lastRequest });
     scene.pass(0);
     const [asked] = scene.sent('compare', scene.a);
-    const start = { vector: vector('z:1-900000'), floor: vector('') };
+    const start = { vector: vector('z:1-900000'), gcWatermark: vector('') };
     scene.say(scene.a, { type: 'differ', request: asked?.request ?? 0, n: 0, blocks: [], start });
     scene.pass(0);
     scene.requestOf(scene.g);

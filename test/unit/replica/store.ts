@@ -4,7 +4,7 @@ import type { Cell } from '../../../src/model/cell.js';
 import type { Entry } from '../../../src/model/entry.js';
 import type { StoreBatch, StoredState } from '../../../src/replica/state/batch.js';
 import type { IndexRange } from '../../../src/model/key-range.js';
-import type { DotOrder, View } from '../../../src/replica/core/store-view.js';
+import type { DotOrder, StoreView } from '../../../src/replica/core/store-view.js';
 import { LogIndex } from '../../../src/storage/index/log-index.js';
 import { applyChange, buildChange } from '../../../src/storage/log/change-records.js';
 import { StoreMetadata } from '../../../src/storage/metadata/store-metadata.js';
@@ -13,7 +13,7 @@ import { loadStoredState } from '../../../src/storage/load-replica-state.js';
 const IDS = { peerId: 'M'.repeat(21) as PeerId, origin: 'm'.repeat(21) as OriginId };
 
 /** The store of a replica under test: what a log keeps in memory, without the log. All tests of replicas get theirs here. */
-export class TestStore implements View {
+export class TestStore implements StoreView {
   readonly initial: StoredState;
   readonly #index = new LogIndex();
   readonly #state = new StoreMetadata();

@@ -2,7 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import { RumeurError } from '../../../src/model/base/errors.js';
 import { type BucketName, DEFAULT_BUCKET, type LinkId, type OriginId } from '../../../src/model/base/ids.js';
 import { type Entry, type UnsealedEntry, sealEntry } from '../../../src/model/entry.js';
-import { type Stamp, stampAt } from '../../../src/model/timestamp.js';
+import { type Stamp, createStamp } from '../../../src/model/timestamp.js';
 import type { ReplicaSettings } from '../../../src/replica/replica.js';
 import type { Step } from '../../../src/replica/core/step.js';
 import { findGcBlockers } from '../../../src/runtime/inspection/bucket-status.js';
@@ -46,7 +46,7 @@ const standing = ({ subject }: Scene): string =>
     .sort()
     .join(' ');
 
-const floor = ({ subject }: Scene): string => shown(subject.bucket.floor);
+const gcWatermark = ({ subject }: Scene): string => shown(subject.bucket.gcWatermark);
 
 const holders = ({ subject, storage }: Scene) =>
   findGcBlockers(storage, subject.replica.members, subject.bucket);
@@ -108,7 +108,7 @@ describe('a tombstone goes (rule 10)', () => {
     s.subject.pass(LOOK);
     expect(standing(s)).toBe('y');
     expect(s.subject.bucket.tombstones).toBe(0);
-    expect(s.subject.bucket.droppedUpTo).toBe(stampAt(EPOCH + 2));
+    expect(s.subject.bucket.droppedUpTo).toBe(createStamp(EPOCH + 2));
     expect(s.subject.replica.core.counters.tombstonesDropped).toBe(1);
     expect(s.subject.covered).toBe('a:1-3');
   });
@@ -135,7 +135,7 @@ describe('a tombstone goes (rule 10)', () => {
     expect(standing(s)).toBe('-x');
     s.subject.pass(5000);
     expect(standing(s)).toBe('');
-    expect(floor(s)).toBe('a:1-2');
+    expect(gcWatermark(s)).toBe('a:1-2');
   });
 
   test('also at a lone peer', () => {
@@ -143,7 +143,7 @@ describe('a tombstone goes (rule 10)', () => {
     for (let i = 0; i < 3; i++) subject.write(['k', 'v'], ['k', null]);
     subject.pass(8000);
     expect(subject.bucket.tombstones).toBe(0);
-    expect(shown(subject.bucket.floor)).toBe('m:1-6');
+    expect(shown(subject.bucket.gcWatermark)).toBe('m:1-6');
     expect(subject.wakeAt).toBeGreaterThan(subject.now);
   });
 
@@ -202,8 +202,8 @@ describe('the floor (rule 11)', () => {
       ['a', [1, 1]],
       ['b', [4, 4]],
     ]);
-    expect(drop?.dropped).toEqual([{ bucket: BUCKET, upTo: stampAt(EPOCH + 1) }]);
-    expect(floor(s)).toBe('a:1-1 b:4-4');
+    expect(drop?.dropped).toEqual([{ bucket: BUCKET, upTo: createStamp(EPOCH + 1) }]);
+    expect(gcWatermark(s)).toBe('a:1-1 b:4-4');
   });
 
   test('stays where it is when nothing is dropped', () => {
@@ -211,7 +211,7 @@ describe('the floor (rule 11)', () => {
     s.subject.learn(s.link, op('a', 1, 1, 'x'), op('a', 2, 2, 'y', null));
     tell(s.subject, s.link, member('B', 1000, 'a:1-1'));
     s.subject.pass(LOOK);
-    expect(floor(s)).toBe('');
+    expect(gcWatermark(s)).toBe('');
   });
 });
 
@@ -227,7 +227,7 @@ describe('the work', () => {
     while (s.subject.wakeAt <= s.subject.now);
     expect(slices.filter((n) => n > 0)).toEqual([1000, 1000, 400]);
     expect(s.subject.bucket.tombstones).toBe(100);
-    expect(floor(s)).toBe('a:1-2400');
+    expect(gcWatermark(s)).toBe('a:1-2400');
   });
 
   test('a member that joins between two slices is heeded at once', () => {
@@ -325,11 +325,11 @@ describe('tombstones that say what they supersede', () => {
     s.subject.learn(s.link, op('a', 1, 1, 'x', null), op('b', 1, 2, 'x', 'beside'));
     tell(s.subject, s.link, member('B', 1000, 'a:1-1 b:1-1'));
     expect(standing(s)).toBe('-x x');
-    const before = s.subject.bucket.fingerprint.toText();
+    const before = s.subject.bucket.stateHash.toText();
     s.subject.pass(LOOK);
     expect(standing(s)).toBe('x');
     expect(s.subject.bucket.keys).toBe(1);
-    expect(s.subject.bucket.fingerprint.toText()).toBe(before);
+    expect(s.subject.bucket.stateHash.toText()).toBe(before);
   });
 });
 
@@ -350,7 +350,7 @@ describe('where no peer has a durable store', () => {
     expect(standing(s)).toBe('-y');
     s.subject.pass(30_000);
     expect(standing(s)).toBe('');
-    expect(floor(s)).toBe('a:1-2');
+    expect(gcWatermark(s)).toBe('a:1-2');
   });
 });
 

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { type Entry, sealEntry } from '../../../src/model/entry.js';
 import { hashEntry } from '../../../src/model/entry-hash.js';
 import { SetHash } from '../../../src/model/set-hash.js';
-import { endOf } from '../../../src/model/ttl.js';
+import { getExpiry } from '../../../src/model/ttl.js';
 import { TtlHash } from '../../../src/replica/state/ttl-hash.js';
 import { op } from './builders.js';
 
@@ -24,7 +24,7 @@ test('the TTL hash covers exactly the stored values that expire after the cutoff
         hash.update(removed ? 'remove' : 'add', entry);
         if (!removed) stored.push(entry);
         const expected = new SetHash();
-        for (const value of stored) if (endOf(value) > cutoff * 60_000) expected.add(hashEntry(value));
+        for (const value of stored) if (getExpiry(value) > cutoff * 60_000) expected.add(hashEntry(value));
         expect(hash.read(cutoff)).toEqual(expected.toBytes());
         expect(hash.isEmpty).toBe(stored.length === 0);
       }

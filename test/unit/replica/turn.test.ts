@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from '../../tools/properties.js';
 import { type Entry, sealEntry } from '../../../src/model/entry.js';
-import { entriesIn } from '../../../src/protocol/frame/group.js';
+import { collectEntries } from '../../../src/protocol/frame/group.js';
 import type { StoreBatch } from '../../../src/replica/state/batch.js';
 import { Turn } from '../../../src/replica/core/turn.js';
 import { EPOCH, frameOf, op, origin, Subject } from './builders.js';
@@ -47,14 +47,14 @@ describe('the batch of a turn', () => {
             if (via !== 'out') turn.apply(subject.bucket, sealEntry(one));
             else for (const old of turn.get(subject.bucket, one.key)) turn.remove(subject.bucket, old);
           }
-          if (via === 'frame') turn.keep(frameOf(...ops));
+          if (via === 'frame') turn.keepFrame(frameOf(...ops));
         }
         const { persist } = turn.finish(0, undefined);
         if (!persist) continue;
         const next = put(persist, held);
         if (persist.frames) {
           framed++;
-          const entries = entriesIn(persist.frames);
+          const entries = collectEntries(persist.frames);
           expect(replaced(entries, held)).toEqual(next);
           const keys = new Set(entries.map(({ key }) => key));
           const areNew = keys.size === entries.length && [...keys].every((key) => !held.has(key));
@@ -80,7 +80,7 @@ describe('the batch of a turn', () => {
     const turn = new Turn({ mono: 0, wall: EPOCH }, subject.storage, subject.replica.core.counters);
     turn.apply(subject.bucket, sealEntry(op('a', 1, 1, 'alone')));
     turn.apply(subject.bucket, sealEntry(op('a', 2, 2, 'x')));
-    turn.keep(frameOf(op('a', 2, 2, 'x')));
+    turn.keepFrame(frameOf(op('a', 2, 2, 'x')));
     const { persist } = turn.finish(0, undefined);
     expect(persist?.puts.map(({ key }) => key)).toEqual(['alone']);
     expect(persist?.frames).toBeUndefined();

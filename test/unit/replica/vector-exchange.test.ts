@@ -31,11 +31,11 @@ function exchange(covered: string): {
   bucket.vector.merge(vector(covered));
   return {
     own: bucket.vector,
-    tell: () => teller.tell(LINK, [bucket], false),
+    tell: () => teller.buildMessage(LINK, [bucket], false),
     hear: (message) =>
       hearer
-        .hear(LINK, onWire(message), () => true)
-        .map((name) => shown(hearer.heard(LINK, name)))
+        .receive(LINK, onWire(message), () => true)
+        .map((name) => shown(hearer.getReceived(LINK, name)))
         .join(''),
   };
 }
@@ -81,18 +81,18 @@ describe('vectors on a link', () => {
   test('are whole again, and must be, when the link has gone', () => {
     const side = new VectorExchange();
     const bucket = openBucket(BUCKET, 'lww', undefined);
-    side.tell(LINK, [bucket], false);
-    side.hear(LINK, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-1')]] }, () => true);
+    side.buildMessage(LINK, [bucket], false);
+    side.receive(LINK, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-1')]] }, () => true);
     const next = newLink();
-    expect(side.tell(next, [bucket], false).changes).toBeUndefined();
-    expect(() => side.hear(next, told('a:1-2'), () => true)).toThrow('was not told');
+    expect(side.buildMessage(next, [bucket], false).changes).toBeUndefined();
+    expect(() => side.receive(next, told('a:1-2'), () => true)).toThrow('was not told');
   });
 
   test('are the receiver’s own: what it learns otherwise does not change what it was told', () => {
     const hearer = new VectorExchange();
     const heard = (message: Vectors): VersionVector => {
-      hearer.hear(LINK, message, () => true);
-      return hearer.heard(LINK, BUCKET);
+      hearer.receive(LINK, message, () => true);
+      return hearer.getReceived(LINK, BUCKET);
     };
     heard({ ...told('a:1-3'), changes: undefined } as never).add(origin('z'), 1, 9);
     expect(shown(heard(told('b:1-2')))).toBe('a:1-3 b:1-2');
@@ -136,9 +136,9 @@ describe('a peer', () => {
 
   test('takes no more rows by changes upon changes than there can be', () => {
     const hearer = new VectorExchange();
-    hearer.hear(LINK, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('')]] }, () => true);
-    hearer.hear(LINK, many(0), () => true);
-    expect(() => hearer.hear(LINK, many(40_000), () => true)).toThrow('a vector without end');
+    hearer.receive(LINK, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('')]] }, () => true);
+    hearer.receive(LINK, many(0), () => true);
+    expect(() => hearer.receive(LINK, many(40_000), () => true)).toThrow('a vector without end');
   });
 
   test('keeps nothing of buckets that it has not, or does not replicate on this link, and is told changes of them', () => {
@@ -149,11 +149,11 @@ describe('a peer', () => {
     for (let n = 0; n < 10; n++) {
       const names = [...Array.from({ length: 100 }, (_, i) => unknown(100 * n + i)), BUCKET];
       const buckets = names.map((name) => [name, row.clone()] as const);
-      expect(hearer.hear(LINK, { type: 'vectors', reply: false, buckets }, ours)).toEqual([BUCKET]);
-      for (const name of names) expect(hearer.heard(LINK, name).size).toBe(name === BUCKET ? 1 : 0);
+      expect(hearer.receive(LINK, { type: 'vectors', reply: false, buckets }, ours)).toEqual([BUCKET]);
+      for (const name of names) expect(hearer.getReceived(LINK, name).size).toBe(name === BUCKET ? 1 : 0);
     }
     const changes: Vectors = { ...told(''), buckets: [[unknown(0), row]] };
-    expect(hearer.hear(LINK, changes, ours)).toEqual([]);
+    expect(hearer.receive(LINK, changes, ours)).toEqual([]);
   });
 
   test('compares no more rows than vectors of any use have, whatever they name, and later again', () => {

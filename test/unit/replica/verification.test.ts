@@ -3,8 +3,8 @@ import type { RumeurError } from '../../../src/model/base/errors.js';
 import type { LinkId } from '../../../src/model/base/ids.js';
 import { isLive } from '../../../src/model/cell.js';
 import { STALL_MS } from '../../../src/replica/repair/limits.js';
-import type { Input, ReplicaReply, Step } from '../../../src/replica/core/step.js';
-import type { Comparison } from '../../../src/replica/core/repair-result.js';
+import type { ReplicaInput, ReplicaReply, Step } from '../../../src/replica/core/step.js';
+import type { VerifyResult } from '../../../src/replica/core/repair-result.js';
 import type { ReplicaSettings } from '../../../src/replica/replica.js';
 import { BUCKET, digestOf, helloOf, origin, peerId, Subject, vector } from './builders.js';
 import { NOTHING, TestStore } from './store.js';
@@ -23,7 +23,7 @@ class Talker extends Subject {
     super({ url: `http://${letter.toLowerCase()}:1`, name: letter, ...settings }, new TestStore(ids));
   }
 
-  override take(input: Input): Step {
+  override take(input: ReplicaInput): Step {
     const step = super.take(input);
     this.mail.push(...step.sends.map(({ bytes }) => bytes));
     this.answers.push(...step.replies);
@@ -33,7 +33,7 @@ class Talker extends Subject {
   /** Loses what stands under a key, as no sound store does. */
   lose(key: string): void {
     const before = this.storage.get(BUCKET, key);
-    for (const entry of before) if (isLive(entry)) this.bucket.sums.remove(entry);
+    for (const entry of before) if (isLive(entry)) this.bucket.hashTree.remove(entry);
     this.storage.commit({ ...NOTHING, puts: [{ bucket: BUCKET, key, before, after: [] }] });
   }
 
@@ -46,7 +46,7 @@ class Talker extends Subject {
     return this.answers.findLast(({ request }) => request === ASKED)?.outcome;
   }
 
-  get comparisons(): readonly Comparison[] {
+  get comparisons(): readonly VerifyResult[] {
     const { answer } = this;
     if (answer === undefined || !('kind' in answer) || answer.kind !== 'verified')
       throw new Error('no answer to verify');
@@ -83,7 +83,7 @@ function pair(settings: Partial<ReplicaSettings> = {}): { a: Talker; b: Talker }
   a.write(['Ville', 'Lyon'], ['Pays', 'France']);
   b.write(['Fleuve', 'Rhône']);
   talk(a, b);
-  expect(a.bucket.fingerprint.toText()).toBe(b.bucket.fingerprint.toText());
+  expect(a.bucket.stateHash.toText()).toBe(b.bucket.stateHash.toText());
   return { a, b };
 }
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { RumeurError } from '../../../src/model/base/errors.js';
-import { type Stamp, stampAt, stampMillis } from '../../../src/model/timestamp.js';
+import { type Stamp, createStamp, stampMillis } from '../../../src/model/timestamp.js';
 import type { OpResult } from '../../../src/replica/core/step.js';
 import { BUCKET, chunk, digestOf, EPOCH, op, origin, push, Subject, vector } from './builders.js';
 import { TestStore } from './store.js';
@@ -23,10 +23,10 @@ describe('writing', () => {
     const [first] = done(subject.write(['k', 'one']));
     expect(first).toMatchObject({
       found: false,
-      entry: { origin: origin('m'), seq: 1, stamp: stampAt(EPOCH) },
+      entry: { origin: origin('m'), seq: 1, stamp: createStamp(EPOCH) },
     });
     const [second] = done(subject.write(['k', 'two']));
-    expect(second).toMatchObject({ found: true, entry: { seq: 2, stamp: stampAt(EPOCH, 1) } });
+    expect(second).toMatchObject({ found: true, entry: { seq: 2, stamp: createStamp(EPOCH, 1) } });
     expect(subject.covered).toBe('m:1-2');
   });
 
@@ -68,7 +68,7 @@ describe('writing', () => {
     const subject = new Subject();
     const other = 'other' as typeof BUCKET;
     const step = subject.take({ kind: 'writes', writes: [{ bucket: other, ops: [] }] });
-    expect(step.written?.[0]).toMatchObject({ code: 'BUCKET_UNKNOWN' });
+    expect(step.writeOutcomes?.[0]).toMatchObject({ code: 'BUCKET_UNKNOWN' });
   });
 
   test('exceeds what it replaces, also when that is from a clock that is ahead', () => {
@@ -76,12 +76,12 @@ describe('writing', () => {
     subject.learn(subject.meet('A'), op('a', 1, 59_000, 'k'));
     subject.write(['k', 'mine'], ['l', 'mine']);
     expect(subject.data).toEqual({ k: 'mine', l: 'mine' });
-    expect(subject.get('k')?.stamp).toBe(stampAt(EPOCH + 59_000, 1));
+    expect(subject.get('k')?.stamp).toBe(createStamp(EPOCH + 59_000, 1));
   });
 
   test('a stamp at the very end of the horizon does not fail a write half done', () => {
     const subject = new Subject();
-    subject.learn(subject.meet('A'), { ...op('a', 1, 0, 'k'), stamp: stampAt(EPOCH + 60_000, 0xffff) });
+    subject.learn(subject.meet('A'), { ...op('a', 1, 0, 'k'), stamp: createStamp(EPOCH + 60_000, 0xffff) });
     expect(done(subject.write(['k', '1'], ['l', '2'], ['k', '3']))).toHaveLength(3);
     expect(subject.data).toEqual({ k: '3', l: '2' });
   });
@@ -109,7 +109,7 @@ describe('clocks that are off', () => {
     const [fresh] = done(subject.write(['new', 'v']));
     expect(fresh?.entry?.origin).not.toBe(origin('m'));
     expect(fresh?.entry?.seq).toBe(1);
-    expect(stampMillis(fresh?.entry?.stamp ?? stampAt(0))).toBe(EPOCH);
+    expect(stampMillis(fresh?.entry?.stamp ?? createStamp(0))).toBe(EPOCH);
     expect(subject.notes).toContain('writer-id-changed');
     // The store says the same, clock included: what goes on from it does not go on from the future.
     expect(subject.storage.origin).toBe(fresh?.entry?.origin);
@@ -126,14 +126,14 @@ describe('clocks that are off', () => {
       writes: [{ bucket: BUCKET, ops: [{ key: 'old', value: '1' }] }],
     });
     expect(step.persist?.origin).toBeDefined();
-    expect(step.persist?.clock).toBe(stampAt(EPOCH));
+    expect(step.persist?.clock).toBe(createStamp(EPOCH));
   });
 
   test('a clock at the end of its range restarts under a new origin, also without a link', () => {
     const subject = new Subject();
     subject.replica.core.clock.observe((2n ** 64n - 1n) as Stamp);
     const [written] = done(subject.write(['k', 'v']));
-    expect(written?.entry?.stamp).toBe(stampAt(EPOCH, 1));
+    expect(written?.entry?.stamp).toBe(createStamp(EPOCH, 1));
     expect(subject.notes).toContain('writer-id-changed');
   });
 
@@ -142,7 +142,7 @@ describe('clocks that are off', () => {
     subject.skew = 2 ** 48;
     expect(codeOf(subject.write(['k', 'v']))).toBe('CLOCK_DRIFT');
     subject.skew = 0;
-    expect(done(subject.write(['k', 'v']))[0]?.entry?.stamp).toBe(stampAt(EPOCH));
+    expect(done(subject.write(['k', 'v']))[0]?.entry?.stamp).toBe(createStamp(EPOCH));
   });
 
   test('with nobody there to contradict, writes go on after the newest stamp that was seen', () => {

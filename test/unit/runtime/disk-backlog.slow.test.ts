@@ -2,7 +2,7 @@ import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
 import { DEFAULT_BUCKET, type OriginId } from '../../../src/model/base/ids.js';
 import { sealEntry } from '../../../src/model/entry.js';
-import { stampAt } from '../../../src/model/timestamp.js';
+import { createStamp } from '../../../src/model/timestamp.js';
 import type { StoreBatch } from '../../../src/replica/state/batch.js';
 import { DiskBacklog } from '../../../src/runtime/disk-backlog.js';
 import { openMemory } from '../../../src/storage/open-store.js';
@@ -15,7 +15,7 @@ let seq = 0;
 function batchOf(valueBytes: number): StoreBatch {
   const key = `k${++seq}`;
   const value = '1'.repeat(valueBytes);
-  const entry = sealEntry({ key, origin: ORIGIN, seq, stamp: stampAt(seq), value });
+  const entry = sealEntry({ key, origin: ORIGIN, seq, stamp: createStamp(seq), value });
   const puts = [{ bucket: DEFAULT_BUCKET, key, before: [], after: [entry] }];
   return { puts, vectors: [], gcWatermarks: [], dropped: [], members: [] };
 }

@@ -1,15 +1,15 @@
 import { describe, expect, test } from '@jest/globals';
 import type { BucketName, LinkId } from '../../../src/model/base/ids.js';
 import { Inbox } from '../../../src/runtime/loop-queues.js';
-import type { Input } from '../../../src/replica/core/step.js';
+import type { ReplicaInput } from '../../../src/replica/core/step.js';
 
 const [FIRST, SECOND] = [1 as LinkId, 2 as LinkId];
 const MB = 2 ** 20;
 const bucket = 'default' as BucketName;
 const ENDLESS = { pause: (): void => undefined, resume: (): void => undefined };
 
-function drain(inbox: Inbox): Input[] {
-  const inputs: Input[] = [];
+function drain(inbox: Inbox): ReplicaInput[] {
+  const inputs: ReplicaInput[] = [];
   for (let input = inbox.take(); input; input = inbox.take()) inputs.push(input);
   return inputs;
 }

@@ -3,7 +3,7 @@ import { nanoid } from 'nanoid';
 import { DEFAULT_BUCKET, type LinkId, type PeerId, type SessionId } from '../../../src/model/base/ids.js';
 import { parseConfig } from '../../../src/config/config.js';
 import { sealEntry } from '../../../src/model/entry.js';
-import { stampAt } from '../../../src/model/timestamp.js';
+import { createStamp } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { encodeMessage } from '../../../src/protocol/codec.js';
 import { Frame } from '../../../src/protocol/frame/frame.js';
@@ -122,7 +122,7 @@ describe('what only a damaged store held', () => {
     let isDone = false;
     const done = next.replaySalvage().finally(() => (isDone = true));
     const theirs = ['a', 'b'].map((key, i) => {
-      const stamp = stampAt(Date.now(), i);
+      const stamp = createStamp(Date.now(), i);
       return sealEntry({ origin, seq: i + 1, stamp, key, value: '"theirs"' });
     });
     next.say({ type: 'push', hops: 1, frame: Frame.of(DEFAULT_BUCKET, theirs.slice(0, 1)) });

@@ -3,7 +3,7 @@ import { nanoid } from 'nanoid';
 import { type ErrorCode, RumeurError } from '../../../src/model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../../src/model/base/ids.js';
 import { parseConfig } from '../../../src/config/config.js';
-import type { Note } from '../../../src/replica/core/step.js';
+import type { LogEvent } from '../../../src/replica/core/step.js';
 import { openInitialStore, type StoreOpener } from '../../../src/runtime/store-opener.js';
 import { Supervisor } from '../../../src/runtime/supervisor.js';
 import { LogStore } from '../../../src/storage/log-store.js';
@@ -74,7 +74,7 @@ class FakeDisk implements StoreOpener {
 const opened: Supervisor[] = [];
 
 async function start(disk: FakeDisk) {
-  const notes: Note[] = [];
+  const notes: LogEvent[] = [];
   const losses: RumeurError[] = [];
   const http = new StandaloneHttpServer({ host: '127.0.0.1', allowedHosts: [], allowedOrigins: [] });
   const supervisor = new Supervisor(await openInitialStore(disk, () => Promise.resolve()), {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import type { OriginId } from '../../../src/model/base/ids.js';
-import { stampAt } from '../../../src/model/timestamp.js';
+import { createStamp } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { decodeMember, encodeMember } from '../../../src/storage/metadata/metadata-records.js';
 import { type MemberRecord, NO_STATUS_STAMPS } from '../../../src/protocol/member-records.js';
@@ -17,7 +17,7 @@ describe('the large vector of a member in the log', () => {
     peer: peerId('A'),
     name: 'a',
     url: null,
-    number: stampAt(5),
+    number: createStamp(5),
     origins: [],
     ...NO_STATUS_STAMPS,
   };

@@ -1,11 +1,11 @@
 import { RumeurError } from '../../../model/base/errors.js';
-import { getOrMake } from '../../../model/base/get-or-make.js';
+import { getOrCreate } from '../../../model/base/get-or-make.js';
 import { Buffer } from 'node:buffer';
 import {
   type LockInfo,
-  type LockWish,
+  type LockCommand,
   MAX_LOCK_NAME_BYTES,
-  type Verdict,
+  type CommandResult,
 } from '../../../model/consensus/proposal.js';
 import type { Turn } from '../../core/turn.js';
 import { MAX_LOCKS, MAX_LOCK_HOLDERS, MAX_LOCK_WAITERS, roundDeadline } from '../limits.js';
@@ -16,7 +16,7 @@ import { type LockHolder, parseLockHolders, LOCK_PREFIX } from '../system-keys.j
 import { MAX_LOCK_ROWS } from '../../../protocol/limits.js';
 
 interface Waiter {
-  readonly request: LockWish;
+  readonly request: LockCommand;
   readonly proposal: PendingProposal;
   readonly since: number;
   readonly until: number;
@@ -40,9 +40,9 @@ export class LockTable {
   readonly #locks = new Map<string, Lock>();
 
   /** The store must show all that is decided. */
-  constructor({ core, ledger }: GroupContext, leader: Leader, { now }: Turn) {
+  constructor({ core, log }: GroupContext, leader: Leader, { now }: Turn) {
     this.#leader = leader;
-    for (const [entry] of core.view.cells(ledger.bucket.name, { prefix: LOCK_PREFIX })) {
+    for (const [entry] of core.view.cells(log.bucket.name, { prefix: LOCK_PREFIX })) {
       const holders = parseLockHolders(entry);
       if (!entry || !holders) continue;
       const timed = new Map(holders.map((holder) => [holder, now + holder.ttlMs]));
@@ -55,7 +55,7 @@ export class LockTable {
   }
 
   /** Answers when he has it, or has waited as long as he would. @throws RumeurError `OVERLOADED`, `ARGUMENT_INVALID` */
-  acquire(turn: Turn, request: LockWish, proposal: PendingProposal): void {
+  acquire(turn: Turn, request: LockCommand, proposal: PendingProposal): void {
     const { name, id, by, waitMs, waitedMs, requestId = '', caller = '' } = request;
     if (
       [name, id, by, requestId, caller].some(
@@ -68,7 +68,7 @@ export class LockTable {
       );
 
     if (!this.#locks.has(name)) this.#checkCapacity(request);
-    const lock = getOrMake(this.#locks, name, (): Lock => ({ holders: new Map(), waiters: [] }));
+    const lock = getOrCreate(this.#locks, name, (): Lock => ({ holders: new Map(), waiters: [] }));
     const holder = findHolder(lock, id);
     if (holder?.mode === request.mode) return this.#respond(proposal, this.renew(turn, name, id));
     if (holder)
@@ -89,7 +89,7 @@ export class LockTable {
    * Applies the rule of `FairShare` to locks. It counts on demand, because a new leader inherits the holders.
    * @throws RumeurError `OVERLOADED`
    */
-  #checkCapacity({ caller }: LockWish): void {
+  #checkCapacity({ caller }: LockCommand): void {
     const [free, hint] = [MAX_LOCKS - this.#locks.size, 'wait until some are released'];
     if (free <= 0)
       throw new RumeurError('OVERLOADED', `${MAX_LOCKS} locks are held, which is the limit`, { hint });
@@ -101,7 +101,7 @@ export class LockTable {
       throw new RumeurError('OVERLOADED', `this token holds ${held} locks, which is its share`, { hint });
   }
 
-  renew({ now }: Turn, name: string, id: string): Verdict {
+  renew({ now }: Turn, name: string, id: string): CommandResult {
     const lock = this.#locks.get(name);
     const holder = lock && findHolder(lock, id);
     if (holder) lock.holders.set(holder, now + holder.ttlMs);
@@ -109,7 +109,7 @@ export class LockTable {
   }
 
   /** Also of one that is only waited for. */
-  release(turn: Turn, name: string, id: string): Verdict {
+  release(turn: Turn, name: string, id: string): CommandResult {
     const lock = this.#locks.get(name);
     if (!lock) return {};
     const holder = findHolder(lock, id);
@@ -174,7 +174,7 @@ export class LockTable {
           mode,
           ttlMs,
           by,
-          token: pending.last + 1,
+          token: pending.lastIndex + 1,
           ...(caller !== undefined && { caller }),
         };
         holders.set(holder, now + ttlMs);
@@ -199,7 +199,7 @@ export class LockTable {
     if (at >= 0) for (const { proposal } of waiters.splice(at, 1)) this.#respond(proposal, {});
   }
 
-  #respond(proposal: PendingProposal, result: Verdict): void {
+  #respond(proposal: PendingProposal, result: CommandResult): void {
     this.#leader.whenConfirmed((turn) => proposal.respond(turn, result));
   }
 }
@@ -207,10 +207,10 @@ export class LockTable {
 const findHolder = ({ holders }: Lock, id: string): LockHolder | undefined =>
   [...holders.keys()].find((holder) => holder.id === id);
 
-const toLockResult = (holder: LockHolder | undefined): Verdict =>
+const toLockResult = (holder: LockHolder | undefined): CommandResult =>
   holder ? { held: { fencingToken: holder.token, ttlMs: holder.ttlMs } } : {};
 
-function canGrant({ holders }: Lock, { mode }: LockWish): boolean {
+function canGrant({ holders }: Lock, { mode }: LockCommand): boolean {
   const [first] = holders.keys();
   return !first || (mode === 'shared' && first.mode === 'shared' && holders.size < MAX_LOCK_HOLDERS);
 }

@@ -5,9 +5,9 @@ import { type Entry, sealEntry } from '../../../model/entry.js';
 import { toIndexStamp } from '../../../model/policies/leader.js';
 import type { WriteContent } from '../../../model/policies/policy.js';
 import type { Frame } from '../../../protocol/frame/frame.js';
-import { framesOf } from '../../../protocol/frame/group.js';
+import { buildFrames } from '../../../protocol/frame/group.js';
 import { MAX_KEY_BYTES } from '../../../model/base/ids.js';
-import type { Core } from '../../core/core.js';
+import type { ReplicaCore } from '../../core/core.js';
 import { checkMemory } from '../../core/memory-pressure.js';
 import type { Turn } from '../../core/turn.js';
 import {
@@ -21,18 +21,18 @@ import type { RaftLog } from '../raft-log.js';
 /** The bucket as it will be when all is decided that its leader has written. */
 export class PendingState {
   /** The number of the last write. */
-  last: number;
+  lastIndex: number;
   /** Of the writes that are not proposed yet. */
   bytes = 0;
   readonly #log: RaftLog;
-  readonly #core: Pick<Core, 'memory'>;
+  readonly #core: Pick<ReplicaCore, 'memory'>;
   readonly #uncommitted = new Map<string, Entry>();
   #unsent: Entry[] = [];
 
-  constructor(log: RaftLog, core: Pick<Core, 'memory'>) {
+  constructor(log: RaftLog, core: Pick<ReplicaCore, 'memory'>) {
     this.#core = core;
     this.#log = log;
-    this.last = log.lastIndex;
+    this.lastIndex = log.lastIndex;
   }
 
   get(turn: Turn, key: string): Cell {
@@ -48,7 +48,7 @@ export class PendingState {
 
   /** A write of the next transaction. @param place in that, from 0 */
   createEntry(place: number, key: string, { value, meta }: Pick<WriteContent, 'value' | 'meta'>): Entry {
-    const seq = this.last + 1 + place;
+    const seq = this.lastIndex + 1 + place;
     return sealEntry({
       origin: this.#log.origin,
       seq,
@@ -64,12 +64,13 @@ export class PendingState {
     const bytes = entries.reduce((sum, entry) => sum + checkAndWeigh(entry), 0);
     if (bytes > MAX_TRANSACTION_BYTES) throw createTooLargeError('transaction', bytes, MAX_TRANSACTION_BYTES);
     this.bytes += bytes;
-    this.last += entries.length;
+    this.lastIndex += entries.length;
     // The feed needs the range: the stamp that ends a transaction is lost when that write is overwritten.
-    const batch = entries.length > 1 ? { first: this.last - entries.length + 1, last: this.last } : undefined;
+    const batch =
+      entries.length > 1 ? { first: this.lastIndex - entries.length + 1, last: this.lastIndex } : undefined;
     for (const one of entries) {
       const member = batch ? { ...one, batch } : one;
-      const entry = one.seq === this.last ? { ...member, stamp: toIndexStamp(one.seq, true) } : member;
+      const entry = one.seq === this.lastIndex ? { ...member, stamp: toIndexStamp(one.seq, true) } : member;
       this.#uncommitted.set(entry.key, entry);
       this.#unsent.push(entry);
     }
@@ -83,7 +84,7 @@ export class PendingState {
   /** What was written since the last call. */
   takeFrames(): Frame[] {
     if (this.#unsent.length === 0) return [];
-    const frames = framesOf(this.#log.bucket.name, this.#unsent);
+    const frames = buildFrames(this.#log.bucket.name, this.#unsent);
     [this.#unsent, this.bytes] = [[], 0];
     return frames;
   }

@@ -1,9 +1,9 @@
 import { RumeurError } from '../../../model/base/errors.js';
 import type { PeerId } from '../../../model/base/ids.js';
-import type { Verdict } from '../../../model/consensus/proposal.js';
+import type { CommandResult } from '../../../model/consensus/proposal.js';
 import { count } from '../../../model/vector/intervals.js';
 import type { Voter } from '../../../protocol/bootstrap-config.js';
-import { clockOffset } from '../../core/clock-offset.js';
+import { getClockOffset } from '../../core/clock-offset.js';
 import type { Turn } from '../../core/turn.js';
 import type { GroupContext } from '../group-context.js';
 import type { Leader } from '../leader.js';
@@ -47,20 +47,20 @@ export class ProposalHandler {
     while (canCommit && leader.hasCapacity) {
       const proposal = next();
       if (!proposal) break;
-      const [{ command }, { last }] = [proposal, leader.pending];
+      const [{ command }, { lastIndex }] = [proposal, leader.pending];
       const outcome = this.#tryExecute(turn, proposal);
       if (!outcome) continue;
       const answer = (later: Turn): void => proposal.respond(later, outcome);
       // A rejection writes an idempotency record, but is final only when that record is decided.
-      const hasWritten = leader.pending.last > last && !(outcome instanceof RumeurError);
+      const hasWritten = leader.pending.lastIndex > lastIndex && !(outcome instanceof RumeurError);
       if (command.do === 'write' && command.isHasty && hasWritten) leaderOnlyAcks.push(answer);
       else leader.whenConfirmed(answer);
     }
     leader.replicate(turn);
-    for (const answer of leaderOnlyAcks) this.#context.ledger.whenDurable(turn, answer);
+    for (const answer of leaderOnlyAcks) this.#context.log.whenDurable(turn, answer);
   }
 
-  #tryExecute(turn: Turn, proposal: PendingProposal): Verdict | RumeurError | undefined {
+  #tryExecute(turn: Turn, proposal: PendingProposal): CommandResult | RumeurError | undefined {
     try {
       return this.#execute(turn, proposal);
     } catch (error) {
@@ -70,7 +70,7 @@ export class ProposalHandler {
   }
 
   /** @returns nothing where he is answered later */
-  #execute(turn: Turn, proposal: PendingProposal): Verdict | undefined {
+  #execute(turn: Turn, proposal: PendingProposal): CommandResult | undefined {
     const { command } = proposal;
     switch (command.do) {
       case 'read':
@@ -82,7 +82,7 @@ export class ProposalHandler {
             this.#leader.pending,
             this.#context.core.idempotency,
             command.ops,
-            () => turn.wall + clockOffset(this.#context.core, turn),
+            () => turn.wall + getClockOffset(this.#context.core, turn),
           ),
         };
       case 'lock':
@@ -132,13 +132,10 @@ export class ProposalHandler {
   }
 
   #isUpToDate(voter: Voter): boolean {
-    const { ledger, peers } = this.#context;
+    const { log, peers } = this.#context;
     const link = peers.findVoterLink(voter);
     if (!link) return peers.isSelf(voter);
-    return (
-      ledger.commitIndex - count(link.vectors.get(ledger.bucket.name)?.get(ledger.origin) ?? []) <=
-      MAX_VOTER_LAG
-    );
+    return log.commitIndex - count(link.vectors.get(log.bucket.name)?.get(log.origin) ?? []) <= MAX_VOTER_LAG;
   }
 
   /** A voter whose store was damaged is back under a new seat: it is listed again, by a change like any other. */

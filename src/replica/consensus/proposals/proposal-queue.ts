@@ -1,5 +1,5 @@
 import { RumeurError } from '../../../model/base/errors.js';
-import type { Deed } from '../../../model/consensus/proposal.js';
+import type { LeaderCommand } from '../../../model/consensus/proposal.js';
 import { canPush, type Link } from '../../../protocol/link.js';
 import type { Forward, ForwardResult } from '../../../protocol/messages.js';
 import type { Turn } from '../../core/turn.js';
@@ -53,43 +53,46 @@ export class ProposalQueue {
   }
 
   /** A caller at this peer. */
-  submit(turn: Turn, request: number, command: Deed, withinMs: number): void {
-    this.#enqueue(turn, { deed: command, request, withinMs }, (later, outcome) =>
-      later.reply(request, outcome instanceof RumeurError ? outcome : { kind: 'ruled', verdict: outcome }),
+  submit(turn: Turn, request: number, command: LeaderCommand, withinMs: number): void {
+    this.#enqueue(turn, { command, request, withinMs }, (later, outcome) =>
+      later.reply(
+        request,
+        outcome instanceof RumeurError ? outcome : { kind: 'commandResult', result: outcome },
+      ),
     );
   }
 
   /** A caller at a neighbour. */
-  submitForwarded(turn: Turn, from: Link, { bucket, request, deed, withinMs }: Forward): void {
-    this.#enqueue(turn, { deed, from, withinMs }, (later, outcome) => {
+  submitForwarded(turn: Turn, from: Link, { bucket, request, command, withinMs }: Forward): void {
+    this.#enqueue(turn, { command, from, withinMs }, (later, outcome) => {
       const response = outcome instanceof RumeurError ? { error: outcome.toBody() } : outcome;
       later.send(from, {
         type: 'forwardResult',
         bucket,
         request,
-        upTo: this.#context.ledger.commitIndex,
-        ruling: response,
+        upTo: this.#context.log.commitIndex,
+        response,
       });
     });
   }
 
   #enqueue(
     turn: Turn,
-    proposal: { deed: Deed; withinMs: number; request?: number; from?: Link },
+    proposal: { command: LeaderCommand; withinMs: number; request?: number; from?: Link },
     respond: PendingProposal['respond'],
   ): void {
-    const { deed, request, from, withinMs } = proposal;
-    const bytes = measureCommand(deed);
+    const { command, request, from, withinMs } = proposal;
+    const bytes = measureCommand(command);
     if (bytes > MAX_TRANSACTION_BYTES)
       return respond(turn, createTooLargeError('transaction', bytes, MAX_TRANSACTION_BYTES));
     if (
-      this.#queued.size + this.#inFlight.size >= getQueueLimit(deed) ||
+      this.#queued.size + this.#inFlight.size >= getQueueLimit(command) ||
       this.#bytes + bytes > MAX_PENDING_BYTES
     )
       return respond(turn, createOverloadedError());
-    if (from && deed.do === 'locks' && !canPush(from)) return respond(turn, createOverloadedError());
+    if (from && command.do === 'locks' && !canPush(from)) return respond(turn, createOverloadedError());
     const pending: QueuedProposal = {
-      command: deed,
+      command,
       from,
       request,
       deadline: turn.now + withinMs,
@@ -120,7 +123,7 @@ export class ProposalQueue {
 
   /** This peer does not lead: each is refused, or forwarded as soon as there is a way. @param leaderLink the link to the leader */
   forward(turn: Turn, leaderLink: Link | undefined): void {
-    const { ledger, options } = this.#context;
+    const { log, options } = this.#context;
     if (leaderLink !== this.#leaderLink) this.failInFlight(turn);
     this.#leaderLink = leaderLink;
     for (const pending of this.#queued) {
@@ -133,10 +136,10 @@ export class ProposalQueue {
         const withinMs = Math.max(0, Math.ceil(deadline - turn.now));
         turn.send(leaderLink, {
           type: 'forward',
-          bucket: ledger.bucket.name,
+          bucket: log.bucket.name,
           request,
           withinMs,
-          deed: command,
+          command,
         });
       }
     }
@@ -146,7 +149,7 @@ export class ProposalQueue {
   onForwardResult(
     turn: Turn,
     link: Link,
-    { request, upTo, ruling: { error, ...result } }: ForwardResult,
+    { request, upTo, response: { error, ...result } }: ForwardResult,
   ): void {
     const pending = link === this.#leaderLink ? this.#forwarded.get(request) : undefined;
     if (!pending) return;
@@ -192,7 +195,7 @@ export class ProposalQueue {
 }
 
 /** What it takes while it waits, or its answer does. */
-function measureCommand(command: Deed): number {
+function measureCommand(command: LeaderCommand): number {
   if (command.do !== 'write') return command.do === 'locks' ? MAX_TRANSACTION_BYTES : 0;
   let bytes = 0;
   for (const op of command.ops) {
@@ -203,10 +206,10 @@ function measureCommand(command: Deed): number {
 }
 
 /** Those who wait for locks leave room for writes, and both for those who hold one: it must not end for lack of room. */
-const getQueueLimit = (command: Deed): number =>
+const getQueueLimit = (command: LeaderCommand): number =>
   MAX_PENDING_REQUESTS * (command.do === 'lock' ? 1 / 2 : PRIORITY_REQUESTS.includes(command.do) ? 2 : 1);
 
-const PRIORITY_REQUESTS: readonly Deed['do'][] = ['renew', 'unlock', 'cancelWait', 'forceUnlock'];
+const PRIORITY_REQUESTS: readonly LeaderCommand['do'][] = ['renew', 'unlock', 'cancelWait', 'forceUnlock'];
 
 const mayHaveChanged = ({ command }: QueuedProposal): boolean =>
   command.do !== 'read' && command.do !== 'locks' && command.do !== 'renew';

@@ -2,14 +2,14 @@ import { compareUtf8 } from '../../../model/base/bytes.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import type { Cell } from '../../../model/cell.js';
 import { checkPrecondition } from '../../../model/condition.js';
-import type { AnswerRow, LeaderOp, MembersOp } from '../../../model/consensus/proposal.js';
+import type { OpResultRow, LeaderOp, SetMembersOp } from '../../../model/consensus/proposal.js';
 import { dotToText } from '../../../model/vector/dot.js';
 import type { Entry } from '../../../model/entry.js';
 import { toRecordId } from '../../../model/idempotency.js';
 import { buildMeta } from '../../../model/entry-metadata.js';
-import { type Clock, hasValue, shownIn } from '../../../model/ttl.js';
+import { type WallClock, hasValue, filterVisible } from '../../../model/ttl.js';
 import type { IncrementOp } from '../../../model/write-op.js';
-import { FIRST_USER_KEY, membersIn, toIndexStamp } from '../../../model/policies/leader.js';
+import { FIRST_USER_KEY, parseSetMembers, toIndexStamp } from '../../../model/policies/leader.js';
 import { stampToText } from '../../../model/timestamp.js';
 import {
   createKeyReusedError,
@@ -40,13 +40,13 @@ export function executeTransaction(
   pending: PendingState,
   table: IdempotencyTable,
   ops: readonly LeaderOp[],
-  now: Clock,
-): readonly AnswerRow[] {
+  now: WallClock,
+): readonly OpResultRow[] {
   const idempotencyKey = ops[0]?.idempotencyKey;
   if (idempotencyKey === undefined) {
     const { entries, rowsUpTo } = dryRun(turn, pending, ops, now);
     pending.appendTransaction(entries);
-    return rowsUpTo(pending.last);
+    return rowsUpTo(pending.lastIndex);
   }
   const [key, fingerprint] = [toRecordId(idempotencyKey), fingerprintRequest(ops)];
   const known = decodeRecord(pending.get(turn, key)[0]);
@@ -74,11 +74,11 @@ export function executeTransaction(
 interface DryRun {
   readonly entries: readonly Entry[];
   /** @param last the write that ends the transaction */
-  readonly rowsUpTo: (last: number) => AnswerRow[];
+  readonly rowsUpTo: (last: number) => OpResultRow[];
 }
 
 /** Each op meets what those before it have made. */
-function dryRun(turn: Turn, pending: PendingState, ops: readonly LeaderOp[], now: Clock): DryRun {
+function dryRun(turn: Turn, pending: PendingState, ops: readonly LeaderOp[], now: WallClock): DryRun {
   const entries: Entry[] = [];
   const written = new Map<string, Entry>();
   let read = 0;
@@ -86,7 +86,7 @@ function dryRun(turn: Turn, pending: PendingState, ops: readonly LeaderOp[], now
     if (op.key < FIRST_USER_KEY) throw createReservedKeyError();
     const own = written.get(op.key);
     const cell = own ? [own] : pending.get(turn, op.key);
-    const shown = shownIn(cell, now);
+    const shown = filterVisible(cell, now);
     if ('ifVersion' in op) checkPrecondition(shown, op);
     // A few short ops must not have large values read and written again without end.
     if (!('value' in op)) read += shown[0]?.value?.length ?? 0;
@@ -101,7 +101,7 @@ function dryRun(turn: Turn, pending: PendingState, ops: readonly LeaderOp[], now
     }
     return { found: shown.length > 0, entry, sum };
   });
-  const rowsUpTo = (last: number): AnswerRow[] =>
+  const rowsUpTo = (last: number): OpResultRow[] =>
     outcomes.map(({ found, entry, sum }) => {
       const row = entry
         ? {
@@ -141,8 +141,8 @@ function applyIncrement({ key, increment, endsAt }: IncrementOp, present: Entry 
   );
 }
 
-function changeMembers({ key, members, areIn }: MembersOp, present: Entry | undefined): Effect {
-  const set = new Set(membersIn(key, present?.value ?? undefined));
+function changeMembers({ key, members, areIn }: SetMembersOp, present: Entry | undefined): Effect {
+  const set = new Set(parseSetMembers(key, present?.value ?? undefined));
   const before = set.size;
   for (const member of members)
     if (areIn) set.add(member);

@@ -4,10 +4,10 @@ import type { CommitOptions, IncrementResult } from '../../../contract/types/opt
 import type { WriteResult } from '../../../contract/types/rows.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import type { TableRegistry } from '../../../model/base/table-registry.js';
-import type { MembersOp } from '../../../model/consensus/proposal.js';
+import type { SetMembersOp } from '../../../model/consensus/proposal.js';
 import type { PolicyFeature, PolicyName } from '../../../model/policies/policy.js';
 import type { IncrementOp, WriteOp } from '../../../model/write-op.js';
-import type { Bucket } from '../../../replica/core/bucket.js';
+import type { BucketState } from '../../../replica/core/bucket.js';
 import type { Engine } from '../../../runtime/engine.js';
 import type { ConsensusService } from '../../consensus/consensus-service.js';
 import type { LatencyTracker } from '../../status/latency-tracker.js';
@@ -26,7 +26,7 @@ export interface BucketEngine {
   /** Required for the feature `counters`. */
   increment?(op: IncrementOp, options?: CommitOptions): Promise<IncrementResult>;
   /** Required for the feature `sets`. Returns the number of members that were added or removed. */
-  changeMembers?(op: MembersOp, idempotencyKey?: string): Promise<number>;
+  changeMembers?(op: SetMembersOp, idempotencyKey?: string): Promise<number>;
   /**
    * Required for the feature `metadata`. Runs a delete of many keys on current data, and resolves when the
    * absence of those keys is durable.
@@ -63,7 +63,7 @@ export function requireFeature(
   name: string,
   feature: PolicyFeature,
   alternative: string,
-): Bucket {
+): BucketState {
   const bucket = engine.bucket(name);
   if (bucket.policy.features.has(feature)) return bucket;
   const suitable = engine

@@ -2,7 +2,13 @@ import { withIdempotencyKey } from '../../../contract/arguments.js';
 import type { Soon } from '../../../contract/maybe-promise.js';
 import type { CommitOptions, IncrementResult } from '../../../contract/types/options.js';
 import type { WriteResult } from '../../../contract/types/rows.js';
-import type { AnswerRow, Deed, LeaderOp, MembersOp, Verdict } from '../../../model/consensus/proposal.js';
+import type {
+  OpResultRow,
+  LeaderCommand,
+  LeaderOp,
+  SetMembersOp,
+  CommandResult,
+} from '../../../model/consensus/proposal.js';
 import type { IncrementOp, WriteOp } from '../../../model/write-op.js';
 import type { Engine } from '../../../runtime/engine.js';
 import type { ConsensusBucket } from '../../consensus/consensus-bucket.js';
@@ -39,11 +45,11 @@ export class ConsensusEngine implements BucketEngine {
 
   async increment(op: IncrementOp, options?: CommitOptions): Promise<IncrementResult> {
     const [row] = await this.#commit(withIdempotencyKey([op], options?.idempotencyKey), options);
-    const { sum, version, timestamp } = row as Required<AnswerRow>;
+    const { sum, version, timestamp } = row as Required<OpResultRow>;
     return { value: sum, version, timestamp };
   }
 
-  async changeMembers(op: MembersOp, idempotencyKey?: string): Promise<number> {
+  async changeMembers(op: SetMembersOp, idempotencyKey?: string): Promise<number> {
     const [row] = await this.#commit(withIdempotencyKey([op], idempotencyKey));
     return row?.sum ?? 0;
   }
@@ -53,10 +59,10 @@ export class ConsensusEngine implements BucketEngine {
     return this.#bucket.whenReadable(run);
   }
 
-  #commit(ops: readonly LeaderOp[], options?: CommitOptions): Promise<AnswerRow[]> {
-    const deed: Deed = { do: 'write', ops, isHasty: options?.acks === 1 };
-    return this.#latency.track(this.#bucket.propose(deed, options?.timeoutMs)).then(getRows);
+  #commit(ops: readonly LeaderOp[], options?: CommitOptions): Promise<OpResultRow[]> {
+    const command: LeaderCommand = { do: 'write', ops, isHasty: options?.acks === 1 };
+    return this.#latency.track(this.#bucket.propose(command, options?.timeoutMs)).then(getRows);
   }
 }
 
-const getRows = ({ rows = [] }: Verdict): AnswerRow[] => rows as AnswerRow[];
+const getRows = ({ rows = [] }: CommandResult): OpResultRow[] => rows as OpResultRow[];

@@ -2,10 +2,10 @@ import { withIdempotencyKey } from '../../../contract/arguments.js';
 import type { Soon } from '../../../contract/maybe-promise.js';
 import type { WriteResult, MemberRange, Page } from '../../../contract/types/rows.js';
 import { checkKeyPart } from '../../../contract/values.js';
-import type { MembersOp } from '../../../model/consensus/proposal.js';
+import type { SetMembersOp } from '../../../model/consensus/proposal.js';
 import { memberKey, PRESENT } from '../../../model/policies/set.js';
 import type { LocalOp, WriteOp } from '../../../model/write-op.js';
-import type { Bucket } from '../../../replica/core/bucket.js';
+import type { BucketState } from '../../../replica/core/bucket.js';
 import type { OpResult } from '../../../replica/core/step.js';
 import type { BucketEngine, KvDependencies } from './bucket-engine.js';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -20,13 +20,13 @@ import { writeInParts } from '../writes/split-batch.js';
  * after all earlier requests, and later requests to the bucket wait until it ends.
  */
 export class SetEngine implements BucketEngine {
-  readonly #bucket: Bucket;
+  readonly #bucket: BucketState;
   readonly #gossip: BucketEngine;
   readonly #dependencies: KvDependencies;
   /** Resolves when the latest delete has ended; `undefined` if no delete is running. */
   #lastDelete: Promise<void> | undefined;
 
-  constructor(bucket: Bucket, gossip: BucketEngine, dependencies: KvDependencies) {
+  constructor(bucket: BucketState, gossip: BucketEngine, dependencies: KvDependencies) {
     this.#bucket = bucket;
     this.#gossip = gossip;
     this.#dependencies = dependencies;
@@ -41,7 +41,10 @@ export class SetEngine implements BucketEngine {
     return this.#runDelete(ops);
   }
 
-  async changeMembers({ key: setKey, members, areIn }: MembersOp, idempotencyKey?: string): Promise<number> {
+  async changeMembers(
+    { key: setKey, members, areIn }: SetMembersOp,
+    idempotencyKey?: string,
+  ): Promise<number> {
     const ops = members.map((member) => {
       const key = memberKey(setKey, member);
       checkKeyPart(key, 'the key together with the member', areIn ? this.#dependencies.limits : undefined);

@@ -2,7 +2,7 @@ import type { Soon } from '../../../contract/maybe-promise.js';
 import type { WriteResult } from '../../../contract/types/rows.js';
 import type { Cell } from '../../../model/cell.js';
 import type { WriteOp, LocalOp, WriteContext } from '../../../model/write-op.js';
-import type { Bucket } from '../../../replica/core/bucket.js';
+import type { BucketState } from '../../../replica/core/bucket.js';
 import type { Engine } from '../../../runtime/engine.js';
 import type { BucketEngine, KvDependencies } from './bucket-engine.js';
 import { RumeurError } from '../../../model/base/errors.js';
@@ -14,13 +14,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
  * write until the writes that its context names have arrived.
  */
 export class SiblingsEngine implements BucketEngine {
-  readonly #bucket: Bucket;
+  readonly #bucket: BucketState;
   readonly #gossip: BucketEngine;
   readonly #engine: Engine;
   readonly #readCell: (key: string) => Cell;
   readonly #limit: SiblingLimiter;
 
-  constructor(bucket: Bucket, gossip: BucketEngine, { engine, reads, limits }: KvDependencies) {
+  constructor(bucket: BucketState, gossip: BucketEngine, { engine, reads, limits }: KvDependencies) {
     this.#bucket = bucket;
     this.#gossip = gossip;
     this.#engine = engine;
@@ -61,11 +61,11 @@ export class SiblingsEngine implements BucketEngine {
  */
 export class SiblingLimiter {
   readonly #maxSiblings: number;
-  readonly #readCell: (bucket: Bucket, key: string) => Cell;
+  readonly #readCell: (bucket: BucketState, key: string) => Cell;
   /** By bucket and key: writes with a context that are under way. */
   readonly #inFlight = new Map<string, number>();
 
-  constructor(maxSiblings: number, readCell: (bucket: Bucket, key: string) => Cell) {
+  constructor(maxSiblings: number, readCell: (bucket: BucketState, key: string) => Cell) {
     this.#maxSiblings = maxSiblings;
     this.#readCell = readCell;
   }
@@ -74,7 +74,7 @@ export class SiblingLimiter {
    * Lets the writes pass, until the returned function is called.
    * @throws `OVERLOADED`
    */
-  reserve(bucket: Bucket, ops: readonly LocalOp[]): () => void {
+  reserve(bucket: BucketState, ops: readonly LocalOp[]): () => void {
     const entered: string[] = [];
     const release = (): void => entered.forEach((id) => this.#count(id, -1));
     try {
@@ -121,7 +121,7 @@ const POLL_MS = 20;
  */
 function waitForContexts(
   ops: readonly LocalOp[],
-  read: (key: string) => readonly [Bucket, Cell],
+  read: (key: string) => readonly [BucketState, Cell],
 ): Promise<void> | undefined {
   const isWaiting = (op: LocalOp): boolean => {
     if (!('value' in op) || !op.context) return false;

@@ -1,5 +1,5 @@
 import { RumeurError } from '../../../model/base/errors.js';
-import type { Change } from '../../../replica/core/step.js';
+import type { CellUpdate } from '../../../replica/core/step.js';
 import type { Engine, ReadableState } from '../../../runtime/engine.js';
 import { Reader } from './reader.js';
 
@@ -22,7 +22,7 @@ export class ReadContext {
   }
 
   /** Must be called for each change after its commit. */
-  recordChange(change: Change): void {
+  recordChange(change: CellUpdate): void {
     this.#reader?.recordChange(change);
   }
 

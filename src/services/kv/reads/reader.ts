@@ -1,16 +1,16 @@
 import { Buffer } from 'node:buffer';
 import { compareUtf8 } from '../../../model/base/bytes.js';
 import type { RumeurError } from '../../../model/base/errors.js';
-import { type Cell, keyOf } from '../../../model/cell.js';
+import { type Cell, getCellKey } from '../../../model/cell.js';
 import type { Entry } from '../../../model/entry.js';
 import { excludeIdempotencyRecords, toRecordId } from '../../../model/idempotency.js';
-import { type Clock, findLastExpiry, shownIn } from '../../../model/ttl.js';
+import { type WallClock, findLastExpiry, filterVisible } from '../../../model/ttl.js';
 import { contextToText } from '../../../model/policies/context-text.js';
-import { membersIn } from '../../../model/policies/leader.js';
+import { parseSetMembers } from '../../../model/policies/leader.js';
 import { buildReadContext } from '../../../model/policies/read-context.js';
-import type { Bucket } from '../../../replica/core/bucket.js';
-import type { Change } from '../../../replica/core/step.js';
-import type { View } from '../../../replica/core/store-view.js';
+import type { BucketState } from '../../../replica/core/bucket.js';
+import type { CellUpdate } from '../../../replica/core/step.js';
+import type { StoreView } from '../../../replica/core/store-view.js';
 import {
   addTags,
   formatWriteId,
@@ -31,14 +31,14 @@ type FindError = () => RumeurError | undefined;
 
 /** Reads the store in the words of each bucket's policy. */
 export class Reader {
-  readonly #view: View;
+  readonly #view: StoreView;
   readonly #sets = new SetReader((bucket, range) =>
     this.#getView().cells(bucket.name, excludeIdempotencyRecords(range)),
   );
   readonly #slicedReads = new SlicedReadRunner();
   /** The bucket of each copy-on-write view that a read of a large set is using. */
   readonly #frozen = new Map<SnapshotView, string>();
-  readonly #now: Clock;
+  readonly #now: WallClock;
   readonly #findReadError: FindError;
   readonly #findIncompleteError: FindError;
 
@@ -46,7 +46,12 @@ export class Reader {
    * @param now what the time is, milliseconds since 1970
    * @param over why the view must not be read any more; @param lacks why what is not there may come back in a moment
    */
-  constructor(view: View, now: Clock, over: FindError = () => undefined, lacks: FindError = () => undefined) {
+  constructor(
+    view: StoreView,
+    now: WallClock,
+    over: FindError = () => undefined,
+    lacks: FindError = () => undefined,
+  ) {
     this.#view = view;
     this.#now = now;
     this.#findReadError = over;
@@ -54,37 +59,37 @@ export class Reader {
   }
 
   /** All that this peer has, for who reads it in this turn. @throws while a part of it is missing */
-  completeView(): View {
+  completeView(): StoreView {
     return this.#checkComplete().#getView();
   }
 
   /** What stands under a key of the store. */
-  cell({ name, policy }: Bucket, key: string): Cell {
+  cell({ name, policy }: BucketState, key: string): Cell {
     return policy.isReserved?.(key) === true ? [] : this.#getView().get(name, key);
   }
 
   /** Returns the idempotency records of a key. */
-  readRecords({ name }: Bucket, idempotencyKey: string): Entry[] {
+  readRecords({ name }: BucketState, idempotencyKey: string): Entry[] {
     return [...this.#getView().cells(name, { prefix: toRecordId(idempotencyKey) })].flat();
   }
 
-  read(bucket: Bucket, key: string): Soon<string | undefined> {
+  read(bucket: BucketState, key: string): Soon<string | undefined> {
     if (bucket.policy.storesMembers) return soon(this.#readSet(bucket, key), (row) => row?.value);
     return this.#readVisible(bucket, key)?.value;
   }
 
-  readMany(bucket: Bucket, keys: readonly string[]): Promise<(string | undefined)[]> {
+  readMany(bucket: BucketState, keys: readonly string[]): Promise<(string | undefined)[]> {
     return Promise.all(keys.map(async (key) => this.read(bucket, key)));
   }
 
   /** A value with its version and timestamp. */
-  entry(bucket: Bucket, key: string): Soon<Row | undefined> {
+  entry(bucket: BucketState, key: string): Soon<Row | undefined> {
     if (bucket.policy.storesMembers) return this.#readSet(bucket, key);
     const visible = this.#readVisible(bucket, key);
     return visible && addTags(toVisibleRow(key, visible), visible.entry);
   }
 
-  #readSet(bucket: Bucket, key: string): Soon<Row | undefined> {
+  #readSet(bucket: BucketState, key: string): Soon<Row | undefined> {
     return this.#checkComplete().#slicedReads.run(
       this.#readAtOneMoment(bucket, (sets) => sets.entry(bucket, key)),
     );
@@ -94,7 +99,7 @@ export class Reader {
    * A read that takes several turns continues in a copy-on-write view, so that it never shows a partial
    * batch.
    */
-  *#readAtOneMoment<T>(bucket: Bucket, read: (sets: SetReader) => SlicedRead<T>): SlicedRead<T> {
+  *#readAtOneMoment<T>(bucket: BucketState, read: (sets: SetReader) => SlicedRead<T>): SlicedRead<T> {
     let frozen: SnapshotView | undefined = undefined;
     const work = read(new SetReader(({ name }, range) => (frozen ?? this.#getView()).cells(name, range)));
     const first = work.next();
@@ -110,12 +115,12 @@ export class Reader {
   }
 
   /** Must be called for each change after its commit. */
-  recordChange(change: Change): void {
+  recordChange(change: CellUpdate): void {
     if (this.#frozen.size === 0) return;
     for (const [view, bucket] of this.#frozen) if (bucket === change.bucket) view.recordChange(change);
   }
 
-  #readVisible(bucket: Bucket, key: string): VisibleValue | undefined {
+  #readVisible(bucket: BucketState, key: string): VisibleValue | undefined {
     const { policy } = bucket;
     const visible = readVisibleValue(policy, this.cell(bucket, key), this.#now);
     // Whoever is told that there is nothing may write a default, over what is back a moment later.
@@ -131,7 +136,7 @@ export class Reader {
   }
 
   /** Of a bucket with the policy `siblings`. */
-  siblings(bucket: Bucket, key: string): Siblings {
+  siblings(bucket: BucketState, key: string): Siblings {
     const cell = this.#checkComplete().cell(bucket, key);
     const values = cell.flatMap((entry) =>
       entry.value ? [{ value: entry.value, ...formatWriteId(entry) }] : [],
@@ -140,23 +145,25 @@ export class Reader {
   }
 
   /** Of a bucket with the policy `set` or `leader`. */
-  members(bucket: Bucket, key: string, range: MemberRange): Page<string> {
+  members(bucket: BucketState, key: string, range: MemberRange): Page<string> {
     if (bucket.policy.storesMembers) return this.#checkComplete().#sets.members(bucket, key, range);
     const { after, limit } = range;
     const page = new PageBuilder<string>(limit, Infinity);
     // Any array of strings may have been set there.
-    for (const member of new Set(membersIn(key, this.#readVisible(bucket, key)?.value).sort(compareUtf8)))
+    for (const member of new Set(
+      parseSetMembers(key, this.#readVisible(bucket, key)?.value).sort(compareUtf8),
+    ))
       if ((after === undefined || compareUtf8(member, after) > 0) && !page.add(member, member, 0))
         return page.partialPage;
     return page.lastPage;
   }
 
   /** The cells of a set's members, dead ones too. */
-  memberCells(bucket: Bucket, key: string, after?: string): Iterable<{ member: string; cell: Cell }> {
+  memberCells(bucket: BucketState, key: string, after?: string): Iterable<{ member: string; cell: Cell }> {
     return this.#sets.memberCells(bucket, key, after);
   }
 
-  scan(bucket: Bucket, range: ScanRange): Soon<Page<Row>> {
+  scan(bucket: BucketState, range: ScanRange): Soon<Page<Row>> {
     this.#checkComplete();
     const { firstKey, storesMembers } = bucket.policy;
     if ((range.from ?? '') < firstKey) return this.#scanValues(bucket, { ...range, from: firstKey });
@@ -166,10 +173,10 @@ export class Reader {
       : this.#slicedReads.run(this.#readAtOneMoment(bucket, (sets) => sets.entries(bucket, range)));
   }
 
-  #scanValues(bucket: Bucket, range: ScanRange): Page<Row> {
+  #scanValues(bucket: BucketState, range: ScanRange): Page<Row> {
     const page = new PageBuilder<Row>(range.limit, range.maxBytes ?? Infinity);
     for (const cell of this.#cells(bucket, range)) {
-      const [key, row] = [keyOf(cell), this.#buildRow(bucket.policy, cell, range)];
+      const [key, row] = [getCellKey(cell), this.#buildRow(bucket.policy, cell, range)];
       const goesOn = row
         ? page.add(row, key, Buffer.byteLength(key) + Buffer.byteLength(row.value) + measureTags(row))
         : page.skip(key);
@@ -178,7 +185,7 @@ export class Reader {
     return page.lastPage;
   }
 
-  #cells({ name, conflicts }: Bucket, range: ScanRange): Iterable<Cell> {
+  #cells({ name, conflicts }: BucketState, range: ScanRange): Iterable<Cell> {
     const view = this.#getView();
     if (range.conflicts !== true) return view.cells(name, excludeIdempotencyRecords(range));
     return conflicts?.cells(range, (key) => view.get(name, key)) ?? [];
@@ -189,17 +196,17 @@ export class Reader {
     const { keysOnly = false, withExpired = false, maxValueBytes } = range;
     if (keysOnly || maxValueBytes !== undefined) {
       const named = readVisibleMetadata(policy, cell, keysOnly && withExpired ? () => -Infinity : this.#now);
-      if (!named || keysOnly) return named && toVisibleRow(keyOf(cell), named);
+      if (!named || keysOnly) return named && toVisibleRow(getCellKey(cell), named);
       const omitted = measureOversizedValue(policy, named.entry, maxValueBytes);
       if (omitted !== undefined)
-        return addTags({ ...toVisibleRow(keyOf(cell), named), omitted }, named.entry);
+        return addTags({ ...toVisibleRow(getCellKey(cell), named), omitted }, named.entry);
     }
     const visible = readVisibleValue(policy, cell, this.#now);
-    return visible && addTags(toVisibleRow(keyOf(cell), visible), visible.entry);
+    return visible && addTags(toVisibleRow(getCellKey(cell), visible), visible.entry);
   }
 
   /** The view, asked for in each turn in which it is read: it may have been closed since the last one. */
-  #getView(): View {
+  #getView(): StoreView {
     const error = this.#findReadError();
     if (error) throw error;
     return this.#view;
@@ -207,12 +214,12 @@ export class Reader {
 }
 
 /** What a write names that has seen this cell; `undefined` where there is nothing to name. */
-export const encodeReadContext = ({ policy }: Bucket, cell: Cell): string | undefined =>
+export const encodeReadContext = ({ policy }: BucketState, cell: Cell): string | undefined =>
   policy.keepsSiblings && cell.length > 0 ? contextToText(buildReadContext(cell)) : undefined;
 
 /** The same as `readVisibleValue`, without the value. */
-function readVisibleMetadata(policy: Policy, cell: Cell, now: Clock): VisibleValue | undefined {
-  const shown = shownIn(cell, now);
+function readVisibleMetadata(policy: Policy, cell: Cell, now: WallClock): VisibleValue | undefined {
+  const shown = filterVisible(cell, now);
   const entry = shown.at(-1);
   const siblings = policy.keepsSiblings ? shown.length : 1;
   return entry && { value: '', entry, siblings, endsAt: findLastExpiry(shown) };

@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import type { Cell } from '../../../model/cell.js';
 import type { Entry } from '../../../model/entry.js';
-import { type Clock, endOf, findLastExpiry, shownIn } from '../../../model/ttl.js';
+import { type WallClock, getExpiry, findLastExpiry, filterVisible } from '../../../model/ttl.js';
 import { FrameEntry } from '../../../protocol/frame/frame.js';
 import type { Policy } from '../../../model/policies/policy.js';
 import { dotToText } from '../../../model/vector/dot.js';
@@ -21,13 +21,13 @@ export interface VisibleValue {
 }
 
 /** `undefined` when there is no value now. Not for sets, of which a cell holds but one member. */
-export function readVisibleValue(policy: Policy, cell: Cell, now: Clock): VisibleValue | undefined {
-  const shown = shownIn(cell, now);
+export function readVisibleValue(policy: Policy, cell: Cell, now: WallClock): VisibleValue | undefined {
+  const shown = filterVisible(cell, now);
   const entry = shown.at(-1);
   if (!entry) return undefined;
   if (policy.aggregate)
     return { value: policy.aggregate.combine(shown), entry, siblings: 1, endsAt: findLastExpiry(shown) };
-  return { value: entry.value as string, entry, siblings: shown.length, endsAt: endOf(entry) };
+  return { value: entry.value as string, entry, siblings: shown.length, endsAt: getExpiry(entry) };
 }
 
 /** The bytes of a value that has more than `most`; it stays on the disk. What a counter stores is not what it shows. */

@@ -1,9 +1,9 @@
 import { Buffer } from 'node:buffer';
 import { RumeurError } from '../../../model/base/errors.js';
-import { type Cell, isLive, keyOf } from '../../../model/cell.js';
+import { type Cell, isLive, getCellKey } from '../../../model/cell.js';
 import { compareEntries, type Entry } from '../../../model/entry.js';
 import { memberKey, splitMemberKey } from '../../../model/policies/set.js';
-import type { Bucket } from '../../../replica/core/bucket.js';
+import type { BucketState } from '../../../replica/core/bucket.js';
 import type { IndexRange } from '../../../model/key-range.js';
 import { PageBuilder } from './page-builder.js';
 import { toRow } from './rows.js';
@@ -19,7 +19,7 @@ const NUL = '\u0000';
 const PAST_MEMBERS = '\u0001';
 
 /** The cells of a range, dead ones too. */
-type ReadCells = (bucket: Bucket, range: IndexRange) => Iterable<Cell>;
+type ReadCells = (bucket: BucketState, range: IndexRange) => Iterable<Cell>;
 
 interface FoundMember {
   readonly member: string;
@@ -38,13 +38,14 @@ export class SetReader {
   }
 
   /** The cells of a set's members, dead ones too. */
-  *memberCells(bucket: Bucket, key: string, after?: string): Generator<FoundMember> {
+  *memberCells(bucket: BucketState, key: string, after?: string): Generator<FoundMember> {
     if (key.includes(NUL)) return;
     const range = { prefix: key + NUL, ...(after === undefined ? {} : { after: memberKey(key, after) }) };
-    for (const cell of this.#cells(bucket, range)) yield { member: splitMemberKey(keyOf(cell)).member, cell };
+    for (const cell of this.#cells(bucket, range))
+      yield { member: splitMemberKey(getCellKey(cell)).member, cell };
   }
 
-  members(bucket: Bucket, key: string, { after, limit }: MemberRange): Page<string> {
+  members(bucket: BucketState, key: string, { after, limit }: MemberRange): Page<string> {
     const page = new PageBuilder<string>(limit, MAX_SET_BYTES);
     for (const { member, cell } of this.memberCells(bucket, key, after)) {
       const goesOn = cell.some(isLive) ? page.add(member, member, member.length) : page.skip(member);
@@ -57,7 +58,7 @@ export class SetReader {
    * The sets that have members, as rows without values. Where a page ends among the removed members of a set, it goes on
    * after the store's key of the last one: the set may yet have others.
    */
-  keys(bucket: Bucket, wanted: ScanRange): Page<Row> {
+  keys(bucket: BucketState, wanted: ScanRange): Page<Row> {
     const page = new PageBuilder<Row>(wanted.limit, wanted.maxBytes ?? Infinity);
     if (wanted.prefix?.includes(NUL) === true) return page.lastPage;
     for (let range = skipPastSet(wanted, wanted.after); ;) {
@@ -65,7 +66,7 @@ export class SetReader {
       for (const cell of this.#cells(bucket, range)) {
         first = cell.find(isLive);
         if (first) break;
-        if (!page.skip(keyOf(cell))) return page.partialPage;
+        if (!page.skip(getCellKey(cell))) return page.partialPage;
       }
       if (!first) return page.lastPage;
       const { key } = splitMemberKey(first.key);
@@ -75,7 +76,7 @@ export class SetReader {
   }
 
   /** The same with values, each the array of all members. */
-  *entries(bucket: Bucket, range: ScanRange): SlicedRead<Page<Row>> {
+  *entries(bucket: BucketState, range: ScanRange): SlicedRead<Page<Row>> {
     const { rows, after } = this.keys(bucket, range);
     const page = new PageBuilder<Row>(range.limit, range.maxBytes ?? Infinity);
     const pace = new TurnBudget();
@@ -88,11 +89,11 @@ export class SetReader {
   }
 
   /** `undefined` for a set without members. @throws `VALUE_TOO_LARGE` */
-  entry(bucket: Bucket, key: string): SlicedRead<Row | undefined> {
+  entry(bucket: BucketState, key: string): SlicedRead<Row | undefined> {
     return this.#read(bucket, new SetRow(key), new TurnBudget());
   }
 
-  *#read(bucket: Bucket, set: SetRow, pace: TurnBudget): SlicedRead<Row | undefined> {
+  *#read(bucket: BucketState, set: SetRow, pace: TurnBudget): SlicedRead<Row | undefined> {
     let after: string | undefined;
     do {
       if (pace.isSpent) {
@@ -106,7 +107,7 @@ export class SetReader {
 
   /** Adds members as far as the pace allows; returns the one to go on after, `undefined` at the end. */
   #collectMembers(
-    bucket: Bucket,
+    bucket: BucketState,
     set: SetRow,
     after: string | undefined,
     pace: TurnBudget,

@@ -1,12 +1,12 @@
 import { RumeurError } from '../../../model/base/errors.js';
-import { compareUtf8, copyOf } from '../../../model/base/bytes.js';
+import { compareUtf8, copyString } from '../../../model/base/bytes.js';
 import type { BucketName } from '../../../model/base/ids.js';
-import { type Cell, keyOf } from '../../../model/cell.js';
+import { type Cell, getCellKey } from '../../../model/cell.js';
 import { type Entry, sealEntry } from '../../../model/entry.js';
 import type { IndexRange } from '../../../model/key-range.js';
-import type { Change } from '../../../replica/core/step.js';
-import type { View } from '../../../replica/core/store-view.js';
-import { KeyOrder } from '../../../replica/state/key-order.js';
+import type { CellUpdate } from '../../../replica/core/step.js';
+import type { StoreView } from '../../../replica/core/store-view.js';
+import { SortedKeys } from '../../../replica/state/key-order.js';
 
 /** What has changed since is kept up to this size, in MiB. */
 const MAX_SNAPSHOT_MIB = 64;
@@ -16,19 +16,19 @@ const ENTRY_BYTES = 256;
 /** What has changed of a bucket, as it was. */
 interface SavedCells {
   readonly cells: Map<string, Cell>;
-  readonly order: KeyOrder;
+  readonly order: SortedKeys;
 }
 
 /**
  * A store as it was when this was made. It keeps what is replaced from then on (copy on write), and so takes neither time nor memory where
  * nothing changes.
  */
-export class SnapshotView implements View {
-  readonly #getLiveView: () => View;
+export class SnapshotView implements StoreView {
+  readonly #getLiveView: () => StoreView;
   readonly #saved = new Map<BucketName, SavedCells>();
   #bytes = 0;
 
-  constructor(present: () => View) {
+  constructor(present: () => StoreView) {
     this.#getLiveView = present;
   }
 
@@ -37,12 +37,12 @@ export class SnapshotView implements View {
   }
 
   /** Called after each commit, when what stood there before can still be read. */
-  recordChange({ bucket, entry, before }: Change): void {
+  recordChange({ bucket, entry, before }: CellUpdate): void {
     if (this.#isFull) return this.#saved.clear();
     let former = this.#saved.get(bucket);
-    if (!former) this.#saved.set(bucket, (former = { cells: new Map(), order: new KeyOrder() }));
+    if (!former) this.#saved.set(bucket, (former = { cells: new Map(), order: new SortedKeys() }));
     if (former.cells.has(entry.key)) return;
-    const key = copyOf(entry.key);
+    const key = copyString(entry.key);
     const cell = before.map(({ origin, seq, stamp, value, context, meta }) =>
       sealEntry({ key, origin, seq, stamp, value, context, meta }),
     );
@@ -71,7 +71,7 @@ export class SnapshotView implements View {
       return cell.length === 0 ? [] : [cell];
     };
     for (const cell of this.#getLiveView().cells(bucket, range)) {
-      const key = keyOf(cell);
+      const key = getCellKey(cell);
       // What was deleted since and is forgotten.
       while (rest.length > 0 && sign * compareUtf8(rest.at(-1) as string, key) < 0) yield* next();
       if (rest.at(-1) === key) yield* next();
@@ -81,11 +81,11 @@ export class SnapshotView implements View {
   }
 
   /** Those of the present: no reader of keys asks for them. */
-  dots(...range: Parameters<View['dots']>): Iterable<Entry> {
+  dots(...range: Parameters<StoreView['dots']>): Iterable<Entry> {
     return this.#getLiveView().dots(...range);
   }
 
-  tombstones(...range: Parameters<View['tombstones']>): Iterable<Entry> {
+  tombstones(...range: Parameters<StoreView['tombstones']>): Iterable<Entry> {
     return this.#getLiveView().tombstones(...range);
   }
 }

@@ -1,8 +1,8 @@
 import { RumeurError } from '../../../model/base/errors.js';
-import type { Clock } from '../../../model/ttl.js';
-import type { Bucket } from '../../../replica/core/bucket.js';
-import type { Change } from '../../../replica/core/step.js';
-import type { View } from '../../../replica/core/store-view.js';
+import type { WallClock } from '../../../model/ttl.js';
+import type { BucketState } from '../../../replica/core/bucket.js';
+import type { CellUpdate } from '../../../replica/core/step.js';
+import type { StoreView } from '../../../replica/core/store-view.js';
 import { Reader } from '../reads/reader.js';
 import type { SnapshotHandle } from '../../../contract/types/rows.js';
 import { SnapshotView } from './snapshot-view.js';
@@ -13,9 +13,9 @@ const MAX_SNAPSHOTS = 1024;
 
 /** Where the data is. */
 export interface SnapshotSource {
-  readonly now: Clock;
-  view(): View;
-  bucket(name: string): Bucket;
+  readonly now: WallClock;
+  view(): StoreView;
+  bucket(name: string): BucketState;
 }
 
 /** The snapshots that are being read. */
@@ -37,7 +37,7 @@ export class Snapshots {
       throw new RumeurError('OVERLOADED', `${MAX_SNAPSHOTS} snapshots are open, which is the limit`, {
         hint: 'close each snapshot after reading it',
       });
-    const bucket = (name: string): Bucket => {
+    const bucket = (name: string): BucketState => {
       const refusal = refusals.get(name);
       if (refusal) throw refusal;
       return this.#source.bucket(name);
@@ -63,7 +63,7 @@ export class Snapshots {
   }
 
   /** Called after each commit. */
-  recordChange(change: Change): void {
+  recordChange(change: CellUpdate): void {
     for (const view of this.#open) view.recordChange(change);
   }
 }

@@ -1,6 +1,6 @@
 import { RumeurError } from '../../../model/base/errors.js';
 import { FairShare } from '../../../model/base/fair-share.js';
-import { getOrMake } from '../../../model/base/get-or-make.js';
+import { getOrCreate } from '../../../model/base/get-or-make.js';
 import type { BucketName } from '../../../model/base/ids.js';
 import type { Stamp } from '../../../model/timestamp.js';
 import { processHeap } from '../../../runtime/js-heap.js';
@@ -81,7 +81,7 @@ export class InvalidationRules {
     const same = this.#rules.get(id);
     if (same) this.#remove(same);
     else if (!this.#shares.hasRoom(caller, bytes)) throw createRuleLimitError();
-    const tables = getOrMake(this.#tables, bucket, () => ({
+    const tables = getOrCreate(this.#tables, bucket, () => ({
       byTag: new PrefixIndex<Rule>(),
       byKey: new PrefixIndex<Rule>(),
     }));

@@ -3,10 +3,10 @@ import { getVersion } from '../../../model/amendment.js';
 import type { BucketName } from '../../../model/base/ids.js';
 import { findLargest, type TableRegistry } from '../../../model/base/table-registry.js';
 import type { Entry } from '../../../model/entry.js';
-import { type Clock, endOf, hasValue } from '../../../model/ttl.js';
-import { stampAt } from '../../../model/timestamp.js';
-import type { Change } from '../../../replica/core/step.js';
-import type { View } from '../../../replica/core/store-view.js';
+import { type WallClock, getExpiry, hasValue } from '../../../model/ttl.js';
+import { createStamp } from '../../../model/timestamp.js';
+import type { CellUpdate } from '../../../replica/core/step.js';
+import type { StoreView } from '../../../replica/core/store-view.js';
 import { type InvalidateFilter, prefixIn } from '../../../contract/pattern.js';
 import type { WriteOp } from '../../../model/write-op.js';
 import type { Reads, WriteResult } from '../../../contract/types/rows.js';
@@ -24,9 +24,9 @@ const REINDEX_AFTER_MS = 600_000;
 
 /** Where values are looked up, and deleted. */
 export interface InvalidationStore {
-  readonly now: Clock;
+  readonly now: WallClock;
   readonly tables: TableRegistry;
-  view(): View;
+  view(): StoreView;
   /** Resolves when the writes so far can be read; `undefined` where none is on its way. */
   whenApplied(): Promise<void> | undefined;
   readonly scan: Reads['scan'];
@@ -46,7 +46,7 @@ interface IndexSlot {
   readonly index: TagIndex;
   readonly loaded: Promise<void>;
   /** The store that was indexed. A reopened store needs a new index. */
-  readonly view: View;
+  readonly view: StoreView;
   /** By the monotonic clock. */
   readonly createdAt: number;
 }
@@ -74,7 +74,7 @@ export class Invalidations {
    * @throws RumeurError `RATE_LIMITED` after too many invalidations
    */
   async invalidate({ bucket, filter, caller, hasLeader }: InvalidationRequest): Promise<number> {
-    if (!hasLeader) this.#rules.add(caller, bucket, filter, stampAt(this.#store.now()));
+    if (!hasLeader) this.#rules.add(caller, bucket, filter, createStamp(this.#store.now()));
     const { tag } = filter;
     // A leader checks the tag again, because another write may reach it first.
     const toOp = (entry: Entry): WriteOp =>
@@ -96,7 +96,9 @@ export class Invalidations {
   async count(bucket: BucketName, filter: InvalidateFilter): Promise<number> {
     let count = 0;
     for await (const keys of this.#findCandidates(bucket, filter))
-      count += this.#select(bucket, keys, filter).filter((entry) => endOf(entry) > this.#store.now()).length;
+      count += this.#select(bucket, keys, filter).filter(
+        (entry) => getExpiry(entry) > this.#store.now(),
+      ).length;
     return count;
   }
 
@@ -149,7 +151,7 @@ export class Invalidations {
     return slot.index.findKeys(tag);
   }
 
-  recordChange({ bucket, entry: { key }, before, cell, from }: Change): void {
+  recordChange({ bucket, entry: { key }, before, cell, from }: CellUpdate): void {
     this.#indexes.get(bucket)?.index.update(key, before, cell);
     const [current] = cell;
     if (!from || !current || !hasValue(current) || this.#rules.isEmpty) return;

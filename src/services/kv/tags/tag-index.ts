@@ -1,10 +1,10 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { withoutShadowed } from '../../../model/amendment.js';
-import { copyOf } from '../../../model/base/bytes.js';
+import { copyString } from '../../../model/base/bytes.js';
 import type { BucketName } from '../../../model/base/ids.js';
-import { type Cell, keyOf } from '../../../model/cell.js';
+import { type Cell, getCellKey } from '../../../model/cell.js';
 import { processHeap } from '../../../runtime/js-heap.js';
-import type { View } from '../../../replica/core/store-view.js';
+import type { StoreView } from '../../../replica/core/store-view.js';
 
 /** Keys that are indexed in one turn of the event loop. */
 const KEYS_PER_TURN = 1_000;
@@ -37,12 +37,12 @@ export class TagIndex {
   }
 
   /** Indexes the stored keys, a slice in each turn of the event loop. @throws if the store cannot be read */
-  async load(view: () => View, bucket: BucketName): Promise<void> {
+  async load(view: () => StoreView, bucket: BucketName): Promise<void> {
     for (let after: string | undefined, more = true; more && !this.hasOverflowed;) {
       more = false;
       let left = KEYS_PER_TURN;
       for (const cell of view().cells(bucket, after === undefined ? {} : { after })) {
-        after = keyOf(cell);
+        after = getCellKey(cell);
         this.update(after, [], cell);
         if (--left > 0) continue;
         more = true;
@@ -72,9 +72,9 @@ export class TagIndex {
     // Copy the strings: a substring would keep its whole source text in memory.
     if (!keys) {
       keys = new Set();
-      this.#keysByTag?.set(copyOf(tag), keys);
+      this.#keysByTag?.set(copyString(tag), keys);
     }
-    keys.add(copyOf(key));
+    keys.add(copyString(key));
     this.bytes += measurePair(tag, key);
   }
 

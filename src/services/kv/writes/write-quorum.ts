@@ -7,7 +7,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { OriginId } from '../../../model/base/ids.js';
 import { type Dot, dotFromText } from '../../../model/vector/dot.js';
 import { VersionVector } from '../../../model/vector/version-vector.js';
-import type { Bucket } from '../../../replica/core/bucket.js';
+import type { BucketState } from '../../../replica/core/bucket.js';
 import type { Reader } from '../reads/reader.js';
 
 /** How long is waited for a quorum, milliseconds, unless told otherwise. */
@@ -135,7 +135,7 @@ const MAX_MEMBERS_PER_TURN = 1_000;
 /** Returns the dots that a quorum must have on disk: the written ones, and every entry of the named keys. */
 export async function collectDots(
   reader: Reader,
-  bucket: Bucket,
+  bucket: BucketState,
   target: QuorumTarget,
 ): Promise<VersionVector> {
   const dots = new VersionVector();
@@ -153,7 +153,7 @@ export async function collectDots(
  * A set can have millions of scattered dots. To keep the vector small, this returns everything that the peer
  * has between the lowest and the highest dot of each origin.
  */
-async function collectSetDots(reader: Reader, bucket: Bucket, key: string): Promise<VersionVector> {
+async function collectSetDots(reader: Reader, bucket: BucketState, key: string): Promise<VersionVector> {
   const spans = new Map<OriginId, [number, number]>();
   let after: string | undefined;
   for (;;) {

@@ -3,7 +3,7 @@ import fc, { tries } from '../../../tools/properties.js';
 import type { OriginId } from '../../../../src/model/base/ids.js';
 import { dotToText } from '../../../../src/model/vector/dot.js';
 import { compareEntries, compareWrites, type Entry, sealEntry } from '../../../../src/model/entry.js';
-import { policyOf } from '../../../../src/model/policies/registry.js';
+import { getPolicy } from '../../../../src/model/policies/registry.js';
 import { POLICIES } from '../../../../src/model/policies/policy.js';
 import type { Stamp } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
@@ -36,7 +36,7 @@ const turned = (list: readonly Entry[]): fc.Arbitrary<Entry[]> =>
   fc.shuffledSubarray([...list, ...list], { minLength: 2 * list.length, maxLength: 2 * list.length });
 
 describe.each(POLICIES)('%s, whatever peers send', (name) => {
-  const policy = policyOf(name);
+  const policy = getPolicy(name);
   const isSuperseder = (a: Entry, b: Entry): boolean => dotsOf(fold(policy, [b, a])).join() === dotToText(a);
 
   test('commutative and idempotent: any order, any repetition', () => {

@@ -4,11 +4,11 @@ import type { OriginId } from '../../../../src/model/base/ids.js';
 import type { Cell } from '../../../../src/model/cell.js';
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import { lww } from '../../../../src/model/policies/lww.js';
-import { stampAt } from '../../../../src/model/timestamp.js';
+import { createStamp } from '../../../../src/model/timestamp.js';
 import fc from '../../../tools/properties.js';
 
 const origin = 'o'.repeat(21) as OriginId;
-const versionAt = (seq: number) => ({ origin, seq, stamp: stampAt(seq) });
+const versionAt = (seq: number) => ({ origin, seq, stamp: createStamp(seq) });
 
 /** @param amends the seq of the amended version */
 const write = (seq: number, value: string | null, amends?: number): Entry =>

@@ -3,7 +3,7 @@ import fc, { tries } from '../../../tools/properties.js';
 import { isLive } from '../../../../src/model/cell.js';
 import { compareEntries, compareWrites, type Entry } from '../../../../src/model/entry.js';
 import { counterValue } from '../../../../src/model/policies/counter.js';
-import { policyOf } from '../../../../src/model/policies/registry.js';
+import { getPolicy } from '../../../../src/model/policies/registry.js';
 import { commands, incrementOf, keyOf, play } from './commands.js';
 import { dotsOf, fold, type World } from './world.js';
 
@@ -21,7 +21,7 @@ const picks = fc.array(fc.nat({ max: 999 }), { maxLength: 25, size: 'max' });
 const unique = (entries: readonly Entry[]): Entry[] => [...new Set(entries)];
 
 describe.each(['siblings', 'counter', 'set'] as const)('histories under %s', (name) => {
-  const policy = policyOf(name);
+  const policy = getPolicy(name);
 
   test('whatever order writes come in and however often, those stand that no writer of another had seen', () => {
     fc.assert(
@@ -97,7 +97,7 @@ describe.each(['siblings', 'set'] as const)('contexts under %s', (name) => {
   test('name of their key what the writer had seen and nothing else', () => {
     fc.assert(
       fc.property(commands(), (list) => {
-        const world = play(policyOf(name), list);
+        const world = play(getPolicy(name), list);
         for (const entry of world.log) {
           const others = world.log.filter(({ key }) => key === entry.key);
           const named = others.filter((other) => entry.context?.covers(other) === true);
@@ -112,7 +112,7 @@ describe.each(['siblings', 'set'] as const)('contexts under %s', (name) => {
 test('without deletes the value of a counter is the sum of all increments', () => {
   fc.assert(
     fc.property(commands(), (list) => {
-      const world = play(policyOf('counter'), list, { deletes: false });
+      const world = play(getPolicy('counter'), list, { deletes: false });
       const sums = KEYS.map((index) =>
         list
           .filter(({ type, key }) => type.startsWith('write') && key === index)

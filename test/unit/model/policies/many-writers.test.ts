@@ -7,16 +7,16 @@ import { counter } from '../../../../src/model/policies/counter.js';
 import { buildReadContext } from '../../../../src/model/policies/read-context.js';
 import { siblings } from '../../../../src/model/policies/siblings.js';
 import type { Policy } from '../../../../src/model/policies/policy.js';
-import { STAMP_ZERO, stampAt } from '../../../../src/model/timestamp.js';
+import { STAMP_ZERO, createStamp } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { Frame } from '../../../../src/protocol/frame/frame.js';
 
 const WRITERS = 10_000;
 const writer = (n: number): OriginId => String(n).padStart(21, 'w') as OriginId;
 const cell = Array.from({ length: WRITERS }, (_, n) =>
-  sealEntry({ key: 'k', origin: writer(n), seq: 1, stamp: stampAt(n + 1), value: '[1,0]' }),
+  sealEntry({ key: 'k', origin: writer(n), seq: 1, stamp: createStamp(n + 1), value: '[1,0]' }),
 );
-const vector = VersionVector.ofDots(cell);
+const vector = VersionVector.fromDots(cell);
 
 /** Makes a write, and returns the cell of another peer that receives it. */
 function write(policy: Policy, op: PutOp): Cell {
@@ -26,7 +26,7 @@ function write(policy: Policy, op: PutOp): Cell {
     key: 'k',
     origin,
     seq: 1,
-    stamp: stampAt(WRITERS + 1),
+    stamp: createStamp(WRITERS + 1),
     value: op.value,
     context: content?.context,
   });

@@ -6,7 +6,7 @@ import type { WriteContext } from '../../../../src/model/write-op.js';
 import { contextFromText, contextToText } from '../../../../src/model/policies/context-text.js';
 import { buildReadContext, MAX_LISTED_SIBLINGS } from '../../../../src/model/policies/read-context.js';
 import { siblings } from '../../../../src/model/policies/siblings.js';
-import { type Stamp, STAMP_ZERO, stampAt } from '../../../../src/model/timestamp.js';
+import { type Stamp, STAMP_ZERO, createStamp } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 
 const id = (n: number): OriginId => String(n).padStart(21, 'w') as OriginId;
@@ -14,7 +14,7 @@ const OWN = id(0);
 const LAST_STAMP = (2n ** 64n - 2n) as Stamp;
 
 const entry = (writer: number, seq: number, context?: VersionVector): Entry =>
-  sealEntry({ key: 'k', origin: id(writer), seq, stamp: stampAt(writer + seq), value: '1', context });
+  sealEntry({ key: 'k', origin: id(writer), seq, stamp: createStamp(writer + seq), value: '1', context });
 const concurrent = (count: number, seq = 1): Entry[] =>
   Array.from({ length: count }, (_, i) => entry(i + 1, seq));
 const rejected = (code: string): object => expect.objectContaining({ code });

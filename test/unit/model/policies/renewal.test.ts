@@ -3,7 +3,7 @@ import fc, { tries } from '../../../tools/properties.js';
 import { isLive } from '../../../../src/model/cell.js';
 import { compareEntries, type Entry } from '../../../../src/model/entry.js';
 import { counterValue } from '../../../../src/model/policies/counter.js';
-import { policyOf } from '../../../../src/model/policies/registry.js';
+import { getPolicy } from '../../../../src/model/policies/registry.js';
 import type { PolicyName } from '../../../../src/model/policies/policy.js';
 import { incrementOf, keyOf, opOf } from './commands.js';
 import { dotsOf, type Replica, World } from './world.js';
@@ -91,7 +91,7 @@ type Steps = typeof steps extends fc.Arbitrary<infer T> ? T : never;
 
 /** @returns the world, and every write that was asked for */
 function play(name: PolicyName, list: Steps, deletes: boolean): { world: World; writes: Write[] } {
-  const world = new World(policyOf(name), 3);
+  const world = new World(getPolicy(name), 3);
   const writes: Write[] = [];
   const copies: { replica: Replica; copy: Copy }[] = [];
   for (const now of list) {

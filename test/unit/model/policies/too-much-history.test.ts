@@ -6,7 +6,7 @@ import type { PutOp } from '../../../../src/model/write-op.js';
 import { MAX_CAUSAL_INTERVALS } from '../../../../src/model/policies/causal.js';
 import { buildReadContext } from '../../../../src/model/policies/read-context.js';
 import { siblings } from '../../../../src/model/policies/siblings.js';
-import { STAMP_ZERO, stampAt } from '../../../../src/model/timestamp.js';
+import { STAMP_ZERO, createStamp } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 
 const id = (name: string): OriginId => name.padStart(21, '-') as OriginId;
@@ -22,7 +22,14 @@ const gaps = (count: number): number[] =>
 const madeUp = (count: number): VersionVector => new VersionVector([[STRANGER, gaps(count)]]);
 
 function entry(origin: OriginId, seq: number, value: string | null, context?: VersionVector): Entry {
-  return sealEntry({ key: 'k', origin, seq, stamp: stampAt(seq), value, ...(context ? { context } : {}) });
+  return sealEntry({
+    key: 'k',
+    origin,
+    seq,
+    stamp: createStamp(seq),
+    value,
+    ...(context ? { context } : {}),
+  });
 }
 
 const sound = entry(FRIEND, 2, '"sound"', new VersionVector([[FRIEND, [1, 1]]]));
@@ -43,7 +50,7 @@ function after(cell: Cell, op: PutOp): Cell {
     key: 'k',
     origin: OURS,
     seq: 10,
-    stamp: stampAt(9),
+    stamp: createStamp(9),
     value,
     ...(context ? { context } : {}),
   };

@@ -4,13 +4,13 @@ import { Buffer } from 'node:buffer';
 import { DEFAULT_BUCKET, type OriginId } from '../../../../src/model/base/ids.js';
 import { sealEntry, type UnsealedEntry } from '../../../../src/model/entry.js';
 import { MAX_CAUSAL_INTERVALS } from '../../../../src/model/policies/causal.js';
-import { stampAt } from '../../../../src/model/timestamp.js';
+import { createStamp } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import { roughSize } from '../../../../src/protocol/rough-size.js';
+import { estimateSize } from '../../../../src/protocol/rough-size.js';
 import { validateFrame } from '../../../../src/protocol/frame/validate.js';
 import { Frame } from '../../../../src/protocol/frame/frame.js';
 import type { FrameSource } from '../../../../src/protocol/frame/frame-source.js';
-import { entriesIn, framesOf } from '../../../../src/protocol/frame/group.js';
+import { collectEntries, buildFrames } from '../../../../src/protocol/frame/group.js';
 import { MAX_CONTEXT_INTERVALS } from '../../../../src/protocol/limits.js';
 import { frame, ops, plainWrite, shown } from '../arbitrary.js';
 import { forge } from './forge.js';
@@ -19,7 +19,7 @@ const O = 'o'.repeat(21) as OriginId;
 const P = 'p'.repeat(21) as OriginId;
 
 const tombstone = (seq: number, context?: VersionVector): UnsealedEntry => ({
-  ...{ origin: O, seq, stamp: stampAt(1, seq), key: 'k', value: null },
+  ...{ origin: O, seq, stamp: createStamp(1, seq), key: 'k', value: null },
   ...(context === undefined ? {} : { context }),
 });
 const frameOf = (...writes: UnsealedEntry[]): Frame => Frame.of(DEFAULT_BUCKET, writes.map(sealEntry));
@@ -28,12 +28,14 @@ describe('a frame', () => {
   test('gives back what it was made of, also when it was opened by somebody else', () => {
     fc.assert(
       fc.property(ops, (list) => {
-        const frames = framesOf(DEFAULT_BUCKET, list.map(sealEntry));
+        const frames = buildFrames(DEFAULT_BUCKET, list.map(sealEntry));
         const opened = frames.map(({ bytes }) => Frame.open(bytes));
         opened.forEach(validateFrame);
         for (const each of [frames, opened]) {
-          expect(shown(entriesIn(each).map(plainWrite))).toEqual(shown(list.map(plainWrite)));
-          expect(entriesIn(each).map(({ check }) => check)).toEqual(list.map((one) => sealEntry(one).check));
+          expect(shown(collectEntries(each).map(plainWrite))).toEqual(shown(list.map(plainWrite)));
+          expect(collectEntries(each).map(({ check }) => check)).toEqual(
+            list.map((one) => sealEntry(one).check),
+          );
           expect(each.every((one) => one.verifyChecksums())).toBe(true);
         }
       }),
@@ -63,8 +65,8 @@ describe('a frame', () => {
   test('is laid out as the page says', () => {
     const [first, second] = [{ ...tombstone(1), value: '"one"' }, tombstone(2)];
     const dense = [
-      { ...first, stamp: stampAt(0, 5) },
-      { ...second, stamp: stampAt(0, 6), key: 'l' },
+      { ...first, stamp: createStamp(0, 5) },
+      { ...second, stamp: createStamp(0, 6), key: 'l' },
     ];
     expect(Buffer.from(frameOf(...dense).withHops(1))).toEqual(forge());
     const listed = [dense[0] as UnsealedEntry, { ...(dense[1] as UnsealedEntry), seq: 9 }];
@@ -97,8 +99,8 @@ describe('a frame', () => {
           (sum, { key }) => sum + JSON.stringify(key).length - JSON.stringify('').length - key.length,
           0,
         );
-        const rough = list.reduce((sum, op) => sum + roughSize(op), 0);
-        const frames = framesOf(DEFAULT_BUCKET, list.map(sealEntry));
+        const rough = list.reduce((sum, op) => sum + estimateSize(op), 0);
+        const frames = buildFrames(DEFAULT_BUCKET, list.map(sealEntry));
         // Origins are named once, however many contexts name them.
         const named = list.flatMap(({ context }) => [...(context?.entries() ?? [])]).length;
         const once = frames.length * (63 + 'default'.length + 8) + 22 * named;
@@ -133,7 +135,7 @@ describe('frames of many writes', () => {
       { ...tombstone(seq), value },
       { ...tombstone(seq), origin: P },
     ]);
-    const frames = framesOf(DEFAULT_BUCKET, writes.map(sealEntry));
+    const frames = buildFrames(DEFAULT_BUCKET, writes.map(sealEntry));
     expect(frames.map(({ origin, seqs }) => [origin[0], ...seqs])).toEqual([
       ['o', 1, 1],
       ['o', 2, 2],
@@ -144,7 +146,7 @@ describe('frames of many writes', () => {
 
   test('hold seqs that lie less than 2^32 apart', () => {
     const seqs = [1, 2 ** 32, 2 ** 32 + 1];
-    const frames = framesOf(
+    const frames = buildFrames(
       DEFAULT_BUCKET,
       seqs.map((seq) => sealEntry(tombstone(seq))),
     );

@@ -146,7 +146,7 @@ describe.each(Object.entries(WAYS))('a frame in a %s', (_, take) => {
   test('is taken when it is sound', () => {
     for (const sound of [{}, listed([0, 1n], [7, 2n]), value(`"${'x'.repeat(MAX_VALUE_BYTES - 2)}"`)])
       expect(() => take(forge(sound))).not.toThrow();
-    const most = VersionVector.ofDots(
+    const most = VersionVector.fromDots(
       Array.from({ length: MAX_CONTEXT_INTERVALS }, (_one, i) => ({ origin: P as OriginId, seq: 2 * i + 1 })),
     );
     const write = { origin: O as OriginId, seq: 1, stamp: STAMP_ZERO, key: 'k', value: null, context: most };

@@ -3,7 +3,7 @@ import { Buffer } from 'node:buffer';
 import { DEFAULT_BUCKET, type OriginId } from '../../../../src/model/base/ids.js';
 import { sealEntry } from '../../../../src/model/entry.js';
 import { type EntryMeta, MAX_META_LENGTH } from '../../../../src/model/entry-metadata.js';
-import { stampAt } from '../../../../src/model/timestamp.js';
+import { createStamp } from '../../../../src/model/timestamp.js';
 import { validateFrame } from '../../../../src/protocol/frame/validate.js';
 import { Frame } from '../../../../src/protocol/frame/frame.js';
 import { forge } from './forge.js';
@@ -12,7 +12,7 @@ const origin = 'o'.repeat(21) as OriginId;
 
 function frameWith(...metas: (EntryMeta | undefined)[]): Frame {
   const entries = metas.map((meta, i) =>
-    sealEntry({ origin, seq: i + 1, stamp: stampAt(1, i), key: `k${i}`, value: '1', meta }),
+    sealEntry({ origin, seq: i + 1, stamp: createStamp(1, i), key: `k${i}`, value: '1', meta }),
   );
   return Frame.of(DEFAULT_BUCKET, entries);
 }

@@ -53,7 +53,7 @@ describe('what strangers give us cause to ask a neighbour it does not hold again
     const between = new Between();
     for (let i = 0; i < 20; i++) {
       const shuffles = Array.from({ length: 30 }, (_, id): Message => {
-        return { type: 'shuffle', id, hops: 3, crowd: 0, addresses: [] };
+        return { type: 'shuffle', id, hops: 3, partialViewPeers: 0, addresses: [] };
       });
       between.visit(...shuffles);
       between.pass(50);

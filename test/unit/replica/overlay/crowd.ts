@@ -37,7 +37,7 @@ export function crowded(
   });
   for (const letter of LETTERS.slice(0, count)) {
     const url = isDialable(letter) ? addressOf(letter).url : null;
-    subject.meet(letter, { hello: { ...addressOf(letter), url, crowd: 100, links: 5 } });
+    subject.meet(letter, { hello: { ...addressOf(letter), url, partialViewPeers: 100, links: 5 } });
   }
   answerPings(subject);
   subject.now += 5_001;

@@ -1,13 +1,13 @@
 import { expect, test } from '@jest/globals';
-import type { Input, Note } from '../../../../src/replica/core/step.js';
+import type { ReplicaInput, LogEvent } from '../../../../src/replica/core/step.js';
 import { helloOf, Subject } from '../builders.js';
 import { madeUp, RARE_PINGS } from './crowd.js';
 
 /** A replica, and what it has said above `debug`, by event. */
 class Talker extends Subject {
-  readonly said: Note[] = [];
+  readonly said: LogEvent[] = [];
 
-  override take(input: Input): ReturnType<Subject['take']> {
+  override take(input: ReplicaInput): ReturnType<Subject['take']> {
     const step = super.take(input);
     this.said.push(...step.logEvents.filter(({ level }) => level !== 'debug'));
     return step;

@@ -23,9 +23,9 @@ describe('a crowd', () => {
   test('is not what half of an even number of neighbours say: it takes more', () => {
     const subject = new Subject(settingsOfMesh);
     const isCrowdedBy = (...crowds: number[]): boolean => {
-      for (const [i, crowd] of crowds.entries()) {
+      for (const [i, partialViewPeers] of crowds.entries()) {
         const url = addressOf(LETTERS[i] as string).url;
-        subject.meet(LETTERS[i] as string, { direction: 'out', url, hello: { crowd } });
+        subject.meet(LETTERS[i] as string, { direction: 'out', url, hello: { partialViewPeers } });
       }
       return subject.replica.core.isPartialView;
     };
@@ -39,7 +39,7 @@ describe('a crowd', () => {
     subject.pass(6_000);
     const links = Array.from({ length: 20 }, (_, i) => join(subject, i));
     for (const { id } of activeLinks(subject.replica.core).slice(4, 8))
-      subject.say(id, { type: 'shuffle', id: 1, hops: 0, crowd: 100, addresses: [] });
+      subject.say(id, { type: 'shuffle', id: 1, hops: 0, partialViewPeers: 100, addresses: [] });
     subject.pass(4_900);
     expect(subject.replica.core.isPartialView).toBe(false);
     for (const link of links.slice(0, 15)) subject.take({ kind: 'linkClosed', link, reason: 'gone' });

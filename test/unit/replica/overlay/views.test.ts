@@ -9,14 +9,14 @@ import { addressOf, crowded, known, LETTERS, madeUp, names } from './crowd.js';
 describe('a crowd', () => {
   test('is what more than half of the neighbours say; more peers than links alone are none', () => {
     const subject = new Subject({ links: 64, addresses: 512, fullMeshMaxPeers: 10 });
-    subject.meet('A', { direction: 'out', url: 'http://a:1', hello: { crowd: 100 } });
+    subject.meet('A', { direction: 'out', url: 'http://a:1', hello: { partialViewPeers: 100 } });
     expect(subject.replica.core.isPartialView).toBe(true);
     const other = new Subject({ links: 64, addresses: 512, fullMeshMaxPeers: 10 });
     for (const letter of ['A', 'B', 'C'])
       other.meet(letter, {
         direction: 'out',
         url: addressOf(letter).url,
-        hello: { crowd: letter === 'B' ? 100 : 0 },
+        hello: { partialViewPeers: letter === 'B' ? 100 : 0 },
       });
     const [a] = activeLinks(other.replica.core);
     other.say(a?.id as LinkId, { type: 'peers', addresses: madeUp(0, 100) });
@@ -147,7 +147,7 @@ describe('a shuffle', () => {
     type: 'shuffle',
     id: 70,
     hops,
-    crowd: 100,
+    partialViewPeers: 100,
     addresses: madeUp(500, count),
   });
 
@@ -158,7 +158,7 @@ describe('a shuffle', () => {
     const [sent] = subject.sent('shuffle', b);
     expect(sent).toMatchObject({ hops: 0, addresses: madeUp(500, 8) });
     expect(known(subject)).toHaveLength(2);
-    subject.say(b, { type: 'shuffled', id: sent?.id ?? 0, crowd: 100, addresses: madeUp(600, 3) });
+    subject.say(b, { type: 'shuffled', id: sent?.id ?? 0, partialViewPeers: 100, addresses: madeUp(600, 3) });
     expect(subject.sent('shuffled', a)).toMatchObject([{ id: 70, addresses: madeUp(600, 3) }]);
     // What was on its way to somebody else is not taken.
     expect(known(subject)).toHaveLength(2);
@@ -190,14 +190,14 @@ describe('a shuffle', () => {
     expect(encodeMessage(sent).length).toBeLessThan(1_000);
     expect(sent.addresses).toHaveLength(8);
     expect(sent.addresses[0]).toEqual({ url: 'http://subject:1', id: peerId('M'), name: 'subject' });
-    subject.say(link, { type: 'shuffled', id: sent.id, crowd: 100, addresses: [addressOf('W')] });
+    subject.say(link, { type: 'shuffled', id: sent.id, partialViewPeers: 100, addresses: [addressOf('W')] });
     expect(known(subject)).toContain('http://w:1');
   });
 
   test('that nobody sent must not be answered', () => {
     const subject = crowded(2);
     const [a] = activeLinks(subject.replica.core).map(({ id }) => id) as [LinkId];
-    const answer: Message = { type: 'shuffled', id: 9, crowd: 0, addresses: madeUp(0, 1) };
+    const answer: Message = { type: 'shuffled', id: 9, partialViewPeers: 0, addresses: madeUp(0, 1) };
     for (let i = 0; i < 100; i++) subject.say(a, answer);
     expect(subject.sent('goodbye', a)).toMatchObject([
       { reason: 'repeated abuse: shuffled that nobody asked for' },
@@ -209,7 +209,11 @@ describe('a shuffle', () => {
 describe('endless', () => {
   const ENDLESS: readonly (readonly [string, (i: number) => Message, number])[] = [
     ['probe', (i) => ({ type: 'probe', id: i, peer: madeUp(i, 1)[0]?.id ?? peerId('Q') }), 64],
-    ['shuffle', (i) => ({ type: 'shuffle', id: i, hops: 3, crowd: 100, addresses: madeUp(16 * i, 16) }), 32],
+    [
+      'shuffle',
+      (i) => ({ type: 'shuffle', id: i, hops: 3, partialViewPeers: 100, addresses: madeUp(16 * i, 16) }),
+      32,
+    ],
     ['peers', (i) => ({ type: 'peers', addresses: madeUp(1_000 * i, 1_000) }), 3],
   ];
 

@@ -1,20 +1,26 @@
 import { describe, expect, jest, test } from '@jest/globals';
 import type { LinkId } from '../../../../src/model/base/ids.js';
 import { sealEntry } from '../../../../src/model/entry.js';
-import { entriesIn } from '../../../../src/protocol/frame/group.js';
-import { MAX_LISTED } from '../../../../src/protocol/limits.js';
+import { collectEntries } from '../../../../src/protocol/frame/group.js';
+import { MAX_LISTED_ENTRIES } from '../../../../src/protocol/limits.js';
 import { type Link, openLink } from '../../../../src/protocol/link.js';
-import type { Answer, Compare, ListedEntry, Listing, Message } from '../../../../src/protocol/messages.js';
+import type {
+  AnswerMessage,
+  CompareMessage,
+  ListedEntry,
+  ListingMessage,
+  Message,
+} from '../../../../src/protocol/messages.js';
 import { answer, BUCKET, helloOf, op, origin, vector } from '../builders.js';
-import { Walk } from '../../../../src/replica/repair/walk.js';
+import { HashTreeWalk } from '../../../../src/replica/repair/walk.js';
 import { Side, talk } from './sides.js';
 
 /** A value just small enough that an answer goes on after it. */
 const LARGE = 'v'.repeat(2 ** 20 - 200);
 
-const COMPARE: Compare = { type: 'compare', request: 1, n: 0, bucket: BUCKET, blocks: [] };
+const COMPARE: CompareMessage = { type: 'compare', request: 1, n: 0, bucket: BUCKET, blocks: [] };
 /** Costs a peer all that it may use at once. */
-const COSTLY: Compare = {
+const COSTLY: CompareMessage = {
   ...COMPARE,
   n: 1,
   blocks: Array.from({ length: 4096 }, (_, index) => ({
@@ -25,7 +31,7 @@ const COSTLY: Compare = {
   })),
 };
 
-const listing = (items: readonly ListedEntry[]): Listing => ({
+const listing = (items: readonly ListedEntry[]): ListingMessage => ({
   type: 'listing',
   request: 1,
   n: 1,
@@ -47,8 +53,8 @@ function linkOf(side: Side, id: number, peer: string): Link {
 }
 
 /** @returns how many answers leave in the next turn */
-function answersTo(side: Side, link: Link, question: Compare | Listing): number {
-  side.turn((turn) => side.answerer.ask(turn, link, question));
+function answersTo(side: Side, link: Link, question: CompareMessage | ListingMessage): number {
+  side.turn((turn) => side.answerer.enqueue(turn, link, question));
   return side.wake().sends.length;
 }
 
@@ -57,15 +63,17 @@ describe('what a listing makes us read', () => {
     const b = new Side('B');
     b.learn(op('x', 5000, 9, 'k', LARGE));
     b.cover(vector('x:1-5000'));
-    const items = Array.from({ length: MAX_LISTED }, (_, i) => item('x', i + 1, i - 5000, 'k', 'old'));
+    const items = Array.from({ length: MAX_LISTED_ENTRIES }, (_, i) =>
+      item('x', i + 1, i - 5000, 'k', 'old'),
+    );
     b.hear(listing(items));
     const reads = jest.spyOn(b.storage, 'get');
     b.wake();
     expect(reads).toHaveBeenCalledTimes(1);
-    const [answer] = b.said() as [Answer];
-    expect(answer.answered).toBe(MAX_LISTED);
-    expect(entriesIn(answer.frames)).toMatchObject([{ key: 'k' }]);
-    expect(answer.drop).toHaveLength(MAX_LISTED);
+    const [answer] = b.said() as [AnswerMessage];
+    expect(answer.answered).toBe(MAX_LISTED_ENTRIES);
+    expect(collectEntries(answer.frames)).toMatchObject([{ key: 'k' }]);
+    expect(answer.drop).toHaveLength(MAX_LISTED_ENTRIES);
   });
 
   test('is so much a turn: what comes after it is listed again', () => {
@@ -88,10 +96,12 @@ describe('what a listing makes us read', () => {
     const b = new Side('B', 'siblings');
     b.learn(...Array.from({ length: 100 }, (_, i) => op('y', i + 1, i, 'k')));
     b.cover(vector('x:1-5000'));
-    const items = Array.from({ length: MAX_LISTED }, (_, i) => item('x', i + 1, i - 5000, 'k', 'old'));
+    const items = Array.from({ length: MAX_LISTED_ENTRIES }, (_, i) =>
+      item('x', i + 1, i - 5000, 'k', 'old'),
+    );
     b.hear(listing(items));
     b.wake();
-    const [answer] = b.said() as [Answer];
+    const [answer] = b.said() as [AnswerMessage];
     expect(answer.answered).toBeGreaterThan(100);
     expect(answer.answered).toBeLessThan(500);
   });
@@ -142,10 +152,10 @@ describe('what a peer may have us do', () => {
     b.learn(op('x', 1, 1, 'k'));
     const links = [b.link, linkOf(b, 2, 'P'), linkOf(b, 3, 'Q')];
     const order: LinkId[][] = [];
-    for (const link of links) b.turn((turn) => b.answerer.ask(turn, link, COSTLY));
+    for (const link of links) b.turn((turn) => b.answerer.enqueue(turn, link, COSTLY));
     order.push(b.wake().sends.map(({ link }) => link));
     expect(b.wakeAt).toBe(b.now);
-    b.turn((turn) => b.answerer.ask(turn, b.link, COSTLY));
+    b.turn((turn) => b.answerer.enqueue(turn, b.link, COSTLY));
     order.push(b.wake().sends.map(({ link }) => link));
     expect(order).toEqual([
       [1, 2],
@@ -154,7 +164,7 @@ describe('what a peer may have us do', () => {
   });
 });
 
-test.each<[string, Partial<Answer>]>([
+test.each<[string, Partial<AnswerMessage>]>([
   ['of nothing that was listed', { answered: 0 }],
   ['of more than was listed', { answered: 2 }],
   ['that drops what it does not answer', { answered: 1, drop: [1] }],
@@ -166,7 +176,7 @@ test.each<[string, Partial<Answer>]>([
   a.wake();
   let question: Message | undefined = a.said()[0];
   while (question?.type === 'compare') {
-    const start = question.n === 0 ? { vector: vector('x:1-9'), floor: vector('') } : null;
+    const start = question.n === 0 ? { vector: vector('x:1-9'), gcWatermark: vector('') } : null;
     a.hear({ type: 'differ', request: question.request, n: question.n, blocks: [0], start });
     a.wake();
     question = a.said()[0];
@@ -180,9 +190,9 @@ test.each<[string, Partial<Answer>]>([
 test('who answers few of the listed entries is asked about few, and about more again when all are answered', () => {
   const a = new Side('A');
   a.learn(...Array.from({ length: 3000 }, (_, i) => op('x', i + 1, i + 1, `k${i + 1}`)));
-  a.start('shed');
+  a.start('purge');
   const sizes: number[] = [];
-  const start = { vector: vector('x:1-3000'), floor: vector('') };
+  const start = { vector: vector('x:1-3000'), gcWatermark: vector('') };
   for (let turns = 0; sizes.length < 8 && turns < 30; turns++) {
     a.wake();
     const [asked] = a.said();
@@ -202,7 +212,7 @@ test('a verify asks about some thousand blocks without live entries, whatever so
   const side = new Side('A');
   side.learn(op('x', 1, 1, 'k'));
   side.cover(vector(`x:1-${Number.MAX_SAFE_INTEGER}`));
-  const walk = new Walk(side.storage, side.bucket, true);
+  const walk = new HashTreeWalk(side.storage, side.bucket, true);
   let blocks = 0;
   for (let next = walk.next(); next; next = walk.next())
     blocks += next.kind === 'compare' ? next.blocks.length : 0;

@@ -3,9 +3,9 @@ import fc, { tries } from '../../../tools/properties.js';
 import { type Cell, EMPTY_CELL } from '../../../../src/model/cell.js';
 import { dotToText } from '../../../../src/model/vector/dot.js';
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
-import { policyOf } from '../../../../src/model/policies/registry.js';
+import { getPolicy } from '../../../../src/model/policies/registry.js';
 import { POLICIES, type PolicyName } from '../../../../src/model/policies/policy.js';
-import { STAMP_ZERO, stampAt } from '../../../../src/model/timestamp.js';
+import { STAMP_ZERO, createStamp } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { BUCKET, EPOCH, origin } from '../builders.js';
 import { bothAsk, Side } from './sides.js';
@@ -41,7 +41,7 @@ class Writer {
     const { key, seq } = entry;
     this.known.set(dotToText(entry), entry);
     this.vector.add(entry.origin, seq, seq);
-    const after = policyOf(name).admit(this.cells.get(key) ?? EMPTY_CELL, entry);
+    const after = getPolicy(name).admit(this.cells.get(key) ?? EMPTY_CELL, entry);
     if (after) this.cells.set(key, after);
   }
 
@@ -55,10 +55,10 @@ class Writer {
     // A first write stands: only a writer that does not know it writes another.
     if (name === 'fww' && cell.length > 0) return;
     const state = { origin: origin(letter), firstSeq: 1, vector: this.vector, droppedUpTo: STAMP_ZERO };
-    const content = policyOf(name).prepare(cell, op, state);
+    const content = getPolicy(name).prepare(cell, op, state);
     if (!content) return;
     const { above, ...rest } = content;
-    const stamp = stampAt(EPOCH + at);
+    const stamp = createStamp(EPOCH + at);
     expect(above === undefined || above < stamp).toBe(true);
     this.take(name, sealEntry({ key: storeKey, origin: origin(letter), seq: ++this.#seq, stamp, ...rest }));
   }
@@ -103,7 +103,7 @@ describe.each(POLICIES)('%s', (policy) => {
           const common = new Set(entriesOf(a).filter((text) => entriesOf(b).includes(text)));
           for (let round = 0; round < 3 && a.live !== b.live; round++) bothAsk(a, b);
           expect(a.live).toBe(b.live);
-          expect(a.bucket.fingerprint.toText()).toBe(b.bucket.fingerprint.toText());
+          expect(a.bucket.stateHash.toText()).toBe(b.bucket.stateHash.toText());
           for (const side of [a, b]) expect(side.isHashRight).toBe(true);
           // What stands at the end of the whole history, and stood on both sides, stands.
           const whole = sideOf('C', policy, writes, () => true);

@@ -24,10 +24,10 @@ function expectEqualAfterRepair(a: Side, b: Side, live: string): void {
   if (a.live !== b.live) bothAsk(a, b);
   expect(a.live).toBe(live);
   expect(b.live).toBe(live);
-  expect(a.bucket.fingerprint.toText()).toBe(b.bucket.fingerprint.toText());
+  expect(a.bucket.stateHash.toText()).toBe(b.bucket.stateHash.toText());
   for (const side of [a, b]) {
     expect(side.isHashRight).toBe(true);
-    expect(side.bucket.occupancy).toBeUndefined();
+    expect(side.bucket.activeSync).toBeUndefined();
     expect(side.reports.every(({ outcome }) => outcome === 'done')).toBe(true);
   }
 }

@@ -3,20 +3,20 @@ import type { BucketName } from '../../../../src/model/base/ids.js';
 import { sealEntry } from '../../../../src/model/entry.js';
 import { MalformedMessage } from '../../../../src/protocol/malformed.js';
 import { Frame } from '../../../../src/protocol/frame/frame.js';
-import { entriesIn } from '../../../../src/protocol/frame/group.js';
+import { collectEntries } from '../../../../src/protocol/frame/group.js';
 import { MAX_BLOCKS, PUSH_WINDOW_BYTES } from '../../../../src/protocol/limits.js';
 import type {
-  Answer,
-  Compare,
-  Differ,
+  AnswerMessage,
+  CompareMessage,
+  DifferMessage,
   ListedEntry,
-  Listing,
+  ListingMessage,
   Message,
 } from '../../../../src/protocol/messages.js';
 import { answer as answerOf, BUCKET, op, origin, vector, type With } from '../builders.js';
 import { Side, talk } from './sides.js';
 
-const compare = (change: Partial<Compare> = {}): Compare => ({
+const compare = (change: Partial<CompareMessage> = {}): CompareMessage => ({
   type: 'compare',
   request: 7,
   n: 0,
@@ -25,7 +25,7 @@ const compare = (change: Partial<Compare> = {}): Compare => ({
   ...change,
 });
 
-const listing = (...items: ListedEntry[]): Listing => ({
+const listing = (...items: ListedEntry[]): ListingMessage => ({
   type: 'listing',
   request: 7,
   n: 1,
@@ -45,7 +45,7 @@ function ask(side: Side, question: Message): Message[] {
 }
 
 /** A side in the middle of a session, and what it has just asked. */
-function asking(...ops: ReturnType<typeof op>[]): { a: Side; question: Compare } {
+function asking(...ops: ReturnType<typeof op>[]): { a: Side; question: CompareMessage } {
   const a = new Side('A');
   a.learn(...ops);
   a.start('repair');
@@ -55,14 +55,17 @@ function asking(...ops: ReturnType<typeof op>[]): { a: Side; question: Compare }
   return { a, question };
 }
 
-const start = { vector: vector('x:1-9'), floor: vector('') };
+const start = { vector: vector('x:1-9'), gcWatermark: vector('') };
 
-function answerTo({ request, n }: Compare | Listing, change: Partial<Differ> = {}): Differ {
+function answerTo(
+  { request, n }: CompareMessage | ListingMessage,
+  change: Partial<DifferMessage> = {},
+): DifferMessage {
   return { type: 'differ', request, n, blocks: [], start: n === 0 ? start : null, ...change };
 }
 
 /** Brings a session to its listing. */
-function listed(...ops: ReturnType<typeof op>[]): { a: Side; question: Listing } {
+function listed(...ops: ReturnType<typeof op>[]): { a: Side; question: ListingMessage } {
   const { a, question } = asking(...ops);
   a.hear(answerTo(question, { blocks: [0] }));
   for (;;) {
@@ -74,7 +77,7 @@ function listed(...ops: ReturnType<typeof op>[]): { a: Side; question: Listing }
   }
 }
 
-const answer = ({ request, n, items }: Listing, change: With<Answer>): Answer =>
+const answer = ({ request, n, items }: ListingMessage, change: With<AnswerMessage>): AnswerMessage =>
   answerOf({ request, n, answered: items.length, ...change });
 
 describe('an answerer', () => {
@@ -171,19 +174,19 @@ describe('an answerer', () => {
 describe('an asker', () => {
   test('has one session a bucket', () => {
     const { a } = asking(op('x', 1, 1, 'k'));
-    expect(a.start('shed')).toBe(false);
+    expect(a.start('purge')).toBe(false);
     expect(a.start('verify')).toBe(false);
-    expect(a.bucket.occupancy).toBeDefined();
+    expect(a.bucket.activeSync).toBeDefined();
   });
 
-  test.each(['shed', 'repair'] as const)('ends one that only reports to %s', (mode) => {
+  test.each(['purge', 'repair'] as const)('ends one that only reports to %s', (mode) => {
     const a = new Side('A');
     a.start('verify');
     a.wake();
     expect(a.start('verify')).toBe(false);
     expect(a.start(mode)).toBe(true);
     expect(a.reports).toMatchObject([{ mode: 'verify', outcome: 'interrupted' }]);
-    expect(a.bucket.occupancy).toBeDefined();
+    expect(a.bucket.activeSync).toBeDefined();
   });
 
   test('lets it go on when it may not begin another', () => {
@@ -237,7 +240,7 @@ describe('an asker', () => {
     expect(a.said()).toHaveLength(1);
   });
 
-  test.each<[string, Partial<Differ>]>([
+  test.each<[string, Partial<DifferMessage>]>([
     ['a block that was not compared', { blocks: [1] }],
     ['no vector and floor at first', { start: null }],
     ['another question', { n: 1 }],
@@ -286,10 +289,10 @@ test('an answer that would be too large is cut, and the rest is asked for again'
   }
   let listings = 0;
   let largest = 0;
-  a.start('shed');
+  a.start('purge');
   talk(a, b, (_from, message) => {
     if (message.type === 'listing') listings++;
-    if (message.type === 'answer') largest = Math.max(largest, entriesIn(message.frames).length);
+    if (message.type === 'answer') largest = Math.max(largest, collectEntries(message.frames).length);
   });
   expect(a.live).toBe(b.live);
   expect(a.last).toMatchObject({ outcome: 'done', repaired: 20 });

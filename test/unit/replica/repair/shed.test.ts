@@ -23,7 +23,7 @@ function below(): { a: Side; b: Side } {
 }
 
 function shed(a: Side, b: Side): void {
-  a.start('shed');
+  a.start('purge');
   talk(a, b);
 }
 
@@ -32,8 +32,8 @@ describe('a peer below the floor of another', () => {
     const { a, b } = below();
     shed(a, b);
     expect(a.held).toBe('m=x2');
-    expect(shown(a.bucket.floor)).toBe(shown(b.bucket.floor));
-    expect(a.last).toMatchObject({ mode: 'shed', outcome: 'done', passes: 1, dropped: 1, repaired: 0 });
+    expect(shown(a.bucket.gcWatermark)).toBe(shown(b.bucket.gcWatermark));
+    expect(a.last).toMatchObject({ mode: 'purge', outcome: 'done', passes: 1, dropped: 1, repaired: 0 });
     expect(a.core.counters).toMatchObject({ reconciliations: 1, repairRemoved: 1 });
     expect(a.isHashRight).toBe(true);
   });
@@ -60,13 +60,13 @@ describe('a peer below the floor of another', () => {
     const a = new Side('A');
     a.learn(op('z', 1, 1, 'gone', null));
     shed(a, b);
-    expect(shown(a.bucket.floor)).toBe('x:1-2 y:1-1');
+    expect(shown(a.bucket.gcWatermark)).toBe('x:1-2 y:1-1');
     expect(a.last).toMatchObject({ outcome: 'done', roundTrips: 1, dropped: 0 });
   });
 
   test('drops nothing that was written over meanwhile', () => {
     const { a, b } = below();
-    a.start('shed');
+    a.start('purge');
     talk(a, b, (from, message) => {
       if (from === b && message.type === 'answer') a.learn(op('a', 1, 50, 'k'));
     });
@@ -78,7 +78,7 @@ describe('a peer below the floor of another', () => {
     const { a, b } = below();
     b.learn(op('v', 1, 3, 'q'), op('y', 2, 6, 'q', null));
     b.bury('q');
-    a.start('shed');
+    a.start('purge');
     let told = false;
     talk(a, b, (from, message) => {
       if (from === b && message.type === 'differ' && !told) {
@@ -89,7 +89,7 @@ describe('a peer below the floor of another', () => {
     });
     expect(a.live).toBe('m=x2');
     expect(a.last).toMatchObject({ outcome: 'done', passes: 2, dropped: 2 });
-    expect(b.bucket.floor.within(a.bucket.floor)).toBe(true);
+    expect(b.bucket.gcWatermark.within(a.bucket.gcWatermark)).toBe(true);
   });
 
   test('gives up without the other floor when things keep coming in', () => {
@@ -97,7 +97,7 @@ describe('a peer below the floor of another', () => {
     const late: UnsealedEntry[] = [];
     for (let seq = 1; seq <= 9; seq++) late.push(op('v', seq, seq, `q${seq}`));
     b.learn(...late);
-    a.start('shed');
+    a.start('purge');
     talk(a, b, (from, message) => {
       const next = late[0];
       if (from !== b || message.type !== 'differ' || !message.start || !next) return;
@@ -106,18 +106,18 @@ describe('a peer below the floor of another', () => {
     });
     expect(a.last).toMatchObject({ outcome: 'restless', passes: 3 });
     // Its own names what it has dropped, so that nobody learns from it to cover that.
-    expect(shown(a.bucket.floor)).toBe('x:1-1');
-    expect(a.bucket.occupancy).toBeUndefined();
+    expect(shown(a.bucket.gcWatermark)).toBe('x:1-1');
+    expect(a.bucket.activeSync).toBeUndefined();
   });
 
   test('takes no floor that names a tombstone which lies beyond its horizon', () => {
     const { a, b } = below();
     b.learn(op('y', 2, 90_000, 'm', null));
-    b.turn((turn) => turn.raiseFloor(b.bucket, b.bucket.vector));
+    b.turn((turn) => turn.raiseGcWatermark(b.bucket, b.bucket.vector));
     shed(a, b);
     expect(a.held).toBe('m=x2');
     expect(a.last).toMatchObject({ outcome: 'deferred', deferred: 1, dropped: 1 });
-    expect(shown(a.bucket.floor)).toBe('x:1-1');
+    expect(shown(a.bucket.gcWatermark)).toBe('x:1-1');
     // When its time has come all is well.
     a.now = b.now = 31_000;
     shed(a, b);
@@ -153,15 +153,15 @@ describe('what was deleted here does not come back', () => {
     a.start('repair');
     talk(a, b);
     expect(a.live).toBe('');
-    b.start('shed');
+    b.start('purge');
     talk(a, b);
     expect(b.live).toBe('');
-    expect(a.bucket.floor.within(b.bucket.floor)).toBe(true);
+    expect(a.bucket.gcWatermark.within(b.bucket.gcWatermark)).toBe(true);
   });
 
   test('nor when the other side asks first', () => {
     const { a, b } = outsider();
-    b.start('shed');
+    b.start('purge');
     talk(a, b);
     expect(b.live).toBe('');
     a.start('repair');
@@ -179,14 +179,14 @@ test('a session that was cut has done no harm, and the next one ends it', () => 
   b.learn(...ops, ...gone);
   for (const { key } of gone) b.bury(key);
   b.learn(op('z', 1, 9999, 'm'));
-  a.start('shed');
+  a.start('purge');
   let answers = 0;
   talk(a, b, (from, message) => {
     if (from === b && message.type === 'answer' && ++answers === 1) a.cut();
   });
   expect(a.last.outcome).toBe('linkDown');
-  expect(a.bucket.floor.size).toBe(0);
-  a.start('shed');
+  expect(a.bucket.gcWatermark.size).toBe(0);
+  a.start('purge');
   talk(a, b);
   expect(a.last).toMatchObject({ outcome: 'done', dropped: 2000 });
   expect(a.held).toBe('');
@@ -202,16 +202,16 @@ test('what was dropped is in the floor when a session is cut, also in a floor th
   b.learn(...ops, ...gone);
   for (const { key } of gone) b.bury(key);
   const gaps = Array.from({ length: 5_000 }, (_, i) => 2 * i + 1);
-  a.bucket.floor.addAll(op('z', 1, 1, '').origin, fromAscending(gaps));
-  a.start('shed');
+  a.bucket.gcWatermark.addAll(op('z', 1, 1, '').origin, fromAscending(gaps));
+  a.start('purge');
   let answers = 0;
   talk(a, b, (from, message) => {
     if (from === b && message.type === 'answer' && ++answers === 2) a.cut();
   });
   expect(a.last).toMatchObject({ outcome: 'linkDown', dropped: 1024 });
   const dropped = a.bucket.vector.minus(
-    VersionVector.ofDots([...a.storage.cells(BUCKET, {})].flat().sort(bySeq)),
+    VersionVector.fromDots([...a.storage.cells(BUCKET, {})].flat().sort(bySeq)),
   );
   expect(dropped.count()).toBe(1024);
-  expect(dropped.within(a.bucket.floor)).toBe(true);
+  expect(dropped.within(a.bucket.gcWatermark)).toBe(true);
 });

@@ -9,12 +9,12 @@ import type { VersionVector } from '../../../../src/model/vector/version-vector.
 import { decodeMessage, encodeMessage } from '../../../../src/protocol/codec.js';
 import { type Link, openLink } from '../../../../src/protocol/link.js';
 import type { Message } from '../../../../src/protocol/messages.js';
-import type { Bucket } from '../../../../src/replica/core/bucket.js';
-import type { Core } from '../../../../src/replica/core/core.js';
-import { Answerer } from '../../../../src/replica/repair/responder.js';
-import { Asker } from '../../../../src/replica/repair/initiator.js';
+import type { BucketState } from '../../../../src/replica/core/bucket.js';
+import type { ReplicaCore } from '../../../../src/replica/core/core.js';
+import { RepairResponder } from '../../../../src/replica/repair/responder.js';
+import { RepairInitiator } from '../../../../src/replica/repair/initiator.js';
 import { STALL_MS } from '../../../../src/replica/repair/limits.js';
-import type { ReconcileMode, ReconcileReport } from '../../../../src/replica/core/repair-result.js';
+import type { RepairMode, RepairReport } from '../../../../src/replica/core/repair-result.js';
 import type { Step } from '../../../../src/replica/core/step.js';
 import { Turn } from '../../../../src/replica/core/turn.js';
 import { BUCKET, EPOCH, helloOf, Subject } from '../builders.js';
@@ -25,11 +25,11 @@ const LINK = 1 as LinkId;
 /** One side of a reconciliation: the two parts under test over a real store, without the rest of a replica. */
 export class Side {
   readonly storage: TestStore;
-  readonly core: Core;
+  readonly core: ReplicaCore;
   readonly link: Link;
-  readonly asker: Asker;
-  readonly answerer: Answerer;
-  readonly reports: ReconcileReport[] = [];
+  readonly asker: RepairInitiator;
+  readonly answerer: RepairResponder;
+  readonly reports: RepairReport[] = [];
   readonly notes: string[] = [];
   /** What is to be sent to the other side. */
   readonly outbox: Uint8Array[] = [];
@@ -44,11 +44,11 @@ export class Side {
     this.link = openLink(LINK, 'in', 'remote', undefined, 0);
     this.link.hello = helloOf('O');
     this.core.links.set(LINK, this.link);
-    this.asker = new Asker(this.core);
-    this.answerer = new Answerer(this.core);
+    this.asker = new RepairInitiator(this.core);
+    this.answerer = new RepairResponder(this.core);
   }
 
-  get bucket(): Bucket {
+  get bucket(): BucketState {
     const bucket = this.core.buckets.get(BUCKET);
     if (!bucket) throw new Error('no bucket');
     return bucket;
@@ -57,7 +57,7 @@ export class Side {
   turn(act: (turn: Turn) => void): Step {
     const now = { mono: this.now, wall: EPOCH + this.now };
     const turn = new Turn(now, this.storage, this.core.counters, (_turn, fact) => {
-      if (fact.kind === 'reconciled') this.reports.push(fact.report);
+      if (fact.kind === 'repairEnded') this.reports.push(fact.report);
     });
     act(turn);
     const step = turn.finish(Infinity, undefined);
@@ -95,7 +95,7 @@ export class Side {
     });
     const after = ops.map(sealEntry);
     this.storage.commit({ ...NOTHING, puts: [{ bucket: BUCKET, key, before: [], after }] });
-    for (const entry of after) if (isLive(entry)) this.bucket.sums.add(entry);
+    for (const entry of after) if (isLive(entry)) this.bucket.hashTree.add(entry);
   }
 
   cover(vector: VersionVector): void {
@@ -111,11 +111,11 @@ export class Side {
         turn.remove(bucket, entry);
         if (entry.stamp > bucket.droppedUpTo) turn.setDropped(bucket, entry.stamp);
       }
-      turn.raiseFloor(bucket, bucket.vector);
+      turn.raiseGcWatermark(bucket, bucket.vector);
     });
   }
 
-  start(mode: ReconcileMode): boolean {
+  start(mode: RepairMode): boolean {
     let started = false;
     this.turn((turn) => (started = this.asker.start(turn, this.link, this.bucket, mode)));
     return started;
@@ -144,7 +144,7 @@ export class Side {
     const size = encodeMessage(message).length;
     return this.turn((turn) => {
       if (message.type === 'compare' || message.type === 'listing')
-        this.answerer.ask(turn, this.link, message);
+        this.answerer.enqueue(turn, this.link, message);
       else if (message.type === 'differ') this.asker.differ(this.link, message, size);
       else if (message.type === 'answer') this.asker.answer(turn, this.link, message, size);
       else if (message.type === 'cancel')
@@ -158,7 +158,7 @@ export class Side {
     return this.outbox.splice(0).map((bytes) => decodeMessage(bytes));
   }
 
-  get last(): ReconcileReport {
+  get last(): RepairReport {
     const report = this.reports.at(-1);
     if (!report) throw new Error('no session has ended');
     return report;
@@ -183,7 +183,7 @@ export class Side {
     const sum = new SetHash();
     for (const cell of this.storage.cells(BUCKET, {}))
       for (const entry of cell) if (isLive(entry)) sum.add(hashEntry(entry));
-    return sum.toText() === this.bucket.fingerprint.toText();
+    return sum.toText() === this.bucket.stateHash.toText();
   }
 }
 
@@ -224,7 +224,7 @@ export function talk(a: Side, b: Side, onMessage: OnMessage = () => undefined): 
   }
 }
 
-export const bothAsk = (a: Side, b: Side, mode: ReconcileMode = 'repair'): void => {
+export const bothAsk = (a: Side, b: Side, mode: RepairMode = 'repair'): void => {
   a.start(mode);
   b.start(mode);
   talk(a, b);

@@ -12,7 +12,7 @@ test('who brought what keys hold is counted, by how it came; not what was no new
   const [{ request } = { request: 0 }] = subject.sent('deltaRequest', b);
   subject.say(b, chunk({ request, entries: [op('y', 1, 1, 'l'), op('y', 2, 2, 'm')], last: true }));
   const { trace } = subject.replica;
-  expect(trace.of(peerId('A'))).toEqual({ push: 2, delta: 0, repair: 0 });
-  expect(trace.of(peerId('B'))).toEqual({ push: 0, delta: 2, repair: 0 });
-  expect(trace.of(peerId('C'))).toBeUndefined();
+  expect(trace.get(peerId('A'))).toEqual({ push: 2, delta: 0, repair: 0 });
+  expect(trace.get(peerId('B'))).toEqual({ push: 0, delta: 2, repair: 0 });
+  expect(trace.get(peerId('C'))).toBeUndefined();
 });

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { resolvePeerTarget } from '../../../../src/services/cluster/peer-target.js';
-import { isSamePlace } from '../../../../src/model/base/url.js';
+import { isSameAddress } from '../../../../src/model/base/url.js';
 import type { PeerInfo } from '../../../../src/contract/types/status.js';
 import type { PeerId } from '../../../../src/model/base/ids.js';
 
@@ -66,6 +66,6 @@ describe('the peer that people name', () => {
   });
 
   test('with TLS and without are two places', () => {
-    expect(isSamePlace('https://localhost:1', 'http://127.0.0.1:1')).toBe(false);
+    expect(isSameAddress('https://localhost:1', 'http://127.0.0.1:1')).toBe(false);
   });
 });

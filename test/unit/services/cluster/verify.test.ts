@@ -3,38 +3,38 @@ import type { PeerId, BucketName, OriginId } from '../../../../src/model/base/id
 import type { PolicyName } from '../../../../src/model/policies/policy.js';
 import { memberKey } from '../../../../src/model/policies/set.js';
 import {
-  type Comparison,
-  newTally,
-  type ReconcileReport,
+  type VerifyResult,
+  createRepairStats,
+  type RepairReport,
 } from '../../../../src/replica/core/repair-result.js';
 import type { BucketComparison } from '../../../../src/contract/types/comparison.js';
 import { toBucketComparison } from '../../../../src/services/cluster/verify.js';
-import { policyOf } from '../../../../src/model/policies/registry.js';
+import { getPolicy } from '../../../../src/model/policies/registry.js';
 
 const PEER = 'peer-peer-peer-peer-1' as PeerId;
 const ORIGIN = 'origin-origin-origin1' as OriginId;
 
-const reported = (change: Partial<ReconcileReport> = {}): ReconcileReport => ({
+const reported = (change: Partial<RepairReport> = {}): RepairReport => ({
   mode: 'verify',
   outcome: 'done',
   reason: undefined,
-  ...newTally(),
+  ...createRepairStats(),
   ms: 1.6,
   lag: { behind: 0, ahead: 0 },
   ...change,
 });
 
 function shown(
-  outcome: Comparison['outcome'],
-  report?: ReconcileReport,
+  outcome: VerifyResult['outcome'],
+  report?: RepairReport,
   policy: PolicyName = 'lww',
 ): BucketComparison {
   const compared = { peer: PEER, bucket: 'b' as BucketName, outcome, report };
-  return toBucketComparison(compared, policyOf(policy), { id: PEER, name: 'other' }, []);
+  return toBucketComparison(compared, getPolicy(policy), { id: PEER, name: 'other' }, []);
 }
 
 describe('what a comparison has come to', () => {
-  test.each<[BucketComparison['result'], Comparison['outcome'], ReconcileReport | undefined]>([
+  test.each<[BucketComparison['result'], VerifyResult['outcome'], RepairReport | undefined]>([
     ['equal', 'done', reported()],
     ['lagging', 'done', reported({ lag: { behind: 1, ahead: 0 } })],
     ['lagging', 'done', reported({ lag: { behind: 0, ahead: 1 } })],

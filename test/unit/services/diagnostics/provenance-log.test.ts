@@ -4,17 +4,17 @@ import { describe, expect, test } from '@jest/globals';
 import { ProvenanceLog } from '../../../../src/services/diagnostics/provenance-log.js';
 import type { BucketName, OriginId, PeerId } from '../../../../src/model/base/ids.js';
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
-import { stampAt } from '../../../../src/model/timestamp.js';
-import type { Change, Source } from '../../../../src/replica/core/step.js';
+import { createStamp } from '../../../../src/model/timestamp.js';
+import type { CellUpdate, ChangeSource } from '../../../../src/replica/core/step.js';
 import { Frame } from '../../../../src/protocol/frame/frame.js';
 import { FileRemovedError } from '../../../../src/storage/log/file-system.js';
 
 const BUCKET = 'default' as BucketName;
 const ORIGIN = 'origin-00000000000000' as OriginId;
-const FROM: Source = { peer: 'peer-0000000000000000' as PeerId, via: 'delta' };
+const FROM: ChangeSource = { peer: 'peer-0000000000000000' as PeerId, via: 'delta' };
 
 const write = (seq: number, value: string | null = `"${seq}"`, key = 'k'): Entry =>
-  sealEntry({ origin: ORIGIN, seq, stamp: stampAt(seq), key, value });
+  sealEntry({ origin: ORIGIN, seq, stamp: createStamp(seq), key, value });
 
 const collect = (setFlagsFromString('--expose-gc'), runInNewContext('gc')) as () => void;
 
@@ -25,7 +25,7 @@ function used(): number {
 }
 
 /** `entry` comes, and `cell` stands then: by default it alone. What stood before is known from the call before. */
-function changes(): (entry: Entry, cell?: readonly Entry[], from?: Source) => Change {
+function changes(): (entry: Entry, cell?: readonly Entry[], from?: ChangeSource) => CellUpdate {
   const standing = new Map<string, readonly Entry[]>();
   return (entry, cell = [entry], from) => {
     const before = standing.get(entry.key) ?? [];
@@ -79,7 +79,7 @@ describe('the history', () => {
       [4, 500],
       [3, 400],
     ]);
-    expect(losers[0]).toMatchObject({ stamp: stampAt(7), bytes: 3, arrival: { at: 700, from: FROM } });
+    expect(losers[0]).toMatchObject({ stamp: createStamp(7), bytes: 3, arrival: { at: 700, from: FROM } });
   });
 
   test('counts nobody as replaced that still stands beside others', () => {

@@ -4,7 +4,7 @@ import type { MemberRange, Page } from '../../../../src/contract/types/rows.js';
 import { RumeurError } from '../../../../src/model/base/errors.js';
 import type { OriginId } from '../../../../src/model/base/ids.js';
 import { sealEntry } from '../../../../src/model/entry.js';
-import { stampAt } from '../../../../src/model/timestamp.js';
+import { createStamp } from '../../../../src/model/timestamp.js';
 import type { OpResult } from '../../../../src/replica/core/step.js';
 
 /** A set whose pages end early, and what was removed from it in each commit. */
@@ -25,7 +25,7 @@ function setOf(size: number, { rowsAPage, failAt }: { rowsAPage: number; failAt?
     commits.push(batch.length);
     return Promise.resolve(
       batch.map((key) => {
-        const stamp = stampAt(++seq);
+        const stamp = createStamp(++seq);
         const entry = sealEntry({
           origin: 'origin-00000000000000' as OriginId,
           seq,

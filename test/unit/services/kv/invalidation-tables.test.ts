@@ -8,9 +8,9 @@ import { TagIndex } from '../../../../src/services/kv/tags/tag-index.js';
 import { DEFAULT_BUCKET, type OriginId } from '../../../../src/model/base/ids.js';
 import type { Cell } from '../../../../src/model/cell.js';
 import { sealEntry } from '../../../../src/model/entry.js';
-import { stampAt } from '../../../../src/model/timestamp.js';
+import { createStamp } from '../../../../src/model/timestamp.js';
 
-const NOW = stampAt(1000);
+const NOW = createStamp(1000);
 
 describe('invalidation rules', () => {
   function fill(rules: InvalidationRules, caller: string): number {
@@ -30,7 +30,7 @@ describe('invalidation rules', () => {
     const rules = new InvalidationRules(() => now);
     rules.add('', DEFAULT_BUCKET, { tag: 'user:7' }, NOW);
     const applies = (tag: string, ms: number): boolean =>
-      rules.appliesTo(DEFAULT_BUCKET, 'user:7', [tag], stampAt(ms));
+      rules.appliesTo(DEFAULT_BUCKET, 'user:7', [tag], createStamp(ms));
     expect([applies('user:7', 999), applies('user:7', 1000), applies('user:70', 999)]).toEqual([
       true,
       false,
@@ -46,16 +46,16 @@ describe('invalidation rules', () => {
     expect(fill(rules, 'guest')).toBeGreaterThan(1000);
     expect(rules.bytes).toBeLessThan(0.51 * MAX_RULE_BYTES);
     expect(fill(rules, 'shop')).toBeGreaterThan(500);
-    expect(rules.appliesTo(DEFAULT_BUCKET, 'key', ['first'], stampAt(1))).toBe(true);
+    expect(rules.appliesTo(DEFAULT_BUCKET, 'key', ['first'], createStamp(1))).toBe(true);
   });
 
   test('take no more room when the same invalidation is repeated', () => {
     const rules = new InvalidationRules(() => 0);
     rules.add('', DEFAULT_BUCKET, { pattern: 'a*b' }, NOW);
     const { bytes } = rules;
-    rules.add('', DEFAULT_BUCKET, { pattern: 'a*b' }, stampAt(2000));
+    rules.add('', DEFAULT_BUCKET, { pattern: 'a*b' }, createStamp(2000));
     expect(rules.bytes).toBe(bytes);
-    expect(rules.appliesTo(DEFAULT_BUCKET, 'a-b', [], stampAt(1500))).toBe(true);
+    expect(rules.appliesTo(DEFAULT_BUCKET, 'a-b', [], createStamp(1500))).toBe(true);
   });
 });
 

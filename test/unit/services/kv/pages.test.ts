@@ -10,9 +10,9 @@ import type { Cell } from '../../../../src/model/cell.js';
 import { sealEntry } from '../../../../src/model/entry.js';
 import { memberKey } from '../../../../src/model/policies/set.js';
 import type { PolicyName } from '../../../../src/model/policies/policy.js';
-import { stampAt } from '../../../../src/model/timestamp.js';
+import { createStamp } from '../../../../src/model/timestamp.js';
 import { openBucket } from '../../../../src/replica/core/bucket.js';
-import type { View } from '../../../../src/replica/core/store-view.js';
+import type { StoreView } from '../../../../src/replica/core/store-view.js';
 
 const ORIGIN = 'origin-00000000000000' as OriginId;
 
@@ -35,13 +35,13 @@ function open(policy: PolicyName, content: Content) {
     sealEntry({
       origin: ORIGIN,
       seq: i + 1,
-      stamp: stampAt(i + 1),
+      stamp: createStamp(i + 1),
       key,
       value,
     }),
   ]);
   const looked = { inThisTurn: 0, most: 0 };
-  const view: View = {
+  const view: StoreView = {
     get: (_bucket, key) => cells.find(([first]) => first?.key === key) ?? [],
     *cells(_bucket, { prefix = '', after = '' }) {
       const from = after > prefix ? after : prefix;

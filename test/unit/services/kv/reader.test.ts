@@ -6,18 +6,18 @@ import type { Cell } from '../../../../src/model/cell.js';
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import { memberKey } from '../../../../src/model/policies/set.js';
 import type { PolicyName } from '../../../../src/model/policies/policy.js';
-import { stampAt } from '../../../../src/model/timestamp.js';
-import { type Bucket, openBucket } from '../../../../src/replica/core/bucket.js';
+import { createStamp } from '../../../../src/model/timestamp.js';
+import { type BucketState, openBucket } from '../../../../src/replica/core/bucket.js';
 import type { IndexRange } from '../../../../src/model/key-range.js';
-import type { View } from '../../../../src/replica/core/store-view.js';
+import type { StoreView } from '../../../../src/replica/core/store-view.js';
 
 const ORIGIN = 'origin-00000000000000' as OriginId;
 let seq = 0;
 const write = (key: string, value: string): Entry =>
-  sealEntry({ origin: ORIGIN, seq: ++seq, stamp: stampAt(seq), key, value: value });
+  sealEntry({ origin: ORIGIN, seq: ++seq, stamp: createStamp(seq), key, value });
 
 /** The part of a view that readers use, over these cells in the order of their keys. */
-function viewOf(cells: readonly Cell[]): View {
+function viewOf(cells: readonly Cell[]): StoreView {
   const isWithin = ({ prefix = '', after = '' }: IndexRange, key = ''): boolean =>
     key.startsWith(prefix) && key > after;
   return {
@@ -38,7 +38,7 @@ test('while a part is missing nobody is told that there is nothing, nor a part o
   const cells: Cell[] = [[write('a', '[1,0]')]];
   const error = new RumeurError('DISK_FAILED', 'it is on its way');
   const buckets = (['lww', 'counter', 'set', 'siblings'] as const).map((policy) => open(policy, []).bucket);
-  const [lww, counter, set, siblings] = buckets as [Bucket, Bucket, Bucket, Bucket];
+  const [lww, counter, set, siblings] = buckets as [BucketState, BucketState, BucketState, BucketState];
   const reader = new Reader(viewOf(cells), Date.now, undefined, () => error);
   expect(reader.read(lww, 'a')).toBe('[1,0]');
   for (const read of [

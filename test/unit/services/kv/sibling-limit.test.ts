@@ -4,17 +4,17 @@ import type { BucketName, OriginId } from '../../../../src/model/base/ids.js';
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import type { LocalOp } from '../../../../src/model/write-op.js';
 import type { PolicyName } from '../../../../src/model/policies/policy.js';
-import { STAMP_ZERO, stampAt } from '../../../../src/model/timestamp.js';
+import { STAMP_ZERO, createStamp } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { openBucket } from '../../../../src/replica/core/bucket.js';
 
 const ORIGIN = 'origin-00000000000000' as OriginId;
 const bucketOf = (policy: PolicyName) => openBucket('b' as BucketName, policy, undefined);
 const seen = (...seqs: number[]): VersionVector =>
-  VersionVector.ofDots(seqs.map((seq) => ({ origin: ORIGIN, seq })));
+  VersionVector.fromDots(seqs.map((seq) => ({ origin: ORIGIN, seq })));
 
 const cell: readonly Entry[] = [1, 2, 3].map((seq) =>
-  sealEntry({ origin: ORIGIN, seq, stamp: stampAt(seq), key: 'k', value: '1' }),
+  sealEntry({ origin: ORIGIN, seq, stamp: createStamp(seq), key: 'k', value: '1' }),
 );
 const op = (dots?: VersionVector): LocalOp =>
   dots === undefined

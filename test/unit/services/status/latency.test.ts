@@ -5,7 +5,7 @@ import {
   WindowedHistogram,
 } from '../../../../src/services/status/latency-tracker.js';
 import { ERROR_CODES, type ErrorCode, RumeurError } from '../../../../src/model/base/errors.js';
-import { stampAt } from '../../../../src/model/timestamp.js';
+import { createStamp } from '../../../../src/model/timestamp.js';
 import { STATUSES } from '../../../../src/server/http/errors.js';
 
 const MINUTE = 60_000;
@@ -77,11 +77,11 @@ describe('LatencyTracker', () => {
     let now = START;
     const tracker = new LatencyTracker(() => now);
     now += 1000;
-    tracker.recordArrival(stampAt(START - 1), now);
+    tracker.recordArrival(createStamp(START - 1), now);
     expect(tracker.read()).toEqual({});
-    tracker.recordArrival(stampAt(START + 900), now);
+    tracker.recordArrival(createStamp(START + 900), now);
     // By a clock that is ahead.
-    tracker.recordArrival(stampAt(START + 2000), now);
+    tracker.recordArrival(createStamp(START + 2000), now);
     expect(tracker.read().replication).toMatchObject({ count: 2, p50Ms: 1, p99Ms: 100 });
   });
 });

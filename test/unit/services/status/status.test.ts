@@ -39,7 +39,7 @@ class Crowded extends Subject {
   constructor() {
     super({ fullMeshMaxPeers: 2, activeViewSize: 2, links: 16 });
     for (const letter of ['A', 'B', 'C'])
-      this.meet(letter, { hello: { url: `http://${letter}:1`, crowd: 8 } });
+      this.meet(letter, { hello: { url: `http://${letter}:1`, partialViewPeers: 8 } });
     // Who has only just come makes no crowd.
     this.pass(NEW_LINK_MS + 1);
     tell(this, this.x, member('X', 0, '', { url: 'http://x:1' }));

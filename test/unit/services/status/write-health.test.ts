@@ -3,7 +3,7 @@ import { findWriteError } from '../../../../src/runtime/inspection/write-health.
 import type { PeerId } from '../../../../src/model/base/ids.js';
 import type { Leadership } from '../../../../src/model/consensus/leadership.js';
 import type { MemoryState } from '../../../../src/model/memory-state.js';
-import type { Core } from '../../../../src/replica/core/core.js';
+import type { ReplicaCore } from '../../../../src/replica/core/core.js';
 
 const healthy: Leadership = {
   role: 'leader',
@@ -22,6 +22,6 @@ test.each<[string, MemoryState, Partial<Leadership>, string | undefined]>([
   ['a follower without a leader', 'ok', { role: 'follower', leader: null }, 'NOT_LEADER'],
   ['a full heap', 'full', {}, 'MEMORY_FULL'],
 ])('reports the write error of %s', (_name, memory, change, code) => {
-  const conditions = { core: { memory } as Core, storeError: undefined, now: 0, wall: 0 };
+  const conditions = { core: { memory } as ReplicaCore, storeError: undefined, now: 0, wall: 0 };
   expect(findWriteError(conditions, 'seats', { ...healthy, ...change })?.code).toBe(code);
 });

@@ -7,10 +7,10 @@ import { Random } from '../../../../src/model/base/random.js';
 import { sealEntry } from '../../../../src/model/entry.js';
 import { highest } from '../../../../src/model/vector/intervals.js';
 import type { PolicyName } from '../../../../src/model/policies/policy.js';
-import { stampAt } from '../../../../src/model/timestamp.js';
+import { createStamp } from '../../../../src/model/timestamp.js';
 import { WRITERS_BUCKET } from '../../../../src/model/system-buckets.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import { type Bucket, openBucket } from '../../../../src/replica/core/bucket.js';
+import { type BucketState, openBucket } from '../../../../src/replica/core/bucket.js';
 import { createCounters } from '../../../../src/replica/core/core.js';
 import { Turn } from '../../../../src/replica/core/turn.js';
 import { BUCKET } from '../../replica/builders.js';
@@ -21,7 +21,7 @@ const writer = (n: number): OriginId => String(n * 7919).padStart(21, 'w') as Or
 /** One copy of the data. Each new `WriterTables` acts as another peer: it knows only what is stored. */
 class Data implements TableStore {
   readonly store = new TestStore();
-  readonly bucket: Bucket;
+  readonly bucket: BucketState;
   readonly system = openBucket(WRITERS_BUCKET, 'lww', undefined);
   isDiskFull = false;
   time = 0;
@@ -35,7 +35,7 @@ class Data implements TableStore {
   put(n: number, key: string, value: string | null, at = ++this.#stamps, bucket = this.bucket): void {
     const turn = new Turn({ mono: 0, wall: 0 }, this.store, createCounters());
     const [origin, seq] = [writer(n), highest(bucket.vector.get(writer(n))) + 1];
-    turn.apply(bucket, sealEntry({ origin, seq, stamp: stampAt(at), key, value }));
+    turn.apply(bucket, sealEntry({ origin, seq, stamp: createStamp(at), key, value }));
     turn.cover(bucket, origin, [seq, seq]);
     const { persist } = turn.finish(0);
     if (persist) this.store.commit(persist);
@@ -168,7 +168,7 @@ describe('writer tables', () => {
   test('are never created from the cursor of a client', () => {
     const data = new Data(0);
     const forged = new VersionVector(Array.from({ length: 500 }, (_, n) => [writer(n), [1, 2 ** 50]]));
-    const cursor = { covered: forged, floor: forged, former: forged };
+    const cursor = { covered: forged, gcWatermark: forged, former: forged };
     const reading = data.open(cursorToText({ bucket: BUCKET, prefix: '' }, cursor));
     expect(reading.isAheadOf(data.bucket)).toBe(true);
     expect(reading.cursor).not.toContain('*');

@@ -8,11 +8,11 @@ import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { STAMP_ZERO } from '../../../../src/model/timestamp.js';
 import type { StoredBucket } from '../../../../src/replica/state/batch.js';
 import { openBucket } from '../../../../src/replica/core/bucket.js';
-import type { View } from '../../../../src/replica/core/store-view.js';
+import type { StoreView } from '../../../../src/replica/core/store-view.js';
 
 const A = 'A-origin_000000000000' as OriginId;
 const B = 'zzzzzzzzzzzzzzzzzzzzz' as OriginId;
-const EMPTY: View = { get: () => [], dots: () => [], tombstones: () => [], cells: () => [] };
+const EMPTY: StoreView = { get: () => [], dots: () => [], tombstones: () => [], cells: () => [] };
 
 function presentOf(vector: VersionVector, gcWatermark = new VersionVector()): FeedState {
   const stored = { vector, gcWatermark } as StoredBucket;
@@ -28,11 +28,11 @@ function presentOf(vector: VersionVector, gcWatermark = new VersionVector()): Fe
 const SUBJECT = { bucket: 'b', prefix: 'p' };
 const NONE = new VersionVector();
 const upTo = (seq: number): VersionVector => new VersionVector([[A, [1, seq]]]);
-const after = (covered: VersionVector, floor = NONE): FeedReader =>
+const after = (covered: VersionVector, gcWatermark = NONE): FeedReader =>
   new FeedReader(
     presentOf(NONE).bucket,
     SUBJECT.prefix,
-    cursorToText(SUBJECT, { covered, floor, former: NONE }),
+    cursorToText(SUBJECT, { covered, gcWatermark, former: NONE }),
   );
 
 describe('a cursor', () => {
@@ -43,12 +43,12 @@ describe('a cursor', () => {
     ]);
     const text = cursorToText(SUBJECT, {
       covered,
-      floor: new VersionVector([[B, [1, 3]]]),
+      gcWatermark: new VersionVector([[B, [1, 3]]]),
       former: upTo(7),
     });
     const read = cursorFromText(SUBJECT, text);
     expect(read?.covered.toText()).toBe(covered.toText());
-    expect(read?.floor.toText()).toBe(`${B}:1-2;`);
+    expect(read?.gcWatermark.toText()).toBe(`${B}:1-2;`);
     expect(read?.former.toText()).toBe(`${A}:6-7;`);
     expect(text.length).toBeLessThan(150);
     expect(encodeURIComponent(text)).toBe(text);
@@ -71,11 +71,11 @@ describe('a reading', () => {
 
   test('hears of deletes whose tombstones are gone, while they are remembered', () => {
     const present = presentOf(upTo(20_000));
-    const { forgotten, floor } = present.bucket;
+    const { recentTombstones, gcWatermark } = present.bucket;
     const drop = (seq: number): void => {
       const entry = { key: `p${seq}`, origin: A, seq, stamp: STAMP_ZERO, value: null, check: 0 };
-      forgotten.add(entry, floor);
-      floor.add(A, 1, seq);
+      recentTombstones.add(entry, gcWatermark);
+      gcWatermark.add(A, 1, seq);
     };
     drop(7);
     drop(8);
