@@ -1,7 +1,7 @@
 import { RumeurError } from '../src/model/base/errors.js';
 import { resolveCommand, STANDALONE, type CommandName } from './command-registry.js';
-import { SELF } from './program-name.js';
-import { USUAL_CONFIG } from './default-config.js';
+import { PROGRAM_NAME } from './program-name.js';
+import { DEFAULT_CONFIG_FILE } from './default-config.js';
 
 /** What a command line asks for, before the command's own arguments are looked at. */
 export type Invocation =
@@ -21,7 +21,7 @@ export type Invocation =
     };
 
 /** Options whose value is the next word, so that it is not taken for the config or the command. */
-const WITH_VALUE: ReadonlySet<string> = new Set([
+const OPTIONS_WITH_VALUE: ReadonlySet<string> = new Set([
   '--url',
   '--token-file',
   // There is none such, but people try it: taken for a config, the token would be quoted in an error.
@@ -53,7 +53,7 @@ interface Words {
   readonly options: ReadonlySet<string>;
 }
 
-function wordsOf(argv: readonly string[]): Words {
+function splitWords(argv: readonly string[]): Words {
   const positions: number[] = [];
   const options = new Set<string>();
   for (let at = 0; at < argv.length; at++) {
@@ -62,7 +62,7 @@ function wordsOf(argv: readonly string[]): Words {
     if (!word.startsWith('-') || word === '-') positions.push(at);
     else {
       options.add(word.split('=', 1)[0] ?? word);
-      if (WITH_VALUE.has(word)) at++;
+      if (OPTIONS_WITH_VALUE.has(word)) at++;
     }
   }
   return { positions, options };
@@ -70,17 +70,17 @@ function wordsOf(argv: readonly string[]): Words {
 
 const range = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, i) => from + i);
 
-export const holdsInvitation = (word: string): boolean => /rumeurs?:\/\/[^#]*#/.test(word);
+export const containsInvitation = (word: string): boolean => /rumeurs?:\/\/[^#]*#/.test(word);
 
 /** Anywhere but after `join`, or as a value, an invitation would be quoted in an error, or sent in the clear. */
 function checkInvitation(argv: readonly string[], positions: readonly number[]): void {
-  const at = argv.findIndex(holdsInvitation);
+  const at = argv.findIndex(containsInvitation);
   if (at < 0) return;
   const before = (words: number): CommandName | undefined =>
     resolveCommand(argv[positions[positions.indexOf(at) - words] ?? -1] ?? '');
   if (before(1) === 'join' || before(2) === 'set' || before(2) === 'publish') return;
   throw new RumeurError('ARGUMENT_INVALID', 'an invitation goes after join', {
-    hint: `${SELF} [config] join <invitation>: it is still good`,
+    hint: `${PROGRAM_NAME} [config] join <invitation>: it is still good`,
   });
 }
 
@@ -95,7 +95,7 @@ export function parseArgv(
   defaultUrl: string | undefined,
   hasUsualPeer = false,
 ): Invocation {
-  const { positions, options } = wordsOf(argv);
+  const { positions, options } = splitWords(argv);
   checkInvitation(argv, positions);
   const [firstAt = -1, secondAt = -1, thirdAt = -1] = positions;
   const [first, second, third] = [argv[firstAt], argv[secondAt], argv[thirdAt]];
@@ -104,29 +104,29 @@ export function parseArgv(
     if (wantsHelp) return { kind: 'help', command: undefined };
     return { kind: options.has('--version') || options.has('-V') ? 'version' : 'usage' };
   }
-  if (first === 'help') return helpFor(second);
+  if (first === 'help') return resolveHelp(second);
   const command = resolveCommand(first);
   const commandAfterConfig = second === undefined ? undefined : resolveCommand(second);
   if (command !== undefined && wantsHelp) return { kind: 'help', command };
   if (command !== undefined && STANDALONE.has(command)) {
-    return { kind: 'run', config: undefined, command, rest: without(argv, [firstAt]) };
+    return { kind: 'run', config: undefined, command, rest: omitPositions(argv, [firstAt]) };
   }
   const isNamed = options.has('--url') || ((defaultUrl !== undefined || hasUsualPeer) && command !== 'start');
   if (command !== undefined && (isNamed || commandAfterConfig === undefined)) {
     // All that `start` needs may stand in the environment, and `join` makes a config.
     const needsNone = command === 'join' || (command === 'start' && second === undefined);
-    if (!isNamed && !needsNone) throw configMissing(command);
-    return { kind: 'run', config: undefined, command, rest: without(argv, [firstAt]) };
+    if (!isNamed && !needsNone) throw missingConfigError(command);
+    return { kind: 'run', config: undefined, command, rest: omitPositions(argv, [firstAt]) };
   }
   if (second === undefined) {
     if (wantsHelp) return { kind: 'help', command: undefined };
     return options.has('--version') ? { kind: 'version' } : { kind: 'incomplete', word: first };
   }
-  if (second === 'help') return helpFor(third);
+  if (second === 'help') return resolveHelp(third);
   if (commandAfterConfig === undefined) return { kind: 'unknown', word: second };
   if (wantsHelp) return { kind: 'help', command: commandAfterConfig };
   if (STANDALONE.has(commandAfterConfig)) {
-    const hint = [SELF, ...without(argv, [firstAt])].join(' ');
+    const hint = [PROGRAM_NAME, ...omitPositions(argv, [firstAt])].join(' ');
     const message = `${commandAfterConfig} is about no peer, and takes no config (${JSON.stringify(first)})`;
     throw new RumeurError('ARGUMENT_INVALID', message, { hint });
   }
@@ -139,23 +139,23 @@ export function parseArgv(
     kind: 'run',
     config: first,
     command: commandAfterConfig,
-    rest: without(argv, [firstAt, secondAt]),
+    rest: omitPositions(argv, [firstAt, secondAt]),
   };
 }
 
-const without = (argv: readonly string[], positions: readonly number[]): string[] =>
+const omitPositions = (argv: readonly string[], positions: readonly number[]): string[] =>
   argv.filter((_, at) => !positions.includes(at));
 
-function helpFor(word: string | undefined): Invocation {
+function resolveHelp(word: string | undefined): Invocation {
   if (word === undefined) return { kind: 'help', command: undefined };
   const command = resolveCommand(word);
   return command === undefined ? { kind: 'unknown', word } : { kind: 'help', command };
 }
 
-function configMissing(command: CommandName): RumeurError {
+function missingConfigError(command: CommandName): RumeurError {
   const hint =
     command === 'start'
-      ? `the config comes first: ${SELF} config1 start`
-      : `the config comes first: ${SELF} config1 ${command} ...; or name a peer with --url http://127.0.0.1:3001; or go where join has written ${USUAL_CONFIG}`;
+      ? `the config comes first: ${PROGRAM_NAME} config1 start`
+      : `the config comes first: ${PROGRAM_NAME} config1 ${command} ...; or name a peer with --url http://127.0.0.1:3001; or go where join has written ${DEFAULT_CONFIG_FILE}`;
   return new RumeurError('ARGUMENT_INVALID', `no config before the command ${command}`, { hint });
 }

@@ -1,6 +1,6 @@
 import { isRecord } from '../src/client/connection-errors.js';
 import type { CommandContext } from './command.js';
-import { note, print } from './output.js';
+import { printDiagnostic, print } from './output.js';
 
 /** The options that `clear` and `invalidate` share. */
 export const BULK_DELETE_OPTIONS = [
@@ -19,6 +19,6 @@ export async function runBulkDelete(
   const client = await session.connect();
   const { value } = await client.call(event, session.eventOptions(Object.fromEntries(given)));
   await print(`${session.json || !isRecord(value) ? JSON.stringify(value) : String(value['count'])}\n`);
-  if (dryRun === true && !session.json) note('dry run: nothing was deleted');
+  if (dryRun === true && !session.json) printDiagnostic('dry run: nothing was deleted');
   return undefined;
 }

@@ -3,22 +3,22 @@ import { Connection } from '../src/client/connection.js';
 import type { Hints } from '../src/client/connection-errors.js';
 import { type RumeurError, toRumeurError } from '../src/model/base/errors.js';
 import { io } from '../src/net/socket-io-client.cjs';
-import { SELF } from './program-name.js';
-import type { SafeWay } from './security/secure-endpoint.js';
+import { PROGRAM_NAME } from './program-name.js';
+import type { SecureEndpoint } from './security/secure-endpoint.js';
 
 /** Pauses between attempts to reconnect, in milliseconds. Each is twice the one before. */
 const MIN_PAUSE_MS = 250;
 const MAX_PAUSE_MS = 2000;
 
 const HINTS: Hints = {
-  tls: `give --token-file (RUMEUR_TOKEN_FILE) and --fingerprint (RUMEUR_FINGERPRINT): on the peer's machine ${SELF} <config> token create and fingerprint print them, and with its config neither is needed`,
-  token: `give --token-file (RUMEUR_TOKEN_FILE) one that is good: on a peer's machine ${SELF} <config> token create makes one, and with its config none is needed`,
+  tls: `give --token-file (RUMEUR_TOKEN_FILE) and --fingerprint (RUMEUR_FINGERPRINT): on the peer's machine ${PROGRAM_NAME} <config> token create and fingerprint print them, and with its config neither is needed`,
+  token: `give --token-file (RUMEUR_TOKEN_FILE) one that is good: on a peer's machine ${PROGRAM_NAME} <config> token create makes one, and with its config none is needed`,
   connectTimeout: 'it may be stopped, very busy or behind a firewall; --timeout waits longer',
   replyTimeout: 'it may still be done; ask again, or give it longer with --timeout',
 };
 
 /** @param timeoutMs for connecting, and for each reply. @throws as `Connection.open` */
-export async function openConnection(to: string | SafeWay, timeoutMs: number): Promise<Connection> {
+export async function openConnection(to: string | SecureEndpoint, timeoutMs: number): Promise<Connection> {
   // The type of `agent` is that for browsers.
   const socket = typeof to === 'string' ? {} : { agent: to.agent as never, auth: { token: to.token } };
   const url = typeof to === 'string' ? to : to.url;

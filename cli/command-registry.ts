@@ -1,6 +1,6 @@
 import type { CommandModule } from './command.js';
 
-interface Registered {
+interface CommandEntry {
   readonly aliases: readonly string[];
   /** What it does; without one it does what the operation of its name does. */
   readonly summary?: string;
@@ -94,22 +94,22 @@ export const COMMANDS = {
     summary: 'plays a cluster through in virtual time',
     load: () => import('./commands/simulate.js'),
   },
-} as const satisfies Record<string, Registered>;
+} as const satisfies Record<string, CommandEntry>;
 
 export type CommandName = keyof typeof COMMANDS;
 
 /** Commands that are about no peer: they take neither a config nor `--url`. */
 export const STANDALONE: ReadonlySet<CommandName> = new Set(['demo', 'simulate']);
 
-export const commandEntries = (): [CommandName, Registered][] =>
-  Object.entries(COMMANDS) as [CommandName, Registered][];
+export const listCommands = (): [CommandName, CommandEntry][] =>
+  Object.entries(COMMANDS) as [CommandName, CommandEntry][];
 
 /** All names that a command answers to. */
 export const COMMAND_NAMES: readonly string[] = [
-  ...commandEntries().flatMap(([name, { aliases }]) => [name, ...aliases]),
+  ...listCommands().flatMap(([name, { aliases }]) => [name, ...aliases]),
   'help',
 ];
 
 export function resolveCommand(word: string): CommandName | undefined {
-  return commandEntries().find(([name, { aliases }]) => name === word || aliases.includes(word))?.[0];
+  return listCommands().find(([name, { aliases }]) => name === word || aliases.includes(word))?.[0];
 }

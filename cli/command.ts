@@ -1,6 +1,6 @@
 import { RumeurError } from '../src/model/base/errors.js';
-import { SELF } from './program-name.js';
-import type { Session } from './session.js';
+import { PROGRAM_NAME } from './program-name.js';
+import type { CliSession } from './session.js';
 
 /** How a command is written; the help is made from it. */
 export interface CommandUsage {
@@ -18,7 +18,7 @@ export interface CommandUsage {
 export interface CommandContext {
   readonly arguments: readonly (string | undefined)[];
   readonly options: Readonly<Record<string, unknown>>;
-  readonly session: Session;
+  readonly session: CliSession;
 }
 
 export interface CommandModule {
@@ -28,26 +28,26 @@ export interface CommandModule {
 }
 
 /** The argument at `index`, which the usage says is required. */
-export function required(context: CommandContext, index: number): string {
+export function getArgument(context: CommandContext, index: number): string {
   const value = context.arguments[index];
   if (value === undefined) throw new Error(`invariant broken: argument ${index} is declared as required`);
   return value;
 }
 
 /** The arguments from `index` on, of which the usage says that there may be several. */
-export const rest = ({ arguments: words }: CommandContext, index: number): string[] =>
+export const getRestArguments = ({ arguments: words }: CommandContext, index: number): string[] =>
   words.slice(index).filter((word) => word !== undefined);
 
-export function textOption(context: CommandContext, name: string): string | undefined {
+export function getTextOption(context: CommandContext, name: string): string | undefined {
   const value = context.options[name];
   return typeof value === 'string' ? value : undefined;
 }
 
-export const misuse = (command: string, message: string): RumeurError =>
-  new RumeurError('ARGUMENT_INVALID', message, { hint: `${SELF} help ${command} shows how it goes` });
+export const usageError = (command: string, message: string): RumeurError =>
+  new RumeurError('ARGUMENT_INVALID', message, { hint: `${PROGRAM_NAME} help ${command} shows how it goes` });
 
 /** @param name of the argument or option, as the help has it @throws RumeurError `ARGUMENT_INVALID` */
-export function wholeNumber(
+export function parseInteger(
   command: string,
   name: string,
   text: unknown,
@@ -56,7 +56,7 @@ export function wholeNumber(
 ): number {
   const number = typeof text === 'string' && /^\d{1,16}$/.test(text) ? Number(text) : NaN;
   if (number >= least && number <= most) return number;
-  throw misuse(command, `${name} ${JSON.stringify(text)} is not a whole number from ${least} to ${most}`);
+  throw usageError(command, `${name} ${JSON.stringify(text)} is not a whole number from ${least} to ${most}`);
 }
 
 /** The flags of every command that writes one key. */
@@ -67,7 +67,7 @@ export const COMMIT_FLAGS = [
 
 /** Converts `COMMIT_FLAGS` to the options of an operation. */
 export function parseCommitFlags(context: CommandContext): object {
-  const [acks, idempotencyKey] = [textOption(context, 'acks'), textOption(context, 'idempotencyKey')];
+  const [acks, idempotencyKey] = [getTextOption(context, 'acks'), getTextOption(context, 'idempotencyKey')];
   if (acks === undefined) return idempotencyKey === undefined ? {} : { idempotencyKey };
   return {
     ...(idempotencyKey !== undefined && { idempotencyKey }),
@@ -78,8 +78,8 @@ export function parseCommitFlags(context: CommandContext): object {
 }
 
 /** The option `--context` as the events take it. */
-export function contextOption(context: CommandContext): { context?: string } {
-  const text = textOption(context, 'context');
+export function parseContextOption(context: CommandContext): { context?: string } {
+  const text = getTextOption(context, 'context');
   return text === undefined ? {} : { context: text };
 }
 
@@ -92,8 +92,8 @@ export const IF_VERSION = [
 ] as const;
 
 /** The options `--if-version` and `--if-absent` as the events take them. */
-export function conditionOption(context: CommandContext): { ifVersion?: string | null } {
-  const ifVersion = textOption(context, 'ifVersion');
+export function parseConditionOptions(context: CommandContext): { ifVersion?: string | null } {
+  const ifVersion = getTextOption(context, 'ifVersion');
   if (context.options['ifAbsent'] !== true) return ifVersion === undefined ? {} : { ifVersion };
   if (ifVersion === undefined) return { ifVersion: null };
   throw new RumeurError('ARGUMENT_INVALID', '--if-version and --if-absent exclude each other', {

@@ -1,8 +1,8 @@
 import { RumeurError } from '../src/model/base/errors.js';
 import { isRecord } from '../src/client/connection-errors.js';
-import { required, parseCommitFlags, type CommandContext } from './command.js';
+import { getArgument, parseCommitFlags, type CommandContext } from './command.js';
 import { print } from './output.js';
-import { ttlOption } from './ttl.js';
+import { parseTtlOption } from './ttl.js';
 
 export const COUNTER_TTL = [
   '--ttl <time>',
@@ -10,11 +10,11 @@ export const COUNTER_TTL = [
 ] as const;
 
 /** Counts by the second argument, 1 without one, and prints what the peer then holds. */
-export async function count(event: 'incr' | 'decr', context: CommandContext): Promise<undefined> {
+export async function updateCounter(event: 'incr' | 'decr', context: CommandContext): Promise<undefined> {
   const { session } = context;
-  const key = required(context, 0);
-  const by = stepOf(context.arguments[1] ?? '1');
-  const options = session.eventOptions({ ...parseCommitFlags(context), ...ttlOption(context) });
+  const key = getArgument(context, 0);
+  const by = parseStep(context.arguments[1] ?? '1');
+  const options = session.eventOptions({ ...parseCommitFlags(context), ...parseTtlOption(context) });
   const { value } = await session.callIdempotent(event, [key, by], options);
   const sum = isRecord(value) ? value['value'] : undefined;
   await print(session.json ? `${JSON.stringify(value)}\n` : `${String(sum)}\n`);
@@ -22,7 +22,7 @@ export async function count(event: 'incr' | 'decr', context: CommandContext): Pr
 }
 
 /** @throws RumeurError `ARGUMENT_INVALID` */
-function stepOf(text: string): number {
+function parseStep(text: string): number {
   const step = /^[+-]?\d+$/.test(text) ? Number(text) : NaN;
   if (Number.isSafeInteger(step)) return step;
   throw new RumeurError(

@@ -8,7 +8,7 @@ import { listenError } from '../src/net/http/listen-error.js';
  * @param first of a row; 0 lets the system choose each
  * @throws RumeurError `IN_USE`, `CONFIG_INVALID`
  */
-export async function freePorts(count: number, first = 0, host = '127.0.0.1'): Promise<number[]> {
+export async function findFreePorts(count: number, first = 0, host = '127.0.0.1'): Promise<number[]> {
   const servers = Array.from({ length: count }, () => createServer((socket) => socket.destroy()));
   try {
     // Held together, so that they differ.
@@ -24,11 +24,11 @@ export async function freePorts(count: number, first = 0, host = '127.0.0.1'): P
   }
 }
 
-/** The first from this one on that was free a moment ago. @throws RumeurError as `freePorts` */
-export async function freePortFrom(first: number, host: string): Promise<number> {
+/** The first from this one on that was free a moment ago. @throws RumeurError as `findFreePorts` */
+export async function findNextFreePort(first: number, host: string): Promise<number> {
   for (let port = first; ; port++)
     try {
-      await freePorts(1, port, host);
+      await findFreePorts(1, port, host);
       return port;
     } catch (error) {
       if (toRumeurError(error).code !== 'IN_USE' || port === 65_535) throw error;

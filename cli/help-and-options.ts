@@ -1,9 +1,9 @@
 import { Command, CommanderError } from 'commander';
 import { RumeurError } from '../src/model/base/errors.js';
 import type { CommandModule, CommandUsage } from './command.js';
-import { commandEntries, COMMANDS, STANDALONE, type CommandName } from './command-registry.js';
+import { listCommands, COMMANDS, STANDALONE, type CommandName } from './command-registry.js';
 import type { GlobalOptions } from './session.js';
-import { SELF } from './program-name.js';
+import { PROGRAM_NAME } from './program-name.js';
 
 const GLOBAL_OPTIONS: NonNullable<CommandUsage['options']> = [
   ['--url <peer>', 'reach the peer at this URL, host:port or port instead of that of a config'],
@@ -22,12 +22,12 @@ directory is meant, or the peer that the environment describes. RUMEUR_URL,
 RUMEUR_TOKEN_FILE, RUMEUR_FINGERPRINT and RUMEUR_CA_FILE do what their options do.
 
 Examples:
-  ${SELF} demo
-  ${SELF} config1 start
-  ${SELF} config1 set Ville Lyon
-  ${SELF} config2 get Ville
-  ${SELF} --url localhost:3003 keys
-  ${SELF} config1 import data.ndjson
+  ${PROGRAM_NAME} demo
+  ${PROGRAM_NAME} config1 start
+  ${PROGRAM_NAME} config1 set Ville Lyon
+  ${PROGRAM_NAME} config2 get Ville
+  ${PROGRAM_NAME} --url localhost:3003 keys
+  ${PROGRAM_NAME} config1 import data.ndjson
 
 Exit codes: 0 done, 1 not found, 2 wrong usage or config, 3 peer not reachable,
 4 refused, 5 timed out.`;
@@ -53,93 +53,93 @@ const WITHOUT_BUCKET: ReadonlySet<CommandName> = new Set([
 const LOCAL: ReadonlySet<CommandName> = new Set(['start', 'fingerprint']);
 
 /** Whether commands take the global option of this name at all. */
-function takes(name: CommandName, flags: string): boolean {
+function acceptsOption(name: CommandName, flags: string): boolean {
   if (LOCAL.has(name) || STANDALONE.has(name)) return flags === '--json';
   return !flags.startsWith('--bucket') || !WITHOUT_BUCKET.has(name);
 }
 
 /** What the help says of commands and options. */
-interface Texts {
-  readonly summaryOf: (name: CommandName) => string;
-  readonly optionOf: (flags: string, text: string | undefined) => string;
+interface HelpTexts {
+  readonly getSummary: (name: CommandName) => string;
+  readonly describeOption: (flags: string, text: string | undefined) => string;
 }
 
 /** What is the same for every client stands in the table of operations, which only the help needs. */
-async function loadTexts(): Promise<Texts> {
+async function loadTexts(): Promise<HelpTexts> {
   const { OPERATIONS } = await import('../src/services/dispatcher.js');
   const options = OPERATIONS.flatMap((operation) => Object.entries(operation.options));
   const quoted = (text = ''): string => text.replaceAll('`', '"');
-  const own: ReadonlyMap<string, { readonly summary?: string }> = new Map(commandEntries());
+  const own: ReadonlyMap<string, { readonly summary?: string }> = new Map(listCommands());
   return {
-    summaryOf: (name) =>
+    getSummary: (name) =>
       own.get(name)?.summary ?? quoted(OPERATIONS.find((operation) => operation.name === name)?.summary),
-    optionOf: (flags, text) =>
+    describeOption: (flags, text) =>
       text ?? quoted(options.find(([name]) => flags.split(' ')[0] === `--${name}`)?.[1].description),
   };
 }
 
 /** The parser of one command, and with `texts` its help. */
-function commandOf(name: CommandName, { usage }: CommandModule, texts?: Texts): Command {
+function buildParser(name: CommandName, { usage }: CommandModule, texts?: HelpTexts): Command {
   const placeholder =
     LOCAL.has(name) || name === 'join' ? '[config] ' : STANDALONE.has(name) ? '' : '<config>|--url <peer> ';
-  const command = plain(new Command(`${SELF} ${placeholder}${name}`));
-  command.description([texts?.summaryOf(name), usage.details.replaceAll('\n', ' ')].join('\n\n'));
+  const command = silence(new Command(`${PROGRAM_NAME} ${placeholder}${name}`));
+  command.description([texts?.getSummary(name), usage.details.replaceAll('\n', ' ')].join('\n\n'));
   const aliases: readonly string[] = COMMANDS[name].aliases;
   for (const [argument, text] of usage.arguments) command.argument(argument, text);
-  const shared = GLOBAL_OPTIONS.filter(([flags]) => takes(name, flags));
+  const shared = GLOBAL_OPTIONS.filter(([flags]) => acceptsOption(name, flags));
   for (const [flags, text, kind] of [...(usage.options ?? []), ...shared]) {
-    const option = command.createOption(flags, texts?.optionOf(flags, text));
+    const option = command.createOption(flags, texts?.describeOption(flags, text));
     if (kind === 'repeated')
       option.argParser((value, before: string[] | undefined) => [...(before ?? []), value]);
     command.addOption(option);
   }
   const also = aliases.length === 0 ? '' : `\nAlso: ${aliases.join(', ')}\n`;
-  const examples = usage.examples.map((example) => `  ${SELF} ${example}`).join('\n');
+  const examples = usage.examples.map((example) => `  ${PROGRAM_NAME} ${example}`).join('\n');
   return command.addHelpText('after', `${also}\nExamples:\n${examples}`);
 }
 
 /** No exit and no output of commander's own. */
-function plain(command: Command): Command {
+function silence(command: Command): Command {
   return command
     .exitOverride()
     .configureOutput({ writeErr: () => undefined, writeOut: () => undefined })
     .helpOption('-h, --help', 'show this help');
 }
 
-export async function helpText(name: CommandName | undefined): Promise<string> {
+export async function buildHelp(name: CommandName | undefined): Promise<string> {
   const texts = await loadTexts();
   if (name !== undefined) {
     const { command } = await COMMANDS[name].load();
-    return withHelp(commandOf(name, command, texts));
+    return renderHelp(buildParser(name, command, texts));
   }
-  const program = plain(new Command(SELF))
+  const program = silence(new Command(PROGRAM_NAME))
     .usage('<config> <command> [arguments]')
     .description('A peer-to-peer gossip database over Socket.IO.')
     .helpCommand('help [command]', 'shows what a command does')
     .option('-V, --version', 'print the version');
-  for (const [flags, text] of GLOBAL_OPTIONS) program.option(flags, texts.optionOf(flags, text));
-  for (const [listed, { aliases, load }] of commandEntries()) {
+  for (const [flags, text] of GLOBAL_OPTIONS) program.option(flags, texts.describeOption(flags, text));
+  for (const [listed, { aliases, load }] of listCommands()) {
     const { command } = await load();
     const shown = program
       .command(listed)
-      .description(texts.summaryOf(listed))
+      .description(texts.getSummary(listed))
       .aliases([...aliases]);
     for (const [argument] of command.usage.arguments) shown.argument(argument);
   }
-  return withHelp(program.addHelpText('after', AFTER_HELP));
+  return renderHelp(program.addHelpText('after', AFTER_HELP));
 }
 
 /** Commander would show the first alias only. */
-const termOf = (command: Command): string =>
+const formatSubcommand = (command: Command): string =>
   [[command.name(), ...command.aliases()].join('|'), command.usage()].join(' ').replace(' [options]', '');
 
 /** `helpInformation` would leave out what `addHelpText` added. */
-async function withHelp(command: Command): Promise<string> {
+async function renderHelp(command: Command): Promise<string> {
   const { pc } = await import('./format/colors.js');
   let text = '';
   command
     .configureOutput({ writeOut: (part) => (text += part) })
-    .configureHelp({ styleTitle: (title) => pc.bold(title), subcommandTerm: termOf })
+    .configureHelp({ styleTitle: (title) => pc.bold(title), subcommandTerm: formatSubcommand })
     .outputHelp();
   return text;
 }
@@ -150,18 +150,18 @@ export function parseCommand(
   module: CommandModule,
   rest: readonly string[],
 ): { args: readonly (string | undefined)[]; options: Record<string, unknown>; globals: GlobalOptions } {
-  const command = commandOf(name, module).action(() => undefined);
+  const command = buildParser(name, module).action(() => undefined);
   try {
     command.parse([...rest], { from: 'user' });
   } catch (thrown) {
     if (!(thrown instanceof CommanderError)) throw thrown;
-    throw usageError(name, thrown);
+    throw toUsageError(name, thrown);
   }
   const options = command.opts<Record<string, unknown>>();
   rejectEmptyOptions(name, command);
   // The words of a last argument that may be repeated come as a list of their own.
   const args = (command.processedArgs as (string | undefined | string[])[]).flat();
-  return { args, options, globals: globalsOf(options) };
+  return { args, options, globals: parseGlobalOptions(options) };
 }
 
 /** An empty value usually comes from an unset shell variable. It must not select a default or every key. */
@@ -194,21 +194,21 @@ const WITHOUT_WORDS: ReadonlySet<CommandName> = new Set([
   'simulate',
 ]);
 
-function usageError(name: CommandName, error: CommanderError): RumeurError {
+function toUsageError(name: CommandName, error: CommanderError): RumeurError {
   // The value of an unknown option is not repeated: --token=...
   const [first = '', suggestion] = error.message.replace(/^error: |(?<='--[\w-]+)=.*(?=')/g, '').split('\n');
   const meant = /^\(Did you mean (.*)\?\)$/.exec(suggestion ?? '')?.[1];
   const hint = first.endsWith("'--token'")
     ? 'other users can see arguments: put it into a file, and give --token-file'
-    : hintOf(name, error.code);
+    : buildHint(name, error.code);
   return new RumeurError('ARGUMENT_INVALID', `${name}: ${first}`, {
     cause: error,
     hint: meant === undefined ? hint : `did you mean ${meant}? ${hint}`,
   });
 }
 
-function hintOf(name: CommandName, code: string): string {
-  const help = `${SELF} help ${name}`;
+function buildHint(name: CommandName, code: string): string {
+  const help = `${PROGRAM_NAME} help ${name}`;
   if (!WITHOUT_WORDS.has(name) && code === 'commander.unknownOption')
     return `write -- after the options, and then a key, value or id that begins with a dash; ${help} lists the options`;
   if (!WITHOUT_WORDS.has(name) && code === 'commander.excessArguments')
@@ -217,14 +217,14 @@ function hintOf(name: CommandName, code: string): string {
 }
 
 const DEFAULT_TIMEOUT_MS = 10_000;
-const LONGEST_TIMEOUT_MS = 3_600_000;
+const MAX_TIMEOUT_MS = 3_600_000;
 
-const textOf = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined);
+const asString = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined);
 
-function globalsOf(options: Readonly<Record<string, unknown>>): GlobalOptions {
+function parseGlobalOptions(options: Readonly<Record<string, unknown>>): GlobalOptions {
   const { timeout, bucket, url, json, consistency, tokenFile, fingerprint, caFile } = options;
   const timeoutMs = timeout === undefined ? DEFAULT_TIMEOUT_MS : Number(timeout);
-  if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > LONGEST_TIMEOUT_MS) {
+  if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > MAX_TIMEOUT_MS) {
     throw new RumeurError(
       'ARGUMENT_INVALID',
       `--timeout ${JSON.stringify(timeout)} is no number of milliseconds`,
@@ -235,11 +235,11 @@ function globalsOf(options: Readonly<Record<string, unknown>>): GlobalOptions {
   }
   return {
     json: json === true,
-    bucket: textOf(bucket),
-    url: textOf(url),
-    tokenFile: textOf(tokenFile),
-    fingerprint: textOf(fingerprint),
-    caFile: textOf(caFile),
+    bucket: asString(bucket),
+    url: asString(url),
+    tokenFile: asString(tokenFile),
+    fingerprint: asString(fingerprint),
+    caFile: asString(caFile),
     timeoutMs,
     ...(typeof consistency === 'string' ? { consistency } : {}),
   };

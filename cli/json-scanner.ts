@@ -2,7 +2,7 @@
  * JSON as it was written. JavaScript's own parser rounds numbers and keeps only the last of two members with
  * one name; here the text itself is looked at, so that nothing of it is lost. Iterative: depth costs no stack.
  */
-export interface JsonText {
+export interface ScannedJson {
   /** The same text without white space between its tokens. */
   readonly compact: string;
   /** The first number that is not written as JavaScript would write it (`1.10`, `1e5`, too many digits). */
@@ -20,7 +20,7 @@ const SPACE = /[ \t\n\r]+/y;
 const LITERAL = /[^,:[\]{}\s"]+/y;
 
 /** @throws SyntaxError when `text` is not JSON */
-export function scanJson(text: string): JsonText {
+export function scanJson(text: string): ScannedJson {
   JSON.parse(text);
   return new Scanner(text).scan();
 }
@@ -46,7 +46,7 @@ class Scanner {
     this.#text = text;
   }
 
-  scan(): JsonText {
+  scan(): ScannedJson {
     while (this.#at < this.#text.length) this.#token(this.#text.charAt(this.#at));
     this.#copy();
     const isObject = this.#compact.startsWith('{');
@@ -89,20 +89,20 @@ class Scanner {
 
   #space(): void {
     this.#copy();
-    this.#at = endOf(SPACE, this.#text, this.#at);
+    this.#at = findMatchEnd(SPACE, this.#text, this.#at);
     this.#copied = this.#at;
   }
 
   #literal(): void {
     const from = this.#at;
-    this.#at = endOf(LITERAL, this.#text, from);
+    this.#at = findMatchEnd(LITERAL, this.#text, from);
     const literal = this.#text.slice(from, this.#at);
     if (/^[-\d]/.test(literal) && String(Number(literal)) !== literal) this.#inexact ??= literal;
   }
 
   #string(): void {
     const from = this.#at;
-    this.#at = endOfString(this.#text, from);
+    this.#at = findStringEnd(this.#text, from);
     if (!this.#nameNext) return;
     this.#nameNext = false;
     const name = JSON.parse(this.#text.slice(from, this.#at)) as string;
@@ -125,13 +125,13 @@ class Scanner {
   }
 }
 
-function endOf(pattern: RegExp, text: string, from: number): number {
+function findMatchEnd(pattern: RegExp, text: string, from: number): number {
   pattern.lastIndex = from;
   pattern.test(text);
   return pattern.lastIndex;
 }
 
-function endOfString(text: string, from: number): number {
+function findStringEnd(text: string, from: number): number {
   for (let at = from + 1; ; at++) {
     const code = text.charCodeAt(at);
     if (code === QUOTE) return at + 1;
@@ -140,7 +140,7 @@ function endOfString(text: string, from: number): number {
 }
 
 /** `text` without needless white space, when JavaScript could read it without losing anything; else `undefined`. */
-export function exactJson(text: string): string | undefined {
+export function compactIfLossless(text: string): string | undefined {
   let value: unknown;
   try {
     value = JSON.parse(text);

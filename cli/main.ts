@@ -1,44 +1,44 @@
 import { RumeurError, toRumeurError } from '../src/model/base/errors.js';
-import { holdsInvitation, parseArgv, type Invocation } from './argv.js';
-import { EXIT, exitCodeOf } from './exit-codes.js';
-import { endQuietlyWithReader, errorText, flushOutput, note, print } from './output.js';
+import { containsInvitation, parseArgv, type Invocation } from './argv.js';
+import { EXIT, getExitCode } from './exit-codes.js';
+import { exitOnClosedOutput, formatError, flushOutput, printDiagnostic, print } from './output.js';
 import { COMMANDS } from './command-registry.js';
 import { VERSION } from '../src/model/base/package-version.js';
-import { SELF } from './program-name.js';
-import { hasUsualPeer } from './default-config.js';
+import { PROGRAM_NAME } from './program-name.js';
+import { hasDefaultPeer } from './default-config.js';
 
 /** Runs one command line and ends the process with its exit code. */
 export async function main(argv: readonly string[]): Promise<void> {
   // Writes over the arguments, which every user can see in the list of processes.
-  if (argv.some(holdsInvitation)) process.title = 'rumeur';
-  endQuietlyWithReader();
-  const code = await exitCode(argv);
+  if (argv.some(containsInvitation)) process.title = 'rumeur';
+  exitOnClosedOutput();
+  const code = await runCommandLine(argv);
   await flushOutput();
   // What may still be open, such as a connection that a hung peer does not close, must not hold us.
   process.exit(code);
 }
 
-async function exitCode(argv: readonly string[]): Promise<number> {
+async function runCommandLine(argv: readonly string[]): Promise<number> {
   const defaultUrl = process.env['RUMEUR_URL'] === '' ? undefined : process.env['RUMEUR_URL'];
   try {
-    return await perform(parseArgv(argv, defaultUrl, hasUsualPeer()), defaultUrl);
+    return await runInvocation(parseArgv(argv, defaultUrl, hasDefaultPeer()), defaultUrl);
   } catch (thrown) {
     const error = toRumeurError(thrown);
-    note(errorText(error));
-    return exitCodeOf(error.code);
+    printDiagnostic(formatError(error));
+    return getExitCode(error.code);
   }
 }
 
-async function perform(invocation: Invocation, defaultUrl: string | undefined): Promise<number> {
-  if (invocation.kind === 'unknown') throw await unknownCommand(invocation.word);
-  if (invocation.kind === 'incomplete') throw await incomplete(invocation.word);
-  const { helpText, parseCommand } = await import('./help-and-options.js');
+async function runInvocation(invocation: Invocation, defaultUrl: string | undefined): Promise<number> {
+  if (invocation.kind === 'unknown') throw await unknownCommandError(invocation.word);
+  if (invocation.kind === 'incomplete') throw await incompleteCommandError(invocation.word);
+  const { buildHelp: helpText, parseCommand } = await import('./help-and-options.js');
   if (invocation.kind === 'version') {
     await print(`${VERSION}\n`);
     return EXIT.done;
   }
   if (invocation.kind === 'usage') {
-    note((await helpText(undefined)).trimEnd());
+    printDiagnostic((await helpText(undefined)).trimEnd());
     return EXIT.usage;
   }
   if (invocation.kind === 'help') {
@@ -47,7 +47,7 @@ async function perform(invocation: Invocation, defaultUrl: string | undefined): 
   }
   const { command } = await COMMANDS[invocation.command].load();
   const { args, options, globals } = parseCommand(invocation.command, command, invocation.rest);
-  const { Session } = await import('./session.js');
+  const { CliSession: Session } = await import('./session.js');
   const session = new Session(invocation.config, globals, defaultUrl);
   try {
     return (await command.run({ arguments: args, options, session })) ?? EXIT.done;
@@ -57,23 +57,23 @@ async function perform(invocation: Invocation, defaultUrl: string | undefined): 
 }
 
 /** One word alone: a config without a command, or a command that does not exist. */
-async function incomplete(word: string): Promise<RumeurError> {
+async function incompleteCommandError(word: string): Promise<RumeurError> {
   const { findConfig } = await import('./target-peer.js');
   try {
     findConfig(word);
   } catch (error) {
-    return /[./\\]/.test(word) && error instanceof RumeurError ? error : await unknownCommand(word);
+    return /[./\\]/.test(word) && error instanceof RumeurError ? error : await unknownCommandError(word);
   }
   return new RumeurError('ARGUMENT_INVALID', `no command after the config ${JSON.stringify(word)}`, {
-    hint: `for example: ${SELF} ${word} start, or: ${SELF} ${word} get <key>`,
+    hint: `for example: ${PROGRAM_NAME} ${word} start, or: ${PROGRAM_NAME} ${word} get <key>`,
   });
 }
 
-async function unknownCommand(word: string): Promise<RumeurError> {
-  const { nearestCommand } = await import('./suggest-command.js');
+async function unknownCommandError(word: string): Promise<RumeurError> {
+  const { suggestCommand: nearestCommand } = await import('./suggest-command.js');
   const nearest = nearestCommand(word);
   const hint = nearest === undefined ? '' : `did you mean ${nearest}? `;
   return new RumeurError('ARGUMENT_INVALID', `unknown command ${JSON.stringify(word)}`, {
-    hint: `${hint}${SELF} --help lists the commands`,
+    hint: `${hint}${PROGRAM_NAME} --help lists the commands`,
   });
 }

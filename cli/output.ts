@@ -6,40 +6,40 @@ export async function print(text: string | Uint8Array): Promise<void> {
 }
 
 /** Everything that is not a result. */
-export function note(text: string): void {
+export function printDiagnostic(text: string): void {
   process.stderr.write(`${text}\n`);
 }
 
 /** Users of other stores write patterns. */
-export function noteIfPattern(prefix: string | undefined): void {
+export function warnIfPattern(prefix: string | undefined): void {
   if (prefix === undefined || !/[*?]/.test(prefix)) return;
   const plain = prefix.replace(/[*?].*$/s, '');
-  note(
+  printDiagnostic(
     `${JSON.stringify(prefix)} is taken as the beginning of a key, and not as a pattern: ${plain === '' ? 'leave it out' : `write ${plain}`}`,
   );
 }
 
 /** Text in which a peer has had a say: of the control characters only the line break is left as it is. */
-export const printable = (text: string): string =>
+export const escapeControlCharacters = (text: string): string =>
   text.replace(/(?!\n)\p{Cc}/gu, (found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, '0')}`);
 
 /** One line: what happened, its code and what to do; the parts of a message with several lines follow it. */
-export function errorText({ message, code, hint }: RumeurError): string {
+export function formatError({ message, code, hint }: RumeurError): string {
   const [first = '', ...more] = message.split('\n');
   const line = `rumeur: ${first} (${code})${hint === undefined ? '' : `; ${hint}`}`;
-  return printable([line, ...more].join('\n'));
+  return escapeControlCharacters([line, ...more].join('\n'));
 }
 
 /** Keys and names as one word on one line: what would break the line or steer the terminal is quoted as in JSON. */
-export function shownName(name: string): string {
-  return /[\p{Cc}\u2028\u2029]/u.test(name) || name.startsWith('"') ? printable(JSON.stringify(name)) : name;
+export function formatName(name: string): string {
+  return /[\p{Cc}\u2028\u2029]/u.test(name) || name.startsWith('"') ? escapeControlCharacters(JSON.stringify(name)) : name;
 }
 
 /** `| head` closes our output when it has enough: no error, but nobody is left to print for. */
-export function endQuietlyWithReader(): void {
+export function exitOnClosedOutput(): void {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code === 'EPIPE') process.exit(0);
-    note(errorText(new RumeurError('INTERNAL', `cannot print: ${error.message}`, { cause: error })));
+    printDiagnostic(formatError(new RumeurError('INTERNAL', `cannot print: ${error.message}`, { cause: error })));
     process.exit(4);
   });
   // Without a reader of errors there is nowhere to complain.

@@ -2,9 +2,9 @@ import { basename, relative } from 'node:path';
 import process from 'node:process';
 
 /** What people have to type to call this command line from where they are: `node cli.js` in a clone. */
-export const SELF = callOf(process.argv[1] ?? '');
+export const PROGRAM_NAME = detectProgramName(process.argv[1] ?? '');
 
-function callOf(path: string): string {
+function detectProgramName(path: string): string {
   if (basename(path) === 'cli.js') return `node ${relative('', path)}`;
   return /node_modules[\\/]\.bin/.test(path) ? 'npx rumeur' : 'rumeur';
 }

@@ -2,13 +2,13 @@ import { toRumeurError } from '../src/model/base/errors.js';
 import type { Connection } from '../src/client/connection.js';
 import { isRecord } from '../src/client/connection-errors.js';
 import { keepConnected, pauseReading } from './client.js';
-import { note } from './output.js';
-import type { Session } from './session.js';
+import { printDiagnostic } from './output.js';
+import type { CliSession } from './session.js';
 
 /** Unread output above which the command stops reading from the peer. */
 const MAX_BUFFERED_BYTES = 2 ** 20;
 
-export interface Following {
+export interface StreamOptions {
   /** In which event the peer tells. */
   readonly event: string;
   /** Asks for it; again after each loss of the connection. */
@@ -25,7 +25,7 @@ export interface Following {
  * Prints the events of a peer until interrupted, and reconnects when the connection is lost.
  * While the reader of stdout is behind, the connection is paused and no new subscription starts.
  */
-export async function follow(session: Session, following: Following): Promise<void> {
+export async function printStream(session: CliSession, following: StreamOptions): Promise<void> {
   const { event, begin, show, again } = following;
   const client = await session.connect();
   await new Promise<void>((resolve, reject) => {
@@ -62,9 +62,9 @@ export async function follow(session: Session, following: Following): Promise<vo
       else reject(error);
     });
     keepConnected(client, {
-      onLost: () => note(`lost the connection to ${client.url}; connecting again`),
+      onLost: () => printDiagnostic(`lost the connection to ${client.url}; connecting again`),
       onRestored: () => {
-        note(`connected to ${client.url} again; ${again}`);
+        printDiagnostic(`connected to ${client.url} again; ${again}`);
         ask();
       },
       onRefused: reject,

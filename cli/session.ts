@@ -4,19 +4,19 @@ import { RumeurError } from '../src/model/base/errors.js';
 import type { Config } from '../src/config/config.js';
 import type { Connection } from '../src/client/connection.js';
 import type { Reply } from '../src/contract/operation.js';
-import { findConfig, targetOfChecked, targetOfConfig, targetOfUrl, type Target } from './target-peer.js';
-import { SELF } from './program-name.js';
-import { needsTls, type Proofs, proofsFor } from './security/credentials.js';
-import { hasUsualPeer, USUAL_CONFIG, usualConfig } from './default-config.js';
+import { findConfig, toTarget, resolveConfigTarget, resolveUrlTarget, type TargetPeer } from './target-peer.js';
+import { PROGRAM_NAME } from './program-name.js';
+import { needsTls, type CredentialOptions, resolveCredentials } from './security/credentials.js';
+import { hasDefaultPeer, DEFAULT_CONFIG_FILE, findDefaultConfig } from './default-config.js';
 
 /** Between two dials of a peer that was there, milliseconds. */
-const AGAIN_MS = 200;
+const RECONNECT_DELAY_MS = 200;
 
 const isUnreachable = (error: unknown): boolean =>
   error instanceof RumeurError && error.code === 'PEER_UNREACHABLE';
 
 /** The options that all commands take. */
-export interface GlobalOptions extends Proofs {
+export interface GlobalOptions extends CredentialOptions {
   readonly json: boolean;
   readonly bucket: string | undefined;
   readonly timeoutMs: number;
@@ -26,7 +26,7 @@ export interface GlobalOptions extends Proofs {
 }
 
 /** One run of one command: which peer it is for, and the connection to it. */
-export class Session {
+export class CliSession {
   readonly options: GlobalOptions;
   /** The config as the user wrote it. */
   readonly #config: string | undefined;
@@ -44,12 +44,12 @@ export class Session {
   }
 
   get hasPeer(): boolean {
-    return (this.#config ?? this.options.url ?? this.#defaultUrl) !== undefined || hasUsualPeer();
+    return (this.#config ?? this.options.url ?? this.#defaultUrl) !== undefined || hasDefaultPeer();
   }
 
   /** How another command for the same config begins. */
   get self(): string {
-    return this.#config === undefined ? SELF : `${SELF} ${this.#config}`;
+    return this.#config === undefined ? PROGRAM_NAME : `${PROGRAM_NAME} ${this.#config}`;
   }
 
   /** The config of the peer, from its file and the environment. @throws RumeurError `CONFIG_INVALID`, `ARGUMENT_INVALID` without either */
@@ -57,24 +57,24 @@ export class Session {
     const { configFromEnv, loadConfig } = await import('../src/config/load-config.js');
     const { EnvironmentOverrides } = await import('../src/config/environment.js');
     const { env } = process;
-    const file = this.#config ?? (this.options.url === undefined ? usualConfig() : undefined);
+    const file = this.#config ?? (this.options.url === undefined ? findDefaultConfig() : undefined);
     if (file !== undefined) return loadConfig(findConfig(file), undefined, env);
     // Only `start` prints the warnings about misspelled variables.
     if (!new EnvironmentOverrides(env, true).isEmpty) return loadConfig(configFromEnv(env, () => undefined));
     throw new RumeurError('ARGUMENT_INVALID', 'there is no config, and nothing of one in the environment', {
-      hint: `name a config before the command: ${SELF} config1 start; or set a port: RUMEUR_PORT=3001 ${SELF} start; or go where join has written ${USUAL_CONFIG}`,
+      hint: `name a config before the command: ${PROGRAM_NAME} config1 start; or set a port: RUMEUR_PORT=3001 ${PROGRAM_NAME} start; or go where join has written ${DEFAULT_CONFIG_FILE}`,
     });
   }
 
   /** @throws RumeurError `CONFIG_INVALID`, `ARGUMENT_INVALID` */
-  async target(): Promise<Target> {
-    if (this.#config !== undefined) return targetOfConfig(findConfig(this.#config));
+  async target(): Promise<TargetPeer> {
+    if (this.#config !== undefined) return resolveConfigTarget(findConfig(this.#config));
     const url = this.options.url ?? this.#defaultUrl;
-    if (url !== undefined) return targetOfUrl(url);
-    const usual = usualConfig();
+    if (url !== undefined) return resolveUrlTarget(url);
+    const usual = findDefaultConfig();
     return usual === undefined
-      ? targetOfChecked(await this.config(), 'the environment')
-      : targetOfConfig(usual);
+      ? toTarget(await this.config(), 'the environment')
+      : resolveConfigTarget(usual);
   }
 
   /** The options of an event that works on a bucket. */
@@ -92,20 +92,20 @@ export class Session {
     return this.eventOptions({ raw: true, ...more });
   }
 
-  /** With `hasSecret` the peer has to prove itself, token or not. @throws RumeurError as `openConnection` and `safeWayTo` */
+  /** With `hasSecret` the peer has to prove itself, token or not. @throws RumeurError as `openConnection` and `buildSecureEndpoint` */
   async connect({ hasSecret = false } = {}): Promise<Connection> {
     const target = await this.target();
     const { openConnection } = await import('./client.js');
     try {
-      const proofs = proofsFor(target, this.options);
+      const proofs = resolveCredentials(target, this.options);
       const way =
         hasSecret || needsTls(target, proofs)
-          ? (await import('./security/secure-endpoint.js')).safeWayTo(target, proofs)
+          ? (await import('./security/secure-endpoint.js')).buildSecureEndpoint(target, proofs)
           : target.url;
       this.#client = await openConnection(way, this.options.timeoutMs);
       return this.#client;
     } catch (error) {
-      throw await this.#explained(error, target);
+      throw await this.#addHint(error, target);
     }
   }
 
@@ -113,7 +113,7 @@ export class Session {
   async callIdempotent(event: string, args: readonly unknown[], options: object): Promise<Reply> {
     const until = performance.now() + this.options.timeoutMs;
     const idempotencyKey = randomUUID();
-    for (let client = await this.connect(); ; client = await this.#connectAgain(until)) {
+    for (let client = await this.connect(); ; client = await this.#reconnect(until)) {
       try {
         return await client.call(event, ...args, { idempotencyKey, ...options });
       } catch (error) {
@@ -122,13 +122,13 @@ export class Session {
     }
   }
 
-  async #connectAgain(until: number): Promise<Connection> {
+  async #reconnect(until: number): Promise<Connection> {
     for (;;) {
       try {
         return await this.connect();
       } catch (error) {
         if (!isUnreachable(error) || performance.now() > until) throw error;
-        await pause(AGAIN_MS);
+        await pause(RECONNECT_DELAY_MS);
       }
     }
   }
@@ -138,7 +138,7 @@ export class Session {
   }
 
   /** An unreachable peer may be one that does not start, for its config is wrong: then that is the news. */
-  async #explained(error: unknown, { isOwn }: Target): Promise<unknown> {
+  async #addHint(error: unknown, { isOwn }: TargetPeer): Promise<unknown> {
     if (!(error instanceof RumeurError) || error.code !== 'PEER_UNREACHABLE') return error;
     let hint = error.hint ?? 'is the peer running?';
     if (isOwn) {

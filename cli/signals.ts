@@ -5,7 +5,7 @@ const SAME_INTERRUPT_MS = 300;
  * What else ends a process that does not care: `kill`, the terminal that is closed, Ctrl-\\, a supervisor that restarts
  * (nodemon), and on Windows Ctrl-Break.
  */
-const ENDINGS = ['SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2', 'SIGBREAK'] as const;
+const TERMINATION_SIGNALS = ['SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2', 'SIGBREAK'] as const;
 
 export interface InterruptHandlers {
   /** The first Ctrl-C, or another signal that ends processes. */
@@ -22,7 +22,7 @@ export function handleInterrupts({ onStop, onForce }: InterruptHandlers): void {
     stoppedAt = performance.now();
     onStop();
   };
-  for (const signal of ENDINGS) process.on(signal, stop);
+  for (const signal of TERMINATION_SIGNALS) process.on(signal, stop);
   process.on('SIGINT', () => {
     if (stoppedAt !== undefined && performance.now() - stoppedAt > SAME_INTERRUPT_MS) onForce();
     else stop();
@@ -30,4 +30,4 @@ export function handleInterrupts({ onStop, onForce }: InterruptHandlers): void {
 }
 
 /** The exit code of a forced end, as a shell reports a death by SIGINT. */
-export const FORCED = 130;
+export const FORCED_EXIT_CODE = 130;

@@ -2,7 +2,7 @@ import { closest, distance } from 'fastest-levenshtein';
 import { COMMAND_NAMES } from './command-registry.js';
 
 /** The command that `word` was probably meant to be. */
-export function nearestCommand(word: string): string | undefined {
+export function suggestCommand(word: string): string | undefined {
   const typed = word.toLowerCase();
   const byLowerCase = new Map(COMMAND_NAMES.map((name) => [name.toLowerCase(), name]));
   // Of equally near ones the first is taken: the first letter is seldom wrong.

@@ -8,7 +8,7 @@ import type { ValueLimits } from '../src/contract/values.js';
 import { isSecure } from '../src/config/security-mode.js';
 
 /** The peer that a command talks to. */
-export interface Target {
+export interface TargetPeer {
   readonly url: string;
   /** What we know of the bounds of keys and values there: enough to refuse early, the peer has the last word. */
   readonly limits: ValueLimits;
@@ -29,16 +29,16 @@ export const PACKAGE_ROOT: string = [1, 2]
  * @throws RumeurError `CONFIG_INVALID` saying where it was looked for
  */
 export function findConfig(name: string, cwd: string = process.cwd(), root: string = PACKAGE_ROOT): string {
-  const tried = placesOf(name, cwd, root);
+  const tried = listCandidatePaths(name, cwd, root);
   const found = tried.find((path) => statSync(path, { throwIfNoEntry: false })?.isFile() === true);
   if (found !== undefined) return found;
-  const places = tried.map((path) => (isAbsolute(name) ? path : shorter(path, cwd))).join(', ');
+  const places = tried.map((path) => (isAbsolute(name) ? path : shortenPath(path, cwd))).join(', ');
   throw new RumeurError('CONFIG_INVALID', `no config ${JSON.stringify(name)}; looked for ${places}`, {
     hint: 'write one, such as { "port": 3001 }, or name another',
   });
 }
 
-function placesOf(name: string, cwd: string, root: string): string[] {
+function listCandidatePaths(name: string, cwd: string, root: string): string[] {
   const isPath = /[/\\]|^\.{1,2}$/.test(name);
   const folders = isPath ? [cwd] : [cwd, join(cwd, 'configs'), join(root, 'configs')];
   // A folder has no extension.
@@ -46,19 +46,19 @@ function placesOf(name: string, cwd: string, root: string): string[] {
   return [...new Set(folders.flatMap((folder) => names.map((one) => resolve(folder, one))))];
 }
 
-function shorter(path: string, cwd: string): string {
+function shortenPath(path: string, cwd: string): string {
   const below = relative(cwd, path);
   return below.startsWith('..') ? path : below || '.';
 }
 
-const LARGEST: ValueLimits = { keyBytes: 1024, valueBytes: 8_388_608, valueDepth: 1024 };
-const USUAL: ValueLimits = { keyBytes: 1024, valueBytes: 1_048_576, valueDepth: 256 };
+const MAX_LIMITS: ValueLimits = { keyBytes: 1024, valueBytes: 8_388_608, valueDepth: 1024 };
+const DEFAULT_LIMITS: ValueLimits = { keyBytes: 1024, valueBytes: 1_048_576, valueDepth: 256 };
 
 /** A peer named by its URL, `host:port` or port. @throws RumeurError `ARGUMENT_INVALID` */
-export async function targetOfUrl(url: string): Promise<Target> {
+export async function resolveUrlTarget(url: string): Promise<TargetPeer> {
   const { parsePeerUrl } = await import('../src/model/base/url.js');
   // The console and the HTTP API of a peer on a shared server have this suffix, so users paste it.
-  return { url: parsePeerUrl(url.replace(/(?<=[^/])\/rumeur\/?$/, '')), limits: LARGEST, isOwn: false };
+  return { url: parsePeerUrl(url.replace(/(?<=[^/])\/rumeur\/?$/, '')), limits: MAX_LIMITS, isOwn: false };
 }
 
 /**
@@ -66,18 +66,18 @@ export async function targetOfUrl(url: string): Promise<Target> {
  * a whole `get`; when one of them is off, the full check says what is wrong. So it does where the keys of a secure peer are.
  * @throws RumeurError `CONFIG_INVALID`
  */
-export async function targetOfConfig(configPath: string): Promise<Target> {
-  const quick = quickLook(configPath);
-  return quick ? targetAt(quick, configPath) : targetOfChecked(await fullLook(configPath), configPath);
+export async function resolveConfigTarget(configPath: string): Promise<TargetPeer> {
+  const quick = readListenConfig(configPath);
+  return quick ? buildTarget(quick, configPath) : toTarget(await loadFullConfig(configPath), configPath);
 }
 
 /** @param source how messages call the config. @throws RumeurError `CONFIG_INVALID` */
-export const targetOfChecked = (config: Config, source: string): Target => ({
-  ...targetAt(config, source),
+export const toTarget = (config: Config, source: string): TargetPeer => ({
+  ...buildTarget(config, source),
   ...(isSecure(config) && { secureConfig: config }),
 });
 
-function targetAt({ host, port, limits }: Place, source: string): Target {
+function buildTarget({ host, port, limits }: ListenConfig, source: string): TargetPeer {
   if (port === 0) {
     throw new RumeurError(
       'CONFIG_INVALID',
@@ -87,17 +87,17 @@ function targetAt({ host, port, limits }: Place, source: string): Target {
       },
     );
   }
-  return { url: urlOf(host, port), limits, isOwn: true };
+  return { url: buildLocalUrl(host, port), limits, isOwn: true };
 }
 
-interface Place {
+interface ListenConfig {
   readonly host: string;
   readonly port: number;
   readonly limits: ValueLimits;
 }
 
 /** These count more than the file. */
-const OVERRIDING = /^RUMEUR_(PORT$|HOST|SECURITY_|TRUSTED_PROXIES|TLS_|CLUSTER_)/;
+const OVERRIDING_VARIABLES = /^RUMEUR_(PORT$|HOST|SECURITY_|TRUSTED_PROXIES|TLS_|CLUSTER_)/;
 
 function mayBeSecure(host: string, fields: Readonly<Record<string, unknown>>): boolean {
   const { security, trustedProxies, tls, cluster } = fields;
@@ -105,8 +105,8 @@ function mayBeSecure(host: string, fields: Readonly<Record<string, unknown>>): b
   return security === undefined ? !isLoopbackHost(host) : JSON.stringify(security) !== '{"mode":"off"}';
 }
 
-function quickLook(path: string): Place | undefined {
-  if (Object.keys(process.env).some((name) => OVERRIDING.test(name))) return undefined;
+function readListenConfig(path: string): ListenConfig | undefined {
+  if (Object.keys(process.env).some((name) => OVERRIDING_VARIABLES.test(name))) return undefined;
   let config: unknown;
   try {
     config = JSON.parse(readFileSync(path, 'utf8').replace(/^\uFEFF/, ''));
@@ -118,17 +118,17 @@ function quickLook(path: string): Place | undefined {
   if (typeof host !== 'string' || typeof port !== 'number' || !Number.isInteger(port)) return undefined;
   if (port < 0 || port > 65_535 || typeof limits !== 'object' || limits === null) return undefined;
   if (mayBeSecure(host, config as Record<string, unknown>)) return undefined;
-  const known = { ...USUAL, ...(limits as Partial<ValueLimits>) };
+  const known = { ...DEFAULT_LIMITS, ...(limits as Partial<ValueLimits>) };
   return Object.values(known).every(Number.isInteger) ? { host, port, limits: known } : undefined;
 }
 
-async function fullLook(path: string): Promise<Config> {
+async function loadFullConfig(path: string): Promise<Config> {
   const { loadConfig } = await import('../src/config/load-config.js');
   return loadConfig(path, undefined, process.env);
 }
 
 /** Where the machine itself reaches what listens on `host`. */
-export function urlOf(host: string, port: number): string {
+export function buildLocalUrl(host: string, port: number): string {
   if (host === '0.0.0.0') return `http://127.0.0.1:${port}`;
   if (host === '::') return `http://[::1]:${port}`;
   return `http://${host.includes(':') ? `[${host}]` : host}:${port}`;

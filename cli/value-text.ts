@@ -1,5 +1,5 @@
 import { RumeurError } from '../src/model/base/errors.js';
-import { exactJson, scanJson } from './json-scanner.js';
+import { compactIfLossless, scanJson } from './json-scanner.js';
 
 /** How the text of a value is to be understood: JSON where nothing is lost, else a string; or always the one. */
 export type ValueMode = 'auto' | 'string' | 'json';
@@ -8,9 +8,9 @@ export type ValueMode = 'auto' | 'string' | 'json';
  * The JSON text that a value on the command line, in a file or on stdin stands for. Its digits are kept.
  * @throws RumeurError `VALUE_INVALID` in mode `json` for what is not JSON
  */
-export function valueText(written: string, mode: ValueMode): string {
+export function toJsonText(written: string, mode: ValueMode): string {
   if (mode === 'string') return JSON.stringify(written);
-  if (mode === 'auto') return exactJson(written) ?? JSON.stringify(written);
+  if (mode === 'auto') return compactIfLossless(written) ?? JSON.stringify(written);
   return scanValue(written);
 }
 
@@ -27,9 +27,9 @@ function scanValue(written: string): string {
 }
 
 /** Files and pipes end with a line break that is not part of the value. */
-export const withoutLastNewline = (text: string): string => text.replace(/\r?\n$/, '');
+export const stripFinalNewline = (text: string): string => text.replace(/\r?\n$/, '');
 
 /** A value as `get` prints it: strings bare, the rest as JSON exactly as stored. */
-export function shownValue(json: string): string {
+export function formatValue(json: string): string {
   return json.startsWith('"') ? (JSON.parse(json) as string) : json;
 }

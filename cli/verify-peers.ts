@@ -3,26 +3,26 @@ import type { PeerInfo } from '../src/contract/types/status.js';
 import { RumeurError } from '../src/model/base/errors.js';
 import type { Connection } from '../src/client/connection.js';
 import { pc } from './format/colors.js';
-import { shownName } from './output.js';
-import type { Session } from './session.js';
-import { type Cell, table } from './format/table.js';
-import { Progress } from './import-export/progress.js';
+import { formatName } from './output.js';
+import type { CliSession } from './session.js';
+import { type TableCell, formatTable } from './format/table.js';
+import { TransferProgress } from './import-export/progress.js';
 
 /** A peer takes no longer for one comparison, with all that it waits for before, milliseconds. */
 const COMPARISON_MS = 400_000;
 const REDRAW_MS = 1000;
 /** Differences that the text names of each comparison. */
-const NAMED = 20;
+const MAX_LISTED_KEYS = 20;
 
 /**
  * Compares bucket by bucket, so that there is progress to show.
  * @throws RumeurError `PEER_UNREACHABLE` when there is nobody to compare with, and what the event throws for a peer by name
  */
-export async function comparePeers(session: Session, peer: string | undefined): Promise<BucketComparison[]> {
+export async function comparePeers(session: CliSession, peer: string | undefined): Promise<BucketComparison[]> {
   const client = await session.connect();
   const timeoutMs = COMPARISON_MS * (peer === undefined ? await countLinked(client) : 1);
-  const buckets = await bucketsOf(client, session.options.bucket);
-  const progress = new Progress({ label: 'verify', total: buckets.length, unit: 'buckets' });
+  const buckets = await listBucketNames(client, session.options.bucket);
+  const progress = new TransferProgress({ label: 'verify', total: buckets.length, unit: 'buckets' });
   const comparisons: BucketComparison[] = [];
   let done = 0;
   const timer = setInterval(() => progress.update(done, done), REDRAW_MS);
@@ -50,36 +50,36 @@ async function countLinked(client: Connection): Promise<number> {
   });
 }
 
-async function bucketsOf(client: Connection, bucket: string | undefined): Promise<string[]> {
+async function listBucketNames(client: Connection, bucket: string | undefined): Promise<string[]> {
   if (bucket !== undefined) return [bucket];
   const { value } = await client.call('buckets', {});
   return Object.keys(value as object);
 }
 
 /** Comparisons for people: a table, then what differs by name. */
-export function comparisonsText(comparisons: readonly BucketComparison[]): string {
+export function formatComparisons(comparisons: readonly BucketComparison[]): string {
   const rows = comparisons.map((one) => [
-    peerText(one),
+    formatPeer(one),
     one.bucket,
-    shownResult(one.result),
-    count(one.behind),
-    count(one.ahead),
-    count(one.result === 'refused' ? null : one.differences),
+    formatResult(one.result),
+    formatCount(one.behind),
+    formatCount(one.ahead),
+    formatCount(one.result === 'refused' ? null : one.differences),
     one.roundTrips.toLocaleString('en-US'),
     one.bytes.toLocaleString('en-US'),
   ]);
   const head = ['peer', 'bucket', 'result', 'we lack', 'it lacks', 'differences', 'round trips', 'bytes'];
-  const remarks = comparisons.flatMap(remarksOn);
+  const remarks = comparisons.flatMap(formatRemarks);
   const parts = [
-    table(head, rows).trimEnd(),
+    formatTable(head, rows).trimEnd(),
     ...(remarks.length > 0 ? [remarks.join('\n')] : []),
-    verdictText(comparisons),
+    formatVerdict(comparisons),
   ];
   return `${parts.join('\n\n')}\n`;
 }
 
 /** What was found, and in how much nothing could be found. */
-function verdictText(comparisons: readonly BucketComparison[]): string {
+function formatVerdict(comparisons: readonly BucketComparison[]): string {
   const different = comparisons.filter(({ result }) => result === 'lagging' || result === 'different').length;
   const equal = comparisons.filter(({ result }) => result === 'equal').length;
   const all = comparisons.length;
@@ -90,43 +90,43 @@ function verdictText(comparisons: readonly BucketComparison[]): string {
   return pc.yellow(`${found} ${left} of ${all} could not be compared`);
 }
 
-const peerText = ({ url, name, peer }: BucketComparison): string => url ?? name ?? peer;
+const formatPeer = ({ url, name, peer }: BucketComparison): string => url ?? name ?? peer;
 
-const count = (value: number | null): string => (value === null ? '-' : value.toLocaleString('en-US'));
+const formatCount = (value: number | null): string => (value === null ? '-' : value.toLocaleString('en-US'));
 
-function shownResult(result: BucketComparison['result']): Cell {
+function formatResult(result: BucketComparison['result']): TableCell {
   if (result === 'equal') return { styled: pc.green(result) };
   return { styled: result === 'lagging' ? pc.yellow(result) : pc.red(result) };
 }
 
-function remarksOn(comparison: BucketComparison): string[] {
+function formatRemarks(comparison: BucketComparison): string[] {
   const { bucket, reason, differences, examples, inconclusive } = comparison;
-  const subject = `${shownName(peerText(comparison))}, bucket ${bucket}`;
-  const lines = reason === null ? [] : [`${subject}: ${shownName(reason)}`];
+  const subject = `${formatName(formatPeer(comparison))}, bucket ${bucket}`;
+  const lines = reason === null ? [] : [`${subject}: ${formatName(reason)}`];
   if (differences > 0) {
-    lines.push(`${subject}: ${writes(differences)} although both have received the same`);
-    const named = examples.slice(0, NAMED);
-    lines.push(...named.map(exampleText));
+    lines.push(`${subject}: ${formatWrites(differences)} although both have received the same`);
+    const named = examples.slice(0, MAX_LISTED_KEYS);
+    lines.push(...named.map(formatExample));
     if (differences > named.length)
       lines.push(`  and ${(differences - named.length).toLocaleString('en-US')} more`);
   }
   if (inconclusive > 0) {
-    lines.push(`${subject}: ${writes(inconclusive)}, perhaps because of writes that are on their way`);
+    lines.push(`${subject}: ${formatWrites(inconclusive)}, perhaps because of writes that are on their way`);
   }
   return lines;
 }
 
-const writes = (number: number): string =>
+const formatWrites = (number: number): string =>
   number === 1 ? '1 write differs' : `${number.toLocaleString('en-US')} writes differ`;
 
-const WHERE: Readonly<Record<DifferentWrite['where'], string>> = {
+const LOCATION_LABELS: Readonly<Record<DifferentWrite['where'], string>> = {
   'only-here': 'held here, and gone there',
   'replaced-there': 'held here, and replaced there',
   'only-there': 'held there, and not here',
   content: 'held here and there with different content',
 };
 
-function exampleText({ key, member, version, where }: DifferentWrite): string {
-  const name = member === undefined ? shownName(key) : `${shownName(key)}: ${shownName(member)}`;
-  return `  ${name}  ${WHERE[where]} (${version})`;
+function formatExample({ key, member, version, where }: DifferentWrite): string {
+  const name = member === undefined ? formatName(key) : `${formatName(key)}: ${formatName(member)}`;
+  return `  ${name}  ${LOCATION_LABELS[where]} (${version})`;
 }

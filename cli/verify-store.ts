@@ -2,12 +2,12 @@ import { RumeurError } from '../src/model/base/errors.js';
 import { isSystemBucket } from '../src/model/system-buckets.js';
 import { type StoreReport, verifyStore } from '../src/storage/offline-maintenance.js';
 import { pc } from './format/colors.js';
-import type { Session } from './session.js';
-import { table } from './format/table.js';
-import { Progress } from './import-export/progress.js';
+import type { CliSession } from './session.js';
+import { formatTable } from './format/table.js';
+import { TransferProgress } from './import-export/progress.js';
 
 /** The data directory that the config names. @throws `CONFIG_INVALID` for a peer without one */
-export async function dataDirOf(session: Session, otherwise: string): Promise<string> {
+export async function requireDataDir(session: CliSession, otherwise: string): Promise<string> {
   const { name, storage, dataDir } = await session.config();
   if (storage !== 'memory') return dataDir;
   throw new RumeurError('CONFIG_INVALID', `${name} keeps its data in memory`, { hint: otherwise });
@@ -17,10 +17,10 @@ export async function dataDirOf(session: Session, otherwise: string): Promise<st
  * Checks the data directory that the config names.
  * @throws RumeurError `IN_USE` while its peer runs, `CONFIG_INVALID` without a data directory, `BUCKET_UNKNOWN`, `DISK_FAILED`
  */
-export async function checkStore(session: Session): Promise<StoreReport> {
+export async function checkStore(session: CliSession): Promise<StoreReport> {
   const { bucket } = session.options;
-  const dataDir = await dataDirOf(session, 'verify without --store compares a running peer with the others');
-  const { buckets, problems } = await readThrough(dataDir);
+  const dataDir = await requireDataDir(session, 'verify without --store compares a running peer with the others');
+  const { buckets, problems } = await scanStore(dataDir);
   const shown = Object.entries(buckets).filter(([name]) => !isSystemBucket(name));
   const report = { buckets: Object.fromEntries(shown), problems };
   if (bucket === undefined) return report;
@@ -31,11 +31,11 @@ export async function checkStore(session: Session): Promise<StoreReport> {
   throw new RumeurError('BUCKET_UNKNOWN', `there is no bucket '${bucket}' in ${dataDir}`);
 }
 
-async function readThrough(dataDir: string): Promise<StoreReport> {
-  let progress: Progress | undefined;
+async function scanStore(dataDir: string): Promise<StoreReport> {
+  let progress: TransferProgress | undefined;
   try {
     return await verifyStore(dataDir, (done, total) => {
-      progress ??= new Progress({ label: 'verify', total, unit: 'bytes' });
+      progress ??= new TransferProgress({ label: 'verify', total, unit: 'bytes' });
       progress.update(done, done);
     });
   } catch (error) {
@@ -50,7 +50,7 @@ async function readThrough(dataDir: string): Promise<StoreReport> {
 }
 
 /** What was found in a store, for people. */
-export function storeText({ buckets, problems }: StoreReport): string {
+export function formatStoreReport({ buckets, problems }: StoreReport): string {
   const rows = Object.entries(buckets).map(([bucket, { keys, entries, tombstones }]) => [
     bucket,
     ...[keys, entries, tombstones].map((number) => number.toLocaleString('en-US')),
@@ -59,7 +59,7 @@ export function storeText({ buckets, problems }: StoreReport): string {
     'a peer that reads there begins a new store, fetches what others have and puts back what they lack';
   const found = problems.map(({ file, at }) => `${file}: damaged at byte ${at}`);
   const parts = [
-    ...(rows.length > 0 ? [table(['bucket', 'keys', 'entries', 'deletes'], rows).trimEnd()] : []),
+    ...(rows.length > 0 ? [formatTable(['bucket', 'keys', 'entries', 'deletes'], rows).trimEnd()] : []),
     problems.length > 0 ? [pc.red(found.join('\n')), '', advice].join('\n') : pc.green('the store is sound'),
   ];
   return `${parts.join('\n\n')}\n`;

@@ -6,19 +6,19 @@ import { InsecureWarning } from './auth/security-status.js';
 import { RumeurError } from '../src/model/base/errors.js';
 import { Dialog } from './base/dialog.js';
 import { useKeys } from './base/hooks.js';
-import { amend, href, useRoute } from './base/route.js';
-import { proofOf } from './base/login-session.js';
-import { Sign } from './base/status-icon.js';
-import { useCluster } from './use-cluster-status.js';
+import { updateQuery, href, useRoute } from './base/route.js';
+import { getSessionProof } from './base/login-session.js';
+import { StatusIcon } from './base/status-icon.js';
+import { useClusterStatus } from './use-cluster-status.js';
 import { DataPage } from './data/page.js';
-import { MeasuresPage } from './metrics/page.js';
+import { MetricsPage } from './metrics/page.js';
 import { NetworkPage } from './network/page.js';
 import { SimulatePage } from './simulate/page.js';
 
 const PAGES = [
   { id: 'network', title: 'Network', Page: NetworkPage },
   { id: 'data', title: 'Data', Page: DataPage },
-  { id: 'measures', title: 'Measures', Page: MeasuresPage },
+  { id: 'measures', title: 'Measures', Page: MetricsPage },
   { id: 'simulate', title: 'Simulate', Page: SimulatePage },
 ] as const;
 
@@ -35,13 +35,13 @@ const KEYS = [
 export function App(): VNode {
   const [refusal, setRefusal] = useState<RumeurError | undefined>(undefined);
   // Where anybody may look, one comes to it by a link.
-  const isWanted = useRoute().path[0] === 'login' && proofOf() === undefined;
+  const isWanted = useRoute().path[0] === 'login' && getSessionProof() === undefined;
   return refusal || isWanted ? <LoginPage refusal={refusal} /> : <Pages onRefused={setRefusal} />;
 }
 
 function Pages({ onRefused }: { readonly onRefused: (refusal: RumeurError) => void }): VNode {
   const route = useRoute();
-  const { value: seen, error } = useCluster(route.query['at']);
+  const { value: seen, error } = useClusterStatus(route.query['at']);
   const { id, title, Page } = PAGES.find((page) => page.id === route.path[0]) ?? PAGES[0];
   const [isHelping, setHelping] = useState(false);
   useShortcuts(id, () => setHelping(true));
@@ -72,9 +72,9 @@ function Pages({ onRefused }: { readonly onRefused: (refusal: RumeurError) => vo
           ))}
         </nav>
         <div class="here">
-          {seen && <Whom clusterStatus={seen.clusterStatus} />}
+          {seen && <PeerSelector clusterStatus={seen.clusterStatus} />}
           <LogOut />
-          <Theme chosen={route.query['theme']} />
+          <ThemeSwitch chosen={route.query['theme']} />
           <button class="icon" aria-label="Keys" onClick={() => setHelping(true)}>
             ?
           </button>
@@ -82,7 +82,7 @@ function Pages({ onRefused }: { readonly onRefused: (refusal: RumeurError) => vo
       </header>
       <main>
         {seen && !seen.clusterStatus.demo && <InsecureWarning client={seen.client} />}
-        {isLost && <Lost why={error.message} />}
+        {isLost && <ConnectionLost why={error.message} />}
         {/* What was typed there is kept. */}
         <div hidden={isLost}>{seen && <Page route={route} {...seen} />}</div>
       </main>
@@ -130,7 +130,7 @@ function useShortcuts(page: string, help: () => void): void {
   });
 }
 
-function Whom({ clusterStatus: { self, peers, demo } }: { readonly clusterStatus: ClusterStatus }): VNode {
+function PeerSelector({ clusterStatus: { self, peers, demo } }: { readonly clusterStatus: ClusterStatus }): VNode {
   const own = peers.find(({ id }) => id === self)?.name;
   if (!demo)
     return (
@@ -142,7 +142,7 @@ function Whom({ clusterStatus: { self, peers, demo } }: { readonly clusterStatus
     <select
       aria-label="The peer that this page asks"
       value={own}
-      onChange={({ currentTarget }) => amend({ at: currentTarget.value })}
+      onChange={({ currentTarget }) => updateQuery({ at: currentTarget.value })}
     >
       {demo.peers.map(({ name, state }) => (
         <option key={name} value={name} disabled={state !== 'running'}>
@@ -154,11 +154,11 @@ function Whom({ clusterStatus: { self, peers, demo } }: { readonly clusterStatus
 }
 
 /** That of the system, unless the address names one. */
-function Theme({ chosen = '' }: { readonly chosen: string | undefined }): VNode {
+function ThemeSwitch({ chosen = '' }: { readonly chosen: string | undefined }): VNode {
   useLayoutEffect(() => document.documentElement.setAttribute('data-theme', chosen), [chosen]);
   const change = (): void => {
     const other = matchMedia('(prefers-color-scheme: dark)').matches ? 'light' : 'dark';
-    amend({ theme: chosen === other ? undefined : other });
+    updateQuery({ theme: chosen === other ? undefined : other });
   };
   return (
     <button class="icon" aria-label="Light or dark" onClick={change}>
@@ -170,9 +170,9 @@ function Theme({ chosen = '' }: { readonly chosen: string | undefined }): VNode 
 }
 
 /** What was true a while ago is not shown as if it were now. */
-const Lost = ({ why }: { readonly why: string }): VNode => (
+const ConnectionLost = ({ why }: { readonly why: string }): VNode => (
   <div class="headline" role="alert">
-    <Sign state="down" size={28} />
+    <StatusIcon state="down" size={28} />
     <div>
       <h1>This page has lost its peer</h1>
       <p>It keeps trying ({why}). Every other peer has the same console, at its own address.</p>

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { eventually } from '../../test/tools/eventually.js';
-import { freePorts } from '../../test/tools/ports.js';
+import { findFreePorts } from '../../test/tools/ports.js';
 import type { SystemUnderTest, LeaderConnection } from './system-under-test.js';
 import { GrpcClient } from './grpc.js';
 
@@ -20,7 +20,7 @@ export function getEtcdVersion(program: string): string {
 /** Three members as they come, with their data under `parent`. */
 export async function startEtcd(program: string, parent: string): Promise<SystemUnderTest> {
   const folder = mkdtempSync(join(parent, 'rumeur-etcd-'));
-  const ports = await freePorts(6);
+  const ports = await findFreePorts(6);
   const among = ports.splice(3).map((port) => buildUrl(port));
   const members = among.map((url, i) => {
     const flags = [

@@ -4,7 +4,7 @@ import { WebSocket } from 'ws';
 import type { ConfigInput } from '../../src/index.js';
 import { eventually } from '../../test/tools/eventually.js';
 import { Cluster } from '../../test/tools/peer-process.js';
-import { freePorts } from '../../test/tools/ports.js';
+import { findFreePorts } from '../../test/tools/ports.js';
 import {
   type SystemUnderTest,
   coalesceWrites,
@@ -22,7 +22,7 @@ export async function startRumeur(
   profile?: string,
 ): Promise<SystemUnderTest> {
   const cluster = new Cluster(parent);
-  const ports = await freePorts(3);
+  const ports = await findFreePorts(3);
   const peers = ports.map((port, i) =>
     cluster.configure(`p${i}`, { port, peers: ports.filter((other) => other !== port), buckets }),
   );

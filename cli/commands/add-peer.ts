@@ -1,5 +1,5 @@
 import { parsePeerUrl } from '../../src/model/base/url.js';
-import { required, type CommandModule } from '../command.js';
+import { getArgument, type CommandModule } from '../command.js';
 import { print } from '../output.js';
 
 export const command: CommandModule = {
@@ -12,7 +12,7 @@ restarts. Also takes back an earlier removePeer.`,
 
   async run(context) {
     const { session } = context;
-    const url = parsePeerUrl(required(context, 0));
+    const url = parsePeerUrl(getArgument(context, 0));
     const client = await session.connect();
     await client.call('addPeer', url, {});
     await print(session.json ? `${JSON.stringify({ url })}\n` : 'OK\n');

@@ -1,8 +1,8 @@
 import type { BucketInfo } from '../../src/contract/types/status.js';
 import type { CommandModule } from '../command.js';
-import { keysText } from '../keys-text.js';
+import { formatKeyCount } from '../keys-text.js';
 import { print } from '../output.js';
-import { table } from '../format/table.js';
+import { formatTable } from '../format/table.js';
 
 export const command: CommandModule = {
   usage: {
@@ -18,9 +18,9 @@ bucket of sets the members are counted.`,
     const rows = Object.entries(value as Record<string, BucketInfo>).map(([name, info]) => [
       name,
       info.policy,
-      keysText(info),
+      formatKeyCount(info),
     ]);
-    await print(session.json ? `${JSON.stringify(value)}\n` : table(['bucket', 'policy', 'keys'], rows));
+    await print(session.json ? `${JSON.stringify(value)}\n` : formatTable(['bucket', 'policy', 'keys'], rows));
     return undefined;
   },
 };

@@ -2,8 +2,8 @@ import { newId } from '../../src/runtime/new-id.js';
 import { compactStore } from '../../src/storage/offline-maintenance.js';
 import type { CommandModule } from '../command.js';
 import { print } from '../output.js';
-import { shownSize } from '../sizes.js';
-import { dataDirOf } from '../verify-store.js';
+import { formatSize } from '../sizes.js';
+import { requireDataDir } from '../verify-store.js';
 
 export const command: CommandModule = {
   usage: {
@@ -16,10 +16,10 @@ less than half of its files stands.`,
 
   async run({ session }) {
     const { before, after } = await compactStore(
-      await dataDirOf(session, 'there is nothing to compact'),
+      await requireDataDir(session, 'there is nothing to compact'),
       newId,
     );
-    const text = `OK ${shownSize(before.fileBytes)} before, ${shownSize(after.fileBytes)} now\n`;
+    const text = `OK ${formatSize(before.fileBytes)} before, ${formatSize(after.fileBytes)} now\n`;
     await print(session.json ? `${JSON.stringify({ before, after })}\n` : text);
     return undefined;
   },

@@ -1,5 +1,5 @@
 import { COMMIT_FLAGS, type CommandModule } from '../command.js';
-import { count, COUNTER_TTL } from '../counter-update.js';
+import { updateCounter, COUNTER_TTL } from '../counter-update.js';
 
 export const command: CommandModule = {
   usage: {
@@ -11,5 +11,5 @@ export const command: CommandModule = {
     details: 'Prints the sum as this peer then knows it. It may fall below zero.',
     examples: ['config1 decr stock --bucket visits', 'config1 decr stock 3 --bucket visits'],
   },
-  run: (context) => count('decr', context),
+  run: (context) => updateCounter('decr', context),
 };

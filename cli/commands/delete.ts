@@ -1,10 +1,10 @@
 import { RumeurError } from '../../src/model/base/errors.js';
 import { isRecord } from '../../src/client/connection-errors.js';
 import {
-  conditionOption,
-  contextOption,
+  parseConditionOptions,
+  parseContextOption,
   IF_VERSION,
-  required,
+  getArgument,
   COMMIT_FLAGS,
   parseCommitFlags,
   type CommandModule,
@@ -25,14 +25,14 @@ export const command: CommandModule = {
 
   async run(context) {
     const { session } = context;
-    const key = required(context, 0);
+    const key = getArgument(context, 0);
     const client = await session.connect();
     const { value } = await client.call(
       'delete',
       key,
       session.eventOptions({
-        ...contextOption(context),
-        ...conditionOption(context),
+        ...parseContextOption(context),
+        ...parseConditionOptions(context),
         ...parseCommitFlags(context),
       }),
     );

@@ -1,8 +1,8 @@
 import { RumeurError } from '../../src/model/base/errors.js';
-import { type CommandContext, type CommandModule, misuse, textOption, wholeNumber } from '../command.js';
+import { type CommandContext, type CommandModule, usageError, getTextOption, parseInteger } from '../command.js';
 import { DemoCluster } from '../demo/cluster.js';
 import { MAX_DEMO_PEERS } from '../demo/playground/topology.js';
-import { freePorts } from '../free-ports.js';
+import { findFreePorts } from '../free-ports.js';
 
 /** The arguments and options that each scenario accepts. */
 const ACCEPTED = new Map([
@@ -60,22 +60,22 @@ The leader scenario runs three nodes with a leader bucket, which you stop and st
 async function runDemo(context: CommandContext): Promise<number> {
   const given: Record<string, unknown> = { ...context.options, n: context.arguments[0] };
   const configs = given['config'] as string[] | undefined;
-  const scenario = textOption(context, 'scenario') ?? 'playground';
+  const scenario = getTextOption(context, 'scenario') ?? 'playground';
   const accepted = configs ? ['config'] : ACCEPTED.get(scenario);
-  if (!accepted) throw misuse('demo', `--scenario must be one of ${[...ACCEPTED.keys()].join(', ')}`);
+  if (!accepted) throw usageError('demo', `--scenario must be one of ${[...ACCEPTED.keys()].join(', ')}`);
   const extra = Object.keys(given).find((name) => given[name] !== undefined && !accepted.includes(name));
   const label = (name: string): string => (name === 'n' ? name : `--${name}`);
   if (extra !== undefined)
-    throw misuse(
+    throw usageError(
       'demo',
       `${label(extra)} cannot be used with ${configs ? '--config' : `--scenario ${scenario}`}`,
     );
 
   const parse = (name: string, byDefault: number, min: number, max: number): number =>
-    wholeNumber('demo', label(name), given[name] ?? String(byDefault), min, max);
+    parseInteger('demo', label(name), given[name] ?? String(byDefault), min, max);
   const findPorts = (count: number, first: number): Promise<number[]> =>
-    freePorts(count, parse('port', first, 0, 65_536 - count));
-  const dataFolder = textOption(context, 'data');
+    findFreePorts(count, parse('port', first, 0, 65_536 - count));
+  const dataFolder = getTextOption(context, 'data');
   const cluster = new DemoCluster(dataFolder);
 
   if (configs) return (await import('../demo/run-configs.js')).runConfigs(cluster, configs);

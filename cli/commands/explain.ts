@@ -1,10 +1,10 @@
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { ExplainedWrite, PeerRef, ReplacedWrite } from '../../src/contract/types/explanation.js';
-import { CONSISTENCY, required, type CommandModule } from '../command.js';
-import { print, shownName } from '../output.js';
+import { CONSISTENCY, getArgument, type CommandModule } from '../command.js';
+import { print, formatName } from '../output.js';
 
 /** As the event answers it with `raw`: values are JSON text. */
-export interface Explained {
+export interface RawExplanation {
   readonly bucket: string;
   readonly key: string;
   readonly policy: string;
@@ -28,19 +28,19 @@ too, until the delete itself is forgotten. Exit code 1 when nothing is known of 
 
   async run(context) {
     const { session } = context;
-    const key = required(context, 0);
+    const key = getArgument(context, 0);
     const client = await session.connect();
     const { value } = await client.call('explain', key, session.rawOptions());
-    const explained = value as Explained;
+    const explained = value as RawExplanation;
     if (explained.writes.length === 0 && explained.replaced.length === 0)
       throw new RumeurError('NOT_FOUND', `nothing is known of the key ${JSON.stringify(key)}`);
-    await print(session.json ? `${explainedJson(explained)}\n` : explainedText(explained));
+    await print(session.json ? `${formatExplanationJson(explained)}\n` : formatExplanation(explained));
     return undefined;
   },
 };
 
 /** The values stand in it as they were stored, digit by digit. */
-export function explainedJson({ writes, ...about }: Explained): string {
+export function formatExplanationJson({ writes, ...about }: RawExplanation): string {
   const rows = writes.map(({ value, ...write }) => {
     const rest = JSON.stringify(write);
     return value === undefined ? rest : `{"value":${value},${rest.slice(1)}`;
@@ -49,11 +49,11 @@ export function explainedJson({ writes, ...about }: Explained): string {
 }
 
 /** An explanation for people. */
-export function explainedText({ bucket, key, policy, writes, replaced, more }: Explained): string {
-  const lines = [`${shownName(key)}  (bucket ${bucket}, policy ${policy})`];
+export function formatExplanation({ bucket, key, policy, writes, replaced, more }: RawExplanation): string {
+  const lines = [`${formatName(key)}  (bucket ${bucket}, policy ${policy})`];
   if (writes.length === 0) lines.push('nothing stands here');
   for (const write of writes) {
-    lines.push('', `${subject(write.member)}${shownContent(write)}`, ...origins(write));
+    lines.push('', `${formatSubject(write.member)}${formatContent(write)}`, ...formatOrigins(write));
   }
   if (more) lines.push('', 'and further members');
   if (replaced.length > 0) lines.push('', 'replaced since this peer was started:');
@@ -61,21 +61,21 @@ export function explainedText({ bucket, key, policy, writes, replaced, more }: E
     const cut = write.preview !== null && write.bytes > Buffer.byteLength(write.preview) ? '...' : '';
     lines.push(
       '',
-      `${subject(write.member)}${write.preview === '' ? '(no longer kept)' : (write.preview ?? 'deleted')}${cut}`,
-      ...origins(write),
+      `${formatSubject(write.member)}${write.preview === '' ? '(no longer kept)' : (write.preview ?? 'deleted')}${cut}`,
+      ...formatOrigins(write),
     );
-    lines.push(`  replaced   ${timeText(write.replacedAt)}`);
+    lines.push(`  replaced   ${formatTime(write.replacedAt)}`);
   }
   return `${lines.join('\n')}\n`;
 }
 
-const shownContent = ({ value, bytes, ttlMs }: Explained['writes'][number]): string =>
+const formatContent = ({ value, bytes, ttlMs }: RawExplanation['writes'][number]): string =>
   value ?? (bytes !== undefined ? `${bytes} bytes` : ttlMs === 0 ? 'expired' : 'deleted');
 
-const subject = (member: string | undefined): string =>
-  member === undefined ? '' : `${shownName(member)}: `;
+const formatSubject = (member: string | undefined): string =>
+  member === undefined ? '' : `${formatName(member)}: `;
 
-const origins = ({
+const formatOrigins = ({
   peer,
   writerId,
   time,
@@ -85,17 +85,17 @@ const origins = ({
   expiresAt = Infinity,
 }: ExplainedWrite): string[] => [
   ...(expiresAt < Infinity
-    ? [`  ${expiresAt > Date.now() ? 'ends ' : 'ended'}      ${timeText(expiresAt)}`]
+    ? [`  ${expiresAt > Date.now() ? 'ends ' : 'ended'}      ${formatTime(expiresAt)}`]
     : []),
   time === null
     ? '  written    by the leader, which numbers writes and keeps no time'
-    : `  written    ${timeText(time)} by ${peer ? peerText(peer) : `a peer that nobody has named (writer id ${writerId})`}`,
-  `  came       ${received ? `${timeText(received.at)} ${CAME[received.via]}${received.peer ? peerText(received.peer) : ''}` : 'before this peer was started, or too long ago'}`,
+    : `  written    ${formatTime(time)} by ${peer ? formatPeer(peer) : `a peer that nobody has named (writer id ${writerId})`}`,
+  `  came       ${received ? `${formatTime(received.at)} ${ARRIVAL_LABELS[received.via]}${received.peer ? formatPeer(received.peer) : ''}` : 'before this peer was started, or too long ago'}`,
   `  version    ${version}`,
   `  timestamp  ${timestamp}`,
 ];
 
-const CAME = {
+const ARRIVAL_LABELS = {
   written: 'written here',
   committed: 'when a majority had it',
   push: 'at once from ',
@@ -103,6 +103,6 @@ const CAME = {
   repair: 'when differences were repaired, from ',
 } as const;
 
-const peerText = ({ id, name }: PeerRef): string => (name === null ? id : `${shownName(name)} (${id})`);
+const formatPeer = ({ id, name }: PeerRef): string => (name === null ? id : `${formatName(name)} (${id})`);
 
-const timeText = (ms: number): string => new Date(ms).toISOString();
+const formatTime = (ms: number): string => new Date(ms).toISOString();

@@ -1,18 +1,18 @@
 import { RumeurError } from '../../src/model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../src/model/base/ids.js';
 import type { Connection } from '../../src/client/connection.js';
-import { CONSISTENCY, required, textOption, type CommandModule } from '../command.js';
-import { exitCodeBy } from '../lock/run-with-lock.js';
-import { note, print } from '../output.js';
+import { CONSISTENCY, getArgument, getTextOption, type CommandModule } from '../command.js';
+import { getSignalExitCode } from '../lock/run-with-lock.js';
+import { printDiagnostic, print } from '../output.js';
 import {
-  type Buckets,
+  type BucketSummaries,
   canListAllBuckets,
   listBuckets,
   requireBucket,
 } from '../import-export/list-buckets.js';
-import { type Page, readJsonPages, readNdjsonPages, type Selection } from '../import-export/export-pages.js';
-import { AtomicFile, formatOf, STANDARD, type Format } from '../import-export/files.js';
-import { Progress, shownSeconds } from '../import-export/progress.js';
+import { type ExportPage, readJsonPages, readNdjsonPages, type ExportSelection } from '../import-export/export-pages.js';
+import { AtomicFile, detectFormat, STDIO, type FileFormat } from '../import-export/files.js';
+import { TransferProgress, formatSeconds } from '../import-export/progress.js';
 
 export const command: CommandModule = {
   usage: {
@@ -36,14 +36,14 @@ snapshot: each key is exported as it is when it is read.`,
 
   async run(context) {
     const { session } = context;
-    const file = required(context, 0);
-    const format = formatOf(file, textOption(context, 'format'));
+    const file = getArgument(context, 0);
+    const format = detectFormat(file, getTextOption(context, 'format'));
     const client = await session.connect();
     const { bucket: named, consistency } = session.options;
     const buckets = await selectBuckets(client, named, format);
-    const selection: Selection = {
+    const selection: ExportSelection = {
       policies: new Map([...buckets].map(([name, { policy }]) => [name, policy])),
-      prefix: textOption(context, 'prefix') ?? '',
+      prefix: getTextOption(context, 'prefix') ?? '',
       // Among all buckets, --consistency applies to those that have a leader.
       readOptions: (name) =>
         consistency !== undefined && (buckets.size === 1 || buckets.get(name)?.policy === 'leader')
@@ -51,24 +51,24 @@ snapshot: each key is exported as it is when it is read.`,
           : {},
     };
     const total = [...buckets.values()].reduce((sum, { keys = 0 }) => sum + keys, 0);
-    const progress = new Progress({ label: 'export', total });
+    const progress = new TransferProgress({ label: 'export', total });
     const pages =
       format === 'json'
-        ? readJsonPages(client, selection, (text) => progress.say(formatJsonWarning(text)))
+        ? readJsonPages(client, selection, (text) => progress.log(formatJsonWarning(text)))
         : readNdjsonPages(client, selection);
     let keys: number;
     try {
-      keys = await (file === STANDARD
+      keys = await (file === STDIO
         ? writeAll(pages, progress, print)
-        : toFile(file, (write) => writeAll(pages, progress, write)));
+        : writeToFile(file, (write) => writeAll(pages, progress, write)));
     } finally {
       progress.end();
     }
     const names = [...buckets.keys()];
     const exported = `${keys.toLocaleString('en-US')} key${keys === 1 ? '' : 's'} exported`;
     const source = `bucket${names.length === 1 ? '' : 's'} ${names.join(', ')}`;
-    note(`${exported} in ${shownSeconds(progress.seconds)} from the ${source}`);
-    if (session.json && file !== STANDARD)
+    printDiagnostic(`${exported} in ${formatSeconds(progress.seconds)} from the ${source}`);
+    if (session.json && file !== STDIO)
       await print(`${JSON.stringify({ exported: keys, buckets: names })}\n`);
     return undefined;
   },
@@ -80,8 +80,8 @@ const formatJsonWarning = (text: string): string => `warning: ${text}; --format 
 async function selectBuckets(
   client: Connection,
   named: string | undefined,
-  format: Format,
-): Promise<Buckets> {
+  format: FileFormat,
+): Promise<BucketSummaries> {
   const buckets = await listBuckets(client);
   if (named === undefined && !(await canListAllBuckets(client)))
     throw new RumeurError('FORBIDDEN', 'cannot export all buckets: the token does not cover all of them', {
@@ -92,22 +92,22 @@ async function selectBuckets(
   const bucket = requireBucket(buckets, name);
   const others = [...buckets].filter(([other, { keys }]) => other !== name && keys !== 0);
   if (named === undefined && others.length > 0)
-    note(
+    printDiagnostic(
       formatJsonWarning(
         `the JSON format leaves out the buckets ${others.map(([other]) => other).join(', ')}`,
       ),
     );
   if (format === 'json' && bucket.policy !== 'lww')
-    note(formatJsonWarning(`the JSON format does not record the policy "${bucket.policy}" of ${name}`));
+    printDiagnostic(formatJsonWarning(`the JSON format does not record the policy "${bucket.policy}" of ${name}`));
   return new Map([[name, bucket]]);
 }
 
 type Write = (text: string) => Promise<void>;
 
-async function toFile(path: string, fill: (write: Write) => Promise<number>): Promise<number> {
+async function writeToFile(path: string, fill: (write: Write) => Promise<number>): Promise<number> {
   const file = await AtomicFile.create(path);
   const interrupt = (signal: NodeJS.Signals): void =>
-    void file.discard().finally(() => process.exit(exitCodeBy(signal)));
+    void file.discard().finally(() => process.exit(getSignalExitCode(signal)));
   process.once('SIGINT', interrupt).once('SIGTERM', interrupt);
   try {
     const keys = await fill((text) => file.write(text));
@@ -122,7 +122,7 @@ async function toFile(path: string, fill: (write: Write) => Promise<number>): Pr
 }
 
 /** @returns how many keys */
-async function writeAll(pages: AsyncIterable<Page>, progress: Progress, write: Write): Promise<number> {
+async function writeAll(pages: AsyncIterable<ExportPage>, progress: TransferProgress, write: Write): Promise<number> {
   let keys = 0;
   for await (const page of pages) {
     if (page.text !== '') await write(page.text);

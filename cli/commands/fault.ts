@@ -2,13 +2,13 @@ import { MAX_DELAY_MS, type DemoTopology, type DemoLink } from '../../src/contra
 import type { ClusterStatus } from '../../src/contract/types/diagnostics.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { Connection } from '../../src/client/connection.js';
-import { type CommandModule, misuse, required, rest, textOption } from '../command.js';
-import { millisOf } from '../format/units.js';
+import { type CommandModule, usageError, getArgument, getRestArguments, getTextOption } from '../command.js';
+import { parseDuration } from '../format/units.js';
 import { print } from '../output.js';
 import { LEADER_BUCKET } from '../demo/playground/topology.js';
 
-const OF_LINKS = ['cut', 'slow', 'heal'];
-const OF_PEERS = ['stop', 'kill', 'start'];
+const LINK_FAULTS = ['cut', 'slow', 'heal'];
+const PEER_FAULTS = ['stop', 'kill', 'start'];
 
 export const command: CommandModule = {
   usage: {
@@ -30,15 +30,15 @@ amiss afterwards.`,
   },
 
   async run(context) {
-    const [verb, words] = [required(context, 0), rest(context, 1)];
-    const isOfPeer = OF_PEERS.includes(verb);
-    if (!isOfPeer && !OF_LINKS.includes(verb))
-      throw misuse('fault', `${JSON.stringify(verb)} is none of ${[...OF_LINKS, ...OF_PEERS].join(', ')}`);
-    if (isOfPeer && words.length !== 1) throw misuse('fault', `${verb} takes one peer`);
-    const delay = delayOf(verb, textOption(context, 'by'));
+    const [verb, words] = [getArgument(context, 0), getRestArguments(context, 1)];
+    const isOfPeer = PEER_FAULTS.includes(verb);
+    if (!isOfPeer && !LINK_FAULTS.includes(verb))
+      throw usageError('fault', `${JSON.stringify(verb)} is none of ${[...LINK_FAULTS, ...PEER_FAULTS].join(', ')}`);
+    if (isOfPeer && words.length !== 1) throw usageError('fault', `${verb} takes one peer`);
+    const delay = parseDelay(verb, getTextOption(context, 'by'));
     const client = await context.session.connect();
-    const [peer, other] = await Promise.all(words.map((word) => nameOf(client, word)));
-    const whom = isOfPeer ? { peer } : { links: await linksOf(client, peer, other) };
+    const [peer, other] = await Promise.all(words.map((word) => resolvePeerName(client, word)));
+    const whom = isOfPeer ? { peer } : { links: await resolveLinks(client, peer, other) };
     const demo = await injectFault(client, { do: verb, ...whom, ...delay });
     await print(`${context.session.json ? JSON.stringify(demo) : formatTopology(demo)}\n`);
     return undefined;
@@ -48,16 +48,16 @@ amiss afterwards.`,
 const injectFault = async (client: Connection, fault: object): Promise<DemoTopology> =>
   (await client.call('fault', fault, {})).value as DemoTopology;
 
-function delayOf(verb: string, by: string | undefined): { delayMs?: number } {
-  if (verb !== 'slow' && by !== undefined) throw misuse('fault', '--by goes with slow');
-  const delayMs = millisOf(by ?? '100ms');
+function parseDelay(verb: string, by: string | undefined): { delayMs?: number } {
+  if (verb !== 'slow' && by !== undefined) throw usageError('fault', '--by goes with slow');
+  const delayMs = parseDuration(by ?? '100ms');
   if (delayMs === undefined || delayMs > MAX_DELAY_MS)
-    throw misuse('fault', `--by ${JSON.stringify(by)} is not a time up to ${MAX_DELAY_MS}ms, such as 100ms`);
+    throw usageError('fault', `--by ${JSON.stringify(by)} is not a time up to ${MAX_DELAY_MS}ms, such as 100ms`);
   return verb === 'slow' ? { delayMs } : {};
 }
 
 /** Who leads is asked of all: a follower may still name one that has fallen. */
-async function nameOf(client: Connection, word: string): Promise<string> {
+async function resolvePeerName(client: Connection, word: string): Promise<string> {
   if (word !== 'leader') return word;
   const { peers, demo } = (await client.call('clusterStatus', {})).value as ClusterStatus;
   const leader = peers.find(({ status }) => status?.buckets[LEADER_BUCKET]?.leadership?.role === 'leader');
@@ -67,7 +67,7 @@ async function nameOf(client: Connection, word: string): Promise<string> {
   });
 }
 
-async function linksOf(
+async function resolveLinks(
   client: Connection,
   peer?: string,
   other?: string,

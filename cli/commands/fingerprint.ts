@@ -1,8 +1,8 @@
 import { Buffer } from 'node:buffer';
-import { type CommandModule, misuse } from '../command.js';
-import { note, print } from '../output.js';
-import { pinOf } from '../security/server-verifiers.js';
-import { certificateOf } from '../security/credential-files.js';
+import { type CommandModule, usageError } from '../command.js';
+import { printDiagnostic, print } from '../output.js';
+import { getFingerprint } from '../security/server-verifiers.js';
+import { readOwnCertificate } from '../security/credential-files.js';
 import { withKeyring } from '../security/keyring.js';
 import { isSecure } from '../../src/config/security-mode.js';
 
@@ -24,11 +24,11 @@ not asked of whoever has the port; before a first start the key is made. Nothing
 
   async run({ session, options }) {
     const [form = 'fingerprint', other] = (['pem', 'curl'] as const).filter((name) => options[name] === true);
-    if (other) throw misuse('fingerprint', '--pem and --curl exclude each other');
+    if (other) throw usageError('fingerprint', '--pem and --curl exclude each other');
     const config = await session.config();
     const fingerprint = await withKeyring(config, ({ register }) => register.self);
-    const certificate = certificateOf(config);
-    const pin = pinOf(certificate);
+    const certificate = readOwnCertificate(config);
+    const pin = getFingerprint(certificate);
     const forms = {
       fingerprint,
       pem: certificate.toString().trimEnd(),
@@ -36,9 +36,9 @@ not asked of whoever has the port; before a first start the key is made. Nothing
     };
     await print(`${session.json ? JSON.stringify(forms) : forms[form]}\n`);
     if (!isSecure(config))
-      note(`security is off at ${config.name}: it uses this key once security.mode is "required"`);
+      printDiagnostic(`security is off at ${config.name}: it uses this key once security.mode is "required"`);
     if (form === 'fingerprint' && pin !== fingerprint)
-      note(`clients are shown tls.certFile: they go by its CA, or by --fingerprint ${pin}`);
+      printDiagnostic(`clients are shown tls.certFile: they go by its CA, or by --fingerprint ${pin}`);
     return undefined;
   },
 };

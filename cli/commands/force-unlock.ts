@@ -1,7 +1,7 @@
 import type { LockInfo } from '../../src/model/consensus/proposal.js';
-import { type CommandModule, required } from '../command.js';
+import { type CommandModule, getArgument } from '../command.js';
 import { EXIT } from '../exit-codes.js';
-import { note, print, shownName } from '../output.js';
+import { printDiagnostic, print, formatName } from '../output.js';
 
 export const command: CommandModule = {
   usage: {
@@ -14,16 +14,16 @@ protects the resource. Needs the grant admin. The exit code is 1 if the lock was
 
   async run(context) {
     const { session } = context;
-    const name = required(context, 0);
+    const name = getArgument(context, 0);
     const client = await session.connect();
     const { value } = await client.call('forceUnlock', name, session.eventOptions());
     const { holders } = value as { holders: readonly LockInfo[] };
     const lines = holders.map(
-      ({ by, fencingToken }) => `released: token ${fencingToken}, held through ${shownName(by)}\n`,
+      ({ by, fencingToken }) => `released: token ${fencingToken}, held through ${formatName(by)}\n`,
     );
     await print(session.json ? `${JSON.stringify(value)}\n` : lines.join(''));
     if (holders.length > 0) return EXIT.done;
-    note(`the lock ${shownName(name)} is not held`);
+    printDiagnostic(`the lock ${formatName(name)} is not held`);
     return EXIT.notFound;
   },
 };

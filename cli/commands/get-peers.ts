@@ -1,7 +1,7 @@
 import type { PeerInfo } from '../../src/contract/types/status.js';
 import type { CommandModule } from '../command.js';
 import { print } from '../output.js';
-import { shownState, table } from '../format/table.js';
+import { formatPeerState, formatTable } from '../format/table.js';
 import { isUnencrypted } from '../format/security.js';
 
 export const command: CommandModule = {
@@ -27,12 +27,12 @@ fingerprint of each member, or that the link is not encrypted.`,
       peer.url ?? '-',
       peer.id ?? '-',
       peer.name ?? '-',
-      shownState(peer.state),
+      formatPeerState(peer.state),
       peer.rttMs === null ? '-' : `${peer.rttMs.toFixed(1)} ms`,
       ...(hasKeys ? [peer.fingerprint ?? (isUnencrypted(peer) ? 'not encrypted' : '-')] : []),
     ]);
     await print(
-      table(['url', 'id', 'name', 'state', 'round trip', ...(hasKeys ? ['fingerprint'] : [])], rows),
+      formatTable(['url', 'id', 'name', 'state', 'round trip', ...(hasKeys ? ['fingerprint'] : [])], rows),
     );
     return undefined;
   },

@@ -1,9 +1,9 @@
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { Connection } from '../../src/client/connection.js';
-import { CONSISTENCY, required, type CommandModule } from '../command.js';
-import { note, print } from '../output.js';
-import type { Session } from '../session.js';
-import { shownValue } from '../value-text.js';
+import { CONSISTENCY, getArgument, type CommandModule } from '../command.js';
+import { printDiagnostic, print } from '../output.js';
+import type { CliSession } from '../session.js';
+import { formatValue } from '../value-text.js';
 
 export const command: CommandModule = {
   usage: {
@@ -22,7 +22,7 @@ JSON, and last a line context <text>, which set --context takes; with --json one
 
   async run(context) {
     const { session } = context;
-    const key = required(context, 0);
+    const key = getArgument(context, 0);
     const client = await session.connect();
     if (context.options['siblings'] === true) return printSiblings(client, key, session);
     const { value, found } = await client.call('get', key, session.rawOptions());
@@ -30,7 +30,7 @@ JSON, and last a line context <text>, which set --context takes; with --json one
     if (found === false || typeof value !== 'string') {
       throw new RumeurError('NOT_FOUND', `no such key: ${JSON.stringify(key)}`);
     }
-    await print(`${session.json ? value : shownValue(value)}\n`);
+    await print(`${session.json ? value : formatValue(value)}\n`);
     return undefined;
   },
 };
@@ -38,18 +38,18 @@ JSON, and last a line context <text>, which set --context takes; with --json one
 /** A terminal would take them for commands. */
 async function printBytes(bytes: Uint8Array, json: boolean): Promise<undefined> {
   if (json) await print(`{"bytes":${bytes.length}}\n`);
-  else if (process.stdout.isTTY) note(`${bytes.length} bytes, which are no text: add > <file>`);
+  else if (process.stdout.isTTY) printDiagnostic(`${bytes.length} bytes, which are no text: add > <file>`);
   else await print(bytes);
   return undefined;
 }
 
-const shownSibling = (value: unknown): string =>
+const formatSibling = (value: unknown): string =>
   value instanceof Uint8Array ? `{"bytes":${value.length}}` : String(value);
 
 /** @throws RumeurError `NOT_FOUND` for a key without values */
-async function printSiblings(client: Connection, key: string, session: Session): Promise<undefined> {
+async function printSiblings(client: Connection, key: string, session: CliSession): Promise<undefined> {
   const { value, context } = await client.call('get', key, session.rawOptions({ siblings: true }));
-  const values = Array.isArray(value) ? value.map(shownSibling) : [];
+  const values = Array.isArray(value) ? value.map(formatSibling) : [];
   if (session.json) {
     await print(`{"values":[${values.join(',')}],"context":${JSON.stringify(context ?? null)}}\n`);
   } else {

@@ -2,20 +2,20 @@ import type { ValueLimits } from '../../src/contract/values.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { getOrCreate } from '../../src/model/base/get-or-make.js';
 import type { Connection } from '../../src/client/connection.js';
-import { required, textOption, type CommandContext, type CommandModule } from '../command.js';
+import { getArgument, getTextOption, type CommandContext, type CommandModule } from '../command.js';
 import { EXIT } from '../exit-codes.js';
-import { note, print } from '../output.js';
-import type { Session } from '../session.js';
+import { printDiagnostic, print } from '../output.js';
+import type { CliSession } from '../session.js';
 import { listBuckets, requireBucket } from '../import-export/list-buckets.js';
-import { bytesOf, formatOf, peek, sizeOf, spooled, STANDARD, type Format } from '../import-export/files.js';
-import { Inventory } from '../import-export/completeness-check.js';
+import { readChunks, detectFormat, peek, getFileSize, spoolToFile, STDIO, type FileFormat } from '../import-export/files.js';
+import { CompletenessCheck } from '../import-export/completeness-check.js';
 import { HEADER_PEEK_BYTES, isManifest, startsWithHeader } from '../import-export/manifest.js';
-import { Progress, shownSeconds } from '../import-export/progress.js';
-import { checkedEntry, type Entry, isBad, type Parsed } from '../import-export/record-format.js';
+import { TransferProgress, formatSeconds } from '../import-export/progress.js';
+import { validateRecord, type ImportRecord, isInvalidRecord, type ParsedRecord } from '../import-export/record-format.js';
 import { BatchSender } from '../import-export/batch-sender.js';
-import { sinkTo } from '../import-export/bucket-sink.js';
-import { portionsOf } from '../import-export/read-input.js';
-import { Targets } from '../import-export/bucket-mapping.js';
+import { createBucketSink } from '../import-export/bucket-sink.js';
+import { readInput } from '../import-export/read-input.js';
+import { BucketMapper } from '../import-export/bucket-mapping.js';
 
 export const command: CommandModule = {
   usage: {
@@ -40,22 +40,22 @@ brought to the number that the file has, and sets get its members beside those t
   },
 
   async run(context) {
-    const named = required(context, 0);
-    const format = formatOf(named, textOption(context, 'format'));
-    const size = named === STANDARD ? undefined : await sizeOf(named);
-    const { head, chunks } = await peek(bytesOf(named), HEADER_PEEK_BYTES);
+    const named = getArgument(context, 0);
+    const format = detectFormat(named, getTextOption(context, 'format'));
+    const size = named === STDIO ? undefined : await getFileSize(named);
+    const { head, chunks } = await peek(readChunks(named), HEADER_PEEK_BYTES);
     if (head.length === 0)
-      throw new RumeurError('VALUE_INVALID', `${named === STANDARD ? 'stdin' : named} is empty`, {
+      throw new RumeurError('VALUE_INVALID', `${named === STDIO ? 'stdin' : named} is empty`, {
         hint: 'check the command that wrote it: even the export of an empty database has a header',
       });
     const isStrict = context.options['strict'] === true;
     const isChecked = isStrict || (format === 'ndjson' && startsWithHeader(head));
     if (!isChecked) return (await Import.open(context, { file: named, format, size })).send(chunks);
     // The check reads the input twice, so a pipe goes to a temporary file first.
-    const spool = size === undefined ? await spooled(chunks) : undefined;
+    const spool = size === undefined ? await spoolToFile(chunks) : undefined;
     try {
       const file = spool?.file ?? named;
-      const job = await Import.open(context, { file, format, size: await sizeOf(file) });
+      const job = await Import.open(context, { file, format, size: await getFileSize(file) });
       return (await job.check(isStrict)) ? await job.send() : EXIT.refused;
     } finally {
       await spool?.remove();
@@ -65,20 +65,20 @@ brought to the number that the file has, and sets get its members beside those t
 
 interface Input {
   readonly file: string;
-  readonly format: Format;
+  readonly format: FileFormat;
   /** In bytes; `undefined` for a pipe. */
   readonly size: number | undefined;
 }
 
 interface Destination {
-  readonly session: Session;
+  readonly session: CliSession;
   readonly client: Connection;
-  readonly targets: Targets;
+  readonly targets: BucketMapper;
   readonly limits: ValueLimits;
 }
 
 interface Routed {
-  readonly entry: Entry;
+  readonly entry: ImportRecord;
   readonly bucket: string;
   readonly policy: string;
 }
@@ -102,7 +102,7 @@ class Import {
     const buckets = await listBuckets(client);
     const to = session.options.bucket;
     if (to !== undefined) requireBucket(buckets, to);
-    const targets = new Targets(buckets, { from: textOption(context, 'fromBucket'), to });
+    const targets = new BucketMapper(buckets, { from: getTextOption(context, 'fromBucket'), to });
     return new Import(input, { session, client, targets, limits: (await session.target()).limits });
   }
 
@@ -113,8 +113,8 @@ class Import {
    */
   async check(isStrict: boolean): Promise<boolean> {
     const { session, client, targets } = this.#to;
-    const progress = new Progress({ label: 'check', total: this.#input.size });
-    const inventory = new Inventory();
+    const progress = new TransferProgress({ label: 'check', total: this.#input.size });
+    const inventory = new CompletenessCheck();
     let lines = 0;
     try {
       for await (const { entries, position } of this.#read()) {
@@ -132,14 +132,14 @@ class Import {
     // An empty batch writes nothing, but needs a write grant on the bucket.
     for (const bucket of targets.check(inventory)) await client.call('setMany', [], { bucket });
     if (this.#bad === 0) return true;
-    note(`nothing was written: ${count(this.#bad, `bad ${this.#unit}`)}`);
+    printDiagnostic(`nothing was written: ${formatCount(this.#bad, `bad ${this.#unit}`)}`);
     if (session.json) await print(`${JSON.stringify({ written: 0, bad: this.#bad })}\n`);
     return false;
   }
 
   /** @returns the exit code */
   async send(chunks?: AsyncIterable<Uint8Array>): Promise<number> {
-    const progress = new Progress({ label: 'import', total: this.#input.size });
+    const progress = new TransferProgress({ label: 'import', total: this.#input.size });
     try {
       await this.#sendAll(progress, chunks);
     } finally {
@@ -155,13 +155,13 @@ class Import {
   }
 
   /** The size of a value is checked later, in `#route`, because its limit depends on the target. */
-  #read(chunks?: AsyncIterable<Uint8Array>): ReturnType<typeof portionsOf> {
+  #read(chunks?: AsyncIterable<Uint8Array>): ReturnType<typeof readInput> {
     const { file, format } = this.#input;
-    return portionsOf(file, format, { ...this.#to.limits, valueBytes: Infinity }, chunks);
+    return readInput(file, format, { ...this.#to.limits, valueBytes: Infinity }, chunks);
   }
 
-  async #sendAll(progress: Progress, chunks: AsyncIterable<Uint8Array> | undefined): Promise<void> {
-    const inventory = new Inventory();
+  async #sendAll(progress: TransferProgress, chunks: AsyncIterable<Uint8Array> | undefined): Promise<void> {
+    const inventory = new CompletenessCheck();
     for await (const { entries, position } of this.#read(chunks)) {
       for (const line of entries) {
         inventory.add(line);
@@ -179,33 +179,33 @@ class Import {
   }
 
   /** Reports a bad line. Returns nothing for a line that is not to be written. */
-  #route(line: Parsed, progress: Progress): Routed | undefined {
-    if (!isBad(line) && !this.#to.targets.isSelected(line)) return undefined;
-    const routed = isBad(line) ? line : this.#findTarget(line);
+  #route(line: ParsedRecord, progress: TransferProgress): Routed | undefined {
+    if (!isInvalidRecord(line) && !this.#to.targets.isSelected(line)) return undefined;
+    const routed = isInvalidRecord(line) ? line : this.#findTarget(line);
     if (!('problem' in routed)) return routed;
     this.#report(progress, line.number, routed.problem);
     return undefined;
   }
 
-  #findTarget(entry: Entry): Routed | { readonly problem: string } {
+  #findTarget(entry: ImportRecord): Routed | { readonly problem: string } {
     const { targets, limits } = this.#to;
     const target = targets.resolve(entry);
     if ('problem' in target) return target;
     // A set is written member by member, so its line may be larger than any value.
     const mayBeTooLarge = target.policy !== 'set' && entry.value.length > limits.valueBytes / 3;
-    const checked = mayBeTooLarge ? checkedEntry(entry, limits) : entry;
-    return isBad(checked) ? checked : { entry, ...target };
+    const checked = mayBeTooLarge ? validateRecord(entry, limits) : entry;
+    return isInvalidRecord(checked) ? checked : { entry, ...target };
   }
 
-  #senderTo({ bucket, policy }: Routed, progress: Progress): BatchSender {
+  #senderTo({ bucket, policy }: Routed, progress: TransferProgress): BatchSender {
     const { client, session } = this.#to;
     return getOrCreate(
       this.#senders,
       bucket,
       () =>
-        new BatchSender(sinkTo(client, bucket, policy), {
-          onBad: ({ number }, { message, code }) => this.#report(progress, number, `${message} (${code})`),
-          patienceMs: session.options.timeoutMs,
+        new BatchSender(createBucketSink(client, bucket, policy), {
+          onInvalid: ({ number }, { message, code }) => this.#report(progress, number, `${message} (${code})`),
+          retryTimeoutMs: session.options.timeoutMs,
         }),
     );
   }
@@ -214,9 +214,9 @@ class Import {
     return [...this.#senders.values()].reduce((sum, { written }) => sum + written, 0);
   }
 
-  #report(progress: Progress, number: number, problem: string): void {
+  #report(progress: TransferProgress, number: number, problem: string): void {
     this.#bad++;
-    progress.say(`${this.#unit} ${number}: ${problem}`);
+    progress.log(`${this.#unit} ${number}: ${problem}`);
   }
 
   /** What is counted: `line` or `member`. */
@@ -225,11 +225,11 @@ class Import {
   }
 
   #summarize(seconds: number): void {
-    const expired = this.#expired === 0 ? '' : `, ${count(this.#expired, 'expired key')} skipped`;
-    const bad = this.#bad === 0 ? '' : `, ${count(this.#bad, `bad ${this.#unit}`)} left out`;
-    note(`${count(this.#written, 'key')} written in ${shownSeconds(seconds)}${expired}${bad}`);
+    const expired = this.#expired === 0 ? '' : `, ${formatCount(this.#expired, 'expired key')} skipped`;
+    const bad = this.#bad === 0 ? '' : `, ${formatCount(this.#bad, `bad ${this.#unit}`)} left out`;
+    printDiagnostic(`${formatCount(this.#written, 'key')} written in ${formatSeconds(seconds)}${expired}${bad}`);
   }
 }
 
-const count = (number: number, unit: string): string =>
+const formatCount = (number: number, unit: string): string =>
   `${number.toLocaleString('en-US')} ${unit}${number === 1 ? '' : 's'}`;

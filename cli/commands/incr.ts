@@ -1,5 +1,5 @@
 import { COMMIT_FLAGS, type CommandModule } from '../command.js';
-import { count, COUNTER_TTL } from '../counter-update.js';
+import { updateCounter, COUNTER_TTL } from '../counter-update.js';
 
 export const command: CommandModule = {
   usage: {
@@ -16,5 +16,5 @@ time all count.`,
       'config1 incr requests:ada --ttl 1m --bucket visits',
     ],
   },
-  run: (context) => count('incr', context),
+  run: (context) => updateCounter('incr', context),
 };

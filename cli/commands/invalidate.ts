@@ -1,5 +1,5 @@
 import { BULK_DELETE_OPTIONS, runBulkDelete } from '../bulk-delete.js';
-import { textOption, type CommandModule } from '../command.js';
+import { getTextOption, type CommandModule } from '../command.js';
 
 export const command: CommandModule = {
   usage: {
@@ -10,5 +10,5 @@ export const command: CommandModule = {
   },
 
   run: (context) =>
-    runBulkDelete('invalidate', context, { pattern: context.arguments[0], tag: textOption(context, 'tag') }),
+    runBulkDelete('invalidate', context, { pattern: context.arguments[0], tag: getTextOption(context, 'tag') }),
 };

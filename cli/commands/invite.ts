@@ -1,9 +1,9 @@
 import type { InviteResult } from '../../src/contract/types/admission.js';
-import { type CommandModule, textOption } from '../command.js';
-import { duration } from '../format/units.js';
-import { note, print } from '../output.js';
+import { type CommandModule, getTextOption } from '../command.js';
+import { formatDuration } from '../format/units.js';
+import { printDiagnostic, print } from '../output.js';
 import { isOnLoopback } from '../target-peer.js';
-import { ttlOption } from '../ttl.js';
+import { parseTtlOption } from '../ttl.js';
 
 export const command: CommandModule = {
   usage: {
@@ -26,14 +26,14 @@ write everything, so pass it on as you would a password. A restart of this peer 
 
   async run(context) {
     const { session } = context;
-    const { ttlMs } = ttlOption(context, 'expires');
+    const { ttlMs } = parseTtlOption(context, 'expires');
     const client = await session.connect();
-    const { value } = await client.call('invite', { ttlMs, url: textOption(context, 'address') });
+    const { value } = await client.call('invite', { ttlMs, url: getTextOption(context, 'address') });
     const { invitation } = value as InviteResult;
     await print(`${session.json ? JSON.stringify(value) : invitation}\n`);
-    note(`(once, ${ttlMs === undefined ? '10 minutes' : duration(ttlMs)})`);
+    printDiagnostic(`(once, ${ttlMs === undefined ? '10 minutes' : formatDuration(ttlMs)})`);
     if (isOnLoopback(invitation))
-      note('only this machine reaches that address: for others set "host": "0.0.0.0", or give --address');
+      printDiagnostic('only this machine reaches that address: for others set "host": "0.0.0.0", or give --address');
     return undefined;
   },
 };

@@ -1,7 +1,7 @@
 import { createInterface } from 'node:readline';
 import { isTruncated, isInvitation } from '../../src/protocol/invitation.js';
-import { type CommandModule, rest } from '../command.js';
-import { note, print, shownName } from '../output.js';
+import { type CommandModule, getRestArguments } from '../command.js';
+import { printDiagnostic, print, formatName } from '../output.js';
 import { command as addPeer } from './add-peer.js';
 
 /** What is left of an invitation that has lost its beginning: as an address it would be quoted in an error. */
@@ -17,17 +17,17 @@ peer instead of an invitation it is another word for addPeer.`,
   },
 
   async run(context) {
-    const words = rest(context, 0);
+    const words = getRestArguments(context, 0);
     // Several where a terminal has folded the invitation.
     const given = words.join('');
     const isAsked = given === '' || given === '-';
     if (!isAsked && words.length === 1 && !isInvitation(given) && !REMAINS.test(given))
       return addPeer.run(context);
-    const { spend } = await import('../security/redeem-invitation.js');
+    const { redeemInvitation: spend } = await import('../security/redeem-invitation.js');
     const { joined, remarks } = await spend(context.session, isAsked ? await askForInvitation() : given);
-    const text = `member of ${JSON.stringify(joined.cluster)} with ${joined.members.map(shownName).join(', ')}`;
+    const text = `member of ${JSON.stringify(joined.cluster)} with ${joined.members.map(formatName).join(', ')}`;
     await print(`${context.session.json ? JSON.stringify(joined) : text}\n`);
-    for (const remark of remarks) note(remark);
+    for (const remark of remarks) printDiagnostic(remark);
     return undefined;
   },
 };
@@ -36,11 +36,11 @@ peer instead of an invitation it is another word for addPeer.`,
 async function askForInvitation(): Promise<string> {
   const { stdin: input } = process;
   let invitation = '';
-  if (input.isTTY) note('paste the invitation that invite has printed:');
+  if (input.isTTY) printDiagnostic('paste the invitation that invite has printed:');
   for await (const piece of createInterface({ input })) {
     invitation += piece;
     if (!isTruncated(invitation) || (piece === '' && invitation !== '')) break;
-    if (input.isTTY) note('and the rest of it (Enter gives up):');
+    if (input.isTTY) printDiagnostic('and the rest of it (Enter gives up):');
   }
   return invitation;
 }

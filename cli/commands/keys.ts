@@ -1,6 +1,6 @@
 import { CONSISTENCY, type CommandModule } from '../command.js';
 import { printNames } from '../names.js';
-import { noteIfPattern } from '../output.js';
+import { warnIfPattern } from '../output.js';
 
 export const command: CommandModule = {
   usage: {
@@ -15,7 +15,7 @@ control character in it is printed as a JSON string; with --json all are, in one
     const client = await session.connect();
     const options = session.eventOptions({ prefix: prefix ?? '' });
     const count = await printNames(client.pages('keys', [], options), session.json);
-    if (count === 0) noteIfPattern(prefix);
+    if (count === 0) warnIfPattern(prefix);
     return undefined;
   },
 };

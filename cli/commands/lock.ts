@@ -2,10 +2,10 @@ import { LockSession } from '../../src/client/locks/lock-session.js';
 import { createLockClient } from '../../src/client/locks/lock-client.js';
 import { LOCK_TTL_MS, locked } from '../../src/contract/lock-retry.js';
 import { keepConnected } from '../client.js';
-import { type CommandModule, required, rest } from '../command.js';
-import { exitCodeBy, PASSED_ON, runGuarded } from '../lock/run-with-lock.js';
+import { type CommandModule, getArgument, getRestArguments } from '../command.js';
+import { getSignalExitCode, FORWARDED_SIGNALS, runWithLock } from '../lock/run-with-lock.js';
 import { MAX_GRACE_MS } from '../lock/process-tree.js';
-import { ttlOption } from '../ttl.js';
+import { parseTtlOption } from '../ttl.js';
 
 export const command: CommandModule = {
   usage: {
@@ -33,10 +33,10 @@ fencing token in RUMEUR_FENCING_TOKEN to the resource, and let it reject tokens 
 
   async run(context) {
     const { session, options } = context;
-    const name = required(context, 0);
+    const name = getArgument(context, 0);
     const waiting = new AbortController();
-    const { ttlMs = LOCK_TTL_MS } = ttlOption(context);
-    const { ttlMs: timeoutMs } = ttlOption(context, 'wait');
+    const { ttlMs = LOCK_TTL_MS } = parseTtlOption(context);
+    const { ttlMs: timeoutMs } = parseTtlOption(context, 'wait');
     const client = await session.connect();
     const replyMs = session.options.timeoutMs;
     const locks = createLockClient(replyMs, async (event, own) => {
@@ -63,10 +63,10 @@ fencing token in RUMEUR_FENCING_TOKEN to the resource, and let it reject tokens 
         holder.close(refusal.message);
       },
     });
-    for (const signal of PASSED_ON) process.on(signal, () => waiting.abort(exitCodeBy(signal)));
+    for (const signal of FORWARDED_SIGNALS) process.on(signal, () => waiting.abort(getSignalExitCode(signal)));
     try {
       return await holder.hold((lock) =>
-        lock ? runGuarded(lock, holder, rest(context, 1), waiting.signal) : Promise.reject(locked(name)),
+        lock ? runWithLock(lock, holder, getRestArguments(context, 1), waiting.signal) : Promise.reject(locked(name)),
       );
     } catch (reason) {
       if (typeof reason === 'number') return reason;

@@ -1,7 +1,7 @@
 import type { LockState } from '../../src/contract/types/locks.js';
 import type { CommandModule } from '../command.js';
 import { print } from '../output.js';
-import { table } from '../format/table.js';
+import { formatTable } from '../format/table.js';
 
 export const command: CommandModule = {
   usage: {
@@ -21,7 +21,7 @@ export const command: CommandModule = {
       by,
       String(fencingToken ?? 'waits'),
     ]);
-    await print(session.json ? `${JSON.stringify(value)}\n` : table(['lock', 'mode', 'peer', 'token'], rows));
+    await print(session.json ? `${JSON.stringify(value)}\n` : formatTable(['lock', 'mode', 'peer', 'token'], rows));
     return undefined;
   },
 };

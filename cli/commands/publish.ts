@@ -1,7 +1,7 @@
 import { encodeRaw } from '../../src/contract/values.js';
-import { required, type CommandModule } from '../command.js';
+import { getArgument, type CommandModule } from '../command.js';
 import { print } from '../output.js';
-import { valueText } from '../value-text.js';
+import { toJsonText } from '../value-text.js';
 
 export const command: CommandModule = {
   usage: {
@@ -15,11 +15,11 @@ export const command: CommandModule = {
 
   async run(context) {
     const { session } = context;
-    const message = valueText(required(context, 1), 'auto');
+    const message = toJsonText(getArgument(context, 1), 'auto');
     const { limits } = await session.target();
     encodeRaw(message, limits);
     const client = await session.connect();
-    await client.call('publish', required(context, 0), message, { raw: true });
+    await client.call('publish', getArgument(context, 0), message, { raw: true });
     await print(session.json ? 'null\n' : 'OK\n');
     return undefined;
   },

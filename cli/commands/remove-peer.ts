@@ -1,5 +1,5 @@
-import { required, type CommandModule } from '../command.js';
-import { note, print } from '../output.js';
+import { getArgument, type CommandModule } from '../command.js';
+import { printDiagnostic, print } from '../output.js';
 import type { Config } from '../../src/config/config.js';
 
 export const command: CommandModule = {
@@ -16,29 +16,29 @@ In a secure cluster only --evict ends a membership: all peers cut that key, and 
 
   async run(context) {
     const { session } = context;
-    const peer = required(context, 0);
+    const peer = getArgument(context, 0);
     const client = await session.connect();
     const evict = context.options['evict'] === true;
     await client.call('removePeer', peer, evict ? { evict } : {});
     const json = { removed: peer, ...(evict ? { evicted: true } : {}) };
     await print(session.json ? `${JSON.stringify(json)}\n` : 'OK\n');
-    if (client.url.startsWith('https:')) remind(evict, (await session.target()).secureConfig);
+    if (client.url.startsWith('https:')) printReminder(evict, (await session.target()).secureConfig);
     return undefined;
   },
 };
 
 /** Of the ways in that are left to it. @param config `undefined` from afar */
-function remind(isEvicted: boolean, config: Config | undefined): void {
-  if (!isEvicted) return note('a member stays one, and goes on through the others: --evict ends that');
-  note('members and tokens that it has made stay: look at getPeers and token list');
+function printReminder(isEvicted: boolean, config: Config | undefined): void {
+  if (!isEvicted) return printDiagnostic('a member stays one, and goes on through the others: --evict ends that');
+  printDiagnostic('members and tokens that it has made stay: look at getPeers and token list');
   if (!config || config.cluster.secretFile !== undefined)
-    note(
+    printDiagnostic(
       'if it has the secret of a cluster.secretFile, it can come again with a new key: change that at all peers',
     );
   if (!config || config.tls.caFile !== undefined)
-    note(
+    printDiagnostic(
       'if it has a certificate of a tls.caFile, it can come again with a new key: change the CA at all peers',
     );
   if (config?.security.mode === 'permissive')
-    note('while security.mode is "permissive", it can come again without a key');
+    printDiagnostic('while security.mode is "permissive", it can come again without a key');
 }

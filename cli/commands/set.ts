@@ -3,20 +3,20 @@ import { readFile } from 'node:fs/promises';
 import { checkKey, encodeRaw } from '../../src/contract/values.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import {
-  conditionOption,
-  contextOption,
+  parseConditionOptions,
+  parseContextOption,
   IF_VERSION,
-  required,
-  textOption,
+  getArgument,
+  getTextOption,
   COMMIT_FLAGS,
   parseCommitFlags,
   type CommandContext,
   type CommandModule,
 } from '../command.js';
 import { readStdin } from '../input.js';
-import { note, print } from '../output.js';
-import { TTL, ttlOption } from '../ttl.js';
-import { valueText, withoutLastNewline, type ValueMode } from '../value-text.js';
+import { printDiagnostic, print } from '../output.js';
+import { TTL_FLAG, parseTtlOption } from '../ttl.js';
+import { toJsonText, stripFinalNewline, type ValueMode } from '../value-text.js';
 
 export const command: CommandModule = {
   usage: {
@@ -29,7 +29,7 @@ export const command: CommandModule = {
       ['--json-value', 'the value is JSON; every digit is kept'],
       ['--file <file>', 'read the value from a file; what is no UTF-8 text is kept as bytes'],
       ['--bytes', 'keep the bytes of the file or of stdin as they are, whatever they look like'],
-      TTL,
+      TTL_FLAG,
       ['--tags <tags>', 'tags by which the value can be invalidated, separated by commas'],
       ...COMMIT_FLAGS,
       IF_VERSION,
@@ -54,26 +54,26 @@ same rule, without its last line break and without a UTF-8 byte order mark; --by
 
   async run(context) {
     const { session } = context;
-    const key = required(context, 0);
-    const written = await writtenValue(context);
-    const mode = modeOf(context);
-    const value = typeof written === 'string' ? valueText(written, mode) : written;
+    const key = getArgument(context, 0);
+    const written = await readValue(context);
+    const mode = getValueMode(context);
+    const value = typeof written === 'string' ? toJsonText(written, mode) : written;
     const { limits } = await session.target();
     checkKey(key, limits);
     encodeRaw(value, limits);
-    const tags = textOption(context, 'tags')?.split(',');
+    const tags = getTextOption(context, 'tags')?.split(',');
     const terms = {
       ...(tags && { tags }),
-      ...contextOption(context),
-      ...conditionOption(context),
-      ...ttlOption(context),
+      ...parseContextOption(context),
+      ...parseConditionOptions(context),
+      ...parseTtlOption(context),
       ...parseCommitFlags(context),
     };
     const client = await session.connect();
     const answer = await client.call('set', key, value, session.rawOptions(terms));
     await print(session.json ? `${JSON.stringify(answer.value)}\n` : 'OK\n');
     if (mode === 'auto' && isQuoted(value) && /^\s*[{[].*[}\]]\s*$/s.test(String(written)))
-      note(STORED_AS_TEXT);
+      printDiagnostic(STORED_AS_TEXT);
     return undefined;
   },
 };
@@ -85,7 +85,7 @@ const STORED_AS_TEXT =
   `it was stored as a text, as it is not JSON whose every digit JavaScript keeps; JSON needs quotes of the
 shell around its own, '{"a": 1}', and --json-value for long numbers`.replace('\n', ' ');
 
-function modeOf({ options }: CommandContext): ValueMode {
+function getValueMode({ options }: CommandContext): ValueMode {
   if (options['string'] === true && options['jsonValue'] === true) {
     throw new RumeurError('ARGUMENT_INVALID', '--string and --json-value exclude each other', {
       hint: 'leave out one of the two',
@@ -95,8 +95,8 @@ function modeOf({ options }: CommandContext): ValueMode {
   return options['jsonValue'] === true ? 'json' : 'auto';
 }
 
-async function writtenValue(context: CommandContext): Promise<string | Uint8Array> {
-  const file = textOption(context, 'file');
+async function readValue(context: CommandContext): Promise<string | Uint8Array> {
+  const file = getTextOption(context, 'file');
   const value = context.arguments[1];
   if (file === undefined) {
     if (value === undefined) {
@@ -104,23 +104,23 @@ async function writtenValue(context: CommandContext): Promise<string | Uint8Arra
         hint: 'write it after the key, or use --file <file>, or - for stdin; an empty string is ""',
       });
     }
-    return value === '-' ? contentOf(context, await readStdin(), 'stdin') : value;
+    return value === '-' ? decodeContent(context, await readStdin(), 'stdin') : value;
   }
   if (value !== undefined) {
     throw new RumeurError('ARGUMENT_INVALID', 'both a value and --file', {
       hint: 'leave out one of the two',
     });
   }
-  return contentOf(context, file === '-' ? await readStdin() : await fileBytes(file), file);
+  return decodeContent(context, file === '-' ? await readStdin() : await readFileBytes(file), file);
 }
 
 /** @throws RumeurError `VALUE_INVALID` for bytes where a text was promised */
-function contentOf(context: CommandContext, bytes: Uint8Array, source: string): string | Uint8Array {
+function decodeContent(context: CommandContext, bytes: Uint8Array, source: string): string | Uint8Array {
   if (context.options['bytes'] === true) return bytes;
-  return isUtf8(bytes) || modeOf(context) !== 'auto' ? withoutLastNewline(utf8Text(bytes, source)) : bytes;
+  return isUtf8(bytes) || getValueMode(context) !== 'auto' ? stripFinalNewline(decodeUtf8(bytes, source)) : bytes;
 }
 
-async function fileBytes(file: string): Promise<Uint8Array> {
+async function readFileBytes(file: string): Promise<Uint8Array> {
   try {
     return await readFile(file);
   } catch (cause) {
@@ -129,7 +129,7 @@ async function fileBytes(file: string): Promise<Uint8Array> {
   }
 }
 
-function utf8Text(bytes: Uint8Array, source: string): string {
+function decodeUtf8(bytes: Uint8Array, source: string): string {
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
   } catch (cause) {

@@ -1,9 +1,9 @@
 import type { CommandModule } from '../command.js';
 import { EXIT } from '../exit-codes.js';
 import { print } from '../output.js';
-import { experimentOptions } from '../simulate/options.js';
-import { reportText } from '../simulate/report.js';
-import { VirtualClock } from '../simulate/progress.js';
+import { parseExperimentOptions } from '../simulate/options.js';
+import { formatReport } from '../simulate/report.js';
+import { SimulationProgress } from '../simulate/progress.js';
 
 export const command: CommandModule = {
   usage: {
@@ -44,10 +44,10 @@ within 10 minutes of virtual time.`,
 
   async run({ options, session }) {
     const { runExperiment } = await import('../../simulator/experiment/experiment.js');
-    const clock = new VirtualClock();
-    const result = runExperiment(experimentOptions(options), (progress) => clock.tell(progress));
+    const clock = new SimulationProgress();
+    const result = runExperiment(parseExperimentOptions(options), (progress) => clock.update(progress));
     clock.end();
-    await print(session.json ? `${JSON.stringify(result)}\n` : reportText(result));
+    await print(session.json ? `${JSON.stringify(result)}\n` : formatReport(result));
     return result.convergenceMs === null ? EXIT.timedOut : EXIT.done;
   },
 };

@@ -1,4 +1,4 @@
-import { CONSISTENCY, required, type CommandModule } from '../command.js';
+import { CONSISTENCY, getArgument, type CommandModule } from '../command.js';
 import { printNames } from '../names.js';
 
 export const command: CommandModule = {
@@ -13,7 +13,7 @@ nothing.`,
 
   async run(context) {
     const { session } = context;
-    const key = required(context, 0);
+    const key = getArgument(context, 0);
     const client = await session.connect();
     await printNames(client.pages('smembers', [key], session.eventOptions()), session.json);
     return undefined;

@@ -1,6 +1,6 @@
 import type { CommandModule } from '../command.js';
-import { untilStopped } from '../shutdown.js';
-import { note, print } from '../output.js';
+import { waitForShutdown } from '../shutdown.js';
+import { printDiagnostic, print } from '../output.js';
 import { isSecure } from '../../src/config/security-mode.js';
 
 export const command: CommandModule = {
@@ -15,16 +15,16 @@ rumeur.json in the working directory need not be named.`,
 
   async run({ session }) {
     // From the beginning: a Ctrl-C may come while the peer still opens.
-    const stopped = untilStopped();
+    const stopped = waitForShutdown();
     // Loaded step by step: the help needs none of it, and a mistake in the config is told before the rest is there.
     const { EnvironmentOverrides } = await import('../../src/config/environment.js');
-    for (const warning of new EnvironmentOverrides(process.env, false).warnings) note(`warning: ${warning}`);
+    for (const warning of new EnvironmentOverrides(process.env, false).warnings) printDiagnostic(`warning: ${warning}`);
     const config = await session.config();
     const { Peer } = await import('../../src/index.js');
     const peer = await Peer.open(config);
     const { name, url, id } = peer;
     if (isSecure(config))
-      await (await import('../security/startup-banner.js')).welcome(config, peer.port, session.self);
+      await (await import('../security/startup-banner.js')).logStartupBanner(config, peer.port, session.self);
     await print(
       session.json ? `${JSON.stringify({ ready: true, name, url, id })}\n` : `ready ${name} ${url} ${id}\n`,
     );

@@ -2,17 +2,17 @@ import { pc } from '../format/colors.js';
 import type { PeerInfo, Status } from '../../src/contract/types/status.js';
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/memory-state.js';
 import { describeReplacedMember, formatWriteError } from '../../src/contract/types/health.js';
-import { type CommandModule, misuse } from '../command.js';
-import { duration } from '../format/units.js';
-import { gossipLines } from '../format/gossip-stats.js';
-import { keysText } from '../keys-text.js';
-import { leaderText } from '../format/leader-status.js';
-import { levelsTable } from '../format/latency.js';
-import { print, shownName } from '../output.js';
-import { lagLines, peersTable, syncLine } from '../format/sync-status.js';
-import { shownSize } from '../sizes.js';
-import { table } from '../format/table.js';
-import { trustLines } from '../format/security.js';
+import { type CommandModule, usageError } from '../command.js';
+import { formatDuration } from '../format/units.js';
+import { formatGossipStats } from '../format/gossip-stats.js';
+import { formatKeyCount } from '../keys-text.js';
+import { formatLeader } from '../format/leader-status.js';
+import { formatLatencyTable } from '../format/latency.js';
+import { print, formatName } from '../output.js';
+import { formatLagLines, formatPeersTable, formatSyncSummary } from '../format/sync-status.js';
+import { formatSize } from '../sizes.js';
+import { formatTable } from '../format/table.js';
+import { formatSecurityStatus } from '../format/security.js';
 
 export const command: CommandModule = {
   usage: {
@@ -34,7 +34,7 @@ it has. Two peers with the same hash of a bucket hold the same data. --bucket le
   async run({ session, options }) {
     const isCluster = options['cluster'] === true;
     if (isCluster && session.options.bucket !== undefined)
-      throw misuse('status', '--cluster covers all buckets and does not take --bucket');
+      throw usageError('status', '--cluster covers all buckets and does not take --bucket');
     const client = await session.connect();
     if (isCluster) {
       const { fetchClusterStatus, formatClusterStatus } = await import('../cluster-status.js');
@@ -45,41 +45,41 @@ it has. Two peers with the same hash of a bucket hold the same data. --bucket le
     const status = (await client.call('status', session.eventOptions())).value as Status;
     const hasMembers = status.fingerprint !== undefined && !session.json;
     const members = hasMembers ? ((await client.call('getPeers', {})).value as PeerInfo[]) : [];
-    await print(session.json ? `${JSON.stringify(status)}\n` : statusText(status, Date.now(), members));
+    await print(session.json ? `${JSON.stringify(status)}\n` : formatStatus(status, Date.now(), members));
     return undefined;
   },
 };
 
 /** A status for people. @param now milliseconds since 1970 */
-export function statusText(status: Status, now = Date.now(), members: readonly PeerInfo[] = []): string {
+export function formatStatus(status: Status, now = Date.now(), members: readonly PeerInfo[] = []): string {
   const { id, name, url, version, cluster, storage, durability, uptimeMs } = status;
   const lines = [
-    `${pc.bold(shownName(name))}  ${url}  ${id}`,
-    `cluster ${shownName(cluster)}, version ${version}, storage ${storage}, durability ${durability}, up ${duration(uptimeMs)}`,
-    ...trustLines(status, members, now),
-    ...diskLines(status, now),
+    `${pc.bold(formatName(name))}  ${url}  ${id}`,
+    `cluster ${formatName(cluster)}, version ${version}, storage ${storage}, durability ${durability}, up ${formatDuration(uptimeMs)}`,
+    ...formatSecurityStatus(status, members, now),
+    ...formatDisk(status, now),
     ...formatMemory(status),
     ...formatProblems(status),
-    syncLine(status),
+    formatSyncSummary(status),
   ];
   const buckets = Object.entries(status.buckets).map(([bucket, info]) => [
     bucket,
     info.policy,
-    keysText(info),
+    formatKeyCount(info),
     info.hash,
     { styled: info.inSync ? pc.green('in sync') : pc.yellow('catching up') },
   ]);
-  const parts = [lines.join('\n'), table(['bucket', 'policy', 'keys', 'hash', 'state'], buckets).trimEnd()];
-  const peers = peersTable(status);
+  const parts = [lines.join('\n'), formatTable(['bucket', 'policy', 'keys', 'hash', 'state'], buckets).trimEnd()];
+  const peers = formatPeersTable(status);
   if (peers !== '') parts.push(peers);
-  const levels = levelsTable(status.latency);
+  const levels = formatLatencyTable(status.latency);
   if (levels !== '') parts.push(levels);
   const leaders = Object.entries(status.buckets).flatMap(([bucket, { leadership }]) =>
-    leadership ? [`bucket ${bucket}: ${leaderText(leadership)}`] : [],
+    leadership ? [`bucket ${bucket}: ${formatLeader(leadership)}`] : [],
   );
-  const remarks = [...leaders, ...lagLines(status, now), ...bucketLines(status, now)];
+  const remarks = [...leaders, ...formatLagLines(status, now), ...formatBuckets(status, now)];
   if (remarks.length > 0) parts.push(remarks.join('\n'));
-  const gossip = gossipLines(status.counters);
+  const gossip = formatGossipStats(status.counters);
   if (gossip.length > 0) parts.push(gossip.join('\n'));
   return `${parts.join('\n\n')}\n`;
 }
@@ -90,23 +90,23 @@ function formatProblems({ buckets, readOnly, replacedMembers = [] }: Status): st
     writeError && !readOnly && writeError.code !== 'MEMORY_FULL' ? formatWriteError(writeError) : [],
   );
   return [
-    ...[...new Set(errors)].map((error) => pc.red(shownName(`writes fail, ${error}`))),
-    ...replacedMembers.map((member) => pc.yellow(shownName(describeReplacedMember(member)))),
+    ...[...new Set(errors)].map((error) => pc.red(formatName(`writes fail, ${error}`))),
+    ...replacedMembers.map((member) => pc.yellow(formatName(describeReplacedMember(member)))),
   ];
 }
 
 /** Why nothing can be written, and what the store takes on its disk. */
-function diskLines({ readOnly, failure, disk }: Status, now: number): string[] {
+function formatDisk({ readOnly, failure, disk }: Status, now: number): string[] {
   const lines: string[] = [];
   if (failure) {
     const { code, message, since } = failure;
-    lines.push(pc.red(`read-only for ${duration(now - since)}, ${code}: ${message}`));
+    lines.push(pc.red(`read-only for ${formatDuration(now - since)}, ${code}: ${message}`));
   } else if (readOnly) {
     lines.push(pc.red('read-only: see the log'));
   }
   if (!disk) return lines;
   const { fileBytes, liveBytes, freeBytes } = disk;
-  lines.push(`disk ${shownSize(fileBytes)}, live ${shownSize(liveBytes)}, free ${shownSize(freeBytes)}`);
+  lines.push(`disk ${formatSize(fileBytes)}, live ${formatSize(liveBytes)}, free ${formatSize(freeBytes)}`);
   if (disk.salvaged !== undefined) {
     const { restored, unreadable } = disk.salvaged;
     const found = `the store was damaged: ${restored.toLocaleString('en-US')} ${restored === 1 ? 'write that nobody else had is' : 'writes that nobody else had are'} back`;
@@ -120,18 +120,18 @@ function diskLines({ readOnly, failure, disk }: Status, now: number): string[] {
 function formatMemory({ memory }: Status): string[] {
   if (!memory || memory.state === 'ok') return [];
   const { state, usedBytes, limitBytes } = memory;
-  const text = `heap ${shownSize(usedBytes)}, limit ${shownSize(limitBytes)}: ${MEMORY_EFFECTS[state]}; ${MEMORY_HINT}`;
+  const text = `heap ${formatSize(usedBytes)}, limit ${formatSize(limitBytes)}: ${MEMORY_EFFECTS[state]}; ${MEMORY_HINT}`;
   return [state === 'warning' ? pc.yellow(text) : pc.red(text)];
 }
 
 /** Deletes that are remembered, and for whom. */
-function bucketLines({ buckets }: Status, now: number): string[] {
+function formatBuckets({ buckets }: Status, now: number): string[] {
   return Object.entries(buckets).flatMap(([bucket, { tombstones, gcBlockedBy }]) => {
     if (tombstones === 0) return [];
     const deleted = `bucket ${bucket}: ${tombstones.toLocaleString('en-US')} deleted ${tombstones === 1 ? 'key is' : 'keys are'} remembered`;
     const waiting = gcBlockedBy.map(
       ({ peer, name, since }) =>
-        ` until ${shownName(name)} (${peer}) has ${tombstones === 1 ? 'it' : 'them'}, last heard of ${duration(now - since)} ago`,
+        ` until ${formatName(name)} (${peer}) has ${tombstones === 1 ? 'it' : 'them'}, last heard of ${formatDuration(now - since)} ago`,
     );
     return [deleted + waiting.join(',\n  and')];
   });

@@ -1,7 +1,7 @@
 import { isRecord } from '../../src/client/connection-errors.js';
-import { required, type CommandModule } from '../command.js';
-import { follow } from '../reconnecting-stream.js';
-import { note, shownName } from '../output.js';
+import { getArgument, type CommandModule } from '../command.js';
+import { printStream } from '../reconnecting-stream.js';
+import { printDiagnostic, formatName } from '../output.js';
 
 export const command: CommandModule = {
   usage: {
@@ -13,13 +13,13 @@ nobody listens is gone. If the output is read too slowly, messages are dropped, 
 
   async run(context) {
     const { session } = context;
-    const pattern = required(context, 0);
-    await follow(session, {
+    const pattern = getArgument(context, 0);
+    await printStream(session, {
       event: 'message',
       again: 'what was published in between is not shown',
       async begin(client) {
         await client.call('subscribe', pattern, { raw: true });
-        note(`listening to ${shownName(pattern)} at ${client.url}`);
+        printDiagnostic(`listening to ${formatName(pattern)} at ${client.url}`);
       },
       show(body) {
         if (!isRecord(body)) return '';
@@ -27,11 +27,11 @@ nobody listens is gone. If the output is read too slowly, messages are dropped, 
         const text = message instanceof Uint8Array ? `{"bytes":${message.length}}` : String(message);
         return session.json
           ? `{"topic":${JSON.stringify(topic)},"message":${text},"from":${JSON.stringify(from)}}\n`
-          : `${shownName(String(topic))} ${text}\n`;
+          : `${formatName(String(topic))} ${text}\n`;
       },
       isOver({ code }) {
         if (code !== 'WATCH_OVERFLOW') return true;
-        note('messages were dropped because the output is read too slowly; subscribing again');
+        printDiagnostic('messages were dropped because the output is read too slowly; subscribing again');
         return false;
       },
     });

@@ -3,11 +3,11 @@ import type { NewToken, TokenInfo } from '../../src/contract/types/tokens.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { CLUSTER, EVERYWHERE, parseGrant, TOPICS } from '../../src/model/security/grant.js';
 import { getErrorCode } from '../../src/storage/disk-errors.js';
-import { type CommandContext, type CommandModule, misuse, textOption } from '../command.js';
-import { note, print } from '../output.js';
-import { table } from '../format/table.js';
-import { expiryText } from '../format/security.js';
-import { ttlOption } from '../ttl.js';
+import { type CommandContext, type CommandModule, usageError, getTextOption } from '../command.js';
+import { printDiagnostic, print } from '../output.js';
+import { formatTable } from '../format/table.js';
+import { formatExpiry } from '../format/security.js';
+import { parseTtlOption } from '../ttl.js';
 
 export const command: CommandModule = {
   usage: {
@@ -38,7 +38,7 @@ bucket with a key, or with a prefix and *. To revoke a name ends all tokens of t
     else if (action === 'revoke' && name !== undefined && isBare) await revoke(context, name);
     else if (action === 'list' && name === undefined && isBare) await list(context);
     else
-      throw misuse(
+      throw usageError(
         'token',
         "token takes: create <name> --grant 'read,write default:*', list, or revoke <name>",
       );
@@ -48,23 +48,23 @@ bucket with a key, or with a prefix and *. To revoke a name ends all tokens of t
 
 async function create(context: CommandContext, name: string): Promise<void> {
   const { session, options } = context;
-  const wish = { grants: options['grant'], ...ttlOption(context, 'expires') };
-  const out = textOption(context, 'out');
+  const wish = { grants: options['grant'], ...parseTtlOption(context, 'expires') };
+  const out = getTextOption(context, 'out');
   const client = await session.connect();
   const buckets = Object.keys((await client.call('buckets', {})).value as object);
   const make = async (): Promise<NewToken> =>
     (await client.call('createToken', name, wish)).value as NewToken;
-  const made: TokenInfo & { token?: string } = await (out === undefined ? make() : into(out, make));
+  const made: TokenInfo & { token?: string } = await (out === undefined ? make() : writeTokenFile(out, make));
   await print(`${session.json ? JSON.stringify(made) : (made.token ?? 'OK')}\n`);
-  note(`(${out === undefined ? 'shown this once' : `in ${out}`}, good ${expiryText(made.expiresAt)})`);
+  printDiagnostic(`(${out === undefined ? 'shown this once' : `in ${out}`}, good ${formatExpiry(made.expiresAt)})`);
   // No error: the bucket may be yet to come.
   for (const { bucket } of made.grants.flatMap((grant) => parseGrant(grant) ?? []))
     if (![...buckets, EVERYWHERE, TOPICS, CLUSTER].includes(bucket))
-      note(`this peer has no bucket ${bucket}: a grant is <accesses> <bucket>:<keys>`);
+      printDiagnostic(`this peer has no bucket ${bucket}: a grant is <accesses> <bucket>:<keys>`);
 }
 
 /** The file comes first: no token is made that nobody gets. */
-async function into(path: string, make: () => Promise<NewToken>): Promise<TokenInfo> {
+async function writeTokenFile(path: string, make: () => Promise<NewToken>): Promise<TokenInfo> {
   const file = await open(path, 'wx', 0o600).catch((cause: unknown) => {
     throw new RumeurError('ARGUMENT_INVALID', `cannot make ${path} (${getErrorCode(cause)})`, {
       cause,
@@ -90,10 +90,10 @@ async function list({ session }: CommandContext): Promise<void> {
   const rows = tokens.map(({ name, id, expiresAt, grants }) => [
     name,
     id,
-    expiryText(expiresAt),
+    formatExpiry(expiresAt),
     grants.join('; '),
   ]);
-  await print(session.json ? `${JSON.stringify(tokens)}\n` : table(['name', 'id', 'good', 'grants'], rows));
+  await print(session.json ? `${JSON.stringify(tokens)}\n` : formatTable(['name', 'id', 'good', 'grants'], rows));
 }
 
 async function revoke({ session }: CommandContext, name: string): Promise<void> {

@@ -1,21 +1,21 @@
 import { RumeurError } from '../../src/model/base/errors.js';
 import { isRecord } from '../../src/client/connection-errors.js';
-import { required, type CommandModule } from '../command.js';
+import { getArgument, type CommandModule } from '../command.js';
 import { print } from '../output.js';
-import { TTL, ttlOption } from '../ttl.js';
+import { TTL_FLAG, parseTtlOption } from '../ttl.js';
 
 export const command: CommandModule = {
   usage: {
     arguments: [['<key>', 'the key']],
-    options: [TTL],
+    options: [TTL_FLAG],
     details: 'Prints OK; when there is no value, a message on stderr and exit code 1.',
     examples: ['config1 touch session:7 --ttl 30m'],
   },
 
   async run(context) {
     const { session } = context;
-    const key = required(context, 0);
-    const terms = ttlOption(context);
+    const key = getArgument(context, 0);
+    const terms = parseTtlOption(context);
     const client = await session.connect();
     const { value } = await client.call('touch', key, session.eventOptions(terms));
     if (session.json) await print(`${JSON.stringify(value)}\n`);

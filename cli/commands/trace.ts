@@ -2,9 +2,9 @@ import { namesById } from '../../console/network/peer-conditions.js';
 import type { Explanation } from '../../src/contract/types/explanation.js';
 import type { ClusterStatus, Trace } from '../../src/contract/types/diagnostics.js';
 import { RumeurError } from '../../src/model/base/errors.js';
-import { type CommandModule, required } from '../command.js';
+import { type CommandModule, getArgument } from '../command.js';
 import { print } from '../output.js';
-import { table } from '../format/table.js';
+import { formatTable } from '../format/table.js';
 
 export const command: CommandModule = {
   usage: {
@@ -16,7 +16,7 @@ least, as long as it runs.`,
 
   async run(context) {
     const { session } = context;
-    const [client, key] = [await session.connect(), required(context, 0)];
+    const [client, key] = [await session.connect(), getArgument(context, 0)];
     const { bucket, writes } = (await client.call('explain', key, session.eventOptions()))
       .value as Explanation;
     const last = writes.toSorted((a, b) => (a.timestamp < b.timestamp ? -1 : 1)).at(-1);
@@ -28,13 +28,13 @@ least, as long as it runs.`,
     await print(
       session.json
         ? `${JSON.stringify(trace.value)}\n`
-        : textOf(trace.value as Trace, clusterStatus.value as ClusterStatus),
+        : formatTrace(trace.value as Trace, clusterStatus.value as ClusterStatus),
     );
     return undefined;
   },
 };
 
-function textOf({ arrivals }: Trace, clusterStatus: ClusterStatus): string {
+function formatTrace({ arrivals }: Trace, clusterStatus: ClusterStatus): string {
   const names = namesById(clusterStatus);
   const nameOf = (id: string | null): string => (id === null ? '-' : (names.get(id) ?? id));
   const rows = arrivals.map(({ peer, ms, via, from, hops }) => [
@@ -47,5 +47,5 @@ function textOf({ arrivals }: Trace, clusterStatus: ClusterStatus): string {
   const others = clusterStatus.peers
     .filter(({ id }) => !arrivals.some(({ peer }) => peer === id))
     .map(({ name, status }) => [name, '-', status ? 'not yet' : 'silent', '-', '-']);
-  return table(['peer', 'after', 'via', 'from', 'hops'], [...rows, ...others]);
+  return formatTable(['peer', 'after', 'via', 'from', 'hops'], [...rows, ...others]);
 }

@@ -2,8 +2,8 @@ import { RumeurError } from '../../src/model/base/errors.js';
 import type { CommandModule } from '../command.js';
 import { EXIT } from '../exit-codes.js';
 import { print } from '../output.js';
-import type { Session } from '../session.js';
-import { comparePeers, comparisonsText } from '../verify-peers.js';
+import type { CliSession } from '../session.js';
+import { comparePeers, formatComparisons } from '../verify-peers.js';
 
 export const command: CommandModule = {
   usage: {
@@ -20,17 +20,17 @@ damaged. Exit code 0 when nothing differs, 4 when something does.`,
     const comparisons = await comparePeers(session, peer);
     const isEqual = comparisons.every(({ result }) => result === 'equal');
     const json = (): string => `${JSON.stringify({ equal: isEqual, comparisons })}\n`;
-    await print(session.json ? json() : comparisonsText(comparisons));
+    await print(session.json ? json() : formatComparisons(comparisons));
     return isEqual ? EXIT.done : EXIT.refused;
   },
 };
 
-async function verifyStore(session: Session, peer: string | undefined): Promise<number> {
+async function verifyStore(session: CliSession, peer: string | undefined): Promise<number> {
   if (peer !== undefined) {
     const hint = 'leave out one of the two';
     throw new RumeurError('ARGUMENT_INVALID', `both --store and the peer ${peer}`, { hint });
   }
-  const { checkStore, storeText } = await import('../verify-store.js');
+  const { checkStore, formatStoreReport: storeText } = await import('../verify-store.js');
   const report = await checkStore(session);
   const isSound = report.problems.length === 0;
   const json = (): string => `${JSON.stringify({ sound: isSound, ...report })}\n`;

@@ -1,8 +1,8 @@
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { Leadership, QuorumRecoveryResult } from '../../src/model/consensus/leadership.js';
-import { type CommandModule, rest } from '../command.js';
+import { type CommandModule, getRestArguments } from '../command.js';
 import { EXIT } from '../exit-codes.js';
-import { planText, recoveryText, votersText } from '../format/leader-status.js';
+import { formatRecoveryPlan, formatRecoveryResult, formatVoters } from '../format/leader-status.js';
 import { print } from '../output.js';
 
 export const command: CommandModule = {
@@ -29,7 +29,7 @@ five two; an even number is no better than one less. --recover-quorum alone chan
 
   async run(context) {
     const { session, options } = context;
-    const [bucket, ...peers] = rest(context, 0);
+    const [bucket, ...peers] = getRestArguments(context, 0);
     const [isRecovery, acceptDataLoss] = [
       options['recoverQuorum'] === true,
       options['acceptDataLoss'] === true,
@@ -44,13 +44,13 @@ five two; an even number is no better than one less. --recover-quorum alone chan
       print(session.json ? `${JSON.stringify(value)}\n` : text);
     if (acceptDataLoss) {
       const { value } = await client.call('recoverQuorum', { bucket, acceptDataLoss });
-      await show(value, recoveryText(String(bucket), value as QuorumRecoveryResult));
+      await show(value, formatRecoveryResult(String(bucket), value as QuorumRecoveryResult));
       return undefined;
     }
     const answer =
       peers.length > 0 ? client.call('setVoters', peers, { bucket }) : client.call('voters', { bucket });
     const leadership = (await answer).value as Leadership;
-    await show(leadership, isRecovery ? planText(String(bucket), leadership) : votersText(leadership));
+    await show(leadership, isRecovery ? formatRecoveryPlan(String(bucket), leadership) : formatVoters(leadership));
     return isRecovery ? EXIT.refused : undefined;
   },
 };

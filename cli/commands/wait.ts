@@ -3,8 +3,8 @@ import type { Status, SyncCheck } from '../../src/contract/types/status.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { Connection } from '../../src/client/connection.js';
 import type { CommandModule } from '../command.js';
-import { note, print } from '../output.js';
-import type { Session } from '../session.js';
+import { printDiagnostic, print } from '../output.js';
+import type { CliSession } from '../session.js';
 
 /** Between two comparisons, milliseconds. */
 const PAUSE_MS = 200;
@@ -22,37 +22,37 @@ how many are.`,
   async run({ session }) {
     const { timeoutMs } = session.options;
     const until = performance.now() + timeoutMs;
-    const client = await reached(session, until);
-    let check = await checked(client, until);
+    const client = await connectBefore(session, until);
+    let check = await checkSyncBefore(client, until);
     while (!check.inSync) {
-      if (performance.now() + PAUSE_MS > until) throw await late(client, timeoutMs, check);
+      if (performance.now() + PAUSE_MS > until) throw await buildTimeoutError(client, timeoutMs, check);
       await pause(PAUSE_MS);
-      check = await checked(client, until);
+      check = await checkSyncBefore(client, until);
     }
-    const { peers } = await statusOf(client);
+    const { peers } = await fetchStatus(client);
     const away = peers.filter(({ state }) => state !== 'connected').length;
-    if (away > 0) note(`${away} of ${peers.length} other peers not connected: not waited for`);
+    if (away > 0) printDiagnostic(`${away} of ${peers.length} other peers not connected: not waited for`);
     await print(session.json ? '{"inSync":true}\n' : 'in sync\n');
     return undefined;
   },
 };
 
 /** A peer that is about to start is waited for too. */
-async function reached(session: Session, until: number): Promise<Connection> {
+async function connectBefore(session: CliSession, until: number): Promise<Connection> {
   for (let isFirst = true; ; isFirst = false) {
     try {
       return await session.connect();
     } catch (error) {
       const isAway = error instanceof RumeurError && error.code === 'PEER_UNREACHABLE';
       if (!isAway || performance.now() + PAUSE_MS > until) throw error;
-      if (isFirst) note(`${error.message}; waiting for it`);
+      if (isFirst) printDiagnostic(`${error.message}; waiting for it`);
       await pause(PAUSE_MS);
     }
   }
 }
 
 /** One comparison, in the time that is left: a linked peer that does not answer holds it up. */
-async function checked(client: Connection, until: number): Promise<SyncCheck> {
+async function checkSyncBefore(client: Connection, until: number): Promise<SyncCheck> {
   try {
     const leftMs = Math.max(1, Math.ceil(until - performance.now()));
     const { value } = await client.callWithin(leftMs, 'checkSync', {});
@@ -63,15 +63,15 @@ async function checked(client: Connection, until: number): Promise<SyncCheck> {
   }
 }
 
-const statusOf = async (client: Connection): Promise<Status> =>
+const fetchStatus = async (client: Connection): Promise<Status> =>
   (await client.call('status', {})).value as Status;
 
-async function late(
+async function buildTimeoutError(
   client: Connection,
   timeoutMs: number,
   { timedOut = 0 }: SyncCheck,
 ): Promise<RumeurError> {
-  const { peers } = await statusOf(client);
+  const { peers } = await fetchStatus(client);
   const linked = peers.filter(({ state }) => state === 'connected');
   const apart = linked.filter(({ behind, ahead }) => behind + ahead > 0);
   const behind = apart.reduce((most, peer) => Math.max(most, peer.behind), 0);

@@ -1,7 +1,7 @@
-import { follow } from '../reconnecting-stream.js';
+import { printStream } from '../reconnecting-stream.js';
 import { isRecord } from '../../src/client/connection-errors.js';
-import { textOption, type CommandModule } from '../command.js';
-import { note, noteIfPattern, shownName } from '../output.js';
+import { getTextOption, type CommandModule } from '../command.js';
+import { printDiagnostic, warnIfPattern, formatName } from '../output.js';
 
 export const command: CommandModule = {
   usage: {
@@ -21,25 +21,25 @@ values again; --since <cursor> fails with CURSOR_EXPIRED; a plain watch warns an
   async run(context) {
     const { session } = context;
     const [prefix = ''] = context.arguments;
-    noteIfPattern(prefix);
-    const given = textOption(context, 'since');
+    warnIfPattern(prefix);
+    const given = getTextOption(context, 'since');
     const first = given ?? 'now';
     let since = first;
     // Changes are printed when their cursor arrives. A watch that resumes then prints none of them twice.
     let pending = '';
-    await follow(session, {
+    await printStream(session, {
       event: 'change',
       again: 'going on where it was',
       async begin(client) {
         pending = '';
         await client.call('watch', session.rawOptions({ prefix, since }));
-        note(
-          `watching ${prefix === '' ? 'all keys' : `keys that begin with ${shownName(prefix)}`} at ${client.url}`,
+        printDiagnostic(
+          `watching ${prefix === '' ? 'all keys' : `keys that begin with ${formatName(prefix)}`} at ${client.url}`,
         );
       },
       show(change) {
         const isMark = isRecord(change) && change['upToDate'] === true;
-        if (!isMark) pending += `${session.json ? changeJson(change) : changeLine(change)}\n`;
+        if (!isMark) pending += `${session.json ? formatChangeJson(change) : formatChange(change)}\n`;
         if (!isRecord(change) || typeof change['cursor'] !== 'string') return '';
         since = change['cursor'];
         if (isMark && session.json && given !== undefined)
@@ -53,9 +53,9 @@ values again; --since <cursor> fails with CURSOR_EXPIRED; a plain watch warns an
         if (code !== 'CURSOR_EXPIRED' || since === first || !['start', 'now'].includes(first)) return true;
         since = first;
         if (first === 'now')
-          note('the peer cannot resume this watch: changes were missed; going on from now');
+          printDiagnostic('the peer cannot resume this watch: changes were missed; going on from now');
         else {
-          note('the peer cannot resume this watch: printing all values again');
+          printDiagnostic('the peer cannot resume this watch: printing all values again');
           process.stdout.write(session.json ? '{"reset":true}\n' : 'reset\n');
         }
         return false;
@@ -80,7 +80,7 @@ interface Change {
   readonly cursor: string | undefined;
 }
 
-function read(message: unknown): Change {
+function parseChange(message: unknown): Change {
   if (!isRecord(message)) throw new TypeError('a change that is no object');
   const { bucket, key, value, siblings, member, added, version, timestamp, cursor } = message;
   return {
@@ -98,23 +98,23 @@ function read(message: unknown): Change {
   };
 }
 
-export function changeLine(message: unknown): string {
-  const { key, value, siblings, member } = read(message);
-  if (member) return `${member.added ? 'add' : 'remove'} ${shownName(key)} ${shownName(member.name)}`;
-  if (value === undefined) return `delete ${shownName(key)}`;
+export function formatChange(message: unknown): string {
+  const { key, value, siblings, member } = parseChange(message);
+  if (member) return `${member.added ? 'add' : 'remove'} ${formatName(key)} ${formatName(member.name)}`;
+  if (value === undefined) return `delete ${formatName(key)}`;
   const shown = typeof value === 'number' ? `(${value} bytes)` : value;
-  return `set ${shownName(key)} ${shown}${siblings === undefined ? '' : ` (+${siblings - 1})`}`;
+  return `set ${formatName(key)} ${shown}${siblings === undefined ? '' : ` (+${siblings - 1})`}`;
 }
 
 /** The value stands in it as it was stored, digit by digit. */
-export function changeJson(message: unknown): string {
-  const { bucket, key, version, timestamp, cursor, metadata, ...what } = read(message);
+export function formatChangeJson(message: unknown): string {
+  const { bucket, key, version, timestamp, cursor, metadata, ...what } = parseChange(message);
   const where = cursor === undefined ? '' : `,"cursor":${JSON.stringify(cursor)}`;
   const head = `"bucket":${JSON.stringify(bucket)},"key":${JSON.stringify(key)}`;
-  return `{${head},${whatJson(what)}${metadata},"version":${JSON.stringify(version)},"timestamp":${JSON.stringify(timestamp)}${where}}`;
+  return `{${head},${formatContentJson(what)}${metadata},"version":${JSON.stringify(version)},"timestamp":${JSON.stringify(timestamp)}${where}}`;
 }
 
-function whatJson({ value, siblings, member }: Pick<Change, 'value' | 'siblings' | 'member'>): string {
+function formatContentJson({ value, siblings, member }: Pick<Change, 'value' | 'siblings' | 'member'>): string {
   if (member) return `"member":${JSON.stringify(member.name)},"added":${member.added}`;
   if (value === undefined) return '"deleted":true';
   const held = typeof value === 'number' ? `"bytes":${value}` : `"value":${value}`;

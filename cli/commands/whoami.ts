@@ -1,7 +1,7 @@
 import type { Identity } from '../../src/contract/operation.js';
 import type { CommandModule } from '../command.js';
-import { print, shownName } from '../output.js';
-import { expiryText } from '../format/security.js';
+import { print, formatName } from '../output.js';
+import { formatExpiry } from '../format/security.js';
 
 export const command: CommandModule = {
   usage: {
@@ -14,8 +14,8 @@ export const command: CommandModule = {
     const client = await session.connect();
     const { value } = await client.call('whoami', {});
     const { name, grants, expiresAt } = value as Identity;
-    const who = `${name ?? 'anybody, without a token'}${expiresAt === null ? '' : `, ${expiryText(expiresAt)}`}`;
-    await print(`${session.json ? JSON.stringify(value) : [who, ...grants].map(shownName).join('\n  ')}\n`);
+    const who = `${name ?? 'anybody, without a token'}${expiresAt === null ? '' : `, ${formatExpiry(expiresAt)}`}`;
+    await print(`${session.json ? JSON.stringify(value) : [who, ...grants].map(formatName).join('\n  ')}\n`);
     return undefined;
   },
 };

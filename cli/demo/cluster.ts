@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { note } from '../output.js';
-import { FORCED, handleInterrupts } from '../signals.js';
+import { printDiagnostic } from '../output.js';
+import { FORCED_EXIT_CODE, handleInterrupts } from '../signals.js';
 import { PeerProcess, type ProcessOptions } from './peer-process.js';
 
 const POLL_MS = 50;
@@ -58,7 +58,7 @@ export class DemoCluster {
     if (this.signal.aborted) return;
     this.#exitCode = exitCode;
     this.#abort.abort();
-    if (message !== undefined) note(message);
+    if (message !== undefined) printDiagnostic(message);
   }
 
   /**
@@ -70,7 +70,7 @@ export class DemoCluster {
     const ended = once(this.signal, 'abort');
     const onForce = (): void => {
       this.#kill('SIGKILL');
-      process.exit(FORCED);
+      process.exit(FORCED_EXIT_CODE);
     };
     handleInterrupts({ onStop: onInterrupt, onForce });
     // The process can also exit without returning from here, for example when its stdout is closed.

@@ -2,8 +2,8 @@ import type { PeerInfo } from '../../src/contract/types/status.js';
 import { toRumeurError } from '../../src/model/base/errors.js';
 import { openConnection } from '../client.js';
 import { pc } from '../format/colors.js';
-import { errorText, note } from '../output.js';
-import { SELF } from '../program-name.js';
+import { formatError, printDiagnostic } from '../output.js';
+import { PROGRAM_NAME } from '../program-name.js';
 import { findConfig } from '../target-peer.js';
 import type { DemoCluster } from './cluster.js';
 import { formatLogLine } from './peer-process.js';
@@ -39,7 +39,7 @@ export function runConfigs(cluster: DemoCluster, configs: readonly string[]): Pr
       }
       if (!cluster.signal.aborted) console.log(formatInstructions(names));
     } catch (error) {
-      if (!cluster.signal.aborted) note(errorText(toRumeurError(error)));
+      if (!cluster.signal.aborted) printDiagnostic(formatError(toRumeurError(error)));
     }
   });
 }
@@ -61,10 +61,10 @@ function formatInstructions(names: readonly string[]): string {
   const state = isAlone ? `${names[0]} is running` : `all ${names.length} peers are connected`;
   return `
 ${pc.bold(`${state}.`)} In another terminal, type for example:
-  ${SELF} ${names[0]} set Ville Lyon
-  ${SELF} ${names.at(-1)} get Ville
-  ${SELF} ${names.at(-1)} getPeers
-  ${SELF} --help
+  ${PROGRAM_NAME} ${names[0]} set Ville Lyon
+  ${PROGRAM_NAME} ${names.at(-1)} get Ville
+  ${PROGRAM_NAME} ${names.at(-1)} getPeers
+  ${PROGRAM_NAME} --help
 Ctrl-C ends ${isAlone ? 'it' : 'them all'}.
 `;
 }

@@ -1,12 +1,12 @@
 import type { Leadership, QuorumRecoveryResult, VoterInfo } from '../../src/model/consensus/leadership.js';
 import { pc } from './colors.js';
-import { shownName } from '../output.js';
-import { table } from './table.js';
+import { formatName } from '../output.js';
+import { formatTable } from './table.js';
 
-const namesOf = (names: readonly string[]): string => names.map(shownName).join(', ');
+const formatNames = (names: readonly string[]): string => names.map(formatName).join(', ');
 
 /** Who leads, in a line, and below it what a person should look at. */
-export function leaderText({
+export function formatLeader({
   role,
   term,
   leader,
@@ -16,49 +16,49 @@ export function leaderText({
   failureTolerance,
   warning,
 }: Leadership): string {
-  const who = leader ? `${shownName(leader.name)} leads` : pc.red('no leader');
+  const who = leader ? `${formatName(leader.name)} leads` : pc.red('no leader');
   const linked = `${voters.filter((voter) => voter.linked).length} of ${voters.length} voters are linked`;
   const tolerance = failureTolerance < 0 ? pc.red('no quorum') : `${failureTolerance || 'no'} more may fail`;
   return [
     `${who} in term ${term}; this peer is ${role}, ${linked}, ${tolerance}${uncommitted > 0 ? `; uncommitted writes: ${uncommitted}` : ''}`,
-    ...(nextVoters ? [`the voters are about to be ${namesOf(nextVoters.map(({ name }) => name))}`] : []),
-    ...(warning === undefined ? [] : [pc.yellow(shownName(warning))]),
+    ...(nextVoters ? [`the voters are about to be ${formatNames(nextVoters.map(({ name }) => name))}`] : []),
+    ...(warning === undefined ? [] : [pc.yellow(formatName(warning))]),
   ].join('\n  ');
 }
 
-export function votersText(leadership: Leadership): string {
+export function formatVoters(leadership: Leadership): string {
   const stateOf = ({ id, linked, state }: VoterInfo): string => {
     if (state === 'replaced') return 'replaced, cannot vote';
     if (id === leadership.leader?.id) return 'leader';
     return !linked ? 'not linked' : state === 'up' ? 'linked' : 'not responding';
   };
   const rows = leadership.voters.map((voter) => [voter.name, voter.url ?? '', voter.id, stateOf(voter)]);
-  return `${leaderText(leadership)}\n${rows.length === 0 ? '' : `\n${table(['voter', 'url', 'id', 'state'], rows)}`}`;
+  return `${formatLeader(leadership)}\n${rows.length === 0 ? '' : `\n${formatTable(['voter', 'url', 'id', 'state'], rows)}`}`;
 }
 
-const balanceOf = ({
+const formatLogState = ({
   commitIndex,
   uncommitted,
   missing,
 }: Omit<QuorumRecoveryResult, 'complete'>): string => `\
   kept            all writes up to number ${commitIndex}, and ${uncommitted} behind them that were not known to be committed
-  may be missing  whatever ${namesOf(missing) || 'others'} acknowledged after these, locks too
+  may be missing  whatever ${formatNames(missing) || 'others'} acknowledged after these, locks too
 `;
 
 /** Describes what a quorum recovery would keep and lose. */
-export function planText(bucket: string, leadership: Leadership): string {
+export function formatRecoveryPlan(bucket: string, leadership: Leadership): string {
   const missing = leadership.voters.filter(({ linked }) => !linked).map(({ name }) => name);
   if (2 * missing.length < leadership.voters.length && leadership.commitIndex > 0)
     return `Nothing was done. A majority of the voters of ${bucket} is there: change the voters instead, which loses no write.\n`;
   return `Nothing was done. With --accept-data-loss this peer becomes the only voter of ${bucket}:
-${balanceOf({ ...leadership, missing })}Do that at one peer alone, and only if the others are gone for good: if they are merely cut off, there will be two leaders.
+${formatLogState({ ...leadership, missing })}Do that at one peer alone, and only if the others are gone for good: if they are merely cut off, there will be two leaders.
 `;
 }
 
-export function recoveryText(bucket: string, result: QuorumRecoveryResult): string {
+export function formatRecoveryResult(bucket: string, result: QuorumRecoveryResult): string {
   const gaps = '  and some earlier writes, or parts of transactions: this peer was still catching up\n';
   return `The quorum of ${bucket} is recovered, with this peer as its only voter:
-${balanceOf(result)}${result.complete ? '' : gaps}One voter survives no failure. Start two peers with empty data directories, wait until they are in sync, and then:
+${formatLogState(result)}${result.complete ? '' : gaps}One voter survives no failure. Start two peers with empty data directories, wait until they are in sync, and then:
   voters ${bucket} <this peer> <second> <third>
 `;
 }

@@ -2,22 +2,22 @@ import type { BucketLag, PeerSync, Status } from '../../src/contract/types/statu
 import { WRITERS_BUCKET } from '../../src/model/system-buckets.js';
 import { TRUST_BUCKET } from '../../src/model/security/names.js';
 import { pc } from './colors.js';
-import { duration } from './units.js';
-import { type Cell, shownState, table } from './table.js';
+import { formatDuration } from './units.js';
+import { type TableCell, formatPeerState, formatTable } from './table.js';
 
 /** Whether all are in sync, and how many of the others are connected. */
-export function syncLine({ inSync, peers, unreachedSeeds = [], activeView }: Status): string {
+export function formatSyncSummary({ inSync, peers, unreachedSeeds = [], activeView }: Status): string {
   const known = peers.length + unreachedSeeds.length;
   if (known === 0) return 'alone: no other peer is known';
   const connected = peers.filter(({ state }) => state === 'connected').length;
   const verdict = inSync ? pc.green('in sync') : pc.yellow('not in sync');
   const others = known === 1 ? 'peer' : 'peers';
   if (connected === 0) return `${verdict}, none of ${known} known ${others} connected`;
-  return `${verdict}, ${connected} of ${known} other ${others} connected${wantedText(connected, activeView)}`;
+  return `${verdict}, ${connected} of ${known} other ${others} connected${formatWantedLinks(connected, activeView)}`;
 }
 
 /** In a large cluster, why not all are connected. */
-function wantedText(connected: number, wanted: Status['activeView']): string {
+function formatWantedLinks(connected: number, wanted: Status['activeView']): string {
   if (!wanted) return '';
   const { min, max } = wanted;
   if (connected >= min) return ', and no more links are wanted (gossip.activeViewSize)';
@@ -25,37 +25,37 @@ function wantedText(connected: number, wanted: Status['activeView']): string {
 }
 
 /** A table of the others; empty when nobody is known. */
-export function peersTable({ peers, unreachedSeeds = [] }: Status): string {
+export function formatPeersTable({ peers, unreachedSeeds = [] }: Status): string {
   if (peers.length + unreachedSeeds.length === 0) return '';
-  const rows: Cell[][] = peers.map((peer) => [
+  const rows: TableCell[][] = peers.map((peer) => [
     peer.url ?? '-',
     peer.name ?? '-',
     peer.id,
-    shownState(peer.state),
-    ...lacksOf(peer),
+    formatPeerState(peer.state),
+    ...formatLagCells(peer),
   ]);
-  const strangers: Cell[][] = unreachedSeeds.map(({ url, state }) => [
+  const strangers: TableCell[][] = unreachedSeeds.map(({ url, state }) => [
     url,
     '-',
     '-',
-    shownState(state),
+    formatPeerState(state),
     '',
     '',
   ]);
-  return table(['peer', 'name', 'id', 'state', 'we lack', 'it lacks'], [...rows, ...strangers]).trimEnd();
+  return formatTable(['peer', 'name', 'id', 'state', 'we lack', 'it lacks'], [...rows, ...strangers]).trimEnd();
 }
 
 /** What an old announcement of a peer says that is alive, and needs no link, is nothing to show. */
-const isTold = ({ state, traffic, asOf }: PeerSync): boolean =>
+const hasLagReport = ({ state, traffic, asOf }: PeerSync): boolean =>
   traffic !== undefined || (asOf !== undefined && state !== 'alive');
 
-function lacksOf(peer: PeerSync): [string, string] {
-  if (!isTold(peer)) return ['', ''];
+function formatLagCells(peer: PeerSync): [string, string] {
+  if (!hasLagReport(peer)) return ['', ''];
   const { behind, ahead, unconfirmed = 0 } = peer;
-  if (unconfirmed === 0) return [writes(behind), writes(ahead)];
+  if (unconfirmed === 0) return [formatWrites(behind), formatWrites(ahead)];
   return [
-    writes(behind),
-    ahead === 0 ? atMost(unconfirmed) : `${count(ahead)} to ${writes(ahead + unconfirmed)}`,
+    formatWrites(behind),
+    ahead === 0 ? formatUpperBound(unconfirmed) : `${formatCount(ahead)} to ${formatWrites(ahead + unconfirmed)}`,
   ];
 }
 
@@ -65,44 +65,44 @@ const SYSTEM_LABELS = new Map<string, string>([
 ]);
 
 /** Who differs from us in which bucket, who does not answer, and with whom a bucket is not replicated at all. */
-export function lagLines({ peers }: Status, now: number): string[] {
-  return peers.filter(isTold).flatMap((peer) => {
+export function formatLagLines({ peers }: Status, now: number): string[] {
+  return peers.filter(hasLagReport).flatMap((peer) => {
     const name = peer.url ?? peer.id;
     const lags = Object.entries(peer.buckets).map(
       ([bucket, lag]) =>
-        `${name}, ${SYSTEM_LABELS.get(bucket) ?? `bucket ${bucket}`}: ${lagText(lag)}${whenText(peer, lag, now)}`,
+        `${name}, ${SYSTEM_LABELS.get(bucket) ?? `bucket ${bucket}`}: ${formatLag(lag)}${formatAge(peer, lag, now)}`,
     );
     const mismatches = Object.entries(peer.refused ?? {}).map(([bucket, why]) =>
       pc.yellow(`${name}, bucket ${bucket}: not replicated, ${why}`),
     );
-    return [...lags, ...silenceLines(name, peer), ...mismatches];
+    return [...lags, ...formatUnresponsive(name, peer), ...mismatches];
   });
 }
 
-function lagText({ behind, ahead }: BucketLag): string {
+function formatLag({ behind, ahead }: BucketLag): string {
   return [
-    ...(behind > 0 ? [`we lack ${writes(behind)}`] : []),
-    ...(ahead > 0 ? [`it lacks ${writes(ahead)}`] : []),
+    ...(behind > 0 ? [`we lack ${formatWrites(behind)}`] : []),
+    ...(ahead > 0 ? [`it lacks ${formatWrites(ahead)}`] : []),
   ].join(', ');
 }
 
-function whenText({ asOf }: PeerSync, { since }: BucketLag, now: number): string {
+function formatAge({ asOf }: PeerSync, { since }: BucketLag, now: number): string {
   if (asOf) {
-    const ago = `${duration(now - asOf.at)} ago`;
+    const ago = `${formatDuration(now - asOf.at)} ago`;
     return asOf.by === 'link' ? `, as of the end of its link ${ago}` : `, as it announced ${ago}`;
   }
-  return since === null ? '' : `, since ${duration(now - since)} ago`;
+  return since === null ? '' : `, since ${formatDuration(now - since)} ago`;
 }
 
-function silenceLines(name: string, { unconfirmed = 0, asOf }: PeerSync): string[] {
+function formatUnresponsive(name: string, { unconfirmed = 0, asOf }: PeerSync): string[] {
   if (unconfirmed === 0) return [];
   const silence = asOf ? 'did not answer before its link ended' : 'does not answer';
-  return [`${name} ${silence}: ${atMost(unconfirmed)} that were sent may be missing there`];
+  return [`${name} ${silence}: ${formatUpperBound(unconfirmed)} that were sent may be missing there`];
 }
 
-const count = (number: number): string => number.toLocaleString('en-US');
+const formatCount = (number: number): string => number.toLocaleString('en-US');
 
-export const writes = (number: number): string =>
-  number === 0 ? '-' : `${count(number)} write${number === 1 ? '' : 's'}`;
+export const formatWrites = (number: number): string =>
+  number === 0 ? '-' : `${formatCount(number)} write${number === 1 ? '' : 's'}`;
 
-const atMost = (number: number): string => `up to ${writes(number)}`;
+const formatUpperBound = (number: number): string => `up to ${formatWrites(number)}`;

@@ -1,4 +1,4 @@
-const UNITS: Readonly<Record<string, number>> = {
+const DURATION_UNITS: Readonly<Record<string, number>> = {
   ms: 1,
   s: 1000,
   m: 60_000,
@@ -7,7 +7,7 @@ const UNITS: Readonly<Record<string, number>> = {
 };
 
 /** `2 d 3 h`, `5 min`, `12 s`: the two largest units at most. */
-export function duration(ms: number): string {
+export function formatDuration(ms: number): string {
   const seconds = Math.max(0, Math.floor(ms / 1000));
   const parts: readonly (readonly [number, string])[] = [
     [Math.floor(seconds / 86_400), 'd'],
@@ -25,7 +25,7 @@ export function duration(ms: number): string {
 }
 
 /** `500ms`, `30s`, `10m`, `2h`, `7d`, in milliseconds; `undefined` for anything else. */
-export function millisOf(text: unknown): number | undefined {
+export function parseDuration(text: unknown): number | undefined {
   const [, digits, unit = ''] = /^(\d{1,9})(ms|s|m|h|d)$/.exec(typeof text === 'string' ? text : '') ?? [];
-  return digits === undefined ? undefined : Number(digits) * (UNITS[unit] ?? NaN);
+  return digits === undefined ? undefined : Number(digits) * (DURATION_UNITS[unit] ?? NaN);
 }

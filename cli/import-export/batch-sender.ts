@@ -1,20 +1,20 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { toRumeurError, type ErrorCode, type RumeurError } from '../../src/model/base/errors.js';
-import type { Entry } from './record-format.js';
+import type { ImportRecord } from './record-format.js';
 
 /** Where entries go: `setMany` takes all or none. Both throw RumeurError. */
-export interface Sink {
-  setMany(entries: readonly Entry[]): Promise<void>;
-  set(entry: Entry): Promise<void>;
+export interface ImportSink {
+  setMany(entries: readonly ImportRecord[]): Promise<void>;
+  set(entry: ImportRecord): Promise<void>;
   /** A value goes there in parts: whole it may be larger than any other. */
   readonly isOfParts?: boolean;
 }
 
 export interface SenderOptions {
   /** Told of entries that the peer refused. */
-  readonly onBad: (entry: Entry, error: RumeurError) => void;
+  readonly onInvalid: (entry: ImportRecord, error: RumeurError) => void;
   /** How long a peer that cannot take anything right now is asked again, in milliseconds. */
-  readonly patienceMs: number;
+  readonly retryTimeoutMs: number;
 }
 
 const BATCH_ENTRIES = 1000;
@@ -23,7 +23,7 @@ const BATCH_CHARACTERS = 256 * 1024;
 const WINDOW = 4;
 
 /** The fault of one entry of a batch, so that the others may be written without it. */
-const OF_ONE_ENTRY: ReadonlySet<ErrorCode> = new Set([
+const RECORD_ERRORS: ReadonlySet<ErrorCode> = new Set([
   'ARGUMENT_INVALID',
   'KEY_EMPTY',
   'KEY_INVALID',
@@ -36,26 +36,26 @@ const OF_ONE_ENTRY: ReadonlySet<ErrorCode> = new Set([
   'INVALID_STATE',
 ]);
 /** May pass: a disk gets over most errors within seconds. */
-const PASSING: ReadonlySet<ErrorCode> = new Set(['OVERLOADED', 'RATE_LIMITED', 'DISK_FULL', 'DISK_FAILED']);
+const TRANSIENT_ERRORS: ReadonlySet<ErrorCode> = new Set(['OVERLOADED', 'RATE_LIMITED', 'DISK_FULL', 'DISK_FAILED']);
 
 interface Batch {
-  readonly entries: readonly Entry[];
+  readonly entries: readonly ImportRecord[];
   /** Never rejects. */
   done: Promise<void>;
 }
 
 /** Writes entries in batches, several under way at a time, so that of two entries of one key the later stands. */
 export class BatchSender {
-  readonly #sink: Sink;
+  readonly #sink: ImportSink;
   readonly #options: SenderOptions;
-  #next: Entry[] = [];
+  #next: ImportRecord[] = [];
   #nextCharacters = 0;
   /** Under way, the oldest first. */
   readonly #window: Batch[] = [];
   #failure: RumeurError | undefined;
   #written = 0;
 
-  constructor(sink: Sink, options: SenderOptions) {
+  constructor(sink: ImportSink, options: SenderOptions) {
     this.#sink = sink;
     this.#options = options;
   }
@@ -66,7 +66,7 @@ export class BatchSender {
   }
 
   /** Resolves when there is room for the next. @throws RumeurError what stopped the whole transfer */
-  async add(entry: Entry): Promise<void> {
+  async add(entry: ImportRecord): Promise<void> {
     const characters = entry.key.length + entry.value.length + (entry.tags?.join().length ?? 0);
     const isFull = this.#next.length >= BATCH_ENTRIES || this.#nextCharacters + characters > BATCH_CHARACTERS;
     // Values that stand side by side are written again together, if at all.
@@ -102,14 +102,14 @@ export class BatchSender {
 
   async #write(batch: Batch): Promise<void> {
     try {
-      await this.#patiently(async () => {
+      await this.#withRetries(async () => {
         const entries = this.#stillWanted(batch);
         if (entries.length > 0) await this.#sink.setMany(entries);
       });
       this.#written += batch.entries.length;
     } catch (thrown) {
       const refusal = toRumeurError(thrown);
-      const end = OF_ONE_ENTRY.has(refusal.code) ? this.#oneByOne(batch) : Promise.reject(refusal);
+      const end = RECORD_ERRORS.has(refusal.code) ? this.#writeIndividually(batch) : Promise.reject(refusal);
       await end.catch((error: unknown) => {
         this.#failure ??= toRumeurError(error);
       });
@@ -117,24 +117,24 @@ export class BatchSender {
   }
 
   /** Finds the culprits of a batch that was refused. */
-  async #oneByOne(batch: Batch): Promise<void> {
+  async #writeIndividually(batch: Batch): Promise<void> {
     for (const entry of batch.entries) {
       if (this.#failure !== undefined) return;
       try {
-        await this.#patiently(async () => {
+        await this.#withRetries(async () => {
           if (this.#stillWanted(batch).includes(entry)) await this.#sink.set(entry);
         });
         this.#written++;
       } catch (thrown) {
         const error = toRumeurError(thrown);
-        if (!OF_ONE_ENTRY.has(error.code)) throw error;
-        this.#options.onBad(entry, error);
+        if (!RECORD_ERRORS.has(error.code)) throw error;
+        this.#options.onInvalid(entry, error);
       }
     }
   }
 
   /** Without the keys that a later batch has written meanwhile: their older values must not replace it. */
-  #stillWanted(batch: Batch): readonly Entry[] {
+  #stillWanted(batch: Batch): readonly ImportRecord[] {
     const later = this.#window.slice(this.#window.indexOf(batch) + 1);
     // The parts of a set add up, so a later part does not replace an earlier one.
     if (later.length === 0 || this.#sink.isOfParts === true) return batch.entries;
@@ -142,14 +142,14 @@ export class BatchSender {
     return batch.entries.filter(({ key }) => !overwritten.has(key));
   }
 
-  async #patiently(write: () => Promise<void>): Promise<void> {
-    const until = Date.now() + this.#options.patienceMs;
+  async #withRetries(write: () => Promise<void>): Promise<void> {
+    const until = Date.now() + this.#options.retryTimeoutMs;
     for (let pauseMs = 20; ; pauseMs = Math.min(2 * pauseMs, 1000)) {
       try {
         await write();
         return;
       } catch (thrown) {
-        if (!PASSING.has(toRumeurError(thrown).code) || Date.now() > until) throw thrown;
+        if (!TRANSIENT_ERRORS.has(toRumeurError(thrown).code) || Date.now() > until) throw thrown;
       }
       await wait(pauseMs);
     }

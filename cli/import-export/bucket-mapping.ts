@@ -1,9 +1,9 @@
 import { RumeurError } from '../../src/model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../src/model/base/ids.js';
-import { note } from '../output.js';
-import type { Buckets } from './list-buckets.js';
-import type { Inventory } from './completeness-check.js';
-import type { Entry } from './record-format.js';
+import { printDiagnostic } from '../output.js';
+import type { BucketSummaries } from './list-buckets.js';
+import type { CompletenessCheck } from './completeness-check.js';
+import type { ImportRecord } from './record-format.js';
 import { findUnsupported } from './bucket-sink.js';
 
 /** The options `--from-bucket` and `--bucket` of an import. */
@@ -13,24 +13,24 @@ export interface BucketMapping {
 }
 
 /** Decides which bucket of the peer each record of a file goes to. */
-export class Targets {
-  readonly #buckets: Buckets;
+export class BucketMapper {
+  readonly #buckets: BucketSummaries;
   readonly #mapping: BucketMapping;
   /** With `to`: the one bucket of the file that goes there. Two buckets must not merge by accident. */
   #source: string | undefined;
 
-  constructor(buckets: Buckets, mapping: BucketMapping) {
+  constructor(buckets: BucketSummaries, mapping: BucketMapping) {
     this.#buckets = buckets;
     this.#mapping = mapping;
   }
 
   /** Whether `--from-bucket` selects the record. */
-  isSelected({ bucket = DEFAULT_BUCKET }: Pick<Entry, 'bucket'>): boolean {
+  isSelected({ bucket = DEFAULT_BUCKET }: Pick<ImportRecord, 'bucket'>): boolean {
     return bucket === (this.#mapping.from ?? bucket);
   }
 
   /** Returns the target of a selected record, or why it cannot be stored. */
-  resolve(entry: Entry): { bucket: string; policy: string } | { problem: string } {
+  resolve(entry: ImportRecord): { bucket: string; policy: string } | { problem: string } {
     const { to } = this.#mapping;
     const source = entry.bucket ?? DEFAULT_BUCKET;
     if (to !== undefined && source !== (this.#source ??= source))
@@ -49,7 +49,7 @@ export class Targets {
    * @returns the buckets of the peer that will be written to
    * @throws RumeurError `ARGUMENT_INVALID`, `BUCKET_UNKNOWN`, `UNSUPPORTED_BY_POLICY`
    */
-  check({ policies, filled }: Inventory): string[] {
+  check({ policies, filled }: CompletenessCheck): string[] {
     const { from, to } = this.#mapping;
     const all = [...new Set([...policies.keys(), ...filled])];
     if (from !== undefined && !all.includes(from))
@@ -76,7 +76,7 @@ export class Targets {
         hint: 'add the buckets to the config, or choose a target with --from-bucket <name> --bucket <target>',
       });
     }
-    for (const name of differing) note(`warning: ${describe(name)}`);
+    for (const name of differing) printDiagnostic(`warning: ${describe(name)}`);
     return sources.map((name) => to ?? name);
   }
 

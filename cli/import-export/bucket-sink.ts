@@ -5,21 +5,21 @@ import { STAMP_ZERO } from '../../src/model/timestamp.js';
 import { VersionVector } from '../../src/model/vector/version-vector.js';
 import type { Connection } from '../../src/client/connection.js';
 import type { Reply } from '../../src/contract/operation.js';
-import type { Entry } from './record-format.js';
-import type { Sink } from './batch-sender.js';
+import type { ImportRecord } from './record-format.js';
+import type { ImportSink } from './batch-sender.js';
 
 /** Of a set, members that one event takes. */
-const MOST_MEMBERS = 1000;
+const MAX_MEMBERS_PER_CALL = 1000;
 /** Who writes with it has seen nothing, and so replaces nothing. */
-const NOTHING_SEEN = contextToText({ dots: new VersionVector(), stamp: STAMP_ZERO });
+const EMPTY_CONTEXT = contextToText({ dots: new VersionVector(), stamp: STAMP_ZERO });
 
-type Write = (entry: Entry) => Promise<unknown>;
+type Write = (entry: ImportRecord) => Promise<unknown>;
 
 /**
  * How the entries of a file get into a bucket so that its keys hold what the file says: by `set` or, where the policy has
  * other commands, by those.
  */
-export function sinkTo(client: Connection, bucket: string, policy: string): Sink {
+export function createBucketSink(client: Connection, bucket: string, policy: string): ImportSink {
   const plain = { bucket };
   const options = { ...plain, raw: true };
   const callWith =
@@ -27,9 +27,9 @@ export function sinkTo(client: Connection, bucket: string, policy: string): Sink
     (event, key, ...more) =>
       client.call(event, key, ...more, given);
   const call = callWith(options);
-  const setMany = async (entries: readonly Entry[]): Promise<void> => {
+  const setMany = async (entries: readonly ImportRecord[]): Promise<void> => {
     if (entries.some(({ expiresAt, tags }) => (expiresAt ?? tags) !== undefined))
-      await client.call('batch', entries.map(changeOf), options);
+      await client.call('batch', entries.map(toChange), options);
     else
       await client.call(
         'setMany',
@@ -39,12 +39,12 @@ export function sinkTo(client: Connection, bucket: string, policy: string): Sink
   };
   switch (policy) {
     case 'counter':
-      return inTurn((entry) => countTo(client, bucket, entry));
+      return createSequentialSink((entry) => setCounter(client, bucket, entry));
     case 'set':
-      return { ...inTurn((entry) => addAll(callWith(plain), entry)), isOfParts: true };
+      return { ...createSequentialSink((entry) => addAll(callWith(plain), entry)), isOfParts: true };
     case 'siblings':
-      return inTurn(({ key, value: text, beside }) =>
-        (beside === true ? callWith({ ...options, context: NOTHING_SEEN }) : call)('set', key, text),
+      return createSequentialSink(({ key, value: text, beside }) =>
+        (beside === true ? callWith({ ...options, context: EMPTY_CONTEXT }) : call)('set', key, text),
       );
     case 'fww':
       return { setMany, set: (entry) => setOnce(call, entry) };
@@ -57,7 +57,7 @@ export function sinkTo(client: Connection, bucket: string, policy: string): Sink
 }
 
 /** Names the part of a record that a bucket with this policy cannot store, if there is one. */
-export function findUnsupported(entry: Entry, policy: string): string | undefined {
+export function findUnsupported(entry: ImportRecord, policy: string): string | undefined {
   const hasMetadata = policy === 'lww' || policy === 'leader';
   if (entry.tags !== undefined && !hasMetadata) return 'tags';
   if (entry.expiresAt !== undefined && !hasMetadata && policy !== 'counter') return 'an expiry time';
@@ -65,14 +65,14 @@ export function findUnsupported(entry: Entry, policy: string): string | undefine
   return entry.continued === true && policy !== 'set' ? 'further members of a set' : undefined;
 }
 
-const changeOf = ({ key, value, expiresAt, tags }: Entry): object => ({ key, value, expiresAt, tags });
+const toChange = ({ key, value, expiresAt, tags }: ImportRecord): object => ({ key, value, expiresAt, tags });
 
 type Call = (event: string, key: string, ...more: readonly unknown[]) => Promise<Reply>;
 
 /** One after the other where they are of one key, all others at once: what a key is to hold may depend on what it holds. */
-function inTurn(write: Write): Sink {
+function createSequentialSink(write: Write): ImportSink {
   const last = new Map<string, Promise<unknown>>();
-  const set = async (entry: Entry): Promise<void> => {
+  const set = async (entry: ImportRecord): Promise<void> => {
     const written = (last.get(entry.key) ?? Promise.resolve()).then(() => write(entry));
     const ended = written.catch(() => undefined);
     last.set(entry.key, ended);
@@ -82,7 +82,7 @@ function inTurn(write: Write): Sink {
       if (last.get(entry.key) === ended) last.delete(entry.key);
     }
   };
-  const setMany = async (entries: readonly Entry[]): Promise<void> => {
+  const setMany = async (entries: readonly ImportRecord[]): Promise<void> => {
     const outcomes = await Promise.allSettled(entries.map(set));
     const refused = outcomes.find((outcome) => outcome.status === 'rejected');
     if (refused) throw refused.reason;
@@ -91,10 +91,10 @@ function inTurn(write: Write): Sink {
 }
 
 /** Counts by what is missing. Increments that others make meanwhile count beside it. */
-async function countTo(client: Connection, bucket: string, { key, value, expiresAt }: Entry): Promise<void> {
+async function setCounter(client: Connection, bucket: string, { key, value, expiresAt }: ImportRecord): Promise<void> {
   const sum = typeof value === 'string' ? Number(value) : NaN;
-  if (!Number.isInteger(sum)) throw invalid('a counter holds a whole number', value);
-  if (!Number.isSafeInteger(sum)) throw invalid('one peer alone counts up to 2^53 - 1', value);
+  if (!Number.isInteger(sum)) throw invalidValueError('a counter holds a whole number', value);
+  if (!Number.isSafeInteger(sum)) throw invalidValueError('one peer alone counts up to 2^53 - 1', value);
   const { value: row } = await client.call('entry', key, { bucket });
   const present = row as { readonly value: number; readonly expiresAt?: number } | null;
   if (present && present.expiresAt === expiresAt) {
@@ -106,15 +106,15 @@ async function countTo(client: Connection, bucket: string, { key, value, expires
   await client.call('incr', key, sum, { bucket, expiresAt });
 }
 
-async function addAll(call: Call, { key, value }: Entry): Promise<void> {
+async function addAll(call: Call, { key, value }: ImportRecord): Promise<void> {
   const members: unknown = typeof value === 'string' ? JSON.parse(value) : undefined;
-  if (!Array.isArray(members)) throw invalid('a set holds an array of strings', value);
-  for (let i = 0; i < members.length; i += MOST_MEMBERS)
-    await call('sadd', key, members.slice(i, i + MOST_MEMBERS));
+  if (!Array.isArray(members)) throw invalidValueError('a set holds an array of strings', value);
+  for (let i = 0; i < members.length; i += MAX_MEMBERS_PER_CALL)
+    await call('sadd', key, members.slice(i, i + MAX_MEMBERS_PER_CALL));
 }
 
 /** The first write stands: nothing is wrong where it says the same. */
-async function setOnce(call: Call, { key, value }: Entry): Promise<void> {
+async function setOnce(call: Call, { key, value }: ImportRecord): Promise<void> {
   try {
     await call('set', key, value);
   } catch (thrown) {
@@ -123,7 +123,7 @@ async function setOnce(call: Call, { key, value }: Entry): Promise<void> {
   }
 }
 
-const invalid = (rule: string, value: string | Uint8Array): RumeurError =>
+const invalidValueError = (rule: string, value: string | Uint8Array): RumeurError =>
   new RumeurError(
     'VALUE_INVALID',
     `${rule}, not ${typeof value === 'string' ? value.slice(0, 60) : 'bytes'}`,

@@ -1,12 +1,12 @@
 import { DEFAULT_BUCKET } from '../../src/model/base/ids.js';
-import { createIncompleteError, isManifest, type Manifest, type Policies } from './manifest.js';
-import { isBad, type Parsed } from './record-format.js';
+import { createIncompleteError, isManifest, type ExportManifest, type BucketPolicies } from './manifest.js';
+import { isInvalidRecord, type ParsedRecord } from './record-format.js';
 
 /**
  * Describes the content of a file, and checks its records against the trailers. Call `add` with every line
  * in order, then `checkComplete`. The file may be several exports, one after the other.
  */
-export class Inventory {
+export class CompletenessCheck {
   readonly #policies = new Map<string, string>();
   /** The buckets that have at least one record. */
   readonly filled = new Set<string>();
@@ -14,15 +14,15 @@ export class Inventory {
   #records: number | undefined;
 
   /** The policies that the headers list. Empty for a file without a header. */
-  get policies(): Policies {
+  get policies(): BucketPolicies {
     return this.#policies;
   }
 
   /** @throws RumeurError `VALUE_INVALID` if lines are missing */
-  add(line: Parsed | Manifest): void {
+  add(line: ParsedRecord | ExportManifest): void {
     if (!isManifest(line)) {
       if (this.#records !== undefined) this.#records++;
-      if (!isBad(line)) this.filled.add(line.bucket ?? DEFAULT_BUCKET);
+      if (!isInvalidRecord(line)) this.filled.add(line.bucket ?? DEFAULT_BUCKET);
     } else if (line.kind === 'header') {
       this.checkComplete();
       for (const [name, policy] of line.policies) this.#policies.set(name, policy);

@@ -1,19 +1,19 @@
 import { RumeurError } from '../../src/model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../src/model/base/ids.js';
 import type { Connection } from '../../src/client/connection.js';
-import { formatHeader, formatTrailer, type Policies } from './manifest.js';
-import { formatRecord, onOneLine } from './record-format.js';
+import { formatHeader, formatTrailer, type BucketPolicies } from './manifest.js';
+import { formatRecord, removeLineBreaks } from './record-format.js';
 
 /** What an export reads. */
-export interface Selection {
-  readonly policies: Policies;
+export interface ExportSelection {
+  readonly policies: BucketPolicies;
   readonly prefix: string;
   /** The option `consistency` for the reads of a bucket. */
   readonly readOptions: (bucket: string) => { readonly consistency?: string };
 }
 
 /** A piece of the output, and how many keys it completes. */
-export interface Page {
+export interface ExportPage {
   readonly keys: number;
   readonly text: string;
 }
@@ -38,7 +38,7 @@ interface Source {
 }
 
 /** Yields a header, the records of all selected buckets, and a trailer. */
-export async function* readNdjsonPages(client: Connection, selection: Selection): AsyncGenerator<Page> {
+export async function* readNdjsonPages(client: Connection, selection: ExportSelection): AsyncGenerator<ExportPage> {
   const { policies, prefix, readOptions } = selection;
   let records = 0;
   yield { keys: 0, text: formatHeader(policies) };
@@ -110,9 +110,9 @@ const DROPPED_BY_JSON = [
  */
 export async function* readJsonPages(
   client: Connection,
-  { policies, prefix, readOptions }: Selection,
+  { policies, prefix, readOptions }: ExportSelection,
   warn: (text: string) => void,
-): AsyncGenerator<Page> {
+): AsyncGenerator<ExportPage> {
   const [bucket = DEFAULT_BUCKET] = policies.keys();
   const unreported = new Set(DROPPED_BY_JSON);
   let separator = '\n';
@@ -137,7 +137,7 @@ export async function* readJsonPages(
 }
 
 function formatMember({ key, value }: EntryRow): string {
-  if (value !== undefined) return `${JSON.stringify(key)}:${onOneLine(value)}`;
+  if (value !== undefined) return `${JSON.stringify(key)}:${removeLineBreaks(value)}`;
   const message = `${JSON.stringify(key)} holds bytes, which the JSON format cannot store`;
   throw new RumeurError('VALUE_INVALID', message, { hint: 'use --format ndjson' });
 }

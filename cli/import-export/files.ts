@@ -6,13 +6,13 @@ import { pipeline } from 'node:stream/promises';
 import { RumeurError } from '../../src/model/base/errors.js';
 
 export const FORMATS = ['ndjson', 'json'] as const;
-export type Format = (typeof FORMATS)[number];
+export type FileFormat = (typeof FORMATS)[number];
 
 /** Stdin or stdout, whichever it is. */
-export const STANDARD = '-';
+export const STDIO = '-';
 
 /** @throws RumeurError `ARGUMENT_INVALID` for an unknown format, or a file name that does not tell */
-export function formatOf(file: string, named: string | undefined): Format {
+export function detectFormat(file: string, named: string | undefined): FileFormat {
   if (named !== undefined) {
     const format = FORMATS.find((one) => one === named);
     if (format !== undefined) return format;
@@ -22,14 +22,14 @@ export function formatOf(file: string, named: string | undefined): Format {
   }
   const extension = extname(file).toLowerCase();
   if (extension === '.json') return 'json';
-  if (file === STANDARD || extension === '.ndjson' || extension === '.jsonl') return 'ndjson';
+  if (file === STDIO || extension === '.ndjson' || extension === '.jsonl') return 'ndjson';
   throw new RumeurError('ARGUMENT_INVALID', `the name of ${file} does not tell its format`, {
     hint: 'add --format ndjson (one {"key": ..., "value": ...} a line) or --format json (one object)',
   });
 }
 
 /** Bytes in a regular file. @throws RumeurError `ARGUMENT_INVALID` for what cannot be read */
-export async function sizeOf(file: string): Promise<number | undefined> {
+export async function getFileSize(file: string): Promise<number | undefined> {
   try {
     const info = await stat(file);
     if (info.isDirectory())
@@ -40,12 +40,12 @@ export async function sizeOf(file: string): Promise<number | undefined> {
   }
 }
 
-export async function* bytesOf(file: string): AsyncGenerator<Uint8Array> {
-  const stream = file === STANDARD ? process.stdin : createReadStream(file, { highWaterMark: 256 * 1024 });
+export async function* readChunks(file: string): AsyncGenerator<Uint8Array> {
+  const stream = file === STDIO ? process.stdin : createReadStream(file, { highWaterMark: 256 * 1024 });
   try {
     for await (const chunk of stream) yield chunk as Uint8Array;
   } catch (cause) {
-    throw fileError(`cannot read ${file === STANDARD ? 'stdin' : file}`, cause);
+    throw fileError(`cannot read ${file === STDIO ? 'stdin' : file}`, cause);
   }
 }
 
@@ -70,7 +70,7 @@ export async function peek(
 }
 
 /** What can be read once, such as stdin or a pipe, as a file that can be read twice; `remove` when done. */
-export async function spooled(
+export async function spoolToFile(
   source: AsyncIterable<Uint8Array>,
 ): Promise<{ file: string; remove: () => Promise<void> }> {
   const folder = await mkdtemp(join(tmpdir(), 'rumeur-import-'));
@@ -109,7 +109,7 @@ export class AtomicFile {
   /** @throws RumeurError `ARGUMENT_INVALID` when the folder cannot be written to */
   static async create(name: string): Promise<AtomicFile> {
     try {
-      const { path, mode } = await targetOf(name);
+      const { path, mode } = await resolveOutputPath(name);
       if (path === undefined) {
         const handle = await open(name, 'w');
         return new AtomicFile(name, undefined, name, handle.createWriteStream());
@@ -153,7 +153,7 @@ export class AtomicFile {
 }
 
 /** The path of the regular file that is to be replaced, with its rights, or made; none where something else stands. */
-async function targetOf(name: string): Promise<{ path?: string; mode?: number }> {
+async function resolveOutputPath(name: string): Promise<{ path?: string; mode?: number }> {
   const link = await lstat(name).catch(() => undefined);
   if (!link) return { path: name };
   const found = await stat(name).catch(() => undefined);

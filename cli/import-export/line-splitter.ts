@@ -1,14 +1,14 @@
 import { Buffer, isUtf8 } from 'node:buffer';
 
 /** A line of the input, counted from 1; `text` is undefined, with the reason, when it cannot be read. */
-export interface Line {
+export interface InputLine {
   readonly number: number;
   readonly text: string | undefined;
   readonly problem?: string;
 }
 
 /** Longer than the line of any value that a peer takes, escapes included. */
-export const LONGEST_LINE = 64 * 2 ** 20;
+export const MAX_LINE_BYTES = 64 * 2 ** 20;
 const NEWLINE = 0x0a;
 const BYTE_ORDER_MARK = '\uFEFF';
 
@@ -22,12 +22,12 @@ export class LineSplitter {
   #partialBytes = 0;
   #number = 0;
 
-  constructor(longest: number = LONGEST_LINE) {
+  constructor(longest: number = MAX_LINE_BYTES) {
     this.#longest = longest;
   }
 
   /** The lines that end in `chunk`. */
-  push(chunk: Uint8Array): Line[] {
+  push(chunk: Uint8Array): InputLine[] {
     const first = chunk.indexOf(NEWLINE);
     if (first < 0) {
       this.#keep(chunk);
@@ -42,8 +42,8 @@ export class LineSplitter {
   }
 
   /** The last line, which need not end in a line feed. */
-  end(): Line[] {
-    const lines: Line[] = [];
+  end(): InputLine[] {
+    const lines: InputLine[] = [];
     if (this.#partialBytes > this.#longest) {
       const problem = `longer than ${this.#longest} bytes`;
       lines.push({ number: ++this.#number, text: undefined, problem });
@@ -61,7 +61,7 @@ export class LineSplitter {
   }
 
   /** Decodes one or more lines at once; line by line only when something is wrong with one of them. */
-  #decode(bytes: Uint8Array, into: Line[]): void {
+  #decode(bytes: Uint8Array, into: InputLine[]): void {
     const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     if (isUtf8(buffer)) {
       for (const text of buffer.toString('utf8').split('\n')) this.#add(text, into);
@@ -77,7 +77,7 @@ export class LineSplitter {
     }
   }
 
-  #add(raw: string, into: Line[]): void {
+  #add(raw: string, into: InputLine[]): void {
     const number = ++this.#number;
     const text = number === 1 && raw.startsWith(BYTE_ORDER_MARK) ? raw.slice(1) : raw;
     if (!/^\s*$/.test(text)) into.push({ number, text: text.endsWith('\r') ? text.slice(0, -1) : text });

@@ -9,22 +9,22 @@ import {
 } from '../../src/model/security/grant.js';
 import type { Connection } from '../../src/client/connection.js';
 
-export interface BucketSummary {
+export interface BucketListing {
   readonly policy: string;
   /** Absent if the token may not read the whole bucket. */
   readonly keys?: number;
 }
 
-export type Buckets = ReadonlyMap<string, BucketSummary>;
+export type BucketSummaries = ReadonlyMap<string, BucketListing>;
 
 /** Returns the buckets that the caller's token has a grant for. */
-export async function listBuckets(client: Connection): Promise<Buckets> {
+export async function listBuckets(client: Connection): Promise<BucketSummaries> {
   const { value } = await client.call('buckets', {});
-  return new Map(Object.entries(value as Record<string, BucketSummary>));
+  return new Map(Object.entries(value as Record<string, BucketListing>));
 }
 
 /** @throws RumeurError `BUCKET_UNKNOWN` */
-export function requireBucket(buckets: Buckets, name: string): BucketSummary {
+export function requireBucket(buckets: BucketSummaries, name: string): BucketListing {
   const found = buckets.get(name);
   if (found) return found;
   throw new RumeurError('BUCKET_UNKNOWN', `the peer has no bucket ${JSON.stringify(name)}`, {

@@ -12,15 +12,15 @@ const HEADER_START = '{"rumeurExport":';
 const TRAILER_START = '{"rumeurExportEnd":';
 
 /** Policy by bucket name. */
-export type Policies = ReadonlyMap<string, string>;
+export type BucketPolicies = ReadonlyMap<string, string>;
 
-export type Manifest =
-  | { readonly kind: 'header'; readonly policies: Policies }
+export type ExportManifest =
+  | { readonly kind: 'header'; readonly policies: BucketPolicies }
   | { readonly kind: 'trailer'; readonly records: number };
 
-export const isManifest = (line: object): line is Manifest => 'kind' in line;
+export const isManifest = (line: object): line is ExportManifest => 'kind' in line;
 
-export function formatHeader(policies: Policies): string {
+export function formatHeader(policies: BucketPolicies): string {
   const buckets = Object.fromEntries([...policies].map(([name, policy]) => [name, { policy }]));
   return `${JSON.stringify({ rumeurExport: FORMAT_VERSION, buckets })}\n`;
 }
@@ -43,7 +43,7 @@ export const createIncompleteError = (cause: string): RumeurError =>
  * Returns `undefined` for a line that is neither a header nor a trailer.
  * @throws RumeurError `VALUE_INVALID` if it is a damaged one, or of another format version
  */
-export function parseManifestLine(number: number, text: string): Manifest | undefined {
+export function parseManifestLine(number: number, text: string): ExportManifest | undefined {
   const isHeader = text.startsWith(HEADER_START);
   if (!isHeader && !text.startsWith(TRAILER_START)) return undefined;
   const { rumeurExport, buckets, records } = (isJson(text) ? JSON.parse(text) : {}) as Record<

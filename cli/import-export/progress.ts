@@ -14,7 +14,7 @@ const LINE_EVERY_MS = 5000;
 const REWRITTEN_EVERY_MS = 200;
 
 /** What is done so far, how much a second and the time left, on stderr: a bar on a terminal, else a plain line now and then. */
-export class Progress {
+export class TransferProgress {
   readonly #options: ProgressOptions;
   readonly #begun = performance.now();
   readonly #bar: SingleBar | undefined;
@@ -49,7 +49,7 @@ export class Progress {
     const left =
       total === undefined || position === 0
         ? ''
-        : `${shownSeconds((seconds * (total - position)) / position)} left`;
+        : `${formatSeconds((seconds * (total - position)) / position)} left`;
     if (this.#bar !== undefined) {
       this.#bar.update(total === undefined ? 0 : Math.min(position, total), { keys, rate, left });
       return;
@@ -60,7 +60,7 @@ export class Progress {
   }
 
   /** A line of its own, above the bar. */
-  say(text: string): void {
+  log(text: string): void {
     process.stderr.write(this.#bar === undefined ? `${text}\n` : `\r\u001b[K${text}\n`);
   }
 
@@ -100,7 +100,7 @@ export class TerminalLine {
 }
 
 /** `45 s`, `2 min 5 s`, `3 h 20 min`. */
-export function shownSeconds(seconds: number): string {
+export function formatSeconds(seconds: number): string {
   const whole = Math.ceil(seconds);
   if (whole < 60) return `${whole} s`;
   if (whole < 3600) return `${Math.floor(whole / 60)} min ${whole % 60} s`;

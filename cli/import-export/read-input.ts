@@ -1,14 +1,14 @@
 import { Buffer } from 'node:buffer';
 import type { ValueLimits } from '../../src/contract/values.js';
 import { RumeurError } from '../../src/model/base/errors.js';
-import { bytesOf, type Format } from './files.js';
-import { type Manifest, parseManifestLine } from './manifest.js';
-import { LineSplitter, type Line } from './line-splitter.js';
-import { parseLine, parseObject, type Parsed } from './record-format.js';
+import { readChunks, type FileFormat } from './files.js';
+import { type ExportManifest, parseManifestLine } from './manifest.js';
+import { LineSplitter, type InputLine } from './line-splitter.js';
+import { parseLine, parseObject, type ParsedRecord } from './record-format.js';
 
 /** Some entries, and how many bytes of the input were read when they were. */
-export interface Portion {
-  readonly entries: Iterable<Parsed | Manifest>;
+export interface InputChunk {
+  readonly entries: Iterable<ParsedRecord | ExportManifest>;
   readonly position: number;
 }
 
@@ -16,40 +16,40 @@ export interface Portion {
  * Reads a file, or stdin, from its beginning. NDJSON in bounded memory, JSON as a whole.
  * @param chunks the content, if the caller has already opened the file
  */
-export async function* portionsOf(
+export async function* readInput(
   file: string,
-  format: Format,
+  format: FileFormat,
   limits: ValueLimits,
-  chunks: AsyncIterable<Uint8Array> = bytesOf(file),
-): AsyncGenerator<Portion> {
+  chunks: AsyncIterable<Uint8Array> = readChunks(file),
+): AsyncGenerator<InputChunk> {
   if (format === 'json') {
-    const bytes = await wholeOf(chunks);
-    yield { entries: objectEntries(file, bytes, limits), position: bytes.length };
+    const bytes = await readAll(chunks);
+    yield { entries: parseJsonObject(file, bytes, limits), position: bytes.length };
     return;
   }
   const splitter = new LineSplitter();
   let position = 0;
   for await (const chunk of chunks) {
     position += chunk.length;
-    yield { entries: lineEntries(splitter.push(chunk), limits), position };
+    yield { entries: parseLines(splitter.push(chunk), limits), position };
   }
-  yield { entries: lineEntries(splitter.end(), limits), position };
+  yield { entries: parseLines(splitter.end(), limits), position };
 }
 
-function* lineEntries(lines: readonly Line[], limits: ValueLimits): Generator<Parsed | Manifest> {
+function* parseLines(lines: readonly InputLine[], limits: ValueLimits): Generator<ParsedRecord | ExportManifest> {
   for (const { number, text, problem } of lines) {
     if (text === undefined) yield { number, problem: problem ?? 'unreadable' };
     else yield parseManifestLine(number, text) ?? parseLine(number, text, limits);
   }
 }
 
-async function wholeOf(source: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
+async function readAll(source: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   for await (const chunk of source) chunks.push(chunk);
   return Buffer.concat(chunks);
 }
 
-function objectEntries(file: string, bytes: Uint8Array, limits: ValueLimits): Parsed[] {
+function parseJsonObject(file: string, bytes: Uint8Array, limits: ValueLimits): ParsedRecord[] {
   try {
     return parseObject(new TextDecoder('utf-8', { fatal: true }).decode(bytes), limits);
   } catch (cause) {

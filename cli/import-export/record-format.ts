@@ -6,7 +6,7 @@ import { toRumeurError } from '../../src/model/base/errors.js';
 import { roundTrip, scanJson } from '../json-scanner.js';
 
 /** One key to write; `number` is its line in the input, `value` JSON text or bytes. */
-export interface Entry {
+export interface ImportRecord {
   readonly number: number;
   /** The bucket that the record was exported from; absent for `default`. */
   readonly bucket?: string;
@@ -22,26 +22,26 @@ export interface Entry {
 }
 
 /** Something that cannot be written, and why. */
-export interface BadEntry {
+export interface InvalidRecord {
   readonly number: number;
   readonly problem: string;
 }
 
-export type Parsed = Entry | BadEntry;
+export type ParsedRecord = ImportRecord | InvalidRecord;
 
-export const isBad = (parsed: Parsed): parsed is BadEntry => 'problem' in parsed;
+export const isInvalidRecord = (parsed: ParsedRecord): parsed is InvalidRecord => 'problem' in parsed;
 
 /** Reads a line `{"key": ..., "value": ...}`. No digit of the value is lost. */
-export function parseLine(number: number, text: string, limits: ValueLimits): Parsed {
+export function parseLine(number: number, text: string, limits: ValueLimits): ParsedRecord {
   try {
-    return checkedEntry({ number, ...membersOf(text) }, limits);
+    return validateRecord({ number, ...parseFields(text) }, limits);
   } catch (thrown) {
     return { number, problem: toRumeurError(thrown).message };
   }
 }
 
 /** An entry within the limits, or what is wrong with it; `value` is known to be JSON. */
-export function checkedEntry(entry: Entry, limits: ValueLimits): Parsed {
+export function validateRecord(entry: ImportRecord, limits: ValueLimits): ParsedRecord {
   try {
     checkKey(entry.key, limits);
     // A text this short is neither too large nor nested too deep.
@@ -53,7 +53,7 @@ export function checkedEntry(entry: Entry, limits: ValueLimits): Parsed {
   }
 }
 
-type Members = Omit<Entry, 'number'>;
+type Members = Omit<ImportRecord, 'number'>;
 
 const isTrue = (given: unknown): boolean => given === true;
 const isString = (given: unknown): boolean => typeof given === 'string';
@@ -72,7 +72,7 @@ const FIELDS = new Map<string, readonly [isValid: (given: unknown) => boolean, p
 export function formatRecord({ value, ...fields }: Given<Members> & Pick<Members, 'value'>): string {
   const content =
     typeof value === 'string'
-      ? `"value":${onOneLine(value)}`
+      ? `"value":${removeLineBreaks(value)}`
       : `"base64":"${Buffer.from(value).toString('base64')}"`;
   return `${JSON.stringify(fields).slice(0, -1)},${content}}\n`;
 }
@@ -80,10 +80,10 @@ export function formatRecord({ value, ...fields }: Given<Members> & Pick<Members
 /**
  * Replaces line breaks with spaces. That is safe because JSON has literal line breaks only between tokens.
  */
-export const onOneLine = (json: string): string =>
+export const removeLineBreaks = (json: string): string =>
   /[\r\n]/.test(json) ? json.replace(/[\r\n]/g, ' ') : json;
 
-function membersOf(text: string): Members {
+function parseFields(text: string): Members {
   const parsed: unknown = JSON.parse(text);
   if (!isRecord(parsed)) throw new Error('not an object with "key" and "value"');
   const { value, base64, ...fields } = parsed;
@@ -107,11 +107,11 @@ function extractValue(text: string, fields: object, parsedValue: unknown): strin
   if (duplicate !== undefined) throw new Error(`the member ${JSON.stringify(duplicate)} occurs twice`);
   const named = new Map(members);
   const base64 = named.get('base64');
-  return base64 === undefined ? (named.get('value') as string) : bytesIn(base64);
+  return base64 === undefined ? (named.get('value') as string) : decodeBytes(base64);
 }
 
 /** @throws Error for what is no string of base64 */
-function bytesIn(json: string): Uint8Array {
+function decodeBytes(json: string): Uint8Array {
   const text = JSON.parse(json) as unknown;
   const bytes = Buffer.from(typeof text === 'string' ? text : '', 'base64');
   if (bytes.toString('base64') === text) return bytes;
@@ -119,7 +119,7 @@ function bytesIn(json: string): Uint8Array {
 }
 
 /** The members of one object of key to value. @throws Error when the text is no such object */
-export function parseObject(text: string, limits: ValueLimits): Parsed[] {
+export function parseObject(text: string, limits: ValueLimits): ParsedRecord[] {
   const { members } = scanJson(text);
   if (members === undefined) throw new Error('not one object of key to value');
   const seen = new Set<string>();
@@ -127,6 +127,6 @@ export function parseObject(text: string, limits: ValueLimits): Parsed[] {
     const number = index + 1;
     const isTwice = seen.size === seen.add(key).size;
     if (isTwice) return { number, problem: `the key ${JSON.stringify(key)} occurs twice` };
-    return checkedEntry({ number, key, value }, limits);
+    return validateRecord({ number, key, value }, limits);
   });
 }

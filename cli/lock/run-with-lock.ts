@@ -7,12 +7,12 @@ import type { Lock } from '../../src/contract/types/locks.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { ProcessTree, sendSignal } from './process-tree.js';
 import { startWatchdog } from './watchdog.js';
-import { note } from '../output.js';
+import { printDiagnostic } from '../output.js';
 
-export const PASSED_ON = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2'] as const;
+export const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2'] as const;
 
 /** As a shell reports it. */
-export const exitCodeBy = (signal: NodeJS.Signals): number => 128 + constants.signals[signal];
+export const getSignalExitCode = (signal: NodeJS.Signals): number => 128 + constants.signals[signal];
 
 /** The lease of a held lock. */
 export interface LeaseClock {
@@ -28,7 +28,7 @@ export interface LeaseClock {
  * @returns the exit code of the program
  * @throws RumeurError `LOCK_LOST`; `ARGUMENT_INVALID` if the program cannot be started
  */
-export async function runGuarded(
+export async function runWithLock(
   lock: Lock,
   lease: LeaseClock,
   [program = '', ...args]: readonly string[],
@@ -52,9 +52,9 @@ export async function runGuarded(
     const code = await Promise.race([exited, once(lock.signal, 'abort').then(() => undefined)]);
     const { found, survivors } = await tree.terminate(() => lease.remainingMs);
     if (survivors.length > 0)
-      note(`rumeur: cannot kill these processes of ${program}: ${survivors.join(', ')}`);
+      printDiagnostic(`rumeur: cannot kill these processes of ${program}: ${survivors.join(', ')}`);
     else if (code !== undefined && found > 0)
-      note(`rumeur: terminated ${found} process${found === 1 ? '' : 'es'} that ${program} left running`);
+      printDiagnostic(`rumeur: terminated ${found} process${found === 1 ? '' : 'es'} that ${program} left running`);
     if (code === undefined || lock.signal.aborted) throw lock.signal.reason;
     return code;
   } finally {
@@ -76,9 +76,9 @@ function startProgram(
     if (detached && child.pid !== undefined) sendSignal(-child.pid, signal);
     else child.kill(signal);
   };
-  for (const signal of PASSED_ON) process.on(signal, forward);
+  for (const signal of FORWARDED_SIGNALS) process.on(signal, forward);
   const exited = once(child, 'exit').then(
-    ([code, signal]) => (code as number | null) ?? exitCodeBy(signal as NodeJS.Signals),
+    ([code, signal]) => (code as number | null) ?? getSignalExitCode(signal as NodeJS.Signals),
     (cause: unknown) => {
       const message = `cannot run ${program}: ${(cause as Error).message}`;
       throw new RumeurError('ARGUMENT_INVALID', message, { cause });

@@ -6,19 +6,19 @@ import { getKeyFilePaths } from '../../src/security/key-files.js';
 import { getErrorCode } from '../../src/storage/disk-errors.js';
 
 /** @throws RumeurError `PEER_UNREACHABLE` before a first start, `FORBIDDEN` for another user */
-export const adminTokenOf = (config: Config): string =>
-  readOwn(config, getKeyFilePaths(config.dataDir).adminToken).trim();
+export const readAdminToken = (config: Config): string =>
+  readPeerFile(config, getKeyFilePaths(config.dataDir).adminToken).trim();
 
-/** The one that the peer of a config shows. @throws RumeurError as `adminTokenOf`; `CONFIG_INVALID` */
-export function certificateOf(config: Config): X509Certificate {
+/** The one that the peer of a config shows. @throws RumeurError as `readAdminToken`; `CONFIG_INVALID` */
+export function readOwnCertificate(config: Config): X509Certificate {
   const path = config.tls.certFile ?? getKeyFilePaths(config.dataDir).certificate;
-  return parsed(readOwn(config, path), path);
+  return parseCertificate(readPeerFile(config, path), path);
 }
 
 /** @throws RumeurError `ARGUMENT_INVALID` */
-export function tokenIn(path: string): string {
+export function readTokenFile(path: string): string {
   const option = '--token-file (RUMEUR_TOKEN_FILE)';
-  const token = readGiven(option, path).trim();
+  const token = readOptionFile(option, path).trim();
   if (/^\S+$/.test(token)) return token;
   throw new RumeurError('ARGUMENT_INVALID', `the file of ${option} holds no token, or more than that`, {
     hint: 'token create --out <file> writes one',
@@ -26,14 +26,14 @@ export function tokenIn(path: string): string {
 }
 
 /** @throws RumeurError `ARGUMENT_INVALID`, `CONFIG_INVALID` */
-export function authoritiesIn(path: string): string {
-  const pem = readGiven('--ca-file (RUMEUR_CA_FILE)', path);
+export function readCaFile(path: string): string {
+  const pem = readOptionFile('--ca-file (RUMEUR_CA_FILE)', path);
   // An empty one would stand for all that the system trusts.
-  parsed(pem, path);
+  parseCertificate(pem, path);
   return pem;
 }
 
-function parsed(pem: string, path: string): X509Certificate {
+function parseCertificate(pem: string, path: string): X509Certificate {
   try {
     return new X509Certificate(pem);
   } catch (cause) {
@@ -44,7 +44,7 @@ function parsed(pem: string, path: string): X509Certificate {
   }
 }
 
-function readOwn({ name }: Config, path: string): string {
+function readPeerFile({ name }: Config, path: string): string {
   try {
     return readFileSync(path, 'utf8');
   } catch (cause) {
@@ -69,7 +69,7 @@ function readOwn({ name }: Config, path: string): string {
 }
 
 /** The error leaves the path out: it may be the token itself. */
-function readGiven(option: string, path: string): string {
+function readOptionFile(option: string, path: string): string {
   try {
     return readFileSync(path, 'utf8');
   } catch (cause) {

@@ -1,6 +1,6 @@
 import type { Config } from '../../src/config/config.js';
 import type { Keyring } from '../../src/security/keyring.js';
-import { note } from '../output.js';
+import { printDiagnostic } from '../output.js';
 
 /** Works with the keys of a peer that need not run; they are made if it has none yet. */
 export async function withKeyring<T>(config: Config, work: (keyring: Keyring) => T | Promise<T>): Promise<T> {
@@ -8,7 +8,7 @@ export async function withKeyring<T>(config: Config, work: (keyring: Keyring) =>
   const keyring = await Keyring.open(config, {
     clock: Date.now,
     onLog: ({ level, message }) => {
-      if (level === 'warn' || level === 'error') note(message);
+      if (level === 'warn' || level === 'error') printDiagnostic(message);
     },
   });
   try {

@@ -4,7 +4,7 @@ import type { Duplex } from 'node:stream';
 import { connect, type TLSSocket } from 'node:tls';
 
 /** How a peer is known for the one that is meant. */
-export interface Check {
+export interface ServerVerifier {
   /** In PEM. Default: those that Node.js trusts. */
   readonly ca?: string | string[];
   /** @throws RumeurError where it is not */
@@ -15,19 +15,19 @@ export interface Check {
  * Hands a connection to its request only when the check has passed, so that not a byte is written before. WebSocket, polling and
  * every reconnection come through here.
  */
-export class WaryAgent extends Agent {
-  readonly #check: Check;
+export class PinningAgent extends Agent {
+  readonly #verifier: ServerVerifier;
 
-  constructor(check: Check) {
+  constructor(check: ServerVerifier) {
     super();
-    this.#check = check;
+    this.#verifier = check;
   }
 
   override createConnection(
     { host, port, servername }: RequestOptions,
     done: (error: Error | null, socket: Duplex) => void,
   ): undefined {
-    const { ca } = this.#check;
+    const { ca } = this.#verifier;
     // Node's verdict is one that the check may ask for: a pinned key has neither a CA, nor names, nor dates.
     const socket = connect({
       host: host ?? undefined,
@@ -37,7 +37,7 @@ export class WaryAgent extends Agent {
       rejectUnauthorized: false,
     });
     once(socket.setNoDelay(), 'secureConnect')
-      .then(() => this.#check.judge(socket))
+      .then(() => this.#verifier.judge(socket))
       .then(
         () => done(null, socket),
         (error: unknown) => done(error as Error, socket.destroy()),

@@ -2,15 +2,15 @@ import { isWildcardHost } from '../../src/model/base/addresses.js';
 import type { Config } from '../../src/config/config.js';
 import { createLogger, writeLogEvent } from '../../src/runtime/logger.js';
 import { listOwnAddresses } from '../../src/security/certificate-renewal.js';
-import { urlOf } from '../target-peer.js';
+import { buildLocalUrl } from '../target-peer.js';
 
 /** Tells the log of a secure peer how anybody gets in. @param self how commands for that peer begin */
-export async function welcome(
+export async function logStartupBanner(
   { name, log, host, advertise, security }: Config,
   port: number,
   self: string,
 ): Promise<void> {
-  const listed = advertise ?? urlOf(isWildcardHost(host) ? (listOwnAddresses()[0] ?? host) : host, port);
+  const listed = advertise ?? buildLocalUrl(isWildcardHost(host) ? (listOwnAddresses()[0] ?? host) : host, port);
   const url = listed.replace(/^http:/, 'https:');
   const warning =
     security.mode === 'permissive' ? '; while security.mode is "permissive", callers need neither' : '';

@@ -1,30 +1,30 @@
 import type { ExperimentResult } from '../../simulator/experiment/options.js';
 import { TREE_WARM_UP_WRITES } from '../../simulator/experiment/measurement-window.js';
 import { pc } from '../format/colors.js';
-import { table } from '../format/table.js';
+import { formatTable } from '../format/table.js';
 
 /** Columns of a full bar. */
 const WIDTH = 40;
 
 /** A result for people. */
-export function reportText(result: ExperimentResult): string {
+export function formatReport(result: ExperimentResult): string {
   const { options, convergenceMs, writes, hops, redundancy, duplicates, byDeltas } = result;
   const { grafts, prunes, bytes, minBytes, bytesPerPeer, spread } = result;
   const { loss, crash, partitionMs, seed } = options;
   const faults = [
     `${loss}% of broadcast messages lost`,
     `${crash}% of peers crash`,
-    partitionMs > 0 ? `split in two for ${time(partitionMs)}` : 'never split',
+    partitionMs > 0 ? `split in two for ${formatTime(partitionMs)}` : 'never split',
   ];
   const { medianMs, p99Ms, maxMs } = result.lastPeer;
   const rows = [
     [
       'converged',
-      convergenceMs === null ? 'not within 10 min' : `${time(convergenceMs)} after the last write or fault`,
+      convergenceMs === null ? 'not within 10 min' : `${formatTime(convergenceMs)} after the last write or fault`,
     ],
     [
       'last peer',
-      `had a write after ${time(medianMs)} (median), ${time(p99Ms)} (p99), ${time(maxMs)} (most)`,
+      `had a write after ${formatTime(medianMs)} (median), ${formatTime(p99Ms)} (p99), ${formatTime(maxMs)} (most)`,
     ],
     [
       'hops',
@@ -34,23 +34,23 @@ export function reportText(result: ExperimentResult): string {
       'redundancy',
       `${redundancy.toFixed(2)} (received over needed, minus 1): ${duplicates} duplicates; ${(100 * byDeltas).toFixed(1)}% came by anti-entropy`,
     ],
-    ...grownRows(result),
-    ['messages', messagesText(result)],
+    ...formatWarmRows(result),
+    ['messages', formatMessages(result)],
     ['tree', `${grafts} grafts, ${prunes} prunes`],
-    ['sent', `${kibibytes(bytes)}, ${ratio(bytes, minBytes)} the least possible`],
-    ['sent per peer', `${kibibytes(bytesPerPeer.mean)} on average, ${kibibytes(bytesPerPeer.max)} at most`],
+    ['sent', `${formatKibibytes(bytes)}, ${formatRatio(bytes, minBytes)} the least possible`],
+    ['sent per peer', `${formatKibibytes(bytesPerPeer.mean)} on average, ${formatKibibytes(bytesPerPeer.max)} at most`],
   ];
   return [
-    `${graphText(result)}, ${writes} writes; ${faults.join(', ')}; seed ${seed}\n`,
-    table(['', ''], rows).split('\n').slice(1).join('\n'),
+    `${formatGraph(result)}, ${writes} writes; ${faults.join(', ')}; seed ${seed}\n`,
+    formatTable(['', ''], rows).split('\n').slice(1).join('\n'),
     ...(spread.length > 0 ? [pc.bold('peers that had a write, by the time since it was made')] : []),
-    ...spread.map(({ afterMs, share }) => bar(afterMs, share)),
+    ...spread.map(({ afterMs, share }) => formatBar(afterMs, share)),
     '',
   ].join('\n');
 }
 
 /** `30.1 a write: 24.0 push, 5.1 have, 1.0 others` */
-function messagesText({ messages, writes }: ExperimentResult): string {
+function formatMessages({ messages, writes }: ExperimentResult): string {
   const all = Object.values(messages).reduce((sum, count) => sum + count, 0);
   const each = (count: number): string => (count / Math.max(1, writes)).toFixed(1);
   const { push = 0, have = 0 } = messages;
@@ -58,13 +58,13 @@ function messagesText({ messages, writes }: ExperimentResult): string {
 }
 
 /** Which graph was played. */
-function graphText({ options: { peers, degree }, links }: ExperimentResult): string {
+function formatGraph({ options: { peers, degree }, links }: ExperimentResult): string {
   if (degree === 'mesh') return `${peers} peers in a mesh of ${links} links`;
   return `${peers} peers in a random graph of ${links} links, ${degree} a peer on average`;
 }
 
 /** Redundancy is that of flooding while trees grow, and in large clusters few peers write often enough. */
-function grownRows({ grown, redundancy, options }: ExperimentResult): string[][] {
+function formatWarmRows({ grown, redundancy, options }: ExperimentResult): string[][] {
   if (grown.redundancy !== null) {
     const share = grown.redundancy.toFixed(2);
     return [
@@ -82,19 +82,19 @@ function grownRows({ grown, redundancy, options }: ExperimentResult): string[][]
   ];
 }
 
-function bar(afterMs: number, share: number): string {
+function formatBar(afterMs: number, share: number): string {
   const filled = Math.round(share * WIDTH);
   // Rounded down: 100% is to mean all.
   const percent = Math.floor(share * 1000) / 10;
-  return `${time(afterMs).padStart(8)}  ${'█'.repeat(filled)}${'·'.repeat(WIDTH - filled)} ${percent.toFixed(1)}%`;
+  return `${formatTime(afterMs).padStart(8)}  ${'█'.repeat(filled)}${'·'.repeat(WIDTH - filled)} ${percent.toFixed(1)}%`;
 }
 
-function time(millis: number): string {
+function formatTime(millis: number): string {
   if (millis < 1000) return `${Math.round(millis)} ms`;
   return millis < 60_000 ? `${(millis / 1000).toFixed(1)} s` : `${(millis / 60_000).toFixed(1)} min`;
 }
 
-const kibibytes = (bytes: number): string => `${(bytes / 1024).toFixed(1)} KiB`;
+const formatKibibytes = (bytes: number): string => `${(bytes / 1024).toFixed(1)} KiB`;
 
-const ratio = (bytes: number, least: number): string =>
+const formatRatio = (bytes: number, least: number): string =>
   least === 0 ? 'against nothing,' : `${(bytes / least).toFixed(1)} times`;

@@ -1,8 +1,8 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { Problem, useAction } from '../base/use-action.js';
+import { ErrorMessage, useAction } from '../base/use-action.js';
 import type { RumeurError } from '../../src/model/base/errors.js';
-import { logIn, logOut, proofOf } from '../base/login-session.js';
+import { logIn, logOut, getSessionProof } from '../base/login-session.js';
 
 /** In the place of all pages: each is made of a status query, which names keys of all buckets. */
 export function LoginPage({ refusal }: { readonly refusal: RumeurError | undefined }): VNode {
@@ -29,7 +29,7 @@ export function LoginPage({ refusal }: { readonly refusal: RumeurError | undefin
           <button class="btn main">Log in</button>
           <LogOut />
         </div>
-        <Problem error={action.error} />
+        <ErrorMessage error={action.error} />
       </form>
       <p class="soft">To make one, on the machine of a peer:</p>
       <code>rumeur token create console --grant 'read,write *:*'</code>
@@ -39,7 +39,7 @@ export function LoginPage({ refusal }: { readonly refusal: RumeurError | undefin
 
 export function LogOut(): VNode | null {
   const action = useAction();
-  return proofOf() === undefined ? null : (
+  return getSessionProof() === undefined ? null : (
     <button type="button" class="btn" onClick={() => action.run(logOut)}>
       Log out
     </button>

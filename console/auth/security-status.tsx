@@ -4,10 +4,10 @@ import type { Client } from '../base/client.js';
 import { usePoll } from '../base/hooks.js';
 
 /** Both change only with a restart, milliseconds. */
-const PAUSE_MS = 10_000;
+const POLL_INTERVAL_MS = 10_000;
 
 export function InsecureWarning({ client }: { readonly client: Client }): VNode | null {
-  const { value: status } = usePoll(() => client.call<Status>('status'), PAUSE_MS, [client]);
+  const { value: status } = usePoll(() => client.call<Status>('status'), POLL_INTERVAL_MS, [client]);
   return status?.insecure ? (
     <p class="problem insecure" role="status">
       This peer is insecure: whoever reaches its port may read and write everything.
@@ -23,5 +23,5 @@ export function useFingerprint(client: Client, peer: string): string | undefined
     const rows = await client.call<PeerInfo[]>('getPeers');
     return rows.find(({ id }) => id === peer)?.fingerprint ?? 'none is known';
   };
-  return usePoll(ask, PAUSE_MS, [client, peer]).value;
+  return usePoll(ask, POLL_INTERVAL_MS, [client, peer]).value;
 }

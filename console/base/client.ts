@@ -3,7 +3,7 @@ import { Connection, isUnanswered } from '../../src/client/connection.js';
 import type { Reply } from '../../src/contract/operation.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import { getOrCreate } from '../../src/model/base/get-or-make.js';
-import { forgetProof, proofOf } from './login-session.js';
+import { clearSessionProof, getSessionProof } from './login-session.js';
 
 const CONNECT_TIMEOUT_MS = 3_000;
 const REPLY_TIMEOUT_MS = 15_000;
@@ -36,7 +36,7 @@ export class Client {
       timeoutMs: CONNECT_TIMEOUT_MS,
       socket: {
         transports: [WhileOpen],
-        auth: (send) => send(url === location.origin ? { proof: proofOf() } : {}),
+        auth: (send) => send(url === location.origin ? { proof: getSessionProof() } : {}),
       },
     });
     this.#connection.socket.on('disconnect', () => (this.#disconnectedAt = performance.now()));
@@ -66,7 +66,7 @@ export class Client {
     if (performance.now() - this.#disconnectedAt < REDIAL_DELAY_MS) throw unreachable;
     await this.#connection.open().catch((error: unknown) => {
       const { code } = toRumeurError(error);
-      if (code === 'UNAUTHENTICATED') forgetProof();
+      if (code === 'UNAUTHENTICATED') clearSessionProof();
       throw code === 'PEER_UNREACHABLE' ? unreachable : error;
     });
   }

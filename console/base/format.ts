@@ -1,36 +1,36 @@
 const NUMBERS = new Intl.NumberFormat('en', { maximumFractionDigits: 1 });
 const LISTS = new Intl.ListFormat('en-GB');
 
-export const figure = (number: number): string => NUMBERS.format(number);
+export const formatNumber = (number: number): string => NUMBERS.format(number);
 
 /** "1 write", "1,200 writes". */
-export const many = (count: number, noun: string): string =>
-  `${figure(count)} ${noun}${count === 1 ? '' : 's'}`;
+export const pluralize = (count: number, noun: string): string =>
+  `${formatNumber(count)} ${noun}${count === 1 ? '' : 's'}`;
 
 /** "a, b and c"; of many the first few. */
-export const listed = (names: readonly string[], most = 4): string =>
+export const formatList = (names: readonly string[], most = 4): string =>
   LISTS.format(
     names.length > most ? [...names.slice(0, most - 1), `${names.length - most + 1} more`] : names,
   );
 
-export function duration(ms: number): string {
+export function formatDuration(ms: number): string {
   if (ms > 0 && ms < 0.5) return '<1 ms';
   if (ms < 1_000) return `${Math.round(ms)} ms`;
-  if (ms < 90_000) return `${ms < 10_000 ? figure(ms / 1_000) : Math.round(ms / 1_000)} s`;
+  if (ms < 90_000) return `${ms < 10_000 ? formatNumber(ms / 1_000) : Math.round(ms / 1_000)} s`;
   if (ms < 5_400_000) return `${Math.round(ms / 60_000)} min`;
-  return ms < 172_800_000 ? `${Math.round(ms / 3_600_000)} h` : many(Math.round(ms / 86_400_000), 'day');
+  return ms < 172_800_000 ? `${Math.round(ms / 3_600_000)} h` : pluralize(Math.round(ms / 86_400_000), 'day');
 }
 
 /** Of what goes on: it does not change more often than one can read it. */
-export const lasting = (ms: number): string => duration(1_000 * Math.max(1, Math.floor(ms / 1_000)));
+export const formatElapsed = (ms: number): string => formatDuration(1_000 * Math.max(1, Math.floor(ms / 1_000)));
 
-export function size(bytes: number): string {
+export function formatSize(bytes: number): string {
   const power = Math.min(4, Math.floor(Math.log10(Math.max(1, bytes)) / 3));
-  return `${figure(bytes / 1_000 ** power)} ${['B', 'kB', 'MB', 'GB', 'TB'][power]}`;
+  return `${formatNumber(bytes / 1_000 ** power)} ${['B', 'kB', 'MB', 'GB', 'TB'][power]}`;
 }
 
 /** A key with what cannot be seen, or turns the text around, spelled out. */
-export const legible = (key: string): string =>
+export const escapeKey = (key: string): string =>
   key.replace(
     /[\p{Cc}\p{Bidi_Control}\u200b]|^\s|\s$/gu,
     (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`,

@@ -35,7 +35,7 @@ export function useKeys(actions: Readonly<Record<string, () => void>>): void {
   });
 }
 
-export interface Polled<T> {
+export interface PollResult<T> {
   /** The last answer: it stays while others fail, and until the first one for other inputs has come. */
   readonly value: T | undefined;
   readonly error: Error | undefined;
@@ -51,8 +51,8 @@ export function usePoll<T>(
   ask: (superseded: AbortSignal) => Promise<T>,
   pauseMs: number,
   inputs: readonly unknown[],
-): Polled<T> {
-  const [state, setState] = useState<Omit<Polled<T>, 'refresh'>>({ value: undefined, error: undefined });
+): PollResult<T> {
+  const [state, setState] = useState<Omit<PollResult<T>, 'refresh'>>({ value: undefined, error: undefined });
   const [turn, setTurn] = useState(0);
   const latest = useLatest(ask);
   useLayoutEffect(() => {

@@ -1,13 +1,13 @@
 /** A login is a cookie and this proof, which only pages of our own origin can read. The token is kept nowhere. */
 const PROOF = 'rumeur-proof';
 
-export function proofOf(): string | undefined {
+export function getSessionProof(): string | undefined {
   // A browser that keeps no cookies throws at the mere look at its storage.
   return navigator.cookieEnabled ? (localStorage.getItem(PROOF) ?? undefined) : undefined;
 }
 
-export function forgetProof(): void {
-  if (proofOf() !== undefined) localStorage.removeItem(PROOF);
+export function clearSessionProof(): void {
+  if (getSessionProof() !== undefined) localStorage.removeItem(PROOF);
 }
 
 async function post(path: string, init: RequestInit): Promise<{ proof: string }> {
@@ -25,8 +25,8 @@ export async function logIn(token: string): Promise<void> {
 }
 
 export async function logOut(): Promise<void> {
-  const body = proofOf() ?? '';
+  const body = getSessionProof() ?? '';
   // First: without it the login is over, also where the peer does not answer.
-  forgetProof();
+  clearSessionProof();
   await post('logout', { body }).finally(() => location.reload());
 }

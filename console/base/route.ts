@@ -2,7 +2,7 @@ import { useMemo, useState } from 'preact/hooks';
 import { useWindowEvent } from './hooks.js';
 
 /** What the address says: `#/data/carts/panier:219?at=peer2`. */
-export interface Route {
+export interface ConsoleRoute {
   /** The page first. */
   readonly path: readonly string[];
   readonly query: Query;
@@ -10,16 +10,16 @@ export interface Route {
 
 type Query = Readonly<Record<string, string | undefined>>;
 
-function present(): Route {
+function readRoute(): ConsoleRoute {
   const [path = '', ...query] = location.hash.slice(2).split('?');
   return {
-    path: path.split('/').map(decoded),
+    path: path.split('/').map(decodeSegment),
     query: Object.fromEntries(new URLSearchParams(query.join('?'))),
   };
 }
 
 /** An address that was typed may hold a bare %. */
-function decoded(part: string): string {
+function decodeSegment(part: string): string {
   try {
     return decodeURIComponent(part);
   } catch {
@@ -29,7 +29,7 @@ function decoded(part: string): string {
 
 /** Whom the console talks to (`at`) and the theme stay from page to page. */
 export function href(path: readonly string[], query: Query = {}): string {
-  const { at, theme } = present().query;
+  const { at, theme } = readRoute().query;
   const given = Object.entries({ at, theme, ...query }).filter((pair): pair is [string, string] =>
     Boolean(pair[1]),
   );
@@ -38,13 +38,13 @@ export function href(path: readonly string[], query: Query = {}): string {
 }
 
 /** Changes a detail of the present address: that is no step to go back by. */
-export function amend(change: Query): void {
-  const { path, query } = present();
+export function updateQuery(change: Query): void {
+  const { path, query } = readRoute();
   location.replace(href(path, { ...query, ...change }));
 }
 
-export function useRoute(): Route {
+export function useRoute(): ConsoleRoute {
   const [hash, setHash] = useState(location.hash);
   useWindowEvent('hashchange', () => setHash(location.hash));
-  return useMemo(present, [hash]);
+  return useMemo(readRoute, [hash]);
 }

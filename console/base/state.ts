@@ -1,2 +1,2 @@
 /** How a peer, a key or the whole cluster is. Each has a form of its own beside its colour. */
-export type State = 'sync' | 'idle' | 'behind' | 'down' | 'both' | 'cut' | 'fault';
+export type HealthState = 'sync' | 'idle' | 'behind' | 'down' | 'both' | 'cut' | 'fault';

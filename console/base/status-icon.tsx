@@ -1,9 +1,9 @@
 import type { VNode } from 'preact';
-import type { State } from './state.js';
+import type { HealthState } from './state.js';
 
 const circle = (r: number): string => `M10 ${10 - r}a${r} ${r} 0 1 1 0 ${2 * r}a${r} ${r} 0 1 1 0 ${-2 * r}`;
 
-const FORMS: Readonly<Record<State, readonly [outline: string, filled: string]>> = {
+const ICON_PATHS: Readonly<Record<HealthState, readonly [outline: string, filled: string]>> = {
   sync: [circle(8), circle(5)],
   idle: [circle(8), ''],
   behind: ['M10 2a8 8 0 1 1-8 8', circle(3.5)],
@@ -14,8 +14,8 @@ const FORMS: Readonly<Record<State, readonly [outline: string, filled: string]>>
 };
 
 /** The same in the headline and in the lists. The words beside it say what it means. */
-export function Sign({ state, size = 20 }: { readonly state: State; readonly size?: number }): VNode {
-  const [outline, filled] = FORMS[state];
+export function StatusIcon({ state, size = 20 }: { readonly state: HealthState; readonly size?: number }): VNode {
+  const [outline, filled] = ICON_PATHS[state];
   return (
     <svg class={`sign is-${state}`} width={size} height={size} viewBox="0 0 20 20" aria-hidden="true">
       <path class="outline" d={outline} />

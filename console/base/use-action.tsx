@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { href } from './route.js';
 
-export interface Action {
+export interface AsyncAction {
   readonly isBusy: boolean;
   /** Of the last one. */
   readonly error: Error | undefined;
@@ -11,7 +11,7 @@ export interface Action {
 }
 
 /** For what a person asks of a peer; `Problem` shows what came in the way. */
-export function useAction(): Action {
+export function useAction(): AsyncAction {
   const [running, setRunning] = useState(0);
   const [error, setError] = useState<Error | undefined>(undefined);
   const run = (act: () => Promise<unknown>): void => {
@@ -24,7 +24,7 @@ export function useAction(): Action {
   return { isBusy: running > 0, error, run };
 }
 
-export function Problem({ error }: { readonly error: Error | undefined }): VNode | null {
+export function ErrorMessage({ error }: { readonly error: Error | undefined }): VNode | null {
   if (!error) return null;
   return (
     <p class="problem" role="alert">

@@ -1,22 +1,22 @@
 import type { VNode } from 'preact';
-import { Problem } from '../base/use-action.js';
+import { ErrorMessage } from '../base/use-action.js';
 import { usePoll } from '../base/hooks.js';
-import { figure } from '../base/format.js';
+import { formatNumber } from '../base/format.js';
 import { Form } from './form.js';
-import { LIVE_MS } from './route-state.js';
-import { type KeyProps, writerOf } from './key-state.js';
+import { REFRESH_INTERVAL_MS } from './route-state.js';
+import { type KeyProps, formatWriter } from './key-state.js';
 
-export function Counter({ client, bucket, name, seen, isBusy, write }: KeyProps): VNode {
+export function CounterEditor({ client, bucket, name, seen, isBusy, write }: KeyProps): VNode {
   // The parts need not add up to it: one may have taken over others.
-  const { value: sum, error } = usePoll(() => client.call<number | null>('get', name, { bucket }), LIVE_MS, [
+  const { value: sum, error } = usePoll(() => client.call<number | null>('get', name, { bucket }), REFRESH_INTERVAL_MS, [
     client,
     isBusy,
   ]);
   return (
     <>
-      <p class="counted">{sum === undefined ? '…' : figure(sum ?? 0)}</p>
+      <p class="counted">{sum === undefined ? '…' : formatNumber(sum ?? 0)}</p>
       <p class="soft">
-        {seen.values.map((part) => `${figure(Number(part.value))} at ${writerOf(part)}`).join(', ')}
+        {seen.values.map((part) => `${formatNumber(Number(part.value))} at ${formatWriter(part)}`).join(', ')}
       </p>
       <Form
         class="one-line"
@@ -28,7 +28,7 @@ export function Counter({ client, bucket, name, seen, isBusy, write }: KeyProps)
           Count down
         </button>
       </Form>
-      <Problem error={error} />
+      <ErrorMessage error={error} />
     </>
   );
 }

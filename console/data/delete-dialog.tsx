@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { Dialog } from '../base/dialog.js';
-import { conditionOf, glimpse, type KeyProps, type Seen } from './key-state.js';
+import { buildWriteCondition, formatPreview, type KeyProps, type KeyState } from './key-state.js';
 
 const UNCONDITIONAL: Partial<Record<string, string>> = {
   counter: 'All goes that this peer has counted or heard of by then.',
@@ -9,8 +9,8 @@ const UNCONDITIONAL: Partial<Record<string, string>> = {
 };
 
 /** What the question shows is what goes, whatever comes while it is open. */
-export function Delete({ client, name, seen, write }: KeyProps): VNode {
-  const [meant, setMeant] = useState<Seen | undefined>(undefined);
+export function DeleteDialog({ client, name, seen, write }: KeyProps): VNode {
+  const [meant, setMeant] = useState<KeyState | undefined>(undefined);
   return (
     <>
       {(seen.values.length > 0 || seen.more) && (
@@ -20,12 +20,12 @@ export function Delete({ client, name, seen, write }: KeyProps): VNode {
       )}
       {meant && (
         <Dialog title={`Delete ${name}?`} onClose={() => setMeant(undefined)}>
-          <p>{UNCONDITIONAL[meant.policy] ?? <code>{meant.values.map(glimpse).join(' and ')}</code>}</p>
+          <p>{UNCONDITIONAL[meant.policy] ?? <code>{meant.values.map(formatPreview).join(' and ')}</code>}</p>
           <div class="actions">
             <button class="btn">Keep it</button>
             <button
               class="btn main"
-              onClick={() => write(() => client.call('delete', name, conditionOf(meant)))}
+              onClick={() => write(() => client.call('delete', name, buildWriteCondition(meant)))}
             >
               Delete for everybody
             </button>

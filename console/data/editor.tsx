@@ -1,20 +1,20 @@
 import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
-import { lasting, many } from '../base/format.js';
-import { Choices } from './sibling-picker.js';
-import { type Draft, draftOf, type DraftProps, kindOf, save, tagsOf, ttlOf } from './editor-draft.js';
+import { formatElapsed, pluralize } from '../base/format.js';
+import { SiblingPicker } from './sibling-picker.js';
+import { type EditorDraft, createDraft, type DraftProps, describeKind, save, parseTags, getTtlMs } from './editor-draft.js';
 import { Form, VERBATIM } from './form.js';
-import { glimpse, type KeyProps, type Seen, versionOf, writerOf } from './key-state.js';
-import { Unread } from './lazy-value.js';
+import { formatPreview, type KeyProps, type KeyState, getStateVersion, formatWriter } from './key-state.js';
+import { LazyValue } from './lazy-value.js';
 
-const MOST_LINES = 14;
+const MAX_ROWS = 14;
 
 /** What was typed is there again when one comes back to its key, with its condition. */
-const unsaved = new Map<string, Draft>();
+const unsaved = new Map<string, EditorDraft>();
 
 function useUnsaved(
   id: string,
-): [Draft | undefined, (change: (former: Draft | undefined) => Draft | undefined) => void] {
+): [EditorDraft | undefined, (change: (former: EditorDraft | undefined) => EditorDraft | undefined) => void] {
   const [, redraw] = useState({});
   return [
     unsaved.get(id),
@@ -31,8 +31,8 @@ function useUnsaved(
 export function Editor(props: KeyProps): VNode {
   const { seen, write, isBusy } = props;
   const [own, setOwn] = useUnsaved(`${props.bucket}/${props.name}`);
-  const draft = useMemo(() => own ?? draftOf(seen), [own, seen]);
-  const change = (news: Partial<Draft>): void => setOwn((former) => ({ ...(former ?? draft), ...news }));
+  const draft = useMemo(() => own ?? createDraft(seen), [own, seen]);
+  const change = (news: Partial<EditorDraft>): void => setOwn((former) => ({ ...(former ?? draft), ...news }));
   const { values, policy } = draft.seen;
   const isFinal = policy === 'fww' && values.length > 0;
   const send = async (): Promise<void> => {
@@ -42,10 +42,10 @@ export function Editor(props: KeyProps): VNode {
   };
   return (
     <Form class={own ? 'editor unsaved' : 'editor'} onSend={() => isBusy || write(send)}>
-      {values.length > 1 && <Choices draft={draft} change={change} />}
+      {values.length > 1 && <SiblingPicker draft={draft} change={change} />}
       {values.length === 0 && <p class="soft">There is no value under this key.</p>}
       {draft.unread ? (
-        <Unread
+        <LazyValue
           key={draft.unread.version}
           place={props}
           seen={draft.seen}
@@ -57,22 +57,22 @@ export function Editor(props: KeyProps): VNode {
         <textarea
           aria-label="Value"
           {...VERBATIM}
-          rows={draft.text.length > 600 ? MOST_LINES : 2 + draft.text.split('\n', MOST_LINES - 2).length}
+          rows={draft.text.length > 600 ? MAX_ROWS : 2 + draft.text.split('\n', MAX_ROWS - 2).length}
           readOnly={isFinal}
           value={draft.text}
           onInput={({ currentTarget }) => change({ text: currentTarget.value })}
         />
       )}
-      {!isBusy && versionOf(seen) !== versionOf(draft.seen) && (
-        <Meanwhile seen={seen} draft={draft} change={change} />
+      {!isBusy && getStateVersion(seen) !== getStateVersion(draft.seen) && (
+        <ConcurrentChange seen={seen} draft={draft} change={change} />
       )}
       {isFinal ? (
         <small>The first write stays: it can be neither changed nor deleted.</small>
       ) : (
         <>
-          <Terms draft={draft} change={change} />
+          <MetadataFields draft={draft} change={change} />
           <div class="actions">
-            <button class="btn main">{isBusy ? 'Saving…' : labelOf(draft)}</button>
+            <button class="btn main">{isBusy ? 'Saving…' : getSaveLabel(draft)}</button>
             {own && (
               <button type="button" class="btn" onClick={() => setOwn(() => undefined)}>
                 Discard
@@ -90,23 +90,23 @@ export function Editor(props: KeyProps): VNode {
   );
 }
 
-function labelOf(draft: Draft): string {
+function getSaveLabel(draft: EditorDraft): string {
   const { values } = draft.seen;
   if (values.length > 1) return 'Save for everybody';
-  const lost = (values[0]?.tags ?? 0) - tagsOf(draft).length;
-  return lost > 0 ? `Save and drop ${many(lost, 'tag')}` : 'Save';
+  const lost = (values[0]?.tags ?? 0) - parseTags(draft).length;
+  return lost > 0 ? `Save and drop ${pluralize(lost, 'tag')}` : 'Save';
 }
 
-const Meanwhile = ({ seen, draft, change }: DraftProps & { readonly seen: Seen }): VNode => (
+const ConcurrentChange = ({ seen, draft, change }: DraftProps & { readonly seen: KeyState }): VNode => (
   <div class="meanwhile">
     <b role="alert">{seen.values.length > 0 ? 'It has changed meanwhile' : 'It is gone meanwhile'}</b>
     {seen.values.map((write) => (
       <p key={write.version}>
-        <code>{write.value ?? glimpse(write)}</code> by {writerOf(write)}
+        <code>{write.value ?? formatPreview(write)}</code> by {formatWriter(write)}
       </p>
     ))}
     {seen.endsAt !== undefined && draft.seconds === undefined && (
-      <p>It ends in {lasting(seen.endsAt - Date.now())}. So will yours, unless you say otherwise below.</p>
+      <p>It ends in {formatElapsed(seen.endsAt - Date.now())}. So will yours, unless you say otherwise below.</p>
     )}
     {seen.policy !== 'fww' && !draft.unread && (
       <button
@@ -124,9 +124,9 @@ const Meanwhile = ({ seen, draft, change }: DraftProps & { readonly seen: Seen }
 );
 
 /** What is said beside the value. */
-function Terms({ draft, change }: DraftProps): VNode {
+function MetadataFields({ draft, change }: DraftProps): VNode {
   const { policy, values } = draft.seen;
-  const [ttlMs, tags] = [ttlOf(draft), values[0]?.tags];
+  const [ttlMs, tags] = [getTtlMs(draft), values[0]?.tags];
   // A field that counts down cannot be typed in.
   const [held, setHeld] = useState<string | undefined>(undefined);
   const seconds = draft.seconds ?? held ?? (ttlMs === undefined ? '' : String(Math.ceil(ttlMs / 1_000)));
@@ -136,8 +136,8 @@ function Terms({ draft, change }: DraftProps): VNode {
         <label>
           <small>Kind</small>
           <select
-            value={kindOf(draft)}
-            onChange={({ currentTarget }) => change({ kind: currentTarget.value as Draft['kind'] })}
+            value={describeKind(draft)}
+            onChange={({ currentTarget }) => change({ kind: currentTarget.value as EditorDraft['kind'] })}
           >
             <option>text</option>
             <option>JSON</option>
@@ -164,7 +164,7 @@ function Terms({ draft, change }: DraftProps): VNode {
       {(tags !== undefined || draft.tags !== undefined) && (
         <label class="whole-line">
           <small>
-            It has {many(tags ?? 0, 'tag')}. Peers keep no names of tags: type those that are to stay, with
+            It has {pluralize(tags ?? 0, 'tag')}. Peers keep no names of tags: type those that are to stay, with
             commas between.
           </small>
           <input

@@ -1,16 +1,16 @@
 import type { VNode } from 'preact';
 import type { ReplacedWrite } from '../../src/contract/types/explanation.js';
 import { href } from '../base/route.js';
-import { duration } from '../base/format.js';
-import { glimpse, moment, type Seen, type Write, writerOf } from './key-state.js';
+import { formatDuration } from '../base/format.js';
+import { formatPreview, formatTime, type KeyState, type KeyWrite, formatWriter } from './key-state.js';
 
-const MOST_STEPS = 12;
+const MAX_HISTORY_ROWS = 12;
 /** So much a peer tells of a value that was replaced. */
 const PREVIEW_BYTES = 200;
-const WAYS = { push: '', delta: ' in catching up', repair: ' in a repair' };
+const ARRIVAL_LABELS = { push: '', delta: ' in catching up', repair: ' in a repair' };
 
 /** The writes that this peer knows of a key, the last to come first. */
-export function Story({ seen }: { readonly seen: Seen }): VNode | null {
+export function KeyHistory({ seen }: { readonly seen: KeyState }): VNode | null {
   const { bucket, policy, writes, replaced, values, more } = seen;
   const steps = [...writes, ...replaced.map(asWrite)].sort(
     (a, b) => (b.received?.at ?? 0) - (a.received?.at ?? 0) || (a.timestamp < b.timestamp ? 1 : -1),
@@ -21,16 +21,16 @@ export function Story({ seen }: { readonly seen: Seen }): VNode | null {
     <section class="story">
       <h3>How it came to be</h3>
       <ol>
-        {steps.slice(0, MOST_STEPS).map((step) => {
+        {steps.slice(0, MAX_HISTORY_ROWS).map((step) => {
           const { version, member, deleted, received, time, ttlMs } = step;
           const at = received?.at ?? time;
           return (
             <li key={version} class={values.includes(step) ? standing : undefined}>
-              <small>{at !== null && moment(at)}</small>
+              <small>{at !== null && formatTime(at)}</small>
               <div>
-                <code>{member === undefined ? glimpse(step) : `${deleted ? '−' : '+'} ${member}`}</code>
+                <code>{member === undefined ? formatPreview(step) : `${deleted ? '−' : '+'} ${member}`}</code>
                 <small>
-                  {wayOf(step)}.{ttlMs === 0 && ' It has ended.'}
+                  {formatArrival(step)}.{ttlMs === 0 && ' It has ended.'}
                   {!writes.includes(step) && ' Replaced since.'}{' '}
                   {policy !== 'leader' && (
                     <a class="link" href={href(['network'], { write: `${bucket}.${version}` })}>
@@ -43,14 +43,14 @@ export function Story({ seen }: { readonly seen: Seen }): VNode | null {
           );
         })}
       </ol>
-      {(more || steps.length > MOST_STEPS) && (
+      {(more || steps.length > MAX_HISTORY_ROWS) && (
         <small>The last writes{more && ' of its first members'} only.</small>
       )}
     </section>
   );
 }
 
-function asWrite({ preview, bytes, ...write }: ReplacedWrite): Write {
+function asWrite({ preview, bytes, ...write }: ReplacedWrite): KeyWrite {
   if (preview === null) return { ...write, deleted: true };
   // So bytes are stored.
   if (preview.startsWith(' ')) return { ...write, value: '(bytes)' };
@@ -60,12 +60,12 @@ function asWrite({ preview, bytes, ...write }: ReplacedWrite): Write {
   };
 }
 
-function wayOf(write: Write): string {
+function formatArrival(write: KeyWrite): string {
   const { received, time } = write;
-  const written = `Written at ${writerOf(write)}`;
+  const written = `Written at ${formatWriter(write)}`;
   if (received?.via === 'committed') return 'Committed by the voters';
   if (!received || received.via === 'written') return written;
   const over = received.peer?.id === write.peer?.id ? '' : ` from ${received.peer?.name ?? 'another peer'}`;
-  const later = time !== null && received.at >= time ? ` ${duration(received.at - time)} later` : '';
-  return `${written}, came here${later}${over}${WAYS[received.via]}`;
+  const later = time !== null && received.at >= time ? ` ${formatDuration(received.at - time)} later` : '';
+  return `${written}, came here${later}${over}${ARRIVAL_LABELS[received.via]}`;
 }

@@ -1,18 +1,18 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect } from 'preact/hooks';
 import type { Row } from '../../src/contract/types/rows.js';
-import { Problem } from '../base/use-action.js';
+import { ErrorMessage } from '../base/use-action.js';
 import { usePoll } from '../base/hooks.js';
-import { lasting, legible } from '../base/format.js';
-import { filledPage } from './pagination.js';
-import { FIRST_PAGE, linkTo, LIVE_MS, type Place } from './route-state.js';
-import { glimpse, type Held } from './key-state.js';
+import { formatElapsed, escapeKey } from '../base/format.js';
+import { fetchNonEmptyPage } from './pagination.js';
+import { FIRST_PAGE, buildKeyLink, REFRESH_INTERVAL_MS, type DataRouteState } from './route-state.js';
+import { formatPreview, type ValueContent } from './key-state.js';
 
 const ROWS = 25;
 /** Of a larger value the list shows the size. */
 const LISTED_BYTES = 1_000;
 
-type Listed = Omit<Row, 'value'> & Held & { readonly by?: string };
+type Listed = Omit<Row, 'value'> & ValueContent & { readonly by?: string };
 
 interface Page {
   readonly address: string;
@@ -22,10 +22,10 @@ interface Page {
   readonly after: string | undefined;
 }
 
-async function pageAt(place: Place): Promise<Page> {
+async function fetchPage(place: DataRouteState): Promise<Page> {
   const { client, bucket, route } = place;
   const { prefix, after: start, before: end, conflicts } = route.query;
-  const address = linkTo(place, '');
+  const address = buildKeyLink(place, '');
   const options = {
     bucket,
     prefix,
@@ -35,7 +35,7 @@ async function pageAt(place: Place): Promise<Page> {
     raw: true,
     maxValueBytes: LISTED_BYTES,
   };
-  const { value: rows, after: further } = await filledPage(end ?? start, (after) =>
+  const { value: rows, after: further } = await fetchNonEmptyPage(end ?? start, (after) =>
     client.ask<Listed[]>('entries', { ...options, after }),
   );
   const back = rows[0]?.key ?? '';
@@ -45,18 +45,18 @@ async function pageAt(place: Place): Promise<Page> {
 }
 
 /** One page of a bucket: no more of it is ever here. */
-export function Keys(place: Place): VNode {
+export function KeyList(place: DataRouteState): VNode {
   const { client, name, route } = place;
-  const address = linkTo(place, '');
-  const { value: page, error } = usePoll(() => pageAt(place), LIVE_MS, [client, address]);
+  const address = buildKeyLink(place, '');
+  const { value: page, error } = usePoll(() => fetchPage(place), REFRESH_INTERVAL_MS, [client, address]);
   const wanted = !name && route.query['conflicts'] === '1' && page?.address === address && page.rows[0]?.key;
   useLayoutEffect(() => {
-    if (wanted) location.replace(linkTo(place, wanted));
+    if (wanted) location.replace(buildKeyLink(place, wanted));
   }, [wanted]);
-  if (error !== undefined || !page) return <Problem error={error} />;
+  if (error !== undefined || !page) return <ErrorMessage error={error} />;
   const turn = (side: 'before' | 'after', text: string): VNode | false =>
     page[side] !== undefined && (
-      <a class="btn small" href={linkTo(place, name, { ...FIRST_PAGE, [side]: page[side] })}>
+      <a class="btn small" href={buildKeyLink(place, name, { ...FIRST_PAGE, [side]: page[side] })}>
         {text}
       </a>
     );
@@ -64,7 +64,7 @@ export function Keys(place: Place): VNode {
     <>
       {page.rows.length === 0 ? (
         <p class="soft" role="status">
-          {whyNone(place, page)}
+          {explainEmptyList(place, page)}
         </p>
       ) : (
         <table>
@@ -77,7 +77,7 @@ export function Keys(place: Place): VNode {
           </thead>
           <tbody>
             {page.rows.map((row) => (
-              <Line key={row.key} place={place} row={row} />
+              <KeyRow key={row.key} place={place} row={row} />
             ))}
           </tbody>
         </table>
@@ -90,28 +90,28 @@ export function Keys(place: Place): VNode {
   );
 }
 
-function whyNone({ route: { query } }: Place, { before, after }: Page): string {
+function explainEmptyList({ route: { query } }: DataRouteState, { before, after }: Page): string {
   if ((before ?? after) !== undefined) return 'The keys of this page have gone.';
   if (query['conflicts']) return 'No key here has more than one value.';
   return query['prefix'] ? 'No key begins so.' : 'There is nothing in this bucket.';
 }
 
-function Line({ place, row }: { readonly place: Place; readonly row: Listed }): VNode {
+function KeyRow({ place, row }: { readonly place: DataRouteState; readonly row: Listed }): VNode {
   const { key, siblings, expiresAt, omitted, by } = row;
   const isPart = place.brief.policy === 'set' && omitted !== undefined;
   return (
     <tr>
       <td>
-        <a class="code" href={linkTo(place, key)} aria-current={key === place.name}>
-          {legible(key)}
+        <a class="code" href={buildKeyLink(place, key)} aria-current={key === place.name}>
+          {escapeKey(key)}
         </a>
       </td>
       <td class="soft">
-        {expiresAt !== undefined && <small class="soft">{lasting(expiresAt - Date.now())} left · </small>}
+        {expiresAt !== undefined && <small class="soft">{formatElapsed(expiresAt - Date.now())} left · </small>}
         {siblings ? (
           <b class="both">{siblings} values</b>
         ) : (
-          <code>{isPart ? '(a large set)' : glimpse(row)}</code>
+          <code>{isPart ? '(a large set)' : formatPreview(row)}</code>
         )}
       </td>
       <td class="soft">{!isPart && by}</td>

@@ -1,43 +1,43 @@
 import type { ExplainedWrite, Explanation } from '../../src/contract/types/explanation.js';
 import { RumeurError } from '../../src/model/base/errors.js';
-import { size } from '../base/format.js';
-import type { Place } from './route-state.js';
+import { formatSize } from '../base/format.js';
+import type { DataRouteState } from './route-state.js';
 
 /** A larger value is fetched only when somebody asks for it. */
-const LIVE_BYTES = 8_000;
-const GLIMPSE = 200;
+const MAX_POLLED_BYTES = 8_000;
+const PREVIEW_LENGTH = 200;
 
 /** One of these: JSON text, the number of bytes that are no text, or the size of what was left out. */
-export interface Held {
+export interface ValueContent {
   readonly value?: string;
   readonly bytes?: number;
   readonly omitted?: number;
 }
 
-export type Write = ExplainedWrite & Held & { readonly deleted?: true };
-type Explained = Omit<Explanation, 'writes'> & { readonly writes: readonly Write[] };
+export type KeyWrite = ExplainedWrite & ValueContent & { readonly deleted?: true };
+type Explained = Omit<Explanation, 'writes'> & { readonly writes: readonly KeyWrite[] };
 
 /** A key at one moment: its values and the condition to replace them come from one answer. */
-export interface Seen extends Explained {
+export interface KeyState extends Explained {
   /** The writes that show something, the greatest last. */
-  readonly values: readonly Write[];
+  readonly values: readonly KeyWrite[];
   /** By the clock of this browser, which need not be that of the peers. */
   readonly endsAt: number | undefined;
 }
 
 /** What each part of an open key gets. */
-export interface KeyProps extends Place {
-  readonly seen: Seen;
+export interface KeyProps extends DataRouteState {
+  readonly seen: KeyState;
   readonly isBusy: boolean;
   /** Does it and looks again, or shows what came in the way. */
   readonly write: (act: () => Promise<unknown>) => void;
 }
 
-export async function look({ client, bucket, name }: Place): Promise<Seen> {
+export async function fetchKeyState({ client, bucket, name }: DataRouteState): Promise<KeyState> {
   const explained = await client.call<Explained>('explain', name, {
     bucket,
     raw: true,
-    maxValueBytes: LIVE_BYTES,
+    maxValueBytes: MAX_POLLED_BYTES,
   });
   const values = explained.writes.filter(({ deleted, ttlMs }) => !deleted && ttlMs !== 0);
   const ttlMs = values[0]?.ttlMs;
@@ -45,19 +45,19 @@ export async function look({ client, bucket, name }: Place): Promise<Seen> {
 }
 
 /** Equal where the same values stand. */
-export const versionOf = ({ values }: Seen): string => values.map(({ version }) => version).join();
+export const getStateVersion = ({ values }: KeyState): string => values.map(({ version }) => version).join();
 
 /** The options with which a write replaces what was seen, and nothing else. */
-export function conditionOf({ bucket, policy, values, context }: Seen): object {
+export function buildWriteCondition({ bucket, policy, values, context }: KeyState): object {
   if (policy === 'set' || policy === 'counter') return { bucket };
   return { bucket, context, ...(values.length < 2 && { ifVersion: values[0]?.version ?? null }) };
 }
 
 /** All of one value: JSON text, or bytes. @throws RumeurError `PRECONDITION_FAILED` */
-export async function wholeOf(
-  { client, bucket, name }: Place,
-  seen: Seen,
-  write: Write,
+export async function fetchFullValue(
+  { client, bucket, name }: DataRouteState,
+  seen: KeyState,
+  write: KeyWrite,
 ): Promise<string | ArrayBuffer> {
   type Whole = string | ArrayBuffer;
   const options = { bucket, raw: true };
@@ -74,14 +74,14 @@ export async function wholeOf(
 }
 
 /** A value in a line or two. */
-export function glimpse({ value, bytes, omitted, ttlMs }: Held & Pick<Write, 'ttlMs'>): string {
-  if (omitted !== undefined) return `(${size(omitted)})`;
-  if (bytes !== undefined) return `(bytes, ${size(bytes)})`;
+export function formatPreview({ value, bytes, omitted, ttlMs }: ValueContent & Pick<KeyWrite, 'ttlMs'>): string {
+  if (omitted !== undefined) return `(${formatSize(omitted)})`;
+  if (bytes !== undefined) return `(bytes, ${formatSize(bytes)})`;
   if (value === undefined) return ttlMs === 0 ? '(expired)' : '(deleted)';
-  return value.length > GLIMPSE ? `${value.slice(0, GLIMPSE)}…` : value;
+  return value.length > PREVIEW_LENGTH ? `${value.slice(0, PREVIEW_LENGTH)}…` : value;
 }
 
-export const writerOf = ({ peer, time }: ExplainedWrite): string =>
+export const formatWriter = ({ peer, time }: ExplainedWrite): string =>
   peer?.name ?? (time === null ? 'the leader' : 'an unknown peer');
 
 const HOUR = new Intl.DateTimeFormat('en-GB', {
@@ -93,5 +93,5 @@ const HOUR = new Intl.DateTimeFormat('en-GB', {
 const DAY = new Intl.DateTimeFormat('en-GB', { dateStyle: 'medium' });
 
 /** With its day, unless that is today. */
-export const moment = (at: number): string =>
+export const formatTime = (at: number): string =>
   (DAY.format(at) === DAY.format() ? '' : `${DAY.format(at)} `) + HOUR.format(at);

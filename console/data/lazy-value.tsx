@@ -1,33 +1,33 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { Problem, useAction } from '../base/use-action.js';
-import { size } from '../base/format.js';
-import { BLANK, type Content, editable } from './editor-draft.js';
-import type { Place } from './route-state.js';
-import { type Seen, wholeOf, type Write } from './key-state.js';
+import { ErrorMessage, useAction } from '../base/use-action.js';
+import { formatSize } from '../base/format.js';
+import { EMPTY_DRAFT, type DraftContent, toEditable } from './editor-draft.js';
+import type { DataRouteState } from './route-state.js';
+import { type KeyState, fetchFullValue, type KeyWrite } from './key-state.js';
 
 /** With more characters a text field stalls at each key that is pressed. */
-const MOST_EDITED = 100_000;
+const MAX_EDITABLE_BYTES = 100_000;
 const FIRST_CHARACTERS = 600;
 const FIRST_BYTES = 128;
 
 interface Props {
-  readonly place: Place;
-  readonly seen: Seen;
-  readonly value: Write;
+  readonly place: DataRouteState;
+  readonly seen: KeyState;
+  readonly value: KeyWrite;
   readonly isFinal: boolean;
-  readonly change: (content: Content) => void;
+  readonly change: (content: DraftContent) => void;
 }
 
 /** Bytes, or a large value: fetched when somebody asks, and not kept. */
-export function Unread({ place, seen, value, isFinal, change }: Props): VNode {
+export function LazyValue({ place, seen, value, isFinal, change }: Props): VNode {
   const action = useAction();
   const [beginning, setBeginning] = useState('');
   const show = (whole: string | ArrayBuffer): void => {
-    if (typeof whole !== 'string') setBeginning(hexOf(whole));
-    else if (whole.length > MOST_EDITED)
+    if (typeof whole !== 'string') setBeginning(formatHex(whole));
+    else if (whole.length > MAX_EDITABLE_BYTES)
       setBeginning(`${whole.slice(0, FIRST_CHARACTERS)}… (too large to edit here)`);
-    else change(editable(whole));
+    else change(toEditable(whole));
   };
   const download = (whole: string | ArrayBuffer): void => {
     const href = URL.createObjectURL(new Blob([whole], { type: 'application/octet-stream' }));
@@ -37,11 +37,11 @@ export function Unread({ place, seen, value, isFinal, change }: Props): VNode {
     }).click();
     URL.revokeObjectURL(href);
   };
-  const fetching = (use: typeof show) => (): void => action.run(() => wholeOf(place, seen, value).then(use));
+  const fetching = (use: typeof show) => (): void => action.run(() => fetchFullValue(place, seen, value).then(use));
   return (
     <div class="unread">
       <p>
-        {value.bytes === undefined ? 'A large value' : 'Bytes'}, {size(value.bytes ?? value.omitted ?? 0)}
+        {value.bytes === undefined ? 'A large value' : 'Bytes'}, {formatSize(value.bytes ?? value.omitted ?? 0)}
       </p>
       {beginning && <code>{beginning}</code>}
       <div class="actions">
@@ -52,17 +52,17 @@ export function Unread({ place, seen, value, isFinal, change }: Props): VNode {
           Download
         </button>
         {!isFinal && (
-          <button type="button" class="btn small" onClick={() => change(BLANK)}>
+          <button type="button" class="btn small" onClick={() => change(EMPTY_DRAFT)}>
             Replace
           </button>
         )}
       </div>
-      <Problem error={action.error} />
+      <ErrorMessage error={action.error} />
     </div>
   );
 }
 
-const hexOf = (bytes: ArrayBuffer): string =>
+const formatHex = (bytes: ArrayBuffer): string =>
   Array.from(new Uint8Array(bytes.slice(0, FIRST_BYTES)), (byte) => byte.toString(16).padStart(2, '0')).join(
     ' ',
   ) + (bytes.byteLength > FIRST_BYTES ? ' …' : '');

@@ -3,11 +3,11 @@ import type { BucketPolicy } from '../../src/contract/types/bucket-policy.js';
 import type { BucketSummary } from '../../src/contract/types/diagnostics.js';
 import type { PageProps } from '../base/page-props.js';
 import { href } from '../base/route.js';
-import { Sign } from '../base/status-icon.js';
-import { figure, many } from '../base/format.js';
-import { Keys } from './key-list.js';
-import { OpenKey } from './key-details.js';
-import type { Place } from './route-state.js';
+import { StatusIcon } from '../base/status-icon.js';
+import { formatNumber, pluralize } from '../base/format.js';
+import { KeyList } from './key-list.js';
+import { KeyDetails } from './key-details.js';
+import type { DataRouteState } from './route-state.js';
 import { Search } from './search.js';
 
 const RULES: Readonly<Record<BucketPolicy, string>> = {
@@ -43,21 +43,21 @@ export function DataPage(props: PageProps): VNode {
       {place && (
         <section key={bucket} class="key-list" aria-label="Keys of the bucket">
           <Search {...place} />
-          <Keys {...place} />
+          <KeyList {...place} />
         </section>
       )}
-      {isOpen && <OpenKey key={`${bucket}/${name}`} {...place} />}
+      {isOpen && <KeyDetails key={`${bucket}/${name}`} {...place} />}
     </div>
   );
 }
 
-function Title({ bucket, route, brief: { policy, keys, conflicts } }: Place): VNode {
+function Title({ bucket, route, brief: { policy, keys, conflicts } }: DataRouteState): VNode {
   return (
     <>
       <h1>
         {conflicts
-          ? `${many(conflicts, 'key')} in ${bucket} ${conflicts > 1 ? 'have' : 'has'} more than one value`
-          : `${many(keys, policy === 'set' ? 'member' : 'key')} in ${bucket}`}
+          ? `${pluralize(conflicts, 'key')} in ${bucket} ${conflicts > 1 ? 'have' : 'has'} more than one value`
+          : `${pluralize(keys, policy === 'set' ? 'member' : 'key')} in ${bucket}`}
       </h1>
       {route.query['conflicts'] ? (
         <a class="btn" href={href(['data', bucket])}>
@@ -83,11 +83,11 @@ interface BucketProps {
 const Bucket = ({ name, isCurrent, brief: { policy, keys, conflicts, leadership } }: BucketProps): VNode => (
   <a href={href(['data', name])} aria-current={isCurrent}>
     <b>{name}</b>
-    {conflicts && <Sign state="both" size={14} />}
-    <span class="soft">{figure(keys)}</span>
+    {conflicts && <StatusIcon state="both" size={14} />}
+    <span class="soft">{formatNumber(keys)}</span>
     <small>
       {leadership?.leader ? `${leadership.leader.name} leads` : RULES[policy]}
-      {conflicts && `: ${figure(conflicts)} to settle`}
+      {conflicts && `: ${formatNumber(conflicts)} to settle`}
     </small>
   </a>
 );

@@ -1,12 +1,12 @@
 import type { BucketSummary } from '../../src/contract/types/diagnostics.js';
 import type { PageProps } from '../base/page-props.js';
-import { href, type Route } from '../base/route.js';
+import { href, type ConsoleRoute } from '../base/route.js';
 
 /** What is shown is asked for again so often, milliseconds: the work does not grow with the rate of writes, as that of a watch would. */
-export const LIVE_MS = 700;
+export const REFRESH_INTERVAL_MS = 700;
 
 /** Where the page is. */
-export interface Place extends PageProps {
+export interface DataRouteState extends PageProps {
   readonly bucket: string;
   readonly brief: BucketSummary;
   /** The key that is open; empty where none is. */
@@ -16,7 +16,7 @@ export interface Place extends PageProps {
 export const FIRST_PAGE = { after: undefined, before: undefined };
 
 /** The address of a key beside the present list, or without a name of that list alone. */
-export function linkTo({ bucket, route }: Place, name: string, change: Route['query'] = {}): string {
+export function buildKeyLink({ bucket, route }: DataRouteState, name: string, change: ConsoleRoute['query'] = {}): string {
   const { prefix, after, before, conflicts } = route.query;
   // `conflicts=1` would open the first of them again.
   const list = { prefix, after, before, conflicts: conflicts && (name ? '1' : 'list'), ...change };

@@ -1,25 +1,25 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { Problem } from '../base/use-action.js';
+import { ErrorMessage } from '../base/use-action.js';
 import { usePoll } from '../base/hooks.js';
 import { VERBATIM } from './form.js';
-import { prefixesBelow } from './pagination.js';
-import { FIRST_PAGE, linkTo, type Place } from './route-state.js';
+import { listPrefixes } from './pagination.js';
+import { FIRST_PAGE, buildKeyLink, type DataRouteState } from './route-state.js';
 
 const PREFIXES_MS = 5_000;
 
-export function Search(place: Place): VNode {
+export function Search(place: DataRouteState): VNode {
   const { client, bucket, name, route } = place;
   const { prefix = '', conflicts } = route.query;
   const field = useRef<HTMLInputElement>(null);
   // Not at each rendering: the address follows the field a moment later.
   useLayoutEffect(() => void ((field.current as HTMLInputElement).value = prefix), [prefix]);
   const { value: prefixes = [], error } = usePoll(
-    async () => (conflicts ? [] : prefixesBelow(client, bucket, prefix)),
+    async () => (conflicts ? [] : listPrefixes(client, bucket, prefix)),
     PREFIXES_MS,
     [client, prefix, conflicts],
   );
-  const narrowed = (to: string): string => linkTo(place, name, { ...FIRST_PAGE, prefix: to });
+  const narrowed = (to: string): string => buildKeyLink(place, name, { ...FIRST_PAGE, prefix: to });
   return (
     <>
       <div class="one-line">
@@ -32,7 +32,7 @@ export function Search(place: Place): VNode {
           {...VERBATIM}
           onInput={({ currentTarget }) => location.replace(narrowed(currentTarget.value))}
         />
-        <a class="btn" href={linkTo(place, '', { new: '1' })}>
+        <a class="btn" href={buildKeyLink(place, '', { new: '1' })}>
           New key
         </a>
       </div>
@@ -45,7 +45,7 @@ export function Search(place: Place): VNode {
           </li>
         ))}
       </ul>
-      <Problem error={error} />
+      <ErrorMessage error={error} />
     </>
   );
 }

@@ -1,22 +1,22 @@
 import type { VNode } from 'preact';
 import { useRef } from 'preact/hooks';
-import { Problem } from '../base/use-action.js';
+import { ErrorMessage } from '../base/use-action.js';
 import { usePoll } from '../base/hooks.js';
 import { Form, VERBATIM } from './form.js';
-import { filledPage } from './pagination.js';
-import { linkTo, LIVE_MS } from './route-state.js';
+import { fetchNonEmptyPage } from './pagination.js';
+import { buildKeyLink, REFRESH_INTERVAL_MS } from './route-state.js';
 import type { KeyProps } from './key-state.js';
 
 const MEMBERS = 40;
 
-export function Members(props: KeyProps): VNode {
+export function SetMembers(props: KeyProps): VNode {
   const { client, bucket, name, route, isBusy, write } = props;
   const start = route.query['member'];
   const list = useRef<HTMLUListElement>(null);
   const { value: page, error } = usePoll(
     () =>
-      filledPage(start, (after) => client.ask<string[]>('smembers', name, { bucket, after, limit: MEMBERS })),
-    LIVE_MS,
+      fetchNonEmptyPage(start, (after) => client.ask<string[]>('smembers', name, { bucket, after, limit: MEMBERS })),
+    REFRESH_INTERVAL_MS,
     [client, start, isBusy],
   );
   const remove = (member: string): void => {
@@ -39,12 +39,12 @@ export function Members(props: KeyProps): VNode {
       {page?.value.length === 0 && <p class="soft">No members here.</p>}
       <p class="actions">
         {start && (
-          <a class="link" href={linkTo(props, name)}>
+          <a class="link" href={buildKeyLink(props, name)}>
             First members
           </a>
         )}
         {page?.after && (
-          <a class="link" href={linkTo(props, name, { member: page.after })}>
+          <a class="link" href={buildKeyLink(props, name, { member: page.after })}>
             Next members
           </a>
         )}
@@ -61,7 +61,7 @@ export function Members(props: KeyProps): VNode {
         <input name="member" aria-label="A new member" placeholder="a new member" required {...VERBATIM} />
         <button class="btn">Add</button>
       </Form>
-      <Problem error={error} />
+      <ErrorMessage error={error} />
     </>
   );
 }

@@ -1,13 +1,13 @@
 import type { VNode } from 'preact';
-import { Sign } from '../base/status-icon.js';
-import { type Content, contentOf, type DraftProps, editable, unionOf } from './editor-draft.js';
-import { glimpse, type Held, moment, writerOf } from './key-state.js';
+import { StatusIcon } from '../base/status-icon.js';
+import { type DraftContent, toDraftContent, type DraftProps, toEditable, mergeSiblings } from './editor-draft.js';
+import { formatPreview, type ValueContent, formatTime, formatWriter } from './key-state.js';
 
 /** The values that stand side by side, to begin with one of them. */
-export function Choices({ draft, change }: DraftProps): VNode {
+export function SiblingPicker({ draft, change }: DraftProps): VNode {
   const { values } = draft.seen;
-  const union = unionOf(draft.seen);
-  const choice = (chosen: string | undefined, held: Held, about: string, content: () => Content): VNode => (
+  const union = mergeSiblings(draft.seen);
+  const choice = (chosen: string | undefined, held: ValueContent, about: string, content: () => DraftContent): VNode => (
     <label key={chosen}>
       <input
         type="radio"
@@ -15,23 +15,23 @@ export function Choices({ draft, change }: DraftProps): VNode {
         checked={chosen === draft.chosen}
         onChange={() => change({ chosen, ...content() })}
       />
-      <code>{glimpse(held)}</code>
+      <code>{formatPreview(held)}</code>
       <small>{about}</small>
     </label>
   );
   return (
     <fieldset class="choices">
       <legend class="both actions">
-        <Sign state="both" size={16} />
+        <StatusIcon state="both" size={16} />
         {values.length} values. Which one should stand?
       </legend>
       {values.map((write) =>
-        choice(write.version, write, `${writerOf(write)}, ${moment(write.time as number)}`, () =>
-          contentOf(write),
+        choice(write.version, write, `${formatWriter(write)}, ${formatTime(write.time as number)}`, () =>
+          toDraftContent(write),
         ),
       )}
       {union !== undefined &&
-        choice(undefined, { value: union }, 'joined; you can edit it below', () => editable(union))}
+        choice(undefined, { value: union }, 'joined; you can edit it below', () => toEditable(union))}
     </fieldset>
   );
 }

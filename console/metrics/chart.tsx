@@ -5,7 +5,7 @@ const HEIGHT = 84;
 const LANE = 16;
 
 /** What all charts share: the points, and where each lies. */
-export interface Frame {
+export interface ChartFrame {
   readonly points: readonly MetricsSample[];
   readonly width: number;
   readonly x: (index: number) => number;
@@ -23,11 +23,11 @@ export interface Plot {
   readonly isLogarithmic?: boolean;
 }
 
-export function Lines({
+export function LineChart({
   frame: { points, width, x },
   plot,
 }: {
-  readonly frame: Frame;
+  readonly frame: ChartFrame;
   readonly plot: Plot;
 }): VNode {
   const values = plot.series.map(({ of }) => points.map((point) => of(point) ?? NaN));
@@ -68,7 +68,7 @@ export function Lines({
 }
 
 /** A lane for each peer that was behind or away at some time. */
-export function Troubles({ frame: { points, width, x } }: { readonly frame: Frame }): VNode {
+export function LagLanes({ frame: { points, width, x } }: { readonly frame: ChartFrame }): VNode {
   const names = [
     ...new Set(points.flatMap(({ behind, unreachable }) => [...Object.keys(behind), ...unreachable])),
   ].sort();

@@ -1,12 +1,12 @@
 import type { VNode } from 'preact';
 import type { MetricsSample, RecentMetrics } from '../../src/contract/types/diagnostics.js';
 import { useState } from 'preact/hooks';
-import { Problem } from '../base/use-action.js';
+import { ErrorMessage } from '../base/use-action.js';
 import { usePoll, useWidth } from '../base/hooks.js';
 import type { PageProps } from '../base/page-props.js';
-import { amend } from '../base/route.js';
-import { duration, figure, listed, many, size } from '../base/format.js';
-import { type Frame, Lines, type Plot, Troubles } from './chart.js';
+import { updateQuery } from '../base/route.js';
+import { formatDuration, formatNumber, formatList, pluralize, formatSize } from '../base/format.js';
+import { type ChartFrame, LineChart, type Plot, LagLanes } from './chart.js';
 
 /** Points that the width stands for: one, two, five or ten minutes. */
 const WINDOWS = [30, 60, 150, 300];
@@ -15,11 +15,11 @@ const GUTTER = 56;
 
 const PLOTS: Readonly<Record<string, Plot>> = {
   'Writes a second': {
-    format: figure,
+    format: formatNumber,
     series: [{ label: 'made here or arrived', style: 'main', of: (point) => point.writesPerSecond }],
   },
   'Until everybody has it': {
-    format: duration,
+    format: formatDuration,
     isLogarithmic: true,
     series: [
       { label: 'half of the writes', style: 'main', of: (point) => point.convergenceLatency?.p50Ms },
@@ -36,18 +36,18 @@ const PLOTS: Readonly<Record<string, Plot>> = {
     ],
   },
   Memory: {
-    format: size,
+    format: formatSize,
     series: [{ label: 'of the process', style: 'main', of: (point) => point.memoryBytes }],
   },
-  Disk: { format: size, series: [{ label: 'of the store', style: 'main', of: (point) => point.diskBytes }] },
+  Disk: { format: formatSize, series: [{ label: 'of the store', style: 'main', of: (point) => point.diskBytes }] },
 };
 
-export function MeasuresPage({ client, clusterStatus, route }: PageProps): VNode {
+export function MetricsPage({ client, clusterStatus, route }: PageProps): VNode {
   const { value: history, error } = usePoll(() => client.call<RecentMetrics>('recentMetrics'), 2_000, [
     client,
   ]);
   const own = clusterStatus.peers.find(({ id }) => id === clusterStatus.self)?.name;
-  if (!history) return <Problem error={error} />;
+  if (!history) return <ErrorMessage error={error} />;
   const { convergenceLatency, points, intervalMs } = history;
   return (
     <>
@@ -55,17 +55,17 @@ export function MeasuresPage({ client, clusterStatus, route }: PageProps): VNode
         <div>
           <h1>
             {convergenceLatency
-              ? `Half of the writes were everywhere within ${duration(convergenceLatency.p50Ms)}, and 99 of 100 within ${duration(convergenceLatency.p99Ms)}`
+              ? `Half of the writes were everywhere within ${formatDuration(convergenceLatency.p50Ms)}, and 99 of 100 within ${formatDuration(convergenceLatency.p99Ms)}`
               : 'No write has been timed yet'}
           </h1>
           <p>
-            The last {duration(Math.max(1, points.length) * intervalMs)}, as {own} saw them. Writes are
+            The last {formatDuration(Math.max(1, points.length) * intervalMs)}, as {own} saw them. Writes are
             followed to the last peer that answers, and only while somebody looks
-            {convergenceLatency && `: ${many(convergenceLatency.count, 'write')} so far`}.
+            {convergenceLatency && `: ${pluralize(convergenceLatency.count, 'write')} so far`}.
           </p>
         </div>
       </div>
-      <Problem error={error} />
+      <ErrorMessage error={error} />
       {points.length > 0 && <Charts history={history} chosenAt={Number(route.query['time'])} />}
     </>
   );
@@ -82,7 +82,7 @@ function Charts({ history: { points, intervalMs }, chosenAt }: ChartsProps): VNo
   const [pointed, setPointed] = useState<number | undefined>(undefined);
   const [width, last] = [whole - GUTTER, points.length - 1];
   const window = WINDOWS.find((count) => count > last) ?? points.length;
-  const frame: Frame = { points, width, x: (index) => width * (1 - (last - index) / window) };
+  const frame: ChartFrame = { points, width, x: (index) => width * (1 - (last - index) / window) };
   const chosen = points.findIndex(({ at }) => at === chosenAt);
   const index = Math.max(0, Math.min(last, pointed ?? (chosen < 0 ? last : chosen)));
   const point = points[index] as MetricsSample;
@@ -99,7 +99,7 @@ function Charts({ history: { points, intervalMs }, chosenAt }: ChartsProps): VNo
         <Legend plot={plot} point={point} />
       </div>
       <div class="chart">
-        <Lines frame={frame} plot={plot} />
+        <LineChart frame={frame} plot={plot} />
         {cursor}
       </div>
     </section>
@@ -112,7 +112,7 @@ function Charts({ history: { points, intervalMs }, chosenAt }: ChartsProps): VNo
           {when}
         </p>
         <div ref={box}>
-          <small>{duration(window * intervalMs)} ago</small>
+          <small>{formatDuration(window * intervalMs)} ago</small>
           <input
             type="range"
             min={last - window}
@@ -122,7 +122,7 @@ function Charts({ history: { points, intervalMs }, chosenAt }: ChartsProps): VNo
             aria-valuetext={when}
             style={{ width: `${width + 12}px` }}
             onInput={({ currentTarget: { valueAsNumber: to } }) =>
-              amend({ time: to < last ? String(points[Math.max(0, to)]?.at) : undefined })
+              updateQuery({ time: to < last ? String(points[Math.max(0, to)]?.at) : undefined })
             }
           />
         </div>
@@ -132,11 +132,11 @@ function Charts({ history: { points, intervalMs }, chosenAt }: ChartsProps): VNo
         <section class="measure" aria-label="Who is behind">
           <div>
             <h2>Who is behind</h2>
-            <p>{listed(troublesAt(point), 3) || 'nobody'}</p>
+            <p>{formatList(listLaggingPeers(point), 3) || 'nobody'}</p>
             <small>full: lacks writes; striped: out of reach</small>
           </div>
           <div class="chart">
-            <Troubles frame={frame} />
+            <LagLanes frame={frame} />
             {cursor}
           </div>
         </section>
@@ -146,9 +146,9 @@ function Charts({ history: { points, intervalMs }, chosenAt }: ChartsProps): VNo
   );
 }
 
-const troublesAt = (point: MetricsSample): string[] => [
+const listLaggingPeers = (point: MetricsSample): string[] => [
   ...point.unreachable.map((name) => `${name} away`),
-  ...Object.entries(point.behind).map(([name, count]) => `${name} lacks ${figure(count)}`),
+  ...Object.entries(point.behind).map(([name, count]) => `${name} lacks ${formatNumber(count)}`),
 ];
 
 const Legend = ({ plot, point }: { readonly plot: Plot; readonly point: MetricsSample }): VNode => (

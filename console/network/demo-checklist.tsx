@@ -29,7 +29,7 @@ const STEPS: readonly (readonly [title: string, how: string, isSeen: (props: Pro
 const done = new Set<string>();
 
 /** Things to try in a demo. They tick themselves off, also when they are done from a terminal. */
-export function FirstSteps(props: Props): VNode | null {
+export function DemoChecklist(props: Props): VNode | null {
   for (const [title, , isSeen] of STEPS) if (isSeen(props)) done.add(title);
   if (done.size === STEPS.length) return null;
   return (

@@ -1,21 +1,21 @@
 import { describeReplacedMember } from '../../src/contract/types/health.js';
 import type { ClusterStatus, ClusterPeer } from '../../src/contract/types/diagnostics.js';
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/memory-state.js';
-import type { State } from '../base/state.js';
-import { duration, figure, lasting, listed, many, sum } from '../base/format.js';
+import type { HealthState } from '../base/state.js';
+import { formatDuration, formatNumber, formatElapsed, formatList, pluralize, sum } from '../base/format.js';
 import {
-  type Answering,
-  answering,
-  clockOf,
-  groupsOf,
+  type RespondingPeer,
+  listRespondingPeers,
+  formatClockOffset,
+  findPartitions,
   hasWrongClock,
   isBehind,
   isDown,
   isStarting,
-  oddBucketOf,
-  lackOf,
-  namesOf,
-  realmsOf,
+  findDivergedBucket,
+  countMissingWrites,
+  listNames,
+  listLeaderBuckets,
 } from './peer-conditions.js';
 
 /** What helps. */
@@ -25,7 +25,7 @@ export type Remedy =
   | { readonly do: 'settle'; readonly bucket: string };
 
 export interface Finding {
-  readonly state: State;
+  readonly state: HealthState;
   readonly sentence: string;
   readonly detail: string;
   /** What the operator should do, with the command. */
@@ -35,21 +35,21 @@ export interface Finding {
 
 interface Cluster {
   readonly clusterStatus: ClusterStatus;
-  readonly up: readonly Answering[];
-  readonly groups: readonly (readonly Answering[])[];
+  readonly up: readonly RespondingPeer[];
+  readonly groups: readonly (readonly RespondingPeer[])[];
 }
 
 type Check = (cluster: Cluster) => Finding | undefined;
 
-const lookAt = ({ name }: ClusterPeer): Remedy => ({ do: 'look', peer: name });
+const suggestInspecting = ({ name }: ClusterPeer): Remedy => ({ do: 'look', peer: name });
 const verb = (subjects: readonly unknown[], one: string, several: string): string =>
   subjects.length === 1 ? one : several;
 
-const cut: Check = ({ clusterStatus, groups }) => {
+const checkPartitions: Check = ({ clusterStatus, groups }) => {
   const [main = [], [apart, ...beside] = []] = groups;
   if (!apart) return undefined;
   const isAlone = groups.length === 2 && beside.length === 0 && main.length > 1;
-  const sizes = listed(
+  const sizes = formatList(
     groups.map(({ length }) => String(length)),
     Infinity,
   );
@@ -59,16 +59,16 @@ const cut: Check = ({ clusterStatus, groups }) => {
       ? `${apart.name} is cut off from the others`
       : `The network is cut in ${groups.length === 2 ? 'two' : groups.length}: ${sizes} peers`,
     detail: 'Each side goes on reading and writing, and fetches what it lacks when they meet again.',
-    remedy: clusterStatus.demo?.links.some((link) => link.cut) ? { do: 'heal' } : lookAt(apart),
+    remedy: clusterStatus.demo?.links.some((link) => link.cut) ? { do: 'heal' } : suggestInspecting(apart),
   };
 };
 
-const failed: Check = ({ up }) => {
+const checkFailedPeers: Check = ({ up }) => {
   const all = up.filter(({ status }) => status.failure);
   const [first] = all;
   if (!first) return undefined;
   const areFull = all.every(({ status }) => status.failure?.code === 'DISK_FULL');
-  const who = listed(namesOf(all));
+  const who = formatList(listNames(all));
   return {
     state: 'fault',
     sentence: areFull
@@ -77,7 +77,7 @@ const failed: Check = ({ up }) => {
     detail: areFull
       ? 'Nothing can be written there. Make room: it goes on by itself.'
       : `${first.name} says: ${first.status.failure?.message}.`,
-    remedy: lookAt(first),
+    remedy: suggestInspecting(first),
   };
 };
 
@@ -90,16 +90,16 @@ const checkMemory: Check = ({ up }) => {
     const problem = state === 'warning' ? 'low on memory' : 'out of memory';
     return {
       state: 'fault',
-      sentence: `${listed(namesOf(all))} ${verb(all, 'is', 'are')} ${problem}`,
+      sentence: `${formatList(listNames(all))} ${verb(all, 'is', 'are')} ${problem}`,
       detail: `At ${first.name}, ${MEMORY_EFFECTS[state]}: ${MEMORY_HINT}.`,
-      remedy: lookAt(first),
+      remedy: suggestInspecting(first),
     };
   }
   return undefined;
 };
 
 /** Who is silent may be down or beyond a cut: a steward knows, or its machine tells. */
-const silent: Check = ({ clusterStatus: { peers, demo } }) => {
+const checkUnresponsive: Check = ({ clusterStatus: { peers, demo } }) => {
   const all = peers.filter(({ status }) => !status);
   const [first] = all;
   if (!first) return undefined;
@@ -120,18 +120,18 @@ const silent: Check = ({ clusterStatus: { peers, demo } }) => {
     state: 'down',
     sentence: verb(
       all,
-      `${first.name} is ${what}${what === 'starting' ? '' : `, for ${lasting(first.unresponsiveMs)}`}`,
-      `${all.length} of ${peers.length} peers are ${what}: ${listed(namesOf(all))}`,
+      `${first.name} is ${what}${what === 'starting' ? '' : `, for ${formatElapsed(first.unresponsiveMs)}`}`,
+      `${all.length} of ${peers.length} peers are ${what}: ${formatList(listNames(all))}`,
     ),
     detail: isKnown
       ? comeBack
       : `A machine that is off, a process that hangs and a cut in the network look the same from here. ${comeBack}`,
-    remedy: ended ? { do: 'start', peer: ended.name } : lookAt(first),
+    remedy: ended ? { do: 'start', peer: ended.name } : suggestInspecting(first),
   };
 };
 
-const leaderless: Check = ({ clusterStatus, groups }) => {
-  const realm = realmsOf(clusterStatus, groups).find(({ leader }) => !leader);
+const checkLeaders: Check = ({ clusterStatus, groups }) => {
+  const realm = listLeaderBuckets(clusterStatus, groups).find(({ leader }) => !leader);
   if (!realm) return undefined;
   const { bucket, latest, needed, sides } = realm;
   const most = Math.max(0, ...sides.map(({ length }) => length));
@@ -149,11 +149,11 @@ const leaderless: Check = ({ clusterStatus, groups }) => {
 
 /** Reports a bucket that has a leader, but survives fewer failures than its number of voters suggests. */
 const checkVoters: Check = ({ clusterStatus, groups }) => {
-  for (const { bucket, leader, views, spare } of realmsOf(clusterStatus, groups)) {
+  for (const { bucket, leader, views, spare } of listLeaderBuckets(clusterStatus, groups)) {
     const view = leader && views.get(leader.id);
     const missing = view?.voters.filter(({ state }) => state !== 'up') ?? [];
     if (!view || missing.length === 0) continue;
-    const voters = `${verb(missing, 'the voter', 'the voters')} ${listed(namesOf(missing))}`;
+    const voters = `${verb(missing, 'the voter', 'the voters')} ${formatList(listNames(missing))}`;
     return {
       state: 'fault',
       sentence: `The bucket ${bucket} lacks ${voters}: ${spare === 0 ? 'no' : spare} more may fail`,
@@ -166,7 +166,7 @@ const checkVoters: Check = ({ clusterStatus, groups }) => {
 
 /** Reports a peer that rejects writes, unless its disk, its heap or a missing leader already explains it. */
 const checkWrites: Check = ({ clusterStatus, groups, up }) => {
-  const explained = realmsOf(clusterStatus, groups).flatMap(({ bucket, leader }) => (leader ? [] : bucket));
+  const explained = listLeaderBuckets(clusterStatus, groups).flatMap(({ bucket, leader }) => (leader ? [] : bucket));
   for (const peer of up.filter((one) => !one.status.failure && !isStarting(one)))
     for (const [bucket, { writeError }] of Object.entries(peer.status.buckets)) {
       if (!writeError || writeError.code === 'MEMORY_FULL' || explained.includes(bucket)) continue;
@@ -175,7 +175,7 @@ const checkWrites: Check = ({ clusterStatus, groups, up }) => {
         sentence: `${peer.name} rejects writes to the bucket ${bucket}`,
         detail: `${peer.name} reports ${writeError.code}: ${writeError.message}.`,
         hint: writeError.hint,
-        remedy: lookAt(peer),
+        remedy: suggestInspecting(peer),
       };
     }
   return undefined;
@@ -193,10 +193,10 @@ const checkReplacedMembers: Check = ({ up }) => {
   );
 };
 
-const refused: Check = ({ up }) => {
-  const refusals = (peer: Answering): [string, string][] =>
+const checkRefusedBuckets: Check = ({ up }) => {
+  const refusals = (peer: RespondingPeer): [string, string][] =>
     peer.status.links.flatMap((link) => Object.entries(link.refused ?? {}));
-  const share = (peer: Answering): number => refusals(peer).length / Math.max(1, peer.status.links.length);
+  const share = (peer: RespondingPeer): number => refusals(peer).length / Math.max(1, peer.status.links.length);
   const [odd] = up.toSorted((a, b) => share(b) - share(a));
   const [refusal] = odd ? refusals(odd) : [];
   if (!odd || !refusal) return undefined;
@@ -209,11 +209,11 @@ const refused: Check = ({ up }) => {
         ? `${odd.name} has another policy for the bucket ${bucket}`
         : `${odd.name} does not share the bucket ${bucket}`,
     detail: `Nothing of it is replicated between those who disagree. ${odd.name} says: ${why}.`,
-    remedy: lookAt(odd),
+    remedy: suggestInspecting(odd),
   };
 };
 
-const wrongClock: Check = ({ up }) => {
+const checkClocks: Check = ({ up }) => {
   const all = up.filter(hasWrongClock);
   const [first] = all;
   return (
@@ -221,84 +221,84 @@ const wrongClock: Check = ({ up }) => {
       state: 'fault',
       sentence: verb(
         all,
-        `The clock of ${first.name} is ${clockOf(first)}`,
-        `The clocks of ${listed(namesOf(all))} are off`,
+        `The clock of ${first.name} is ${formatClockOffset(first)}`,
+        `The clocks of ${formatList(listNames(all))} are off`,
       ),
       detail:
         'Of two writes the wrong one may win, and writes from too far in the future are held back. Set it right, with NTP for instance.',
-      remedy: lookAt(first),
+      remedy: suggestInspecting(first),
     }
   );
 };
 
 /** What a whole side of a cut lacks goes without saying. */
-const behind: Check = ({ groups }) => {
-  const trails = (peer: Answering, side: readonly Answering[]): boolean =>
-    groups.length === 1 || side.some((other) => lackOf(other) < lackOf(peer));
+const checkLag: Check = ({ groups }) => {
+  const trails = (peer: RespondingPeer, side: readonly RespondingPeer[]): boolean =>
+    groups.length === 1 || side.some((other) => countMissingWrites(other) < countMissingWrites(peer));
   const all = groups
     .flatMap((side) => side.filter((peer) => isBehind(peer) && trails(peer, side)))
     .sort((a, b) => b.behindMs - a.behindMs);
   const [first] = all;
   if (!first) return undefined;
-  const lag = Object.entries(first.lag).map(([bucket, count]) => `${figure(count)} in ${bucket}`);
+  const lag = Object.entries(first.lag).map(([bucket, count]) => `${formatNumber(count)} in ${bucket}`);
   return {
     state: 'behind',
     sentence: verb(
       all,
-      `${first.name} is ${many(lackOf(first), 'write')} behind, for ${lasting(first.behindMs)}`,
-      `${listed(namesOf(all))} are behind, for up to ${lasting(first.behindMs)}`,
+      `${first.name} is ${pluralize(countMissingWrites(first), 'write')} behind, for ${formatElapsed(first.behindMs)}`,
+      `${formatList(listNames(all))} are behind, for up to ${formatElapsed(first.behindMs)}`,
     ),
-    detail: `${first.name} lacks ${listed(lag)}. It fetches them by itself, as fast as its links and its disk allow.`,
-    remedy: lookAt(first),
+    detail: `${first.name} lacks ${formatList(lag)}. It fetches them by itself, as fast as its links and its disk allow.`,
+    remedy: suggestInspecting(first),
   };
 };
 
-const diverged: Check = ({ up, clusterStatus }) => {
-  const odd = up.map((peer) => oddBucketOf(peer, clusterStatus));
+const checkDivergence: Check = ({ up, clusterStatus }) => {
+  const odd = up.map((peer) => findDivergedBucket(peer, clusterStatus));
   const bucket = odd.find((one) => one !== undefined);
   const all = up.filter((_, i) => bucket !== undefined && odd[i] === bucket);
   return (
     all[0] && {
       state: 'fault',
-      sentence: `${listed(namesOf(all))} ${verb(all, 'holds other', 'hold different')} data in ${bucket}`,
+      sentence: `${formatList(listNames(all))} ${verb(all, 'holds other', 'hold different')} data in ${bucket}`,
       detail: 'The writes are the same. The peers repair that by themselves; comparing names the keys.',
-      remedy: lookAt(all[0]),
+      remedy: suggestInspecting(all[0]),
     }
   );
 };
 
-const starting: Check = ({ up }) => {
+const checkStarting: Check = ({ up }) => {
   const all = up.filter(isStarting);
   if (all.length === 0 || up.length === 1) return undefined;
   return {
     state: 'idle',
-    sentence: `${listed(namesOf(all))} ${verb(all, 'is', 'are')} starting`,
+    sentence: `${formatList(listNames(all))} ${verb(all, 'is', 'are')} starting`,
     detail: 'Links come in a moment.',
   };
 };
 
-const ownBuckets = ({ clusterStatus, up }: Cluster) =>
+const listOwnBuckets = ({ clusterStatus, up }: Cluster) =>
   Object.entries(up.find(({ id }) => id === clusterStatus.self)?.status.buckets ?? {});
 
-const undecided: Check = (cluster) => {
-  const all = ownBuckets(cluster).filter(([, { conflicts = 0 }]) => conflicts > 0);
+const checkConflicts: Check = (cluster) => {
+  const all = listOwnBuckets(cluster).filter(([, { conflicts = 0 }]) => conflicts > 0);
   const keys = sum(all.map(([, { conflicts = 0 }]) => conflicts));
   return (
     all[0] && {
       state: 'both',
-      sentence: `${keys === 1 ? 'One key has' : `${figure(keys)} keys have`} more than one value`,
-      detail: `In ${listed(all.map(([name]) => name))} values were written by those who had not seen each other’s. All are kept until somebody chooses.`,
+      sentence: `${keys === 1 ? 'One key has' : `${formatNumber(keys)} keys have`} more than one value`,
+      detail: `In ${formatList(all.map(([name]) => name))} values were written by those who had not seen each other’s. All are kept until somebody chooses.`,
       remedy: { do: 'settle', bucket: all[0][0] },
     }
   );
 };
 
-function allIsWell(cluster: Cluster): Finding {
+function buildHealthyFinding(cluster: Cluster): Finding {
   const { up, clusterStatus } = cluster;
-  const buckets = ownBuckets(cluster);
+  const buckets = listOwnBuckets(cluster);
   const keys = sum(buckets.map(([, bucket]) => bucket.keys));
-  const isMoving = up.some((peer) => lackOf(peer) > 0);
-  const held = `${many(keys, 'key')} in ${many(buckets.length, 'bucket')}.`;
+  const isMoving = up.some((peer) => countMissingWrites(peer) > 0);
+  const held = `${pluralize(keys, 'key')} in ${pluralize(buckets.length, 'bucket')}.`;
   if (up.length === 1)
     return {
       state: 'idle',
@@ -321,31 +321,31 @@ function allIsWell(cluster: Cluster): Finding {
       isMoving || clusterStatus.writesPerSecond >= 2
         ? `${all} are linked, and keep up with the writes`
         : `${all} hold the same data`,
-    detail: ms === null ? held : `${held} A recent write was everywhere after ${duration(ms)}.`,
+    detail: ms === null ? held : `${held} A recent write was everywhere after ${formatDuration(ms)}.`,
   };
 }
 
 /** The worst first, and a cause before what follows from it. */
 const CHECKS: readonly Check[] = [
-  cut,
-  failed,
+  checkPartitions,
+  checkFailedPeers,
   checkMemory,
-  silent,
-  starting,
-  leaderless,
+  checkUnresponsive,
+  checkStarting,
+  checkLeaders,
   checkVoters,
-  refused,
-  diverged,
-  wrongClock,
+  checkRefusedBuckets,
+  checkDivergence,
+  checkClocks,
   checkWrites,
-  behind,
+  checkLag,
   checkReplacedMembers,
-  undecided,
+  checkConflicts,
 ];
 
 /** All that is wrong with a cluster, or that nothing is. The first is the headline. */
-export function findingsOf(clusterStatus: ClusterStatus): [Finding, ...Finding[]] {
-  const cluster = { clusterStatus, up: answering(clusterStatus), groups: groupsOf(clusterStatus) };
-  const [worst = allIsWell(cluster), ...others] = CHECKS.flatMap((check) => check(cluster) ?? []);
+export function runHealthChecks(clusterStatus: ClusterStatus): [Finding, ...Finding[]] {
+  const cluster = { clusterStatus, up: listRespondingPeers(clusterStatus), groups: findPartitions(clusterStatus) };
+  const [worst = buildHealthyFinding(cluster), ...others] = CHECKS.flatMap((check) => check(cluster) ?? []);
   return [worst, ...others];
 }

@@ -1,10 +1,10 @@
 import type { VNode } from 'preact';
 import type { Leadership } from '../../src/model/consensus/leadership.js';
-import { figure, listed, many } from '../base/format.js';
-import type { Realm } from './peer-conditions.js';
+import { formatNumber, formatList, pluralize } from '../base/format.js';
+import type { LeaderBucketView } from './peer-conditions.js';
 
 /** A bucket with a leader: each voter as it sees itself, so that one who has not heard of its fall shows too. */
-export function Leaders({ realm }: { readonly realm: Realm }): VNode {
+export function LeaderStatus({ realm }: { readonly realm: LeaderBucketView }): VNode {
   const { bucket, leader, latest, views, needed, sides, spare } = realm;
   const { voters, warning } = latest;
   const term = views.get(leader?.id ?? '')?.term;
@@ -13,7 +13,7 @@ export function Leaders({ realm }: { readonly realm: Realm }): VNode {
       <h2>
         {leader ? `${leader.name} leads ${bucket}, in term ${term}` : `Nobody leads ${bucket}`}{' '}
         <span>
-          {voters.length > 0 && `${needed} of ${many(voters.length, 'voter')} must agree`}
+          {voters.length > 0 && `${needed} of ${pluralize(voters.length, 'voter')} must agree`}
           {leader && `; ${spare === 0 ? 'no' : spare} more may fail`}
         </span>
       </h2>
@@ -21,7 +21,7 @@ export function Leaders({ realm }: { readonly realm: Realm }): VNode {
         .filter(({ length }) => length < needed)
         .map((side) => (
           <p key={side.join()} class="lacks">
-            {listed(side)}: {side.length} of {voters.length} is no majority. This side takes no writes, as the
+            {formatList(side)}: {side.length} of {voters.length} is no majority. This side takes no writes, as the
             others might decide otherwise.
           </p>
         ))}
@@ -44,9 +44,9 @@ export function Leaders({ realm }: { readonly realm: Realm }): VNode {
                   {view?.role ?? (state === 'replaced' ? state : 'silent')}
                 </td>
                 <td>{view?.term}</td>
-                <td>{view && votesOf(view, needed)}</td>
-                <td>{view && figure(view.commitIndex)}</td>
-                <td class={view?.uncommitted ? 'both' : 'soft'}>{view && figure(view.uncommitted)}</td>
+                <td>{view && formatVotes(view, needed)}</td>
+                <td>{view && formatNumber(view.commitIndex)}</td>
+                <td class={view?.uncommitted ? 'both' : 'soft'}>{view && formatNumber(view.uncommitted)}</td>
               </tr>
             );
           })}
@@ -56,7 +56,7 @@ export function Leaders({ realm }: { readonly realm: Realm }): VNode {
   );
 }
 
-function votesOf({ election, votedFor }: Leadership, needed: number): string {
+function formatVotes({ election, votedFor }: Leadership, needed: number): string {
   if (election)
     return `has ${election.votes.length} of ${needed}${election.preVote ? ' in the pre-vote' : ''}: ${election.votes.join(', ')}`;
   return votedFor === undefined ? '' : `voted for ${votedFor}`;

@@ -1,7 +1,7 @@
 import type { ClusterStatus } from '../../src/contract/types/diagnostics.js';
-import { duration, figure } from '../base/format.js';
+import { formatDuration, formatNumber } from '../base/format.js';
 import type { MapLink } from '../visualization/model.js';
-import { answering, namesById } from './peer-conditions.js';
+import { listRespondingPeers, namesById } from './peer-conditions.js';
 
 export interface NamedLink extends MapLink {
   readonly names: readonly [string, string];
@@ -10,7 +10,7 @@ export interface NamedLink extends MapLink {
 }
 
 /** Each once: those that peers tell of, and in a demo also those that are cut or lack an end. */
-export function linksOf(clusterStatus: ClusterStatus): NamedLink[] {
+export function listLinks(clusterStatus: ClusterStatus): NamedLink[] {
   const names = namesById(clusterStatus);
   const links = new Map<string, NamedLink>();
   const keyOf = (a: string, b: string): string => (a < b ? `${a} ${b}` : `${b} ${a}`);
@@ -25,14 +25,14 @@ export function linksOf(clusterStatus: ClusterStatus): NamedLink[] {
       title: `${one} – ${other}: ${note}`,
     });
   };
-  for (const { id, status } of answering(clusterStatus))
+  for (const { id, status } of listRespondingPeers(clusterStatus))
     for (const { peer, rttMs } of status.links)
       if (!links.has(keyOf(id, peer)))
-        put(id, peer, 'up', rttMs === null ? 'linked' : `${figure(rttMs)} ms round trip`);
+        put(id, peer, 'up', rttMs === null ? 'linked' : `${formatNumber(rttMs)} ms round trip`);
   for (const { ends, cut, delayMs } of clusterStatus.demo?.links ?? []) {
     const [a = '', b = ''] = ends.map((end) => clusterStatus.peers.find(({ name }) => name === end)?.id);
     if (cut) put(a, b, 'cut', 'cut');
-    else if (delayMs > 0) put(a, b, 'slow', `slowed by ${duration(delayMs)}`);
+    else if (delayMs > 0) put(a, b, 'slow', `slowed by ${formatDuration(delayMs)}`);
     else if (!links.has(keyOf(a, b))) put(a, b, 'gone', 'not linked');
   }
   return [...links.values()];

@@ -2,46 +2,46 @@ import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
 import type { Fault } from '../../src/contract/types/demo-topology.js';
 import type { ClusterStatus } from '../../src/contract/types/diagnostics.js';
-import { Problem, useAction } from '../base/use-action.js';
+import { ErrorMessage, useAction } from '../base/use-action.js';
 import { Client } from '../base/client.js';
 import { useKeys } from '../base/hooks.js';
 import type { PageProps } from '../base/page-props.js';
-import { amend, href } from '../base/route.js';
-import { Sign } from '../base/status-icon.js';
+import { updateQuery, href } from '../base/route.js';
+import { StatusIcon } from '../base/status-icon.js';
 import { PeerMap } from '../visualization/peer-map.js';
 import type { MapLink } from '../visualization/model.js';
 import { usePlayhead } from '../visualization/playhead.js';
-import { TimeLine } from '../visualization/timeline.js';
-import { conditionOf, groupsOf, namesById, realmsOf } from './peer-conditions.js';
-import { FirstSteps } from './demo-checklist.js';
-import { type Finding, findingsOf, type Remedy } from './health-checks.js';
-import { Leaders } from './leader-status.js';
-import { linksOf } from './links.js';
-import { Peers } from './peer-list.js';
-import { useShown } from './use-selected-write.js';
-import { Writes } from './recent-writes.js';
+import { Timeline } from '../visualization/timeline.js';
+import { getPeerCondition, findPartitions, namesById, listLeaderBuckets } from './peer-conditions.js';
+import { DemoChecklist } from './demo-checklist.js';
+import { type Finding, runHealthChecks, type Remedy } from './health-checks.js';
+import { LeaderStatus } from './leader-status.js';
+import { listLinks } from './links.js';
+import { PeerList } from './peer-list.js';
+import { useSelectedWrite } from './use-selected-write.js';
+import { RecentWrites } from './recent-writes.js';
 
-const PLAYS_MS = 2_600;
+const PLAYBACK_MS = 2_600;
 
 export function NetworkPage(props: PageProps): VNode {
   const { clusterStatus, route } = props;
-  const head = usePlayhead(PLAYS_MS);
-  const { trace, arrivals, error, show } = useShown(props, head);
+  const head = usePlayhead(PLAYBACK_MS);
+  const { trace, arrivals, error, show } = useSelectedWrite(props, head);
   const action = useAction();
-  const { findings, peers, links, realms } = useMemo(() => viewOf(clusterStatus), [clusterStatus]);
+  const { findings, peers, links, realms } = useMemo(() => buildMapView(clusterStatus), [clusterStatus]);
   const open = peers.find(({ name }) => name === route.query['peer']);
   const writer = namesById(clusterStatus).get(trace?.by ?? '');
-  const injectFault = (fault: Fault): void => action.run(() => carrierOf(fault, props).call('fault', fault));
+  const injectFault = (fault: Fault): void => action.run(() => pickFaultClient(fault, props).call('fault', fault));
   const touch = (touched: readonly MapLink[], by: 'click' | 'line'): void => {
     const heals = by === 'click' && touched.some(({ state }) => state === 'cut' || state === 'slow');
     const named = links.filter((link) => touched.includes(link)).map(({ names }) => names);
     if (named.length > 0) injectFault({ do: heals ? 'heal' : 'cut', links: named });
   };
-  useKeys({ Escape: () => amend({ peer: undefined, write: undefined }) });
+  useKeys({ Escape: () => updateQuery({ peer: undefined, write: undefined }) });
   return (
     <>
       <Headline findings={findings} injectFault={injectFault} />
-      <Problem error={action.error ?? error} />
+      <ErrorMessage error={action.error ?? error} />
       <div class="columns">
         <div>
           {clusterStatus.demo && (
@@ -58,47 +58,47 @@ export function NetworkPage(props: PageProps): VNode {
           <PeerMap
             {...{ peers, links, arrivals, head }}
             open={open?.id}
-            onPeer={({ name }) => amend({ peer: name === open?.name ? undefined : name })}
+            onPeer={({ name }) => updateQuery({ peer: name === open?.name ? undefined : name })}
             onLinks={clusterStatus.demo && touch}
           />
           {trace ? (
-            <TimeLine {...{ peers, arrivals, head }}>
+            <Timeline {...{ peers, arrivals, head }}>
               <code class="subject">{trace.key ?? trace.version}</code>{' '}
               {writer !== undefined && <span class="soft">written at {writer},</span>}
-            </TimeLine>
+            </Timeline>
           ) : (
             <p class="time-line soft">Here you will see when each peer gets a write, and from whom.</p>
           )}
           {realms.map((realm) => (
-            <Leaders key={realm.bucket} realm={realm} />
+            <LeaderStatus key={realm.bucket} realm={realm} />
           ))}
         </div>
         <div class="side">
-          <Writes {...props} shown={trace} onWritten={show} />
-          <Peers {...props} {...{ peers, links, arrivals, injectFault }} open={open?.id} />
-          {clusterStatus.demo && <FirstSteps clusterStatus={clusterStatus} demo={clusterStatus.demo} />}
+          <RecentWrites {...props} shown={trace} onWritten={show} />
+          <PeerList {...props} {...{ peers, links, arrivals, injectFault }} open={open?.id} />
+          {clusterStatus.demo && <DemoChecklist clusterStatus={clusterStatus} demo={clusterStatus.demo} />}
         </div>
       </div>
     </>
   );
 }
 
-function viewOf(clusterStatus: ClusterStatus) {
-  const groups = groupsOf(clusterStatus);
-  const realms = realmsOf(clusterStatus, groups);
+function buildMapView(clusterStatus: ClusterStatus) {
+  const groups = findPartitions(clusterStatus);
+  const realms = listLeaderBuckets(clusterStatus, groups);
   const peers = clusterStatus.peers.map((peer) => {
     const led = realms.filter(({ leader }) => leader === peer).map(({ bucket }) => bucket);
     return {
       ...peer,
       note: led.length > 0 ? `leads ${led.join(', ')}` : undefined,
-      ...conditionOf(peer, clusterStatus, groups),
+      ...getPeerCondition(peer, clusterStatus, groups),
     };
   });
-  return { findings: findingsOf(clusterStatus), peers, links: linksOf(clusterStatus), realms };
+  return { findings: runHealthChecks(clusterStatus), peers, links: listLinks(clusterStatus), realms };
 }
 
 /** A peer cannot tell that it has been stopped. */
-function carrierOf(fault: Fault, { client, clusterStatus }: PageProps): Client {
+function pickFaultClient(fault: Fault, { client, clusterStatus }: PageProps): Client {
   if (!('peer' in fault) || fault.peer !== namesById(clusterStatus).get(clusterStatus.self)) return client;
   const other = clusterStatus.demo?.peers.find(
     ({ name, state }) => name !== fault.peer && state === 'running',
@@ -117,7 +117,7 @@ function Headline({
   return (
     <>
       <div class="headline">
-        <Sign state={worst.state} size={28} />
+        <StatusIcon state={worst.state} size={28} />
         <div>
           <h1>{worst.sentence}</h1>
           <p>{worst.detail}</p>
@@ -125,7 +125,7 @@ function Headline({
           <ul class="also">
             {others.map(({ state, sentence }, i) => (
               <li key={i}>
-                <Sign state={state} size={14} />
+                <StatusIcon state={state} size={14} />
                 {sentence}
               </li>
             ))}

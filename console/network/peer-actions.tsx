@@ -3,11 +3,11 @@ import { useState } from 'preact/hooks';
 import type { BucketComparison } from '../../src/contract/types/comparison.js';
 import type { Fault } from '../../src/contract/types/demo-topology.js';
 import type { ClusterPeer } from '../../src/contract/types/diagnostics.js';
-import { Problem, useAction } from '../base/use-action.js';
+import { ErrorMessage, useAction } from '../base/use-action.js';
 import { Client } from '../base/client.js';
 import { Dialog } from '../base/dialog.js';
 import type { PageProps } from '../base/page-props.js';
-import { listed, many } from '../base/format.js';
+import { formatList, pluralize } from '../base/format.js';
 
 const LABELS = { start: 'Start', stop: 'Stop', kill: 'kill -9' };
 
@@ -48,8 +48,8 @@ export function PeerActions({
           </button>
         )}
       </div>
-      <div role="status">{compared && linesOf(compared).map((line) => <p key={line}>{line}</p>)}</div>
-      <Problem error={action.error} />
+      <div role="status">{compared && formatComparisons(compared).map((line) => <p key={line}>{line}</p>)}</div>
+      <ErrorMessage error={action.error} />
       {isEvicting && (
         <Dialog title={`Evict ${name}?`} onClose={() => setEvicting(false)}>
           <p class="soft">
@@ -72,19 +72,19 @@ export function PeerActions({
   );
 }
 
-function linesOf(all: readonly BucketComparison[]): string[] {
+function formatComparisons(all: readonly BucketComparison[]): string[] {
   if (all.length === 0) return ['It has no link: there is nobody to compare with.'];
   const odd = all.filter(({ result }) => result !== 'equal');
-  const whom = listed([...new Set(all.map(({ name, peer }) => name ?? peer))]);
+  const whom = formatList([...new Set(all.map(({ name, peer }) => name ?? peer))]);
   if (odd.length === 0)
     return [
-      `Equal with ${whom}, entry by entry, in ${many(new Set(all.map(({ bucket }) => bucket)).size, 'bucket')}.`,
+      `Equal with ${whom}, entry by entry, in ${pluralize(new Set(all.map(({ bucket }) => bucket)).size, 'bucket')}.`,
     ];
   return odd.map(({ bucket, name, peer, result, reason, examples }) => {
     const what =
       result === 'lagging'
         ? 'equal but for writes on their way'
-        : `${result}: ${reason ?? listed(examples.map(({ key }) => key))}`;
+        : `${result}: ${reason ?? formatList(examples.map(({ key }) => key))}`;
     return `${bucket} with ${name ?? peer}: ${what}`;
   });
 }

@@ -7,40 +7,40 @@ import {
 } from '../../src/contract/types/diagnostics.js';
 import { getOrCreate } from '../../src/model/base/get-or-make.js';
 import type { Leadership } from '../../src/model/consensus/leadership.js';
-import type { State } from '../base/state.js';
-import { duration, figure, lasting, sum } from '../base/format.js';
+import type { HealthState } from '../base/state.js';
+import { formatDuration, formatNumber, formatElapsed, sum } from '../base/format.js';
 
 /* What follows from a status query. The headline, the map and the lists all go by these, and so agree. */
 
 /** From here on a clock decides which of two writes is taken for the later one, milliseconds. */
-const CLOCK_OFF_MS = 2_000;
+const MAX_CLOCK_OFFSET_MS = 2_000;
 
 /** So long after its start a peer may be without a link, milliseconds. */
-const STARTS_MS = 3_000;
+const STARTUP_GRACE_MS = 3_000;
 
-export type Answering = ClusterPeer & { readonly status: PeerSummary };
+export type RespondingPeer = ClusterPeer & { readonly status: PeerSummary };
 
-export const answering = ({ peers }: ClusterStatus): Answering[] =>
-  peers.filter((peer): peer is Answering => peer.status !== null);
-export const namesOf = (peers: readonly { readonly name: string }[]): string[] =>
+export const listRespondingPeers = ({ peers }: ClusterStatus): RespondingPeer[] =>
+  peers.filter((peer): peer is RespondingPeer => peer.status !== null);
+export const listNames = (peers: readonly { readonly name: string }[]): string[] =>
   peers.map(({ name }) => name);
 export const namesById = ({ peers }: ClusterStatus): Map<string, string> =>
   new Map(peers.map(({ id, name }) => [id, name]));
-export const lackOf = ({ lag }: ClusterPeer): number => sum(Object.values(lag));
+export const countMissingWrites = ({ lag }: ClusterPeer): number => sum(Object.values(lag));
 /** Its machine says so. */
 export const isDown = ({ lastError }: ClusterPeer): boolean => lastError === DIAL_FAILURES.refused;
-export const isBehind = (peer: ClusterPeer): boolean => peer.behindMs >= LAG_THRESHOLD_MS && lackOf(peer) > 0;
+export const isBehind = (peer: ClusterPeer): boolean => peer.behindMs >= LAG_THRESHOLD_MS && countMissingWrites(peer) > 0;
 export const hasWrongClock = ({ clockAheadMs }: ClusterPeer): boolean =>
-  Math.abs(clockAheadMs) >= CLOCK_OFF_MS;
-export const clockOf = ({ clockAheadMs: ms }: ClusterPeer): string =>
-  `${duration(1_000 * Math.round(Math.abs(ms) / 1_000))} ${ms > 0 ? 'ahead' : 'behind'}`;
+  Math.abs(clockAheadMs) >= MAX_CLOCK_OFFSET_MS;
+export const formatClockOffset = ({ clockAheadMs: ms }: ClusterPeer): string =>
+  `${formatDuration(1_000 * Math.round(Math.abs(ms) / 1_000))} ${ms > 0 ? 'ahead' : 'behind'}`;
 
 export const isStarting = ({ status }: ClusterPeer): boolean =>
-  status !== null && !status.failure && status.links.length === 0 && status.uptimeMs < STARTS_MS;
+  status !== null && !status.failure && status.links.length === 0 && status.uptimeMs < STARTUP_GRACE_MS;
 
 /** Those that links join, also by way of one that has not answered; the largest group first. Who starts or has failed has no links, and that is no cut. */
-export function groupsOf(clusterStatus: ClusterStatus): Answering[][] {
-  const all = answering(clusterStatus).filter(
+export function findPartitions(clusterStatus: ClusterStatus): RespondingPeer[][] {
+  const all = listRespondingPeers(clusterStatus).filter(
     (peer) => peer.status.links.length > 0 || !(peer.status.failure ?? isStarting(peer)),
   );
   const parents = new Map<string, string>();
@@ -48,13 +48,13 @@ export function groupsOf(clusterStatus: ClusterStatus): Answering[][] {
   for (const { id, status } of all)
     for (const { peer } of status.links)
       if (rootOf(peer) !== rootOf(id)) parents.set(rootOf(peer), rootOf(id));
-  const groups = new Map<string, Answering[]>();
+  const groups = new Map<string, RespondingPeer[]>();
   for (const peer of all) getOrCreate(groups, rootOf(peer.id), () => []).push(peer);
   return [...groups.values()].sort((a, b) => b.length - a.length);
 }
 
 /** The same writes must make the same data. @returns a bucket in which this peer does not hold what most do who have all writes */
-export function oddBucketOf(peer: ClusterPeer, { peers }: ClusterStatus): string | undefined {
+export function findDivergedBucket(peer: ClusterPeer, { peers }: ClusterStatus): string | undefined {
   const hashAt = ({ status, lag }: ClusterPeer, bucket: string): string | undefined => {
     const { policy, hash } = status?.buckets[bucket] ?? {};
     return policy !== peer.status?.buckets[bucket]?.policy || Object.hasOwn(lag, bucket)
@@ -67,26 +67,26 @@ export function oddBucketOf(peer: ClusterPeer, { peers }: ClusterStatus): string
   });
 }
 
-export interface Condition {
-  readonly state: State;
+export interface PeerCondition {
+  readonly state: HealthState;
   /** Absent where all is well. */
   readonly note?: string;
 }
 
-/** @param groups as `groupsOf` makes them */
-export function conditionOf(
+/** @param groups as `findPartitions` makes them */
+export function getPeerCondition(
   peer: ClusterPeer,
   clusterStatus: ClusterStatus,
   groups: readonly (readonly ClusterPeer[])[],
-): Condition {
+): PeerCondition {
   const { status, name, unresponsiveMs } = peer;
-  const lack = lackOf(peer);
+  const lack = countMissingWrites(peer);
   const played = clusterStatus.demo?.peers.find((one) => one.name === name)?.state ?? 'running';
   if (!status)
     return {
       state: 'down',
       note:
-        played === 'running' ? `${isDown(peer) ? 'down' : 'silent'} for ${lasting(unresponsiveMs)}` : played,
+        played === 'running' ? `${isDown(peer) ? 'down' : 'silent'} for ${formatElapsed(unresponsiveMs)}` : played,
     };
   if (status.failure)
     return { state: 'fault', note: status.failure.code === 'DISK_FULL' ? 'disk full' : 'takes no writes' };
@@ -94,17 +94,17 @@ export function conditionOf(
     return { state: 'fault', note: status.memory === 'warning' ? 'low on memory' : 'out of memory' };
   if (isStarting(peer)) return { state: 'idle', note: 'starting' };
   if (!groups[0]?.includes(peer))
-    return { state: 'cut', note: lack > 0 ? `cut off, lacks ${figure(lack)}` : 'cut off' };
-  if (hasWrongClock(peer)) return { state: 'fault', note: `clock ${clockOf(peer)}` };
-  if (isBehind(peer)) return { state: 'behind', note: `${figure(lack)} behind` };
+    return { state: 'cut', note: lack > 0 ? `cut off, lacks ${formatNumber(lack)}` : 'cut off' };
+  if (hasWrongClock(peer)) return { state: 'fault', note: `clock ${formatClockOffset(peer)}` };
+  if (isBehind(peer)) return { state: 'behind', note: `${formatNumber(lack)} behind` };
   const refused = status.links.filter((link) => link.refused);
-  return 2 * refused.length > status.links.length || oddBucketOf(peer, clusterStatus) !== undefined
+  return 2 * refused.length > status.links.length || findDivergedBucket(peer, clusterStatus) !== undefined
     ? { state: 'fault', note: 'a bucket differs' }
     : { state: 'sync' };
 }
 
 /** A bucket with a leader, from what all say of it. */
-export interface Realm {
+export interface LeaderBucketView {
   readonly bucket: string;
   /** What each has said, by id, and who knows most. */
   readonly views: ReadonlyMap<string, Leadership>;
@@ -113,12 +113,12 @@ export interface Realm {
   /** The names of the voters in each group that has some. */
   readonly sides: readonly (readonly string[])[];
   /** Only one that has a majority within reach, and how many of those may still fail. */
-  readonly leader: Answering | undefined;
+  readonly leader: RespondingPeer | undefined;
   readonly spare: number;
 }
 
-export function realmsOf(clusterStatus: ClusterStatus, groups: readonly (readonly Answering[])[]): Realm[] {
-  const peers = answering(clusterStatus);
+export function listLeaderBuckets(clusterStatus: ClusterStatus, groups: readonly (readonly RespondingPeer[])[]): LeaderBucketView[] {
+  const peers = listRespondingPeers(clusterStatus);
   const buckets = new Set(peers.flatMap(({ status }) => Object.keys(status.buckets)));
   return [...buckets].flatMap((bucket) => {
     const said = peers
@@ -138,7 +138,7 @@ export function realmsOf(clusterStatus: ClusterStatus, groups: readonly (readonl
       said.filter(({ view }) => view.term > term).length >= needed;
     const reign = said.find(({ view }) => view.role === 'leader' && spareAt(view) >= 0 && !isOver(view));
     const sides = groups.map((group) =>
-      namesOf(group.filter(({ id }) => latest.voters.some((voter) => voter.id === id))),
+      listNames(group.filter(({ id }) => latest.voters.some((voter) => voter.id === id))),
     );
     const views = new Map(said.map(({ peer, view }) => [peer.id, view]));
     return {

@@ -4,39 +4,39 @@ import type { Fault } from '../../src/contract/types/demo-topology.js';
 import type { ClusterPeer } from '../../src/contract/types/diagnostics.js';
 import { useFingerprint } from '../auth/security-status.js';
 import type { PageProps } from '../base/page-props.js';
-import { amend, href } from '../base/route.js';
-import { Sign } from '../base/status-icon.js';
-import { lasting, listed, many } from '../base/format.js';
-import { FEW } from '../visualization/peer-map.js';
-import type { Arrival, MapPeer } from '../visualization/model.js';
-import { absenceOf, storyOf } from '../visualization/timeline.js';
-import { answering, namesById } from './peer-conditions.js';
+import { updateQuery, href } from '../base/route.js';
+import { StatusIcon } from '../base/status-icon.js';
+import { formatElapsed, formatList, pluralize } from '../base/format.js';
+import { MAX_NAMED_PEERS } from '../visualization/peer-map.js';
+import type { WriteArrival, MapPeer } from '../visualization/model.js';
+import { explainAbsence, describeArrival } from '../visualization/timeline.js';
+import { listRespondingPeers, namesById } from './peer-conditions.js';
 import type { NamedLink } from './links.js';
 import { PeerActions } from './peer-actions.js';
-import { idOf } from './use-selected-write.js';
+import { formatWriteId } from './use-selected-write.js';
 
 interface Props extends PageProps {
   readonly peers: readonly (ClusterPeer & MapPeer)[];
   readonly links: readonly NamedLink[];
-  readonly arrivals: readonly Arrival[];
+  readonly arrivals: readonly WriteArrival[];
   readonly open: string | undefined;
   readonly injectFault: (fault: Fault) => void;
 }
 
 /** All that the map has, in words. Of many peers only those that need a look, until all are asked for. */
-export function Peers(props: Props): VNode {
+export function PeerList(props: Props): VNode {
   const { peers, clusterStatus, open } = props;
   const [wantsAll, setWantsAll] = useState(false);
   const shown = peers.filter(
     ({ id, note }) =>
-      wantsAll || peers.length <= FEW || note !== undefined || id === open || id === clusterStatus.self,
+      wantsAll || peers.length <= MAX_NAMED_PEERS || note !== undefined || id === open || id === clusterStatus.self,
   );
   return (
     <section aria-label="Peers">
       <h2>
         Peers{' '}
         <span>
-          {answering(clusterStatus).length} of {peers.length} answer
+          {listRespondingPeers(clusterStatus).length} of {peers.length} answer
         </span>
       </h2>
       <ul>
@@ -45,19 +45,19 @@ export function Peers(props: Props): VNode {
             <button
               class="row"
               aria-expanded={peer.id === open}
-              onClick={() => amend({ peer: peer.id === open ? undefined : peer.name })}
+              onClick={() => updateQuery({ peer: peer.id === open ? undefined : peer.name })}
             >
-              <Sign state={peer.state} />
+              <StatusIcon state={peer.state} />
               <b>
                 {peer.name} {peer.id === clusterStatus.self && <small>this one</small>}
               </b>
               <span class={peer.state === 'sync' ? 'soft' : 'lacks'}>{peer.note ?? 'in sync'}</span>
             </button>
-            {peer.id === open && <Opened {...props} peer={peer} />}
+            {peer.id === open && <PeerDetails {...props} peer={peer} />}
           </li>
         ))}
       </ul>
-      {peers.length > FEW && (
+      {peers.length > MAX_NAMED_PEERS && (
         <button class="row link" onClick={() => setWantsAll(!wantsAll)}>
           {wantsAll ? 'Hide those in sync' : `Show ${peers.length - shown.length} more, all in sync`}
         </button>
@@ -66,16 +66,16 @@ export function Peers(props: Props): VNode {
   );
 }
 
-function Opened(props: Props & { readonly peer: ClusterPeer }): VNode {
+function PeerDetails(props: Props & { readonly peer: ClusterPeer }): VNode {
   const { peer, clusterStatus, links, arrivals, injectFault } = props;
   const { id, name, url, status, lag } = peer;
   const box = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => {
     box.current?.scrollIntoView({ block: 'nearest' });
   }, []);
-  const lacking = Object.entries(lag).map(([bucket, count]) => `${many(count, 'write')} in ${bucket}`);
+  const lacking = Object.entries(lag).map(([bucket, count]) => `${pluralize(count, 'write')} in ${bucket}`);
   const writes = status?.writes.map((write) => (
-    <a key={idOf(write)} class="link code" href={href(['network'], { peer: name, write: idOf(write) })}>
+    <a key={formatWriteId(write)} class="link code" href={href(['network'], { peer: name, write: formatWriteId(write) })}>
       {write.key}
     </a>
   ));
@@ -88,12 +88,12 @@ function Opened(props: Props & { readonly peer: ClusterPeer }): VNode {
       </a>
     ),
     Fingerprint: fingerprint && <code class="fingerprint">{fingerprint}</code>,
-    Runs: status && `for ${lasting(status.uptimeMs)}, version ${status.version}`,
+    Runs: status && `for ${formatElapsed(status.uptimeMs)}, version ${status.version}`,
     Failure: status?.failure?.message ?? peer.lastError,
-    Lacks: lacking.length > 0 ? listed(lacking, Infinity) : status && 'nothing',
+    Lacks: lacking.length > 0 ? formatList(lacking, Infinity) : status && 'nothing',
     'This write': arrival
-      ? storyOf(arrival, namesById(clusterStatus))
-      : arrivals.length > 0 && absenceOf(id, props.peers),
+      ? describeArrival(arrival, namesById(clusterStatus))
+      : arrivals.length > 0 && explainAbsence(id, props.peers),
     'Wrote last': writes?.[0] && writes,
   };
   return (

@@ -2,15 +2,15 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Propagation, WriteId } from '../../src/contract/types/diagnostics.js';
 import { isJson } from '../../src/model/base/is-json.js';
-import { Problem, useAction } from '../base/use-action.js';
+import { ErrorMessage, useAction } from '../base/use-action.js';
 import { Client } from '../base/client.js';
 import type { PageProps } from '../base/page-props.js';
-import { amend } from '../base/route.js';
-import { duration, figure, legible } from '../base/format.js';
-import { answering } from './peer-conditions.js';
-import { idOf } from './use-selected-write.js';
+import { updateQuery } from '../base/route.js';
+import { formatDuration, formatNumber, escapeKey } from '../base/format.js';
+import { listRespondingPeers } from './peer-conditions.js';
+import { formatWriteId } from './use-selected-write.js';
 
-const LISTED = 4;
+const MAX_LISTED_WRITES = 4;
 const VERBATIM = { spellcheck: false, autocapitalize: 'off' } as const;
 
 interface Props extends PageProps {
@@ -18,42 +18,42 @@ interface Props extends PageProps {
   readonly onWritten: (write: WriteId) => void;
 }
 
-export function Writes(props: Props): VNode {
+export function RecentWrites(props: Props): VNode {
   const { clusterStatus, route, shown } = props;
   const pinned = route.query['write'];
   // Nobody can choose from a list that runs away.
   const [held, setHeld] = useState<readonly Propagation[] | undefined>(undefined);
   const [hold, release] = [() => setHeld(held ?? clusterStatus.writes), () => setHeld(undefined)];
-  const writes = (held && clusterStatus.writesPerSecond >= 2 ? held : clusterStatus.writes).slice(0, LISTED);
+  const writes = (held && clusterStatus.writesPerSecond >= 2 ? held : clusterStatus.writes).slice(0, MAX_LISTED_WRITES);
   return (
     <section aria-label="Writes">
       <h2>
         Writes{' '}
         <span>
           {clusterStatus.writesPerSecond >= 2 &&
-            `${figure(Math.round(clusterStatus.writesPerSecond))} a second`}
+            `${formatNumber(Math.round(clusterStatus.writesPerSecond))} a second`}
         </span>
       </h2>
-      <Compose {...props} />
+      <WriteForm {...props} />
       <ul onPointerEnter={hold} onPointerLeave={release} onFocusIn={hold} onFocusOut={release}>
         {writes.map((write) => (
-          <li key={idOf(write)}>
+          <li key={formatWriteId(write)}>
             <button
               class="row"
-              aria-pressed={shown !== undefined && idOf(shown) === idOf(write)}
-              onClick={() => amend({ write: idOf(write) })}
+              aria-pressed={shown !== undefined && formatWriteId(shown) === formatWriteId(write)}
+              onClick={() => updateQuery({ write: formatWriteId(write) })}
             >
-              <code>{legible(write.key ?? write.version)}</code>
+              <code>{escapeKey(write.key ?? write.version)}</code>
               <span class="soft">
                 {write.replicas} of {clusterStatus.peers.length}
-                {write.ms !== null && write.replicas > 1 && ` · ${duration(write.ms)}`}
+                {write.ms !== null && write.replicas > 1 && ` · ${formatDuration(write.ms)}`}
               </span>
             </button>
           </li>
         ))}
       </ul>
       {pinned !== undefined && (
-        <button class="row link" onClick={() => amend({ write: undefined })}>
+        <button class="row link" onClick={() => updateQuery({ write: undefined })}>
           Play new writes as they come
         </button>
       )}
@@ -62,10 +62,10 @@ export function Writes(props: Props): VNode {
 }
 
 /** Outside a demo it is empty, and adds keys only: a value is replaced where it is seen, on the page of the data. */
-function Compose({ clusterStatus, client, onWritten }: Props): VNode {
+function WriteForm({ clusterStatus, client, onWritten }: Props): VNode {
   const action = useAction();
   const { demo } = clusterStatus;
-  const own = answering(clusterStatus).find(({ id }) => id === clusterStatus.self);
+  const own = listRespondingPeers(clusterStatus).find(({ id }) => id === clusterStatus.self);
   const buckets = Object.entries(own?.status.buckets ?? {}).filter(
     ([, { policy }]) => policy !== 'counter' && policy !== 'set',
   );
@@ -126,7 +126,7 @@ function Compose({ clusterStatus, client, onWritten }: Props): VNode {
       <button class={demo && clusterStatus.writes.length === 0 ? 'btn main' : 'btn'}>
         {action.isBusy ? 'Writing…' : 'Write'}
       </button>
-      <Problem error={action.error} />
+      <ErrorMessage error={action.error} />
     </form>
   );
 }

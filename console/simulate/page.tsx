@@ -3,20 +3,20 @@ import { useMemo } from 'preact/hooks';
 import type { BroadcastComparison } from '../../simulator/flood-vs-tree/compare.js';
 import type { WriteSpread } from '../../simulator/flood-vs-tree/write-tracer.js';
 import { parseScenario } from '../../simulator/flood-vs-tree/scenario.js';
-import { Problem } from '../base/use-action.js';
+import { ErrorMessage } from '../base/use-action.js';
 import type { PageProps } from '../base/page-props.js';
-import { Sign } from '../base/status-icon.js';
-import { duration, many } from '../base/format.js';
+import { StatusIcon } from '../base/status-icon.js';
+import { formatDuration, pluralize } from '../base/format.js';
 import { ScenarioForm } from './scenario-form.js';
-import { useRun } from './use-simulation.js';
+import { useSimulation } from './use-simulation.js';
 import { SideBySide } from './side-by-side.js';
-import { copies } from './view-model.js';
+import { formatCopies } from './view-model.js';
 
 export function SimulatePage({ route: { query } }: PageProps): VNode {
   const scenario = useMemo(() => parseScenario(query), [query]);
-  const { result, share, error, again } = useRun(scenario);
+  const { result, share, error, again } = useSimulation(scenario);
   const isBusy = share !== undefined;
-  const answer = result && !isBusy ? answerOf(result) : undefined;
+  const answer = result && !isBusy ? summarizeResult(result) : undefined;
   const lanes = query['lanes'] === 'flood' ? 'flood' : 'tree';
   // Status queries and progress come all the time: they neither draw the pictures again, nor undo what is being typed.
   const form = useMemo(() => <ScenarioForm scenario={scenario} />, [scenario]);
@@ -27,7 +27,7 @@ export function SimulatePage({ route: { query } }: PageProps): VNode {
   return (
     <div class="simulate">
       <div class="headline">
-        <Sign state={error ? 'fault' : isBusy ? 'idle' : 'sync'} size={28} />
+        <StatusIcon state={error ? 'fault' : isBusy ? 'idle' : 'sync'} size={28} />
         <div aria-live="polite">
           <h1>
             {error
@@ -42,7 +42,7 @@ export function SimulatePage({ route: { query } }: PageProps): VNode {
           </button>
         )}
       </div>
-      <Problem error={error} />
+      <ErrorMessage error={error} />
       {form}
       {isBusy && <progress aria-label="Simulating" value={share} />}
       <div aria-busy={isBusy}>{pictures}</div>
@@ -50,14 +50,14 @@ export function SimulatePage({ route: { query } }: PageProps): VNode {
   );
 }
 
-function answerOf({ scenario: { peers }, flood, tree }: BroadcastComparison): {
+function summarizeResult({ scenario: { peers }, flood, tree }: BroadcastComparison): {
   sentence: string;
   detail: string;
 } {
   const count = ({ needed, needless }: WriteSpread): number => needed.length + needless.length;
-  const time = ({ needed }: WriteSpread): string => duration(needed.at(-1)?.ms ?? 0);
+  const time = ({ needed }: WriteSpread): string => formatDuration(needed.at(-1)?.ms ?? 0);
   return {
-    sentence: `Trees reach all ${peers} peers with ${copies(count(tree))} of a write, flooding takes ${count(flood)}`,
-    detail: `Trees need ${time(tree)} and ${many(tree.announcements, 'small announcement')}, flooding ${time(flood)} and ${flood.announcements || 'none'}.`,
+    sentence: `Trees reach all ${peers} peers with ${formatCopies(count(tree))} of a write, flooding takes ${count(flood)}`,
+    detail: `Trees need ${time(tree)} and ${pluralize(tree.announcements, 'small announcement')}, flooding ${time(flood)} and ${flood.announcements || 'none'}.`,
   };
 }

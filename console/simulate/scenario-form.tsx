@@ -5,7 +5,7 @@ import {
   parseScenario,
   DEFAULT_SCENARIO,
 } from '../../simulator/flood-vs-tree/scenario.js';
-import { amend, href } from '../base/route.js';
+import { updateQuery, href } from '../base/route.js';
 
 const FIELDS = [
   ['peers', 'Peers'],
@@ -24,15 +24,15 @@ const PRESETS: Readonly<Record<string, Partial<BroadcastScenario>>> = {
 };
 
 /** All of it, so that an address keeps its meaning when what is usual changes. */
-const queryOf = (scenario: BroadcastScenario): Record<string, string> =>
+const toQuery = (scenario: BroadcastScenario): Record<string, string> =>
   Object.fromEntries(FIELDS.map(([name]) => [name, String(scenario[name])]));
 
 export function ScenarioForm({ scenario }: { readonly scenario: BroadcastScenario }): VNode {
   const change = (name: keyof BroadcastScenario, field: HTMLInputElement): void => {
-    const next = parseScenario({ ...queryOf(scenario), [name]: field.value });
+    const next = parseScenario({ ...toQuery(scenario), [name]: field.value });
     // What was out of bounds may leave the address as it is.
     field.valueAsNumber = next[name];
-    amend(queryOf(next));
+    updateQuery(toQuery(next));
   };
   return (
     <div class="scenario" role="group" aria-label="Scenario">
@@ -54,7 +54,7 @@ export function ScenarioForm({ scenario }: { readonly scenario: BroadcastScenari
           <a
             key={title}
             class="btn small"
-            href={href(['simulate'], queryOf({ ...DEFAULT_SCENARIO, ...preset }))}
+            href={href(['simulate'], toQuery({ ...DEFAULT_SCENARIO, ...preset }))}
           >
             {title}
           </a>

@@ -1,14 +1,14 @@
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
 import type { BroadcastComparison } from '../../simulator/flood-vs-tree/compare.js';
-import { amend } from '../base/route.js';
-import { duration } from '../base/format.js';
+import { updateQuery } from '../base/route.js';
+import { formatDuration } from '../base/format.js';
 import { PeerMap } from '../visualization/peer-map.js';
-import { type Playhead, useMoves, usePlay, usePlayhead } from '../visualization/playhead.js';
-import { TimeLine } from '../visualization/timeline.js';
-import { copies, type Side, viewOf } from './view-model.js';
+import { type Playhead, usePlayheadPosition, useAutoplay, usePlayhead } from '../visualization/playhead.js';
+import { Timeline } from '../visualization/timeline.js';
+import { formatCopies, type StrategyView, buildViewModel } from './view-model.js';
 
-const PLAYS_MS = 5_000;
+const PLAYBACK_MS = 5_000;
 
 const KINDS = [
   ['flood', 'Flooding', 'each passes it on over all its other links'],
@@ -22,13 +22,13 @@ interface Props {
 }
 
 export function SideBySide({ result, lanes }: Props): VNode {
-  const view = useMemo(() => viewOf(result), [result]);
+  const view = useMemo(() => buildViewModel(result), [result]);
   const { peers, places, healedMs } = view;
-  const head = usePlayhead(PLAYS_MS);
-  const isCut = (): boolean => head.place < head.scale.placeOf(healedMs);
+  const head = usePlayhead(PLAYBACK_MS);
+  const isCut = (): boolean => head.place < head.scale.toPosition(healedMs);
   // It listens before the handle is set to its start.
-  useMoves(head, isCut);
-  usePlay(head, view, view.moments);
+  usePlayheadPosition(head, isCut);
+  useAutoplay(head, view, view.moments);
   const links = view.linksWhile(isCut());
   return (
     <>
@@ -50,15 +50,15 @@ export function SideBySide({ result, lanes }: Props): VNode {
         <small class="again">needless copy</small>
         {healedMs > 0 && (
           <small class={isCut() ? 'severed' : ''}>
-            {isCut() ? 'cut for' : 'healed after'} {duration(healedMs)}
+            {isCut() ? 'cut for' : 'healed after'} {formatDuration(healedMs)}
           </small>
         )}
       </p>
-      <TimeLine peers={peers} arrivals={view[lanes].arrivals} head={head}>
+      <Timeline peers={peers} arrivals={view[lanes].arrivals} head={head}>
         <select
           aria-label="Time line of"
           value={lanes}
-          onChange={({ currentTarget }) => amend({ lanes: currentTarget.value })}
+          onChange={({ currentTarget }) => updateQuery({ lanes: currentTarget.value })}
         >
           {KINDS.map(([kind, title]) => (
             <option key={kind} value={kind}>
@@ -66,7 +66,7 @@ export function SideBySide({ result, lanes }: Props): VNode {
             </option>
           ))}
         </select>
-      </TimeLine>
+      </Timeline>
     </>
   );
 }
@@ -77,20 +77,20 @@ function Tally({
   of,
   head,
 }: {
-  readonly side: Side;
+  readonly side: StrategyView;
   readonly of: number;
   readonly head: Playhead;
 }): VNode {
   const count = (): number[] => {
-    const now = head.scale.timeAt(head.place);
+    const now = head.scale.toTime(head.place);
     return [side.arrivals, side.needless].map((all) => all.findLastIndex(({ ms }) => (ms ?? 0) <= now) + 1);
   };
-  useMoves(head, () => count().join());
+  usePlayheadPosition(head, () => count().join());
   const [reached = 1, needless = 0] = count();
   return (
     <p class="tally">
       <b>
-        {copies(reached - 1 + needless)}, {needless} needless
+        {formatCopies(reached - 1 + needless)}, {needless} needless
       </b>{' '}
       <span class="soft">
         minimum {of - 1} · reached {reached} of {of}

@@ -1,7 +1,7 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { BroadcastComparison } from '../../simulator/flood-vs-tree/compare.js';
 import type { BroadcastScenario } from '../../simulator/flood-vs-tree/scenario.js';
-import type { Report } from './worker/main.js';
+import type { WorkerMessage } from './worker/main.js';
 
 interface Run {
   /** It stays until the next one is there. */
@@ -12,7 +12,7 @@ interface Run {
 }
 
 /** Plays a scenario in a worker. One that is done is kept, as its code is warm; one that is busy hears nothing, and is ended. */
-export function useRun(scenario: BroadcastScenario): Run & { readonly again: () => void } {
+export function useSimulation(scenario: BroadcastScenario): Run & { readonly again: () => void } {
   const [run, setRun] = useState<Run>({ share: 0 });
   const [turn, setTurn] = useState(0);
   const idle = useRef<Worker | undefined>(undefined);
@@ -20,7 +20,7 @@ export function useRun(scenario: BroadcastScenario): Run & { readonly again: () 
     const worker = idle.current ?? new Worker(new URL('worker.js', import.meta.url), { type: 'module' });
     const advance = (share: number): void => setRun(({ result }) => ({ result, share }));
     idle.current = undefined;
-    worker.onmessage = ({ data }: MessageEvent<Report>): void => {
+    worker.onmessage = ({ data }: MessageEvent<WorkerMessage>): void => {
       if (typeof data === 'number') return advance(data);
       idle.current = worker;
       setRun({ result: data });

@@ -1,10 +1,10 @@
 import type { VNode } from 'preact';
-import type { Leg } from './hops.js';
+import type { HopSegment } from './hops.js';
 import type { Point } from './model.js';
-import { type Playhead, useMoves } from './playhead.js';
+import { type Playhead, usePlayheadPosition } from './playhead.js';
 
 interface Props {
-  readonly legs: readonly Leg[];
+  readonly legs: readonly HopSegment[];
   readonly head: Playhead;
   readonly where: (id: string) => Point;
   /** Of a peer. */
@@ -12,8 +12,8 @@ interface Props {
 }
 
 /** Copies for who has the write stay at its door, where they can be counted. Hundreds of them are two paths. */
-export function Needless({ legs, head, where, radius }: Props): VNode {
-  useMoves(head);
+export function DuplicateMarkers({ legs, head, where, radius }: Props): VNode {
+  usePlayheadPosition(head);
   const size = 2 + radius / 3;
   let [trails, dots] = ['', ''];
   for (const { from, peer, left, came } of legs) {

@@ -1,8 +1,8 @@
 import { getOrCreate } from '../../src/model/base/get-or-make.js';
-import type { Arrival, Point } from './model.js';
+import type { WriteArrival, Point } from './model.js';
 
 /** Where peers are drawn, within a circle of radius 1; `rings`: the radius of each hop, where they are arranged so. */
-export interface Places {
+export interface GraphLayout {
   readonly at: ReadonlyMap<string, Point>;
   readonly rings: readonly number[];
 }
@@ -13,22 +13,22 @@ const polar = (turns: number, radius: number): Point => [
 ];
 
 /** Like the hours of a clock: a peer stays where it is, whatever becomes of its links. */
-export const onRing = (ids: readonly string[]): Places => ({
+export const layOutRing = (ids: readonly string[]): GraphLayout => ({
   at: new Map(ids.map((id, i) => [id, polar(i / ids.length, ids.length > 1 ? 1 : 0)])),
   rings: [],
 });
 
 /** The first so many on a ring at the left, the others on one at the right. */
-export function inHalves(ids: readonly string[], half: number): Places {
+export function layOutHalves(ids: readonly string[], half: number): GraphLayout {
   const ring = (some: readonly string[], middle: number): [string, Point][] =>
-    [...onRing(some).at].map(([id, [x, y]]) => [id, [middle + 0.4 * x, 0.9 * y]]);
+    [...layOutRing(some).at].map(([id, [x, y]]) => [id, [middle + 0.4 * x, 0.9 * y]]);
   return { at: new Map([...ring(ids.slice(0, half), -0.6), ...ring(ids.slice(half), 0.6)]), rings: [] };
 }
 
 /** The writer in the middle, each hop a ring further out, each branch in a wedge as wide as its leaves are many. Who is in no branch is outside. */
-export function byHops(ids: readonly string[], arrivals: readonly Arrival[]): Places {
+export function layOutByHops(ids: readonly string[], arrivals: readonly WriteArrival[]): GraphLayout {
   const root = arrivals.find(({ hops }) => hops === 0);
-  if (!root) return onRing(ids);
+  if (!root) return layOutRing(ids);
   const children = new Map<string | null, string[]>();
   const known = arrivals.filter(({ hops }) => hops !== null);
   for (const { peer, from } of known) getOrCreate(children, from, () => []).push(peer);
@@ -55,7 +55,7 @@ export function byHops(ids: readonly string[], arrivals: readonly Arrival[]): Pl
 }
 
 /** Whether the line from a to b crosses that from c to d. */
-export function crosses(a: Point, b: Point, c: Point, d: Point): boolean {
+export function segmentsIntersect(a: Point, b: Point, c: Point, d: Point): boolean {
   const side = (p: Point, q: Point, r: Point): number =>
     Math.sign((q[0] - p[0]) * (r[1] - p[1]) - (q[1] - p[1]) * (r[0] - p[0]));
   return side(a, b, c) !== side(a, b, d) && side(c, d, a) !== side(c, d, b);

@@ -1,11 +1,11 @@
-import type { State } from '../base/state.js';
+import type { HealthState } from '../base/state.js';
 
 /* What is drawn, whether it was measured or simulated. */
 
 export interface MapPeer {
   readonly id: string;
   readonly name: string;
-  readonly state: State;
+  readonly state: HealthState;
   /** A few words below its name. */
   readonly note?: string | undefined;
 }
@@ -19,7 +19,7 @@ export interface MapLink {
 }
 
 /** Times are milliseconds since the write. */
-export interface Arrival {
+export interface WriteArrival {
   readonly peer: string;
   /** `null` at the writer, and where that is not known. */
   readonly from: string | null;

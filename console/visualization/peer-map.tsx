@@ -1,26 +1,26 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { useWidth } from '../base/hooks.js';
-import { type Leg, legsOf } from './hops.js';
-import type { Arrival, MapLink, MapPeer, Point } from './model.js';
-import { Needless } from './duplicate-markers.js';
-import { byHops, crosses, onRing, type Places } from './graph-layout.js';
-import { type Playhead, useMoves } from './playhead.js';
+import { type HopSegment, buildHopSegments } from './hops.js';
+import type { WriteArrival, MapLink, MapPeer, Point } from './model.js';
+import { DuplicateMarkers } from './duplicate-markers.js';
+import { layOutByHops, segmentsIntersect, layOutRing, type GraphLayout } from './graph-layout.js';
+import { type Playhead, usePlayheadPosition } from './playhead.js';
 
 /** More peers than these have no names on the map, and are arranged by hops. */
-export const FEW = 16;
+export const MAX_NAMED_PEERS = 16;
 /** More than these are too small for the number of their hops. */
-export const NUMBERED = 40;
+export const MAX_NUMBERED_PEERS = 40;
 
 interface Props {
   readonly peers: readonly MapPeer[];
   readonly links: readonly MapLink[];
-  readonly arrivals: readonly Arrival[];
+  readonly arrivals: readonly WriteArrival[];
   readonly head: Playhead;
   /** Copies that came to who had the write. */
-  readonly needless?: readonly Arrival[];
+  readonly needless?: readonly WriteArrival[];
   /** Default: a few on a ring, a crowd by hops. */
-  readonly places?: Places | undefined;
+  readonly places?: GraphLayout | undefined;
   /** The id of the peer that is open. */
   readonly open?: string | undefined;
   readonly onPeer?: (peer: MapPeer) => void;
@@ -34,9 +34,9 @@ type Where = (id: string) => Point;
 export function PeerMap(props: Props): VNode {
   const { peers, links, arrivals, needless, head, open, onPeer, onLinks } = props;
   const [box, width] = useWidth();
-  const { isFew, isNarrow, height, radius, rx, ry } = sizesOf(peers.length, width);
+  const { isFew, isNarrow, height, radius, rx, ry } = computeSizes(peers.length, width);
   const ids = peers.map(({ id }) => id);
-  const places = props.places ?? (isFew ? onRing(ids) : byHops(ids, arrivals));
+  const places = props.places ?? (isFew ? layOutRing(ids) : layOutByHops(ids, arrivals));
   const where: Where = (id) => {
     const [x, y] = places.at.get(id) ?? [0, 0];
     return [width / 2 + x * rx, height / 2 + y * ry];
@@ -46,14 +46,14 @@ export function PeerMap(props: Props): VNode {
     links.map((link) => (link.state === state ? line(link) : '')).join('');
   const cut = (from: Point, to: Point): void =>
     onLinks?.(
-      links.filter(({ ends: [a, b] }) => crosses(from, to, where(a), where(b))),
+      links.filter(({ ends: [a, b] }) => segmentsIntersect(from, to, where(a), where(b))),
       'line',
     );
-  const legs = legsOf(arrivals, head.scale).filter(({ peer }) => places.at.has(peer));
+  const legs = buildHopSegments(arrivals, head.scale).filter(({ peer }) => places.at.has(peer));
   return (
     <div ref={box} class={isFew ? 'map' : 'map crowd'} role="img" aria-label="Peers and their links">
       <svg height={height}>
-        {onLinks && <Knife onCut={cut} />}
+        {onLinks && <CutGesture onCut={cut} />}
         <HopRings rings={places.rings} middle={[width / 2, height / 2]} radii={[rx, ry]} />
         {(['up', 'slow', 'cut', 'gone'] as const).map((state) => (
           <path key={state} class={`wire is-${state}`} d={wires(state)} />
@@ -90,18 +90,18 @@ export function PeerMap(props: Props): VNode {
           </g>
         ))}
       </svg>
-      {needless && <Needless legs={legsOf(needless, head.scale)} {...{ head, where, radius }} />}
-      <Rumour {...{ legs, peers, links, head, where, radius }} />
+      {needless && <DuplicateMarkers legs={buildHopSegments(needless, head.scale)} {...{ head, where, radius }} />}
+      <WriteMarkers {...{ legs, peers, links, head, where, radius }} />
     </div>
   );
 }
 
 /** In pixels: `radius` of a peer, `rx` and `ry` of the ellipse that holds all. */
-function sizesOf(count: number, width: number) {
-  const [isFew, isNarrow] = [count <= FEW, width < 560];
+function computeSizes(count: number, width: number) {
+  const [isFew, isNarrow] = [count <= MAX_NAMED_PEERS, width < 560];
   const height = isNarrow ? 320 : isFew ? 412 : 380;
   const [named, bare] = [count > 8 || isNarrow ? 14 : 19, isNarrow ? 4 : 6];
-  const radius = isFew ? named : count > NUMBERED ? bare : 10;
+  const radius = isFew ? named : count > MAX_NUMBERED_PEERS ? bare : 10;
   const ry = height / 2 - (isFew ? 58 : 16);
   const rx = Math.max(
     1,
@@ -163,22 +163,22 @@ function Label(props: {
 }
 
 /** What moves lies on a sheet of its own, so that the rest is not painted again in each frame. */
-function Rumour(
+function WriteMarkers(
   props: Pick<Props, 'peers' | 'links' | 'head'> & {
-    readonly legs: readonly Leg[];
+    readonly legs: readonly HopSegment[];
     readonly where: Where;
     readonly radius: number;
   },
 ): VNode {
   const { legs, peers, links, head, where, radius } = props;
-  useMoves(head);
+  usePlayheadPosition(head);
   const { place } = head;
   // Once it is over, the way that a write went must not hide what has broken since.
   const down = new Set<string | null>(
     place < 1 ? [] : peers.filter(({ state }) => state === 'down').map(({ id }) => id),
   );
   const cuts = place < 1 ? [] : links.filter(({ state }) => state === 'cut');
-  const isBroken = ({ from, peer }: Leg): boolean =>
+  const isBroken = ({ from, peer }: HopSegment): boolean =>
     down.has(from) || cuts.some(({ ends }) => ends.every((end) => end === from || end === peer));
   const begun = legs
     .filter(({ left, peer }) => left <= place && !down.has(peer))
@@ -208,7 +208,7 @@ function Rumour(
 }
 
 /** A finger scrolls instead. */
-function Knife({ onCut }: { readonly onCut: (from: Point, to: Point) => void }): VNode {
+function CutGesture({ onCut }: { readonly onCut: (from: Point, to: Point) => void }): VNode {
   const [stroke, setStroke] = useState<readonly [Point, Point] | undefined>(undefined);
   const pointOf = ({ offsetX, offsetY }: PointerEvent): Point => [offsetX, offsetY];
   return (

@@ -42,9 +42,9 @@ export class Playhead {
   readonly toggle = (): void => (this.isPlaying ? this.seek(this.place) : this.play(this.place % 1));
   readonly back = (): void =>
     this.seek(
-      this.scale.places.findLast((place) => place < Math.min(this.place, this.scale.places.at(-1) ?? 1)) ?? 0,
+      this.scale.positions.findLast((place) => place < Math.min(this.place, this.scale.positions.at(-1) ?? 1)) ?? 0,
     );
-  readonly on = (): void => this.seek(this.scale.places.find((place) => place > this.place) ?? 1);
+  readonly on = (): void => this.seek(this.scale.positions.find((place) => place > this.place) ?? 1);
 
   listen(listener: () => void): () => void {
     this.#listeners.add(listener);
@@ -64,13 +64,13 @@ export function usePlayhead(lastsMs: number): Playhead {
 }
 
 /** Lays these moments out, and plays them whenever `subject` is another. */
-export function usePlay(head: Playhead, subject: unknown, moments: readonly number[]): void {
+export function useAutoplay(head: Playhead, subject: unknown, moments: readonly number[]): void {
   head.scale = useMemo(() => new TimeScale(moments), [moments.join()]);
   useLayoutEffect(() => (moments.length > 1 ? head.play(0) : head.seek(1)), [subject]);
 }
 
 /** Has a component drawn anew whenever the handle moves, or only when `watched` tells something else. */
-export function useMoves(head: Playhead, watched: () => unknown = () => head.place): void {
+export function usePlayheadPosition(head: Playhead, watched: () => unknown = () => head.place): void {
   const [, setSeen] = useState<unknown>(undefined);
   useLayoutEffect(() => head.listen(() => setSeen(watched())));
 }

@@ -1,9 +1,9 @@
 /** A silence is cut short where it is longer than this, milliseconds, and than twice all that came before it. */
-const SILENCE_MS = 300;
+const MIN_GAP_MS = 300;
 /** Of the whole line, what the last arrival leaves free. */
 const MARGIN = 0.05;
 
-export interface Silence {
+export interface TimeGap {
   readonly from: number;
   readonly to: number;
   readonly ms: number;
@@ -13,8 +13,8 @@ export interface Silence {
 export class TimeScale {
   /** The moments, rising from 0, and their places. */
   readonly moments: readonly number[];
-  readonly places: readonly number[];
-  readonly silences: readonly Silence[];
+  readonly positions: readonly number[];
+  readonly gaps: readonly TimeGap[];
   /** Milliseconds that the whole line stands for, outside of silences. */
   readonly length: number;
 
@@ -23,30 +23,30 @@ export class TimeScale {
     const steps = this.moments.map((ms, i) => ms - (this.moments[i - 1] ?? 0));
     let busy = 0;
     const areSilent = steps.map((step) => {
-      const isSilent = step > Math.max(SILENCE_MS, 2 * busy);
+      const isSilent = step > Math.max(MIN_GAP_MS, 2 * busy);
       if (!isSilent) busy += step;
       return isSilent;
     });
     let end = 0;
     const ends = steps.map((step, i) => (end += areSilent[i] ? Math.max(1, busy / 2) : step));
     this.length = (end || 1) / (1 - MARGIN);
-    this.places = ends.map((at) => at / this.length);
-    this.silences = steps.flatMap((ms, i) =>
-      areSilent[i] ? { from: this.places[i - 1] ?? 0, to: this.places[i] ?? 0, ms } : [],
+    this.positions = ends.map((at) => at / this.length);
+    this.gaps = steps.flatMap((ms, i) =>
+      areSilent[i] ? { from: this.positions[i - 1] ?? 0, to: this.positions[i] ?? 0, ms } : [],
     );
   }
 
   /** What has no time is at the end. */
-  placeOf(ms: number | null): number {
-    return ms === null ? 1 : between(this.moments, this.places, ms);
+  toPosition(ms: number | null): number {
+    return ms === null ? 1 : interpolate(this.moments, this.positions, ms);
   }
 
-  timeAt(place: number): number {
-    return between(this.places, this.moments, place);
+  toTime(place: number): number {
+    return interpolate(this.positions, this.moments, place);
   }
 }
 
-function between(xs: readonly number[], ys: readonly number[], x: number): number {
+function interpolate(xs: readonly number[], ys: readonly number[], x: number): number {
   const next = xs.findIndex((one) => one > x);
   if (next <= 0) return ys.at(next) ?? 0;
   const [x0 = 0, x1 = 0, y0 = 0, y1 = 0] = [xs[next - 1], xs[next], ys[next - 1], ys[next]];

@@ -1,42 +1,42 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useKeys, useWidth } from '../base/hooks.js';
-import { duration, figure, many } from '../base/format.js';
-import { type Leg, legsOf } from './hops.js';
-import { FEW, NUMBERED } from './peer-map.js';
-import type { Arrival, MapPeer } from './model.js';
-import { type Playhead, useMoves } from './playhead.js';
+import { formatDuration, formatNumber, pluralize } from '../base/format.js';
+import { type HopSegment, buildHopSegments } from './hops.js';
+import { MAX_NAMED_PEERS, MAX_NUMBERED_PEERS } from './peer-map.js';
+import type { WriteArrival, MapPeer } from './model.js';
+import { type Playhead, usePlayheadPosition } from './playhead.js';
 import type { TimeScale } from './time-scale.js';
 
 /** Between two labels of the axis, pixels. */
-const LABEL_ROOM = 72;
+const LABEL_WIDTH = 72;
 const HANDLE_STEPS = 1000;
 
 interface Props {
   readonly peers: readonly MapPeer[];
   /** In the order of time. */
-  readonly arrivals: readonly Arrival[];
+  readonly arrivals: readonly WriteArrival[];
   readonly head: Playhead;
   /** Says which write it is. */
   readonly children?: ComponentChildren;
 }
 
 /** When each peer had a write: a lane for each, in the order of their arrivals, and the handle. */
-export function TimeLine({ peers, arrivals, head, children }: Props): VNode {
+export function Timeline({ peers, arrivals, head, children }: Props): VNode {
   const [box, width] = useWidth();
   useKeys({ ' ': head.toggle, ArrowLeft: head.back, ArrowRight: head.on });
   const names = new Map(peers.map(({ id, name }) => [id, name]));
-  const legs = legsOf(
+  const legs = buildHopSegments(
     arrivals.filter(({ peer }) => names.has(peer)),
     head.scale,
   );
   const order = [...new Set([...legs.map(({ peer }) => peer), ...names.keys()])];
-  const isFew = order.length <= FEW;
+  const isFew = order.length <= MAX_NAMED_PEERS;
   const lane = isFew ? (order.length > 8 ? 18 : 22) : 96 / order.length;
   const left = isFew ? Math.min(width / 3, 24 + 7 * Math.max(...peers.map(({ name }) => name.length))) : 8;
   const [length, bottom] = [Math.max(1, width - left - (isFew ? 56 : 8)), order.length * lane + 8];
   const x = (place: number): number => left + place * length;
   const y = (id: string): number => (order.indexOf(id) + 0.5) * lane;
-  const way = ({ from, peer, left: sent, came }: Leg): string =>
+  const way = ({ from, peer, left: sent, came }: HopSegment): string =>
     from !== null && names.has(from) ? `M${x(sent)} ${y(from)}L${x(came)} ${y(peer)}` : '';
   const ways = (areLate: boolean): string =>
     legs.map((leg) => ((leg.isLate ?? false) === areLate ? way(leg) : '')).join('');
@@ -46,7 +46,7 @@ export function TimeLine({ peers, arrivals, head, children }: Props): VNode {
         <p>
           {children} <Count legs={legs} of={peers.length} head={head} />
         </p>
-        <small>{noteOf(head, peers.length)} </small>
+        <small>{formatNote(head, peers.length)} </small>
         <Buttons head={head} />
       </div>
       <div ref={box} class="lanes">
@@ -65,7 +65,7 @@ export function TimeLine({ peers, arrivals, head, children }: Props): VNode {
               <g key={id} transform={`translate(0 ${y(id)})`}>
                 <text dy=".35em">{names.get(id)}</text>
                 <text class={legs[i] ? 'when' : 'when lacking'} x={width} dy=".35em">
-                  {legs[i] ? whenOf(legs[i]) : absenceOf(id, peers)}
+                  {legs[i] ? formatArrivalTime(legs[i]) : explainAbsence(id, peers)}
                 </text>
                 {legs[i] && (
                   <g class="disc" transform={`translate(${x(legs[i].came)})`}>
@@ -83,7 +83,7 @@ export function TimeLine({ peers, arrivals, head, children }: Props): VNode {
       <ol class="unseen" aria-label="Who had it when">
         {order.map((id, i) => (
           <li key={id}>
-            {names.get(id)}: {legs[i] ? storyOf(legs[i], names) : absenceOf(id, peers)}
+            {names.get(id)}: {legs[i] ? describeArrival(legs[i], names) : explainAbsence(id, peers)}
           </li>
         ))}
       </ol>
@@ -91,27 +91,27 @@ export function TimeLine({ peers, arrivals, head, children }: Props): VNode {
   );
 }
 
-const noteOf = ({ lastsMs, scale }: Playhead, peers: number): string =>
+const formatNote = ({ lastsMs, scale }: Playhead, peers: number): string =>
   [
-    lastsMs > 2 * scale.length && `shown ${figure(Math.round(lastsMs / scale.length))} times slower`,
-    peers <= NUMBERED && 'the numbers are hops',
+    lastsMs > 2 * scale.length && `shown ${formatNumber(Math.round(lastsMs / scale.length))} times slower`,
+    peers <= MAX_NUMBERED_PEERS && 'the numbers are hops',
   ]
     .filter(Boolean)
     .join('; ');
 
 /** Who does not answer may well have it. */
-export const absenceOf = (id: string, peers: readonly MapPeer[]): string =>
+export const explainAbsence = (id: string, peers: readonly MapPeer[]): string =>
   peers.some((peer) => peer.id === id && peer.state === 'down') ? 'silent' : 'not yet';
 
-const whenOf = (leg: Arrival): string =>
-  leg.ms === null ? 'has it' : leg.from === null ? '' : duration(leg.ms);
+const formatArrivalTime = (leg: WriteArrival): string =>
+  leg.ms === null ? 'has it' : leg.from === null ? '' : formatDuration(leg.ms);
 
 /** How a write came to one peer, in words. */
-export function storyOf(arrival: Arrival, names: ReadonlyMap<string, string>): string {
+export function describeArrival(arrival: WriteArrival, names: ReadonlyMap<string, string>): string {
   const { from, hops, ms, isLate } = arrival;
   if (from === null) return hops === 0 ? 'written here' : 'has it, and does not remember how it came';
   const how = `${isLate ? 'fetched from' : 'from'} ${names.get(from) ?? 'a peer that is gone'}`;
-  return `${how}${ms === null ? '' : ` after ${duration(ms)}`}${hops === null ? '' : `, in ${many(hops, 'hop')}`}`;
+  return `${how}${ms === null ? '' : ` after ${formatDuration(ms)}`}${hops === null ? '' : `, in ${pluralize(hops, 'hop')}`}`;
 }
 
 function Axis({
@@ -124,27 +124,27 @@ function Axis({
   readonly bottom: number;
 }): VNode {
   const labelled = [0];
-  for (const place of scale.places)
+  for (const place of scale.positions)
     if (
-      x(place) - x(labelled.at(-1) ?? 0) >= LABEL_ROOM &&
-      Math.round(scale.timeAt(place)) !== Math.round(scale.timeAt(labelled.at(-1) ?? 0))
+      x(place) - x(labelled.at(-1) ?? 0) >= LABEL_WIDTH &&
+      Math.round(scale.toTime(place)) !== Math.round(scale.toTime(labelled.at(-1) ?? 0))
     )
       labelled.push(place);
   return (
     <g class="axis">
-      {scale.silences.map(({ from, to, ms }) => (
+      {scale.gaps.map(({ from, to, ms }) => (
         <g key={from}>
           <rect x={x(from)} width={x(to) - x(from)} height={bottom} />
-          {x(to) - x(from) > 2.5 * LABEL_ROOM && (
+          {x(to) - x(from) > 2.5 * LABEL_WIDTH && (
             <text x={x((from + to) / 2)} y={bottom + 22}>
-              {duration(ms)}, drawn short
+              {formatDuration(ms)}, drawn short
             </text>
           )}
         </g>
       ))}
       {labelled.map((place) => (
         <text key={place} x={Math.max(20, x(place))} y={bottom + 22}>
-          {place === 0 ? 'written' : `${figure(Math.round(scale.timeAt(place)))} ms`}
+          {place === 0 ? 'written' : `${formatNumber(Math.round(scale.toTime(place)))} ms`}
         </text>
       ))}
     </g>
@@ -152,21 +152,21 @@ function Axis({
 }
 
 interface Moving {
-  readonly legs: readonly Leg[];
+  readonly legs: readonly HopSegment[];
   readonly of: number;
   readonly head: Playhead;
 }
 
-const reachedIn = ({ legs, head }: Moving): Leg[] => legs.filter(({ came }) => came <= head.place);
+const listReached = ({ legs, head }: Moving): HopSegment[] => legs.filter(({ came }) => came <= head.place);
 
 function Count(props: Moving): VNode {
-  useMoves(props.head, () => reachedIn(props).length);
-  const reached = reachedIn(props);
+  usePlayheadPosition(props.head, () => listReached(props).length);
+  const reached = listReached(props);
   const ms = reached.at(-1)?.ms ?? null;
   return (
     <span class="soft count">
       {reached.length} of {props.of}
-      {ms === null || reached.length === 1 ? '' : ` after ${duration(ms)}`}
+      {ms === null || reached.length === 1 ? '' : ` after ${formatDuration(ms)}`}
     </span>
   );
 }
@@ -174,7 +174,7 @@ function Count(props: Moving): VNode {
 /** What is still to come lies under a veil. */
 function Handle(props: Moving): VNode {
   const { head, of } = props;
-  useMoves(head);
+  usePlayheadPosition(head);
   return (
     <>
       <div class="future">
@@ -185,7 +185,7 @@ function Handle(props: Moving): VNode {
         max={HANDLE_STEPS}
         value={Math.round(HANDLE_STEPS * head.place)}
         aria-label="Time since the write"
-        aria-valuetext={`${duration(head.scale.timeAt(head.place))} after the write: ${reachedIn(props).length} of ${of} peers have it`}
+        aria-valuetext={`${formatDuration(head.scale.toTime(head.place))} after the write: ${listReached(props).length} of ${of} peers have it`}
         onInput={({ currentTarget }) => head.seek(currentTarget.valueAsNumber / HANDLE_STEPS)}
       />
     </>
@@ -193,7 +193,7 @@ function Handle(props: Moving): VNode {
 }
 
 function Buttons({ head }: { readonly head: Playhead }): VNode {
-  useMoves(head, () => head.isPlaying);
+  usePlayheadPosition(head, () => head.isPlaying);
   const buttons = [
     ['One arrival back', head.back, 'M9 2 4 7l5 5 1-1-4-4 4-4z'],
     head.isPlaying

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { blocksOf, readPage } from '../tools/markdown.js';
 import { Cluster } from '../tools/peer-process.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 import { launchChromium } from './chromium.js';
 
 /** The script that README.md shows. */
@@ -13,7 +13,7 @@ describe('the feed in a browser', () => {
   test('a page goes on by itself when its peer has died and is back', async () => {
     expect(script).toBeDefined();
     const cluster = new Cluster();
-    const [browser, [port = 0]] = await Promise.all([launchChromium(), freePorts(1)]);
+    const [browser, [port = 0]] = await Promise.all([launchChromium(), findFreePorts(1)]);
     try {
       const peer = await cluster.start('one', { port });
       const other = await cluster.start('two', { port: 0, peers: [peer.url] });

@@ -6,7 +6,7 @@ import { StandaloneHttpServer } from '../../src/net/http/standalone-server.js';
 import { SocketIoTransport } from '../../src/net/socket-io-transport.js';
 import { eventually } from '../tools/eventually.js';
 import { cli, Cluster, type PeerProcess } from '../tools/peer-process.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 import { RawPeer } from '../tools/raw-peer.js';
 
 /** How long dials are counted, milliseconds. */
@@ -97,7 +97,7 @@ describe('addPeer and removePeer', () => {
 
   test('of something that is no peer: it stays down, the others do not suffer', async () => {
     const two = await cluster.start('two', { port: 0, peers: [peer.url] });
-    const [closed = 0] = await freePorts(1);
+    const [closed = 0] = await findFreePorts(1);
     await peer.value('addPeer', closed);
     await two.connected(1);
     await two.set('k', 1);

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/g
 import type { Socket } from 'socket.io-client';
 import { Peer } from '../../src/index.js';
 import { cli } from '../tools/peer-process.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 import { call, connect } from '../tools/socket-client.js';
 
 const KEYS = ['a:1', 'a:2', 'b:1'];
@@ -91,7 +91,7 @@ test.each(['/keys?prefix=&all=', '/peers/127.0.0.1:1?evict='])(
 test.each(['clear', 'invalidate'] as const)(
   '%s deletes keys that together exceed the size limit of a batch',
   async (operation) => {
-    const [port = 0] = await freePorts(1);
+    const [port = 0] = await findFreePorts(1);
     const leader = await Peer.open({
       port,
       storage: 'memory',

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Peer } from '../../src/index.js';
 import { eventually } from '../tools/eventually.js';
 import { Cluster, type PeerProcess } from '../tools/peer-process.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 import { call, connect, next } from '../tools/socket-client.js';
 
 /** Every byte that there is, and what would end a text, a line or a record. */
@@ -15,7 +15,7 @@ let peer: PeerProcess;
 let neighbour: Peer;
 beforeAll(async () => {
   cluster = new Cluster();
-  const [port = 0] = await freePorts(1);
+  const [port = 0] = await findFreePorts(1);
   peer = await cluster.start('one', { port, buckets: { carts: { policy: 'siblings' } } });
   neighbour = await Peer.open({
     port: 0,

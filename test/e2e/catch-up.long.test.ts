@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { eventually } from '../tools/eventually.js';
 import { Cluster, type PeerProcess } from '../tools/peer-process.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 
 const KEYS = 100_000;
 const MISSED = 1000;
@@ -13,7 +13,7 @@ beforeEach(() => {
 afterEach(() => cluster.stop());
 
 test('a peer that missed 1,000 of 100,000 keys pulls about those', async () => {
-  const [p1 = 0, p2 = 0] = await freePorts(2);
+  const [p1 = 0, p2 = 0] = await findFreePorts(2);
   const one = await cluster.start('one', { port: p1, peers: [p2] });
   const two = await cluster.start('two', { port: p2, peers: [p1] });
   await load(

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { extractRecords } from '../tools/export-file.js';
 import { cli, Cluster, type PeerProcess } from '../tools/peer-process.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 
 describe('commands in buckets of each policy', () => {
   let cluster: Cluster;
@@ -17,7 +17,7 @@ describe('commands in buckets of each policy', () => {
 
   beforeAll(async () => {
     cluster = new Cluster();
-    const [port = 0] = await freePorts(1);
+    const [port = 0] = await findFreePorts(1);
     peer = await cluster.start('one', {
       port,
       buckets: {
@@ -176,7 +176,7 @@ describe('wait --synced', () => {
   afterAll(() => cluster.stop());
 
   test('waits until the peers hold the same, and says so when they do not in time', async () => {
-    const [port = 0] = await freePorts(1);
+    const [port = 0] = await findFreePorts(1);
     const one = await cluster.start('one', { port });
     expect(await one.cli('wait', '--synced')).toEqual({ code: 0, stdout: 'in sync\n', stderr: '' });
     for (let i = 0; i < 3; i++) {
@@ -214,7 +214,7 @@ describe('wait --synced', () => {
   });
 
   test('removePeer --evict', async () => {
-    const [port = 0] = await freePorts(1);
+    const [port = 0] = await findFreePorts(1);
     const one = await cluster.start('three', {
       port,
       cluster: 'evict',

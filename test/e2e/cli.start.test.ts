@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { eventually } from '../tools/eventually.js';
 import { cli, Cluster } from '../tools/peer-process.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
@@ -99,7 +99,7 @@ describe('start', () => {
   });
 
   test('refuses a data directory or a port that is in use, and a wrong config', async () => {
-    const [port = 0] = await freePorts(1);
+    const [port = 0] = await findFreePorts(1);
     const one = await cluster.start('one', { port });
     expect(await one.cli('start')).toMatchObject({
       code: 4,
@@ -129,7 +129,7 @@ describe('npm start', () => {
   const START = join('scripts', 'start.mjs');
 
   test('runs several peers, says when they are connected, and ends all when the terminal signals the group', async () => {
-    const ports = await freePorts(3);
+    const ports = await findFreePorts(3);
     const peers = ports.map((port, i) =>
       cluster.configure(`p${i}`, { port, peers: ports.filter((other) => other !== port) }),
     );
@@ -150,7 +150,7 @@ describe('npm start', () => {
   }, 90_000);
 
   test('one that cannot start ends all, with its error and exit 1', async () => {
-    const [free = 0, taken = 0] = await freePorts(2);
+    const [free = 0, taken = 0] = await findFreePorts(2);
     await cluster.start('holder', { port: taken });
     const fine = cluster.configure('fine', { port: free });
     const broken = cluster.configure('broken', { port: taken });

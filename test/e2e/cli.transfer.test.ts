@@ -8,7 +8,7 @@ import type { BucketPolicy } from '../../src/index.js';
 import { extractRecords } from '../tools/export-file.js';
 import { call, connect, valueOf } from '../tools/socket-client.js';
 import { cli, Cluster, type PeerProcess } from '../tools/peer-process.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 
 const CLI = fileURLToPath(new URL('../../cli.js', import.meta.url));
 
@@ -25,7 +25,7 @@ describe('import and export', () => {
 
   beforeAll(async () => {
     cluster = new Cluster();
-    const [port = 0] = await freePorts(1);
+    const [port = 0] = await findFreePorts(1);
     const buckets: Record<string, { policy?: BucketPolicy }> = Object.fromEntries(
       ['trip', 'ends', 'bad', 'strict', 'json', 'stdin', 'pipe', 'limits', 'raw', 'raw2'].map((name) => [
         name,

@@ -2,7 +2,7 @@ import { afterAll, expect, test } from '@jest/globals';
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { CLI, Cluster, NODE } from '../tools/peer-process.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 import { Terminal } from '../tools/terminal.js';
 
 const cluster = new Cluster();
@@ -14,7 +14,7 @@ afterAll(async () => {
 
 // A peer waits 10 s for the writes that a cursor covers before it rejects the cursor.
 test('after a restore, watch --since start prints a reset and all values again', async () => {
-  const [port = 0] = await freePorts(1);
+  const [port = 0] = await findFreePorts(1);
   const [dataDir, copy] = [join(cluster.folder, 'data'), join(cluster.folder, 'copy')];
   const peer = await cluster.start('one', { port, dataDir });
   await peer.set('old', 1);

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { eventually } from '../tools/eventually.js';
 import { Cluster, type PeerProcess } from '../tools/peer-process.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 
 const CLI = fileURLToPath(new URL('../../cli.js', import.meta.url));
 
@@ -14,7 +14,7 @@ let watching: ChildProcess | undefined;
 
 beforeAll(async () => {
   cluster = new Cluster();
-  const [port = 0] = await freePorts(1);
+  const [port = 0] = await findFreePorts(1);
   peer = await cluster.start('one', { port });
 });
 

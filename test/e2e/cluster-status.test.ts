@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { WebSocketServer } from 'ws';
-import { findingsOf } from '../../console/network/health-checks.js';
+import { runHealthChecks } from '../../console/network/health-checks.js';
 import { type ConfigInput, Peer } from '../../src/index.js';
 import { eventually } from '../tools/eventually.js';
 import { cli, Cluster } from '../tools/peer-process.js';
@@ -45,7 +45,7 @@ async function open(
 
 const says = (peer: Peer, sentence: RegExp): Promise<boolean> =>
   eventually('the headline', async () => {
-    expect(findingsOf(await peer.clusterStatus())[0].sentence).toMatch(sentence);
+    expect(runHealthChecks(await peer.clusterStatus())[0].sentence).toMatch(sentence);
     return true;
   });
 

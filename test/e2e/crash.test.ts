@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { eventually } from '../tools/eventually.js';
 import { Cluster, type PeerProcess } from '../tools/peer-process.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 import { kill } from '../torture/kill/part.js';
 import { runSmall, unexpectedIn } from '../torture/small.js';
 import { fewOf, isLong } from '../tools/long.js';
@@ -28,7 +28,7 @@ describe('crashes and lost, restored and copied stores', () => {
   }, 360_000);
 
   test('a wiped peer gets everything back, and its new writes spread under a new origin', async () => {
-    const [p1 = 0, p2 = 0] = await freePorts(2);
+    const [p1 = 0, p2 = 0] = await findFreePorts(2);
     const one = await cluster.start('one', { port: p1, peers: [p2] });
     const two = await cluster.start('two', { port: p2, peers: [p1] });
     const { version: first } = await two.set('before', 1);
@@ -50,7 +50,7 @@ describe('crashes and lost, restored and copied stores', () => {
   test.each(fewOf(copies, 1))(
     '%s (%s) an older copy put back %s uses no dot twice',
     async (_name, signal, where) => {
-      const [p1 = 0, p2 = 0] = await freePorts(2);
+      const [p1 = 0, p2 = 0] = await findFreePorts(2);
       const one = await cluster.start('one', { port: p1, peers: [p2] });
       const two = await cluster.start('two', { port: p2, peers: [p1] });
       await two.set('kept', 'old');
@@ -78,7 +78,7 @@ describe('crashes and lost, restored and copied stores', () => {
   );
 
   test('a snapshot of the disk that is put back without a trace, and written to while the others are away, costs no write', async () => {
-    const [p1 = 0, p2 = 0] = await freePorts(2);
+    const [p1 = 0, p2 = 0] = await findFreePorts(2);
     const one = await cluster.start('one', { port: p1, peers: [p2] });
     const two = await cluster.start('two', { port: p2, peers: [p1] });
     await two.set('kept', 'old');

@@ -6,7 +6,7 @@ import { fewOf } from '../tools/long.js';
 import { eventually } from '../tools/eventually.js';
 import { flip } from '../tools/flip.js';
 import { Cluster, type PeerProcess } from '../tools/peer-process.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 
 let cluster: Cluster;
 beforeEach(() => {
@@ -22,7 +22,7 @@ const originOf = ({ version }: { version: string }): string => version.slice(0, 
 
 /** A lone peer that has run twice, and so has two segments; the first holds Lyon, the second Nice. */
 async function stoppedAlone(): Promise<PeerProcess> {
-  const [port = 0] = await freePorts(1);
+  const [port = 0] = await findFreePorts(1);
   const alone = await cluster.start('alone', { port });
   await alone.set('Ville', 'Lyon');
   await alone.set('Pays', 'France');
@@ -86,7 +86,7 @@ describe('files that do not hold what was written, of a peer alone', () => {
 
 describe('files that do not hold what was written, of one peer of two', () => {
   test('it gets all from the other, and gives it what only the damaged ones held', async () => {
-    const [p1 = 0, p2 = 0] = await freePorts(2);
+    const [p1 = 0, p2 = 0] = await findFreePorts(2);
     const one = await cluster.start('one', { port: p1 });
     const two = await cluster.start('two', { port: p2, peers: [p1] });
     const before = await two.set('Ville', 'Lyon');

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { execFileSync } from 'node:child_process';
 import { eventually } from '../tools/eventually.js';
 import { Cluster } from '../tools/peer-process.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 import { requireProgram } from '../tools/programs.js';
 import { fewOf } from '../tools/long.js';
 
@@ -17,7 +17,7 @@ describe('a process whose clock is one hour off', () => {
   test.each(fewOf(['-1h', '+1h'], 1))(
     '%s: refuses writes, loses nothing, and is well again once the clock is',
     async (offset) => {
-      const [p1 = 0, p2 = 0, p3 = 0] = await freePorts(3);
+      const [p1 = 0, p2 = 0, p3 = 0] = await findFreePorts(3);
       const one = cluster.configure('one', { port: p1, peers: [p2, p3] });
       const two = cluster.configure('two', { port: p2, peers: [p1, p3] });
       const wrong = cluster.configure('wrong', { port: p3, peers: [p1, p2] });

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { Cluster, type PeerProcess } from '../tools/peer-process.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 import { isLong } from '../tools/long.js';
 
 const [WRITES, KEYS, AT_ONCE] = [isLong ? 100_000 : 10_000, 1000, 100];
@@ -9,7 +9,7 @@ let cluster: Cluster;
 let peers: PeerProcess[];
 beforeAll(async () => {
   cluster = new Cluster();
-  const ports = await freePorts(3);
+  const ports = await findFreePorts(3);
   const all = ports.map((port) => `127.0.0.1:${port}`);
   peers = await Promise.all(
     ports.map((port, i) =>

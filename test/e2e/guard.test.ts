@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { request as httpRequest, type OutgoingHttpHeaders } from 'node:http';
 import { Cluster } from '../tools/peer-process.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 
 const POLLING = '/socket.io/?EIO=4&transport=polling';
 const WEBSOCKET = '/socket.io/?EIO=4&transport=websocket';
@@ -53,7 +53,7 @@ let host: string;
 
 beforeAll(async () => {
   cluster = new Cluster();
-  [port = 0] = await freePorts(1);
+  [port = 0] = await findFreePorts(1);
   host = `localhost:${port}`;
   await cluster.start('door', {
     port,

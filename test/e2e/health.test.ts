@@ -3,11 +3,11 @@ import { randomBytes } from 'node:crypto';
 import { cpSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { findingsOf } from '../../console/network/health-checks.js';
+import { runHealthChecks } from '../../console/network/health-checks.js';
 import { type ConfigInput, Peer } from '../../src/index.js';
 import { eventually } from '../tools/eventually.js';
 import { cli } from '../tools/peer-process.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 import { Proxy } from '../tools/proxy.js';
 
 const NAMES = ['node1', 'node2', 'node3'] as const;
@@ -18,7 +18,7 @@ const opened: Peer[] = [];
 
 beforeEach(async () => {
   folder = mkdtempSync(join(tmpdir(), 'rumeur-health-'));
-  ports = await freePorts(3);
+  ports = await findFreePorts(3);
 });
 afterEach(async () => {
   await Promise.all(opened.splice(0).map((peer) => peer.close()));
@@ -60,7 +60,7 @@ async function runAdvice(peer: Peer, message: string, ...more: string[]): Promis
 const waitUntilHealthy = (peer: Peer): Promise<boolean> =>
   eventually(
     'the status query finds nothing',
-    async () => findingsOf(await peer.clusterStatus())[0].state === 'sync',
+    async () => runHealthChecks(await peer.clusterStatus())[0].state === 'sync',
   );
 
 test('a voter that lost its disk is reported, and the recommended commands repair it', async () => {
@@ -119,7 +119,7 @@ test('after a restore every report shows that writes fail, and names the command
   }
   const hint = expect.stringContaining('--recover-quorum');
   await expect(peers[0].set('seat', 'Bob', { timeoutMs: 50 })).rejects.toMatchObject({ hint });
-  expect(findingsOf(await peers[0].clusterStatus())[0]).toMatchObject({ hint });
+  expect(runHealthChecks(await peers[0].clusterStatus())[0]).toMatchObject({ hint });
   expect((await cli(['--url', peers[0].url, 'status'])).stdout).toMatch(
     /writes fail, NOT_LEADER.*--recover-quorum/,
   );

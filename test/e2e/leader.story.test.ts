@@ -5,7 +5,7 @@ import { extractRecords } from '../tools/export-file.js';
 import { Description } from '../tools/described.js';
 import { eventually } from '../tools/eventually.js';
 import { cli, type CliResult, Cluster, type PeerProcess } from '../tools/peer-process.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 import { http } from '../tools/voters.js';
 
 /* One story in the order of its tests: three processes, set up by the environment alone. */
@@ -15,7 +15,7 @@ let node1: PeerProcess, node2: PeerProcess, node3: PeerProcess;
 let description: Description;
 
 beforeAll(async () => {
-  const ports = await freePorts(3);
+  const ports = await findFreePorts(3);
   for (const [i, port] of ports.entries()) {
     const node = cluster.configure(`node${i + 1}`, { port });
     node.isOfEnv = true;

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Peer } from '../../src/index.js';
 import { eventually } from '../tools/eventually.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 import { codeOf, http } from '../tools/voters.js';
 
 const BUCKETS = ['default', 'visits', 'tags', 'carts', 'seats'];
@@ -13,7 +13,7 @@ let peers: [Peer, Peer, Peer];
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'rumeur-no-op-'));
-  const ports = await freePorts(3);
+  const ports = await findFreePorts(3);
   const buckets = {
     visits: { policy: 'counter' },
     tags: { policy: 'set' },

@@ -9,7 +9,7 @@ import { Peer } from '../../src/index.js';
 import { SecurePeers } from '../tools/secure-peers.js';
 import { eventually } from '../tools/eventually.js';
 import { blocksOf, readPage, ROOT } from '../tools/markdown.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 import { requireProgram } from '../tools/programs.js';
 import { connect, valueOf } from '../tools/socket-client.js';
 
@@ -40,7 +40,7 @@ describe.each(['nginx', 'haproxy'] as const)('%s with the configuration from doc
     one = await peers.open('one', { trustedProxies: ['127.0.0.1'] });
     two = await peers.invited('two', one, { trustedProxies: ['127.0.0.1'] });
     ({ token } = await one.createToken('app', { grants: ['read,write default:*', 'read @cluster:*'] }));
-    [port = 0] = await freePorts(1);
+    [port = 0] = await findFreePorts(1);
     const pem = peers.write('proxy.pem', `${peers.read(one, 'certificate')}\n${peers.read(one, 'key')}\n`);
     const config = (
       blocksOf(readPage('docs/PROXIES.md')).find(({ language }) => language === name)?.text ?? ''

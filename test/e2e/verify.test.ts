@@ -6,7 +6,7 @@ import { eventually } from '../tools/eventually.js';
 import { flip } from '../tools/flip.js';
 import { op, push } from '../tools/hostile-scene.js';
 import { cli, Cluster, type PeerProcess } from '../tools/peer-process.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 import { RawPeer } from '../tools/raw-peer.js';
 import { longTest } from '../tools/long.js';
 
@@ -28,7 +28,7 @@ describe('verify between peers', () => {
   const gossip = { antiEntropyMs: [4000, 4000] } as const;
 
   async function two(config: object = {}): Promise<[PeerProcess, PeerProcess]> {
-    const [first = 0, second = 0] = await freePorts(2);
+    const [first = 0, second = 0] = await findFreePorts(2);
     const a = await cluster.start('a', { port: first, gossip, ...config });
     const b = await cluster.start('b', { port: second, peers: [first], gossip, ...config });
     await b.connected(1);
@@ -86,7 +86,7 @@ describe('verify between peers', () => {
   });
 
   test('a bucket under another policy is reported as refused, and that there is nobody to compare with', async () => {
-    const [first = 0, second = 0] = await freePorts(2);
+    const [first = 0, second = 0] = await findFreePorts(2);
     const a = await cluster.start('a', { port: first, buckets: { notes: { policy: 'lww' } } });
     expect(await a.cli('verify')).toMatchObject({
       code: 3,
@@ -136,7 +136,7 @@ test('Peer.verify', async () => {
 
 describe('verify --store', () => {
   test('of a damaged store names the place, and the peer gets all back from another', async () => {
-    const [first = 0, second = 0] = await freePorts(2);
+    const [first = 0, second = 0] = await findFreePorts(2);
     const a = await cluster.start('a', { port: first });
     const b = await cluster.start('b', { port: second, peers: [first] });
     await a.set('Ville', 'Lyon');

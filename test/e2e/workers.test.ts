@@ -4,11 +4,11 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 
 test('of two workers of a cluster on one port the second is told that it is in use', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'rumeur-workers-'));
-  const [port = 0] = await freePorts(1);
+  const [port = 0] = await findFreePorts(1);
   writeFileSync(
     join(folder, 'main.mjs'),
     `import cluster from 'node:cluster';

@@ -2,8 +2,8 @@ import { describe, expect, test } from '@jest/globals';
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
-import { exitCodeOf } from '../../cli/exit-codes.js';
-import { commandEntries } from '../../cli/command-registry.js';
+import { getExitCode } from '../../cli/exit-codes.js';
+import { listCommands } from '../../cli/command-registry.js';
 import { ERROR_CODES } from '../../src/model/base/errors.js';
 import { parseConfig } from '../../src/config/config.js';
 import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../src/protocol/limits.js';
@@ -90,7 +90,7 @@ describe('docs/OPERATIONS.md', () => {
       ([code = '', exit = '']) => /^`[A-Z_]+`$/.test(code) && /^\d$/.test(exit),
     );
     expect(rows.map(([code = '', exit]) => [code.slice(1, -1), Number(exit)])).toEqual(
-      ERROR_CODES.map((code) => [code, exitCodeOf(code)]),
+      ERROR_CODES.map((code) => [code, getExitCode(code)]),
     );
     expect(rows.filter(([, , advice = '']) => advice.length < 10)).toEqual([]);
   });
@@ -142,7 +142,7 @@ test('the protocol that this version speaks is told wherever somebody upgrades',
 describe('README.md', () => {
   test('lists every command with its aliases', () => {
     const table = proseOf(readme);
-    const names = commandEntries().flatMap(([name, { aliases }]) => [name, ...aliases]);
+    const names = listCommands().flatMap(([name, { aliases }]) => [name, ...aliases]);
     expect(names.filter((name) => !new RegExp(`\`${name}[\` ]`).test(table))).toEqual([]);
   });
 });

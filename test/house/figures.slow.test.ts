@@ -3,8 +3,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { command } from '../../cli/commands/simulate.js';
 import { parseCommand } from '../../cli/help-and-options.js';
-import { experimentOptions } from '../../cli/simulate/options.js';
-import { reportText } from '../../cli/simulate/report.js';
+import { parseExperimentOptions } from '../../cli/simulate/options.js';
+import { formatReport } from '../../cli/simulate/report.js';
 import { runExperiment } from '../../simulator/experiment/experiment.js';
 import { ROOT } from '../tools/markdown.js';
 
@@ -22,7 +22,7 @@ test.each(['README.md', 'docs/SIMULATOR.md'])('what `simulate` prints is what %s
   expect(shown).toHaveLength(1);
   for (const [whole, words = '', former = ''] of shown) {
     const { options } = parseCommand('simulate', command, words.trim().split(' '));
-    const printed = reportText(runExperiment(experimentOptions(options)));
+    const printed = formatReport(runExperiment(parseExperimentOptions(options)));
     const part = printed
       .split('\n')
       .slice(0, former.split('\n').length - 1)

@@ -2,8 +2,8 @@ import { describe, expect, test } from '@jest/globals';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { experimentOptions } from '../../cli/simulate/options.js';
-import { reportText } from '../../cli/simulate/report.js';
+import { parseExperimentOptions } from '../../cli/simulate/options.js';
+import { formatReport } from '../../cli/simulate/report.js';
 import { runExperiment } from '../../simulator/experiment/experiment.js';
 import { findingText, trySeed } from './hunt.js';
 import { SimulationLog } from './long/log.js';
@@ -65,7 +65,7 @@ test('the log of a long run knows what was run by which code, also after the pro
 
 describe('rumeur simulate', () => {
   test('is the same for the same seed, and tells what happened', () => {
-    const options = experimentOptions({
+    const options = parseExperimentOptions({
       peers: '12',
       degree: '5',
       loss: '5',
@@ -90,7 +90,7 @@ describe('rumeur simulate', () => {
     expect(result.bytes).toBeGreaterThan(result.minBytes);
     expect(result.minBytes).toBeGreaterThan(440 * 20);
     expect(result.spread.at(-1)?.share).toBe(1);
-    const text = reportText(result);
+    const text = formatReport(result);
     expect(text).toMatch(
       /^12 peers in a random graph of 30 links, 5 a peer on average, 40 writes; 5% of broadcast messages lost, 25% of peers crash, split in two for 5\.0 s; seed 3/,
     );
@@ -110,7 +110,7 @@ describe('rumeur simulate', () => {
     [{ partition: '61m' }, 'a time up to 60m'],
     [{ seed: '1.5' }, '--seed "1.5"'],
   ])('refuses %j', (written, message) => {
-    expect(() => experimentOptions(written)).toThrow(
+    expect(() => parseExperimentOptions(written)).toThrow(
       expect.objectContaining({
         code: 'ARGUMENT_INVALID',
         message: expect.stringContaining(message) as unknown,

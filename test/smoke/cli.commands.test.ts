@@ -3,7 +3,7 @@ import { writeFile } from 'node:fs/promises';
 import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { cli, Cluster, type PeerProcess } from '../tools/peer-process.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 import { fewOf } from '../tools/long.js';
 
 describe('commands on a running peer', () => {
@@ -14,7 +14,7 @@ describe('commands on a running peer', () => {
 
   beforeAll(async () => {
     cluster = new Cluster();
-    const [port = 0] = await freePorts(1);
+    const [port = 0] = await findFreePorts(1);
     peer = await cluster.start('one', { port, storage: 'memory', buckets: { other: {} } });
   });
   afterAll(() => cluster.stop());
@@ -143,7 +143,7 @@ describe('commands on a running peer', () => {
   });
 
   test('getPeers and status, for people and as JSON', async () => {
-    const other = `127.0.0.1:${(await freePorts(1)).join()}`;
+    const other = `127.0.0.1:${(await findFreePorts(1)).join()}`;
     expect(await run('addPeer', other)).toEqual(ok);
     expect((await run('getPeers')).stdout).toMatch(
       new RegExp(`^url +id +name +state +round trip\nhttp://${other} +- `),
@@ -216,7 +216,7 @@ describe('without a peer', () => {
     );
 
   test('exit 3 says where it was looked for and how to start one', async () => {
-    const [port = 0] = await freePorts(1);
+    const [port = 0] = await findFreePorts(1);
     const peer = cluster.configure('down', { port });
     expect(await peer.cli('get', 'k')).toEqual({
       code: 3,
@@ -231,7 +231,7 @@ describe('without a peer', () => {
   });
 
   test('a wrong config is the better explanation', async () => {
-    const [port = 0] = await freePorts(1);
+    const [port = 0] = await findFreePorts(1);
     const path = join(cluster.folder, 'wrong.json');
     await writeFile(path, JSON.stringify({ port, gosip: {} }));
     expect(await cli([path, 'get', 'k'])).toMatchObject({

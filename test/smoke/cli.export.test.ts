@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { type ConfigInput, Peer } from '../../src/index.js';
 import { eventually } from '../tools/eventually.js';
 import { cli, type CliResult, Cluster } from '../tools/peer-process.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 
 const BYTES = Uint8Array.of(0, 255, 10);
 const BOM = '\uFEFF';
@@ -16,7 +16,7 @@ let backup: string;
 
 /** Opens a peer of its own cluster, with one bucket per policy unless `buckets` is given. */
 async function open(buckets?: ConfigInput['buckets']): Promise<Peer> {
-  const [port = 0] = await freePorts(1);
+  const [port = 0] = await findFreePorts(1);
   const all = {
     orders: { policy: 'fww' },
     carts: { policy: 'siblings' },

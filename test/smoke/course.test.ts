@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { eventually } from '../tools/eventually.js';
 import { Cluster } from '../tools/peer-process.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 
 /** The path of the course that Rumeur grew out of, typed as its students type it. */
 describe('the course', () => {
@@ -12,7 +12,7 @@ describe('the course', () => {
   afterEach(() => cluster.stop());
 
   test('a value set at one peer is read at the other; those who join later hold everything', async () => {
-    const [p1 = 0, p2 = 0, p3 = 0] = await freePorts(3);
+    const [p1 = 0, p2 = 0, p3 = 0] = await findFreePorts(3);
     const one = await cluster.start('config1', { port: p1, peers: [p2] });
     const two = await cluster.start('config2', { port: p2, peers: [p1] });
     await one.connected(1);
@@ -44,7 +44,7 @@ describe('the course', () => {
   });
 
   test('addPeer takes effect now and survives a restart; removePeer keeps a peer out until addPeer', async () => {
-    const [p1 = 0, p2 = 0] = await freePorts(2);
+    const [p1 = 0, p2 = 0] = await findFreePorts(2);
     const one = await cluster.start('one', { port: p1 });
     const two = await cluster.start('two', { port: p2 });
     await one.set('here', 1);

@@ -4,7 +4,7 @@ import { buildOpenApi } from '../../src/server/spec/openapi.js';
 import type { Peer } from '../../src/index.js';
 import { SecurePeers } from '../tools/secure-peers.js';
 import { eventually } from '../tools/eventually.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 import { call, connect } from '../tools/socket-client.js';
 
 const on = (accesses: string, keys: string): string[] =>
@@ -118,7 +118,7 @@ const CANARIES = ['b-canary', 'you/canary'];
 const peers = new SecurePeers();
 let peer: Peer;
 beforeAll(async () => {
-  const [port = 0] = await freePorts(1);
+  const [port = 0] = await findFreePorts(1);
   peer = await peers.open('alpha', {
     port,
     storage: 'memory',

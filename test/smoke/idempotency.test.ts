@@ -8,7 +8,7 @@ import { Peer } from '../../src/index.js';
 import { compactStore } from '../../src/storage/offline-maintenance.js';
 import { SecurePeers } from '../tools/secure-peers.js';
 import { eventually } from '../tools/eventually.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 import { codeOf, leaderOf, openVoters } from '../tools/voters.js';
 
 const BUCKETS = {
@@ -74,7 +74,7 @@ describe('in buckets without a leader', () => {
 
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'rumeur-idempotency-'));
-    ports = await freePorts(2);
+    ports = await findFreePorts(2);
     a = await open(0);
   });
   afterAll(async () => {
@@ -213,7 +213,7 @@ describe.each(['counter', 'leader'] as const)('the limit, in a %s bucket', (poli
   afterAll(() => secure.close());
 
   test('refuses the new keys of a token beyond its share, and evicts nothing', async () => {
-    const [port = 0] = await freePorts(1);
+    const [port = 0] = await findFreePorts(1);
     const peer = await secure.open('alpha', {
       port,
       storage: 'memory',

@@ -13,7 +13,7 @@ import {
 import { KvService } from '../../src/services/kv/kv-service.js';
 import { Replica } from '../../src/replica/replica.js';
 import { eventually } from '../tools/eventually.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 
 /** The library as an embedding program uses it. */
 describe('Peer', () => {
@@ -269,7 +269,7 @@ describe('Peer', () => {
   });
 
   test('a leader whose replica has failed reports no leader, also in the cluster status', async () => {
-    const [port = 0] = await freePorts(1);
+    const [port = 0] = await findFreePorts(1);
     const buckets = { default: { policy: 'leader', voters: [port] } } as const;
     const peer = await start('one', { port, buckets, log: { level: 'silent' } });
     await eventually('it is the leader', () => peer.set('k', 1));

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Peer } from '../../src/index.js';
 import { eventually } from '../tools/eventually.js';
-import { freePorts } from '../tools/ports.js';
+import { findFreePorts } from '../tools/ports.js';
 import { call, connect } from '../tools/socket-client.js';
 
 const buckets = { visits: { policy: 'counter' }, tags: { policy: 'set' } } as const;
@@ -24,7 +24,7 @@ const open = (i: number): Promise<Peer> =>
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'rumeur-safety-'));
-  ports = await freePorts(3);
+  ports = await findFreePorts(3);
   peers = await Promise.all([0, 1, 2].map(open));
   await Promise.all(peers.map((peer) => peer.whenSynced()));
   await eventually('all are linked', async () =>

@@ -4,11 +4,11 @@ import { listProcesses } from '../../cli/lock/process-table.js';
 import { sendSignal } from '../../cli/lock/process-tree.js';
 import { eventually } from './eventually.js';
 import type { Cluster, PeerProcess } from './peer-process.js';
-import { freePorts } from './ports.js';
+import { findFreePorts } from './ports.js';
 
 /** Starts a peer that is the only voter of its bucket `default`. */
 export async function startLoneLeader(cluster: Cluster): Promise<PeerProcess> {
-  const [port = 0] = await freePorts(1);
+  const [port = 0] = await findFreePorts(1);
   const buckets = { default: { policy: 'leader', voters: [port] } } as const;
   const peer = await cluster.start('leader', { port, buckets });
   await eventually('it leads', () => peer.set('ready', true));

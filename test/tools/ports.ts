@@ -1,1 +1,1 @@
-export { freePorts } from '../../cli/free-ports.js';
+export { findFreePorts } from '../../cli/free-ports.js';

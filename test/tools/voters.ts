@@ -1,10 +1,10 @@
 import { type ConfigInput, Peer } from '../../src/index.js';
 import { eventually } from './eventually.js';
-import { freePorts } from './ports.js';
+import { findFreePorts } from './ports.js';
 
 /** Peers in this process, `node1` and so on, whose bucket `default` has a leader; the first three vote. */
 export async function openVoters(count = 3): Promise<[Peer, Peer, Peer, ...Peer[]]> {
-  const ports = await freePorts(count);
+  const ports = await findFreePorts(count);
   const buckets = {
     default: { policy: 'leader', voters: ports.slice(0, 3), forward: true },
     plain: {},

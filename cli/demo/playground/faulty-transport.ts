@@ -21,7 +21,7 @@ export class LinkFaults {
   }
 }
 
-interface Dialled {
+interface OutboundLink {
   readonly url: string;
   /** For both directions. */
   readonly line: DelayLine;
@@ -33,7 +33,7 @@ class FaultyTransport implements Transport {
   readonly #inner: Transport;
   readonly #events: TransportEvents;
   readonly #delayTo: (url: string) => number | undefined;
-  readonly #dialled = new Map<LinkId, Dialled>();
+  readonly #dialled = new Map<LinkId, OutboundLink>();
   #isStopping = false;
 
   constructor(open: TransportFactory, events: TransportEvents, delayTo: (url: string) => number | undefined) {

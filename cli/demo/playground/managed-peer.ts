@@ -2,7 +2,7 @@ import type { ChildProcess } from 'node:child_process';
 import type { DemoPeer } from '../../../src/contract/types/demo-topology.js';
 import { toRumeurError } from '../../../src/model/base/errors.js';
 import type { TracedWrite } from '../../../src/protocol/messages.js';
-import { note } from '../../output.js';
+import { printDiagnostic } from '../../output.js';
 import type { DemoCluster } from '../cluster.js';
 import { formatLogLine, type PeerProcess } from '../peer-process.js';
 import { type ControllerCalls, IpcChannel, type PeerCalls, START_TIMEOUT_MS } from './ipc-channel.js';
@@ -37,12 +37,12 @@ export class ManagedPeer implements DemoPeer {
       ipc: true,
       onLog(line) {
         // The user has caused the fault, so every peer's warning about it would be noise.
-        if (!line.includes('"event":"member-down"')) note(`${name} | ${formatLogLine(line)}`);
+        if (!line.includes('"event":"member-down"')) printDiagnostic(`${name} | ${formatLogLine(line)}`);
       },
       onExit: ({ code, description }, isExpected) => {
         if (isExpected || this.state !== 'running') return;
         this.state = code === 0 ? 'stopped' : 'killed';
-        note(`${name} ${description}`);
+        printDiagnostic(`${name} ${description}`);
         onUnexpectedExit();
       },
     });

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { PeerNode } from '../../../src/node/peer-node.js';
 import { parseConfig } from '../../../src/config/config.js';
-import { untilStopped } from '../../shutdown.js';
+import { waitForShutdown } from '../../shutdown.js';
 import { type ControllerCalls, IpcChannel, type PeerCalls, START_TIMEOUT_MS } from './ipc-channel.js';
 import { LinkFaults } from './faulty-transport.js';
 
@@ -30,6 +30,6 @@ const channel: IpcChannel<PeerCalls, ControllerCalls> = new IpcChannel<PeerCalls
 );
 
 // The operating system closes the channel when the controller exits, even after kill -9.
-if (process.connected) await untilStopped(once(process, 'disconnect'));
+if (process.connected) await waitForShutdown(once(process, 'disconnect'));
 await node?.close();
 process.exit();

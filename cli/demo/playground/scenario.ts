@@ -1,7 +1,7 @@
 import { RumeurError } from '../../../src/model/base/errors.js';
 import { pc } from '../../format/colors.js';
 import { print } from '../../output.js';
-import { SELF } from '../../program-name.js';
+import { PROGRAM_NAME } from '../../program-name.js';
 import type { DemoCluster } from '../cluster.js';
 import { PlaygroundController } from './controller.js';
 import { buildPlan } from './topology.js';
@@ -34,9 +34,9 @@ function formatInstructions(url: string | undefined, { ports, dataFolder }: Play
 
 or type in another terminal:
 
-  ${SELF} --url ${ports[0]} set Ville Lyon
-  ${SELF} --url ${ports.at(-1)} get Ville
-  ${SELF} help fault
+  ${PROGRAM_NAME} --url ${ports[0]} set Ville Lyon
+  ${PROGRAM_NAME} --url ${ports.at(-1)} get Ville
+  ${PROGRAM_NAME} help fault
 
 Ctrl-C ends the demo${dataFolder === undefined ? ', and removes its data' : `; its data stay in ${dataFolder}`}.
 `;

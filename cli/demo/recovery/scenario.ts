@@ -4,10 +4,10 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { RumeurError } from '../../../src/model/base/errors.js';
 import { openConnection } from '../../client.js';
 import { pc } from '../../format/colors.js';
-import { BatchSender, type Sink } from '../../import-export/batch-sender.js';
-import type { Entry } from '../../import-export/record-format.js';
-import { errorText } from '../../output.js';
-import { FORCED } from '../../signals.js';
+import { BatchSender, type ImportSink } from '../../import-export/batch-sender.js';
+import type { ImportRecord } from '../../import-export/record-format.js';
+import { formatError } from '../../output.js';
+import { FORCED_EXIT_CODE } from '../../signals.js';
 import type { DemoCluster } from '../cluster.js';
 import type { PeerProcess } from '../peer-process.js';
 import { type DataSet, loadCities } from './cities.js';
@@ -41,11 +41,11 @@ export async function runRecoveryScenario(cluster: DemoCluster, options: Recover
   const scenario = new RecoveryScenario(cluster, await loadCities(options.maxRecords), options);
   const onError = async (error: Error): Promise<void> => {
     await wait(EXIT_GRACE_MS);
-    cluster.end(1, `demo: ${error instanceof RumeurError ? errorText(error) : error.message}`);
+    cluster.end(1, `demo: ${error instanceof RumeurError ? formatError(error) : error.message}`);
   };
   return cluster.run(
     () => scenario.run().then(() => cluster.end(0), onError),
-    () => cluster.end(FORCED, 'demo: interrupted; ending all peers'),
+    () => cluster.end(FORCED_EXIT_CODE, 'demo: interrupted; ending all peers'),
   );
 }
 
@@ -163,7 +163,7 @@ class RecoveryScenario {
   }
 
   async #import({ name, client }: ConnectedPeer, onProgress: (written: number) => void): Promise<void> {
-    const sink: Sink = {
+    const sink: ImportSink = {
       async setMany(entries) {
         const pairs = entries.map(({ key, value }) => [key, value]);
         await client.call('setMany', pairs, { raw: true });
@@ -172,10 +172,10 @@ class RecoveryScenario {
         await client.call('set', key, value, { raw: true });
       },
     };
-    const onBad = ({ key }: Entry, error: Error): void => {
+    const onBad = ({ key }: ImportRecord, error: Error): void => {
       throw new Error(`${name} refused ${key}`, { cause: error });
     };
-    const sender = new BatchSender(sink, { onBad, patienceMs: TIMEOUT_MS });
+    const sender = new BatchSender(sink, { onInvalid: onBad, retryTimeoutMs: TIMEOUT_MS });
     for (const entry of this.#data.entries) {
       await sender.add(entry);
       onProgress(sender.written);

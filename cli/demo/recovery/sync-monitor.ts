@@ -1,6 +1,6 @@
 import type { Status } from '../../../src/contract/types/status.js';
 import type { Connection } from '../../../src/client/connection.js';
-import { table } from '../../format/table.js';
+import { formatTable } from '../../format/table.js';
 import type { DemoCluster } from '../cluster.js';
 import type { PeerProcess } from '../peer-process.js';
 import { formatCount, type ProgressDisplay } from './progress-display.js';
@@ -91,7 +91,7 @@ export class SyncMonitor {
       const bytes = [pulled, bytesReceived - pulled].map(formatBytes);
       return [name, formatCount(sample.keys), sample.hash, time, ...bytes, role];
     });
-    return `${table(REPORT_HEAD, rows)}
+    return `${formatTable(REPORT_HEAD, rows)}
 In sync after: since the last write, or since the peer's (last) start where that is later.
 `;
   }

@@ -3,9 +3,9 @@ import { compareBroadcasts, type BroadcastComparison } from '../../../simulator/
 import type { BroadcastScenario } from '../../../simulator/flood-vs-tree/scenario.js';
 
 /** How far it is, of 1, and at last the result. What is thrown comes to the page as the worker's `error`. */
-export type Report = number | BroadcastComparison;
+export type WorkerMessage = number | BroadcastComparison;
 
-const report = (news: Report): void => postMessage(news);
+const report = (news: WorkerMessage): void => postMessage(news);
 
 addEventListener('message', ({ data }: MessageEvent<BroadcastScenario>) =>
   report(compareBroadcasts(data, report)),

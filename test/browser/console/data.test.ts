@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { Locator, Page } from 'playwright-core';
 import { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
-import { freePorts } from '../../tools/ports.js';
+import { findFreePorts } from '../../tools/ports.js';
 import { expectAccessible, inBrowser, PHONE, tabTo } from './visit.js';
 
 const MARKUP = '<img src=x onerror=alert(1)>';
@@ -31,7 +31,7 @@ inBrowser('the page of the data', (visit) => {
   const at = (path: string): string => `${here.url}/#/data/${path}`;
 
   beforeAll(async () => {
-    const [port = 0] = await freePorts(1);
+    const [port = 0] = await findFreePorts(1);
     const buckets = {
       carts: { policy: 'siblings' },
       orders: { policy: 'fww' },

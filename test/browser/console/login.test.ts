@@ -2,13 +2,13 @@ import { expect, test } from '@jest/globals';
 import { once } from 'node:events';
 import { createServer } from 'node:https';
 import { SecurePeers } from '../../tools/secure-peers.js';
-import { freePorts } from '../../tools/ports.js';
+import { findFreePorts } from '../../tools/ports.js';
 import { expectAccessible, inBrowser } from './visit.js';
 
 inBrowser('the console of a secure peer', (visit) => {
   test('asks for a token, and lends its login to no other page of the host, even one that is allowed', async () => {
     const peers = new SecurePeers();
-    const [port] = await freePorts(1);
+    const [port] = await findFreePorts(1);
     const foreignUrl = `https://127.0.0.1:${port}`;
     const peer = await peers.open('shop', { allowedOrigins: [foreignUrl] });
     const tls = { key: peers.read(peer, 'key'), cert: peers.read(peer, 'certificate') };

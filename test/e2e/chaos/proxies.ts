@@ -1,4 +1,4 @@
-import { freePorts } from '../../tools/ports.js';
+import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
 import { type Cut, type Network, pairsOf } from './network.js';
 
@@ -14,7 +14,7 @@ export class ProxyNetwork implements Network {
   }
 
   static async open(count: number): Promise<ProxyNetwork> {
-    const network = new ProxyNetwork(await freePorts(count));
+    const network = new ProxyNetwork(await findFreePorts(count));
     for (const [low, high] of pairsOf(count))
       network.#proxies.set(nameOf(low, high), await Proxy.to(network.#ports[low] ?? 0));
     return network;

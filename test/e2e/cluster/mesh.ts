@@ -2,7 +2,7 @@ import type { Random } from '../../../src/model/base/random.js';
 import type { ConfigInput, PeerInfo, Status } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { Cluster, type PeerProcess } from '../../tools/peer-process.js';
-import { freePorts } from '../../tools/ports.js';
+import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
 import { type Connection, connectionsOf } from './connections.js';
 
@@ -43,7 +43,7 @@ export class Mesh {
   }
 
   static async open(options: MeshOptions): Promise<Mesh> {
-    const ports = await freePorts(options.peers);
+    const ports = await findFreePorts(options.peers);
     const proxies = [await Proxy.to(ports[0] ?? 0), await Proxy.to(ports.at(-1) ?? 0)];
     return new Mesh(ports, proxies, options);
   }

@@ -6,7 +6,7 @@ import { KeyPair } from '../../../src/security/key-pair.js';
 import { SecurePeers, isLinked, linked } from '../../tools/secure-peers.js';
 import { eventually } from '../../tools/eventually.js';
 import { Intruder, newcomer, requestOf, statusOf } from '../../tools/intruder.js';
-import { freePorts } from '../../tools/ports.js';
+import { findFreePorts } from '../../tools/ports.js';
 import { RawPeer } from '../../tools/raw-peer.js';
 
 let peers: SecurePeers;
@@ -68,7 +68,7 @@ test('an eviction ends all links of a key, whatever ids and names they go by', a
 });
 
 test('a voter cannot keep its key by staying linked, and the other two go on', async () => {
-  const voters = await freePorts(3);
+  const voters = await findFreePorts(3);
   const config = {
     cluster: { secretFile: peers.write('secret', newcomer().self) },
     buckets: { default: { policy: 'leader', voters, forward: true } },

@@ -12,7 +12,7 @@ import { extractRecords } from '../../tools/export-file.js';
 import { Authority } from '../../tools/authority.js';
 import { eventually } from '../../tools/eventually.js';
 import { CLI, cli, type CliResult, Cluster, NODE, type PeerProcess } from '../../tools/peer-process.js';
-import { freePorts } from '../../tools/ports.js';
+import { findFreePorts } from '../../tools/ports.js';
 import { Terminal } from '../../tools/terminal.js';
 import { requireProgram } from '../../tools/programs.js';
 
@@ -55,7 +55,7 @@ async function listening(server: Server, on = 0): Promise<number> {
 }
 
 async function configure(name: string, config: Partial<ConfigInput> = {}): Promise<PeerProcess> {
-  const [free = 0] = await freePorts(1);
+  const [free = 0] = await findFreePorts(1);
   return cluster.configure(name, { port: free, security: { mode: 'required' }, cluster: 'shop', ...config });
 }
 
@@ -75,7 +75,7 @@ async function token(name: string, ...grants: string[]): Promise<string[]> {
 }
 
 beforeAll(async () => {
-  [port = 0] = await freePorts(1);
+  [port = 0] = await findFreePorts(1);
   const buckets = { carts: {}, locks: { policy: 'leader', voters: [port] } } as const;
   first = await configure('first', { port, buckets, log: { level: 'debug', format: 'json' } });
   fingerprint = await said(first.cli('fingerprint'));

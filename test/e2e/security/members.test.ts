@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { Peer } from '../../../src/index.js';
 import { SecurePeers, isLinked, linked } from '../../tools/secure-peers.js';
 import { eventually } from '../../tools/eventually.js';
-import { statusText } from '../../../cli/commands/status.js';
+import { formatStatus } from '../../../cli/commands/status.js';
 
 let peers: SecurePeers;
 beforeEach(() => void (peers = new SecurePeers()));
@@ -84,7 +84,7 @@ test('an evicted key is cut everywhere and never comes back; whom it has invited
   await linked(a, c);
   await eventually(
     'b tells why',
-    async () => statusText(await b.status(), Date.now(), await b.getPeers()).includes('the key was evicted'),
+    async () => formatStatus(await b.status(), Date.now(), await b.getPeers()).includes('the key was evicted'),
     { withinMs: 5000 },
   );
   await expect(b.join((await c.invite()).invitation)).rejects.toMatchObject(refused('evicted'));

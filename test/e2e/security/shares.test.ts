@@ -4,7 +4,7 @@ import type { Peer } from '../../../src/index.js';
 import { SecurePeers } from '../../tools/secure-peers.js';
 import { eventually } from '../../tools/eventually.js';
 import { longTest } from '../../tools/long.js';
-import { freePorts } from '../../tools/ports.js';
+import { findFreePorts } from '../../tools/ports.js';
 import { call, connect } from '../../tools/socket-client.js';
 import { open } from '../../unit/net/raw-http.js';
 
@@ -43,7 +43,7 @@ test('pending requests count against their token after the client has disconnect
 longTest(
   'one token gets half of the locks',
   async () => {
-    const [port = 0] = await freePorts(1);
+    const [port = 0] = await findFreePorts(1);
     const peer = await peers.open('a', {
       port,
       buckets: { locks: { policy: 'leader', voters: [`127.0.0.1:${port}`] } },

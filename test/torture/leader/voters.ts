@@ -4,7 +4,7 @@ import type { ConfigInput } from '../../../src/index.js';
 import type { Cut } from '../../e2e/chaos/network.js';
 import { eventually } from '../../tools/eventually.js';
 import { Cluster, type PeerProcess } from '../../tools/peer-process.js';
-import { freePorts } from '../../tools/ports.js';
+import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
 import { FakeClock } from '../clock/fake-clock.js';
 
@@ -33,7 +33,7 @@ export class Voters {
   readonly all: Voter[] = [];
 
   async open(): Promise<void> {
-    const ports = await freePorts(COUNT);
+    const ports = await findFreePorts(COUNT);
     for (const [i, port] of ports.entries()) {
       const ways = new Map<number, Proxy>();
       for (const other of ports) if (other !== port) ways.set(other, await Proxy.to(other));

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { parseArgv } from '../../../cli/argv.js';
-import { nearestCommand } from '../../../cli/suggest-command.js';
+import { suggestCommand } from '../../../cli/suggest-command.js';
 
 const parse = (line: string, url?: string) => parseArgv(line === '' ? [] : line.split(' '), url);
 const run = (config: string | undefined, command: string, ...rest: string[]) => ({
@@ -128,6 +128,6 @@ describe('help, version and mistakes', () => {
     ['frobnicate', undefined],
     ['', undefined],
   ])('the command nearest to %j is %s', (word, expected) => {
-    expect(nearestCommand(word)).toBe(expected);
+    expect(suggestCommand(word)).toBe(expected);
   });
 });

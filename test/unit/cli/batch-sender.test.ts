@@ -1,13 +1,13 @@
 import { describe, expect, test } from '@jest/globals';
-import { BatchSender, type Sink } from '../../../cli/import-export/batch-sender.js';
-import type { Entry } from '../../../cli/import-export/record-format.js';
+import { BatchSender, type ImportSink } from '../../../cli/import-export/batch-sender.js';
+import type { ImportRecord } from '../../../cli/import-export/record-format.js';
 import { RumeurError, type ErrorCode } from '../../../src/model/base/errors.js';
 
-const entry = (number: number, key = `k${number}`, value = String(number)): Entry => ({ number, key, value });
+const entry = (number: number, key = `k${number}`, value = String(number)): ImportRecord => ({ number, key, value });
 
 /** A place for entries that takes them at once, in order, unless told otherwise. */
-class Place implements Sink {
-  readonly data = new Map<string, Entry['value']>();
+class Place implements ImportSink {
+  readonly data = new Map<string, ImportRecord['value']>();
   readonly batches: number[] = [];
   /** Keys that it refuses, alone or in a batch. */
   readonly refused = new Map<string, ErrorCode>();
@@ -16,7 +16,7 @@ class Place implements Sink {
   underWay = 0;
   most = 0;
 
-  async setMany(entries: readonly Entry[]): Promise<void> {
+  async setMany(entries: readonly ImportRecord[]): Promise<void> {
     this.most = Math.max(this.most, ++this.underWay);
     const failure = this.next.shift() ?? entries.map(({ key }) => this.refused.get(key)).find((code) => code);
     if (failure === undefined) {
@@ -28,7 +28,7 @@ class Place implements Sink {
     if (failure !== undefined) throw new RumeurError(failure, 'refused');
   }
 
-  async set({ key, value }: Entry): Promise<void> {
+  async set({ key, value }: ImportRecord): Promise<void> {
     await Promise.resolve();
     const code = this.refused.get(key);
     if (code !== undefined) throw new RumeurError(code, 'refused');
@@ -38,7 +38,7 @@ class Place implements Sink {
 
 function sender(place: Place) {
   const bad: number[] = [];
-  return { bad, it: new BatchSender(place, { onBad: ({ number }) => bad.push(number), patienceMs: 5000 }) };
+  return { bad, it: new BatchSender(place, { onInvalid: ({ number }) => bad.push(number), retryTimeoutMs: 5000 }) };
 }
 
 describe('BatchSender', () => {
@@ -105,7 +105,7 @@ describe('BatchSender', () => {
 test('a retried batch keeps the parts of a set that a later batch also adds to', async () => {
   const place = Object.assign(new Place(), { isOfParts: true });
   place.next.push('OVERLOADED');
-  const sender = new BatchSender(place, { onBad: () => undefined, patienceMs: 1000 });
+  const sender = new BatchSender(place, { onInvalid: () => undefined, retryTimeoutMs: 1000 });
   for (let i = 0; i < 1001; i++) await sender.add(entry(i, 'set'));
   await sender.finish();
   expect(place.batches).toEqual([1, 1000]);

@@ -1,11 +1,11 @@
 import { expect, test } from '@jest/globals';
-import { exitCodeOf } from '../../../cli/exit-codes.js';
+import { getExitCode } from '../../../cli/exit-codes.js';
 import { ERROR_CODES, RumeurError } from '../../../src/model/base/errors.js';
-import { errorText, shownName } from '../../../cli/output.js';
+import { formatError, formatName } from '../../../cli/output.js';
 
 test('every error code has its exit code', () => {
   const byExit = Object.fromEntries(
-    [0, 1, 2, 3, 4, 5].map((exit) => [exit, ERROR_CODES.filter((code) => exitCodeOf(code) === exit)]),
+    [0, 1, 2, 3, 4, 5].map((exit) => [exit, ERROR_CODES.filter((code) => getExitCode(code) === exit)]),
   );
   expect(byExit).toEqual({
     0: [],
@@ -34,26 +34,26 @@ test('every error code has its exit code', () => {
 });
 
 test('errors are one line with what to do; further lines of the message follow', () => {
-  expect(errorText(new RumeurError('IN_USE', 'taken', { hint: 'stop it' }))).toBe(
+  expect(formatError(new RumeurError('IN_USE', 'taken', { hint: 'stop it' }))).toBe(
     'rumeur: taken (IN_USE); stop it',
   );
-  expect(errorText(new RumeurError('INTERNAL', 'odd'))).toBe('rumeur: odd (INTERNAL)');
-  expect(errorText(new RumeurError('CONFIG_INVALID', 'c.json: 2 problems\n  a\n  b', { hint: 'see' }))).toBe(
+  expect(formatError(new RumeurError('INTERNAL', 'odd'))).toBe('rumeur: odd (INTERNAL)');
+  expect(formatError(new RumeurError('CONFIG_INVALID', 'c.json: 2 problems\n  a\n  b', { hint: 'see' }))).toBe(
     'rumeur: c.json: 2 problems (CONFIG_INVALID); see\n  a\n  b',
   );
 });
 
 test('what a peer has put into an error cannot steer the terminal', () => {
-  expect(errorText(new RumeurError('IN_USE', '\u001b[2J', { hint: '\r\u009b' }))).toBe(
+  expect(formatError(new RumeurError('IN_USE', '\u001b[2J', { hint: '\r\u009b' }))).toBe(
     'rumeur: \\u001b[2J (IN_USE); \\u000d\\u009b',
   );
 });
 
 test('names stay on one line and cannot steer the terminal', () => {
-  expect(shownName('\u009b2J')).toBe('"\\u009b2J"');
-  expect(shownName('Ville')).toBe('Ville');
-  expect(shownName('a b "c" é')).toBe('a b "c" é');
-  expect(shownName('a\nb')).toBe('"a\\nb"');
-  expect(shownName('\u001b[2J')).toBe('"\\u001b[2J"');
-  expect(shownName('"a"')).toBe('"\\"a\\""');
+  expect(formatName('\u009b2J')).toBe('"\\u009b2J"');
+  expect(formatName('Ville')).toBe('Ville');
+  expect(formatName('a b "c" é')).toBe('a b "c" é');
+  expect(formatName('a\nb')).toBe('"a\\nb"');
+  expect(formatName('\u001b[2J')).toBe('"\\u001b[2J"');
+  expect(formatName('"a"')).toBe('"\\"a\\""');
 });

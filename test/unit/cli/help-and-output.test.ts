@@ -1,21 +1,21 @@
 import { describe, expect, test } from '@jest/globals';
-import { type Explained, explainedJson, explainedText } from '../../../cli/commands/explain.js';
-import { statusText } from '../../../cli/commands/status.js';
-import { duration } from '../../../cli/format/units.js';
-import { changeJson, changeLine } from '../../../cli/commands/watch.js';
+import { type RawExplanation, formatExplanationJson, formatExplanation } from '../../../cli/commands/explain.js';
+import { formatStatus } from '../../../cli/commands/status.js';
+import { formatDuration } from '../../../cli/format/units.js';
+import { formatChangeJson, formatChange } from '../../../cli/commands/watch.js';
 import { formatLogLine } from '../../../cli/demo/peer-process.js';
-import { helpText, parseCommand } from '../../../cli/help-and-options.js';
-import { COMMANDS, commandEntries } from '../../../cli/command-registry.js';
-import { shownSeconds } from '../../../cli/import-export/progress.js';
-import { formatOf } from '../../../cli/import-export/files.js';
+import { buildHelp, parseCommand } from '../../../cli/help-and-options.js';
+import { COMMANDS, listCommands } from '../../../cli/command-registry.js';
+import { formatSeconds } from '../../../cli/import-export/progress.js';
+import { detectFormat } from '../../../cli/import-export/files.js';
 import type { PeerId } from '../../../src/model/base/ids.js';
 import { OPERATIONS } from '../../../src/services/dispatcher.js';
 import type { Status } from '../../../src/contract/types/status.js';
 
 describe('help', () => {
   test('lists every command with its aliases, and with what it or its operation does', async () => {
-    const help = (await helpText(undefined)).replaceAll(/\s+/g, ' ');
-    for (const [name, { aliases, summary }] of commandEntries()) {
+    const help = (await buildHelp(undefined)).replaceAll(/\s+/g, ' ');
+    for (const [name, { aliases, summary }] of listCommands()) {
       expect(help).toContain([name, ...aliases].join('|'));
       expect(help).toContain(summary ?? OPERATIONS.find((operation) => operation.name === name)?.summary);
     }
@@ -23,8 +23,8 @@ describe('help', () => {
   });
 
   test('of every command has its arguments and examples that its parser takes', async () => {
-    for (const [name, { load }] of commandEntries()) {
-      const help = await helpText(name);
+    for (const [name, { load }] of listCommands()) {
+      const help = await buildHelp(name);
       const { command } = await load();
       for (const [argument] of command.usage.arguments) expect(help).toContain(argument);
       for (const example of command.usage.examples) expect(help).toContain(`  rumeur ${example}`);
@@ -73,7 +73,7 @@ describe('the arguments of a command', () => {
       await expect(parse(name, '--bucket', 'b')).rejects.toMatchObject({
         message: `${name}: unknown option '--bucket'`,
       });
-      expect(await helpText(name)).not.toContain('--bucket');
+      expect(await buildHelp(name)).not.toContain('--bucket');
     }
     expect((await parse('status', '--bucket', 'b')).globals.bucket).toBe('b');
   });
@@ -123,21 +123,21 @@ describe('a change', () => {
   const deleted = { id: 'w', bucket: 'default', key: 'a"b', deleted: true, version: 'o.1', timestamp: '00' };
 
   test('as a line', () => {
-    expect(changeLine(change)).toBe('set a"b 1.10');
-    expect(changeLine(deleted)).toBe('delete a"b');
-    expect(changeLine(several)).toBe('set k 1 (+2)');
-    expect(changeLine(member)).toBe('add k "a\\nb"');
-    expect(changeLine({ ...member, member: 'm', added: false })).toBe('remove k m');
+    expect(formatChange(change)).toBe('set a"b 1.10');
+    expect(formatChange(deleted)).toBe('delete a"b');
+    expect(formatChange(several)).toBe('set k 1 (+2)');
+    expect(formatChange(member)).toBe('add k "a\\nb"');
+    expect(formatChange({ ...member, member: 'm', added: false })).toBe('remove k m');
   });
 
   test('as JSON, digit by digit', () => {
-    expect(changeJson(change)).toBe(
+    expect(formatChangeJson(change)).toBe(
       '{"bucket":"default","key":"a\\"b","value":1.10,"version":"o.1","timestamp":"00"}',
     );
     const about = { bucket: 'b', key: 'k', version: 'o.1', timestamp: '00' };
-    expect(JSON.parse(changeJson(several))).toEqual({ ...about, value: 1, siblings: 3 });
-    expect(JSON.parse(changeJson(member))).toEqual({ ...about, member: 'a\nb', added: true });
-    expect(JSON.parse(changeJson(deleted))).toEqual({
+    expect(JSON.parse(formatChangeJson(several))).toEqual({ ...about, value: 1, siblings: 3 });
+    expect(JSON.parse(formatChangeJson(member))).toEqual({ ...about, member: 'a\nb', added: true });
+    expect(JSON.parse(formatChangeJson(deleted))).toEqual({
       bucket: 'default',
       key: 'a"b',
       deleted: true,
@@ -202,7 +202,7 @@ test('a status for people', () => {
     },
     counters: {},
   };
-  const text = statusText(status, 1_060_000);
+  const text = formatStatus(status, 1_060_000);
   for (const part of [
     'not in sync, 1 of 1',
     'read-only for 2 min, DISK_FULL: no room',
@@ -217,8 +217,8 @@ test('a status for people', () => {
     'and until three (her) has them, last heard of 30 s ago',
   ])
     expect(text).toContain(part);
-  expect(statusText({ ...status, inSync: true, readOnly: false })).toMatch(/^in sync, 1 of 1/m);
-  expect(statusText({ ...status, peers: [] })).toContain('alone');
+  expect(formatStatus({ ...status, inSync: true, readOnly: false })).toMatch(/^in sync, 1 of 1/m);
+  expect(formatStatus({ ...status, peers: [] })).toContain('alone');
   expect(text).not.toContain('redundancy');
   const counters = {
     pushesReceived: 1100,
@@ -233,7 +233,7 @@ test('a status for people', () => {
     usefulBytesReceived: 2 ** 20,
     deltaBytesReceived: 512,
   };
-  expect(statusText({ ...status, counters })).toContain(
+  expect(formatStatus({ ...status, counters })).toContain(
     `received 1,000 writes by push and 2,000 by comparison; 100 needless copies, redundancy 0.10
 2.5 hops on average, 7 at most
 grafts: 3 sent, 0 received; prunes: 12 sent, 0 received
@@ -251,7 +251,7 @@ describe('an explanation', () => {
     peer: { id: 'me' as PeerId, name: 'one' },
     received: { at: 1000, via: 'delta' as const, peer: { id: 'you' as PeerId, name: null } },
   };
-  const explained: Explained = {
+  const explained: RawExplanation = {
     bucket: 'default',
     key: 'k\n',
     policy: 'lww',
@@ -264,7 +264,7 @@ describe('an explanation', () => {
   };
 
   test('for people', () => {
-    const lines = explainedText(explained).split('\n');
+    const lines = formatExplanation(explained).split('\n');
     for (const line of [
       '"k\\n"  (bucket default, policy lww)',
       '1.10',
@@ -280,13 +280,13 @@ describe('an explanation', () => {
     ])
       expect(lines).toContain(line);
     const gone = { ...explained, writes: [], replaced: [] };
-    expect(explainedText(gone)).toContain('nothing stands here');
+    expect(formatExplanation(gone)).toContain('nothing stands here');
     const set = { ...explained, writes: [{ member: 'm', deleted: true as const, ...write }], more: true };
-    expect(explainedText(set)).toMatch(/^m: deleted\n[^]*\nand further members\n/m);
+    expect(formatExplanation(set)).toMatch(/^m: deleted\n[^]*\nand further members\n/m);
   });
 
   test('as JSON, digit by digit', () => {
-    const json = explainedJson(explained);
+    const json = formatExplanationJson(explained);
     expect(json).toContain('"value":1.10,');
     const { writes, ...about } = explained;
     expect(JSON.parse(json)).toEqual({ ...about, writes: [{ ...writes[0], value: 1.1 }] });
@@ -294,7 +294,7 @@ describe('an explanation', () => {
 });
 
 test('times', () => {
-  expect([0, 999, 1000, 61_000, 3_600_000, 90_061_000].map(duration)).toEqual([
+  expect([0, 999, 1000, 61_000, 3_600_000, 90_061_000].map(formatDuration)).toEqual([
     '0 s',
     '0 s',
     '1 s',
@@ -302,19 +302,19 @@ test('times', () => {
     '1 h',
     '1 d 1 h',
   ]);
-  expect([0.2, 59, 61, 3700].map(shownSeconds)).toEqual(['1 s', '59 s', '1 min 1 s', '1 h 1 min']);
+  expect([0.2, 59, 61, 3700].map(formatSeconds)).toEqual(['1 s', '59 s', '1 min 1 s', '1 h 1 min']);
 });
 
 test('the format of a file', () => {
-  expect(formatOf('-', undefined)).toBe('ndjson');
-  expect(['a.ndjson', 'a.JSONL', 'a.json'].map((file) => formatOf(file, undefined))).toEqual([
+  expect(detectFormat('-', undefined)).toBe('ndjson');
+  expect(['a.ndjson', 'a.JSONL', 'a.json'].map((file) => detectFormat(file, undefined))).toEqual([
     'ndjson',
     'ndjson',
     'json',
   ]);
-  expect(formatOf('a.json', 'ndjson')).toBe('ndjson');
-  expect(() => formatOf('a.csv', undefined)).toThrow(/does not tell/);
-  expect(() => formatOf('a.json', 'csv')).toThrow(/unknown format/);
+  expect(detectFormat('a.json', 'ndjson')).toBe('ndjson');
+  expect(() => detectFormat('a.csv', undefined)).toThrow(/does not tell/);
+  expect(() => detectFormat('a.json', 'csv')).toThrow(/unknown format/);
 });
 
 test('log lines of several peers in one terminal', () => {

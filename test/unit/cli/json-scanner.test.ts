@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from '../../tools/properties.js';
-import { exactJson, scanJson } from '../../../cli/json-scanner.js';
+import { compactIfLossless, scanJson } from '../../../cli/json-scanner.js';
 
 describe('scanJson', () => {
   test('takes out white space between tokens only', () => {
@@ -79,7 +79,7 @@ describe('exactJson', () => {
     ['{"__proto__":1}', '{"__proto__":1}'],
     ['{"b":1,"1":2}', '{"b":1,"1":2}'],
     ['"\\ud800"', '"\\ud800"'],
-  ])('%s is JSON', (text, expected) => expect(exactJson(text)).toBe(expected));
+  ])('%s is JSON', (text, expected) => expect(compactIfLossless(text)).toBe(expected));
 
   test.each([
     '1.10',
@@ -94,5 +94,5 @@ describe('exactJson', () => {
     'Lyon',
     '',
     '{a:1}',
-  ])('%j would lose something, or is no JSON', (text) => expect(exactJson(text)).toBeUndefined());
+  ])('%j would lose something, or is no JSON', (text) => expect(compactIfLossless(text)).toBeUndefined());
 });

@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
 import { Buffer } from 'node:buffer';
 import fc from '../../tools/properties.js';
-import { LineSplitter, type Line } from '../../../cli/import-export/line-splitter.js';
+import { LineSplitter, type InputLine } from '../../../cli/import-export/line-splitter.js';
 
-function split(chunks: readonly (string | Uint8Array)[], longest?: number): Line[] {
+function split(chunks: readonly (string | Uint8Array)[], longest?: number): InputLine[] {
   const splitter = new LineSplitter(longest);
   const lines = chunks.flatMap((chunk) =>
     splitter.push(typeof chunk === 'string' ? Buffer.from(chunk) : chunk),
@@ -11,7 +11,7 @@ function split(chunks: readonly (string | Uint8Array)[], longest?: number): Line
   return [...lines, ...splitter.end()];
 }
 
-const texts = (lines: readonly Line[]) => lines.map(({ number, text, problem }) => [number, text ?? problem]);
+const texts = (lines: readonly InputLine[]) => lines.map(({ number, text, problem }) => [number, text ?? problem]);
 
 describe('lines', () => {
   test('are numbered from 1; empty ones count and are left out', () => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import fc, { anyCharacter } from '../../tools/properties.js';
-import { isBad, parseLine, parseObject } from '../../../cli/import-export/record-format.js';
+import { isInvalidRecord, parseLine, parseObject } from '../../../cli/import-export/record-format.js';
 
 const LIMITS = { keyBytes: 10, valueBytes: 100, valueDepth: 3 };
 
@@ -84,7 +84,7 @@ describe('an object of key to value', () => {
 
   test('bad members are reported one by one', () => {
     const parsed = parseObject('{"a":1,"":2,"a":3,"c":{"d":1,"d":2},"e":5}', LIMITS);
-    expect(parsed.map((one) => (isBad(one) ? one.problem : one.key))).toEqual([
+    expect(parsed.map((one) => (isInvalidRecord(one) ? one.problem : one.key))).toEqual([
       'a',
       expect.stringContaining('at least one character'),
       'the key "a" occurs twice',

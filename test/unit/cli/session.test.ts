@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { once } from 'node:events';
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
-import { Session } from '../../../cli/session.js';
+import { CliSession } from '../../../cli/session.js';
 
 let server: Server;
 const sockets: Socket[] = [];
@@ -19,7 +19,7 @@ afterEach(() => {
 
 test('who takes a connection and does not answer is running: nobody is told to start it', async () => {
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const session = new Session(undefined, { url, json: false, bucket: undefined, timeoutMs: 100 }, undefined);
+  const session = new CliSession(undefined, { url, json: false, bucket: undefined, timeoutMs: 100 }, undefined);
   await expect(session.connect()).rejects.toMatchObject({
     code: 'PEER_UNREACHABLE',
     message: expect.stringMatching(/no answer (in time|within 100 ms)$/),

@@ -1,29 +1,29 @@
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
-import { helpText } from '../../../cli/help-and-options.js';
-import { experimentOptions } from '../../../cli/simulate/options.js';
-import { reportText } from '../../../cli/simulate/report.js';
-import { progressText } from '../../../cli/simulate/progress.js';
-import { Progress, TerminalLine } from '../../../cli/import-export/progress.js';
+import { buildHelp } from '../../../cli/help-and-options.js';
+import { parseExperimentOptions } from '../../../cli/simulate/options.js';
+import { formatReport } from '../../../cli/simulate/report.js';
+import { formatProgress } from '../../../cli/simulate/progress.js';
+import { TransferProgress, TerminalLine } from '../../../cli/import-export/progress.js';
 import { addMesh, buildMeasuredSettings } from '../../../simulator/experiment/cluster-setup.js';
 import { runExperiment } from '../../../simulator/experiment/experiment.js';
 import type { ExperimentProgress } from '../../../simulator/experiment/options.js';
 import { World } from '../../../simulator/world.js';
 
-const played = (written: Record<string, string>) => runExperiment(experimentOptions(written));
+const played = (written: Record<string, string>) => runExperiment(parseExperimentOptions(written));
 
 describe('the cluster that is played', () => {
   test('is the mesh that a user would have, where nothing comes twice', () => {
     const result = played({ peers: '8', writes: '16' });
     expect(result).toMatchObject({ links: 28, redundancy: 0, prunes: 0, hops: { mean: 1, max: 1 } });
-    expect(reportText(result)).toMatch(/^8 peers in a mesh of 28 links, 16 writes;/);
+    expect(formatReport(result)).toMatch(/^8 peers in a mesh of 28 links, 16 writes;/);
   });
 
   test('is a mesh up to gossip.fullMeshMaxPeers and one more peers, unless --degree is given', () => {
-    const degreeOf = (written: Record<string, string>) => experimentOptions(written).degree;
+    const degreeOf = (written: Record<string, string>) => parseExperimentOptions(written).degree;
     expect(degreeOf({ peers: '51' })).toBe('mesh');
     expect(degreeOf({ peers: '52' })).toBe(5);
     expect(degreeOf({ peers: '51', degree: '7' })).toBe(7);
-    expect(reportText(played({ peers: '8', writes: '2', degree: '3' }))).toMatch(
+    expect(formatReport(played({ peers: '8', writes: '2', degree: '3' }))).toMatch(
       /^8 peers in a random graph of 12 links, 3 a peer on average, 2 writes;/,
     );
   });
@@ -37,7 +37,7 @@ describe('redundancy', () => {
     expect(result.grown.writes).toBe(10);
     expect(result.grown.redundancy).toBeLessThan(0.1);
     expect(result.redundancy).toBeGreaterThan(0.5);
-    expect(reportText(result)).toMatch(
+    expect(formatReport(result)).toMatch(
       /grown trees +0\.0\d: of the 10 writes before which their peers had made 5/,
     );
   });
@@ -45,7 +45,7 @@ describe('redundancy', () => {
   test('is explained where no tree has grown', () => {
     const result = played(graph);
     expect(result.grown).toEqual({ writes: 0, redundancy: null });
-    expect(reportText(result)).toContain('no peer wrote more than 5 times, so no tree has grown');
+    expect(formatReport(result)).toContain('no peer wrote more than 5 times, so no tree has grown');
   });
 });
 
@@ -75,7 +75,7 @@ test('what a member has announced is held once in a whole world, however many ha
 describe('progress', () => {
   test('rises over the whole run and says what is going on', () => {
     const seen: ExperimentProgress[] = [];
-    runExperiment(experimentOptions({ peers: '4', writes: '4', crash: '25' }), (now) => seen.push(now));
+    runExperiment(parseExperimentOptions({ peers: '4', writes: '4', crash: '25' }), (now) => seen.push(now));
     const shares = seen.map(({ share }) => share);
     expect(shares).toEqual([...shares].sort((a, b) => a - b));
     expect([...new Set(seen.map(({ stage }) => stage))]).toEqual(['forming', 'writing', 'settling']);
@@ -84,10 +84,10 @@ describe('progress', () => {
   });
 
   test('is told with the time that is left, where that is known', () => {
-    expect(progressText({ stage: 'writing', share: 0.432, virtualMs: 13_940 }, 10)).toBe(
+    expect(formatProgress({ stage: 'writing', share: 0.432, virtualMs: 13_940 }, 10)).toBe(
       '43.2%, writes and faults, at 13.9 s of virtual time, 14 s left',
     );
-    expect(progressText({ stage: 'forming', share: 0.05, virtualMs: 5000 }, 2)).toBe(
+    expect(formatProgress({ stage: 'forming', share: 0.05, virtualMs: 5000 }, 2)).toBe(
       '5.0%, the cluster forms, at 5.0 s of virtual time',
     );
   });
@@ -110,7 +110,7 @@ describe('on a terminal', () => {
   });
 
   test('progress changes nothing that a Ctrl-C would leave changed', () => {
-    const progress = new Progress({ label: 'import', total: 10 });
+    const progress = new TransferProgress({ label: 'import', total: 10 });
     progress.update(5, 5);
     new TerminalLine('simulate').show(() => 'half of it');
     expect(written).toContain('half of it');
@@ -122,7 +122,7 @@ describe('on a terminal', () => {
 });
 
 test('help tells the range of every number', async () => {
-  const help = (await helpText('simulate')).replaceAll(/\s+/g, ' ');
+  const help = (await buildHelp('simulate')).replaceAll(/\s+/g, ' ');
   for (const range of ['2 to 10000', '1 to 64', '0 to 90', '0 to 100', 'up to 60m', '1 to 10000'])
     expect(help).toContain(range);
   expect(help).toContain('a mesh up to 51 peers, else 5');

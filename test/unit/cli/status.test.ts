@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
-import { statusText } from '../../../cli/commands/status.js';
-import { gossipLines } from '../../../cli/format/gossip-stats.js';
+import { formatStatus } from '../../../cli/commands/status.js';
+import { formatGossipStats } from '../../../cli/format/gossip-stats.js';
 import { filterByBucket } from '../../../src/services/status/status-bucket.js';
 import type { BucketStatus, PeerSync, Status } from '../../../src/contract/types/status.js';
 import type { PeerId } from '../../../src/model/base/ids.js';
@@ -53,7 +53,7 @@ const away = (state: PeerSync['state'], by: 'link' | 'announcement'): PeerSync =
 
 /** The text with runs of spaces in one. */
 const shown = (status: Partial<Status>): string =>
-  statusText({ ...STATUS, ...status }, NOW).replaceAll(/ {2,}/g, ' ');
+  formatStatus({ ...STATUS, ...status }, NOW).replaceAll(/ {2,}/g, ' ');
 
 describe('the first lines of a status', () => {
   test.each([
@@ -146,16 +146,16 @@ describe('how writes spread', () => {
       bytesReceived: 100,
       prunesReceived: 1,
     };
-    expect(gossipLines(counters)).toEqual([
+    expect(formatGossipStats(counters)).toEqual([
       'sent 1,200 writes by push and 1 by comparison',
       'grafts: 0 sent, 0 received; prunes: 0 sent, 1 received',
       '2.0 KiB sent; 100 B received, 0 B of which had to come',
     ]);
-    expect(gossipLines({ bytesSent: 100, bytesReceived: 100 })).toEqual([]);
+    expect(formatGossipStats({ bytesSent: 100, bytesReceived: 100 })).toEqual([]);
   });
 
   test('of one write and one needless copy', () => {
-    expect(gossipLines({ pushesReceived: 2, pushesDuplicate: 1 })[0]).toBe(
+    expect(formatGossipStats({ pushesReceived: 2, pushesDuplicate: 1 })[0]).toBe(
       'received 1 write by push and 0 by comparison; 1 needless copy, redundancy 1.00',
     );
   });

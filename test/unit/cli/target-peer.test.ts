@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { findConfig, PACKAGE_ROOT, targetOfConfig, targetOfUrl, urlOf } from '../../../cli/target-peer.js';
+import { findConfig, PACKAGE_ROOT, resolveConfigTarget, resolveUrlTarget, buildLocalUrl } from '../../../cli/target-peer.js';
 
 let folder: string;
 let root: string;
@@ -56,7 +56,7 @@ describe('findConfig', () => {
 });
 
 describe('the peer of a config', () => {
-  const targetOf = async (content: unknown) => targetOfConfig(await config(join(folder, 'c.json'), content));
+  const targetOf = async (content: unknown) => resolveConfigTarget(await config(join(folder, 'c.json'), content));
 
   test.each([
     [{ port: 3001 }, 'http://127.0.0.1:3001'],
@@ -68,8 +68,8 @@ describe('the peer of a config', () => {
   });
 
   test('what listens everywhere is reached over loopback', () => {
-    expect(urlOf('0.0.0.0', 1)).toBe('http://127.0.0.1:1');
-    expect(urlOf('::', 1)).toBe('http://[::1]:1');
+    expect(buildLocalUrl('0.0.0.0', 1)).toBe('http://127.0.0.1:1');
+    expect(buildLocalUrl('::', 1)).toBe('http://[::1]:1');
   });
 
   test('its limits are known', async () => {
@@ -96,7 +96,7 @@ describe('the peer of a config', () => {
 });
 
 test('a peer by its URL, host:port or port', async () => {
-  expect(await targetOfUrl('3001')).toMatchObject({ url: 'http://127.0.0.1:3001' });
-  expect(await targetOfUrl('shop:3001')).toMatchObject({ url: 'http://shop:3001' });
-  await expect(targetOfUrl('shop')).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+  expect(await resolveUrlTarget('3001')).toMatchObject({ url: 'http://127.0.0.1:3001' });
+  expect(await resolveUrlTarget('shop:3001')).toMatchObject({ url: 'http://shop:3001' });
+  await expect(resolveUrlTarget('shop')).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
 });

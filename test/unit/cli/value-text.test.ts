@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { shownValue, valueText, withoutLastNewline } from '../../../cli/value-text.js';
+import { formatValue, toJsonText, stripFinalNewline } from '../../../cli/value-text.js';
 
 describe('valueText', () => {
   test.each([
@@ -15,33 +15,33 @@ describe('valueText', () => {
     ['NaN', '"NaN"'],
     ['Infinity', '"Infinity"'],
     ['undefined', '"undefined"'],
-  ])('%j is stored as %s', (written, stored) => expect(valueText(written, 'auto')).toBe(stored));
+  ])('%j is stored as %s', (written, stored) => expect(toJsonText(written, 'auto')).toBe(stored));
 
   test('--string takes everything as it is', () => {
-    expect(valueText('42', 'string')).toBe('"42"');
-    expect(valueText('"x"', 'string')).toBe('"\\"x\\""');
+    expect(toJsonText('42', 'string')).toBe('"42"');
+    expect(toJsonText('"x"', 'string')).toBe('"\\"x\\""');
   });
 
   test('--json-value keeps every digit', () => {
-    expect(valueText('[ 1.10, 123456789012345678901 ]', 'json')).toBe('[1.10,123456789012345678901]');
-    expect(valueText('{"a":1,"a":2}', 'json')).toBe('{"a":1,"a":2}');
+    expect(toJsonText('[ 1.10, 123456789012345678901 ]', 'json')).toBe('[1.10,123456789012345678901]');
+    expect(toJsonText('{"a":1,"a":2}', 'json')).toBe('{"a":1,"a":2}');
   });
 
   test.each(['Lyon', '', '{a:1}', 'NaN'])('--json-value refuses %j', (written) => {
-    expect(() => valueText(written, 'json')).toThrow(expect.objectContaining({ code: 'VALUE_INVALID' }));
+    expect(() => toJsonText(written, 'json')).toThrow(expect.objectContaining({ code: 'VALUE_INVALID' }));
   });
 });
 
 test('one line break at the end of a file is not part of the value', () => {
-  expect(withoutLastNewline('a\n')).toBe('a');
-  expect(withoutLastNewline('a\r\n')).toBe('a');
-  expect(withoutLastNewline('a\n\n')).toBe('a\n');
-  expect(withoutLastNewline('a')).toBe('a');
-  expect(withoutLastNewline('a\nb')).toBe('a\nb');
+  expect(stripFinalNewline('a\n')).toBe('a');
+  expect(stripFinalNewline('a\r\n')).toBe('a');
+  expect(stripFinalNewline('a\n\n')).toBe('a\n');
+  expect(stripFinalNewline('a')).toBe('a');
+  expect(stripFinalNewline('a\nb')).toBe('a\nb');
 });
 
 test('strings are shown bare, the rest as stored', () => {
-  expect(shownValue('"a\\nb"')).toBe('a\nb');
-  expect(shownValue('1.10')).toBe('1.10');
-  expect(shownValue('{"__proto__":1}')).toBe('{"__proto__":1}');
+  expect(formatValue('"a\\nb"')).toBe('a\nb');
+  expect(formatValue('1.10')).toBe('1.10');
+  expect(formatValue('{"__proto__":1}')).toBe('{"__proto__":1}');
 });

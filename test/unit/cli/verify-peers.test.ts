@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { comparisonsText } from '../../../cli/verify-peers.js';
+import { formatComparisons } from '../../../cli/verify-peers.js';
 import type { BucketComparison } from '../../../src/contract/types/comparison.js';
 import type { PeerId } from '../../../src/model/base/ids.js';
 
@@ -26,7 +26,7 @@ const squeezed = (text: string): string => text.replaceAll(/ {2,}/g, ' ');
 
 describe('comparisons for people', () => {
   test('that found nothing', () => {
-    expect(squeezed(comparisonsText([EQUAL]))).toBe(
+    expect(squeezed(formatComparisons([EQUAL]))).toBe(
       'peer bucket result we lack it lacks differences round trips bytes\n' +
         'http://127.0.0.1:1 default equal 0 0 0 1 1,234\n\nnothing differs\n',
     );
@@ -39,7 +39,7 @@ describe('comparisons for people', () => {
       where: 'only-there' as const,
     }));
     const member = { key: 'k\n', member: 'm', version: 'o.1', where: 'replaced-there' } as const;
-    const text = comparisonsText([
+    const text = formatComparisons([
       EQUAL,
       { ...EQUAL, result: 'different', differences: 1100, examples },
       { ...EQUAL, result: 'different', differences: 1, examples: [member], url: null },
@@ -58,7 +58,7 @@ describe('comparisons for people', () => {
   test('that could not be made are no differences', () => {
     const failed = { ...EQUAL, result: 'failed', reason: 'why' } as const;
     const last = (...comparisons: BucketComparison[]): string | undefined =>
-      comparisonsText(comparisons).trimEnd().split('\n').at(-1);
+      formatComparisons(comparisons).trimEnd().split('\n').at(-1);
     expect(last(EQUAL, EQUAL, failed)).toBe('nothing differs, but 1 of 3 could not be compared');
     expect(last(failed, { ...failed, result: 'refused' })).toBe('none of 2 could be compared');
     expect(last(failed)).toBe('none of 1 could be compared');

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { findingsOf } from '../../../console/network/health-checks.js';
+import { runHealthChecks } from '../../../console/network/health-checks.js';
 import type {
   PeerSummary,
   BucketSummary,
@@ -191,7 +191,7 @@ test.each<[string, Event, ...string[]]>([
     '3 keys have more than one value',
   ],
 ])('%s', (_what, event, ...sentences) => {
-  expect(findingsOf(event(cluster(8))).map(({ sentence }) => sentence)).toEqual(sentences);
+  expect(runHealthChecks(event(cluster(8))).map(({ sentence }) => sentence)).toEqual(sentences);
 });
 
 test('only a demo offers to heal and to start', () => {
@@ -200,8 +200,8 @@ test('only a demo offers to heal and to start', () => {
     links: [{ ends: ['peer1', 'peer2'], cut: true, delayMs: 0 }],
   } as const;
   const clusterStatus = all(silent(3), cut(2))(cluster(4));
-  expect(findingsOf(clusterStatus).map(({ remedy }) => remedy?.do)).toEqual(['look', 'look']);
-  expect(findingsOf({ ...clusterStatus, demo }).map(({ remedy }) => remedy)).toEqual([
+  expect(runHealthChecks(clusterStatus).map(({ remedy }) => remedy?.do)).toEqual(['look', 'look']);
+  expect(runHealthChecks({ ...clusterStatus, demo }).map(({ remedy }) => remedy)).toEqual([
     { do: 'heal' },
     { do: 'start', peer: 'peer3' },
   ]);
