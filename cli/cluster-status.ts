@@ -18,7 +18,9 @@ export async function fetchClusterStatus(client: Connection): Promise<ClusterSta
   const query = async (): Promise<ClusterStatus> =>
     (await client.call('clusterStatus', {})).value as ClusterStatus;
   const first = await query();
-  const isUnclear = listRespondingPeers(first).some((peer) => countMissingWrites(peer) > 0 && !isBehind(peer));
+  const isUnclear = listRespondingPeers(first).some(
+    (peer) => countMissingWrites(peer) > 0 && !isBehind(peer),
+  );
   return isUnclear ? sleep(LAG_THRESHOLD_MS).then(query) : first;
 }
 

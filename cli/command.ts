@@ -1,6 +1,7 @@
 import { RumeurError } from '../src/model/base/errors.js';
 import { PROGRAM_NAME } from './program-name.js';
 import type { CliSession } from './session.js';
+import { parseDuration } from './format/units.js';
 
 /** How a command is written; the help is made from it. */
 export interface CommandUsage {
@@ -98,5 +99,21 @@ export function parseConditionOptions(context: CommandContext): { ifVersion?: st
   if (ifVersion === undefined) return { ifVersion: null };
   throw new RumeurError('ARGUMENT_INVALID', '--if-version and --if-absent exclude each other', {
     hint: 'leave out one of the two',
+  });
+}
+
+export const TTL_FLAG = [
+  '--ttl <time>',
+  'how long the value is there: 30s, 10m, 2h, 7d (default: until it is replaced)',
+] as const;
+
+/** What `--ttl` or a like option says, as events take it. @throws RumeurError `ARGUMENT_INVALID` */
+export function parseTtlOption(context: CommandContext, name = 'ttl'): { ttlMs?: number } {
+  const text = getTextOption(context, name);
+  if (text === undefined) return {};
+  const ttlMs = parseDuration(text);
+  if (ttlMs) return { ttlMs };
+  throw new RumeurError('ARGUMENT_INVALID', `--${name} ${JSON.stringify(text)} is no time`, {
+    hint: 'write 30s, 10m, 2h or 7d',
   });
 }

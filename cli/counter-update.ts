@@ -1,8 +1,7 @@
 import { RumeurError } from '../src/model/base/errors.js';
 import { isRecord } from '../src/client/connection-errors.js';
-import { getArgument, parseCommitFlags, type CommandContext } from './command.js';
+import { type CommandContext, getArgument, parseCommitFlags, parseTtlOption } from './command.js';
 import { print } from './output.js';
-import { parseTtlOption } from './ttl.js';
 
 export const COUNTER_TTL = [
   '--ttl <time>',

@@ -32,14 +32,18 @@ export function formatError({ message, code, hint }: RumeurError): string {
 
 /** Keys and names as one word on one line: what would break the line or steer the terminal is quoted as in JSON. */
 export function formatName(name: string): string {
-  return /[\p{Cc}\u2028\u2029]/u.test(name) || name.startsWith('"') ? escapeControlCharacters(JSON.stringify(name)) : name;
+  return /[\p{Cc}\u2028\u2029]/u.test(name) || name.startsWith('"')
+    ? escapeControlCharacters(JSON.stringify(name))
+    : name;
 }
 
 /** `| head` closes our output when it has enough: no error, but nobody is left to print for. */
 export function exitOnClosedOutput(): void {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code === 'EPIPE') process.exit(0);
-    printDiagnostic(formatError(new RumeurError('INTERNAL', `cannot print: ${error.message}`, { cause: error })));
+    printDiagnostic(
+      formatError(new RumeurError('INTERNAL', `cannot print: ${error.message}`, { cause: error })),
+    );
     process.exit(4);
   });
   // Without a reader of errors there is nowhere to complain.
@@ -51,4 +55,20 @@ export async function flushOutput(): Promise<void> {
   for (const stream of [process.stdout, process.stderr]) {
     if (stream.writableLength > 0) await new Promise((resolve) => stream.write('', resolve));
   }
+}
+
+/** Names as they come, a line each, or as JSON in one array. @returns how many */
+export async function printNames(pages: AsyncIterable<readonly string[]>, json: boolean): Promise<number> {
+  let count = 0;
+  let separator = '';
+  if (json) await print('[');
+  for await (const names of pages) {
+    if (names.length === 0) continue;
+    if (json) await print(separator + names.map((name) => JSON.stringify(name)).join(','));
+    else await print(names.map((name) => `${formatName(name)}\n`).join(''));
+    separator = ',';
+    count += names.length;
+  }
+  if (json) await print(']\n');
+  return count;
 }

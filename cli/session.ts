@@ -4,7 +4,13 @@ import { RumeurError } from '../src/model/base/errors.js';
 import type { Config } from '../src/config/config.js';
 import type { Connection } from '../src/client/connection.js';
 import type { Reply } from '../src/contract/operation.js';
-import { findConfig, toTarget, resolveConfigTarget, resolveUrlTarget, type TargetPeer } from './target-peer.js';
+import {
+  findConfig,
+  toTarget,
+  resolveConfigTarget,
+  resolveUrlTarget,
+  type TargetPeer,
+} from './target-peer.js';
 import { PROGRAM_NAME } from './program-name.js';
 import { needsTls, type CredentialOptions, resolveCredentials } from './security/credentials.js';
 import { hasDefaultPeer, DEFAULT_CONFIG_FILE, findDefaultConfig } from './default-config.js';

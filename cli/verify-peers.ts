@@ -18,7 +18,10 @@ const MAX_LISTED_KEYS = 20;
  * Compares bucket by bucket, so that there is progress to show.
  * @throws RumeurError `PEER_UNREACHABLE` when there is nobody to compare with, and what the event throws for a peer by name
  */
-export async function comparePeers(session: CliSession, peer: string | undefined): Promise<BucketComparison[]> {
+export async function comparePeers(
+  session: CliSession,
+  peer: string | undefined,
+): Promise<BucketComparison[]> {
   const client = await session.connect();
   const timeoutMs = COMPARISON_MS * (peer === undefined ? await countLinked(client) : 1);
   const buckets = await listBucketNames(client, session.options.bucket);

@@ -19,7 +19,10 @@ export async function requireDataDir(session: CliSession, otherwise: string): Pr
  */
 export async function checkStore(session: CliSession): Promise<StoreReport> {
   const { bucket } = session.options;
-  const dataDir = await requireDataDir(session, 'verify without --store compares a running peer with the others');
+  const dataDir = await requireDataDir(
+    session,
+    'verify without --store compares a running peer with the others',
+  );
   const { buckets, problems } = await scanStore(dataDir);
   const shown = Object.entries(buckets).filter(([name]) => !isSystemBucket(name));
   const report = { buckets: Object.fromEntries(shown), problems };

@@ -130,7 +130,11 @@ function useShortcuts(page: string, help: () => void): void {
   });
 }
 
-function PeerSelector({ clusterStatus: { self, peers, demo } }: { readonly clusterStatus: ClusterStatus }): VNode {
+function PeerSelector({
+  clusterStatus: { self, peers, demo },
+}: {
+  readonly clusterStatus: ClusterStatus;
+}): VNode {
   const own = peers.find(({ id }) => id === self)?.name;
   if (!demo)
     return (

@@ -33,7 +33,9 @@ export function useClusterStatus(at: string | undefined): PollResult<PolledStatu
       name === home.current ? location.origin : url,
     );
     const isFirst = !last.current;
-    const { clusterStatus } = (last.current = await fetchFromAnyPeer([...new Set([...urls, location.origin])]));
+    const { clusterStatus } = (last.current = await fetchFromAnyPeer([
+      ...new Set([...urls, location.origin]),
+    ]));
     home.current ??= clusterStatus.peers.find(({ id }) => id === clusterStatus.self)?.name;
     return isFirst && at !== undefined ? look() : last.current;
   };

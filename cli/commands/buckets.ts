@@ -1,6 +1,6 @@
 import type { BucketInfo } from '../../src/contract/types/status.js';
 import type { CommandModule } from '../command.js';
-import { formatKeyCount } from '../keys-text.js';
+import { formatKeyCount } from '../format/units.js';
 import { print } from '../output.js';
 import { formatTable } from '../format/table.js';
 
@@ -20,7 +20,9 @@ bucket of sets the members are counted.`,
       info.policy,
       formatKeyCount(info),
     ]);
-    await print(session.json ? `${JSON.stringify(value)}\n` : formatTable(['bucket', 'policy', 'keys'], rows));
+    await print(
+      session.json ? `${JSON.stringify(value)}\n` : formatTable(['bucket', 'policy', 'keys'], rows),
+    );
     return undefined;
   },
 };

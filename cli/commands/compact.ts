@@ -2,7 +2,7 @@ import { newId } from '../../src/runtime/new-id.js';
 import { compactStore } from '../../src/storage/offline-maintenance.js';
 import type { CommandModule } from '../command.js';
 import { print } from '../output.js';
-import { formatSize } from '../sizes.js';
+import { formatSize } from '../format/units.js';
 import { requireDataDir } from '../verify-store.js';
 
 export const command: CommandModule = {

@@ -1,5 +1,11 @@
 import { RumeurError } from '../../src/model/base/errors.js';
-import { type CommandContext, type CommandModule, usageError, getTextOption, parseInteger } from '../command.js';
+import {
+  type CommandContext,
+  type CommandModule,
+  usageError,
+  getTextOption,
+  parseInteger,
+} from '../command.js';
 import { DemoCluster } from '../demo/cluster.js';
 import { MAX_DEMO_PEERS } from '../demo/playground/topology.js';
 import { findFreePorts } from '../free-ports.js';

@@ -10,7 +10,12 @@ import {
   listBuckets,
   requireBucket,
 } from '../import-export/list-buckets.js';
-import { type ExportPage, readJsonPages, readNdjsonPages, type ExportSelection } from '../import-export/export-pages.js';
+import {
+  type ExportPage,
+  readJsonPages,
+  readNdjsonPages,
+  type ExportSelection,
+} from '../import-export/export-pages.js';
 import { AtomicFile, detectFormat, STDIO, type FileFormat } from '../import-export/files.js';
 import { TransferProgress, formatSeconds } from '../import-export/progress.js';
 
@@ -98,7 +103,9 @@ async function selectBuckets(
       ),
     );
   if (format === 'json' && bucket.policy !== 'lww')
-    printDiagnostic(formatJsonWarning(`the JSON format does not record the policy "${bucket.policy}" of ${name}`));
+    printDiagnostic(
+      formatJsonWarning(`the JSON format does not record the policy "${bucket.policy}" of ${name}`),
+    );
   return new Map([[name, bucket]]);
 }
 
@@ -122,7 +129,11 @@ async function writeToFile(path: string, fill: (write: Write) => Promise<number>
 }
 
 /** @returns how many keys */
-async function writeAll(pages: AsyncIterable<ExportPage>, progress: TransferProgress, write: Write): Promise<number> {
+async function writeAll(
+  pages: AsyncIterable<ExportPage>,
+  progress: TransferProgress,
+  write: Write,
+): Promise<number> {
   let keys = 0;
   for await (const page of pages) {
     if (page.text !== '') await write(page.text);

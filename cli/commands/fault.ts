@@ -33,7 +33,10 @@ amiss afterwards.`,
     const [verb, words] = [getArgument(context, 0), getRestArguments(context, 1)];
     const isOfPeer = PEER_FAULTS.includes(verb);
     if (!isOfPeer && !LINK_FAULTS.includes(verb))
-      throw usageError('fault', `${JSON.stringify(verb)} is none of ${[...LINK_FAULTS, ...PEER_FAULTS].join(', ')}`);
+      throw usageError(
+        'fault',
+        `${JSON.stringify(verb)} is none of ${[...LINK_FAULTS, ...PEER_FAULTS].join(', ')}`,
+      );
     if (isOfPeer && words.length !== 1) throw usageError('fault', `${verb} takes one peer`);
     const delay = parseDelay(verb, getTextOption(context, 'by'));
     const client = await context.session.connect();
@@ -52,7 +55,10 @@ function parseDelay(verb: string, by: string | undefined): { delayMs?: number } 
   if (verb !== 'slow' && by !== undefined) throw usageError('fault', '--by goes with slow');
   const delayMs = parseDuration(by ?? '100ms');
   if (delayMs === undefined || delayMs > MAX_DELAY_MS)
-    throw usageError('fault', `--by ${JSON.stringify(by)} is not a time up to ${MAX_DELAY_MS}ms, such as 100ms`);
+    throw usageError(
+      'fault',
+      `--by ${JSON.stringify(by)} is not a time up to ${MAX_DELAY_MS}ms, such as 100ms`,
+    );
   return verb === 'slow' ? { delayMs } : {};
 }
 

@@ -7,11 +7,24 @@ import { EXIT } from '../exit-codes.js';
 import { printDiagnostic, print } from '../output.js';
 import type { CliSession } from '../session.js';
 import { listBuckets, requireBucket } from '../import-export/list-buckets.js';
-import { readChunks, detectFormat, peek, getFileSize, spoolToFile, STDIO, type FileFormat } from '../import-export/files.js';
+import {
+  readChunks,
+  detectFormat,
+  peek,
+  getFileSize,
+  spoolToFile,
+  STDIO,
+  type FileFormat,
+} from '../import-export/files.js';
 import { CompletenessCheck } from '../import-export/completeness-check.js';
 import { HEADER_PEEK_BYTES, isManifest, startsWithHeader } from '../import-export/manifest.js';
 import { TransferProgress, formatSeconds } from '../import-export/progress.js';
-import { validateRecord, type ImportRecord, isInvalidRecord, type ParsedRecord } from '../import-export/record-format.js';
+import {
+  validateRecord,
+  type ImportRecord,
+  isInvalidRecord,
+  type ParsedRecord,
+} from '../import-export/record-format.js';
 import { BatchSender } from '../import-export/batch-sender.js';
 import { createBucketSink } from '../import-export/bucket-sink.js';
 import { readInput } from '../import-export/read-input.js';
@@ -204,7 +217,8 @@ class Import {
       bucket,
       () =>
         new BatchSender(createBucketSink(client, bucket, policy), {
-          onInvalid: ({ number }, { message, code }) => this.#report(progress, number, `${message} (${code})`),
+          onInvalid: ({ number }, { message, code }) =>
+            this.#report(progress, number, `${message} (${code})`),
           retryTimeoutMs: session.options.timeoutMs,
         }),
     );
@@ -227,7 +241,9 @@ class Import {
   #summarize(seconds: number): void {
     const expired = this.#expired === 0 ? '' : `, ${formatCount(this.#expired, 'expired key')} skipped`;
     const bad = this.#bad === 0 ? '' : `, ${formatCount(this.#bad, `bad ${this.#unit}`)} left out`;
-    printDiagnostic(`${formatCount(this.#written, 'key')} written in ${formatSeconds(seconds)}${expired}${bad}`);
+    printDiagnostic(
+      `${formatCount(this.#written, 'key')} written in ${formatSeconds(seconds)}${expired}${bad}`,
+    );
   }
 }
 

@@ -10,5 +10,8 @@ export const command: CommandModule = {
   },
 
   run: (context) =>
-    runBulkDelete('invalidate', context, { pattern: context.arguments[0], tag: getTextOption(context, 'tag') }),
+    runBulkDelete('invalidate', context, {
+      pattern: context.arguments[0],
+      tag: getTextOption(context, 'tag'),
+    }),
 };

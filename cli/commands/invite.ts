@@ -1,9 +1,8 @@
 import type { InviteResult } from '../../src/contract/types/admission.js';
-import { type CommandModule, getTextOption } from '../command.js';
+import { type CommandModule, getTextOption, parseTtlOption } from '../command.js';
 import { formatDuration } from '../format/units.js';
 import { printDiagnostic, print } from '../output.js';
 import { isOnLoopback } from '../target-peer.js';
-import { parseTtlOption } from '../ttl.js';
 
 export const command: CommandModule = {
   usage: {
@@ -33,7 +32,9 @@ write everything, so pass it on as you would a password. A restart of this peer 
     await print(`${session.json ? JSON.stringify(value) : invitation}\n`);
     printDiagnostic(`(once, ${ttlMs === undefined ? '10 minutes' : formatDuration(ttlMs)})`);
     if (isOnLoopback(invitation))
-      printDiagnostic('only this machine reaches that address: for others set "host": "0.0.0.0", or give --address');
+      printDiagnostic(
+        'only this machine reaches that address: for others set "host": "0.0.0.0", or give --address',
+      );
     return undefined;
   },
 };

@@ -1,6 +1,5 @@
 import { CONSISTENCY, type CommandModule } from '../command.js';
-import { printNames } from '../names.js';
-import { warnIfPattern } from '../output.js';
+import { printNames, warnIfPattern } from '../output.js';
 
 export const command: CommandModule = {
   usage: {

@@ -2,10 +2,9 @@ import { LockSession } from '../../src/client/locks/lock-session.js';
 import { createLockClient } from '../../src/client/locks/lock-client.js';
 import { LOCK_TTL_MS, locked } from '../../src/contract/lock-retry.js';
 import { keepConnected } from '../client.js';
-import { type CommandModule, getArgument, getRestArguments } from '../command.js';
+import { type CommandModule, getArgument, getRestArguments, parseTtlOption } from '../command.js';
 import { getSignalExitCode, FORWARDED_SIGNALS, runWithLock } from '../lock/run-with-lock.js';
 import { MAX_GRACE_MS } from '../lock/process-tree.js';
-import { parseTtlOption } from '../ttl.js';
 
 export const command: CommandModule = {
   usage: {
@@ -63,10 +62,13 @@ fencing token in RUMEUR_FENCING_TOKEN to the resource, and let it reject tokens 
         holder.close(refusal.message);
       },
     });
-    for (const signal of FORWARDED_SIGNALS) process.on(signal, () => waiting.abort(getSignalExitCode(signal)));
+    for (const signal of FORWARDED_SIGNALS)
+      process.on(signal, () => waiting.abort(getSignalExitCode(signal)));
     try {
       return await holder.hold((lock) =>
-        lock ? runWithLock(lock, holder, getRestArguments(context, 1), waiting.signal) : Promise.reject(locked(name)),
+        lock
+          ? runWithLock(lock, holder, getRestArguments(context, 1), waiting.signal)
+          : Promise.reject(locked(name)),
       );
     } catch (reason) {
       if (typeof reason === 'number') return reason;

@@ -21,7 +21,9 @@ export const command: CommandModule = {
       by,
       String(fencingToken ?? 'waits'),
     ]);
-    await print(session.json ? `${JSON.stringify(value)}\n` : formatTable(['lock', 'mode', 'peer', 'token'], rows));
+    await print(
+      session.json ? `${JSON.stringify(value)}\n` : formatTable(['lock', 'mode', 'peer', 'token'], rows),
+    );
     return undefined;
   },
 };

@@ -29,7 +29,8 @@ In a secure cluster only --evict ends a membership: all peers cut that key, and 
 
 /** Of the ways in that are left to it. @param config `undefined` from afar */
 function printReminder(isEvicted: boolean, config: Config | undefined): void {
-  if (!isEvicted) return printDiagnostic('a member stays one, and goes on through the others: --evict ends that');
+  if (!isEvicted)
+    return printDiagnostic('a member stays one, and goes on through the others: --evict ends that');
   printDiagnostic('members and tokens that it has made stay: look at getPeers and token list');
   if (!config || config.cluster.secretFile !== undefined)
     printDiagnostic(

@@ -1,21 +1,21 @@
-import { isUtf8 } from 'node:buffer';
+import { Buffer, isUtf8 } from 'node:buffer';
 import { readFile } from 'node:fs/promises';
 import { checkKey, encodeRaw } from '../../src/contract/values.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import {
-  parseConditionOptions,
-  parseContextOption,
-  IF_VERSION,
-  getArgument,
-  getTextOption,
-  COMMIT_FLAGS,
-  parseCommitFlags,
   type CommandContext,
   type CommandModule,
+  COMMIT_FLAGS,
+  getArgument,
+  getTextOption,
+  IF_VERSION,
+  parseCommitFlags,
+  parseConditionOptions,
+  parseContextOption,
+  parseTtlOption,
+  TTL_FLAG,
 } from '../command.js';
-import { readStdin } from '../input.js';
 import { printDiagnostic, print } from '../output.js';
-import { TTL_FLAG, parseTtlOption } from '../ttl.js';
 import { toJsonText, stripFinalNewline, type ValueMode } from '../value-text.js';
 
 export const command: CommandModule = {
@@ -117,7 +117,9 @@ async function readValue(context: CommandContext): Promise<string | Uint8Array> 
 /** @throws RumeurError `VALUE_INVALID` for bytes where a text was promised */
 function decodeContent(context: CommandContext, bytes: Uint8Array, source: string): string | Uint8Array {
   if (context.options['bytes'] === true) return bytes;
-  return isUtf8(bytes) || getValueMode(context) !== 'auto' ? stripFinalNewline(decodeUtf8(bytes, source)) : bytes;
+  return isUtf8(bytes) || getValueMode(context) !== 'auto'
+    ? stripFinalNewline(decodeUtf8(bytes, source))
+    : bytes;
 }
 
 async function readFileBytes(file: string): Promise<Uint8Array> {
@@ -138,4 +140,10 @@ function decodeUtf8(bytes: Uint8Array, source: string): string {
       hint: 'leave out --string and --json-value to keep its bytes',
     });
   }
+}
+
+async function readStdin(): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of process.stdin) chunks.push(chunk as Uint8Array);
+  return Buffer.concat(chunks);
 }

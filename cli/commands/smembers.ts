@@ -1,5 +1,5 @@
 import { CONSISTENCY, getArgument, type CommandModule } from '../command.js';
-import { printNames } from '../names.js';
+import { printNames } from '../output.js';
 
 export const command: CommandModule = {
   usage: {

@@ -18,7 +18,8 @@ rumeur.json in the working directory need not be named.`,
     const stopped = waitForShutdown();
     // Loaded step by step: the help needs none of it, and a mistake in the config is told before the rest is there.
     const { EnvironmentOverrides } = await import('../../src/config/environment.js');
-    for (const warning of new EnvironmentOverrides(process.env, false).warnings) printDiagnostic(`warning: ${warning}`);
+    for (const warning of new EnvironmentOverrides(process.env, false).warnings)
+      printDiagnostic(`warning: ${warning}`);
     const config = await session.config();
     const { Peer } = await import('../../src/index.js');
     const peer = await Peer.open(config);

@@ -3,14 +3,12 @@ import type { PeerInfo, Status } from '../../src/contract/types/status.js';
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/memory-state.js';
 import { describeReplacedMember, formatWriteError } from '../../src/contract/types/health.js';
 import { type CommandModule, usageError } from '../command.js';
-import { formatDuration } from '../format/units.js';
+import { formatDuration, formatKeyCount, formatSize } from '../format/units.js';
 import { formatGossipStats } from '../format/gossip-stats.js';
-import { formatKeyCount } from '../keys-text.js';
 import { formatLeader } from '../format/leader-status.js';
 import { formatLatencyTable } from '../format/latency.js';
 import { print, formatName } from '../output.js';
 import { formatLagLines, formatPeersTable, formatSyncSummary } from '../format/sync-status.js';
-import { formatSize } from '../sizes.js';
 import { formatTable } from '../format/table.js';
 import { formatSecurityStatus } from '../format/security.js';
 
@@ -69,7 +67,10 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
     info.hash,
     { styled: info.inSync ? pc.green('in sync') : pc.yellow('catching up') },
   ]);
-  const parts = [lines.join('\n'), formatTable(['bucket', 'policy', 'keys', 'hash', 'state'], buckets).trimEnd()];
+  const parts = [
+    lines.join('\n'),
+    formatTable(['bucket', 'policy', 'keys', 'hash', 'state'], buckets).trimEnd(),
+  ];
   const peers = formatPeersTable(status);
   if (peers !== '') parts.push(peers);
   const levels = formatLatencyTable(status.latency);

@@ -3,11 +3,16 @@ import type { NewToken, TokenInfo } from '../../src/contract/types/tokens.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { CLUSTER, EVERYWHERE, parseGrant, TOPICS } from '../../src/model/security/grant.js';
 import { getErrorCode } from '../../src/storage/disk-errors.js';
-import { type CommandContext, type CommandModule, usageError, getTextOption } from '../command.js';
+import {
+  type CommandContext,
+  type CommandModule,
+  getTextOption,
+  parseTtlOption,
+  usageError,
+} from '../command.js';
 import { printDiagnostic, print } from '../output.js';
 import { formatTable } from '../format/table.js';
 import { formatExpiry } from '../format/security.js';
-import { parseTtlOption } from '../ttl.js';
 
 export const command: CommandModule = {
   usage: {
@@ -56,7 +61,9 @@ async function create(context: CommandContext, name: string): Promise<void> {
     (await client.call('createToken', name, wish)).value as NewToken;
   const made: TokenInfo & { token?: string } = await (out === undefined ? make() : writeTokenFile(out, make));
   await print(`${session.json ? JSON.stringify(made) : (made.token ?? 'OK')}\n`);
-  printDiagnostic(`(${out === undefined ? 'shown this once' : `in ${out}`}, good ${formatExpiry(made.expiresAt)})`);
+  printDiagnostic(
+    `(${out === undefined ? 'shown this once' : `in ${out}`}, good ${formatExpiry(made.expiresAt)})`,
+  );
   // No error: the bucket may be yet to come.
   for (const { bucket } of made.grants.flatMap((grant) => parseGrant(grant) ?? []))
     if (![...buckets, EVERYWHERE, TOPICS, CLUSTER].includes(bucket))
@@ -93,7 +100,9 @@ async function list({ session }: CommandContext): Promise<void> {
     formatExpiry(expiresAt),
     grants.join('; '),
   ]);
-  await print(session.json ? `${JSON.stringify(tokens)}\n` : formatTable(['name', 'id', 'good', 'grants'], rows));
+  await print(
+    session.json ? `${JSON.stringify(tokens)}\n` : formatTable(['name', 'id', 'good', 'grants'], rows),
+  );
 }
 
 async function revoke({ session }: CommandContext, name: string): Promise<void> {

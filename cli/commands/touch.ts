@@ -1,8 +1,7 @@
 import { RumeurError } from '../../src/model/base/errors.js';
 import { isRecord } from '../../src/client/connection-errors.js';
-import { getArgument, type CommandModule } from '../command.js';
+import { type CommandModule, getArgument, parseTtlOption, TTL_FLAG } from '../command.js';
 import { print } from '../output.js';
-import { TTL_FLAG, parseTtlOption } from '../ttl.js';
 
 export const command: CommandModule = {
   usage: {

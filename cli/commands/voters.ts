@@ -50,7 +50,10 @@ five two; an even number is no better than one less. --recover-quorum alone chan
     const answer =
       peers.length > 0 ? client.call('setVoters', peers, { bucket }) : client.call('voters', { bucket });
     const leadership = (await answer).value as Leadership;
-    await show(leadership, isRecovery ? formatRecoveryPlan(String(bucket), leadership) : formatVoters(leadership));
+    await show(
+      leadership,
+      isRecovery ? formatRecoveryPlan(String(bucket), leadership) : formatVoters(leadership),
+    );
     return isRecovery ? EXIT.refused : undefined;
   },
 };

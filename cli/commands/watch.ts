@@ -114,7 +114,11 @@ export function formatChangeJson(message: unknown): string {
   return `{${head},${formatContentJson(what)}${metadata},"version":${JSON.stringify(version)},"timestamp":${JSON.stringify(timestamp)}${where}}`;
 }
 
-function formatContentJson({ value, siblings, member }: Pick<Change, 'value' | 'siblings' | 'member'>): string {
+function formatContentJson({
+  value,
+  siblings,
+  member,
+}: Pick<Change, 'value' | 'siblings' | 'member'>): string {
   if (member) return `"member":${JSON.stringify(member.name)},"added":${member.added}`;
   if (value === undefined) return '"deleted":true';
   const held = typeof value === 'number' ? `"bytes":${value}` : `"value":${value}`;

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { printDiagnostic } from '../output.js';
-import { FORCED_EXIT_CODE, handleInterrupts } from '../signals.js';
+import { FORCED_EXIT_CODE, handleInterrupts } from '../shutdown.js';
 import { PeerProcess, type ProcessOptions } from './peer-process.js';
 
 const POLL_MS = 50;

@@ -34,7 +34,9 @@ function formatReceived(of: Counter): string[] {
   const hops = of('hops') / of('hopsCounted');
   return [
     `received ${formatWrites(needed)} by push and ${formatCount(byDeltas)} by comparison; ${copies}, redundancy ${redundancy}`,
-    ...(Number.isNaN(hops) ? [] : [`${hops.toFixed(1)} hops on average, ${formatCount(of('hopsMax'))} at most`]),
+    ...(Number.isNaN(hops)
+      ? []
+      : [`${hops.toFixed(1)} hops on average, ${formatCount(of('hopsMax'))} at most`]),
   ];
 }
 

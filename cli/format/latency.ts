@@ -6,8 +6,12 @@ import { type TableCell, formatTable } from './table.js';
 /** How writes have gone of late; empty when there were none. */
 export function formatLatencyTable({ writes, replication }: LatencyStats): string {
   const rows: TableCell[][] = [
-    ...(writes ? [['writes here', formatCount(writes), formatRate(writes.successRate), ...formatPercentiles(writes)]] : []),
-    ...(replication ? [['writes from others', formatCount(replication), '', ...formatPercentiles(replication)]] : []),
+    ...(writes
+      ? [['writes here', formatCount(writes), formatRate(writes.successRate), ...formatPercentiles(writes)]]
+      : []),
+    ...(replication
+      ? [['writes from others', formatCount(replication), '', ...formatPercentiles(replication)]]
+      : []),
   ];
   if (rows.length === 0) return '';
   return formatTable(['last 5 minutes', 'count', 'went well', 'p50', 'p95', 'p99'], rows).trimEnd();
@@ -21,7 +25,8 @@ function formatRate(rate: number): TableCell {
   return { styled: rate === 1 ? pc.green(text) : pc.yellow(text) };
 }
 
-const formatPercentiles = ({ p50Ms, p95Ms, p99Ms }: Percentiles): string[] => [p50Ms, p95Ms, p99Ms].map(formatTime);
+const formatPercentiles = ({ p50Ms, p95Ms, p99Ms }: Percentiles): string[] =>
+  [p50Ms, p95Ms, p99Ms].map(formatTime);
 
 function formatTime(ms: number | null): string {
   if (ms === null) return '-';

@@ -42,7 +42,10 @@ export function formatPeersTable({ peers, unreachedSeeds = [] }: Status): string
     '',
     '',
   ]);
-  return formatTable(['peer', 'name', 'id', 'state', 'we lack', 'it lacks'], [...rows, ...strangers]).trimEnd();
+  return formatTable(
+    ['peer', 'name', 'id', 'state', 'we lack', 'it lacks'],
+    [...rows, ...strangers],
+  ).trimEnd();
 }
 
 /** What an old announcement of a peer says that is alive, and needs no link, is nothing to show. */
@@ -55,7 +58,9 @@ function formatLagCells(peer: PeerSync): [string, string] {
   if (unconfirmed === 0) return [formatWrites(behind), formatWrites(ahead)];
   return [
     formatWrites(behind),
-    ahead === 0 ? formatUpperBound(unconfirmed) : `${formatCount(ahead)} to ${formatWrites(ahead + unconfirmed)}`,
+    ahead === 0
+      ? formatUpperBound(unconfirmed)
+      : `${formatCount(ahead)} to ${formatWrites(ahead + unconfirmed)}`,
   ];
 }
 

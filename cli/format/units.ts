@@ -1,3 +1,5 @@
+import type { BucketInfo } from '../../src/contract/types/status.js';
+
 const DURATION_UNITS: Readonly<Record<string, number>> = {
   ms: 1,
   s: 1000,
@@ -29,3 +31,18 @@ export function parseDuration(text: unknown): number | undefined {
   const [, digits, unit = ''] = /^(\d{1,9})(ms|s|m|h|d)$/.exec(typeof text === 'string' ? text : '') ?? [];
   return digits === undefined ? undefined : Number(digits) * (DURATION_UNITS[unit] ?? NaN);
 }
+
+const SIZE_UNITS = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB'];
+
+/** `28 KiB`, `1.5 GiB`. */
+export function formatSize(bytes: number): string {
+  const power = bytes < 1024 ? 0 : Math.min(SIZE_UNITS.length - 1, Math.floor(Math.log2(bytes) / 10));
+  const scaled = bytes / 1024 ** power;
+  const digits = scaled < 10 && power > 0 ? 1 : 0;
+  return `${scaled.toFixed(digits)} ${SIZE_UNITS[power] ?? ''}`;
+}
+
+/** "1,200", or "1,200 (3 in conflict)". */
+export const formatKeyCount = ({ keys, conflicts }: BucketInfo): string =>
+  keys.toLocaleString('en-US') +
+  (conflicts === undefined ? '' : ` (${conflicts.toLocaleString('en-US')} in conflict)`);

@@ -36,7 +36,12 @@ const RECORD_ERRORS: ReadonlySet<ErrorCode> = new Set([
   'INVALID_STATE',
 ]);
 /** May pass: a disk gets over most errors within seconds. */
-const TRANSIENT_ERRORS: ReadonlySet<ErrorCode> = new Set(['OVERLOADED', 'RATE_LIMITED', 'DISK_FULL', 'DISK_FAILED']);
+const TRANSIENT_ERRORS: ReadonlySet<ErrorCode> = new Set([
+  'OVERLOADED',
+  'RATE_LIMITED',
+  'DISK_FULL',
+  'DISK_FAILED',
+]);
 
 interface Batch {
   readonly entries: readonly ImportRecord[];

@@ -91,7 +91,11 @@ function createSequentialSink(write: Write): ImportSink {
 }
 
 /** Counts by what is missing. Increments that others make meanwhile count beside it. */
-async function setCounter(client: Connection, bucket: string, { key, value, expiresAt }: ImportRecord): Promise<void> {
+async function setCounter(
+  client: Connection,
+  bucket: string,
+  { key, value, expiresAt }: ImportRecord,
+): Promise<void> {
   const sum = typeof value === 'string' ? Number(value) : NaN;
   if (!Number.isInteger(sum)) throw invalidValueError('a counter holds a whole number', value);
   if (!Number.isSafeInteger(sum)) throw invalidValueError('one peer alone counts up to 2^53 - 1', value);

@@ -38,7 +38,10 @@ interface Source {
 }
 
 /** Yields a header, the records of all selected buckets, and a trailer. */
-export async function* readNdjsonPages(client: Connection, selection: ExportSelection): AsyncGenerator<ExportPage> {
+export async function* readNdjsonPages(
+  client: Connection,
+  selection: ExportSelection,
+): AsyncGenerator<ExportPage> {
   const { policies, prefix, readOptions } = selection;
   let records = 0;
   yield { keys: 0, text: formatHeader(policies) };

@@ -36,7 +36,10 @@ export async function* readInput(
   yield { entries: parseLines(splitter.end(), limits), position };
 }
 
-function* parseLines(lines: readonly InputLine[], limits: ValueLimits): Generator<ParsedRecord | ExportManifest> {
+function* parseLines(
+  lines: readonly InputLine[],
+  limits: ValueLimits,
+): Generator<ParsedRecord | ExportManifest> {
   for (const { number, text, problem } of lines) {
     if (text === undefined) yield { number, problem: problem ?? 'unreadable' };
     else yield parseManifestLine(number, text) ?? parseLine(number, text, limits);

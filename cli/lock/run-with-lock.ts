@@ -54,7 +54,9 @@ export async function runWithLock(
     if (survivors.length > 0)
       printDiagnostic(`rumeur: cannot kill these processes of ${program}: ${survivors.join(', ')}`);
     else if (code !== undefined && found > 0)
-      printDiagnostic(`rumeur: terminated ${found} process${found === 1 ? '' : 'es'} that ${program} left running`);
+      printDiagnostic(
+        `rumeur: terminated ${found} process${found === 1 ? '' : 'es'} that ${program} left running`,
+      );
     if (code === undefined || lock.signal.aborted) throw lock.signal.reason;
     return code;
   } finally {

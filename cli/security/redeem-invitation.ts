@@ -73,9 +73,10 @@ async function joinNewPeer(invitation: string): Promise<Redemption> {
     return join(keyring, invitation, draft.cluster === undefined ? null : config.cluster.name);
   });
   const whole = { cluster: joined.cluster, buckets: toBucketConfig(joined), ...draft };
-  await writeFile(DEFAULT_CONFIG_FILE, `${JSON.stringify(whole, null, 2)}\n`, { flag: 'wx', flush: true }).catch(
-    (error: unknown) => Promise.reject(toDiskError(error, process.cwd())),
-  );
+  await writeFile(DEFAULT_CONFIG_FILE, `${JSON.stringify(whole, null, 2)}\n`, {
+    flag: 'wx',
+    flush: true,
+  }).catch((error: unknown) => Promise.reject(toDiskError(error, process.cwd())));
   const led = Object.entries(whole.buckets ?? {}).filter(([, { policy }]) => policy === 'leader');
   const remarks = [
     ...led.map(
@@ -112,7 +113,9 @@ function toBucketConfig({ buckets }: JoinResult): Config['buckets'] {
       ),
     );
   } catch (error) {
-    printDiagnostic(`${escapeControlCharacters(toRumeurError(error).message)}\nthey are left out: are both of the same version?`);
+    printDiagnostic(
+      `${escapeControlCharacters(toRumeurError(error).message)}\nthey are left out: are both of the same version?`,
+    );
     return {};
   }
 }

@@ -1,6 +1,10 @@
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { TargetPeer } from '../target-peer.js';
-import { createCaVerifier, createFingerprintVerifier, createOwnCertificateVerifier } from './server-verifiers.js';
+import {
+  createCaVerifier,
+  createFingerprintVerifier,
+  createOwnCertificateVerifier,
+} from './server-verifiers.js';
 import { readAdminToken, readCaFile, readTokenFile } from './credential-files.js';
 import type { CredentialOptions } from './credentials.js';
 import { type ServerVerifier, PinningAgent } from './pinning-agent.js';
@@ -19,7 +23,11 @@ export function buildSecureEndpoint(
 ): SecureEndpoint {
   const url = listed.replace(/^http:/, 'https:');
   const given = tokenFile === undefined ? undefined : readTokenFile(tokenFile);
-  const way = (check: ServerVerifier, token = given): SecureEndpoint => ({ url, agent: new PinningAgent(check), token });
+  const way = (check: ServerVerifier, token = given): SecureEndpoint => ({
+    url,
+    agent: new PinningAgent(check),
+    token,
+  });
   if (fingerprint !== undefined && caFile !== undefined)
     throw new RumeurError('ARGUMENT_INVALID', 'both a fingerprint and a CA are to prove the peer', {
       hint: 'leave out one of the two',

@@ -29,7 +29,11 @@ export const createOwnCertificateVerifier = (url: string, config: Config): Serve
   judge(socket) {
     const { remoteAddress = '', localAddress } = socket;
     if (!isLoopbackHost(remoteAddress) && remoteAddress !== localAddress)
-      throw verificationError(url, 'is on another machine', 'from afar give --url, --token-file and --fingerprint');
+      throw verificationError(
+        url,
+        'is on another machine',
+        'from afar give --url, --token-file and --fingerprint',
+      );
     if (hasFingerprint(socket, getFingerprint(readOwnCertificate(config)))) return;
     const hint = 'another program has that port, or the peer runs with another dataDir';
     const lately = config.tls.certFile === undefined ? '' : '; a new tls.certFile takes a second';
@@ -59,6 +63,10 @@ export const createCaVerifier = (url: string, ca?: string): ServerVerifier => ({
   judge({ authorized, authorizationError }) {
     if (authorized) return;
     const hint = `give --fingerprint (RUMEUR_FINGERPRINT) what ${FINGERPRINT_HINT}; or --ca-file, and call it by a name in its certificate`;
-    throw verificationError(url, `has a certificate that proves nothing here (${String(authorizationError)})`, hint);
+    throw verificationError(
+      url,
+      `has a certificate that proves nothing here (${String(authorizationError)})`,
+      hint,
+    );
   },
 });

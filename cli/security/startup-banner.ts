@@ -10,7 +10,8 @@ export async function logStartupBanner(
   port: number,
   self: string,
 ): Promise<void> {
-  const listed = advertise ?? buildLocalUrl(isWildcardHost(host) ? (listOwnAddresses()[0] ?? host) : host, port);
+  const listed =
+    advertise ?? buildLocalUrl(isWildcardHost(host) ? (listOwnAddresses()[0] ?? host) : host, port);
   const url = listed.replace(/^http:/, 'https:');
   const warning =
     security.mode === 'permissive' ? '; while security.mode is "permissive", callers need neither' : '';

@@ -43,10 +43,18 @@ function parseDegree(written: RawOptions, peers: number): number | 'mesh' {
   if (written['degree'] === undefined) return peers <= MAX_MESH_PEERS ? 'mesh' : DEFAULT_DEGREE;
   const degree = parseIntegerOption(written, 'degree', DEFAULT_DEGREE, 1, 64);
   if (degree < peers) return degree;
-  throw invalidOptionError(`--degree ${degree} is too much for ${peers} peers: each has at most ${peers - 1} others`);
+  throw invalidOptionError(
+    `--degree ${degree} is too much for ${peers} peers: each has at most ${peers - 1} others`,
+  );
 }
 
-function parseIntegerOption(written: RawOptions, name: string, byDefault: number, least: number, most: number): number {
+function parseIntegerOption(
+  written: RawOptions,
+  name: string,
+  byDefault: number,
+  least: number,
+  most: number,
+): number {
   const text = written[name];
   return text === undefined ? byDefault : parseInteger('simulate', `--${name}`, text, least, most);
 }
@@ -58,7 +66,9 @@ function parseDurationOption(written: RawOptions, name: string, mostMs: number):
   const millis = parseDuration(text);
   if (millis !== undefined && millis <= mostMs) return millis;
   const most = mostMs < 60_000 ? `${mostMs / 1000}s` : `${mostMs / 60_000}m`;
-  throw invalidOptionError(`--${name} ${JSON.stringify(text)} is not a time up to ${most}, such as ${EXAMPLES[name]}`);
+  throw invalidOptionError(
+    `--${name} ${JSON.stringify(text)} is not a time up to ${most}, such as ${EXAMPLES[name]}`,
+  );
 }
 
 const invalidOptionError = (message: string): RumeurError => usageError('simulate', message);

@@ -20,7 +20,9 @@ export function formatReport(result: ExperimentResult): string {
   const rows = [
     [
       'converged',
-      convergenceMs === null ? 'not within 10 min' : `${formatTime(convergenceMs)} after the last write or fault`,
+      convergenceMs === null
+        ? 'not within 10 min'
+        : `${formatTime(convergenceMs)} after the last write or fault`,
     ],
     [
       'last peer',
@@ -38,7 +40,10 @@ export function formatReport(result: ExperimentResult): string {
     ['messages', formatMessages(result)],
     ['tree', `${grafts} grafts, ${prunes} prunes`],
     ['sent', `${formatKibibytes(bytes)}, ${formatRatio(bytes, minBytes)} the least possible`],
-    ['sent per peer', `${formatKibibytes(bytesPerPeer.mean)} on average, ${formatKibibytes(bytesPerPeer.max)} at most`],
+    [
+      'sent per peer',
+      `${formatKibibytes(bytesPerPeer.mean)} on average, ${formatKibibytes(bytesPerPeer.max)} at most`,
+    ],
   ];
   return [
     `${formatGraph(result)}, ${writes} writes; ${faults.join(', ')}; seed ${seed}\n`,

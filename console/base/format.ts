@@ -22,7 +22,8 @@ export function formatDuration(ms: number): string {
 }
 
 /** Of what goes on: it does not change more often than one can read it. */
-export const formatElapsed = (ms: number): string => formatDuration(1_000 * Math.max(1, Math.floor(ms / 1_000)));
+export const formatElapsed = (ms: number): string =>
+  formatDuration(1_000 * Math.max(1, Math.floor(ms / 1_000)));
 
 export function formatSize(bytes: number): string {
   const power = Math.min(4, Math.floor(Math.log10(Math.max(1, bytes)) / 3));

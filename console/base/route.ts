@@ -1,5 +1,7 @@
 import { useMemo, useState } from 'preact/hooks';
 import { useWindowEvent } from './hooks.js';
+import type { ClusterStatus } from '../../src/contract/types/diagnostics.js';
+import type { Client } from './client.js';
 
 /** What the address says: `#/data/carts/panier:219?at=peer2`. */
 export interface ConsoleRoute {
@@ -47,4 +49,12 @@ export function useRoute(): ConsoleRoute {
   const [hash, setHash] = useState(location.hash);
   useWindowEvent('hashchange', () => setHash(location.hash));
   return useMemo(readRoute, [hash]);
+}
+
+/** What each page gets. */
+export interface PageProps {
+  readonly route: ConsoleRoute;
+  /** The peer that the console talks to, and what it has last told of all. */
+  readonly client: Client;
+  readonly clusterStatus: ClusterStatus;
 }

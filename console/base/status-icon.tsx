@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { HealthState } from './state.js';
+import type { HealthState } from './health-state.js';
 
 const circle = (r: number): string => `M10 ${10 - r}a${r} ${r} 0 1 1 0 ${2 * r}a${r} ${r} 0 1 1 0 ${-2 * r}`;
 
@@ -14,7 +14,13 @@ const ICON_PATHS: Readonly<Record<HealthState, readonly [outline: string, filled
 };
 
 /** The same in the headline and in the lists. The words beside it say what it means. */
-export function StatusIcon({ state, size = 20 }: { readonly state: HealthState; readonly size?: number }): VNode {
+export function StatusIcon({
+  state,
+  size = 20,
+}: {
+  readonly state: HealthState;
+  readonly size?: number;
+}): VNode {
   const [outline, filled] = ICON_PATHS[state];
   return (
     <svg class={`sign is-${state}`} width={size} height={size} viewBox="0 0 20 20" aria-hidden="true">

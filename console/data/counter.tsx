@@ -8,10 +8,11 @@ import { type KeyProps, formatWriter } from './key-state.js';
 
 export function CounterEditor({ client, bucket, name, seen, isBusy, write }: KeyProps): VNode {
   // The parts need not add up to it: one may have taken over others.
-  const { value: sum, error } = usePoll(() => client.call<number | null>('get', name, { bucket }), REFRESH_INTERVAL_MS, [
-    client,
-    isBusy,
-  ]);
+  const { value: sum, error } = usePoll(
+    () => client.call<number | null>('get', name, { bucket }),
+    REFRESH_INTERVAL_MS,
+    [client, isBusy],
+  );
   return (
     <>
       <p class="counted">{sum === undefined ? '…' : formatNumber(sum ?? 0)}</p>

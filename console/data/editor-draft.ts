@@ -48,7 +48,8 @@ export function createDraft(seen: KeyState): EditorDraft {
   return { seen, chosen: last?.version, ...(last ? toDraftContent(last) : EMPTY_DRAFT) };
 }
 
-export const describeKind = ({ kind, text }: DraftContent): string => kind ?? (isJson(text) ? 'JSON' : 'text');
+export const describeKind = ({ kind, text }: DraftContent): string =>
+  kind ?? (isJson(text) ? 'JSON' : 'text');
 
 export const parseTags = ({ tags = '' }: EditorDraft): string[] =>
   tags

@@ -2,7 +2,15 @@ import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import { formatElapsed, pluralize } from '../base/format.js';
 import { SiblingPicker } from './sibling-picker.js';
-import { type EditorDraft, createDraft, type DraftProps, describeKind, save, parseTags, getTtlMs } from './editor-draft.js';
+import {
+  type EditorDraft,
+  createDraft,
+  type DraftProps,
+  describeKind,
+  save,
+  parseTags,
+  getTtlMs,
+} from './editor-draft.js';
 import { Form, VERBATIM } from './form.js';
 import { formatPreview, type KeyProps, type KeyState, getStateVersion, formatWriter } from './key-state.js';
 import { LazyValue } from './lazy-value.js';
@@ -32,7 +40,8 @@ export function Editor(props: KeyProps): VNode {
   const { seen, write, isBusy } = props;
   const [own, setOwn] = useUnsaved(`${props.bucket}/${props.name}`);
   const draft = useMemo(() => own ?? createDraft(seen), [own, seen]);
-  const change = (news: Partial<EditorDraft>): void => setOwn((former) => ({ ...(former ?? draft), ...news }));
+  const change = (news: Partial<EditorDraft>): void =>
+    setOwn((former) => ({ ...(former ?? draft), ...news }));
   const { values, policy } = draft.seen;
   const isFinal = policy === 'fww' && values.length > 0;
   const send = async (): Promise<void> => {
@@ -106,7 +115,9 @@ const ConcurrentChange = ({ seen, draft, change }: DraftProps & { readonly seen:
       </p>
     ))}
     {seen.endsAt !== undefined && draft.seconds === undefined && (
-      <p>It ends in {formatElapsed(seen.endsAt - Date.now())}. So will yours, unless you say otherwise below.</p>
+      <p>
+        It ends in {formatElapsed(seen.endsAt - Date.now())}. So will yours, unless you say otherwise below.
+      </p>
     )}
     {seen.policy !== 'fww' && !draft.unread && (
       <button
@@ -164,8 +175,8 @@ function MetadataFields({ draft, change }: DraftProps): VNode {
       {(tags !== undefined || draft.tags !== undefined) && (
         <label class="whole-line">
           <small>
-            It has {pluralize(tags ?? 0, 'tag')}. Peers keep no names of tags: type those that are to stay, with
-            commas between.
+            It has {pluralize(tags ?? 0, 'tag')}. Peers keep no names of tags: type those that are to stay,
+            with commas between.
           </small>
           <input
             {...VERBATIM}

@@ -52,7 +52,11 @@ export function KeyDetails(place: DataRouteState): VNode {
 }
 
 function Contents(place: DataRouteState): VNode {
-  const { value: seen, error, refresh } = usePoll(() => fetchKeyState(place), REFRESH_INTERVAL_MS, [place.client]);
+  const {
+    value: seen,
+    error,
+    refresh,
+  } = usePoll(() => fetchKeyState(place), REFRESH_INTERVAL_MS, [place.client]);
   const action = useAction();
   if (!seen) return <ErrorMessage error={error} />;
   const write = (act: () => Promise<unknown>): void => action.run(() => act().finally(refresh));
@@ -70,7 +74,13 @@ function Contents(place: DataRouteState): VNode {
 }
 
 /** Where only the leader would have taken it, with the way to who leads now. */
-function KeyError({ place, error }: { readonly place: DataRouteState; readonly error: Error | undefined }): VNode {
+function KeyError({
+  place,
+  error,
+}: {
+  readonly place: DataRouteState;
+  readonly error: Error | undefined;
+}): VNode {
   const { clusterStatus, brief, name } = place;
   const leader = brief.leadership?.leader;
   if (!(error instanceof RumeurError) || error.code !== 'NOT_LEADER' || !leader)

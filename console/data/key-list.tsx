@@ -107,7 +107,9 @@ function KeyRow({ place, row }: { readonly place: DataRouteState; readonly row: 
         </a>
       </td>
       <td class="soft">
-        {expiresAt !== undefined && <small class="soft">{formatElapsed(expiresAt - Date.now())} left · </small>}
+        {expiresAt !== undefined && (
+          <small class="soft">{formatElapsed(expiresAt - Date.now())} left · </small>
+        )}
         {siblings ? (
           <b class="both">{siblings} values</b>
         ) : (

@@ -74,7 +74,12 @@ export async function fetchFullValue(
 }
 
 /** A value in a line or two. */
-export function formatPreview({ value, bytes, omitted, ttlMs }: ValueContent & Pick<KeyWrite, 'ttlMs'>): string {
+export function formatPreview({
+  value,
+  bytes,
+  omitted,
+  ttlMs,
+}: ValueContent & Pick<KeyWrite, 'ttlMs'>): string {
   if (omitted !== undefined) return `(${formatSize(omitted)})`;
   if (bytes !== undefined) return `(bytes, ${formatSize(bytes)})`;
   if (value === undefined) return ttlMs === 0 ? '(expired)' : '(deleted)';

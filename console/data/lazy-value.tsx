@@ -37,11 +37,13 @@ export function LazyValue({ place, seen, value, isFinal, change }: Props): VNode
     }).click();
     URL.revokeObjectURL(href);
   };
-  const fetching = (use: typeof show) => (): void => action.run(() => fetchFullValue(place, seen, value).then(use));
+  const fetching = (use: typeof show) => (): void =>
+    action.run(() => fetchFullValue(place, seen, value).then(use));
   return (
     <div class="unread">
       <p>
-        {value.bytes === undefined ? 'A large value' : 'Bytes'}, {formatSize(value.bytes ?? value.omitted ?? 0)}
+        {value.bytes === undefined ? 'A large value' : 'Bytes'},{' '}
+        {formatSize(value.bytes ?? value.omitted ?? 0)}
       </p>
       {beginning && <code>{beginning}</code>}
       <div class="actions">

@@ -1,8 +1,7 @@
 import type { VNode } from 'preact';
 import type { BucketPolicy } from '../../src/contract/types/bucket-policy.js';
 import type { BucketSummary } from '../../src/contract/types/diagnostics.js';
-import type { PageProps } from '../base/page-props.js';
-import { href } from '../base/route.js';
+import { href, type PageProps } from '../base/route.js';
 import { StatusIcon } from '../base/status-icon.js';
 import { formatNumber, pluralize } from '../base/format.js';
 import { KeyList } from './key-list.js';

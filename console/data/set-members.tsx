@@ -15,7 +15,9 @@ export function SetMembers(props: KeyProps): VNode {
   const list = useRef<HTMLUListElement>(null);
   const { value: page, error } = usePoll(
     () =>
-      fetchNonEmptyPage(start, (after) => client.ask<string[]>('smembers', name, { bucket, after, limit: MEMBERS })),
+      fetchNonEmptyPage(start, (after) =>
+        client.ask<string[]>('smembers', name, { bucket, after, limit: MEMBERS }),
+      ),
     REFRESH_INTERVAL_MS,
     [client, start, isBusy],
   );

@@ -1,13 +1,24 @@
 import type { VNode } from 'preact';
 import { StatusIcon } from '../base/status-icon.js';
-import { type DraftContent, toDraftContent, type DraftProps, toEditable, mergeSiblings } from './editor-draft.js';
+import {
+  type DraftContent,
+  toDraftContent,
+  type DraftProps,
+  toEditable,
+  mergeSiblings,
+} from './editor-draft.js';
 import { formatPreview, type ValueContent, formatTime, formatWriter } from './key-state.js';
 
 /** The values that stand side by side, to begin with one of them. */
 export function SiblingPicker({ draft, change }: DraftProps): VNode {
   const { values } = draft.seen;
   const union = mergeSiblings(draft.seen);
-  const choice = (chosen: string | undefined, held: ValueContent, about: string, content: () => DraftContent): VNode => (
+  const choice = (
+    chosen: string | undefined,
+    held: ValueContent,
+    about: string,
+    content: () => DraftContent,
+  ): VNode => (
     <label key={chosen}>
       <input
         type="radio"

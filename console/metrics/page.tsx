@@ -3,8 +3,7 @@ import type { MetricsSample, RecentMetrics } from '../../src/contract/types/diag
 import { useState } from 'preact/hooks';
 import { ErrorMessage } from '../base/use-action.js';
 import { usePoll, useWidth } from '../base/hooks.js';
-import type { PageProps } from '../base/page-props.js';
-import { updateQuery } from '../base/route.js';
+import { type PageProps, updateQuery } from '../base/route.js';
 import { formatDuration, formatNumber, formatList, pluralize, formatSize } from '../base/format.js';
 import { type ChartFrame, LineChart, type Plot, LagLanes } from './chart.js';
 
@@ -39,7 +38,10 @@ const PLOTS: Readonly<Record<string, Plot>> = {
     format: formatSize,
     series: [{ label: 'of the process', style: 'main', of: (point) => point.memoryBytes }],
   },
-  Disk: { format: formatSize, series: [{ label: 'of the store', style: 'main', of: (point) => point.diskBytes }] },
+  Disk: {
+    format: formatSize,
+    series: [{ label: 'of the store', style: 'main', of: (point) => point.diskBytes }],
+  },
 };
 
 export function MetricsPage({ client, clusterStatus, route }: PageProps): VNode {

@@ -1,7 +1,7 @@
 import { describeReplacedMember } from '../../src/contract/types/health.js';
 import type { ClusterStatus, ClusterPeer } from '../../src/contract/types/diagnostics.js';
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/memory-state.js';
-import type { HealthState } from '../base/state.js';
+import type { HealthState } from '../base/health-state.js';
 import { formatDuration, formatNumber, formatElapsed, formatList, pluralize, sum } from '../base/format.js';
 import {
   type RespondingPeer,
@@ -166,7 +166,9 @@ const checkVoters: Check = ({ clusterStatus, groups }) => {
 
 /** Reports a peer that rejects writes, unless its disk, its heap or a missing leader already explains it. */
 const checkWrites: Check = ({ clusterStatus, groups, up }) => {
-  const explained = listLeaderBuckets(clusterStatus, groups).flatMap(({ bucket, leader }) => (leader ? [] : bucket));
+  const explained = listLeaderBuckets(clusterStatus, groups).flatMap(({ bucket, leader }) =>
+    leader ? [] : bucket,
+  );
   for (const peer of up.filter((one) => !one.status.failure && !isStarting(one)))
     for (const [bucket, { writeError }] of Object.entries(peer.status.buckets)) {
       if (!writeError || writeError.code === 'MEMORY_FULL' || explained.includes(bucket)) continue;
@@ -196,7 +198,8 @@ const checkReplacedMembers: Check = ({ up }) => {
 const checkRefusedBuckets: Check = ({ up }) => {
   const refusals = (peer: RespondingPeer): [string, string][] =>
     peer.status.links.flatMap((link) => Object.entries(link.refused ?? {}));
-  const share = (peer: RespondingPeer): number => refusals(peer).length / Math.max(1, peer.status.links.length);
+  const share = (peer: RespondingPeer): number =>
+    refusals(peer).length / Math.max(1, peer.status.links.length);
   const [odd] = up.toSorted((a, b) => share(b) - share(a));
   const [refusal] = odd ? refusals(odd) : [];
   if (!odd || !refusal) return undefined;
@@ -345,7 +348,11 @@ const CHECKS: readonly Check[] = [
 
 /** All that is wrong with a cluster, or that nothing is. The first is the headline. */
 export function runHealthChecks(clusterStatus: ClusterStatus): [Finding, ...Finding[]] {
-  const cluster = { clusterStatus, up: listRespondingPeers(clusterStatus), groups: findPartitions(clusterStatus) };
+  const cluster = {
+    clusterStatus,
+    up: listRespondingPeers(clusterStatus),
+    groups: findPartitions(clusterStatus),
+  };
   const [worst = buildHealthyFinding(cluster), ...others] = CHECKS.flatMap((check) => check(cluster) ?? []);
   return [worst, ...others];
 }

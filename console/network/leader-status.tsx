@@ -21,8 +21,8 @@ export function LeaderStatus({ realm }: { readonly realm: LeaderBucketView }): V
         .filter(({ length }) => length < needed)
         .map((side) => (
           <p key={side.join()} class="lacks">
-            {formatList(side)}: {side.length} of {voters.length} is no majority. This side takes no writes, as the
-            others might decide otherwise.
+            {formatList(side)}: {side.length} of {voters.length} is no majority. This side takes no writes, as
+            the others might decide otherwise.
           </p>
         ))}
       {warning !== undefined && <p class="lacks">{warning}</p>}

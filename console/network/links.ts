@@ -1,6 +1,6 @@
 import type { ClusterStatus } from '../../src/contract/types/diagnostics.js';
 import { formatDuration, formatNumber } from '../base/format.js';
-import type { MapLink } from '../visualization/model.js';
+import type { MapLink } from '../visualization/types.js';
 import { listRespondingPeers, namesById } from './peer-conditions.js';
 
 export interface NamedLink extends MapLink {

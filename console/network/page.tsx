@@ -5,11 +5,10 @@ import type { ClusterStatus } from '../../src/contract/types/diagnostics.js';
 import { ErrorMessage, useAction } from '../base/use-action.js';
 import { Client } from '../base/client.js';
 import { useKeys } from '../base/hooks.js';
-import type { PageProps } from '../base/page-props.js';
-import { updateQuery, href } from '../base/route.js';
+import { href, type PageProps, updateQuery } from '../base/route.js';
 import { StatusIcon } from '../base/status-icon.js';
 import { PeerMap } from '../visualization/peer-map.js';
-import type { MapLink } from '../visualization/model.js';
+import type { MapLink } from '../visualization/types.js';
 import { usePlayhead } from '../visualization/playhead.js';
 import { Timeline } from '../visualization/timeline.js';
 import { getPeerCondition, findPartitions, namesById, listLeaderBuckets } from './peer-conditions.js';
@@ -31,7 +30,8 @@ export function NetworkPage(props: PageProps): VNode {
   const { findings, peers, links, realms } = useMemo(() => buildMapView(clusterStatus), [clusterStatus]);
   const open = peers.find(({ name }) => name === route.query['peer']);
   const writer = namesById(clusterStatus).get(trace?.by ?? '');
-  const injectFault = (fault: Fault): void => action.run(() => pickFaultClient(fault, props).call('fault', fault));
+  const injectFault = (fault: Fault): void =>
+    action.run(() => pickFaultClient(fault, props).call('fault', fault));
   const touch = (touched: readonly MapLink[], by: 'click' | 'line'): void => {
     const heals = by === 'click' && touched.some(({ state }) => state === 'cut' || state === 'slow');
     const named = links.filter((link) => touched.includes(link)).map(({ names }) => names);

@@ -6,7 +6,7 @@ import type { ClusterPeer } from '../../src/contract/types/diagnostics.js';
 import { ErrorMessage, useAction } from '../base/use-action.js';
 import { Client } from '../base/client.js';
 import { Dialog } from '../base/dialog.js';
-import type { PageProps } from '../base/page-props.js';
+import type { PageProps } from '../base/route.js';
 import { formatList, pluralize } from '../base/format.js';
 
 const LABELS = { start: 'Start', stop: 'Stop', kill: 'kill -9' };
@@ -48,7 +48,9 @@ export function PeerActions({
           </button>
         )}
       </div>
-      <div role="status">{compared && formatComparisons(compared).map((line) => <p key={line}>{line}</p>)}</div>
+      <div role="status">
+        {compared && formatComparisons(compared).map((line) => <p key={line}>{line}</p>)}
+      </div>
       <ErrorMessage error={action.error} />
       {isEvicting && (
         <Dialog title={`Evict ${name}?`} onClose={() => setEvicting(false)}>

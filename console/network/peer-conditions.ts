@@ -7,7 +7,7 @@ import {
 } from '../../src/contract/types/diagnostics.js';
 import { getOrCreate } from '../../src/model/base/get-or-make.js';
 import type { Leadership } from '../../src/model/consensus/leadership.js';
-import type { HealthState } from '../base/state.js';
+import type { HealthState } from '../base/health-state.js';
 import { formatDuration, formatNumber, formatElapsed, sum } from '../base/format.js';
 
 /* What follows from a status query. The headline, the map and the lists all go by these, and so agree. */
@@ -29,7 +29,8 @@ export const namesById = ({ peers }: ClusterStatus): Map<string, string> =>
 export const countMissingWrites = ({ lag }: ClusterPeer): number => sum(Object.values(lag));
 /** Its machine says so. */
 export const isDown = ({ lastError }: ClusterPeer): boolean => lastError === DIAL_FAILURES.refused;
-export const isBehind = (peer: ClusterPeer): boolean => peer.behindMs >= LAG_THRESHOLD_MS && countMissingWrites(peer) > 0;
+export const isBehind = (peer: ClusterPeer): boolean =>
+  peer.behindMs >= LAG_THRESHOLD_MS && countMissingWrites(peer) > 0;
 export const hasWrongClock = ({ clockAheadMs }: ClusterPeer): boolean =>
   Math.abs(clockAheadMs) >= MAX_CLOCK_OFFSET_MS;
 export const formatClockOffset = ({ clockAheadMs: ms }: ClusterPeer): string =>
@@ -86,7 +87,9 @@ export function getPeerCondition(
     return {
       state: 'down',
       note:
-        played === 'running' ? `${isDown(peer) ? 'down' : 'silent'} for ${formatElapsed(unresponsiveMs)}` : played,
+        played === 'running'
+          ? `${isDown(peer) ? 'down' : 'silent'} for ${formatElapsed(unresponsiveMs)}`
+          : played,
     };
   if (status.failure)
     return { state: 'fault', note: status.failure.code === 'DISK_FULL' ? 'disk full' : 'takes no writes' };
@@ -117,7 +120,10 @@ export interface LeaderBucketView {
   readonly spare: number;
 }
 
-export function listLeaderBuckets(clusterStatus: ClusterStatus, groups: readonly (readonly RespondingPeer[])[]): LeaderBucketView[] {
+export function listLeaderBuckets(
+  clusterStatus: ClusterStatus,
+  groups: readonly (readonly RespondingPeer[])[],
+): LeaderBucketView[] {
   const peers = listRespondingPeers(clusterStatus);
   const buckets = new Set(peers.flatMap(({ status }) => Object.keys(status.buckets)));
   return [...buckets].flatMap((bucket) => {

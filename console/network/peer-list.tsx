@@ -3,12 +3,11 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Fault } from '../../src/contract/types/demo-topology.js';
 import type { ClusterPeer } from '../../src/contract/types/diagnostics.js';
 import { useFingerprint } from '../auth/security-status.js';
-import type { PageProps } from '../base/page-props.js';
-import { updateQuery, href } from '../base/route.js';
+import { href, type PageProps, updateQuery } from '../base/route.js';
 import { StatusIcon } from '../base/status-icon.js';
 import { formatElapsed, formatList, pluralize } from '../base/format.js';
 import { MAX_NAMED_PEERS } from '../visualization/peer-map.js';
-import type { WriteArrival, MapPeer } from '../visualization/model.js';
+import type { WriteArrival, MapPeer } from '../visualization/types.js';
 import { explainAbsence, describeArrival } from '../visualization/timeline.js';
 import { listRespondingPeers, namesById } from './peer-conditions.js';
 import type { NamedLink } from './links.js';
@@ -29,7 +28,11 @@ export function PeerList(props: Props): VNode {
   const [wantsAll, setWantsAll] = useState(false);
   const shown = peers.filter(
     ({ id, note }) =>
-      wantsAll || peers.length <= MAX_NAMED_PEERS || note !== undefined || id === open || id === clusterStatus.self,
+      wantsAll ||
+      peers.length <= MAX_NAMED_PEERS ||
+      note !== undefined ||
+      id === open ||
+      id === clusterStatus.self,
   );
   return (
     <section aria-label="Peers">
@@ -75,7 +78,11 @@ function PeerDetails(props: Props & { readonly peer: ClusterPeer }): VNode {
   }, []);
   const lacking = Object.entries(lag).map(([bucket, count]) => `${pluralize(count, 'write')} in ${bucket}`);
   const writes = status?.writes.map((write) => (
-    <a key={formatWriteId(write)} class="link code" href={href(['network'], { peer: name, write: formatWriteId(write) })}>
+    <a
+      key={formatWriteId(write)}
+      class="link code"
+      href={href(['network'], { peer: name, write: formatWriteId(write) })}
+    >
       {write.key}
     </a>
   ));

@@ -4,8 +4,7 @@ import type { Propagation, WriteId } from '../../src/contract/types/diagnostics.
 import { isJson } from '../../src/model/base/is-json.js';
 import { ErrorMessage, useAction } from '../base/use-action.js';
 import { Client } from '../base/client.js';
-import type { PageProps } from '../base/page-props.js';
-import { updateQuery } from '../base/route.js';
+import { type PageProps, updateQuery } from '../base/route.js';
 import { formatDuration, formatNumber, escapeKey } from '../base/format.js';
 import { listRespondingPeers } from './peer-conditions.js';
 import { formatWriteId } from './use-selected-write.js';
@@ -24,7 +23,10 @@ export function RecentWrites(props: Props): VNode {
   // Nobody can choose from a list that runs away.
   const [held, setHeld] = useState<readonly Propagation[] | undefined>(undefined);
   const [hold, release] = [() => setHeld(held ?? clusterStatus.writes), () => setHeld(undefined)];
-  const writes = (held && clusterStatus.writesPerSecond >= 2 ? held : clusterStatus.writes).slice(0, MAX_LISTED_WRITES);
+  const writes = (held && clusterStatus.writesPerSecond >= 2 ? held : clusterStatus.writes).slice(
+    0,
+    MAX_LISTED_WRITES,
+  );
   return (
     <section aria-label="Writes">
       <h2>

@@ -1,9 +1,8 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { ClusterStatus, Trace, TracedArrival, WriteId } from '../../src/contract/types/diagnostics.js';
 import { useLatest, usePoll } from '../base/hooks.js';
-import type { PageProps } from '../base/page-props.js';
-import { updateQuery } from '../base/route.js';
-import type { WriteArrival } from '../visualization/model.js';
+import { type PageProps, updateQuery } from '../base/route.js';
+import type { WriteArrival } from '../visualization/types.js';
 import { type Playhead, useAutoplay } from '../visualization/playhead.js';
 
 /** So long a write is shown at least before a newer one takes its place, milliseconds. */

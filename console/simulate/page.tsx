@@ -4,7 +4,7 @@ import type { BroadcastComparison } from '../../simulator/flood-vs-tree/compare.
 import type { WriteSpread } from '../../simulator/flood-vs-tree/write-tracer.js';
 import { parseScenario } from '../../simulator/flood-vs-tree/scenario.js';
 import { ErrorMessage } from '../base/use-action.js';
-import type { PageProps } from '../base/page-props.js';
+import type { PageProps } from '../base/route.js';
 import { StatusIcon } from '../base/status-icon.js';
 import { formatDuration, pluralize } from '../base/format.js';
 import { ScenarioForm } from './scenario-form.js';

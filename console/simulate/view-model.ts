@@ -1,7 +1,7 @@
 import type { BroadcastComparison } from '../../simulator/flood-vs-tree/compare.js';
 import type { WriteCopy, WriteSpread } from '../../simulator/flood-vs-tree/write-tracer.js';
 import { MAX_NAMED_PEERS } from '../visualization/peer-map.js';
-import type { WriteArrival, MapLink, MapPeer } from '../visualization/model.js';
+import type { WriteArrival, MapLink, MapPeer } from '../visualization/types.js';
 import { layOutByHops, layOutHalves, type GraphLayout } from '../visualization/graph-layout.js';
 
 export interface StrategyView {
@@ -41,7 +41,8 @@ export function buildViewModel({ scenario, links, half, flood, tree }: Broadcast
   const healedMs = 1000 * scenario.cut;
   const all = [flood, tree].flatMap(({ needed, needless }) => [...needed, ...needless]);
   // Rings of hops would be true of one map only.
-  const crowd = healedMs > 0 ? layOutHalves(ids, half) : { ...layOutByHops(ids, sides.tree.arrivals), rings: [] };
+  const crowd =
+    healedMs > 0 ? layOutHalves(ids, half) : { ...layOutByHops(ids, sides.tree.arrivals), rings: [] };
   return {
     ...sides,
     peers: ids.map((id) => ({ id, name: id, state: 'sync' })),

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
-import type { HopSegment } from './hops.js';
-import type { Point } from './model.js';
+import type { HopSegment } from './time-scale.js';
+import type { Point } from './types.js';
 import { type Playhead, usePlayheadPosition } from './playhead.js';
 
 interface Props {

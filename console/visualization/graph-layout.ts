@@ -1,5 +1,5 @@
 import { getOrCreate } from '../../src/model/base/get-or-make.js';
-import type { WriteArrival, Point } from './model.js';
+import type { WriteArrival, Point } from './types.js';
 
 /** Where peers are drawn, within a circle of radius 1; `rings`: the radius of each hop, where they are arranged so. */
 export interface GraphLayout {

@@ -1,8 +1,8 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { useWidth } from '../base/hooks.js';
-import { type HopSegment, buildHopSegments } from './hops.js';
-import type { WriteArrival, MapLink, MapPeer, Point } from './model.js';
+import { type HopSegment, buildHopSegments } from './time-scale.js';
+import type { WriteArrival, MapLink, MapPeer, Point } from './types.js';
 import { DuplicateMarkers } from './duplicate-markers.js';
 import { layOutByHops, segmentsIntersect, layOutRing, type GraphLayout } from './graph-layout.js';
 import { type Playhead, usePlayheadPosition } from './playhead.js';
@@ -90,7 +90,9 @@ export function PeerMap(props: Props): VNode {
           </g>
         ))}
       </svg>
-      {needless && <DuplicateMarkers legs={buildHopSegments(needless, head.scale)} {...{ head, where, radius }} />}
+      {needless && (
+        <DuplicateMarkers legs={buildHopSegments(needless, head.scale)} {...{ head, where, radius }} />
+      )}
       <WriteMarkers {...{ legs, peers, links, head, where, radius }} />
     </div>
   );

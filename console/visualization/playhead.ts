@@ -42,7 +42,9 @@ export class Playhead {
   readonly toggle = (): void => (this.isPlaying ? this.seek(this.place) : this.play(this.place % 1));
   readonly back = (): void =>
     this.seek(
-      this.scale.positions.findLast((place) => place < Math.min(this.place, this.scale.positions.at(-1) ?? 1)) ?? 0,
+      this.scale.positions.findLast(
+        (place) => place < Math.min(this.place, this.scale.positions.at(-1) ?? 1),
+      ) ?? 0,
     );
   readonly on = (): void => this.seek(this.scale.positions.find((place) => place > this.place) ?? 1);
 

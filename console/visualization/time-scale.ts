@@ -1,3 +1,5 @@
+import type { WriteArrival } from './types.js';
+
 /** A silence is cut short where it is longer than this, milliseconds, and than twice all that came before it. */
 const MIN_GAP_MS = 300;
 /** Of the whole line, what the last arrival leaves free. */
@@ -51,4 +53,18 @@ function interpolate(xs: readonly number[], ys: readonly number[], x: number): n
   if (next <= 0) return ys.at(next) ?? 0;
   const [x0 = 0, x1 = 0, y0 = 0, y1 = 0] = [xs[next - 1], xs[next], ys[next - 1], ys[next]];
   return y0 + ((y1 - y0) * (x - x0)) / (x1 - x0);
+}
+
+/** An arrival, with the places on the time line where it left and where it came. */
+export interface HopSegment extends WriteArrival {
+  readonly left: number;
+  readonly came: number;
+}
+
+export function buildHopSegments(arrivals: readonly WriteArrival[], scale: TimeScale): HopSegment[] {
+  const times = new Map<string | null, number | null>(arrivals.map(({ peer, ms }) => [peer, ms]));
+  return arrivals.map((arrival) => {
+    const { from, ms, sentMs = times.get(from) ?? ms } = arrival;
+    return { ...arrival, left: scale.toPosition(sentMs), came: scale.toPosition(ms) };
+  });
 }

@@ -1,11 +1,10 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useKeys, useWidth } from '../base/hooks.js';
 import { formatDuration, formatNumber, pluralize } from '../base/format.js';
-import { type HopSegment, buildHopSegments } from './hops.js';
+import { buildHopSegments, type HopSegment, type TimeScale } from './time-scale.js';
 import { MAX_NAMED_PEERS, MAX_NUMBERED_PEERS } from './peer-map.js';
-import type { WriteArrival, MapPeer } from './model.js';
+import type { WriteArrival, MapPeer } from './types.js';
 import { type Playhead, usePlayheadPosition } from './playhead.js';
-import type { TimeScale } from './time-scale.js';
 
 /** Between two labels of the axis, pixels. */
 const LABEL_WIDTH = 72;

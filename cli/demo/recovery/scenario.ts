@@ -7,7 +7,7 @@ import { pc } from '../../format/colors.js';
 import { BatchSender, type ImportSink } from '../../import-export/batch-sender.js';
 import type { ImportRecord } from '../../import-export/record-format.js';
 import { formatError } from '../../output.js';
-import { FORCED_EXIT_CODE } from '../../signals.js';
+import { FORCED_EXIT_CODE } from '../../shutdown.js';
 import type { DemoCluster } from '../cluster.js';
 import type { PeerProcess } from '../peer-process.js';
 import { type DataSet, loadCities } from './cities.js';

@@ -84,7 +84,8 @@ test('an evicted key is cut everywhere and never comes back; whom it has invited
   await linked(a, c);
   await eventually(
     'b tells why',
-    async () => formatStatus(await b.status(), Date.now(), await b.getPeers()).includes('the key was evicted'),
+    async () =>
+      formatStatus(await b.status(), Date.now(), await b.getPeers()).includes('the key was evicted'),
     { withinMs: 5000 },
   );
   await expect(b.join((await c.invite()).invitation)).rejects.toMatchObject(refused('evicted'));

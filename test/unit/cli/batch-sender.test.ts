@@ -3,7 +3,11 @@ import { BatchSender, type ImportSink } from '../../../cli/import-export/batch-s
 import type { ImportRecord } from '../../../cli/import-export/record-format.js';
 import { RumeurError, type ErrorCode } from '../../../src/model/base/errors.js';
 
-const entry = (number: number, key = `k${number}`, value = String(number)): ImportRecord => ({ number, key, value });
+const entry = (number: number, key = `k${number}`, value = String(number)): ImportRecord => ({
+  number,
+  key,
+  value,
+});
 
 /** A place for entries that takes them at once, in order, unless told otherwise. */
 class Place implements ImportSink {
@@ -38,7 +42,10 @@ class Place implements ImportSink {
 
 function sender(place: Place) {
   const bad: number[] = [];
-  return { bad, it: new BatchSender(place, { onInvalid: ({ number }) => bad.push(number), retryTimeoutMs: 5000 }) };
+  return {
+    bad,
+    it: new BatchSender(place, { onInvalid: ({ number }) => bad.push(number), retryTimeoutMs: 5000 }),
+  };
 }
 
 describe('BatchSender', () => {

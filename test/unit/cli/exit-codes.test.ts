@@ -38,9 +38,9 @@ test('errors are one line with what to do; further lines of the message follow',
     'rumeur: taken (IN_USE); stop it',
   );
   expect(formatError(new RumeurError('INTERNAL', 'odd'))).toBe('rumeur: odd (INTERNAL)');
-  expect(formatError(new RumeurError('CONFIG_INVALID', 'c.json: 2 problems\n  a\n  b', { hint: 'see' }))).toBe(
-    'rumeur: c.json: 2 problems (CONFIG_INVALID); see\n  a\n  b',
-  );
+  expect(
+    formatError(new RumeurError('CONFIG_INVALID', 'c.json: 2 problems\n  a\n  b', { hint: 'see' })),
+  ).toBe('rumeur: c.json: 2 problems (CONFIG_INVALID); see\n  a\n  b');
 });
 
 test('what a peer has put into an error cannot steer the terminal', () => {

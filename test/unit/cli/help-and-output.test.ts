@@ -1,5 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
-import { type RawExplanation, formatExplanationJson, formatExplanation } from '../../../cli/commands/explain.js';
+import {
+  type RawExplanation,
+  formatExplanationJson,
+  formatExplanation,
+} from '../../../cli/commands/explain.js';
 import { formatStatus } from '../../../cli/commands/status.js';
 import { formatDuration } from '../../../cli/format/units.js';
 import { formatChangeJson, formatChange } from '../../../cli/commands/watch.js';

@@ -11,7 +11,8 @@ function split(chunks: readonly (string | Uint8Array)[], longest?: number): Inpu
   return [...lines, ...splitter.end()];
 }
 
-const texts = (lines: readonly InputLine[]) => lines.map(({ number, text, problem }) => [number, text ?? problem]);
+const texts = (lines: readonly InputLine[]) =>
+  lines.map(({ number, text, problem }) => [number, text ?? problem]);
 
 describe('lines', () => {
   test('are numbered from 1; empty ones count and are left out', () => {

@@ -19,7 +19,11 @@ afterEach(() => {
 
 test('who takes a connection and does not answer is running: nobody is told to start it', async () => {
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const session = new CliSession(undefined, { url, json: false, bucket: undefined, timeoutMs: 100 }, undefined);
+  const session = new CliSession(
+    undefined,
+    { url, json: false, bucket: undefined, timeoutMs: 100 },
+    undefined,
+  );
   await expect(session.connect()).rejects.toMatchObject({
     code: 'PEER_UNREACHABLE',
     message: expect.stringMatching(/no answer (in time|within 100 ms)$/),

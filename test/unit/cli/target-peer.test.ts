@@ -2,7 +2,13 @@ import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { findConfig, PACKAGE_ROOT, resolveConfigTarget, resolveUrlTarget, buildLocalUrl } from '../../../cli/target-peer.js';
+import {
+  findConfig,
+  PACKAGE_ROOT,
+  resolveConfigTarget,
+  resolveUrlTarget,
+  buildLocalUrl,
+} from '../../../cli/target-peer.js';
 
 let folder: string;
 let root: string;
@@ -56,7 +62,8 @@ describe('findConfig', () => {
 });
 
 describe('the peer of a config', () => {
-  const targetOf = async (content: unknown) => resolveConfigTarget(await config(join(folder, 'c.json'), content));
+  const targetOf = async (content: unknown) =>
+    resolveConfigTarget(await config(join(folder, 'c.json'), content));
 
   test.each([
     [{ port: 3001 }, 'http://127.0.0.1:3001'],

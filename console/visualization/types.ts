@@ -1,4 +1,4 @@
-import type { HealthState } from '../base/state.js';
+import type { HealthState } from '../base/health-state.js';
 
 /* What is drawn, whether it was measured or simulated. */
 
