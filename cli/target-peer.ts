@@ -56,7 +56,7 @@ const DEFAULT_LIMITS: ValueLimits = { keyBytes: 1024, valueBytes: 1_048_576, val
 
 /** A peer named by its URL, `host:port` or port. @throws RumeurError `ARGUMENT_INVALID` */
 export async function resolveUrlTarget(url: string): Promise<TargetPeer> {
-  const { parsePeerUrl } = await import('../src/model/base/url.js');
+  const { parsePeerUrl } = await import('../src/model/base/addresses.js');
   // The console and the HTTP API of a peer on a shared server have this suffix, so users paste it.
   return { url: parsePeerUrl(url.replace(/(?<=[^/])\/rumeur\/?$/, '')), limits: MAX_LIMITS, isOwn: false };
 }

@@ -1,5 +1,5 @@
 import { RumeurError } from '../src/model/base/errors.js';
-import { isSystemBucket } from '../src/model/system-buckets.js';
+import { isSystemBucket } from '../src/model/base/ids.js';
 import { type StoreReport, verifyStore } from '../src/storage/offline-maintenance.js';
 import { pc } from './format/colors.js';
 import type { CliSession } from './session.js';

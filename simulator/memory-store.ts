@@ -3,9 +3,8 @@ import type { BucketName, OriginId, PeerId } from '../src/model/base/ids.js';
 import { type Cell, EMPTY_CELL, isLive, without } from '../src/model/cell.js';
 import type { Entry } from '../src/model/entry.js';
 import { STAMP_ZERO } from '../src/model/timestamp.js';
-import type { StoreBatch, StoredState } from '../src/replica/state/batch.js';
+import type { StoreBatch, StoredState, DotOrder, StoreView } from '../src/replica/state/store-interface.js';
 import { toKeyBounds, type IndexRange } from '../src/model/key-range.js';
-import type { DotOrder, StoreView } from '../src/replica/core/store-view.js';
 import type { SimStore } from './sim-store.js';
 
 /** What stands, by key and by dot. */

@@ -2,12 +2,12 @@ import type { LinkId } from '../src/model/base/ids.js';
 import type { Random } from '../src/model/base/random.js';
 import { pairs } from '../src/model/vector/intervals.js';
 import { decodeMessage } from '../src/protocol/codec.js';
-import { collectEntries } from '../src/protocol/frame/group.js';
+import { collectEntries } from '../src/protocol/frame/frame-builder.js';
 import { listFrames } from '../src/protocol/push.js';
 import { FRAME_KIND } from '../src/protocol/frame/layout.js';
 import type { Message } from '../src/protocol/messages.js';
 import { type LinkEnd, LinkTable, type SimLink } from './links.js';
-import type { ReplicaInput } from '../src/replica/core/step.js';
+import type { ReplicaInput } from '../src/replica/core/inputs-and-effects.js';
 import type { PeerIdentity } from '../src/protocol/peer-identity.js';
 
 /** The part of a simulated peer that the network uses. */

@@ -1,4 +1,4 @@
-import type { ReplicaInput } from '../src/replica/core/step.js';
+import type { ReplicaInput } from '../src/replica/core/inputs-and-effects.js';
 import type { VirtualTime } from './sim-timer.js';
 
 /** What a process that is stopped or slow has waiting. Messages that came in a row are taken in one turn, as in the product's loop. */

@@ -1,9 +1,9 @@
 import type { BucketName } from '../src/model/base/ids.js';
 import type { Entry } from '../src/model/entry.js';
 import type { PolicyName } from '../src/model/policies/policy.js';
-import type { StoreBatch, StoredState } from '../src/replica/state/batch.js';
+import type { StoreBatch, StoredState } from '../src/replica/state/store-interface.js';
 import type { Replica, ReplicaSettings } from '../src/replica/replica.js';
-import type { LocalWrite, WriteOutcome } from '../src/replica/core/step.js';
+import type { LocalWrite, WriteOutcome } from '../src/replica/core/inputs-and-effects.js';
 
 export interface SimPeerOptions {
   /** Urls that its config names. */

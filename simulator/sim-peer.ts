@@ -3,10 +3,16 @@ import { type BucketName, DEFAULT_BUCKET, type OriginId, type PeerId } from '../
 import type { Random } from '../src/model/base/random.js';
 import type { LocalOp } from '../src/model/write-op.js';
 import type { PolicyName } from '../src/model/policies/policy.js';
-import type { BucketState } from '../src/replica/core/bucket.js';
+import type { BucketState } from '../src/replica/core/bucket-state.js';
 import { Replica } from '../src/replica/replica.js';
-import type { ReplicaInput, LocalWrite, LogEvent, ReplicaReply, Step } from '../src/replica/core/step.js';
-import type { StoreView } from '../src/replica/core/store-view.js';
+import type {
+  ReplicaInput,
+  LocalWrite,
+  LogEvent,
+  ReplicaReply,
+  Step,
+} from '../src/replica/core/inputs-and-effects.js';
+import type { StoreView } from '../src/replica/state/store-interface.js';
 import type { Salvage } from '../src/storage/log/salvage.js';
 import { SimTimer } from './sim-timer.js';
 import { type DiskDamage, SimDisk, type FileCopy } from './disk/disk.js';

@@ -1,5 +1,4 @@
-import type { StoreBatch, StoredState } from '../src/replica/state/batch.js';
-import type { StoreView } from '../src/replica/core/store-view.js';
+import type { StoreBatch, StoredState, StoreView } from '../src/replica/state/store-interface.js';
 import { isTransientError } from '../src/storage/disk-errors.js';
 import { BACKGROUND_FLUSH_MS } from '../src/storage/log-store.js';
 import { CorruptionError } from '../src/storage/log/corruption.js';

@@ -1,4 +1,4 @@
-import { parsePeerUrl } from '../../src/model/base/url.js';
+import { parsePeerUrl } from '../../src/model/base/addresses.js';
 import { getArgument, type CommandModule } from '../command.js';
 import { print } from '../output.js';
 

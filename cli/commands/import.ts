@@ -1,6 +1,6 @@
 import type { ValueLimits } from '../../src/contract/values.js';
 import { RumeurError } from '../../src/model/base/errors.js';
-import { getOrCreate } from '../../src/model/base/get-or-make.js';
+import { getOrCreate } from '../../src/model/base/collections.js';
 import type { Connection } from '../../src/client/connection.js';
 import { getArgument, getTextOption, type CommandContext, type CommandModule } from '../command.js';
 import { EXIT } from '../exit-codes.js';

@@ -1,6 +1,5 @@
 import type { BucketLag, PeerSync, Status } from '../../src/contract/types/status.js';
-import { WRITERS_BUCKET } from '../../src/model/system-buckets.js';
-import { TRUST_BUCKET } from '../../src/model/security/names.js';
+import { TRUST_BUCKET, WRITERS_BUCKET } from '../../src/model/base/ids.js';
 import { pc } from './colors.js';
 import { formatDuration } from './units.js';
 import { type TableCell, formatPeerState, formatTable } from './table.js';

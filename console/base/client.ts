@@ -2,7 +2,7 @@ import { io, WebSocket as Transport } from 'socket.io-client';
 import { Connection, isUnanswered } from '../../src/client/connection.js';
 import type { Reply } from '../../src/contract/operation.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
-import { getOrCreate } from '../../src/model/base/get-or-make.js';
+import { getOrCreate } from '../../src/model/base/collections.js';
 import { clearSessionProof, getSessionProof } from './login-session.js';
 
 const CONNECT_TIMEOUT_MS = 3_000;

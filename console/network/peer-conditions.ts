@@ -5,7 +5,7 @@ import {
   type ClusterPeer,
   LAG_THRESHOLD_MS,
 } from '../../src/contract/types/diagnostics.js';
-import { getOrCreate } from '../../src/model/base/get-or-make.js';
+import { getOrCreate } from '../../src/model/base/collections.js';
 import type { Leadership } from '../../src/model/consensus/leadership.js';
 import type { HealthState } from '../base/health-state.js';
 import { formatDuration, formatNumber, formatElapsed, sum } from '../base/format.js';

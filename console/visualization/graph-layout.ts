@@ -1,4 +1,4 @@
-import { getOrCreate } from '../../src/model/base/get-or-make.js';
+import { getOrCreate } from '../../src/model/base/collections.js';
 import type { WriteArrival, Point } from './types.js';
 
 /** Where peers are drawn, within a circle of radius 1; `rings`: the radius of each hop, where they are arranged so. */

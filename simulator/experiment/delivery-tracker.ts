@@ -1,8 +1,7 @@
-import type { Dot } from '../../src/model/vector/dot.js';
-import { dotToText } from '../../src/model/vector/dot.js';
+import { type Dot, dotToText } from '../../src/model/vector/dot.js';
 import { decodeMessage } from '../../src/protocol/codec.js';
 import { listFrames } from '../../src/protocol/push.js';
-import { collectEntries } from '../../src/protocol/frame/group.js';
+import { collectEntries } from '../../src/protocol/frame/frame-builder.js';
 import type { SimPeer } from '../sim-peer.js';
 import type { SimObserver, World } from '../world.js';
 import { MeasurementWindow, type TrackedWrite } from './measurement-window.js';

@@ -1,5 +1,5 @@
 import type { LinkId, OriginId } from '../../src/model/base/ids.js';
-import type { BroadcastStrategy } from '../../src/replica/broadcast/broadcast-strategy.js';
+import type { BroadcastStrategy } from '../../src/replica/broadcast/plumtree.js';
 
 /** What broadcast trees are measured against: each frame goes to all neighbours but the one that it came from. */
 export class FloodingStrategy implements BroadcastStrategy {

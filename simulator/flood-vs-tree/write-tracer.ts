@@ -1,4 +1,4 @@
-import { getOrCreate } from '../../src/model/base/get-or-make.js';
+import { getOrCreate } from '../../src/model/base/collections.js';
 import { decodeMessage } from '../../src/protocol/codec.js';
 import { getMessageType } from '../network.js';
 

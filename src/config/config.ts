@@ -1,6 +1,6 @@
 import * as z from 'zod';
-import { isSameAddress, parsePeerUrl } from '../model/base/url.js';
-import { SYSTEM_BUCKETS } from '../model/system-buckets.js';
+import { isSameAddress, parsePeerUrl } from '../model/base/addresses.js';
+import { SYSTEM_BUCKETS } from '../model/base/ids.js';
 import { EnvironmentOverrides } from './environment.js';
 import { configError, toProblems, formatValue, type ConfigProblem } from './config-errors.js';
 import { configSchema } from './schema.js';

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import * as z from 'zod';
 import { isLoopbackHost } from '../model/base/addresses.js';
-import { DIGEST } from '../model/security/names.js';
+import { DIGEST } from '../model/security/keys.js';
 import { enumField, integerField, pathField, section, stringField } from './field-builders.js';
 import type { ConfigProblem } from './config-errors.js';
 import { SECURITY_MODES, type SecurityMode } from './security-mode.js';

@@ -1,7 +1,7 @@
 /** How a client finds a peer, and how `rumeur/client` introduces itself. */
 import type { ValueLimits } from './json.js';
 
-export { CLIENTS_PATH, parsePeerUrl } from '../model/base/url.js';
+export { CLIENTS_PATH, parsePeerUrl } from '../model/base/addresses.js';
 
 /** In the `auth` of a Socket.IO client: values travel as stored text, and the peer emits `LIMITS_EVENT`. */
 export const LIBRARY_HANDSHAKE = { values: 'stored' } as const;

@@ -8,7 +8,7 @@ export type VersionRef = readonly [stamp: string, origin: OriginId, seq: number]
  *
  * It is a JSON object that is stored and replicated with the entry and covered by the entry's check. Most
  * entries have none, and then it costs nothing. To add a field, declare it here and validate it in
- * `protocol/frame/meta.ts`. A peer keeps and forwards fields that it does not know.
+ * `protocol/frame/metadata.ts`. A peer keeps and forwards fields that it does not know.
  */
 export interface EntryMeta {
   /** When the value expires, in whole milliseconds since 1970. See `mortal.ts`. */

@@ -1,6 +1,9 @@
 import type { Version } from './amendment.js';
 import type { Stamp } from './timestamp.js';
 import type { VersionVector } from './vector/version-vector.js';
+import { RumeurError } from './base/errors.js';
+import type { Cell } from './cell.js';
+import { dotToText } from './vector/dot.js';
 
 /** What the writer had seen of a key: its write supersedes that and stands beside everything else. */
 export interface WriteContext {
@@ -79,4 +82,16 @@ export function estimateOpSize(op: LocalOp): number {
   if (!('value' in op)) return op.key.length + 8;
   const context = op.context ? 24 * op.context.dots.intervalCount() : 0;
   return op.key.length + (op.value?.length ?? 0) + context;
+}
+
+/** @throws RumeurError `PRECONDITION_FAILED` where the condition of the write does not hold */
+export function checkPrecondition(visible: Cell, { key, ifVersion }: PutOp): void {
+  const present = visible.at(-1);
+  const dot = present && dotToText(present);
+  if (ifVersion === undefined || (ifVersion === '*' ? dot !== undefined : dot === (ifVersion ?? undefined)))
+    return;
+  const found = dot === undefined ? 'there is no value' : `the value is that of ${dot}`;
+  throw new RumeurError('PRECONDITION_FAILED', `'${key}' is not as the condition says: ${found}`, {
+    hint: 'read it again, and decide anew',
+  });
 }

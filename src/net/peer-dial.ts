@@ -1,4 +1,5 @@
-import { assert } from '../model/base/assert.js';
+import type { Socket } from 'node:net';
+import { assert, toRumeurError } from '../model/base/errors.js';
 import {
   formatRemoteAddress,
   reportEnd,
@@ -11,9 +12,7 @@ import { peerParser, MESSAGE } from './peer-parser.js';
 import { PEERS_PATH } from './paths.js';
 import { DIAL_FAILURES, describeDisconnect, describeDialFailure } from './disconnect-reasons.js';
 import { Manager, NodeWebSocket } from './socket-io-client.cjs';
-import type { Socket } from 'node:net';
 import type { SecureChannelProvider } from './secure-channel-provider.js';
-import { toRumeurError } from '../model/base/errors.js';
 
 export interface DialOptions {
   /** From the start until Socket.IO says that we are connected, everything included. */

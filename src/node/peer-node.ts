@@ -9,7 +9,7 @@ import {
 } from '../runtime/store-opener.js';
 import { measureDiskSpace } from '../runtime/supervisor.js';
 import { createLogger, writeLogEvent } from '../runtime/logger.js';
-import { LogThrottle } from '../replica/core/log-throttle.js';
+import { LogThrottle } from '../replica/core/rate-limits.js';
 import { AdvertisedAddress } from '../net/advertised-address.js';
 import type { HttpMux } from '../net/http/http-mux.js';
 import { StandaloneHttpServer, type StandaloneHttpServerOptions } from '../net/http/standalone-server.js';
@@ -22,7 +22,7 @@ import { Dispatcher } from '../services/dispatcher.js';
 import { registerInstance } from './instance-registry.js';
 import type { FaultInjector } from '../services/diagnostics/fault-injector.js';
 import type { SecurityModule } from './security-module.js';
-import type { LogEvent } from '../replica/core/step.js';
+import type { LogEvent } from '../replica/core/inputs-and-effects.js';
 import { allowsUnauthenticated, isSecure } from '../config/security-mode.js';
 import { getPolicy } from '../model/policies/registry.js';
 import type { Services } from '../services/services.js';

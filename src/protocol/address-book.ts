@@ -1,6 +1,6 @@
 import type { PeerId } from '../model/base/ids.js';
 import type { Random } from '../model/base/random.js';
-import { isCanonicalUrl } from '../model/base/url.js';
+import { isCanonicalUrl } from '../model/base/addresses.js';
 import type { Voter } from './bootstrap-config.js';
 
 /** How an address came to us: the config's `peers`, an `addPeer`, or another peer's word. */

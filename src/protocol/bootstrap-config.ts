@@ -10,26 +10,29 @@ import {
   uniqueList,
   text,
   uint,
+  MalformedMessage,
 } from './codec/fields.js';
 import { MAX_RECOVERIES, MAX_VOTERS } from './limits.js';
-import { MalformedMessage } from './malformed.js';
 
-/** Who may vote in a bucket with a leader. */
+/** A voter of a consensus bucket. It is stored as JSON, so the field names are part of the log format. */
 export interface Voter {
   readonly peer: PeerId;
-  /** Names the memory of its votes: the peer's id, with another one behind it once a damaged store has lost them (rule 13). */
+  /** The voter id: the peer id, with a random suffix once a damaged store has lost its votes (rule 13). */
   readonly seat: string;
   readonly name: string;
   readonly url: string | null;
 }
 
-/** How a bucket with a leader began. Peers replicate it only with those that have the same. */
+/**
+ * The initial configuration of a consensus group. Peers replicate the bucket only if theirs are equal. It is
+ * stored as JSON, so the field names are part of the log format.
+ */
 export interface BootstrapConfig {
   /** Of all its writes; it belongs to no peer. */
   readonly origin: OriginId;
   /** Until a write names others. */
   readonly voters: readonly Voter[];
-  /** Each quorum recovery, and up to which write the history before was kept. */
+  /** One element for each quorum recovery, with the last index of the history that it kept. */
   readonly renewals: readonly { readonly id: string; readonly upTo: number }[];
 }
 

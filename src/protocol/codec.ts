@@ -1,10 +1,8 @@
-import { type Field, uint } from './codec/fields.js';
-import { pack } from './codec/pack.js';
-import { unpackList } from './codec/unpack.js';
+import { type Field, uint, MalformedMessage } from './codec/fields.js';
+import { pack, unpackList } from './codec/msgpack.js';
 import { Frame } from './frame/frame.js';
 import { FRAME_KIND, HOPS_OFFSET } from './frame/layout.js';
 import { MAX_HOPS, MAX_MESSAGE_BYTES } from './limits.js';
-import { MalformedMessage } from './malformed.js';
 import { type Message, type PackedMessage, MESSAGE_TABLE } from './messages.js';
 import { decodePush, encodePush, listFrames } from './push.js';
 

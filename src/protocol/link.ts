@@ -3,7 +3,6 @@ import type { BucketName, LinkId, PeerId, SessionId } from '../model/base/ids.js
 import type { VersionVector } from '../model/vector/version-vector.js';
 import { MAX_ADDRESSES, MAX_ORIGINS, PUSH_WINDOW_BYTES } from './limits.js';
 import type { Hello } from './messages.js';
-import { RttEstimator } from './round-trips.js';
 import type { PeerIdentity } from './peer-identity.js';
 import type { LinkPatches } from './vector-patches.js';
 
@@ -267,4 +266,36 @@ export function findBucketMismatches(
   return [...new Set([...buckets.keys(), ...theirs.keys()])]
     .map((bucket) => ({ bucket, ours: buckets.get(bucket)?.policy.name, theirs: theirs.get(bucket) }))
     .filter((gap) => gap.ours !== gap.theirs);
+}
+
+/** The time-out while nothing was measured, milliseconds (RFC 6298, 5.7). */
+const INITIAL_TIMEOUT_MS = 3_000;
+/** The shortest time-out, milliseconds (RFC 6298, 2.4): a sound process may be as busy as that. */
+const MIN_TIMEOUT_MS = 1_000;
+
+/** Estimates the round-trip time of one link and derives a response timeout from it, as in RFC 6298. */
+class RttEstimator {
+  #mean = 0;
+  #deviation = 0;
+  #isMeasured = false;
+
+  /** @param ms a round trip in which we were not held up ourselves */
+  addSample(ms: number): void {
+    if (this.#isMeasured) {
+      this.#deviation += (Math.abs(this.#mean - ms) - this.#deviation) / 4;
+      this.#mean += (ms - this.#mean) / 8;
+    } else {
+      this.#isMeasured = true;
+      this.#mean = ms;
+      this.#deviation = ms / 2;
+    }
+  }
+
+  /** How long an answer may take, milliseconds, at most `longestMs`. */
+  timeoutMs(maxMs: number): number {
+    const needed = this.#isMeasured
+      ? Math.max(MIN_TIMEOUT_MS, this.#mean + 4 * this.#deviation)
+      : INITIAL_TIMEOUT_MS;
+    return Math.min(needed, maxMs);
+  }
 }

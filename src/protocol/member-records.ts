@@ -1,5 +1,5 @@
 import type { Buffer } from 'node:buffer';
-import { assert } from '../model/base/assert.js';
+import { assert } from '../model/base/errors.js';
 import { digest128, utf8 } from '../model/base/bytes.js';
 import type { BucketName, OriginId, PeerId } from '../model/base/ids.js';
 import { type Stamp, STAMP_ZERO, stampToText } from '../model/timestamp.js';
@@ -128,4 +128,23 @@ function isLater(a: MemberRecord, b: MemberRecord): boolean {
 export function formatAnnouncement({ name, url, origins, vectors }: MemberRecord): string {
   const rows = vectors.map(([bucket, vector]) => `${bucket} ${vector.toText()}`).sort();
   return JSON.stringify([name, url, origins, rows]);
+}
+
+/**
+ * The address and name of a peer. `url` is `null` if the peer listens on all interfaces and advertises none.
+ */
+interface Location {
+  readonly url: string | null;
+  readonly name: string;
+}
+
+/**
+ * Returns whether one of the `running` peers has taken the place of `former`, which has another identity.
+ * This happens when a peer restarts with an empty or a copied data directory.
+ * The address decides. Without an address the name decides, if only one running peer has it.
+ */
+export function isReplaced(former: Location, running: readonly Location[]): boolean {
+  if (former.url !== null && running.some(({ url }) => url === former.url)) return true;
+  const [namesake, another] = running.filter(({ name }) => name === former.name);
+  return namesake !== undefined && !another && (namesake.url === null || former.url === null);
 }

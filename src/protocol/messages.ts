@@ -1,18 +1,35 @@
 import { Buffer } from 'node:buffer';
-import type { BucketName, OriginId } from '../model/base/ids.js';
-import { dotToText } from '../model/vector/dot.js';
-import { count } from '../model/vector/intervals.js';
-import { blockList } from './codec/blocks.js';
+import type { OriginId, BucketName } from '../model/base/ids.js';
+import { validateFrame } from './frame/validate.js';
+import { Frame } from './frame/frame.js';
 import {
+  MAX_OPERATIONS,
+  MAX_ADDRESSES,
+  MAX_BLOCKS,
+  MAX_BUCKETS,
+  MAX_GRAFT_DOTS,
+  MAX_LISTED_ENTRIES,
+  MAX_MEMBER_ORIGINS,
+  MAX_MEMBERS,
+  MAX_ORIGINS,
+  MAX_SUMMARY_BYTES,
+  MAX_SENDERS,
+  MAX_SHUFFLE_ADDRESSES,
+  MAX_TRACED_WRITES,
+  MAX_VOTERS,
+} from './limits.js';
+import {
+  MalformedMessage,
+  bytes,
+  type Field,
+  listOf,
   bucket,
   checked,
   content,
-  type Field,
   flag,
   hash,
   inList,
   key,
-  listOf,
   compactStamp,
   orElse,
   origin,
@@ -33,28 +50,35 @@ import {
   withOrigins,
   uint32,
 } from './codec/fields.js';
-import { frames } from './codec/frames.js';
-import type { Frame } from './frame/frame.js';
-import {
-  MAX_ADDRESSES,
-  MAX_BLOCKS,
-  MAX_BUCKETS,
-  MAX_GRAFT_DOTS,
-  MAX_LISTED_ENTRIES,
-  MAX_MEMBER_ORIGINS,
-  MAX_MEMBERS,
-  MAX_ORIGINS,
-  MAX_SUMMARY_BYTES,
-  MAX_SENDERS,
-  MAX_SHUFFLE_ADDRESSES,
-  MAX_TRACED_WRITES,
-  MAX_VOTERS,
-} from './limits.js';
-import { MalformedMessage } from './malformed.js';
+import { dotToText } from '../model/vector/dot.js';
+import { count } from '../model/vector/intervals.js';
+import { blockList } from './hash-blocks.js';
 import type { MemberRecord } from './member-records.js';
 import { command, commandResponse } from './proposal-codec.js';
 import { bootstrapConfig } from './bootstrap-config.js';
 import type { VersionVector } from '../model/vector/version-vector.js';
+
+/** Frames in the bytes in which they travel alone. Of each origin the seqs rise from frame to frame, so that no dot comes twice. */
+export const frames: Field<readonly Frame[]> = {
+  write: (list, to) => void to.push(list.map((frame) => frame.bytes)),
+  read(from) {
+    const latest = new Map<OriginId, number>();
+    let count = 0;
+    const next = (opened: Frame): Frame => {
+      validateFrame(opened);
+      count += opened.count;
+      if (count > MAX_OPERATIONS) throw new MalformedMessage('too many operations');
+      if (opened.first <= (latest.get(opened.origin) ?? 0)) throw new MalformedMessage('frames out of order');
+      latest.set(opened.origin, opened.last);
+      return opened;
+    };
+    const frame: Field<Frame> = {
+      write: () => undefined,
+      read: (list) => next(Frame.open(bytes.read(list))),
+    };
+    return listOf(frame, MAX_OPERATIONS).read(from);
+  },
+};
 
 const eachBucket = <T extends { readonly bucket: string }>(item: Field<T>): Field<readonly T[]> =>
   uniqueList(item, MAX_BUCKETS, 'a bucket', ({ bucket: name }) => name);

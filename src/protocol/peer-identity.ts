@@ -1,6 +1,6 @@
 // Not in link.ts: public types name it, and must not reach those of Node.js.
 
-/** What is known of the other side before a link of a secure cluster begins. */
+/** The authenticated identity of the remote peer of a link, in a secure cluster. */
 export interface PeerIdentity {
   /** The fingerprint of its key. */
   readonly key: string;

@@ -4,9 +4,8 @@ import { ERROR_CODES, type ErrorBody } from '../model/base/errors.js';
 import { isId, type PeerId, MAX_KEY_BYTES } from '../model/base/ids.js';
 import { isJson } from '../model/base/is-json.js';
 import type { OpResultRow, LeaderCommand, LockMode, CommandResult } from '../model/consensus/proposal.js';
-import { bytes, type Field } from './codec/fields.js';
+import { bytes, type Field, MalformedMessage } from './codec/fields.js';
 import { MAX_LOCK_ROWS, MAX_VOTERS } from './limits.js';
-import { MalformedMessage } from './malformed.js';
 
 /* What is forwarded to a leader, and what comes back, travels as JSON. The schemas are made when the first one comes. */
 
@@ -89,7 +88,7 @@ function createCommandSchema(): z.ZodType<LeaderCommand> {
   ]);
 }
 
-/** A verdict, or why there is none. */
+/** The result of a forwarded command, or its error. */
 export type CommandResponse = CommandResult & { readonly error?: ErrorBody };
 
 function createResponseSchema(): z.ZodType<CommandResponse> {

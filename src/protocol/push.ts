@@ -7,7 +7,7 @@ import { type Intervals, NO_INTERVALS, union } from '../model/vector/intervals.j
 import type { Frame } from './frame/frame.js';
 import { FIXED_HEAD_BYTES } from './frame/layout.js';
 import { MAX_OPERATIONS, MAX_PUSH_FRAMES } from './limits.js';
-import { MalformedMessage } from './malformed.js';
+import { MalformedMessage } from './codec/fields.js';
 import type { Push } from './messages.js';
 
 /** The frames of one push: of one bucket and origin, ascending by seq. */

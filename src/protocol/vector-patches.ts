@@ -9,7 +9,7 @@ import { equalBytes } from '../model/base/bytes.js';
 import type { BucketName } from '../model/base/ids.js';
 import type { VersionVector } from '../model/vector/version-vector.js';
 import { MAX_ELEMENTS } from './limits.js';
-import { MalformedMessage } from './malformed.js';
+import { MalformedMessage } from './codec/fields.js';
 import type { DeltaRequest, MembersMessage, Message, PatchRef, Vectors } from './messages.js';
 
 export type VectorMessage = Vectors | DeltaRequest | MembersMessage;

@@ -1,47 +1,48 @@
-import type { BucketName, PeerId, SessionId } from '../model/base/ids.js';
+import { type BucketName, type PeerId, type SessionId, TRUST_BUCKET } from '../model/base/ids.js';
 import { Random } from '../model/base/random.js';
 import type { LruMap } from '../model/base/lru-map.js';
 import { findLargest, TableRegistry } from '../model/base/table-registry.js';
 import type { PolicyName } from '../model/policies/policy.js';
 import { AddressBook } from '../protocol/address-book.js';
 import { MAX_ORIGINS, PROTOCOL_MAX, PROTOCOL_MIN } from '../protocol/limits.js';
-import type { StoredState } from './state/batch.js';
-import { type BucketState, openBucket } from './core/bucket.js';
-import { HybridClock } from './core/clock.js';
-import { type ReplicaCore, createCounters, NO_MEMBERS, type ReplicaOptions } from './core/core.js';
-import { AntiEntropy } from './anti-entropy/deltas.js';
+import type { StoredState, StoreView } from './state/store-interface.js';
+import { type BucketState, openBucket } from './core/bucket-state.js';
+import { HybridClock } from './core/hybrid-clock.js';
+import {
+  type ReplicaCore,
+  createCounters,
+  NO_MEMBERS,
+  type ReplicaOptions,
+  isFullMesh,
+} from './core/shared-state.js';
+import { AntiEntropy } from './anti-entropy/anti-entropy.js';
 import { IdempotencyTable } from './state/idempotency-table.js';
 import { MAX_RECENT_TOMBSTONES } from './state/recent-tombstones.js';
-import { Overlay } from './overlay/links.js';
-import type { LastSeenState } from './overlay/last-seen-state.js';
-import type { Liveness } from './overlay/suspicions.js';
-import type { MemberTable } from './membership/members.js';
-import { Membership } from './membership/retention.js';
-import type { BroadcastStrategy } from './broadcast/broadcast-strategy.js';
+import { Overlay, type LastSeenState } from './overlay/overlay.js';
+import type { Liveness } from './overlay/failure-detector.js';
+import type { MemberTable } from './membership/member-table.js';
+import { Membership } from './membership/membership.js';
+import { type BroadcastStrategy, Plumtree } from './broadcast/plumtree.js';
 import { MemoryPressure } from './core/memory-pressure.js';
-import { isFullMesh } from './core/mesh.js';
 import { Broadcast } from './broadcast/broadcast.js';
-import { Plumtree } from './broadcast/plumtree.js';
 import { PauseDetector } from './core/pause-detector.js';
-import { ComponentHost } from './core/parts.js';
-import { MessageReceiver } from './sync/receiver.js';
+import { ComponentHost } from './core/component.js';
+import { MessageReceiver } from './sync/message-receiver.js';
 import { Repair } from './repair/repair.js';
-import { PastWriters } from './retired/retired-writers.js';
-import type { ReplicaInput, Now, Step } from './core/step.js';
-import { DeliveryStats } from './trace/trace.js';
-import { Turn } from './core/turn.js';
-import type { StoreView } from './core/store-view.js';
-import { AckCollector } from './ephemeral/quorums.js';
+import { PastWriters } from './past-writers/vector-negotiation.js';
+import type { ReplicaInput, Now, Step } from './core/inputs-and-effects.js';
+import { DeliveryStats } from './stats/delivery-stats.js';
+import { Turn } from './core/turn-context.js';
+import { AckCollector } from './ephemeral/ack-collector.js';
 import { ScatterGather } from './ephemeral/scatter-gather.js';
-import { PubSub } from './ephemeral/topics.js';
+import { PubSub } from './ephemeral/pubsub.js';
 import { EphemeralBroadcast } from './ephemeral/ephemeral-broadcast.js';
-import { WritePath } from './writes/writes.js';
+import { WritePath } from './writes/write-path.js';
 import type { RaftGroup } from './consensus/raft-group.js';
 import type { ConsensusOptions } from './consensus/group-context.js';
 import { Consensus } from './consensus/consensus.js';
-import { TRUST_BUCKET } from '../model/security/names.js';
 import { MAX_TRUST_RECORDS } from '../model/security/trust-store.js';
-import { TrustReplication } from './admission/admission.js';
+import { TrustReplication } from './trust/trust-replication.js';
 
 export interface BucketSettings {
   readonly policy: PolicyName;

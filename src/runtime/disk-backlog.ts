@@ -1,4 +1,4 @@
-import type { StoreBatch } from '../replica/state/batch.js';
+import type { StoreBatch } from '../replica/state/store-interface.js';
 import type { Store } from '../storage/store.js';
 
 /** What may be on its way to the store before nothing more is handled, in bytes. */

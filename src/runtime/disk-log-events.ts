@@ -1,5 +1,5 @@
 import { type ErrorCode, RumeurError } from '../model/base/errors.js';
-import type { LogEvent } from '../replica/core/step.js';
+import type { LogEvent } from '../replica/core/inputs-and-effects.js';
 
 const EVENTS: Readonly<Partial<Record<ErrorCode, string>>> = {
   DISK_FULL: 'disk-full',

@@ -1,10 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import type { RumeurError } from '../model/base/errors.js';
-import { WRITERS_BUCKET } from '../model/system-buckets.js';
+import { WRITERS_BUCKET } from '../model/base/ids.js';
 import type { Config } from '../config/config.js';
-import type { StoredState } from '../replica/state/batch.js';
+import type { StoredState, StoreView } from '../replica/state/store-interface.js';
 import { Replica } from '../replica/replica.js';
-import type { StoreView } from '../replica/core/store-view.js';
 import { processHeap } from './js-heap.js';
 import type { ReplicaLoop } from './replica-loop.js';
 import type { AdvertisedAddress } from '../net/advertised-address.js';

@@ -1,6 +1,6 @@
 import { type Logger, pino } from 'pino';
 import type { LogConfig } from '../config/config.js';
-import type { LogEvent } from '../replica/core/step.js';
+import type { LogEvent } from '../replica/core/inputs-and-effects.js';
 
 /** The log of a peer on stderr, as stdout holds results: for people on a terminal, JSON lines elsewhere. */
 export async function createLogger(name: string, config: LogConfig): Promise<Logger> {

@@ -12,7 +12,7 @@ import type {
   RequestOutcome,
   ReplicaReply,
   WriteOutcome,
-} from '../replica/core/step.js';
+} from '../replica/core/inputs-and-effects.js';
 import type { Transport } from '../net/transport.js';
 import { findLargest, type TableRegistry } from '../model/base/table-registry.js';
 import { RumeurError } from '../model/base/errors.js';

@@ -6,7 +6,7 @@ import {
   type MemoryState,
   type MemoryStatus,
 } from '../model/memory-state.js';
-import type { LogEvent } from '../replica/core/step.js';
+import type { LogEvent } from '../replica/core/inputs-and-effects.js';
 import type { Store } from '../storage/store.js';
 import type { JsHeap } from './js-heap.js';
 

@@ -1,4 +1,4 @@
-import type { ReplicaCore } from '../replica/core/core.js';
+import type { ReplicaCore } from '../replica/core/shared-state.js';
 import type { SalvagedEntries } from '../storage/log/salvage.js';
 import type { Store } from '../storage/store.js';
 import type { SalvageResult } from './disk-log-events.js';

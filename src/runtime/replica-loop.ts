@@ -14,7 +14,7 @@ import type {
   ReceivedMessage,
   Step,
   WriteOutcome,
-} from '../replica/core/step.js';
+} from '../replica/core/inputs-and-effects.js';
 import type { Store } from '../storage/store.js';
 import type { Transport } from '../net/transport.js';
 import { DiskBacklog } from './disk-backlog.js';

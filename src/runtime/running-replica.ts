@@ -1,8 +1,8 @@
 import { type RumeurError, toRumeurError } from '../model/base/errors.js';
 import { MAX_MESSAGE_BYTES } from '../protocol/limits.js';
 import type { Replica } from '../replica/replica.js';
-import type { CellUpdate, Delivery, LogEvent } from '../replica/core/step.js';
-import type { StoreView } from '../replica/core/store-view.js';
+import type { CellUpdate, Delivery, LogEvent } from '../replica/core/inputs-and-effects.js';
+import type { StoreView } from '../replica/state/store-interface.js';
 import type { Store, StoreSizes } from '../storage/store.js';
 import { type LinkServer, SocketIoTransport } from '../net/socket-io-transport.js';
 import type { TransportWrapper, TransportFactory, Transport, TransportEvents } from '../net/transport.js';

@@ -1,5 +1,5 @@
 import type { Config } from '../config/config.js';
-import type { LogEvent } from '../replica/core/step.js';
+import type { LogEvent } from '../replica/core/inputs-and-effects.js';
 import { openMemory, openStore, writeGitignore } from '../storage/open-store.js';
 import { MemoryFileSystem } from '../storage/log/memory-file-system.js';
 import type { ReadableStore, Store } from '../storage/store.js';
@@ -8,7 +8,7 @@ import { processHeap } from './js-heap.js';
 import { createLoadCheck, settleHeap } from './memory-monitor.js';
 import { newId } from './new-id.js';
 import { type RumeurError, toRumeurError } from '../model/base/errors.js';
-import type { StoredState } from '../replica/state/batch.js';
+import type { StoredState } from '../replica/state/store-interface.js';
 
 /** Opens the store of a peer, at its start and whenever its disk has failed. */
 export interface StoreOpener {

@@ -7,7 +7,7 @@ import {
   type HandshakeResult,
   type HandshakeContext,
   type HandshakeSteps,
-} from '../protocol/handshake.js';
+} from '../protocol/peer-authentication.js';
 import { DIAL_FAILURES } from '../net/disconnect-reasons.js';
 import type { Keyring } from './keyring.js';
 

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { LruMap } from '../model/base/lru-map.js';
-import { computeDigest } from '../model/security/names.js';
-import type { InvitationRedeemer } from '../protocol/handshake.js';
+import { computeDigest } from '../model/security/keys.js';
+import type { InvitationRedeemer } from '../protocol/peer-authentication.js';
 import { SECRET_BYTES } from '../protocol/invitation.js';
 
 interface Issued {

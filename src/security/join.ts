@@ -1,5 +1,5 @@
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
-import type { PeerProfile } from '../protocol/handshake.js';
+import type { PeerProfile } from '../protocol/peer-authentication.js';
 import { parseInvitation } from '../protocol/invitation.js';
 import { dialMember } from './secure-dial.js';
 import type { Keyring } from './keyring.js';

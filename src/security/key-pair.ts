@@ -7,8 +7,7 @@ import {
   verify,
 } from 'node:crypto';
 import { LruMap } from '../model/base/lru-map.js';
-import { computeFingerprint } from '../model/security/names.js';
-import type { Signer } from '../model/security/signer.js';
+import { computeFingerprint, type Signer } from '../model/security/keys.js';
 
 /** The one way to write a key of P-256: in another an evicted key would have another fingerprint. */
 const PUBLIC_KEY = /^MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE[\w-]{86}$/;

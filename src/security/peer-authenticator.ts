@@ -3,13 +3,13 @@ import { isIPv6, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { toRumeurError } from '../model/base/errors.js';
-import { LogThrottle } from '../replica/core/log-throttle.js';
+import { LogThrottle } from '../replica/core/rate-limits.js';
 import {
   type PeerProfile,
   listen,
   MAX_HANDSHAKE_BYTES,
   type HandshakeResult,
-} from '../protocol/handshake.js';
+} from '../protocol/peer-authentication.js';
 import type { PeerIdentity } from '../protocol/peer-identity.js';
 import { TLS_UPGRADE } from '../net/paths.js';
 import type { SecureChannelProvider } from '../net/secure-channel-provider.js';

@@ -3,7 +3,12 @@ import https from 'node:https';
 import type { Socket } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import { RumeurError } from '../model/base/errors.js';
-import { type PeerProfile, dial, type HeldInvitation, type HandshakeResult } from '../protocol/handshake.js';
+import {
+  type PeerProfile,
+  dial,
+  type HeldInvitation,
+  type HandshakeResult,
+} from '../protocol/peer-authentication.js';
 import { PEERS_PATH, TLS_UPGRADE } from '../net/paths.js';
 import { DIAL_FAILURES, describeDialFailure } from '../net/disconnect-reasons.js';
 import { runAuthHandshake, waitForEvent } from './auth-handshake.js';

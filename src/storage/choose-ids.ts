@@ -1,5 +1,5 @@
 // Separate from open-store.ts because the simulator uses it in the browser, without a file system.
-import { assert } from '../model/base/assert.js';
+import { assert } from '../model/base/errors.js';
 import { isId, type OriginId, type PeerId } from '../model/base/ids.js';
 import type { ReplayResult } from './log/replay.js';
 

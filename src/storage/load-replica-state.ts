@@ -2,7 +2,7 @@ import { withoutShadowed } from '../model/amendment.js';
 import type { BucketName, OriginId, PeerId } from '../model/base/ids.js';
 import { hasLive, isLive, getCellKey } from '../model/cell.js';
 import { isIdempotencyRecordKey } from '../model/idempotency.js';
-import type { StoredBucket, StoredState } from '../replica/state/batch.js';
+import type { StoredBucket, StoredState } from '../replica/state/store-interface.js';
 import { RangeHashTree } from '../replica/state/range-hash-tree.js';
 import type { LogIndex } from './index/log-index.js';
 import type { LogContents } from './log/replay.js';

@@ -1,7 +1,5 @@
-import { assert } from '../model/base/assert.js';
-import type { RumeurError } from '../model/base/errors.js';
-import type { StoreBatch, StoredState } from '../replica/state/batch.js';
-import type { StoreView } from '../replica/core/store-view.js';
+import { assert, type RumeurError } from '../model/base/errors.js';
+import type { StoreBatch, StoredState, StoreView } from '../replica/state/store-interface.js';
 import { toDiskError } from './disk-errors.js';
 import type { Log } from './log/log.js';
 import type { FileSystem } from './log/file-system.js';

@@ -2,8 +2,7 @@ import { mkdir, open as openFile, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import process from 'node:process';
 import { RumeurError } from '../model/base/errors.js';
-import type { StoredState } from '../replica/state/batch.js';
-import type { StoreView } from '../replica/core/store-view.js';
+import type { StoredState, StoreView } from '../replica/state/store-interface.js';
 import {
   getErrorCode,
   getErrorField,

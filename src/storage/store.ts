@@ -1,6 +1,5 @@
 import type { RumeurError } from '../model/base/errors.js';
-import type { StoreBatch, StoredState } from '../replica/state/batch.js';
-import type { StoreView } from '../replica/core/store-view.js';
+import type { StoreBatch, StoredState, StoreView } from '../replica/state/store-interface.js';
 import type { Salvage } from './log/salvage.js';
 
 /**

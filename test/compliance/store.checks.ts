@@ -1,7 +1,7 @@
 import { expect } from '@jest/globals';
 import { type BucketName, DEFAULT_BUCKET, type OriginId } from '../../src/model/base/ids.js';
 import type { IndexRange } from '../../src/model/key-range.js';
-import type { StoreView } from '../../src/replica/core/store-view.js';
+import type { StoreView } from '../../src/replica/state/store-interface.js';
 import { ORIGINS, plain, plainRow, type StoreModel } from './store.model.js';
 
 export const BUCKETS = [DEFAULT_BUCKET, 'other' as BucketName];

@@ -2,22 +2,20 @@ import { Buffer } from 'node:buffer';
 import type { BucketName, OriginId } from '../../src/model/base/ids.js';
 import { type Cell, isLive } from '../../src/model/cell.js';
 import { compareEntries, type Entry, sealEntry } from '../../src/model/entry.js';
-import { hashEntry } from '../../src/model/entry-hash.js';
-import { SetHash } from '../../src/model/set-hash.js';
+import { hashEntry, SetHash } from '../../src/model/state-hash.js';
 import type { Stamp } from '../../src/model/timestamp.js';
 import { VersionVector } from '../../src/model/vector/version-vector.js';
-import { RANGE_SHIFTS } from '../../src/protocol/ranges.js';
+import { RANGE_SHIFTS, type RangeLevel } from '../../src/protocol/hash-blocks.js';
 import type {
   StoreBatch,
   DroppedRow,
   CellChange,
   StoredBucket,
   VectorRow,
-} from '../../src/replica/state/batch.js';
+  DotOrder,
+} from '../../src/replica/state/store-interface.js';
 import { type BlockHash, RangeHashTree } from '../../src/replica/state/range-hash-tree.js';
-import type { RangeLevel } from '../../src/protocol/ranges.js';
 import type { IndexRange } from '../../src/model/key-range.js';
-import type { DotOrder } from '../../src/replica/core/store-view.js';
 
 export const ORIGINS = ['A', 'B', 'C'].map((letter) => letter.repeat(21) as OriginId);
 

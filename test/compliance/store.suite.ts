@@ -4,7 +4,7 @@ import { DEFAULT_BUCKET, type BucketName, type OriginId, type PeerId } from '../
 import type { Stamp } from '../../src/model/timestamp.js';
 import { VersionVector } from '../../src/model/vector/version-vector.js';
 import type { MemberRecord } from '../../src/protocol/member-records.js';
-import type { StoreBatch } from '../../src/replica/state/batch.js';
+import type { StoreBatch } from '../../src/replica/state/store-interface.js';
 import type { Store } from '../../src/storage/store.js';
 import { BUCKETS, expectSame, KEYS } from './store.checks.js';
 import { comparable, type Op, ORIGINS, StoreModel } from './store.model.js';

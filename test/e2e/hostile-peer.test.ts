@@ -5,16 +5,15 @@ import type { BucketName, OriginId, PeerId } from '../../src/model/base/ids.js';
 import { type Stamp, STAMP_ZERO } from '../../src/model/timestamp.js';
 import { VersionVector } from '../../src/model/vector/version-vector.js';
 import { encodeMessage } from '../../src/protocol/codec.js';
-import { packList } from '../../src/protocol/codec/pack.js';
+import { packList } from '../../src/protocol/codec/msgpack.js';
 import { Frame } from '../../src/protocol/frame/frame.js';
-import type { MemberVersion } from '../../src/protocol/member-records.js';
+import { type MemberVersion, NO_STATUS_STAMPS } from '../../src/protocol/member-records.js';
 import type { CompareMessage, Message } from '../../src/protocol/messages.js';
 import { eventually } from '../tools/eventually.js';
 import { BUCKET, FAST_GOSSIP, HIGHEST, HostileScene, op, push, vector } from '../tools/hostile-scene.js';
 import type { Cluster, PeerProcess } from '../tools/peer-process.js';
 import type { Ack } from '../tools/socket-client.js';
 import { RawPeer } from '../tools/raw-peer.js';
-import { NO_STATUS_STAMPS } from '../../src/protocol/member-records.js';
 
 const CARTS = 'carts' as BucketName;
 const HOUR = 3_600_000;

@@ -7,7 +7,7 @@ import { listCommands } from '../../cli/command-registry.js';
 import { ERROR_CODES } from '../../src/model/base/errors.js';
 import { parseConfig } from '../../src/config/config.js';
 import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../src/protocol/limits.js';
-import { createCounters } from '../../src/replica/core/core.js';
+import { createCounters } from '../../src/replica/core/shared-state.js';
 import { blocksOf, proseOf, readPage, readPages, ROOT, rowsOf, type Page } from '../tools/markdown.js';
 import { longTest } from '../tools/long.js';
 import ts from 'typescript';

@@ -2,17 +2,16 @@ import { describe, expect, test } from '@jest/globals';
 import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
+import * as limits from '../../src/protocol/limits.js';
 import { toHex } from '../../src/model/base/bytes.js';
 import { sealEntry, type UnsealedEntry } from '../../src/model/entry.js';
-import { hashEntry as termOfEntry, readHash128 } from '../../src/model/entry-hash.js';
-import { SetHash } from '../../src/model/set-hash.js';
+import { hashEntry as termOfEntry, readHash128, SetHash } from '../../src/model/state-hash.js';
 import { POLICIES } from '../../src/model/policies/policy.js';
 import { decodeMessage } from '../../src/protocol/codec.js';
 import { FRAME_KIND } from '../../src/protocol/frame/layout.js';
-import * as limits from '../../src/protocol/limits.js';
 import { hashMemberVersion } from '../../src/protocol/member-records.js';
 import type { Message } from '../../src/protocol/messages.js';
-import { RANGE_SHIFTS, type RangeBlock } from '../../src/protocol/ranges.js';
+import { RANGE_SHIFTS, type RangeBlock } from '../../src/protocol/hash-blocks.js';
 import { blocksOf, proseOf, readPage, rowsOf } from '../tools/markdown.js';
 import {
   describeMessage,

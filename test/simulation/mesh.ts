@@ -1,4 +1,4 @@
-import { activeLinks } from '../../src/replica/core/core.js';
+import { activeLinks } from '../../src/replica/core/shared-state.js';
 import type { World } from '../../simulator/world.js';
 
 /** Whether every running peer gossips with every other one, and no link is left in which only one side believes. */

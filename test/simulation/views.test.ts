@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { activeLinks } from '../../src/replica/core/core.js';
+import { activeLinks } from '../../src/replica/core/shared-state.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import { buildPeerUrl, World } from '../../simulator/world.js';
 import { fewOf, isLong, longTest } from '../tools/long.js';

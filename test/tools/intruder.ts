@@ -6,7 +6,7 @@ import tls, { type ConnectionOptions, TLSSocket } from 'node:tls';
 import { TrustStore } from '../../src/model/security/trust-store.js';
 import { KeyPair, generateKey } from '../../src/security/key-pair.js';
 import { createSelfSignedCertificate } from '../../src/security/self-signed-certificate.js';
-import type { HandshakeRole } from '../../src/protocol/handshake.js';
+import type { HandshakeRole } from '../../src/protocol/peer-authentication.js';
 
 type Fields = Readonly<Record<string, string>>;
 type Line = Record<string, unknown>;

@@ -122,3 +122,8 @@ export function toRumeurError(thrown: unknown): RumeurError {
   const message = thrown instanceof Error ? thrown.message : String(thrown);
   return new RumeurError('INTERNAL', message, { cause: thrown });
 }
+
+/** Throws when an invariant of ours does not hold: a bug, never the fault of an input. */
+export function assert(condition: boolean, message: string): asserts condition {
+  if (!condition) throw new Error(`invariant broken: ${message}`);
+}

@@ -23,3 +23,14 @@ export const isBucketName = (text: unknown): text is BucketName =>
 
 /** The size of a key in UTF-8. */
 export const MAX_KEY_BYTES = 1024;
+
+/** Holds the records of the trust store, each under its digest. */
+export const TRUST_BUCKET = 'rumeur-trust' as BucketName;
+
+/** Holds the tables of writers that feed cursors refer to (`services/watch/writer-tables.ts`). */
+export const WRITERS_BUCKET = 'rumeur-writers' as BucketName;
+
+/** Buckets that Rumeur keeps for itself. A config cannot name them, and clients cannot access them. */
+export const SYSTEM_BUCKETS: readonly string[] = [TRUST_BUCKET, WRITERS_BUCKET];
+
+export const isSystemBucket = (name: string): boolean => name === TRUST_BUCKET || name === WRITERS_BUCKET;

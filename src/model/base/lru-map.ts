@@ -1,7 +1,8 @@
 /**
- * A map of what was set last: it keeps at least the last `least` keys, and at most twice as many. In two generations,
- * the older of which goes as a whole: to take single keys out of the head of a `Map` makes it look for its head among
- * all that was taken out before.
+ * An approximate LRU map. It keeps at least the `minSize` keys that were set last, and at most twice as many.
+ *
+ * It drops the older of two generations as a whole, because deleting single keys from the head of a `Map`
+ * makes later iteration skip all deleted slots.
  */
 export class LruMap<K, V> {
   readonly #minSize: number;

@@ -1,12 +1,12 @@
-/** How much may be used: `most` units at once, and what was used comes back at `perMs` units a millisecond. */
+/** The size of a token bucket (`burst`) and its refill rate in tokens per millisecond. */
 export interface Rate {
   readonly burst: number;
   readonly perMs: number;
 }
 
 /**
- * Keeps somebody to a rate. Something may be done while a unit is left, and what it costs may be known only afterwards:
- * then the debt is paid off before the next one.
+ * A token bucket that allows debt. An action may start while one token is left, and its cost may be charged
+ * afterwards. The next action waits until the debt is repaid.
  */
 export class TokenBucket {
   readonly #rate: Rate;

@@ -36,7 +36,9 @@ export interface LockCommand {
   readonly caller?: string;
 }
 
-/** What may be asked of the leader of a bucket. */
+/**
+ * A request to the leader of a bucket. It is forwarded as JSON, so the field names are part of the protocol.
+ */
 export type LeaderCommand =
   /** One transaction. `isHasty`: it is answered from the leader's disk alone, and may be lost. */
   | { readonly do: 'write'; readonly ops: readonly LeaderOp[]; readonly isHasty: boolean }
@@ -67,7 +69,7 @@ export interface LockInfo {
   readonly fencingToken?: number;
 }
 
-/** What a deed has come to: each fills in its own. */
+/** The result of a `LeaderCommand`. Each kind of command sets its own fields. */
 export interface CommandResult {
   /** Of `write`: one for each op. */
   readonly rows?: readonly OpResultRow[];

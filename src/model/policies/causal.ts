@@ -1,5 +1,5 @@
 import { RumeurError } from '../base/errors.js';
-import { lowerBound } from '../base/lower-bound.js';
+import { lowerBound } from '../base/collections.js';
 import { type Cell, hasLive, isLive, findByDot, without } from '../cell.js';
 import { compareEntries, compareWrites, type Entry, type UnsealedEntry } from '../entry.js';
 import { atMost, highest, subtract } from '../vector/intervals.js';

@@ -1,7 +1,6 @@
 import { RumeurError } from '../base/errors.js';
 import { compareEntries } from '../entry.js';
-import { BASIC_CAPABILITIES, type Policy } from './policy.js';
-import { asPut, rejectContext } from './errors.js';
+import { BASIC_CAPABILITIES, type Policy, asPut, rejectContext } from './policy.js';
 
 /** First writer wins: the least write stands, and nothing is written over or deleted. */
 export const fww: Policy = {

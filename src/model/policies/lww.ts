@@ -5,9 +5,15 @@ import { compareEntries, compareWrites, type Entry } from '../entry.js';
 import { buildMeta } from '../entry-metadata.js';
 import { hasValue } from '../ttl.js';
 import type { InvalidateOp, TouchOp } from '../write-op.js';
-import { BASIC_CAPABILITIES, type WriteContent, type Policy, type WriterState } from './policy.js';
+import {
+  BASIC_CAPABILITIES,
+  type WriteContent,
+  type Policy,
+  type WriterState,
+  asPut,
+  rejectContext,
+} from './policy.js';
 import { createAdmit } from './causal.js';
-import { asPut, rejectContext } from './errors.js';
 
 const admitByPrecedence = createAdmit(supersedesByPrecedence);
 

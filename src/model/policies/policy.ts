@@ -2,9 +2,10 @@ import type { OriginId } from '../base/ids.js';
 import type { Cell } from '../cell.js';
 import type { Entry, UnsealedEntry } from '../entry.js';
 import type { EntryMeta } from '../entry-metadata.js';
-import type { LocalOp } from '../write-op.js';
+import type { LocalOp, PutOp } from '../write-op.js';
 import type { Stamp } from '../timestamp.js';
 import type { VersionVector } from '../vector/version-vector.js';
+import { RumeurError } from '../base/errors.js';
 
 /** The conflict policies that a config may name, one module each. */
 export const POLICIES = ['lww', 'fww', 'siblings', 'counter', 'set', 'leader'] as const;
@@ -92,4 +93,30 @@ export interface WriteContent {
   readonly meta?: EntryMeta | undefined;
   /** The greatest stamp of what it replaces: its own must be above it. */
   readonly above?: Stamp;
+}
+
+/** @throws `UNSUPPORTED_BY_POLICY` when `op` counts, which only the policy `counter` does, or renews a time to live, which only `lww` knows */
+export function asPut(op: LocalOp): PutOp {
+  if ('value' in op) return op;
+  if (!('increment' in op))
+    throw new RumeurError(
+      'UNSUPPORTED_BY_POLICY',
+      `'${op.key}' cannot be renewed or invalidated: its bucket does not have the policy "lww"`,
+      {
+        hint: 'use a bucket with the policy "lww" or "leader"',
+      },
+    );
+  throw new RumeurError('UNSUPPORTED_BY_POLICY', `'${op.key}' is not in a bucket that counts`, {
+    hint: 'increment keys of a bucket with the policy "counter"',
+  });
+}
+
+/** @throws `UNSUPPORTED_BY_POLICY` when `op` has a context, which would be ignored where writes are not held beside each other */
+export function rejectContext(op: PutOp): void {
+  if (op.context === undefined) return;
+  throw new RumeurError(
+    'UNSUPPORTED_BY_POLICY',
+    `the bucket of '${op.key}' does not keep concurrent values, so a context says nothing`,
+    { hint: 'write without a context, or use a bucket with the policy "siblings"' },
+  );
 }

@@ -1,5 +1,5 @@
 import { RumeurError } from '../base/errors.js';
-import { BASIC_CAPABILITIES, type Policy } from './policy.js';
+import { BASIC_CAPABILITIES, type Policy, asPut } from './policy.js';
 import {
   createAdmit,
   hasTooManySiblings,
@@ -7,7 +7,6 @@ import {
   rewriteCausalEntry,
   supersedesCausally,
 } from './causal.js';
-import { asPut } from './errors.js';
 
 /** Stands between a set's key and the member; a key may not contain it, a member may. */
 const SEPARATOR = '\u0000';

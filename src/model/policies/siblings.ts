@@ -1,4 +1,4 @@
-import { BASIC_CAPABILITIES, type Policy } from './policy.js';
+import { BASIC_CAPABILITIES, type Policy, asPut } from './policy.js';
 import {
   createAdmit,
   hasTooManySiblings,
@@ -6,7 +6,6 @@ import {
   rewriteCausalEntry,
   supersedesCausally,
 } from './causal.js';
-import { asPut } from './errors.js';
 
 /**
  * Concurrent writes are all kept, deletes among them, until a write that has seen them replaces them. Without a

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { isId } from '../base/ids.js';
-import { isCanonicalUrl } from '../base/url.js';
-import { DIGEST } from './names.js';
+import { isCanonicalUrl } from '../base/addresses.js';
+import { DIGEST } from './keys.js';
 
 const digest = z.string().regex(DIGEST);
 /** It ends in logs and on terminals. */

@@ -1,4 +1,4 @@
-import { getOrCreate } from '../base/get-or-make.js';
+import { getOrCreate } from '../base/collections.js';
 import type { TrustStatement, StatementOf } from './signed-record.js';
 
 /** A statement whose signature is good. Whether its signer counts is another question. */
@@ -16,11 +16,13 @@ export type AdmissionRecord = SignedRecord<StatementOf<'admit'>>;
 export type TokenStatement = StatementOf<'token'>;
 
 /**
- * What a set of records comes to. It depends on no order and no clock, so that who holds the same records agrees.
+ * The members and tokens that a set of signed records defines. The result depends on neither order nor time,
+ * so peers with equal records agree.
  *
- * A member is whom admissions lead to from ourselves, unless it is evicted. Two that meet admit each other, so all find the same
- * members, and there is no founder whose key would be worth more than others. What an evicted key has granted counts only where
- * each of its evictions keeps it: behind a cut it cannot leave a second key, or a token, in its place.
+ * A key is a member if a chain of admissions leads to it from our own key and it is not evicted. Two peers
+ * that meet admit each other, so all find the same members and no key is privileged. What an evicted key has
+ * granted stays valid only if each of its evictions lists it. A partitioned peer therefore cannot leave a
+ * second key or a token behind.
  */
 export class TrustState {
   /** By fingerprint, with the name that each was admitted under; without ourselves. */

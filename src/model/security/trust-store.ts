@@ -1,6 +1,5 @@
 import { RumeurError } from '../base/errors.js';
-import { computeDigest, computeFingerprint } from './names.js';
-import type { Signer } from './signer.js';
+import { computeDigest, computeFingerprint, type Signer } from './keys.js';
 import { type SignedRecord, TrustState } from './trust-state.js';
 import { readRecord, type TrustStatement } from './signed-record.js';
 
@@ -10,7 +9,7 @@ export const MAX_TRUST_RECORDS = 20_000;
 /** So that no signature of a handshake can pass for one of a record. */
 const signable = (says: string): string => `rumeur record\n${says}`;
 
-/** All that members have ever declared, as far as this peer has heard: a grow-only set of signed records. */
+/** A grow-only set of the signed membership and token records that this peer has received. */
 export class TrustStore {
   /** Our own fingerprint. */
   readonly self: string;

@@ -1,4 +1,4 @@
-import { lowerBound } from '../base/lower-bound.js';
+import { lowerBound } from '../base/collections.js';
 
 /**
  * A set of sequence numbers as disjoint, non-touching, ascending intervals in one flat list

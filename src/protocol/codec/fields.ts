@@ -1,4 +1,5 @@
 import { Buffer } from 'node:buffer';
+import { MAX_TEXT_BYTES, MAX_ELEMENTS, MAX_VALUE_BYTES } from '../limits.js';
 import {
   type BucketName,
   isBucketName,
@@ -11,11 +12,31 @@ import {
 import { type Intervals, isIntervals } from '../../model/vector/intervals.js';
 import { type Stamp, STAMP_ZERO } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
-import { MAX_ELEMENTS, MAX_TEXT_BYTES, MAX_VALUE_BYTES } from '../limits.js';
-import { MalformedMessage } from '../malformed.js';
-import { clipText, isPrintable } from './text.js';
 
-/** The places of a list that was received, read one after the other. What is left over is for later versions. */
+/** A message that breaks the protocol. The link it came on is closed with this reason. */
+export class MalformedMessage extends Error {
+  constructor(what: string) {
+    super(what);
+    this.name = 'MalformedMessage';
+  }
+}
+
+/** Control characters and line breaks: in a log they could forge lines or steer a terminal. */
+const UNPRINTABLE = /[\p{Cc}\u2028\u2029]/gu;
+
+const isPrintable = (text: string): boolean => text.search(UNPRINTABLE) < 0;
+
+/** As much of a text for people as a text field may hold, in one printable line. */
+function clipText(long: string): string {
+  const text = long.toWellFormed().replace(UNPRINTABLE, ' ');
+  if (Buffer.byteLength(text) <= MAX_TEXT_BYTES) return text;
+  return Buffer.from(text)
+    .subarray(0, MAX_TEXT_BYTES)
+    .toString()
+    .replace(/\ufffd+$/, '');
+}
+
+/** Reads the elements of a received list in order. Extra elements are ignored, for later versions. */
 export class FieldReader {
   readonly #list: readonly unknown[];
   #at = 0;

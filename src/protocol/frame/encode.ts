@@ -2,8 +2,8 @@ import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
 import type { BucketName } from '../../model/base/ids.js';
 import type { Entry } from '../../model/entry.js';
-import { findBatchRuns, measureBatchTable, writeBatchTable } from './batches.js';
-import { packContexts } from './contexts.js';
+import { findBatchRuns, measureBatchTable, writeBatchTable } from './batch-table.js';
+import { packContexts } from './causal-contexts.js';
 import {
   CHECKSUM_START,
   FIXED_HEAD_BYTES,
@@ -17,7 +17,7 @@ import {
   ONE_STAMP,
   ROW_BYTES,
 } from './layout.js';
-import { packMetas } from './meta.js';
+import { packMetas } from './metadata.js';
 
 /** The bytes of a frame. @param writes of one origin, ascending by seq, less than `FRAME_SPAN` apart */
 export function encodeFrame(bucket: BucketName, writes: readonly Entry[], hops: number): Buffer {

@@ -1,5 +1,5 @@
-import { lowerBound } from '../../model/base/lower-bound.js';
 import { Buffer, isAscii } from 'node:buffer';
+import { lowerBound } from '../../model/base/collections.js';
 import type { BatchRange } from '../../model/atomic-batch.js';
 import type { BucketName, OriginId } from '../../model/base/ids.js';
 import { computeChecksum } from '../../model/checksum.js';
@@ -9,10 +9,9 @@ import type { EntryMeta } from '../../model/entry-metadata.js';
 import type { Stamp } from '../../model/timestamp.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import { MAX_OPERATIONS } from '../limits.js';
-import { type BatchRun, findBatch, measureBatchTable, readBatchTable } from './batches.js';
-import { unpackContexts } from './contexts.js';
+import { type BatchRun, findBatch, measureBatchTable, readBatchTable } from './batch-table.js';
+import { unpackContexts } from './causal-contexts.js';
 import { encodeFrame } from './encode.js';
-import type { FrameSource } from './frame-source.js';
 import {
   FIXED_HEAD_BYTES,
   HAS_BATCHES,
@@ -27,7 +26,15 @@ import {
   ONE_STAMP,
   ROW_BYTES,
 } from './layout.js';
-import { unpackMetas } from './meta.js';
+import { unpackMetas } from './metadata.js';
+
+/** Provides the bytes of a frame after they were released from memory. */
+export interface FrameSource {
+  /** @throws when they cannot be read */
+  read(at: number, length: number): Buffer;
+  /** What is read there is not what was written. @throws always */
+  reportCorruption(what: string): never;
+}
 
 /** Of a frame up to this size all is read at once, in bytes. */
 const MAX_LOADED_BYTES = 2 ** 18;

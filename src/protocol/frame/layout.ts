@@ -1,6 +1,6 @@
 import type { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
-import { MalformedMessage } from '../malformed.js';
+import { MalformedMessage } from '../codec/fields.js';
 
 /*
  * How the bytes of a frame are laid out: docs/PROTOCOL.md has the table.

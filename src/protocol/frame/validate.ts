@@ -5,9 +5,9 @@ import { computeChecksum } from '../../model/checksum.js';
 import { MAX_KEYS_BYTES, MAX_VALUE_BYTES } from '../limits.js';
 import type { Frame } from './frame.js';
 import { FIXED_HEAD_BYTES, malformed, ROW_BYTES } from './layout.js';
-import { validateMetas } from './meta.js';
+import { validateMetas } from './metadata.js';
 
-/** Looks, once, for all that a peer could have got wrong on purpose. @throws MalformedMessage */
+/** Validates all of an untrusted frame, once. @throws MalformedMessage */
 export function validateFrame(frame: Frame): void {
   if (frame.isValidated) return;
   if (!isId(frame.origin) || !isBucketName(frame.bucket)) throw malformed('wrong names');

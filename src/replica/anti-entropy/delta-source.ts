@@ -1,22 +1,23 @@
 import type { OriginId } from '../../model/base/ids.js';
-import type { Entry } from '../../model/entry.js';
+import { type Entry, compareWrites } from '../../model/entry.js';
 import { stampMillis } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
-import { BatchCutter } from '../../protocol/batch-size.js';
+import { BatchCutter, estimateSize } from '../../protocol/write-size.js';
 import { encodeMessage } from '../../protocol/codec.js';
-import { estimateSize } from '../../protocol/rough-size.js';
 import { type Frame, FrameEntry } from '../../protocol/frame/frame.js';
-import { collectDots, buildFrames } from '../../protocol/frame/group.js';
+import { collectDots, buildFrames } from '../../protocol/frame/frame-builder.js';
 import { DELTA_WINDOW_CHUNKS, MAX_OPERATIONS } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link.js';
-import { MalformedMessage } from '../../protocol/malformed.js';
+import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { Chunk, DeltaRequest } from '../../protocol/messages.js';
-import type { BucketState } from '../core/bucket.js';
-import { getSharedBucket, type ReplicaCore } from '../core/core.js';
-import { buildClaims } from './claims.js';
-import { scanMissing } from './scan.js';
+import type { BucketState } from '../core/bucket-state.js';
+import { getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
 import { mergeRemoteVector, MAX_REMOTE_INTERVALS } from '../sync/remote-vectors.js';
-import type { Turn } from '../core/turn.js';
+import type { Turn } from '../core/turn-context.js';
+import { Heap } from '../../model/base/binary-heap.js';
+import { type Intervals, subtract, atLeast, atMost } from '../../model/vector/intervals.js';
+import type { Policy } from '../../model/policies/policy.js';
+import type { DotOrder, StoreView } from '../state/store-interface.js';
 
 /** Rough size of an entry beside its key and value. */
 const ENTRY_OVERHEAD = 20;
@@ -172,7 +173,9 @@ export class DeltaSource {
 const matchesRequest = (serving: OutgoingDelta, link: Link, request: number): boolean =>
   serving.link === link && serving.request.request === request;
 
-/** What still goes into a chunk. A frame that fits into one is not divided, as its bytes can then go as they lie. */
+/**
+ * The remaining bytes of a chunk. A frame that fits into a chunk is not split, so its bytes can be reused.
+ */
 class ChunkBudget {
   readonly #size: number;
   #left: number;
@@ -212,3 +215,81 @@ function recordSent({ link, bucket, covered }: OutgoingDelta, { last, frames, cl
 /** Rule 6: whether tombstones are gone here that the requester may not know of. */
 const isBehindGcWatermark = ({ bucket, covered, request }: OutgoingDelta): boolean =>
   !bucket.gcWatermark.minus(covered).within(request.gcWatermark);
+
+type Scanned = Pick<BucketState, 'name' | 'vector'> & { readonly policy: Pick<Policy, 'superseder'> };
+
+/**
+ * All standing dots of a bucket outside `covered`, and below `beyond` for the origins named there, superseders first:
+ * greatest write first, or least first where the older write supersedes (rule 5). One cursor for each origin that has
+ * any, merged by a heap. Exact, because stamps never fall with seq within an origin.
+ */
+export function* scanMissing(
+  view: StoreView,
+  bucket: Scanned,
+  covered: VersionVector,
+  beyond: ReadonlyMap<OriginId, number>,
+): Generator<Entry, void, undefined> {
+  const isFalling = bucket.policy.superseder === 'newer';
+  const heap = new Heap<{ row: Entry; rest: Iterator<Entry> }>(
+    (a, b) => compareWrites(a.row, b.row) > 0 === isFalling,
+  );
+  const advance = (rest: Iterator<Entry>): void => {
+    const step = rest.next();
+    if (!step.done) heap.push({ row: step.value, rest });
+  };
+  try {
+    for (const [origin, set] of bucket.vector.minus(covered).entries()) {
+      const gaps = below(set, beyond.get(origin));
+      if (gaps.length > 0) advance(readRows(view, bucket, origin, gaps, isFalling ? 'falling' : 'rising'));
+    }
+    for (let top = heap.pop(); top; top = heap.pop()) {
+      advance(top.rest);
+      yield top.row;
+    }
+  } finally {
+    for (let left = heap.pop(); left; left = heap.pop()) left.rest.return?.();
+  }
+}
+
+const below = (set: Intervals, limit: number | undefined): Intervals =>
+  limit === undefined ? set : subtract(set, [limit, Number.MAX_SAFE_INTEGER]);
+
+function* readRows(
+  view: StoreView,
+  bucket: Scanned,
+  origin: OriginId,
+  gaps: Intervals,
+  order: DotOrder,
+): Iterator<Entry> {
+  for (let i = 0; i < gaps.length; i += 2) {
+    const at = order === 'rising' ? i : gaps.length - 2 - i;
+    const [lo, hi] = [gaps[at] as number, gaps[at + 1] as number];
+    yield* view.dots(bucket.name, origin, lo, hi, order);
+  }
+}
+
+/**
+ * What whoever lacked all but `covered` covers besides what was sent. Rule 2: for each origin in the chunk, what we cover
+ * from its lowest seq in the chunk upwards; where the older write supersedes, up to its highest (rule 5). Rule 3: when the
+ * scan left nothing, all that we cover. A claim extends over the whole of an atomic batch: the writes that
+ * supersede a part of it come before all of it in the scan.
+ * @param sent in the order of the scan
+ */
+export function buildClaims(
+  { vector, policy }: BucketState,
+  covered: VersionVector,
+  sent: readonly Entry[],
+  exhausted: boolean,
+): VersionVector {
+  if (exhausted) return vector.minus(covered);
+  const claims = new VersionVector();
+  const lastSent = new Map<OriginId, Entry>();
+  for (const entry of sent) lastSent.set(entry.origin, entry);
+  for (const [origin, { seq, batch }] of lastSent) {
+    const own = vector.get(origin);
+    const known =
+      policy.superseder === 'newer' ? atLeast(own, batch?.first ?? seq) : atMost(own, batch?.last ?? seq);
+    claims.addAll(origin, subtract(known, covered.get(origin)));
+  }
+  return claims;
+}

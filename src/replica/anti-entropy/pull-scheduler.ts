@@ -1,11 +1,11 @@
 import type { Link } from '../../protocol/link.js';
-import type { BucketState } from '../core/bucket.js';
-import { activeLinks, type ReplicaCore } from '../core/core.js';
+import type { BucketState } from '../core/bucket-state.js';
+import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
 import { findMissingDots } from '../sync/remote-vectors.js';
 import { isReplicationPaused } from '../core/memory-pressure.js';
 import { findYieldReason } from '../sync/sync-fairness.js';
-import type { Turn } from '../core/turn.js';
-import type { DeltaPull } from './pull.js';
+import type { Turn } from '../core/turn-context.js';
+import type { DeltaPull } from './delta-pull.js';
 
 /** How often deltas and sessions that keep a bucket to themselves are looked at, milliseconds. */
 const FAIRNESS_CHECK_MS = 5000;
@@ -17,7 +17,7 @@ const DEFERRED_CHECK_MS = 1000;
  */
 const PAUSED_REQUEST_MS = 30_000;
 
-/** When we fetch what we lack, and of whom: one neighbour at a time for each bucket, as two would send the same. */
+/** Chooses when and from which neighbour to pull a delta. Each bucket pulls from one neighbour at a time. */
 export class PullScheduler {
   readonly #core: ReplicaCore;
   readonly #pull: DeltaPull;

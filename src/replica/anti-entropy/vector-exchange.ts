@@ -1,11 +1,11 @@
 import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
-import { getOrCreate } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link.js';
-import { MalformedMessage } from '../../protocol/malformed.js';
+import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { Vectors } from '../../protocol/messages.js';
-import type { BucketState } from '../core/bucket.js';
+import type { BucketState } from '../core/bucket-state.js';
 import { MAX_REMOTE_INTERVALS } from '../sync/remote-vectors.js';
 
 /**

@@ -1,14 +1,14 @@
-import type { ReplicaCore } from '../core/core.js';
-import type { MessageHandlers, EventListeners, Component } from '../core/part.js';
-import type { Turn } from '../core/turn.js';
+import type { ReplicaCore } from '../core/shared-state.js';
+import type { MessageHandlers, EventListeners, Component } from '../core/component.js';
+import type { Turn } from '../core/turn-context.js';
 import { LazyPush } from './lazy-push.js';
 import { GraftHandler } from './graft-handler.js';
-import type { BroadcastStrategy } from './broadcast-strategy.js';
-import { GraftRequester } from './grafts.js';
-import { EagerPush } from './pushes.js';
-import { SentFrames } from './sent.js';
+import type { BroadcastStrategy } from './plumtree.js';
+import { GraftRequester } from './graft-requester.js';
+import { EagerPush } from './eager-push.js';
+import { SentFrames } from './recent-writes.js';
 
-/** All that carries news from peer to peer: what is pushed, what is announced, what is asked for, and what is answered. */
+/** The component that disseminates new writes: eager push, lazy push and grafts. */
 export class Broadcast implements Component {
   readonly name = 'broadcast';
   readonly #grafts: GraftRequester;

@@ -1,24 +1,22 @@
-import { getOrCreate } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/collections.js';
 import type { OriginId } from '../../model/base/ids.js';
 import type { Entry } from '../../model/entry.js';
 import { atMost, type Intervals, pairs } from '../../model/vector/intervals.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { BroadcastStrategy } from './broadcast-strategy.js';
-import { BatchCutter } from '../../protocol/batch-size.js';
-import { estimateSize } from '../../protocol/rough-size.js';
+import type { BroadcastStrategy } from './plumtree.js';
+import { BatchCutter, estimateSize } from '../../protocol/write-size.js';
 import { Frame } from '../../protocol/frame/frame.js';
-import { splitIntoFrames } from '../../protocol/frame/group.js';
+import { splitIntoFrames } from '../../protocol/frame/frame-builder.js';
 import { MAX_EXACT_INTERVALS, TARGET_FRAME_BYTES } from '../../protocol/limits.js';
 import { canPush, type Link } from '../../protocol/link.js';
 import type { Graft, Prune } from '../../protocol/messages.js';
 import { countWrites, encodePush, groupIntoPushes, listSeqs } from '../../protocol/push.js';
-import type { BucketState } from '../core/bucket.js';
-import { getSharedBucket, type ReplicaCore } from '../core/core.js';
+import type { BucketState } from '../core/bucket-state.js';
+import { getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
 import { addRemoteDots } from '../sync/remote-vectors.js';
-import { trySpend } from '../core/quotas.js';
-import type { Turn } from '../core/turn.js';
-import { getOrCreateVector } from './recent.js';
-import type { SentFrames } from './sent.js';
+import { trySpend } from '../core/rate-limits.js';
+import type { Turn } from '../core/turn-context.js';
+import { getOrCreateVector, type SentFrames } from './recent-writes.js';
 
 /** What a message costs as such, in rows of it. */
 const GRAFT_BASE_COST = 16;
@@ -28,7 +26,7 @@ const ROWS_PER_VIOLATION = 1_000;
 /** What a link has asked for and not got yet. */
 type Pending = Map<BucketState, VersionVector>;
 
-/** Answers grafts, by pushes of what still stands, and heeds what the other side wants to be pushed. */
+/** Serves `graft` requests from the store, and applies grafts and prunes to the broadcast trees. */
 export class GraftHandler {
   readonly #core: ReplicaCore;
   readonly #broadcast: BroadcastStrategy;

@@ -1,12 +1,12 @@
-import { getOrCreate } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/collections.js';
 import type { OriginId } from '../../model/base/ids.js';
 import { type Intervals, NO_INTERVALS, subtract } from '../../model/vector/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { canPush, type Link } from '../../protocol/link.js';
-import type { BucketState } from '../core/bucket.js';
-import { activeLinks, type ReplicaCore } from '../core/core.js';
-import type { Turn } from '../core/turn.js';
-import { type DotsByBucket, RecentDots, filterUnknown } from './recent.js';
+import type { BucketState } from '../core/bucket-state.js';
+import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
+import type { Turn } from '../core/turn-context.js';
+import { type DotsByBucket, RecentDots, filterUnknown } from './recent-writes.js';
 
 /** What others have for longer than this, and we do not, is lost: at first, and at most, milliseconds. */
 const LOSS_TIMEOUT_MS = { min: 20, max: 1_000 };
@@ -16,9 +16,9 @@ const HISTORY_MS = 2_000;
 const ALERT_MS = 2_000;
 
 /**
- * What is said of news beside the pushes: round by round, each `lazyPushIntervalMs` long, one neighbour after the other is told what has come of
- * late. Whoever hears that sees what is missing here, and sends it. (Push-pull gossip: Demers et al. 1987.) With it goes that we want
- * no more of an origin from somebody.
+ * The lazy push of Plumtree, as push-pull gossip (Demers et al., 1987). In each round it sends one neighbour
+ * a `have` with the recently received dots. The neighbour sends back what is missing from it. Pending prunes
+ * are sent in the same round.
  */
 export class LazyPush {
   readonly #core: ReplicaCore;

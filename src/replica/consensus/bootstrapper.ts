@@ -4,26 +4,26 @@ import type { BootstrapConfig, Voter } from '../../protocol/bootstrap-config.js'
 import type { Frame } from '../../protocol/frame/frame.js';
 import type { Link } from '../../protocol/link.js';
 import type { VoterHello } from '../../protocol/messages.js';
-import { resolvePeerId } from '../core/core.js';
+import { resolvePeerId } from '../core/shared-state.js';
 import { clearRemoteVector } from '../sync/remote-vectors.js';
-import type { Turn } from '../core/turn.js';
+import type { Turn } from '../core/turn-context.js';
 import type { GroupContext } from './group-context.js';
 
 /** So many peers that start together are the voters where the config names none. */
 const DEFAULT_GROUP_SIZES = [3, 5];
 
 /**
- * Founds a bucket, or takes over the founding of others, and keeps two foundings apart. On each link ours is told before anything of the
- * bucket travels there.
+ * Bootstraps a consensus group, or adopts the bootstrap config of another peer. It stops replication with
+ * peers whose config conflicts. Each link gets our config before any data of the bucket.
  */
 export class Bootstrapper {
-  /** For people: what the founding waits for. */
+  /** Why the group is not bootstrapped yet. Shown in the status. */
   blockedReason = 'the peer has only just started';
   readonly #context: GroupContext;
   readonly #onBootstrapped: (turn: Turn, isOurs: boolean) => void;
   /** Whom the config means by the voters, once all of them were met. */
   #proposedVoters: readonly PeerId[] = [];
-  /** One of our own making is not on the disk yet: nobody may hear of it, or after a crash there could be two. */
+  /** Our new config is not durable yet. It must not be sent: a crash could then lead to two configs. */
   #isUnflushed = false;
   #isLeader = false;
 

@@ -1,18 +1,20 @@
 import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { Link } from '../../protocol/link.js';
-import type { StoredState } from '../state/batch.js';
-import type { ReplicaCore } from '../core/core.js';
-import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/part.js';
-import type { Turn } from '../core/turn.js';
+import type { StoredState } from '../state/store-interface.js';
+import type { ReplicaCore } from '../core/shared-state.js';
+import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/component.js';
+import type { Turn } from '../core/turn-context.js';
 import { RaftGroup } from './raft-group.js';
-import { GroupPeers } from './group-peers.js';
-import type { GroupContext, ConsensusOptions } from './group-context.js';
+import { GroupPeers, type GroupContext, type ConsensusOptions } from './group-context.js';
 import { RaftLog } from './raft-log.js';
 import { findLargest } from '../../model/base/table-registry.js';
 import { MAX_LOCKS, MAX_PENDING_REQUESTS, MAX_PENDING_BYTES } from './limits.js';
 
-/** The buckets that have a leader: hands to each what is meant for it. A peer without any does not have this part. */
+/**
+ * The component for consensus buckets. It routes messages and inputs to the `RaftGroup` of each bucket. A
+ * peer without such buckets does not have this component.
+ */
 export class Consensus implements Component {
   readonly name = 'leader';
   readonly groups = new Map<BucketName, RaftGroup>();

@@ -2,11 +2,11 @@ import type { Leadership } from '../../model/consensus/leadership.js';
 import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Link } from '../../protocol/link.js';
 import type { RequestVote, Vote } from '../../protocol/messages.js';
-import type { Turn } from '../core/turn.js';
+import type { Turn } from '../core/turn-context.js';
 import type { GroupContext } from './group-context.js';
-import { isMajority, type VoterSets, listVoters } from './majority.js';
+import { isMajority, type VoterSets, listVoters } from './raft-log.js';
 
-/** A ballot of ours, and who has said yes. */
+/** An election that this peer has started, and the votes that it has received. */
 interface Campaign {
   readonly request: RequestVote;
   /** As they were when it began: counted by a list that has come since, a few old votes could make a second leader. */

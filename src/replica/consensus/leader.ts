@@ -3,11 +3,11 @@ import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Frame } from '../../protocol/frame/frame.js';
 import { canPush, type Link } from '../../protocol/link.js';
 import type { AppendAck } from '../../protocol/messages.js';
-import type { Turn } from '../core/turn.js';
+import type { Turn } from '../core/turn-context.js';
 import { weighFrames, MAX_UNCOMMITTED_BYTES } from './limits.js';
 import { PendingState } from './proposals/pending-state.js';
 import type { GroupContext } from './group-context.js';
-import { type VoterSets, getQuorumValue, listVoters } from './majority.js';
+import { type VoterSets, getQuorumValue, listVoters } from './raft-log.js';
 import { LEADER_KEY, type LeaderRecord, VOTERS_KEY } from './system-keys.js';
 
 /** That something is decided waits so long for a next proposal to go with, milliseconds. */

@@ -1,12 +1,15 @@
 import type { PeerId } from '../../model/base/ids.js';
 import type { Voter } from '../../protocol/bootstrap-config.js';
-import type { Turn } from '../core/turn.js';
+import type { Turn } from '../core/turn-context.js';
 import type { GroupContext } from './group-context.js';
 
 /** For so long after a request its link is kept, milliseconds: longer than one waits for a lock before asking again. */
 const PIN_MS = 60_000;
 
-/** Which links a bucket needs however large the cluster is: those between its voters, and those between its leader and who asks it. */
+/**
+ * Keeps the links that a consensus bucket needs in a partial view: between its voters, and between the leader
+ * and the peers that recently forwarded requests to it.
+ */
 export class PinnedLinks {
   readonly #context: GroupContext;
   readonly #recent = new Map<PeerId, { readonly other: Voter; until: number }>();
@@ -16,7 +19,7 @@ export class PinnedLinks {
     this.#context = context;
   }
 
-  /** We have business with this peer now. */
+  /** Keeps the link to this peer for `PIN_MS`. */
   pin({ now }: Turn, peer: PeerId): void {
     const { log, peers } = this.#context;
     const other =
@@ -24,7 +27,7 @@ export class PinnedLinks {
     if (other) this.#recent.set(peer, { other, until: now + PIN_MS });
   }
 
-  /** Tells those who look after links, if anything has changed. */
+  /** Emits the pinned peers to the overlay, if they have changed. */
   publish(turn: Turn): void {
     const { log, peers: company } = this.#context;
     const { voterSets, bucket } = log;

@@ -5,17 +5,16 @@ import { highest, NO_INTERVALS, prefix } from '../../model/vector/intervals.js';
 import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
 import { toIndexStamp } from '../../model/policies/leader.js';
 import type { BootstrapConfig, Voter } from '../../protocol/bootstrap-config.js';
-import { collectEntries, buildFrames } from '../../protocol/frame/group.js';
+import { collectEntries, buildFrames } from '../../protocol/frame/frame-builder.js';
 import { MAX_RECOVERIES } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link.js';
 import type { RequestVote } from '../../protocol/messages.js';
-import { activeLinks } from '../core/core.js';
+import { activeLinks } from '../core/shared-state.js';
 import { findMissingDots } from '../sync/remote-vectors.js';
-import type { Turn } from '../core/turn.js';
+import type { Turn } from '../core/turn-context.js';
 import type { Bootstrapper } from './bootstrapper.js';
 import type { GroupContext } from './group-context.js';
-import { getBaseIndex } from './raft-log.js';
-import { isMajority, listVoters } from './majority.js';
+import { getBaseIndex, isMajority, listVoters } from './raft-log.js';
 import { LEADER_KEY, VOTERS_KEY } from './system-keys.js';
 
 /** The voters are dialled and listened to for so many election time-outs, before they are taken for lost. */

@@ -2,16 +2,16 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { Intervals } from '../../model/vector/intervals.js';
 import { describeEvenVoters, type Leadership, type Role } from '../../model/consensus/leadership.js';
 import type { Link } from '../../protocol/link.js';
-import { MalformedMessage } from '../../protocol/malformed.js';
+import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { AppendAck, RequestVote, Forward, Append, Vote } from '../../protocol/messages.js';
-import type { Turn } from '../core/turn.js';
+import type { Turn } from '../core/turn-context.js';
 import { ProposalQueue } from './proposals/proposal-queue.js';
 import { Election } from './election.js';
 import { Follower } from './follower.js';
 import { Bootstrapper } from './bootstrapper.js';
 import type { GroupContext } from './group-context.js';
 import { Leader } from './leader.js';
-import { type VoterSets, listVoters } from './majority.js';
+import { type VoterSets, listVoters } from './raft-log.js';
 import { ProposalHandler } from './proposals/proposal-handler.js';
 import { ReadBarrier } from './read-barrier.js';
 import type { LeaderRecord } from './system-keys.js';
@@ -23,7 +23,7 @@ import { PinnedLinks } from './pinned-links.js';
 /** No peer has missed so many elections: who says so would use up the terms. */
 const MAX_TERMS_AHEAD = 2 ** 32;
 
-/** One bucket with a leader at one peer: which role it has, and when that changes. The rules are in docs/LEADER.md. */
+/** The Raft role state machine of one consensus bucket on this peer. docs/LEADER.md has the rules. */
 export class RaftGroup {
   readonly context: GroupContext;
   readonly bootstrapper: Bootstrapper;
@@ -38,7 +38,7 @@ export class RaftGroup {
   readonly #pinnedLinks: PinnedLinks;
   /** What the store covered when its records were last read. */
   #lastCovered: Intervals | undefined;
-  /** Something has happened here in this turn. */
+  /** An input has changed this group in the current turn. */
   isDirty = true;
   /** When something is due otherwise. */
   dueAt = 0;
@@ -81,7 +81,7 @@ export class RaftGroup {
       : undefined;
   }
 
-  /** The leader that this peer reports: `reign`, unless there is no evidence that it still leads. */
+  /** The leader that this peer reports: `knownLeader`, if there is evidence that it still leads. */
   get confirmedLeader(): LeaderRecord | undefined {
     const { knownLeader: leaderRecord } = this;
     return leaderRecord &&
@@ -182,7 +182,7 @@ export class RaftGroup {
     });
   }
 
-  /** Neither leads, follows nor stands any more. */
+  /** Becomes a follower without a leader, and restarts the election timer. */
   stepDown(turn: Turn): void {
     const leader = this.#leader;
     this.#leader = this.#follower = this.#handler = undefined;
@@ -213,7 +213,7 @@ export class RaftGroup {
     else this.#quorumRecovery = new QuorumRecovery(this.context, turn, request);
   }
 
-  /** After each input: whatever has happened, what follows from it is done here. */
+  /** Runs after each input: applies timeouts, role changes and queued requests. */
   advance(turn: Turn): void {
     const { log, options } = this.context;
     if (!this.isDirty && turn.now < this.dueAt && log.covered === this.#lastCovered) return;
@@ -268,7 +268,7 @@ export class RaftGroup {
     if (!leader.checkQuorum(turn)) return this.stepDown(turn);
     if (leader.hasCommittedInTerm && !turn.wrote)
       this.#handler ??= new ProposalHandler(this.context, leader, turn);
-    if (this.#handler) this.#handler.process(turn, this.queue.next);
+    if (this.#handler) this.#handler.drain(turn, this.queue.next);
     else leader.replicate(turn);
     // A single voter is its own majority.
     leader.advance(turn);

@@ -1,19 +1,41 @@
 import { Buffer } from 'node:buffer';
+import type { Voter, BootstrapConfig } from '../../protocol/bootstrap-config.js';
 import type { OriginId } from '../../model/base/ids.js';
 import { has, highest, type Intervals, NO_INTERVALS, prefix } from '../../model/vector/intervals.js';
 import { endsTransaction } from '../../model/policies/leader.js';
-import type { BootstrapConfig, Voter } from '../../protocol/bootstrap-config.js';
 import { Frame } from '../../protocol/frame/frame.js';
-
 import type { Link } from '../../protocol/link.js';
-import type { BucketState } from '../core/bucket.js';
-import type { ReplicaCore } from '../core/core.js';
+import type { BucketState } from '../core/bucket-state.js';
+import type { ReplicaCore } from '../core/shared-state.js';
 import { addRemoteDots } from '../sync/remote-vectors.js';
 import { EMPTY_HARD_STATE, type HardState, type StoredRaftLog } from '../core/hard-state.js';
-import type { Turn } from '../core/turn.js';
-import type { VoterSets } from './majority.js';
+import type { Turn } from '../core/turn-context.js';
 import { LEADER_KEY, parseVoters, type LeaderRecord, parseLeaderRecord, VOTERS_KEY } from './system-keys.js';
 import type { RequestVote, RepairStart } from '../../protocol/messages.js';
+
+/**
+ * The committed voter set, followed by the uncommitted ones. Each needs a majority (joint consensus, rule
+ * 14).
+ */
+export type VoterSets = readonly (readonly Voter[])[];
+
+/** The most that a majority of each list has reached: of those who are listed, whoever can be reached (rule 4). */
+export function getQuorumValue(voterSets: VoterSets, getValue: (voter: Voter) => number): number {
+  let least = Infinity;
+  for (const list of voterSets) {
+    const values = list.map(getValue).sort((a, b) => b - a);
+    least = Math.min(least, values[values.length >> 1] ?? 0);
+  }
+  return least;
+}
+
+export const isMajority = (voterSets: VoterSets, counts: (voter: Voter) => boolean): boolean =>
+  getQuorumValue(voterSets, (voter) => Number(counts(voter))) > 0;
+
+/** Each of them once. */
+export const listVoters = (voterSets: VoterSets): Voter[] => [
+  ...new Map(voterSets.flat().map((voter) => [voter.seat, voter])).values(),
+];
 
 /** Numbers that each founding has to itself: so none is given twice, and fencing tokens rise, whatever was lost before it. */
 export const INDEXES_PER_EPOCH = 2 ** 40;
@@ -35,7 +57,9 @@ const findVoterChanges = (frames: readonly Frame[]): VoterChange[] =>
       return voters ? { seq: entry.seq, voters } : [];
     });
 
-/** What one peer keeps of a bucket with a leader: its pledge, the tail of undecided writes, and in the store the decided ones. */
+/**
+ * The Raft log of one bucket: the hard state and the uncommitted entries. Committed entries are in the store.
+ */
 export class RaftLog {
   readonly bucket: BucketState;
   readonly voterId: string;
@@ -83,12 +107,12 @@ export class RaftLog {
     return this.#hardState.founding ? this.bucket.vector.get(this.origin) : NO_INTERVALS;
   }
 
-  /** Up to which they all are. */
+  /** All writes up to this index are committed and stored here. */
   get commitIndex(): number {
     return prefix(this.covered);
   }
 
-  /** What follows them; its first frame may begin among them. */
+  /** The frames after the commit index. The first one may begin at or before it. */
   get uncommitted(): readonly Frame[] {
     const { commitIndex } = this;
     return this.#uncommitted.filter(({ last }) => last > commitIndex);
@@ -173,7 +197,7 @@ export class RaftLog {
     this.#awaitedMark = turn.requestFlush(this.#core);
   }
 
-  /** Rule 1: goes on when all that was promised and appended so far is on the disk. */
+  /** Calls `then` once the hard state and all appended entries are on disk (rule 1). */
   whenDurable(turn: Turn, then: (turn: Turn) => void): void {
     if (this.#awaitedMark <= this.#flushedMark) then(turn);
     else this.#waiting.push({ mark: this.#awaitedMark, then });

@@ -1,14 +1,16 @@
 import { RumeurError } from '../../model/base/errors.js';
 import { highest } from '../../model/vector/intervals.js';
-import { activeLinks } from '../core/core.js';
-import type { Turn } from '../core/turn.js';
+import { activeLinks } from '../core/shared-state.js';
+import type { Turn } from '../core/turn-context.js';
 import { MAX_PENDING_REQUESTS } from './limits.js';
 import type { GroupContext } from './group-context.js';
 
 /** What is missing for so long is asked for, milliseconds: until then it is probably on its way. */
 const FETCH_DELAY_MS = 100;
 
-/** Lets reads at this peer wait until it shows the bucket as it once was (rule 12), and no older than a leader has told it. */
+/**
+ * Delays local reads until the store is consistent (rule 12) and has reached the read index of the leader.
+ */
 export class ReadBarrier {
   dueAt = Infinity;
   readonly #context: GroupContext;

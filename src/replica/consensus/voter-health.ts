@@ -4,8 +4,8 @@
  */
 import type { VoterInfo, VoterState } from '../../model/consensus/leadership.js';
 import type { Voter } from '../../protocol/bootstrap-config.js';
-import { activeLinks } from '../core/core.js';
-import { isReplaced } from '../core/peer-replacement.js';
+import { activeLinks } from '../core/shared-state.js';
+import { isReplaced } from '../../protocol/member-records.js';
 import type { GroupContext } from './group-context.js';
 import type { LeaderRecord } from './system-keys.js';
 

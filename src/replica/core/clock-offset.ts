@@ -1,8 +1,8 @@
 import { RumeurError } from '../../model/base/errors.js';
 import { createStamp } from '../../model/timestamp.js';
-import { isExhausted } from './clock.js';
-import { activeLinks, type ReplicaCore } from './core.js';
-import type { Turn } from './turn.js';
+import { isExhausted } from './hybrid-clock.js';
+import { activeLinks, type ReplicaCore } from './shared-state.js';
+import type { Turn } from './turn-context.js';
 
 /** The two clocks of this machine, read at one moment. */
 export type ClockReading = Pick<Turn, 'now' | 'wall'>;

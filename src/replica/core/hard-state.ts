@@ -1,17 +1,21 @@
 import type { BucketName } from '../../model/base/ids.js';
 import type { BootstrapConfig } from '../../protocol/bootstrap-config.js';
 
-/** What a peer has promised in a bucket with a leader, and must still know after a crash. */
+/**
+ * The Raft state of a consensus bucket that must survive a crash. It is stored as JSON, so the field names
+ * are part of the log format (docs/LOG.md).
+ */
 export interface HardState {
-  /** See `Voter`; `null`: it was lost with a damaged store. */
+  /** The voter id of this peer; see `Voter.seat`. `null` if it was lost with a damaged store. */
   readonly seat: string | null;
+  /** The bootstrap config; `null` until the group is bootstrapped. */
   readonly founding: BootstrapConfig | null;
   /** The highest term seen, and the seat that has got its vote there. */
   readonly term: number;
   readonly votedFor: string | null;
-  /** The term whose leader has sent the tail. */
+  /** The term of the leader that sent the uncommitted entries. */
   readonly tailTerm: number;
-  /** Values were shed for deletes that are still to come: the store is not read before it has this write. */
+  /** Repair purged values whose deletes have not arrived. Reads wait until the store has this index. */
   readonly wholeFrom?: number;
 }
 
@@ -31,7 +35,7 @@ export interface StoredRaftLog {
   readonly tail: StoredFrames;
 }
 
-/** A change of that. */
+/** A change of a `StoredRaftLog`. The field names are part of the log format. */
 export interface RaftLogChange {
   readonly bucket: BucketName;
   /** Absent where it stays. */

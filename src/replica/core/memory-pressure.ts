@@ -1,10 +1,10 @@
 import { RumeurError } from '../../model/base/errors.js';
 import type { Cell } from '../../model/cell.js';
 import { MEMORY_EFFECTS, MEMORY_HINT, type MemoryState } from '../../model/memory-state.js';
-import { TRUST_BUCKET } from '../../model/security/names.js';
-import type { BucketState } from './bucket.js';
-import { activeLinks, type ReplicaCore } from './core.js';
-import type { InputHandlers, Component } from './part.js';
+import { TRUST_BUCKET } from '../../model/base/ids.js';
+import type { BucketState } from './bucket-state.js';
+import { activeLinks, type ReplicaCore } from './shared-state.js';
+import type { InputHandlers, Component } from './component.js';
 
 /**
  * Applies the memory state, which the shell measures and passes in as the input `memory`.

@@ -2,9 +2,9 @@
 const MIN_PAUSE_MS = 50;
 
 /**
- * How long this process itself was held up: stopped, starved of the processor, or busy with something else. Time that it
- * slept through says nothing about others, so their time-outs run on a clock that stands still meanwhile. (The thought
- * is Lifeguard's local health: Dadgar, Phillips and Currey, 2018; there time-outs are multiplied, here they pause.)
+ * Measures how long this process was paused: stopped, starved of CPU or blocked. A local pause says nothing
+ * about other peers, so their timeouts use an *awake time* that excludes pauses. The idea is Lifeguard's
+ * local health (Dadgar, Phillips and Currey, 2018), which multiplies timeouts instead.
  */
 export class PauseDetector {
   #pausedMs = 0;

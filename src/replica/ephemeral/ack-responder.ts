@@ -2,8 +2,8 @@ import type { SessionId } from '../../model/base/ids.js';
 import { atLeast, type Intervals, NO_INTERVALS, subtract, union } from '../../model/vector/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { AckRequest, AckResponse } from '../../protocol/messages.js';
-import type { ReplicaCore } from '../core/core.js';
-import type { Turn } from '../core/turn.js';
+import type { ReplicaCore } from '../core/shared-state.js';
+import type { Turn } from '../core/turn-context.js';
 
 /** What may be asked at a time, of all askers together: an asker counts as one more. */
 const MAX_REQUESTED_ROWS = 2 ** 16;
@@ -32,7 +32,7 @@ interface PendingAck {
   readonly seqs: Intervals;
 }
 
-/** Tells whoever has asked which of their writes are on our disk, as they get there. */
+/** Acknowledges the requested writes to each requester as they become durable on this peer. */
 export class AckResponder {
   readonly #core: ReplicaCore;
   readonly #send: (turn: Turn, holds: AckResponse) => void;

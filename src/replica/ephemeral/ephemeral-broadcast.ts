@@ -4,11 +4,10 @@ import { encodeMessage } from '../../protocol/codec.js';
 import { MAX_HOPS } from '../../protocol/limits.js';
 import { canPush, type Link } from '../../protocol/link.js';
 import type { Message, EphemeralHeader } from '../../protocol/messages.js';
-import { activeLinks, type ReplicaCore } from '../core/core.js';
-import { isFullMesh } from '../core/mesh.js';
-import type { MessageHandlers, EventListeners, Component } from '../core/part.js';
-import { trySpend } from '../core/quotas.js';
-import type { Turn } from '../core/turn.js';
+import { activeLinks, type ReplicaCore, isFullMesh } from '../core/shared-state.js';
+import type { MessageHandlers, EventListeners, Component } from '../core/component.js';
+import { trySpend } from '../core/rate-limits.js';
+import type { Turn } from '../core/turn-context.js';
 
 /**
  * Senders that are remembered. Nobody is forgotten while something that they sent may be under way, or it would be news once more, and go round for
@@ -53,9 +52,10 @@ const createSender = (at: number): Sender => ({
 });
 
 /**
- * Carries messages to everybody that leave no trace. The first ones of a sender flood all links; whoever gets them twice keeps the way that
- * is shorter, and is sent no more over the other. As a parent is always nearer to the sender than its child, no part of the tree ever hangs
- * on itself. What is lost is lost; but who is told that a neighbour has heard more is sent what that one hears from then on.
+ * Broadcasts messages that are not stored. The first messages of a sender flood all links. A peer that gets
+ * duplicates keeps the shortest path and prunes the others. A parent is always closer to the sender than its
+ * child, so the tree has no cycles. Lost messages are not resent, but a peer that learns that a neighbour has
+ * received more subscribes to that neighbour.
  */
 export class EphemeralBroadcast implements Component {
   readonly name = 'ephemeral';

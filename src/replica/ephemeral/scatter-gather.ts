@@ -1,23 +1,24 @@
 import { Buffer } from 'node:buffer';
 import { TokenBucket } from '../../model/base/token-bucket.js';
-import { getOrCreate } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/collections.js';
 import type { LinkId, SessionId } from '../../model/base/ids.js';
 import { LruMap } from '../../model/base/lru-map.js';
 import { encodeMessage } from '../../protocol/codec.js';
 import { MAX_HOPS, MAX_MEMBERS, MAX_SUMMARY_BYTES } from '../../protocol/limits.js';
 import { canPush, type Link } from '../../protocol/link.js';
 import type { StatusResponse, StatusRequest } from '../../protocol/messages.js';
-import { activeLinks, type ReplicaCore } from '../core/core.js';
-import type { MessageHandlers, InputHandlers, Component } from '../core/part.js';
-import { trySpend } from '../core/quotas.js';
-import type { Turn } from '../core/turn.js';
+import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
+import type { MessageHandlers, InputHandlers, Component } from '../core/component.js';
+import { trySpend } from '../core/rate-limits.js';
+import type { Turn } from '../core/turn-context.js';
 
 /** New status requests that are taken from one link: more than where somebody looks at each peer of a cluster. */
 const REQUEST_RATE = { burst: 200, perMs: 0.1 };
 
 /**
- * Floods a question, and carries each answer back the way that it came first (Chang, "Echo Algorithms", 1982). A tree that is kept would cost less;
- * but one peer that hangs would silence all behind it, just when people look. What is answered is not the replica's business.
+ * Floods a status request, and routes each response back along the path on which the request first arrived
+ * (Chang, "Echo Algorithms", 1982). A permanent tree would be cheaper, but one hanging peer would hide its
+ * whole subtree. The replica does not interpret the responses.
  */
 export class ScatterGather implements Component {
   readonly name = 'scatter-gather';

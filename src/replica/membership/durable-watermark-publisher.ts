@@ -9,14 +9,17 @@ import {
   NO_STATUS_STAMPS,
   pickStatusStamps,
 } from '../../protocol/member-records.js';
-import { LogThrottle } from '../core/log-throttle.js';
-import type { BucketState } from '../core/bucket.js';
-import type { ReplicaCore } from '../core/core.js';
-import { MAX_RECORD_INTERVALS, countIntervals } from './limits.js';
-import { ANNOUNCEMENTS_BEFORE_EVICTION, type MemberTable } from './members.js';
+import { LogThrottle, trySpend } from '../core/rate-limits.js';
+import type { BucketState } from '../core/bucket-state.js';
+import type { ReplicaCore } from '../core/shared-state.js';
+import {
+  MAX_RECORD_INTERVALS,
+  countIntervals,
+  ANNOUNCEMENTS_BEFORE_EVICTION,
+  type MemberTable,
+} from './member-table.js';
 import type { MembershipSync } from './membership-sync.js';
-import { trySpend } from '../core/quotas.js';
-import type { Turn } from '../core/turn.js';
+import type { Turn } from '../core/turn-context.js';
 
 /** Rough bytes of a record without vectors, and of an interval in one that comes with others, which name the same origins. */
 const [RECORD_BYTES, INTERVAL_BYTES] = [120, 8];
@@ -35,8 +38,8 @@ const REFUTATIONS: Rate = { burst: 4, perMs: 1 / 60_000 };
 const MAX_OWN_ORIGINS = 8;
 
 /**
- * Tells the cluster what of our data is on the disk (rule 10): from then on tombstones no longer wait for us. Only for
- * peers with a durable store, and always of a state that was flushed before.
+ * Announces the version vectors that this peer has flushed to disk (rule 10), so that other peers can collect
+ * tombstones. Peers without a durable store announce nothing.
  */
 export class DurableWatermarkPublisher {
   readonly #core: ReplicaCore;

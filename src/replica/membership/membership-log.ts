@@ -2,10 +2,10 @@ import type { PeerId } from '../../model/base/ids.js';
 import { stampMillis } from '../../model/timestamp.js';
 import type { Link } from '../../protocol/link.js';
 import { isDown, isEvicted, type MemberRecord } from '../../protocol/member-records.js';
-import { LogThrottle } from '../core/log-throttle.js';
-import type { Turn } from '../core/turn.js';
+import { LogThrottle } from '../core/rate-limits.js';
+import type { Turn } from '../core/turn-context.js';
 
-/** Tells people what changes among the members. Whoever says such things again and again does not fill the log. */
+/** Logs membership changes, and throttles repeated warnings. */
 export class MembershipLog {
   readonly #self: PeerId;
   readonly #logThrottle = new LogThrottle();

@@ -9,10 +9,9 @@ import {
   toMemberVersion,
 } from '../../protocol/member-records.js';
 import type { MembersMessage, RosterMessage as RosterMessage } from '../../protocol/messages.js';
-import { activeLinks, type ReplicaCore } from '../core/core.js';
-import { MAX_RECORD_INTERVALS, sumIntervals, countIntervals } from './limits.js';
-import type { MemberTable } from './members.js';
-import type { Turn } from '../core/turn.js';
+import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
+import { MAX_RECORD_INTERVALS, sumIntervals, countIntervals, type MemberTable } from './member-table.js';
+import type { Turn } from '../core/turn-context.js';
 
 /** A neighbour is asked for its records once in this time, milliseconds: two that refuse each other's never end else. */
 const REQUEST_INTERVAL_MS = 500;
@@ -51,9 +50,9 @@ interface LinkState {
 }
 
 /**
- * Spreads member records: the member tells its neighbours at once, the rest is anti-entropy. Who finds that its
- * records differ sends its roster, and the answer is the records that are newer there. On a link the first roster names
- * all, later ones mostly what has changed since: in a large cluster something always has, and all of it would be a lot.
+ * Replicates member records. A member sends its own record to its neighbours at once; the rest is
+ * anti-entropy. A peer whose records differ sends a roster and receives the newer records. The first roster
+ * on a link is complete. Most later ones list only changes, because a large cluster always has some.
  */
 export class MembershipSync {
   readonly #core: ReplicaCore;

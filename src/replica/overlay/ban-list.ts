@@ -28,8 +28,8 @@ const DECAY_MS = 600_000;
 const MIN_TRACKED = 2_048;
 
 /**
- * Remembers whose links were ended for abuse, as the quotas of a link end with it: an offender that is back at once would
- * have new ones. Nobody is shut out for good.
+ * Temporarily bans peers and hosts whose links were closed for abuse. Quotas belong to a link, so without a
+ * ban an abuser could reset them by reconnecting.
  */
 export class BanList {
   readonly #scores = new LruMap<string, Score>(MIN_TRACKED);

@@ -1,8 +1,8 @@
 import type { KnownAddress } from '../../protocol/address-book.js';
-import { activeLinks, type ReplicaCore, linkedPeers } from '../core/core.js';
-import type { Turn } from '../core/turn.js';
-import type { Liveness } from './suspicions.js';
-import type { PartialView } from './views.js';
+import { activeLinks, type ReplicaCore, linkedPeers } from '../core/shared-state.js';
+import type { Turn } from '../core/turn-context.js';
+import type { Liveness } from './failure-detector.js';
+import type { PartialView } from './partial-view.js';
 
 /** Dials under way at once. */
 const MAX_DIALS = 16;

@@ -1,17 +1,16 @@
 import { isIP } from 'node:net';
-import { isCanonicalUrl } from '../../model/base/url.js';
-import { isLoopbackHost } from '../../model/base/addresses.js';
+import { isCanonicalUrl, isLoopbackHost } from '../../model/base/addresses.js';
 import type { KnownAddress } from '../../protocol/address-book.js';
 import type { PeerId } from '../../model/base/ids.js';
 import { MAX_ADDRESSES } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link.js';
 import type { PeerAddress, Hello } from '../../protocol/messages.js';
-import { activeLinks, type ReplicaCore, linkedPeers } from '../core/core.js';
-import type { Turn } from '../core/turn.js';
+import { activeLinks, type ReplicaCore, linkedPeers } from '../core/shared-state.js';
+import type { Turn } from '../core/turn-context.js';
 import { getRemoteHost } from './ban-list.js';
-import { trySpend } from '../core/quotas.js';
-import type { Liveness } from './suspicions.js';
-import type { PartialView } from './views.js';
+import { trySpend } from '../core/rate-limits.js';
+import type { Liveness } from './failure-detector.js';
+import type { PartialView } from './partial-view.js';
 
 /** In a crowd a new neighbour is told of so many peers: enough to find a few links among them. */
 const SHARED_ADDRESSES = 16;

@@ -2,13 +2,12 @@ import { RumeurError } from '../../model/base/errors.js';
 import { type BucketMismatch, findBucketMismatches, checkHello, type Link } from '../../protocol/link.js';
 import type { Hello } from '../../protocol/messages.js';
 import { LinkPatches } from '../../protocol/vector-patches.js';
-import { LogThrottle } from '../core/log-throttle.js';
-import { activeLinks, type ReplicaCore, buildDigest } from '../core/core.js';
-import type { Turn } from '../core/turn.js';
+import { LogThrottle } from '../core/rate-limits.js';
+import { activeLinks, type ReplicaCore, buildDigest } from '../core/shared-state.js';
+import type { Turn } from '../core/turn-context.js';
 import type { BanList } from './ban-list.js';
-import type { PartialView } from './views.js';
-import { WRITERS_BUCKET } from '../../model/system-buckets.js';
-import { TRUST_BUCKET } from '../../model/security/names.js';
+import type { PartialView } from './partial-view.js';
+import { TRUST_BUCKET, WRITERS_BUCKET } from '../../model/base/ids.js';
 
 /** Why a link ends before it carries anything. */
 export interface LinkRejection {
@@ -35,7 +34,7 @@ const UPGRADE_TO_TLS: LinkRejection = {
   level: 'debug',
 };
 
-/** What peers say of themselves when a link begins, and who gets in. */
+/** Builds our `hello`, and validates that of the remote peer. */
 export class HelloValidator {
   readonly #core: ReplicaCore;
   readonly #view: PartialView;

@@ -1,9 +1,9 @@
 import type { Link, PendingPing } from '../../protocol/link.js';
 import type { Ping, Pong } from '../../protocol/messages.js';
 import { getClockOffset, CLOCK_JUMP_MS } from '../core/clock-offset.js';
-import { activeLinks, type ReplicaCore } from '../core/core.js';
-import type { Turn } from '../core/turn.js';
-import { countWritesFromOthers } from '../sync/unconfirmed.js';
+import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
+import type { Turn } from '../core/turn-context.js';
+import { countWritesFromOthers } from '../sync/remote-vectors.js';
 
 /** Who is heard all the time is pinged all the same after so many times `pingMs`: for the round trip, and its clock. */
 const MEASURED_EVERY = 4;

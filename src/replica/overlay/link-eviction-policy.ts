@@ -2,8 +2,8 @@ import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
 import type { PeerId } from '../../model/base/ids.js';
 import type { Link } from '../../protocol/link.js';
 import type { Hello } from '../../protocol/messages.js';
-import type { ReplicaCore } from '../core/core.js';
-import { trySpend } from '../core/quotas.js';
+import type { ReplicaCore } from '../core/shared-state.js';
+import { trySpend } from '../core/rate-limits.js';
 
 /** Who is so young was wanted just now, and is spared; and may be gone as fast as it came, milliseconds. */
 export const NEW_LINK_MS = 5_000;
@@ -17,9 +17,9 @@ export interface ViewLimits {
 }
 
 /**
- * Who keeps its place in a crowd, by the rules of docs/PROTOCOL.md#views. Whoever likes may come without end, or come and
- * stay, and pass nothing on: so age counts (as Bitcoin Core spares its oldest inbound connections), and what cannot be dialled
- * counts little, but may have nobody else.
+ * Chooses which link to drop from a partial view (docs/PROTOCOL.md#views). An attacker can connect without
+ * limit and forward nothing. The policy therefore protects old links, as Bitcoin Core does, and gives little
+ * weight to peers that cannot be dialled, although it reserves some slots for them.
  */
 export class LinkEvictionPolicy {
   readonly #core: ReplicaCore;

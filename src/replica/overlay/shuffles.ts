@@ -1,10 +1,10 @@
 import type { LinkId } from '../../model/base/ids.js';
 import type { Link } from '../../protocol/link.js';
 import type { Shuffle, Shuffled } from '../../protocol/messages.js';
-import { activeLinks, type ReplicaCore } from '../core/core.js';
-import type { Turn } from '../core/turn.js';
+import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
+import type { Turn } from '../core/turn-context.js';
 import { type Discovery, toAddresses } from './discovery.js';
-import type { PartialView } from './views.js';
+import type { PartialView } from './partial-view.js';
 
 /** About so often a peer in a crowd sends a shuffle, milliseconds. */
 const SHUFFLE_MS = 10_000;

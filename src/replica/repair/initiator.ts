@@ -1,6 +1,6 @@
 import { encodeMessage } from '../../protocol/codec.js';
 import type { Link } from '../../protocol/link.js';
-import { MalformedMessage } from '../../protocol/malformed.js';
+import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type {
   AnswerMessage,
   CompareMessage,
@@ -8,28 +8,28 @@ import type {
   ListingMessage,
   RepairStart,
 } from '../../protocol/messages.js';
-import type { BucketState } from '../core/bucket.js';
-import { checkVectorGrowth } from '../state/vector-limits.js';
-import { getSharedBucket, type ReplicaCore } from '../core/core.js';
-import { findOverWriterLimit } from '../state/writer-limit.js';
+import type { BucketState } from '../core/bucket-state.js';
+import { checkVectorGrowth, findOverWriterLimit } from '../state/vector-limits.js';
+import { getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
 import {
   createRepairStats,
   type RepairMode,
   type RepairOutcome,
   type RepairReport,
 } from '../core/repair-result.js';
-import type { Turn } from '../core/turn.js';
+import type { Turn } from '../core/turn-context.js';
 import { MAX_PASSES, ROUND_TRIP_COST_BYTES, STALL_MS, VERIFY_TIMEOUT_MS } from './limits.js';
-import { recordDifferences } from './differences.js';
+import { recordDifferences } from './record-differences.js';
 import { hasStarted, type RepairSession } from './session.js';
 import { applyAnswer } from './apply-diff.js';
-import { type RepairQuery, HashTreeWalk } from './walk.js';
+import { type RepairQuery, HashTreeWalk } from './hash-tree-walk.js';
 
 /**
- * Compares buckets with other peers and mends our own side (rule 13): what the other side covers and does not hold was
- * superseded, and goes here as well. The other side asks for itself.
+ * Compares a bucket with another peer and repairs the local side (rule 13). An entry that the other peer
+ * covers but does not store was superseded, and is purged here too. The other peer runs its own session.
  *
- * A session is cut at any moment without harm: every answer is true by itself, and the floor is raised at the end only.
+ * A session can be interrupted safely: each answer is valid by itself, and the GC watermark of the other peer
+ * is adopted only at the end.
  */
 export class RepairInitiator {
   readonly #core: ReplicaCore;

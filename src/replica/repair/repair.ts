@@ -1,12 +1,12 @@
-import { getOrCreate } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/collections.js';
 import { toRumeurError } from '../../model/base/errors.js';
 import type { Link } from '../../protocol/link.js';
-import type { BucketState } from '../core/bucket.js';
-import type { ReplicaCore } from '../core/core.js';
+import type { BucketState } from '../core/bucket-state.js';
+import type { ReplicaCore } from '../core/shared-state.js';
 import { clearRemoteVector } from '../sync/remote-vectors.js';
-import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/part.js';
+import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/component.js';
 import type { RepairOutcome, RepairReport } from '../core/repair-result.js';
-import type { Turn } from '../core/turn.js';
+import type { Turn } from '../core/turn-context.js';
 import { RepairResponder } from './responder.js';
 import { RepairInitiator } from './initiator.js';
 import { Verification } from './verification.js';
@@ -24,8 +24,8 @@ interface Divergence {
 }
 
 /**
- * Compares buckets entry by entry, by sums of ranges: when somebody asks, and where deltas cannot help, which is below a floor, and where
- * equal vectors hold unequal data.
+ * The component that compares buckets by range hashes, then entry by entry. It runs for `verify`, and where a
+ * delta cannot help: behind a GC watermark, or when equal version vectors have different state hashes.
  */
 export class Repair implements Component {
   readonly name = 'repair';

@@ -1,10 +1,10 @@
 import { TokenBucket } from '../../model/base/token-bucket.js';
 import { equalBytes } from '../../model/base/bytes.js';
-import { getOrCreate } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/collections.js';
 import type { PeerId } from '../../model/base/ids.js';
 import { LruMap } from '../../model/base/lru-map.js';
 import { encodeMessage } from '../../protocol/codec.js';
-import { buildFrames } from '../../protocol/frame/group.js';
+import { buildFrames } from '../../protocol/frame/frame-builder.js';
 import { PUSH_WINDOW_BYTES } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link.js';
 import type {
@@ -13,10 +13,10 @@ import type {
   DifferMessage,
   ListingMessage,
 } from '../../protocol/messages.js';
-import { type BucketState, hasUncoveredDeletes } from '../core/bucket.js';
-import { getSharedBucket, type ReplicaCore } from '../core/core.js';
-import type { Turn } from '../core/turn.js';
-import type { RangeLevel } from '../../protocol/ranges.js';
+import { type BucketState, hasUncoveredDeletes } from '../core/bucket-state.js';
+import { getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
+import type { Turn } from '../core/turn-context.js';
+import type { RangeLevel } from '../../protocol/hash-blocks.js';
 import { MAX_READ_BYTES } from './limits.js';
 import { diffListing } from './diff-listing.js';
 import { shortHash, EMPTY_BLOCK_HASH } from './supersession.js';
@@ -32,10 +32,7 @@ const MIN_TRACKED = 1024;
 
 type RepairRequest = CompareMessage | ListingMessage;
 
-/**
- * Answers the questions of range reconciliation, each from the store as it is: no state but the question that waits.
- * Nothing is dropped or taken here; a side that lacks something asks for itself.
- */
+/** Answers repair requests from the current store. It keeps only the pending requests and changes no data. */
 export class RepairResponder {
   readonly #core: ReplicaCore;
   /**

@@ -1,8 +1,8 @@
 import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { BucketState } from '../core/bucket.js';
+import type { BucketState } from '../core/bucket-state.js';
 import type { ActiveSync } from '../sync/sync-fairness.js';
 import type { RepairMode, RepairStats } from '../core/repair-result.js';
-import type { RepairQuery, HashTreeWalk } from './walk.js';
+import type { RepairQuery, HashTreeWalk } from './hash-tree-walk.js';
 import type { RepairStart } from '../../protocol/messages.js';
 
 /** A comparison of one bucket with one peer, from our side: one way through all blocks, and one question. */

@@ -5,9 +5,9 @@ import { type Dot, isSameDot } from '../../model/vector/dot.js';
 import { type Entry, isSameWrite } from '../../model/entry.js';
 import type { Policy } from '../../model/policies/policy.js';
 import { type Stamp, STAMP_ZERO } from '../../model/timestamp.js';
-import { SUM_BYTES } from '../../protocol/ranges.js';
+import { SUM_BYTES } from '../../protocol/hash-blocks.js';
 import type { ListedEntry } from '../../protocol/messages.js';
-import type { BucketState } from '../core/bucket.js';
+import type { BucketState } from '../core/bucket-state.js';
 
 /** What a sum is compared by. */
 export const shortHash = (bytes: Uint8Array): Uint8Array => bytes.subarray(0, SUM_BYTES);

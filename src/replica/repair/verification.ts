@@ -1,10 +1,9 @@
 import { RumeurError } from '../../model/base/errors.js';
-import type { BucketName, PeerId } from '../../model/base/ids.js';
-import { WRITERS_BUCKET } from '../../model/system-buckets.js';
-import type { BucketState } from '../core/bucket.js';
+import { type BucketName, type PeerId, WRITERS_BUCKET } from '../../model/base/ids.js';
+import type { BucketState } from '../core/bucket-state.js';
 import type { VerifyResult, RepairReport } from '../core/repair-result.js';
-import { activeLinks, type ReplicaCore, findLink, resolvePeerId } from '../core/core.js';
-import type { Turn } from '../core/turn.js';
+import { activeLinks, type ReplicaCore, findLink, resolvePeerId } from '../core/shared-state.js';
+import type { Turn } from '../core/turn-context.js';
 import type { RepairInitiator } from './initiator.js';
 
 /** Requests that may wait: each takes as long as the data is large. */

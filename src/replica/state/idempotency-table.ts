@@ -1,7 +1,7 @@
 import { copyString } from '../../model/base/bytes.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { FairShare } from '../../model/base/fair-share.js';
-import { getOrCreate } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/collections.js';
 import { Heap } from '../../model/base/binary-heap.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { readCaller, readRecordId } from '../../model/idempotency.js';

@@ -1,9 +1,8 @@
-import { getOrCreate } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/collections.js';
 import type { OriginId } from '../../model/base/ids.js';
 import type { Entry } from '../../model/entry.js';
-import { hashEntry } from '../../model/entry-hash.js';
-import { SetHash } from '../../model/set-hash.js';
-import { getBlockIndex, RANGE_SHIFTS, type RangeLevel } from '../../protocol/ranges.js';
+import { hashEntry, SetHash } from '../../model/state-hash.js';
+import { getBlockIndex, RANGE_SHIFTS, type RangeLevel } from '../../protocol/hash-blocks.js';
 import { TtlHash } from './ttl-hash.js';
 
 /** The sum of the live entries whose dots lie in one block. */
@@ -17,8 +16,8 @@ export interface BlockHash {
 type Blocks = Map<number, Map<number, SetHash>>;
 
 /**
- * The sum of a bucket's live entries, and those of blocks of their dots, by which peers find out where they differ. Only the
- * finest blocks are kept: coarser ones are added up when somebody asks.
+ * The hash of a bucket's live entries, and hashes of blocks of their dots, like a Merkle tree. Repair
+ * compares them to locate differences. Only the finest level is stored; coarser levels are summed on demand.
  */
 export class RangeHashTree {
   readonly total = new SetHash();

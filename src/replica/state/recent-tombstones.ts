@@ -8,8 +8,8 @@ const MIN_RECENT_TOMBSTONES = 5_000;
 export const MAX_RECENT_TOMBSTONES = 2 * MIN_RECENT_TOMBSTONES;
 
 /**
- * The tombstones of a bucket that were dropped lately, for those who ask what has changed: a floor says that there were some,
- * not of which keys. Peers do without: they compare. It is in memory only, so a restart leaves what the floor says.
+ * The recently garbage-collected tombstones of a bucket, for readers of the change feed. The GC watermark
+ * shows that deletes were collected, but not their keys. The list is in memory only and is lost at a restart.
  */
 export class RecentTombstones {
   /** Among these dots are deletes of which nobody knows here any more what they deleted. */

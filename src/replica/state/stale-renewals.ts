@@ -1,8 +1,8 @@
 import { findShadowed, isRenewal, getVersion } from '../../model/amendment.js';
 import { isSameDot } from '../../model/vector/dot.js';
 import { compareWrites, type Entry } from '../../model/entry.js';
-import type { BucketState } from '../core/bucket.js';
-import type { Turn } from '../core/turn.js';
+import type { BucketState } from '../core/bucket-state.js';
+import type { Turn } from '../core/turn-context.js';
 
 /*
  * A renewal repeats the value that it renews, so only the delete that won against it keeps that value hidden.

@@ -1,7 +1,6 @@
-import { getOrCreate } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/collections.js';
 import type { Entry } from '../../model/entry.js';
-import { hashEntry } from '../../model/entry-hash.js';
-import { SetHash } from '../../model/set-hash.js';
+import { hashEntry, SetHash } from '../../model/state-hash.js';
 import { getExpiry } from '../../model/ttl.js';
 
 const MINUTE_MS = 60_000;

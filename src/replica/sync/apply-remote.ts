@@ -2,10 +2,10 @@ import { isLive } from '../../model/cell.js';
 import { dotToText } from '../../model/vector/dot.js';
 import type { Entry } from '../../model/entry.js';
 import { STAMP_ZERO } from '../../model/timestamp.js';
-import type { BucketState } from '../core/bucket.js';
-import type { ReplicaCore } from '../core/core.js';
+import type { BucketState } from '../core/bucket-state.js';
+import type { ReplicaCore } from '../core/shared-state.js';
 import { invalidateIfCollected } from '../state/stale-renewals.js';
-import type { Turn } from '../core/turn.js';
+import type { Turn } from '../core/turn-context.js';
 
 /** Takes another peer's write that is news, within the horizon, into its cell. The caller covers its dot. */
 export function applyRemoteWrite(core: ReplicaCore, turn: Turn, bucket: BucketState, op: Entry): void {

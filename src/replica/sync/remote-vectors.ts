@@ -1,11 +1,12 @@
-import { getOrCreate } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName, OriginId } from '../../model/base/ids.js';
 import { type Intervals, NO_INTERVALS, subtract } from '../../model/vector/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { MAX_EXACT_INTERVALS, MAX_ORIGINS } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link.js';
-import type { BucketState } from '../core/bucket.js';
-import { findOverWriterLimit } from '../state/writer-limit.js';
+import type { BucketState } from '../core/bucket-state.js';
+import { findOverWriterLimit } from '../state/vector-limits.js';
+import type { ReplicaCore } from '../core/shared-state.js';
 
 /** Intervals in all that a sound peer can cover of one bucket, or say that it covers: there are no more in any vector. */
 export const MAX_REMOTE_INTERVALS = MAX_ORIGINS + 2 * MAX_EXACT_INTERVALS;
@@ -61,3 +62,22 @@ export function findMissingDots(link: Link, bucket: BucketState): VersionVector 
   const deferred = bucket.deferred.get(link.id);
   return deferred ? rest.minus(deferred.dots) : rest;
 }
+
+/** Operations that have come here since the start by other ways than this link: what its other side has to get from us. */
+export function countWritesFromOthers({ counters }: ReplicaCore, { traffic }: Link): number {
+  const { writes, pushesReceived, pushesDuplicate, deltaEntriesReceived } = counters;
+  const all = writes + pushesReceived - pushesDuplicate + deltaEntriesReceived;
+  return all - traffic.pushesReceived - traffic.deltasReceived;
+}
+
+/** Whether a ping was sent again because nothing came in time, and nothing has come since. */
+const isUnresponsive = ({ ping, heardAt }: Link): boolean =>
+  ping?.repeatedAt !== undefined && heardAt <= ping.repeatedAt;
+
+/**
+ * How many operations at most the other side of a silent link may lack although they were sent: those that came here after
+ * the last ping that it answered. As nothing overtakes on a link, what was sent before that has arrived. 0 of a link that
+ * is not silent.
+ */
+export const countUnconfirmed = (core: ReplicaCore, link: Link): number =>
+  isUnresponsive(link) ? Math.max(0, countWritesFromOthers(core, link) - (link.confirmedWrites ?? 0)) : 0;

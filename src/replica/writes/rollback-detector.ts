@@ -3,16 +3,16 @@ import type { Entry } from '../../model/entry.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link.js';
 import type { Graft } from '../../protocol/messages.js';
-import type { BucketState } from '../core/bucket.js';
-import { activeLinks, type ReplicaCore } from '../core/core.js';
-import type { Turn } from '../core/turn.js';
+import type { BucketState } from '../core/bucket-state.js';
+import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
+import type { Turn } from '../core/turn-context.js';
 
 /** What it weighs as a misdeed when a link's other side knows of our origin what we do not: three in a row are too many. */
 const ROLLBACK_CLAIM_WEIGHT = 34;
 
 /**
- * Looks for writes of our origin that we never made, in what others cover and have dropped: once in a store's life, when
- * it has gone back to an earlier state. The origin is burnt by that; who finds such writes again and again makes them up.
+ * Detects that the store was rolled back: other peers know writes of our writer id that we never made. The id
+ * is then retired. That happens once per rollback, so repeated claims count as violations.
  */
 export class RollbackDetector {
   readonly #core: ReplicaCore;

@@ -1,12 +1,12 @@
 import type { Entry } from '../../model/entry.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link.js';
-import type { BucketState } from '../core/bucket.js';
-import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/core.js';
+import type { BucketState } from '../core/bucket-state.js';
+import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
 import { findMissingDots } from '../sync/remote-vectors.js';
 import { invalidateIfCollected } from '../state/stale-renewals.js';
-import type { ReplicaInput } from '../core/step.js';
-import type { Turn } from '../core/turn.js';
+import type { ReplicaInput } from '../core/inputs-and-effects.js';
+import type { Turn } from '../core/turn-context.js';
 
 type SalvagedBatch = Extract<ReplicaInput, { kind: 'restore' }>;
 
@@ -25,8 +25,8 @@ interface Awaited {
 }
 
 /**
- * Puts back what only a former life of the store held, which had ended by damage: when the neighbours have brought what they have,
- * or there are none. Before that nobody knows what of it has been deleted since.
+ * Replays the writes that were salvaged from a damaged store. It first waits until the neighbours have
+ * delivered their writes, because those may delete salvaged values.
  */
 export class SalvageReplay {
   readonly #core: ReplicaCore;

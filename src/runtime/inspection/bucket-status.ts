@@ -1,14 +1,13 @@
 import { toHex } from '../../model/base/bytes.js';
-import type { BucketName } from '../../model/base/ids.js';
+import { type BucketName, isSystemBucket } from '../../model/base/ids.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link.js';
-import type { BucketState } from '../../replica/core/bucket.js';
-import type { ReplicaCore } from '../../replica/core/core.js';
-import type { MemberTable } from '../../replica/membership/members.js';
-import type { StoreView } from '../../replica/core/store-view.js';
+import type { BucketState } from '../../replica/core/bucket-state.js';
+import type { ReplicaCore } from '../../replica/core/shared-state.js';
+import type { MemberTable } from '../../replica/membership/member-table.js';
+import type { StoreView } from '../../replica/state/store-interface.js';
 import { isInSync } from './replication-lag.js';
 import type { BucketInfo, BucketStatus, GcBlocker } from '../../contract/types/status.js';
-import { isSystemBucket } from '../../model/system-buckets.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { stampMillis } from '../../model/timestamp.js';
 

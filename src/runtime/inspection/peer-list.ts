@@ -1,10 +1,10 @@
 import type { PeerId } from '../../model/base/ids.js';
 import type { KnownAddress } from '../../protocol/address-book.js';
 import type { Link } from '../../protocol/link.js';
-import type { ReplicaCore } from '../../replica/core/core.js';
-import type { Liveness } from '../../replica/overlay/suspicions.js';
-import type { MemberTable } from '../../replica/membership/members.js';
-import { isReplaced } from '../../replica/core/peer-replacement.js';
+import type { ReplicaCore } from '../../replica/core/shared-state.js';
+import type { Liveness } from '../../replica/overlay/failure-detector.js';
+import type { MemberTable } from '../../replica/membership/member-table.js';
+import { isReplaced } from '../../protocol/member-records.js';
 import type { PeerInfo, PeerState, Status } from '../../contract/types/status.js';
 
 /** Attempts that may fail before a peer counts as down. */

@@ -2,17 +2,15 @@ import type { LinkSummary } from '../../contract/types/diagnostics.js';
 import type { PeerRef } from '../../contract/types/explanation.js';
 import type { WriteError } from '../../contract/types/health.js';
 import type { BucketInfo, PeerInfo, Status } from '../../contract/types/status.js';
-import type { OriginId, PeerId } from '../../model/base/ids.js';
+import { type OriginId, type PeerId, TRUST_BUCKET } from '../../model/base/ids.js';
 import type { TableUsage } from '../../model/base/table-registry.js';
 import type { Leadership } from '../../model/consensus/leadership.js';
 import type { MemoryState } from '../../model/memory-state.js';
-import { TRUST_BUCKET } from '../../model/security/names.js';
 import type { Link } from '../../protocol/link.js';
-import type { BucketState } from '../../replica/core/bucket.js';
-import { activeLinks, type ReplicaCounters } from '../../replica/core/core.js';
+import type { BucketState } from '../../replica/core/bucket-state.js';
+import { activeLinks, type ReplicaCounters } from '../../replica/core/shared-state.js';
 import type { Replica } from '../../replica/replica.js';
-import { findMissingDots } from '../../replica/sync/remote-vectors.js';
-import { countUnconfirmed } from '../../replica/sync/unconfirmed.js';
+import { findMissingDots, countUnconfirmed } from '../../replica/sync/remote-vectors.js';
 import type { Supervisor, DiskState } from '../supervisor.js';
 import {
   countAhead,

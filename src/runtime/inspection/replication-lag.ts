@@ -1,17 +1,15 @@
 import type { Link } from '../../protocol/link.js';
-import type { BucketState } from '../../replica/core/bucket.js';
-import type { ReplicaCore } from '../../replica/core/core.js';
-import { isPresumedInSync } from '../../replica/sync/remote-vectors.js';
-import { countUnconfirmed } from '../../replica/sync/unconfirmed.js';
-import type { PeerId } from '../../model/base/ids.js';
+import type { BucketState } from '../../replica/core/bucket-state.js';
+import type { ReplicaCore } from '../../replica/core/shared-state.js';
+import { isPresumedInSync, countUnconfirmed } from '../../replica/sync/remote-vectors.js';
+import { type PeerId, isSystemBucket } from '../../model/base/ids.js';
 import { stampMillis } from '../../model/timestamp.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import { isEvicted } from '../../protocol/member-records.js';
 import type { Replica } from '../../replica/replica.js';
-import type { DeliveryStats } from '../../replica/trace/trace.js';
+import type { DeliveryStats } from '../../replica/stats/delivery-stats.js';
 import type { BucketLag, PeerInfo, PeerSync } from '../../contract/types/status.js';
 import { type MembershipView, listPeers } from './peer-list.js';
-import { isSystemBucket } from '../../model/system-buckets.js';
 
 /** Operations that the other side of a link is known to have and we have not. */
 export function countBehind(bucket: BucketState, link: Link): number {

@@ -1,7 +1,7 @@
 import type { RumeurError } from '../../model/base/errors.js';
 import type { Leadership } from '../../model/consensus/leadership.js';
 import { findClockError } from '../../replica/core/clock-offset.js';
-import type { ReplicaCore } from '../../replica/core/core.js';
+import type { ReplicaCore } from '../../replica/core/shared-state.js';
 import { explainMissingLeader } from '../../replica/consensus/status.js';
 import { findMemoryError } from '../../replica/core/memory-pressure.js';
 import type { WriteError } from '../../contract/types/health.js';

@@ -4,8 +4,8 @@ import { LruMap } from '../../model/base/lru-map.js';
 import type { Config } from '../../config/config.js';
 import type { SecurityHooks } from '../../security/credentials.js';
 import { toAddressKey } from '../../security/ip-rate-limiter.js';
-import { LogThrottle } from '../../replica/core/log-throttle.js';
-import type { LogEvent } from '../../replica/core/step.js';
+import { LogThrottle } from '../../replica/core/rate-limits.js';
+import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
 import { AuditFile } from './audit-file.js';
 
 /** Each has files of its own: no flood of one rotates another away. */

@@ -1,5 +1,5 @@
 import { parse, serialize } from 'cookie';
-import { computeDigest } from '../../model/security/names.js';
+import { computeDigest } from '../../model/security/keys.js';
 import { CLIENTS_PATH } from '../../net/paths.js';
 import type { Holder } from './principal-store.js';
 import { newSecret } from './tokens.js';

@@ -1,5 +1,5 @@
 import { RumeurError } from '../../model/base/errors.js';
-import { parsePeerUrl } from '../../model/base/url.js';
+import { parsePeerUrl } from '../../model/base/addresses.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import { join } from '../../security/join.js';
 import type { Keyring } from '../../security/keyring.js';

@@ -4,7 +4,7 @@ import type { BucketComparison, VerifyOptions } from '../../contract/types/compa
 import type { PeerInfo, SyncCheck } from '../../contract/types/status.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { isId, type PeerId } from '../../model/base/ids.js';
-import { isSameAddress, parsePeerUrl } from '../../model/base/url.js';
+import { isSameAddress, parsePeerUrl } from '../../model/base/addresses.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import type { Engine } from '../../runtime/engine.js';
 import type { JoinResult } from '../../model/security/join-result.js';

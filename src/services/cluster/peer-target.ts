@@ -1,6 +1,6 @@
 import { RumeurError } from '../../model/base/errors.js';
 import { isId, type PeerId } from '../../model/base/ids.js';
-import { isSameAddress, parsePeerUrl } from '../../model/base/url.js';
+import { isSameAddress, parsePeerUrl } from '../../model/base/addresses.js';
 import type { PeerInfo } from '../../contract/types/status.js';
 import { quote } from '../../contract/suggest.js';
 

@@ -1,5 +1,5 @@
 import { RumeurError } from '../../model/base/errors.js';
-import type { ReplicaInput } from '../../replica/core/step.js';
+import type { ReplicaInput } from '../../replica/core/inputs-and-effects.js';
 import type { TracedWrite, StatusResponse, StatusRequest } from '../../protocol/messages.js';
 import { listExpectedPeers, readLocalMetrics, type LocalState, buildNodeSummary } from './node-summary.js';
 import { SAMPLE_INTERVAL_MS, type MetricsRecorder } from './metrics-recorder.js';

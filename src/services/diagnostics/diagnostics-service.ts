@@ -3,7 +3,7 @@ import type { Explanation } from '../../contract/types/explanation.js';
 import type { OriginId } from '../../model/base/ids.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
-import type { CellUpdate, Delivery } from '../../replica/core/step.js';
+import type { CellUpdate, Delivery } from '../../replica/core/inputs-and-effects.js';
 import type { EngineListener } from '../../runtime/engine.js';
 import { VERSION } from '../../model/base/package-version.js';
 import type { KvService } from '../kv/kv-service.js';

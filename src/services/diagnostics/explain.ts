@@ -5,7 +5,7 @@ import type { Entry } from '../../model/entry.js';
 import { type WallClock, getExpiry, filterVisible } from '../../model/ttl.js';
 import { memberKey } from '../../model/policies/set.js';
 import { stampMillis } from '../../model/timestamp.js';
-import type { BucketState } from '../../replica/core/bucket.js';
+import type { BucketState } from '../../replica/core/bucket-state.js';
 import { decodeWriteValue, formatWriteId, measureOversizedValue } from '../kv/reads/rows.js';
 import type {
   ExplainedArrival,

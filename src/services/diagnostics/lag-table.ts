@@ -1,4 +1,4 @@
-import { getOrCreate } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/collections.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { computeMedianOffset } from '../../replica/core/clock-offset.js';
 import { INDEXES_PER_EPOCH } from '../../replica/consensus/raft-log.js';

@@ -1,7 +1,7 @@
 import process from 'node:process';
 import { dotToText } from '../../model/vector/dot.js';
 import { splitMemberKey } from '../../model/policies/set.js';
-import { hasUncoveredDeletes } from '../../replica/core/bucket.js';
+import { hasUncoveredDeletes } from '../../replica/core/bucket-state.js';
 import type { TracedWrite } from '../../protocol/messages.js';
 import type { ProvenanceLog } from './provenance-log.js';
 import type { LocalMetrics } from './metrics-recorder.js';

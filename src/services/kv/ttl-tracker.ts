@@ -7,11 +7,11 @@ import { copyString } from '../../model/base/bytes.js';
 import { type Cell, isLive } from '../../model/cell.js';
 import { isIdempotencyRecordKey } from '../../model/idempotency.js';
 import { type WallClock, findLastExpiry, hasValue } from '../../model/ttl.js';
-import type { BucketState } from '../../replica/core/bucket.js';
-import type { StoreView } from '../../replica/core/store-view.js';
+import type { BucketState } from '../../replica/core/bucket-state.js';
+import type { StoreView } from '../../replica/state/store-interface.js';
 import type { Entry } from '../../model/entry.js';
 import type { Engine, EngineListener, ReadableState } from '../../runtime/engine.js';
-import type { CellUpdate } from '../../replica/core/step.js';
+import type { CellUpdate } from '../../replica/core/inputs-and-effects.js';
 
 /** Ends that are told of, and tombstones that are looked at, in one turn of the event loop. */
 const MAX_KEYS_PER_TURN = 1_000;

@@ -1,8 +1,8 @@
 import { compareWrites, type Entry } from '../../model/entry.js';
 import { atLeast, atMost, highest } from '../../model/vector/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
-import type { BucketState } from '../../replica/core/bucket.js';
-import type { StoreView } from '../../replica/core/store-view.js';
+import type { BucketState } from '../../replica/core/bucket-state.js';
+import type { StoreView } from '../../replica/state/store-interface.js';
 import {
   MAX_SCANS,
   type FeedCursor,

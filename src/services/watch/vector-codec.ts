@@ -5,7 +5,7 @@
  * name of a writer table. The rows then replace those of the table, a row without numbers removes one, and a
  * writer that is in the table is given by its index among the table's sorted writers.
  */
-import { lowerBound } from '../../model/base/lower-bound.js';
+import { lowerBound } from '../../model/base/collections.js';
 import { isId, type OriginId } from '../../model/base/ids.js';
 import { type Intervals, isIntervals, NO_INTERVALS } from '../../model/vector/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';

@@ -8,11 +8,11 @@ import { Watchers } from './watchers.js';
 import { WriterTables } from './writer-tables.js';
 import type { WallClock } from '../../model/ttl.js';
 import type { KvDependencies } from '../kv/engines/bucket-engine.js';
-import { WRITERS_BUCKET } from '../../model/system-buckets.js';
+import { WRITERS_BUCKET } from '../../model/base/ids.js';
 import { formatWriteId } from '../kv/reads/rows.js';
 import type { RowChange, Told } from '../../contract/types/events.js';
 import type { RumeurError } from '../../model/base/errors.js';
-import type { CellUpdate } from '../../replica/core/step.js';
+import type { CellUpdate } from '../../replica/core/inputs-and-effects.js';
 
 /** Delivers changes of keys: live to watchers, and from a cursor to readers of the change feed. */
 export class WatchService implements EngineListener {

@@ -1,8 +1,8 @@
 import { RumeurError } from '../../model/base/errors.js';
-import { getOrCreate } from '../../model/base/get-or-make.js';
+import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { WallClock } from '../../model/ttl.js';
-import type { CellUpdate } from '../../replica/core/step.js';
+import type { CellUpdate } from '../../replica/core/inputs-and-effects.js';
 import { PrefixIndex } from '../../model/base/prefix-index.js';
 import { readVisibleValue } from '../kv/reads/rows.js';
 import { toRowChange } from './row-change.js';

@@ -11,15 +11,14 @@
  */
 import { Buffer } from 'node:buffer';
 import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
-import { getOrCreate } from '../../model/base/get-or-make.js';
-import { isId, type OriginId } from '../../model/base/ids.js';
+import { getOrCreate } from '../../model/base/collections.js';
+import { isId, type OriginId, WRITERS_BUCKET } from '../../model/base/ids.js';
 import { LruMap } from '../../model/base/lru-map.js';
 import { hasLive, getCellKey } from '../../model/cell.js';
 import { type Intervals, isIntervals } from '../../model/vector/intervals.js';
 import type { PutOp } from '../../model/write-op.js';
-import { WRITERS_BUCKET } from '../../model/system-buckets.js';
 import { type VectorPatch, VersionVector } from '../../model/vector/version-vector.js';
-import type { StoreView } from '../../replica/core/store-view.js';
+import type { StoreView } from '../../replica/state/store-interface.js';
 import { encodeVector, WriterTable } from './vector-codec.js';
 
 /** Characters of one vector in a cursor. A cursor holds three vectors at most. */

@@ -1,6 +1,6 @@
 import type { OriginId } from '../../model/base/ids.js';
 import { ShardedMap } from '../../model/base/sharded-map.js';
-import { SortedKeys } from '../../replica/state/key-order.js';
+import { SortedKeys } from '../../replica/state/sorted-keys.js';
 import { type FrameLocation, OriginFrames } from './origin-frames.js';
 
 /** The slots of the live writes of a key. Most keys have exactly one. */

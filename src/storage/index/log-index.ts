@@ -1,4 +1,4 @@
-import { lowerBound } from '../../model/base/lower-bound.js';
+import { lowerBound } from '../../model/base/collections.js';
 import type { BucketName, OriginId } from '../../model/base/ids.js';
 import { type Cell, EMPTY_CELL } from '../../model/cell.js';
 import { isValueChecksum } from '../../model/checksum.js';
@@ -6,7 +6,7 @@ import { type Dot, isSameDot } from '../../model/vector/dot.js';
 import { compareEntries, type Entry } from '../../model/entry.js';
 import type { Frame } from '../../protocol/frame/frame.js';
 import type { IndexRange } from '../../model/key-range.js';
-import type { StoreView } from '../../replica/core/store-view.js';
+import type { StoreView } from '../../replica/state/store-interface.js';
 import { BucketIndex, type Slots } from './bucket-index.js';
 import { ChunkedArray } from './chunked-array.js';
 import type { FrameLocation } from './origin-frames.js';

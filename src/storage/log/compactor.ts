@@ -2,7 +2,7 @@ import type { Frame } from '../../protocol/frame/frame.js';
 import { TARGET_FRAME_BYTES } from '../../protocol/limits.js';
 import type { LogIndex } from '../index/log-index.js';
 import type { FrameLocation } from '../index/origin-frames.js';
-import { FrameBuilder } from '../../protocol/frame/group.js';
+import { FrameBuilder } from '../../protocol/frame/frame-builder.js';
 
 export interface CompactionLimits {
   /** Of a log up to this size nothing is compacted, in bytes. */

@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { type OriginId, type PeerId } from '../../model/base/ids.js';
-import type { StoreBatch } from '../../replica/state/batch.js';
+import type { StoreBatch } from '../../replica/state/store-interface.js';
 import { FRAME_BYTES, type LogIndex } from '../index/log-index.js';
 import type { StoreMetadata } from '../metadata/store-metadata.js';
 import { LOG_FORMAT } from '../metadata/metadata-records.js';

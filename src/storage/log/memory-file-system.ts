@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import { lowerBound } from '../../model/base/lower-bound.js';
+import { lowerBound } from '../../model/base/collections.js';
 import { type IoCallback, FileRemovedError, type FileSystem, type FileIdentity } from './file-system.js';
 
 /** The parts of a file, and where each begins. */

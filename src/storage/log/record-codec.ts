@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
 import { Frame } from '../../protocol/frame/frame.js';
 import { readHeadSize } from '../../protocol/frame/layout.js';
-import { MalformedMessage } from '../../protocol/malformed.js';
+import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { ChangeMetadata, Checkpoint } from '../metadata/metadata-records.js';
 import type { FileSystem } from './file-system.js';
 

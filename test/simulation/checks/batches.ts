@@ -1,7 +1,7 @@
 import type { BucketName } from '../../../src/model/base/ids.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import type { Entry } from '../../../src/model/entry.js';
-import type { ReplicaInput, Step } from '../../../src/replica/core/step.js';
+import type { ReplicaInput, Step } from '../../../src/replica/core/inputs-and-effects.js';
 import type { DiskDamage } from '../../../simulator/disk/disk.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';

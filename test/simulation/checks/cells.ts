@@ -2,7 +2,7 @@ import type { BucketName } from '../../../src/model/base/ids.js';
 import { type Cell, isLive } from '../../../src/model/cell.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import { type Entry, isSameWrite } from '../../../src/model/entry.js';
-import type { BucketState } from '../../../src/replica/core/bucket.js';
+import type { BucketState } from '../../../src/replica/core/bucket-state.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
 import { type BucketLog, isSameDot } from './op-log.js';

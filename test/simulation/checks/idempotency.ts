@@ -7,7 +7,7 @@ import {
   RECORD_PREFIX,
   toRecordId,
 } from '../../../src/model/idempotency.js';
-import type { ReplicaInput, Step, WriteOutcome } from '../../../src/replica/core/step.js';
+import type { ReplicaInput, Step, WriteOutcome } from '../../../src/replica/core/inputs-and-effects.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { EPOCH, type World } from '../../../simulator/world.js';
 import { QUIET_CALLER } from '../plan/retries.js';

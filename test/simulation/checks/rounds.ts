@@ -1,5 +1,5 @@
 import { decodeMessage } from '../../../src/protocol/codec.js';
-import type { ReplicaInput, Step } from '../../../src/replica/core/step.js';
+import type { ReplicaInput, Step } from '../../../src/replica/core/inputs-and-effects.js';
 import { getMessageType } from '../../../simulator/network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';

@@ -3,7 +3,7 @@ import { BUCKET } from '../../../simulator/world.js';
 import { isLive } from '../../../src/model/cell.js';
 import type { Entry } from '../../../src/model/entry.js';
 import { highest } from '../../../src/model/vector/intervals.js';
-import type { Step } from '../../../src/replica/core/step.js';
+import type { Step } from '../../../src/replica/core/inputs-and-effects.js';
 import { Violation } from '../violation.js';
 import { assemblyOf, type Stage } from './stage.js';
 

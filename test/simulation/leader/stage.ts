@@ -5,7 +5,7 @@ import { BUCKET, buildPeerUrl, World } from '../../../simulator/world.js';
 import type { LeaderCommand, CommandResult } from '../../../src/model/consensus/proposal.js';
 import type { RumeurError } from '../../../src/model/base/errors.js';
 import type { RaftGroup } from '../../../src/replica/consensus/raft-group.js';
-import type { ReplicaInput, ReplicaReply } from '../../../src/replica/core/step.js';
+import type { ReplicaInput, ReplicaReply } from '../../../src/replica/core/inputs-and-effects.js';
 
 export const ELECTION_MS = 200;
 export const WITHIN_MS = 1_000;

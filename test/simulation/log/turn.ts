@@ -7,8 +7,7 @@ import { getPolicy } from '../../../src/model/policies/registry.js';
 import type { AddressRecord } from '../../../src/protocol/address-book.js';
 import type { MemberRecord } from '../../../src/protocol/member-records.js';
 import { Frame } from '../../../src/protocol/frame/frame.js';
-import type { StoreBatch } from '../../../src/replica/state/batch.js';
-import type { StoreView } from '../../../src/replica/core/store-view.js';
+import type { StoreBatch, StoreView } from '../../../src/replica/state/store-interface.js';
 import type { Ideal } from './ideal.js';
 import { Violation } from '../violation.js';
 

@@ -2,7 +2,7 @@ import { comparePrecedence, withoutShadowed } from '../../../src/model/amendment
 import { buildMeta } from '../../../src/model/entry-metadata.js';
 import { createAdmit } from '../../../src/model/policies/causal.js';
 import type { Policy } from '../../../src/model/policies/policy.js';
-import type { StoreView } from '../../../src/replica/core/store-view.js';
+import type { StoreView } from '../../../src/replica/state/store-interface.js';
 import type { World } from '../../../simulator/world.js';
 import { drawPlan } from '../plan/draw.js';
 import type { Action } from '../plan/plan.js';

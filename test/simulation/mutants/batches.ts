@@ -3,9 +3,9 @@ import { type Entry, sealEntry } from '../../../src/model/entry.js';
 import { atLeast } from '../../../src/model/vector/intervals.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { Frame } from '../../../src/protocol/frame/frame.js';
-import { collectEntries, buildFrames } from '../../../src/protocol/frame/group.js';
+import { collectEntries, buildFrames } from '../../../src/protocol/frame/frame-builder.js';
 import type { Chunk } from '../../../src/protocol/messages.js';
-import type { ReplicaInput } from '../../../src/replica/core/step.js';
+import type { ReplicaInput } from '../../../src/replica/core/inputs-and-effects.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { Action } from '../plan/plan.js';
 import {

@@ -4,7 +4,7 @@ import { compareWrites, type Entry } from '../../../src/model/entry.js';
 import { createAdmit } from '../../../src/model/policies/causal.js';
 import type { Policy } from '../../../src/model/policies/policy.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { collectEntries } from '../../../src/protocol/frame/group.js';
+import { collectEntries } from '../../../src/protocol/frame/frame-builder.js';
 import type { World } from '../../../simulator/world.js';
 import { bucketOf, buckets, chunks, LINKS, type Mutant } from './mutant.js';
 

@@ -1,10 +1,10 @@
 import { RumeurError } from '../../../src/model/base/errors.js';
 import { isIdempotencyRecordKey, scopeToCaller, toRecordId } from '../../../src/model/idempotency.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import type { ReplicaCore } from '../../../src/replica/core/core.js';
+import type { ReplicaCore } from '../../../src/replica/core/shared-state.js';
 import { decodeRecord, type RecordedOutcome } from '../../../src/replica/state/idempotency-record.js';
 import type { IdempotencyTable } from '../../../src/replica/state/idempotency-table.js';
-import { collectEntries, buildFrames } from '../../../src/protocol/frame/group.js';
+import { collectEntries, buildFrames } from '../../../src/protocol/frame/frame-builder.js';
 import type { World } from '../../../simulator/world.js';
 import type { Action } from '../plan/plan.js';
 import { BUSY_CALLER, QUIET_CALLER, SMALL_LIMIT_BYTES } from '../plan/retries.js';

@@ -1,8 +1,8 @@
 import { isLive } from '../../../src/model/cell.js';
 import type { Policy } from '../../../src/model/policies/policy.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import type { BucketState } from '../../../src/replica/core/bucket.js';
-import { buildDigest } from '../../../src/replica/core/core.js';
+import type { BucketState } from '../../../src/replica/core/bucket-state.js';
+import { buildDigest } from '../../../src/replica/core/shared-state.js';
 import { bucketOf, buckets, messages, type Mutant, story } from './mutant.js';
 
 /** Last writer wins alone: what is older than a dropped tombstone is taken for deleted where nothing stands. */

@@ -1,13 +1,12 @@
 import { BUCKET } from '../../../simulator/world.js';
-import { assert } from '../../../src/model/base/assert.js';
-import { RumeurError } from '../../../src/model/base/errors.js';
+import { assert, RumeurError } from '../../../src/model/base/errors.js';
 import type { LinkId } from '../../../src/model/base/ids.js';
 import { Random } from '../../../src/model/base/random.js';
-import { computeDigest } from '../../../src/model/security/names.js';
+import { computeDigest } from '../../../src/model/security/keys.js';
 import { TrustStore } from '../../../src/model/security/trust-store.js';
 import { KeyPair } from '../../../src/security/key-pair.js';
 import { encodeMessage } from '../../../src/protocol/codec.js';
-import { dial, listen, type HandshakeSteps } from '../../../src/protocol/handshake.js';
+import { dial, listen, type HandshakeSteps } from '../../../src/protocol/peer-authentication.js';
 import { RawPeer } from '../../tools/raw-peer.js';
 import { SecureWorld, keyOf, registerAt } from './secure-world.js';
 import { RECEPTION, sideOf } from './meeting.js';

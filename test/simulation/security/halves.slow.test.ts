@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { BUCKET } from '../../../simulator/world.js';
-import { computeDigest } from '../../../src/model/security/names.js';
+import { computeDigest } from '../../../src/model/security/keys.js';
 import { isLong } from '../../tools/long.js';
 import { SecureWorld, keyOf, registerAt } from './secure-world.js';
 

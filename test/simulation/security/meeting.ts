@@ -1,10 +1,10 @@
-import { computeDigest } from '../../../src/model/security/names.js';
+import { computeDigest } from '../../../src/model/security/keys.js';
 import { TrustStore } from '../../../src/model/security/trust-store.js';
 import type {
   InvitationRedeemer,
   HandshakeContext,
   HandshakeSteps,
-} from '../../../src/protocol/handshake.js';
+} from '../../../src/protocol/peer-authentication.js';
 
 /** With signatures that anybody could make and nobody here does: those of ECDSA draw chance, and a seed is to give one run. */
 export function registerOf(name: string, kept: readonly string[] = []): TrustStore {

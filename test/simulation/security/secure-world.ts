@@ -1,10 +1,9 @@
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { buildPeerUrl, World } from '../../../simulator/world.js';
-import { assert } from '../../../src/model/base/assert.js';
-import { RumeurError } from '../../../src/model/base/errors.js';
+import { assert, RumeurError } from '../../../src/model/base/errors.js';
 import type { TrustStore } from '../../../src/model/security/trust-store.js';
 import type { TrustStatement } from '../../../src/model/security/signed-record.js';
-import { dial, listen } from '../../../src/protocol/handshake.js';
+import { dial, listen } from '../../../src/protocol/peer-authentication.js';
 import { meet, RECEPTION, registerOf, sideOf } from './meeting.js';
 
 export function registerAt({ options }: SimPeer): TrustStore {

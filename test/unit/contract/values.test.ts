@@ -124,7 +124,7 @@ describe('encodeValue', () => {
   });
 
   test('a module is no value either', async () => {
-    const module: unknown = await import('../../../src/model/base/assert.js');
+    const module: unknown = await import('../../../src/model/base/errors.js');
     expect(errorOf(() => encodeValue(module, limits)).code).toBe('VALUE_INVALID');
   });
 

@@ -2,8 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import fc from '../../tools/properties.js';
 import { toHex } from '../../../src/model/base/bytes.js';
 import type { OriginId } from '../../../src/model/base/ids.js';
-import { SetHash } from '../../../src/model/set-hash.js';
-import { hashEntry, readHash128 } from '../../../src/model/entry-hash.js';
+import { SetHash, hashEntry, readHash128 } from '../../../src/model/state-hash.js';
 
 const digest = fc.uint8Array({ minLength: 16, maxLength: 16 });
 /** Words of ones make carries run through. */

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from '@jest/globals';
-import { computeDigest } from '../../../src/model/security/names.js';
+import { computeDigest } from '../../../src/model/security/keys.js';
 import type { TrustStore } from '../../../src/model/security/trust-store.js';
 import { registerOf } from '../../simulation/security/meeting.js';
 

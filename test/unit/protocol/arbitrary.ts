@@ -5,10 +5,10 @@ import { sealEntry, type UnsealedEntry } from '../../../src/model/entry.js';
 import type { Stamp } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { Frame } from '../../../src/protocol/frame/frame.js';
-import { buildFrames } from '../../../src/protocol/frame/group.js';
+import { buildFrames } from '../../../src/protocol/frame/frame-builder.js';
 import type { MemberRecord } from '../../../src/protocol/member-records.js';
 import type { BucketDigest, CompareMessage, ListedEntry, Message } from '../../../src/protocol/messages.js';
-import { RANGE_SHIFTS } from '../../../src/protocol/ranges.js';
+import { RANGE_SHIFTS } from '../../../src/protocol/hash-blocks.js';
 
 const ALPHABET = Array.from('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-');
 const id = fc.string({ unit: fc.constantFrom(...ALPHABET), minLength: 21, maxLength: 21 });

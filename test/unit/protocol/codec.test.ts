@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
 import fc, { tries } from '../../tools/properties.js';
 import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
-import { packList } from '../../../src/protocol/codec/pack.js';
-import { MalformedMessage } from '../../../src/protocol/malformed.js';
+import { packList } from '../../../src/protocol/codec/msgpack.js';
+import { MalformedMessage } from '../../../src/protocol/codec/fields.js';
 import { validateFrame } from '../../../src/protocol/frame/validate.js';
 import { MAX_MESSAGE_BYTES } from '../../../src/protocol/limits.js';
 import type { OriginId } from '../../../src/model/base/ids.js';

@@ -1,8 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
 import type { OriginId } from '../../../src/model/base/ids.js';
 import { decodeMessage } from '../../../src/protocol/codec.js';
-import { packList } from '../../../src/protocol/codec/pack.js';
-import { MalformedMessage } from '../../../src/protocol/malformed.js';
+import { packList } from '../../../src/protocol/codec/msgpack.js';
+import { MalformedMessage } from '../../../src/protocol/codec/fields.js';
 import {
   MAX_BLOCKS,
   MAX_LISTED_ENTRIES,

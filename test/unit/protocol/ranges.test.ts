@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { isBlock, RANGE_SHIFTS } from '../../../src/protocol/ranges.js';
+import { isBlock, RANGE_SHIFTS } from '../../../src/protocol/hash-blocks.js';
 
 test('blocks hold seqs that are safe integers, at levels that exist', () => {
   RANGE_SHIFTS.forEach((shift, level) => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import type { UnsealedEntry } from '../../../src/model/entry.js';
-import { collectEntries } from '../../../src/protocol/frame/group.js';
+import { collectEntries } from '../../../src/protocol/frame/frame-builder.js';
 import { EAGER_VALUE_BYTES, MAX_BATCH_BYTES } from '../../../src/protocol/limits.js';
 import type { Message } from '../../../src/protocol/messages.js';
 import { listFrames } from '../../../src/protocol/push.js';

@@ -7,12 +7,12 @@ import {
   type SessionId,
 } from '../../../src/model/base/ids.js';
 import { type Entry, type UnsealedEntry, sealEntry } from '../../../src/model/entry.js';
-import { hashEntry } from '../../../src/model/entry-hash.js';
+import { hashEntry } from '../../../src/model/state-hash.js';
 import { STAMP_ZERO, createStamp } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
 import { Frame } from '../../../src/protocol/frame/frame.js';
-import { collectEntries, buildFrames } from '../../../src/protocol/frame/group.js';
+import { collectEntries, buildFrames } from '../../../src/protocol/frame/frame-builder.js';
 import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../../src/protocol/limits.js';
 import type {
   AnswerMessage,
@@ -23,11 +23,11 @@ import type {
   Push,
 } from '../../../src/protocol/messages.js';
 import { listFrames } from '../../../src/protocol/push.js';
-import type { BucketState } from '../../../src/replica/core/bucket.js';
-import { activeLinks } from '../../../src/replica/core/core.js';
+import type { BucketState } from '../../../src/replica/core/bucket-state.js';
+import { activeLinks } from '../../../src/replica/core/shared-state.js';
 import { Replica, type ReplicaSettings } from '../../../src/replica/replica.js';
 import type { LocalOp } from '../../../src/model/write-op.js';
-import type { ReplicaInput, Step, WriteOutcome } from '../../../src/replica/core/step.js';
+import type { ReplicaInput, Step, WriteOutcome } from '../../../src/replica/core/inputs-and-effects.js';
 import { TestStore } from './store.js';
 
 /** The wall clock at the beginning of every test. */

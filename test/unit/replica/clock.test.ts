@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from '../../tools/properties.js';
 import { STAMP_ZERO, createStamp, stampMillis } from '../../../src/model/timestamp.js';
-import { HybridClock } from '../../../src/replica/core/clock.js';
+import { HybridClock } from '../../../src/replica/core/hybrid-clock.js';
 import { computeMedianOffset } from '../../../src/replica/core/clock-offset.js';
 
 const DRIFT = 60_000;

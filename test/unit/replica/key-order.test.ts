@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import fc, { tries } from '../../tools/properties.js';
 import { compareUtf8 } from '../../../src/model/base/bytes.js';
-import { SortedKeys } from '../../../src/replica/state/key-order.js';
+import { SortedKeys } from '../../../src/replica/state/sorted-keys.js';
 
 type Step = readonly ['put' | 'take' | 'read', number];
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import type { LinkId, PeerId } from '../../../src/model/base/ids.js';
 import type { MemberRecord } from '../../../src/protocol/member-records.js';
-import type { Step } from '../../../src/replica/core/step.js';
+import type { Step } from '../../../src/replica/core/inputs-and-effects.js';
 import { BUCKET, EPOCH, op, origin, shown, Subject } from './builders.js';
 import { down, member, rosterOf, tell } from './members.builders.js';
 import { NOTHING, TestStore } from './store.js';

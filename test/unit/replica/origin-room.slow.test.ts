@@ -2,7 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import type { LinkId, OriginId } from '../../../src/model/base/ids.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { MAX_ORIGINS } from '../../../src/protocol/limits.js';
-import type { BucketState } from '../../../src/replica/core/bucket.js';
+import type { BucketState } from '../../../src/replica/core/bucket-state.js';
 import { checkVectorGrowth } from '../../../src/replica/state/vector-limits.js';
 import { BUCKET, chunk, EPOCH, op, origin, Subject, vector } from './builders.js';
 import { Side, talk } from './repair/sides.js';

@@ -1,19 +1,18 @@
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import type { Message } from '../../../src/protocol/messages.js';
-import { DigestExchange } from '../../../src/replica/anti-entropy/anti-entropy.js';
-import { AntiEntropy } from '../../../src/replica/anti-entropy/deltas.js';
+import { DigestExchange } from '../../../src/replica/anti-entropy/digest-exchange.js';
+import { AntiEntropy } from '../../../src/replica/anti-entropy/anti-entropy.js';
 import { Heartbeat } from '../../../src/replica/overlay/heartbeat.js';
-import { Overlay } from '../../../src/replica/overlay/links.js';
-import { Membership } from '../../../src/replica/membership/retention.js';
+import { Overlay } from '../../../src/replica/overlay/overlay.js';
+import { Membership } from '../../../src/replica/membership/membership.js';
 import { MembershipSync } from '../../../src/replica/membership/membership-sync.js';
 import { Broadcast } from '../../../src/replica/broadcast/broadcast.js';
-import { EagerPush } from '../../../src/replica/broadcast/pushes.js';
-import type { Component } from '../../../src/replica/core/part.js';
-import { ComponentHost } from '../../../src/replica/core/parts.js';
+import { EagerPush } from '../../../src/replica/broadcast/eager-push.js';
+import { type Component, ComponentHost } from '../../../src/replica/core/component.js';
 import { RepairResponder } from '../../../src/replica/repair/responder.js';
 import { Repair } from '../../../src/replica/repair/repair.js';
 import { RollbackDetector } from '../../../src/replica/writes/rollback-detector.js';
-import { WritePath } from '../../../src/replica/writes/writes.js';
+import { WritePath } from '../../../src/replica/writes/write-path.js';
 import { BUCKET, dotsIn, op, push, Subject, vector } from './builders.js';
 
 afterEach(() => void jest.restoreAllMocks());
@@ -41,11 +40,11 @@ describe('a mistake of ours', () => {
   const vectors: Message = { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-1')]] };
 
   test.each([
-    ['links', Heartbeat.prototype, 'pinged', ping],
+    ['links', Heartbeat.prototype, 'onPing', ping],
     ['anti-entropy', DigestExchange.prototype, 'digest', digest],
     ['broadcast', EagerPush.prototype, 'receive', push(op('a', 1, 1, 'x'))],
-    ['repair', RepairResponder.prototype, 'ask', compare],
-    ['membership', MembershipSync.prototype, 'roster', roster],
+    ['repair', RepairResponder.prototype, 'enqueue', compare],
+    ['membership', MembershipSync.prototype, 'onRoster', roster],
     ['writes', RollbackDetector.prototype, 'check', vectors],
   ])('in %s costs a message, and ten of them the link', (_name, prototype, method, message) => {
     const subject = new Subject();

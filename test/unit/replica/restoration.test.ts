@@ -2,8 +2,8 @@ import { describe, expect, test } from '@jest/globals';
 import type { LinkId } from '../../../src/model/base/ids.js';
 import { sealEntry, type UnsealedEntry } from '../../../src/model/entry.js';
 import { createStamp } from '../../../src/model/timestamp.js';
-import type { StoreBatch } from '../../../src/replica/state/batch.js';
-import type { ReplicaInput, ReplicaReply, Step } from '../../../src/replica/core/step.js';
+import type { StoreBatch } from '../../../src/replica/state/store-interface.js';
+import type { ReplicaInput, ReplicaReply, Step } from '../../../src/replica/core/inputs-and-effects.js';
 import { BUCKET, chunk, digestOf, EPOCH, op, origin, push, shown, Subject, vector } from './builders.js';
 
 const HOUR = 3_600_000;

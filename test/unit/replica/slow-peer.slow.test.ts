@@ -2,7 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import type { LinkId } from '../../../src/model/base/ids.js';
 import type { Chunk } from '../../../src/protocol/messages.js';
 import { openLink } from '../../../src/protocol/link.js';
-import { PeerBackoff } from '../../../src/replica/sync/peer-backoff.js';
+import { PeerBackoff } from '../../../src/replica/sync/sync-fairness.js';
 import { BUCKET, chunk, EPOCH, helloOf, op, Subject, vector, type With } from './builders.js';
 
 const vectors = (text: string) =>

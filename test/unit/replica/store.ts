@@ -2,9 +2,13 @@ import { runToCompletion } from '../../../simulator/sim-store.js';
 import type { BucketName, OriginId, PeerId } from '../../../src/model/base/ids.js';
 import type { Cell } from '../../../src/model/cell.js';
 import type { Entry } from '../../../src/model/entry.js';
-import type { StoreBatch, StoredState } from '../../../src/replica/state/batch.js';
+import type {
+  StoreBatch,
+  StoredState,
+  DotOrder,
+  StoreView,
+} from '../../../src/replica/state/store-interface.js';
 import type { IndexRange } from '../../../src/model/key-range.js';
-import type { DotOrder, StoreView } from '../../../src/replica/core/store-view.js';
 import { LogIndex } from '../../../src/storage/index/log-index.js';
 import { applyChange, buildChange } from '../../../src/storage/log/change-records.js';
 import { StoreMetadata } from '../../../src/storage/metadata/store-metadata.js';

@@ -1,9 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from '../../tools/properties.js';
 import { type Entry, sealEntry } from '../../../src/model/entry.js';
-import { hashEntry } from '../../../src/model/entry-hash.js';
-import { SetHash } from '../../../src/model/set-hash.js';
-import { RANGE_SHIFTS, type RangeLevel } from '../../../src/protocol/ranges.js';
+import { hashEntry, SetHash } from '../../../src/model/state-hash.js';
+import { RANGE_SHIFTS, type RangeLevel } from '../../../src/protocol/hash-blocks.js';
 import { RangeHashTree } from '../../../src/replica/state/range-hash-tree.js';
 import { op, origin } from './builders.js';
 

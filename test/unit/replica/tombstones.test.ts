@@ -4,9 +4,9 @@ import { type BucketName, DEFAULT_BUCKET, type LinkId, type OriginId } from '../
 import { type Entry, type UnsealedEntry, sealEntry } from '../../../src/model/entry.js';
 import { type Stamp, createStamp } from '../../../src/model/timestamp.js';
 import type { ReplicaSettings } from '../../../src/replica/replica.js';
-import type { Step } from '../../../src/replica/core/step.js';
+import type { Step } from '../../../src/replica/core/inputs-and-effects.js';
 import { findGcBlockers } from '../../../src/runtime/inspection/bucket-status.js';
-import { Turn } from '../../../src/replica/core/turn.js';
+import { Turn } from '../../../src/replica/core/turn-context.js';
 import { BUCKET, EPOCH, op, peerId, push, shown, Subject, vector } from './builders.js';
 import { evicted, member, tell } from './members.builders.js';
 import { TestStore } from './store.js';

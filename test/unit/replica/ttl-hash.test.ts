@@ -1,8 +1,7 @@
 import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
 import { type Entry, sealEntry } from '../../../src/model/entry.js';
-import { hashEntry } from '../../../src/model/entry-hash.js';
-import { SetHash } from '../../../src/model/set-hash.js';
+import { hashEntry, SetHash } from '../../../src/model/state-hash.js';
 import { getExpiry } from '../../../src/model/ttl.js';
 import { TtlHash } from '../../../src/replica/state/ttl-hash.js';
 import { op } from './builders.js';

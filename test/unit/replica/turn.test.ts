@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from '../../tools/properties.js';
 import { type Entry, sealEntry } from '../../../src/model/entry.js';
-import { collectEntries } from '../../../src/protocol/frame/group.js';
-import type { StoreBatch } from '../../../src/replica/state/batch.js';
-import { Turn } from '../../../src/replica/core/turn.js';
+import { collectEntries } from '../../../src/protocol/frame/frame-builder.js';
+import type { StoreBatch } from '../../../src/replica/state/store-interface.js';
+import { Turn } from '../../../src/replica/core/turn-context.js';
 import { EPOCH, frameOf, op, origin, Subject } from './builders.js';
 
 interface Deed {

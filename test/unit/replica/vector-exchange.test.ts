@@ -5,7 +5,7 @@ import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
 import { type Link, openLink } from '../../../src/protocol/link.js';
 import type { Message, Vectors } from '../../../src/protocol/messages.js';
-import { openBucket } from '../../../src/replica/core/bucket.js';
+import { openBucket } from '../../../src/replica/core/bucket-state.js';
 import { VectorExchange } from '../../../src/replica/anti-entropy/vector-exchange.js';
 import { BUCKET, op, origin, push, shown, Subject, vector } from './builders.js';
 

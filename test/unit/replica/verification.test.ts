@@ -3,7 +3,7 @@ import type { RumeurError } from '../../../src/model/base/errors.js';
 import type { LinkId } from '../../../src/model/base/ids.js';
 import { isLive } from '../../../src/model/cell.js';
 import { STALL_MS } from '../../../src/replica/repair/limits.js';
-import type { ReplicaInput, ReplicaReply, Step } from '../../../src/replica/core/step.js';
+import type { ReplicaInput, ReplicaReply, Step } from '../../../src/replica/core/inputs-and-effects.js';
 import type { VerifyResult } from '../../../src/replica/core/repair-result.js';
 import type { ReplicaSettings } from '../../../src/replica/replica.js';
 import { BUCKET, digestOf, helloOf, origin, peerId, Subject, vector } from './builders.js';

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { RumeurError } from '../../../src/model/base/errors.js';
 import { type Stamp, createStamp, stampMillis } from '../../../src/model/timestamp.js';
-import type { OpResult } from '../../../src/replica/core/step.js';
+import type { OpResult } from '../../../src/replica/core/inputs-and-effects.js';
 import { BUCKET, chunk, digestOf, EPOCH, op, origin, push, Subject, vector } from './builders.js';
 import { TestStore } from './store.js';
 

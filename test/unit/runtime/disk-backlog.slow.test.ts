@@ -3,7 +3,7 @@ import { nanoid } from 'nanoid';
 import { DEFAULT_BUCKET, type OriginId } from '../../../src/model/base/ids.js';
 import { sealEntry } from '../../../src/model/entry.js';
 import { createStamp } from '../../../src/model/timestamp.js';
-import type { StoreBatch } from '../../../src/replica/state/batch.js';
+import type { StoreBatch } from '../../../src/replica/state/store-interface.js';
 import { DiskBacklog } from '../../../src/runtime/disk-backlog.js';
 import { openMemory } from '../../../src/storage/open-store.js';
 import { HeldDisk } from '../../tools/held-disk.js';

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import type { BucketName, LinkId } from '../../../src/model/base/ids.js';
 import { Inbox } from '../../../src/runtime/loop-queues.js';
-import type { ReplicaInput } from '../../../src/replica/core/step.js';
+import type { ReplicaInput } from '../../../src/replica/core/inputs-and-effects.js';
 
 const [FIRST, SECOND] = [1 as LinkId, 2 as LinkId];
 const MB = 2 ** 20;

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { RumeurError } from '../../../src/model/base/errors.js';
-import type { OpResult } from '../../../src/replica/core/step.js';
+import type { OpResult } from '../../../src/replica/core/inputs-and-effects.js';
 import { PendingRequests } from '../../../src/runtime/loop-queues.js';
 
 const result = (): OpResult[] => [{ found: false, cell: [] }];

@@ -3,7 +3,7 @@ import { nanoid } from 'nanoid';
 import { type ErrorCode, RumeurError } from '../../../src/model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../../src/model/base/ids.js';
 import { parseConfig } from '../../../src/config/config.js';
-import type { LogEvent } from '../../../src/replica/core/step.js';
+import type { LogEvent } from '../../../src/replica/core/inputs-and-effects.js';
 import { openInitialStore, type StoreOpener } from '../../../src/runtime/store-opener.js';
 import { Supervisor } from '../../../src/runtime/supervisor.js';
 import { LogStore } from '../../../src/storage/log-store.js';

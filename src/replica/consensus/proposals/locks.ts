@@ -1,5 +1,5 @@
 import { RumeurError } from '../../../model/base/errors.js';
-import { getOrCreate } from '../../../model/base/get-or-make.js';
+import { getOrCreate } from '../../../model/base/collections.js';
 import { Buffer } from 'node:buffer';
 import {
   type LockInfo,
@@ -7,11 +7,11 @@ import {
   MAX_LOCK_NAME_BYTES,
   type CommandResult,
 } from '../../../model/consensus/proposal.js';
-import type { Turn } from '../../core/turn.js';
+import type { Turn } from '../../core/turn-context.js';
 import { MAX_LOCKS, MAX_LOCK_HOLDERS, MAX_LOCK_WAITERS, roundDeadline } from '../limits.js';
 import type { GroupContext } from '../group-context.js';
 import type { Leader } from '../leader.js';
-import type { PendingProposal } from './pending-proposal.js';
+import type { PendingProposal } from './proposal-queue.js';
 import { type LockHolder, parseLockHolders, LOCK_PREFIX } from '../system-keys.js';
 import { MAX_LOCK_ROWS } from '../../../protocol/limits.js';
 
@@ -30,8 +30,8 @@ interface Lock {
 }
 
 /**
- * The locks of a bucket at its leader. Who holds one is written; its time runs on this peer's monotonic clock alone, and a new
- * leader starts it anew (rule 19). So a renewal writes nothing.
+ * The locks of a bucket, on its leader. Holders are replicated, but leases run only on the leader's monotonic
+ * clock, and a new leader restarts them (rule 19). A renewal therefore writes nothing.
  */
 export class LockTable {
   /** When somebody's time may be over. */

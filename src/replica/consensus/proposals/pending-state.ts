@@ -5,11 +5,11 @@ import { type Entry, sealEntry } from '../../../model/entry.js';
 import { toIndexStamp } from '../../../model/policies/leader.js';
 import type { WriteContent } from '../../../model/policies/policy.js';
 import type { Frame } from '../../../protocol/frame/frame.js';
-import { buildFrames } from '../../../protocol/frame/group.js';
+import { buildFrames } from '../../../protocol/frame/frame-builder.js';
 import { MAX_KEY_BYTES } from '../../../model/base/ids.js';
-import type { ReplicaCore } from '../../core/core.js';
+import type { ReplicaCore } from '../../core/shared-state.js';
 import { checkMemory } from '../../core/memory-pressure.js';
-import type { Turn } from '../../core/turn.js';
+import type { Turn } from '../../core/turn-context.js';
 import {
   MAX_TRANSACTION_BYTES,
   MAX_CONSENSUS_VALUE_BYTES,
@@ -18,7 +18,7 @@ import {
 } from '../limits.js';
 import type { RaftLog } from '../raft-log.js';
 
-/** The bucket as it will be when all is decided that its leader has written. */
+/** The leader's view of a bucket, with its uncommitted writes applied. */
 export class PendingState {
   /** The number of the last write. */
   lastIndex: number;

@@ -4,18 +4,21 @@ import type { CommandResult } from '../../../model/consensus/proposal.js';
 import { count } from '../../../model/vector/intervals.js';
 import type { Voter } from '../../../protocol/bootstrap-config.js';
 import { getClockOffset } from '../../core/clock-offset.js';
-import type { Turn } from '../../core/turn.js';
+import type { Turn } from '../../core/turn-context.js';
 import type { GroupContext } from '../group-context.js';
 import type { Leader } from '../leader.js';
 import { LockTable } from './locks.js';
-import { isMajority } from '../majority.js';
-import type { PendingProposal } from './pending-proposal.js';
+import { isMajority } from '../raft-log.js';
+import type { PendingProposal } from './proposal-queue.js';
 import { executeTransaction } from './transaction.js';
 
 /** Who lacks no more writes than this is up to date: it has them in a moment. */
 const MAX_VOTER_LAG = 10_000;
 
-/** What an established leader does for those who ask. Each is judged by the draft at once, and answered when that is certain. */
+/**
+ * Executes commands on a leader that has committed in its term. It evaluates each command against the pending
+ * state at once, and responds when a quorum has confirmed that state.
+ */
 export class ProposalHandler {
   readonly #context: GroupContext;
   readonly #leader: Leader;
@@ -37,7 +40,7 @@ export class ProposalHandler {
   }
 
   /** Takes those who wait, as long as there is room, and proposes what comes of them. */
-  process(turn: Turn, next: () => PendingProposal | undefined): void {
+  drain(turn: Turn, next: () => PendingProposal | undefined): void {
     const leader = this.#leader;
     const leaderOnlyAcks: ((turn: Turn) => void)[] = [];
     this.#locks.wake(turn);

@@ -1,8 +1,8 @@
 import { RumeurError } from '../../../model/base/errors.js';
-import type { LeaderCommand } from '../../../model/consensus/proposal.js';
+import type { LeaderCommand, CommandResult } from '../../../model/consensus/proposal.js';
+import type { Turn } from '../../core/turn-context.js';
 import { canPush, type Link } from '../../../protocol/link.js';
 import type { Forward, ForwardResult } from '../../../protocol/messages.js';
-import type { Turn } from '../../core/turn.js';
 import {
   MAX_PENDING_REQUESTS,
   MAX_PENDING_BYTES,
@@ -11,10 +11,17 @@ import {
   createTooLargeError,
   weighWrite,
 } from '../limits.js';
-
 import type { GroupContext } from '../group-context.js';
-import type { PendingProposal } from './pending-proposal.js';
 import type { ReadBarrier } from '../read-barrier.js';
+
+/** A command whose caller waits for the result. */
+export interface PendingProposal {
+  readonly command: LeaderCommand;
+  /** Whether the caller still waits. */
+  readonly isPending: () => boolean;
+  /** Only the first answer counts. */
+  readonly respond: (turn: Turn, outcome: CommandResult | RumeurError) => void;
+}
 
 interface QueuedProposal extends PendingProposal {
   readonly deadline: number;
@@ -23,7 +30,7 @@ interface QueuedProposal extends PendingProposal {
   readonly from: Link | undefined;
 }
 
-/** Those who have asked something of the leader at this peer: they wait for one, are with it, or were forwarded to it. */
+/** Holds the requests for the leader that this peer has received, until they are answered or time out. */
 export class ProposalQueue {
   /** When somebody's time may be over. */
   dueAt = Infinity;

@@ -1,14 +1,13 @@
 import { compareUtf8 } from '../../../model/base/bytes.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import type { Cell } from '../../../model/cell.js';
-import { checkPrecondition } from '../../../model/condition.js';
+import { checkPrecondition, type IncrementOp } from '../../../model/write-op.js';
 import type { OpResultRow, LeaderOp, SetMembersOp } from '../../../model/consensus/proposal.js';
 import { dotToText } from '../../../model/vector/dot.js';
 import type { Entry } from '../../../model/entry.js';
 import { toRecordId } from '../../../model/idempotency.js';
 import { buildMeta } from '../../../model/entry-metadata.js';
 import { type WallClock, hasValue, filterVisible } from '../../../model/ttl.js';
-import type { IncrementOp } from '../../../model/write-op.js';
 import { FIRST_USER_KEY, parseSetMembers, toIndexStamp } from '../../../model/policies/leader.js';
 import { stampToText } from '../../../model/timestamp.js';
 import {
@@ -20,7 +19,7 @@ import {
   type RecordedOutcome,
 } from '../../state/idempotency-record.js';
 import type { IdempotencyTable } from '../../state/idempotency-table.js';
-import type { Turn } from '../../core/turn.js';
+import type { Turn } from '../../core/turn-context.js';
 import type { PendingState } from './pending-state.js';
 import { MAX_TRANSACTION_BYTES, createTooLargeError } from '../limits.js';
 

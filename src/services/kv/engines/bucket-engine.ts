@@ -7,7 +7,7 @@ import type { TableRegistry } from '../../../model/base/table-registry.js';
 import type { SetMembersOp } from '../../../model/consensus/proposal.js';
 import type { PolicyFeature, PolicyName } from '../../../model/policies/policy.js';
 import type { IncrementOp, WriteOp } from '../../../model/write-op.js';
-import type { BucketState } from '../../../replica/core/bucket.js';
+import type { BucketState } from '../../../replica/core/bucket-state.js';
 import type { Engine } from '../../../runtime/engine.js';
 import type { ConsensusService } from '../../consensus/consensus-service.js';
 import type { LatencyTracker } from '../../status/latency-tracker.js';

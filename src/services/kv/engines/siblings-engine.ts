@@ -2,7 +2,7 @@ import type { Soon } from '../../../contract/maybe-promise.js';
 import type { WriteResult } from '../../../contract/types/rows.js';
 import type { Cell } from '../../../model/cell.js';
 import type { WriteOp, LocalOp, WriteContext } from '../../../model/write-op.js';
-import type { BucketState } from '../../../replica/core/bucket.js';
+import type { BucketState } from '../../../replica/core/bucket-state.js';
 import type { Engine } from '../../../runtime/engine.js';
 import type { BucketEngine, KvDependencies } from './bucket-engine.js';
 import { RumeurError } from '../../../model/base/errors.js';

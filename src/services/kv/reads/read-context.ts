@@ -1,5 +1,5 @@
 import { RumeurError } from '../../../model/base/errors.js';
-import type { CellUpdate } from '../../../replica/core/step.js';
+import type { CellUpdate } from '../../../replica/core/inputs-and-effects.js';
 import type { Engine, ReadableState } from '../../../runtime/engine.js';
 import { Reader } from './reader.js';
 

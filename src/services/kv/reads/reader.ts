@@ -5,12 +5,11 @@ import { type Cell, getCellKey } from '../../../model/cell.js';
 import type { Entry } from '../../../model/entry.js';
 import { excludeIdempotencyRecords, toRecordId } from '../../../model/idempotency.js';
 import { type WallClock, findLastExpiry, filterVisible } from '../../../model/ttl.js';
-import { contextToText } from '../../../model/policies/context-text.js';
+import { contextToText, buildReadContext } from '../../../model/policies/read-context.js';
 import { parseSetMembers } from '../../../model/policies/leader.js';
-import { buildReadContext } from '../../../model/policies/read-context.js';
-import type { BucketState } from '../../../replica/core/bucket.js';
-import type { CellUpdate } from '../../../replica/core/step.js';
-import type { StoreView } from '../../../replica/core/store-view.js';
+import type { BucketState } from '../../../replica/core/bucket-state.js';
+import type { CellUpdate } from '../../../replica/core/inputs-and-effects.js';
+import type { StoreView } from '../../../replica/state/store-interface.js';
 import {
   addTags,
   formatWriteId,

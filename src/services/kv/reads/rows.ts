@@ -6,7 +6,7 @@ import { FrameEntry } from '../../../protocol/frame/frame.js';
 import type { Policy } from '../../../model/policies/policy.js';
 import { dotToText } from '../../../model/vector/dot.js';
 import { stampToText } from '../../../model/timestamp.js';
-import type { OpResult } from '../../../replica/core/step.js';
+import type { OpResult } from '../../../replica/core/inputs-and-effects.js';
 import type { Row, WriteResult } from '../../../contract/types/rows.js';
 
 /** What a cell shows to who reads its key, and the greatest write that it is made of. */

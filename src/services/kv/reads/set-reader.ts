@@ -3,7 +3,7 @@ import { RumeurError } from '../../../model/base/errors.js';
 import { type Cell, isLive, getCellKey } from '../../../model/cell.js';
 import { compareEntries, type Entry } from '../../../model/entry.js';
 import { memberKey, splitMemberKey } from '../../../model/policies/set.js';
-import type { BucketState } from '../../../replica/core/bucket.js';
+import type { BucketState } from '../../../replica/core/bucket-state.js';
 import type { IndexRange } from '../../../model/key-range.js';
 import { PageBuilder } from './page-builder.js';
 import { toRow } from './rows.js';

@@ -4,9 +4,9 @@ import type { BucketName } from '../../../model/base/ids.js';
 import { type Cell, getCellKey } from '../../../model/cell.js';
 import { type Entry, sealEntry } from '../../../model/entry.js';
 import type { IndexRange } from '../../../model/key-range.js';
-import type { CellUpdate } from '../../../replica/core/step.js';
-import type { StoreView } from '../../../replica/core/store-view.js';
-import { SortedKeys } from '../../../replica/state/key-order.js';
+import type { CellUpdate } from '../../../replica/core/inputs-and-effects.js';
+import type { StoreView } from '../../../replica/state/store-interface.js';
+import { SortedKeys } from '../../../replica/state/sorted-keys.js';
 
 /** What has changed since is kept up to this size, in MiB. */
 const MAX_SNAPSHOT_MIB = 64;

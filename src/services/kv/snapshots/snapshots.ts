@@ -1,8 +1,8 @@
 import { RumeurError } from '../../../model/base/errors.js';
 import type { WallClock } from '../../../model/ttl.js';
-import type { BucketState } from '../../../replica/core/bucket.js';
-import type { CellUpdate } from '../../../replica/core/step.js';
-import type { StoreView } from '../../../replica/core/store-view.js';
+import type { BucketState } from '../../../replica/core/bucket-state.js';
+import type { CellUpdate } from '../../../replica/core/inputs-and-effects.js';
+import type { StoreView } from '../../../replica/state/store-interface.js';
 import { Reader } from '../reads/reader.js';
 import type { SnapshotHandle } from '../../../contract/types/rows.js';
 import { SnapshotView } from './snapshot-view.js';

@@ -1,6 +1,6 @@
 import { RumeurError } from '../../../model/base/errors.js';
 import { FairShare } from '../../../model/base/fair-share.js';
-import { getOrCreate } from '../../../model/base/get-or-make.js';
+import { getOrCreate } from '../../../model/base/collections.js';
 import type { BucketName } from '../../../model/base/ids.js';
 import type { Stamp } from '../../../model/timestamp.js';
 import { processHeap } from '../../../runtime/js-heap.js';

@@ -5,8 +5,8 @@ import { findLargest, type TableRegistry } from '../../../model/base/table-regis
 import type { Entry } from '../../../model/entry.js';
 import { type WallClock, getExpiry, hasValue } from '../../../model/ttl.js';
 import { createStamp } from '../../../model/timestamp.js';
-import type { CellUpdate } from '../../../replica/core/step.js';
-import type { StoreView } from '../../../replica/core/store-view.js';
+import type { CellUpdate } from '../../../replica/core/inputs-and-effects.js';
+import type { StoreView } from '../../../replica/state/store-interface.js';
 import { type InvalidateFilter, prefixIn } from '../../../contract/pattern.js';
 import type { WriteOp } from '../../../model/write-op.js';
 import type { Reads, WriteResult } from '../../../contract/types/rows.js';

@@ -4,7 +4,7 @@ import { copyString } from '../../../model/base/bytes.js';
 import type { BucketName } from '../../../model/base/ids.js';
 import { type Cell, getCellKey } from '../../../model/cell.js';
 import { processHeap } from '../../../runtime/js-heap.js';
-import type { StoreView } from '../../../replica/core/store-view.js';
+import type { StoreView } from '../../../replica/state/store-interface.js';
 
 /** Keys that are indexed in one turn of the event loop. */
 const KEYS_PER_TURN = 1_000;

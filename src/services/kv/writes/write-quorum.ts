@@ -7,7 +7,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { OriginId } from '../../../model/base/ids.js';
 import { type Dot, dotFromText } from '../../../model/vector/dot.js';
 import { VersionVector } from '../../../model/vector/version-vector.js';
-import type { BucketState } from '../../../replica/core/bucket.js';
+import type { BucketState } from '../../../replica/core/bucket-state.js';
 import type { Reader } from '../reads/reader.js';
 
 /** How long is waited for a quorum, milliseconds, unless told otherwise. */

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 
 import { RumeurError } from '../../../../src/model/base/errors.js';
-import { parsePeerUrl } from '../../../../src/model/base/url.js';
+import { parsePeerUrl } from '../../../../src/model/base/addresses.js';
 
 describe('parsePeerUrl', () => {
   test.each<[string | number, string]>([

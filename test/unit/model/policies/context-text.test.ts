@@ -1,8 +1,11 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from '../../../tools/properties.js';
 import type { OriginId } from '../../../../src/model/base/ids.js';
-import { contextFromText, contextToText } from '../../../../src/model/policies/context-text.js';
-import { MAX_LISTED_SIBLINGS } from '../../../../src/model/policies/read-context.js';
+import {
+  contextFromText,
+  contextToText,
+  MAX_LISTED_SIBLINGS,
+} from '../../../../src/model/policies/read-context.js';
 import type { Stamp } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 

@@ -3,8 +3,13 @@ import fc from '../../../tools/properties.js';
 import type { OriginId } from '../../../../src/model/base/ids.js';
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import type { LocalOp } from '../../../../src/model/write-op.js';
-import { counter, counterValue, parseTotalValue } from '../../../../src/model/policies/counter.js';
-import { formatTotal, parseTotal } from '../../../../src/model/policies/counter-total.js';
+import {
+  counter,
+  counterValue,
+  parseTotalValue,
+  formatTotal,
+  parseTotal,
+} from '../../../../src/model/policies/counter.js';
 import { type Stamp, STAMP_ZERO } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { fold, type Replica, World } from './world.js';

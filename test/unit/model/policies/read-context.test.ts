@@ -3,8 +3,12 @@ import type { OriginId } from '../../../../src/model/base/ids.js';
 import type { Cell } from '../../../../src/model/cell.js';
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import type { WriteContext } from '../../../../src/model/write-op.js';
-import { contextFromText, contextToText } from '../../../../src/model/policies/context-text.js';
-import { buildReadContext, MAX_LISTED_SIBLINGS } from '../../../../src/model/policies/read-context.js';
+import {
+  contextFromText,
+  contextToText,
+  buildReadContext,
+  MAX_LISTED_SIBLINGS,
+} from '../../../../src/model/policies/read-context.js';
 import { siblings } from '../../../../src/model/policies/siblings.js';
 import { type Stamp, STAMP_ZERO, createStamp } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';

@@ -2,12 +2,12 @@ import { describe, expect, test } from '@jest/globals';
 import { Buffer } from 'node:buffer';
 import type { BatchRange } from '../../../../src/model/atomic-batch.js';
 import { sealEntry, type UnsealedEntry } from '../../../../src/model/entry.js';
-import { BatchCutter } from '../../../../src/protocol/batch-size.js';
+import { BatchCutter } from '../../../../src/protocol/write-size.js';
 import { decodeMessage } from '../../../../src/protocol/codec.js';
 import { checkStampsRise, validateFrame } from '../../../../src/protocol/frame/validate.js';
 import { Frame } from '../../../../src/protocol/frame/frame.js';
 import { MAX_BATCH_BYTES, MAX_PUSH_FRAMES } from '../../../../src/protocol/limits.js';
-import { MalformedMessage } from '../../../../src/protocol/malformed.js';
+import { MalformedMessage } from '../../../../src/protocol/codec/fields.js';
 import { frameOf, op } from '../../replica/builders.js';
 
 const member = (seq: number, at: number, batch?: BatchRange): UnsealedEntry => ({

@@ -5,8 +5,8 @@ import { sealEntry } from '../../../../src/model/entry.js';
 import { STAMP_ZERO } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { decodeMessage } from '../../../../src/protocol/codec.js';
-import { packList } from '../../../../src/protocol/codec/pack.js';
-import { MalformedMessage } from '../../../../src/protocol/malformed.js';
+import { packList } from '../../../../src/protocol/codec/msgpack.js';
+import { MalformedMessage } from '../../../../src/protocol/codec/fields.js';
 import { checkStampsRise, validateFrame } from '../../../../src/protocol/frame/validate.js';
 import { Frame } from '../../../../src/protocol/frame/frame.js';
 import {

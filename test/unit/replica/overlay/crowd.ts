@@ -1,5 +1,5 @@
 import type { PeerId } from '../../../../src/model/base/ids.js';
-import { activeLinks } from '../../../../src/replica/core/core.js';
+import { activeLinks } from '../../../../src/replica/core/shared-state.js';
 import type { PeerAddress } from '../../../../src/protocol/messages.js';
 import { EPOCH, peerId, Subject } from '../builders.js';
 

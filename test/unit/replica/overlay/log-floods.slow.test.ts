@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import type { ReplicaInput, LogEvent } from '../../../../src/replica/core/step.js';
+import type { ReplicaInput, LogEvent } from '../../../../src/replica/core/inputs-and-effects.js';
 import { helloOf, Subject } from '../builders.js';
 import { madeUp, RARE_PINGS } from './crowd.js';
 

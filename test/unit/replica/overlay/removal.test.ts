@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { RumeurError } from '../../../../src/model/base/errors.js';
-import type { ReplicaReply } from '../../../../src/replica/core/step.js';
+import type { ReplicaReply } from '../../../../src/replica/core/inputs-and-effects.js';
 import { goodbyes, helloOf, linked, peerId, Subject } from '../builders.js';
 
 const A = 'http://a:1';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import type { LinkId } from '../../../../src/model/base/ids.js';
-import { activeLinks } from '../../../../src/replica/core/core.js';
+import { activeLinks } from '../../../../src/replica/core/shared-state.js';
 import { goodbyes, peerId, Subject } from '../builders.js';
 import { addressOf, crowded, LETTERS, madeUp, names, RARE_PINGS } from './crowd.js';
 

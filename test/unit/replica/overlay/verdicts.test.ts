@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import type { LinkId } from '../../../../src/model/base/ids.js';
-import { type ProbeRound, evaluateRound } from '../../../../src/replica/overlay/probes.js';
+import { type ProbeRound, evaluateRound } from '../../../../src/replica/overlay/failure-detector.js';
 import { peerId } from '../builders.js';
 import { down, member, rosterOf, tell } from '../members.builders.js';
 import { Neighbourhood, X } from './neighbourhood.js';

@@ -1,7 +1,7 @@
 import { describe, expect, jest, test } from '@jest/globals';
 import type { LinkId } from '../../../../src/model/base/ids.js';
 import { sealEntry } from '../../../../src/model/entry.js';
-import { collectEntries } from '../../../../src/protocol/frame/group.js';
+import { collectEntries } from '../../../../src/protocol/frame/frame-builder.js';
 import { MAX_LISTED_ENTRIES } from '../../../../src/protocol/limits.js';
 import { type Link, openLink } from '../../../../src/protocol/link.js';
 import type {
@@ -12,7 +12,7 @@ import type {
   Message,
 } from '../../../../src/protocol/messages.js';
 import { answer, BUCKET, helloOf, op, origin, vector } from '../builders.js';
-import { HashTreeWalk } from '../../../../src/replica/repair/walk.js';
+import { HashTreeWalk } from '../../../../src/replica/repair/hash-tree-walk.js';
 import { Side, talk } from './sides.js';
 
 /** A value just small enough that an answer goes on after it. */

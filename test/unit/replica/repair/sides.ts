@@ -2,21 +2,20 @@ import type { LinkId, OriginId, PeerId } from '../../../../src/model/base/ids.js
 import { type Cell, isLive } from '../../../../src/model/cell.js';
 import { dotToText } from '../../../../src/model/vector/dot.js';
 import { sealEntry, type UnsealedEntry } from '../../../../src/model/entry.js';
-import { hashEntry } from '../../../../src/model/entry-hash.js';
-import { SetHash } from '../../../../src/model/set-hash.js';
+import { hashEntry, SetHash } from '../../../../src/model/state-hash.js';
 import type { PolicyName } from '../../../../src/model/policies/policy.js';
 import type { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { decodeMessage, encodeMessage } from '../../../../src/protocol/codec.js';
 import { type Link, openLink } from '../../../../src/protocol/link.js';
 import type { Message } from '../../../../src/protocol/messages.js';
-import type { BucketState } from '../../../../src/replica/core/bucket.js';
-import type { ReplicaCore } from '../../../../src/replica/core/core.js';
+import type { BucketState } from '../../../../src/replica/core/bucket-state.js';
+import type { ReplicaCore } from '../../../../src/replica/core/shared-state.js';
 import { RepairResponder } from '../../../../src/replica/repair/responder.js';
 import { RepairInitiator } from '../../../../src/replica/repair/initiator.js';
 import { STALL_MS } from '../../../../src/replica/repair/limits.js';
 import type { RepairMode, RepairReport } from '../../../../src/replica/core/repair-result.js';
-import type { Step } from '../../../../src/replica/core/step.js';
-import { Turn } from '../../../../src/replica/core/turn.js';
+import type { Step } from '../../../../src/replica/core/inputs-and-effects.js';
+import { Turn } from '../../../../src/replica/core/turn-context.js';
 import { BUCKET, EPOCH, helloOf, Subject } from '../builders.js';
 import { NOTHING, TestStore } from '../store.js';
 

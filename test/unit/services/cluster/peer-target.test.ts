@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { resolvePeerTarget } from '../../../../src/services/cluster/peer-target.js';
-import { isSameAddress } from '../../../../src/model/base/url.js';
+import { isSameAddress } from '../../../../src/model/base/addresses.js';
 import type { PeerInfo } from '../../../../src/contract/types/status.js';
 import type { PeerId } from '../../../../src/model/base/ids.js';
 

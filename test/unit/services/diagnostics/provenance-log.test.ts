@@ -5,7 +5,7 @@ import { ProvenanceLog } from '../../../../src/services/diagnostics/provenance-l
 import type { BucketName, OriginId, PeerId } from '../../../../src/model/base/ids.js';
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import { createStamp } from '../../../../src/model/timestamp.js';
-import type { CellUpdate, ChangeSource } from '../../../../src/replica/core/step.js';
+import type { CellUpdate, ChangeSource } from '../../../../src/replica/core/inputs-and-effects.js';
 import { Frame } from '../../../../src/protocol/frame/frame.js';
 import { FileRemovedError } from '../../../../src/storage/log/file-system.js';
 

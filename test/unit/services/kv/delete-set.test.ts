@@ -5,7 +5,7 @@ import { RumeurError } from '../../../../src/model/base/errors.js';
 import type { OriginId } from '../../../../src/model/base/ids.js';
 import { sealEntry } from '../../../../src/model/entry.js';
 import { createStamp } from '../../../../src/model/timestamp.js';
-import type { OpResult } from '../../../../src/replica/core/step.js';
+import type { OpResult } from '../../../../src/replica/core/inputs-and-effects.js';
 
 /** A set whose pages end early, and what was removed from it in each commit. */
 function setOf(size: number, { rowsAPage, failAt }: { rowsAPage: number; failAt?: number }) {

@@ -7,9 +7,9 @@ import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import { memberKey } from '../../../../src/model/policies/set.js';
 import type { PolicyName } from '../../../../src/model/policies/policy.js';
 import { createStamp } from '../../../../src/model/timestamp.js';
-import { type BucketState, openBucket } from '../../../../src/replica/core/bucket.js';
+import { type BucketState, openBucket } from '../../../../src/replica/core/bucket-state.js';
 import type { IndexRange } from '../../../../src/model/key-range.js';
-import type { StoreView } from '../../../../src/replica/core/store-view.js';
+import type { StoreView } from '../../../../src/replica/state/store-interface.js';
 
 const ORIGIN = 'origin-00000000000000' as OriginId;
 let seq = 0;

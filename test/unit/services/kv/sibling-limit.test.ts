@@ -6,7 +6,7 @@ import type { LocalOp } from '../../../../src/model/write-op.js';
 import type { PolicyName } from '../../../../src/model/policies/policy.js';
 import { STAMP_ZERO, createStamp } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import { openBucket } from '../../../../src/replica/core/bucket.js';
+import { openBucket } from '../../../../src/replica/core/bucket-state.js';
 
 const ORIGIN = 'origin-00000000000000' as OriginId;
 const bucketOf = (policy: PolicyName) => openBucket('b' as BucketName, policy, undefined);

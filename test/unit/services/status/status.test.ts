@@ -5,7 +5,7 @@ import { listPeerLags } from '../../../../src/runtime/inspection/replication-lag
 import { buildBucketStatuses } from '../../../../src/runtime/inspection/bucket-status.js';
 import { listPeers, describeOverlay } from '../../../../src/runtime/inspection/peer-list.js';
 import { NEW_LINK_MS } from '../../../../src/replica/overlay/link-eviction-policy.js';
-import { activeLinks } from '../../../../src/replica/core/core.js';
+import { activeLinks } from '../../../../src/replica/core/shared-state.js';
 import { BUCKET, digestOf, EPOCH, op, peerId, push, Subject, vector } from '../../replica/builders.js';
 import { member, tell } from '../../replica/members.builders.js';
 

@@ -6,9 +6,8 @@ import type { RowChange } from '../../../../src/contract/types/events.js';
 import type { BucketName, OriginId } from '../../../../src/model/base/ids.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { STAMP_ZERO } from '../../../../src/model/timestamp.js';
-import type { StoredBucket } from '../../../../src/replica/state/batch.js';
-import { openBucket } from '../../../../src/replica/core/bucket.js';
-import type { StoreView } from '../../../../src/replica/core/store-view.js';
+import type { StoredBucket, StoreView } from '../../../../src/replica/state/store-interface.js';
+import { openBucket } from '../../../../src/replica/core/bucket-state.js';
 
 const A = 'A-origin_000000000000' as OriginId;
 const B = 'zzzzzzzzzzzzzzzzzzzzz' as OriginId;

@@ -1,0 +1,25 @@
+interface Table<K, V> {
+  get(key: K): V | undefined;
+  set(key: K, value: V): unknown;
+}
+
+/** Returns the value of a key. Creates and stores it first if the key is absent. */
+export function getOrCreate<K, V>(table: Table<K, V>, key: K, create: () => NoInfer<V>): V {
+  let value = table.get(key);
+  if (value === undefined) table.set(key, (value = create()));
+  return value;
+}
+
+/**
+ * Binary search: returns the first index for which `predicate` holds, or `length`. It must hold from there
+ * on.
+ */
+export function lowerBound(length: number, predicate: (i: number) => boolean): number {
+  let [low, high] = [0, length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (predicate(middle)) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}

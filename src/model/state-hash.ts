@@ -1,0 +1,130 @@
+import { Buffer } from 'node:buffer';
+import { digest128, utf8, toHex } from './base/bytes.js';
+import type { OriginId } from './base/ids.js';
+import { LruMap } from './base/lru-map.js';
+import type { Entry } from './entry.js';
+
+/*
+ * What an entry adds to the hash of its bucket, in four words: MurmurHash3 (Appleby, 2010; the one of 32 bits) of its seq,
+ * its check and its key, with the words of its origin's hash as seeds. docs/PROTOCOL.md, "State hashes", has the layout.
+ */
+
+/** Four words of 32 bits, as signed numbers. */
+export type Hash128 = readonly [number, number, number, number];
+
+/** The last one asked for: a list for each write would be much garbage. */
+const scratch: [number, number, number, number] = [0, 0, 0, 0];
+
+/** Origins whose seeds are kept: as many as write at a time. */
+const MAX_CACHED_SEEDS = 1024;
+
+const seeds = new LruMap<OriginId, Hash128>(MAX_CACHED_SEEDS);
+/** Writes of one origin come one after the other. */
+let last: { readonly origin: OriginId; readonly seeds: Hash128 } | undefined;
+
+/** What an entry adds: made of its dot, and of all that a dot which was used twice may name. It is good until the next call. */
+export function hashEntry({
+  key,
+  origin,
+  seq,
+  check,
+}: Pick<Entry, 'key' | 'origin' | 'seq' | 'check'>): Hash128 {
+  if (last?.origin !== origin) last = { origin, seeds: getSeeds(origin) };
+  const hash = hashKey(key);
+  for (let i = 0; i < 4; i++) scratch[i] = mix(last.seeds[i] as number, seq, check, hash);
+  return scratch;
+}
+
+/** @param hash 16 bytes */
+export const readHash128 = (hash: Buffer): Hash128 => [
+  hash.readInt32LE(0),
+  hash.readInt32LE(4),
+  hash.readInt32LE(8),
+  hash.readInt32LE(12),
+];
+
+/** The words of the hash of an origin's name. */
+function getSeeds(origin: OriginId): Hash128 {
+  let known = seeds.get(origin);
+  if (!known) {
+    known = readHash128(digest128(utf8(origin)));
+    seeds.set(origin, known);
+  }
+  return known;
+}
+
+/** FNV-1a over the UTF-16 code units of a key. */
+function hashKey(key: string): number {
+  let hash = 0x811c_9dc5;
+  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x0100_0193);
+  return hash;
+}
+
+/** MurmurHash3 of four words, of which `seq` gives the first two, the lower one first. */
+function mix(seed: number, seq: number, check: number, keyHash: number): number {
+  let hash = mixWord(seed, seq);
+  hash = mixWord(hash, seq / 2 ** 32);
+  hash = mixWord(hash, check);
+  hash = mixWord(hash, keyHash) ^ 16;
+  hash = Math.imul(hash ^ (hash >>> 16), 0x85eb_ca6b);
+  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2_ae35);
+  return hash ^ (hash >>> 16);
+}
+
+function mixWord(hash: number, word: number): number {
+  const scattered = Math.imul(word, 0xcc9e_2d51);
+  const mixed = hash ^ Math.imul((scattered << 15) | (scattered >>> 17), 0x1b87_3593);
+  return (Math.imul((mixed << 13) | (mixed >>> 19), 5) + 0xe654_6b64) | 0;
+}
+
+/**
+ * The order-independent hash of a set: the sum of its members' terms of 128 bits modulo 2^128 (AdHash, Bellare
+ * and Micciancio 1997). Several of these change with every write, so that changing one allocates nothing.
+ */
+export class SetHash {
+  /** Four words of 32 bits, the least first. As signed numbers: V8 keeps those without an object for each. */
+  #a = 0;
+  #b = 0;
+  #c = 0;
+  #d = 0;
+
+  /** Whether this is what nothing comes to. */
+  get isZero(): boolean {
+    return this.#a === 0 && this.#b === 0 && this.#c === 0 && this.#d === 0;
+  }
+
+  add(hash: Hash128): void {
+    this.#addWords(hash[0], hash[1], hash[2], hash[3]);
+  }
+
+  /** Adds the two's complement: all bits turned over, and one more. */
+  remove(hash: Hash128): void {
+    this.#addWords(~hash[0], ~hash[1], ~hash[2], ~hash[3], 1);
+  }
+
+  #addWords(a: number, b: number, c: number, d: number, carry = 0): void {
+    const sumA = (this.#a >>> 0) + (a >>> 0) + carry;
+    const sumB = (this.#b >>> 0) + (b >>> 0) + (sumA > 0xffff_ffff ? 1 : 0);
+    const sumC = (this.#c >>> 0) + (c >>> 0) + (sumB > 0xffff_ffff ? 1 : 0);
+    const sumD = (this.#d >>> 0) + (d >>> 0) + (sumC > 0xffff_ffff ? 1 : 0);
+    this.#a = sumA | 0;
+    this.#b = sumB | 0;
+    this.#c = sumC | 0;
+    this.#d = sumD | 0;
+  }
+
+  /** The sum as a term of another one. */
+  get words(): Hash128 {
+    return [this.#a, this.#b, this.#c, this.#d];
+  }
+
+  toBytes(): Uint8Array {
+    const bytes = Buffer.alloc(16);
+    this.words.forEach((word, i) => bytes.writeInt32LE(word, 4 * i));
+    return bytes;
+  }
+
+  toText(): string {
+    return toHex(this.toBytes());
+  }
+}

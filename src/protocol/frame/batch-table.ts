@@ -1,0 +1,79 @@
+/*
+ * The batch table of a frame: which of its writes belong to which atomic batch. It has a u32 count, then one
+ * row for each run of writes of the same batch. A frame without batches has no table.
+ */
+import type { Buffer } from 'node:buffer';
+import type { BatchRange } from '../../model/atomic-batch.js';
+import { lowerBound } from '../../model/base/collections.js';
+import type { Entry } from '../../model/entry.js';
+import { malformed } from './layout.js';
+
+const COUNT_BYTES = 4;
+const RUN_BYTES = 12;
+
+/** The writes of a frame from index `from` up to, but not including, `to`. */
+export interface BatchRun {
+  readonly from: number;
+  to: number;
+  readonly batch: BatchRange;
+}
+
+const NO_RUNS: readonly BatchRun[] = [];
+
+export function findBatchRuns(writes: readonly Entry[]): readonly BatchRun[] {
+  let runs: BatchRun[] | undefined;
+  for (let i = 0; i < writes.length; i++) {
+    const { batch } = writes[i] as Entry;
+    if (batch === undefined) continue;
+    const run = runs?.at(-1);
+    if (run?.to === i && run.batch.first === batch.first && run.batch.last === batch.last) run.to++;
+    else (runs ??= []).push({ from: i, to: i + 1, batch });
+  }
+  return runs ?? NO_RUNS;
+}
+
+/** Returns the size in bytes of a table with this many runs. */
+export const measureBatchTable = (runs: number): number => COUNT_BYTES + RUN_BYTES * runs;
+
+export function writeBatchTable(
+  bytes: Buffer,
+  at: number,
+  runs: readonly BatchRun[],
+  writes: readonly Entry[],
+): void {
+  at = bytes.writeUInt32LE(runs.length, at);
+  for (const { from, to, batch } of runs) {
+    at = bytes.writeUInt32LE(from, at);
+    at = bytes.writeUInt32LE(to, at);
+    at = bytes.writeUInt16LE((writes[from] as Entry).seq - batch.first, at);
+    at = bytes.writeUInt16LE(batch.last - batch.first, at);
+  }
+}
+
+/**
+ * @param table from its first byte on
+ * @throws MalformedMessage if runs overlap, or a write lies outside the range of its batch
+ */
+export function readBatchTable(
+  table: Buffer,
+  frame: { readonly count: number; seq(i: number): number },
+): BatchRun[] {
+  let end = 0;
+  return Array.from({ length: table.readUInt32LE(0) }, (_, i) => {
+    const at = measureBatchTable(i);
+    const [from, to] = [table.readUInt32LE(at), table.readUInt32LE(at + 4)];
+    if (from < end || to <= from || to > frame.count) throw malformed('an invalid batch table');
+    end = to;
+    const first = frame.seq(from) - table.readUInt16LE(at + 8);
+    const last = first + table.readUInt16LE(at + 10);
+    if (first < 1 || last < frame.seq(to - 1) || !Number.isSafeInteger(last))
+      throw malformed('a write outside its batch');
+    return { from, to, batch: { first, last } };
+  });
+}
+
+/** Returns the batch of the write at this index of the frame. */
+export function findBatch(runs: readonly BatchRun[], index: number): BatchRange | undefined {
+  const run = runs[lowerBound(runs.length, (i) => (runs[i] as BatchRun).to > index)];
+  return run && run.from <= index ? run.batch : undefined;
+}

@@ -1,0 +1,110 @@
+import { isSameBatch } from '../../model/atomic-batch.js';
+import type { BucketName, OriginId } from '../../model/base/ids.js';
+import type { Entry } from '../../model/entry.js';
+import { VersionVector } from '../../model/vector/version-vector.js';
+import { estimateSize } from '../write-size.js';
+import { TARGET_FRAME_BYTES } from '../limits.js';
+import { Frame, FrameEntry } from './frame.js';
+import { FRAME_SPAN } from './layout.js';
+
+/** Builds frames from writes that are added in any order. */
+export class FrameBuilder {
+  readonly #buckets = new Map<BucketName, Map<OriginId, Entry[]>>();
+
+  add(bucket: BucketName, entry: Entry): void {
+    let origins = this.#buckets.get(bucket);
+    if (origins === undefined) this.#buckets.set(bucket, (origins = new Map<OriginId, Entry[]>()));
+    const entries = origins.get(entry.origin);
+    if (entries === undefined) origins.set(entry.origin, [entry]);
+    else entries.push(entry);
+  }
+
+  /** Those of one origin by seq, each of about the size of a message. */
+  frames(): Frame[] {
+    const frames: Frame[] = [];
+    for (const [bucket, origins] of this.#buckets)
+      for (const entries of origins.values()) {
+        entries.sort((a, b) => a.seq - b.seq);
+        for (const part of splitIntoFrames(entries))
+          frames.push(findSourceFrame(part) ?? Frame.of(bucket, part));
+      }
+    return frames;
+  }
+}
+
+/** The frame that these writes were read from, if they are all of it and it is at hand: its bytes are good for others too. */
+function findSourceFrame(part: readonly Entry[]): Frame | undefined {
+  const [first] = part;
+  const frame = first instanceof FrameEntry ? first.frame : undefined;
+  const isWhole =
+    frame?.isLoaded === true &&
+    frame.count === part.length &&
+    part.every((entry) => entry instanceof FrameEntry && entry.frame === frame);
+  return isWhole ? frame : undefined;
+}
+
+export function buildFrames(bucket: BucketName, entries: readonly Entry[]): Frame[] {
+  const builder = new FrameBuilder();
+  for (const entry of entries) builder.add(bucket, entry);
+  return builder.frames();
+}
+
+/** A batch with this many writes gets frames of its own: they need not list seqs and stamps. */
+const MIN_SEPARATE_BATCH_WRITES = 64;
+
+/**
+ * Splits writes into parts of about one message each. An atomic batch lies within one part, or has parts of
+ * its own.
+ * @param writes ascending by seq
+ */
+export function* splitIntoFrames(writes: readonly Entry[]): Iterable<Entry[]> {
+  let part: Entry[] = [];
+  let size = 0;
+  let batch = NO_BATCH;
+  for (let i = 0; i < writes.length; i++) {
+    const write = writes[i] as Entry;
+    const bytes = estimateSize(write);
+    let isFull = size + bytes > TARGET_FRAME_BYTES || write.seq - (part[0]?.seq ?? write.seq) >= FRAME_SPAN;
+    if (i >= batch.end) {
+      isFull ||= batch.isSeparate;
+      batch = write.batch === undefined ? NO_BATCH : measureBatch(writes, i);
+      isFull ||= batch.isSeparate || size + batch.bytes > TARGET_FRAME_BYTES;
+    }
+    if (part.length > 0 && isFull) {
+      yield part;
+      [part, size] = [[], 0];
+    }
+    part.push(write);
+    size += bytes;
+  }
+  if (part.length > 0) yield part;
+  return undefined;
+}
+
+interface MeasuredBatch {
+  /** The index after its last write. */
+  readonly end: number;
+  /** Its size, unless it is separate. */
+  readonly bytes: number;
+  readonly isSeparate: boolean;
+}
+
+const NO_BATCH: MeasuredBatch = { end: 0, bytes: 0, isSeparate: false };
+
+function measureBatch(writes: readonly Entry[], start: number): MeasuredBatch {
+  const first = writes[start] as Entry;
+  let end = start + 1;
+  while (end < writes.length && isSameBatch(first, writes[end] as Entry)) end++;
+  if (end - start >= MIN_SEPARATE_BATCH_WRITES) return { end, bytes: 0, isSeparate: true };
+  const bytes = writes.slice(start, end).reduce((sum, write) => sum + estimateSize(write), 0);
+  return { end, bytes, isSeparate: bytes > TARGET_FRAME_BYTES };
+}
+
+/** The dots of all writes in these frames. */
+export function collectDots(frames: readonly Frame[]): VersionVector {
+  const dots = new VersionVector();
+  for (const { origin, seqs } of frames) dots.addAll(origin, seqs);
+  return dots;
+}
+
+export const collectEntries = (frames: readonly Frame[]): Entry[] => frames.flatMap(({ entries }) => entries);

@@ -1,0 +1,69 @@
+/*
+ * An atomic batch always travels in one message. The writer limits its size, and senders let a full message
+ * grow until the batch at its end is complete.
+ */
+import { Buffer } from 'node:buffer';
+import type { UnsealedEntry, Entry } from '../model/entry.js';
+import { formatMeta } from '../model/entry-metadata.js';
+import { isSameBatch } from '../model/atomic-batch.js';
+import { RumeurError } from '../model/base/errors.js';
+import { MAX_BATCH_BYTES, MAX_BATCH_WRITES } from './limits.js';
+
+/** Rough bytes of an operation beside its key, value and context: seq, stamp and what a frame says of it. */
+const OVERHEAD = 24;
+/** Rough bytes of an origin in a context and of an interval there. */
+const CONTEXT_ORIGIN = 8;
+const CONTEXT_INTERVAL = 6;
+
+/** The fields of a write that determine its size. */
+export type SizedWrite = Pick<UnsealedEntry, 'key' | 'value' | 'context' | 'meta'>;
+
+/** About how many bytes an operation takes in a message, at most three times as many: to pack messages to a size. */
+export function estimateSize({ key, value, context, meta }: SizedWrite): number {
+  const bytes = OVERHEAD + key.length + (value?.length ?? 0) + (meta ? formatMeta(meta).length : 0);
+  if (context === undefined) return bytes;
+  return bytes + context.size * CONTEXT_ORIGIN + context.intervalCount() * CONTEXT_INTERVAL;
+}
+
+/** `measureWrite` is at most this many times `estimateSize`: JSON escapes a control character in six bytes. */
+const MAX_EXPANSION = 6;
+
+/** Returns an upper bound for the bytes of a write in a frame. It is exact for the key and the value. */
+function measureWrite(write: SizedWrite): number {
+  const [key, value] = [write.key, write.value ?? ''];
+  const rest = estimateSize(write) - key.length - value.length;
+  return Buffer.byteLength(JSON.stringify(key)) + Buffer.byteLength(value) + 3 * rest;
+}
+
+/** @throws RumeurError `BATCH_TOO_LARGE` */
+export function checkBatchSize(writes: readonly SizedWrite[]): void {
+  if (writes.length > MAX_BATCH_WRITES) throw createError(`${writes.length} writes`, MAX_BATCH_WRITES);
+  if (MAX_EXPANSION * writes.reduce((sum, write) => sum + estimateSize(write), 0) <= MAX_BATCH_BYTES) return;
+  const bytes = writes.reduce((sum, write) => sum + measureWrite(write), 0);
+  if (bytes > MAX_BATCH_BYTES) throw createError(`${bytes} bytes`, MAX_BATCH_BYTES);
+}
+
+const createError = (size: string, limit: number): RumeurError =>
+  new RumeurError('BATCH_TOO_LARGE', `the batch has ${size}, but an atomic batch may have at most ${limit}`, {
+    hint: 'nothing was written; split it into smaller batches',
+  });
+
+/** Decides where one message, or one page of the feed, ends. */
+export class BatchCutter {
+  #isFull = false;
+  #extraBytes = 0;
+
+  /**
+   * Returns whether the message ends before `next`. Once it is full, it ends at the next batch boundary. It
+   * also ends inside a batch that exceeds the size limit, which only a faulty peer can have written.
+   * @param previous the last write in the message
+   * @param isFull whether `next` exceeds the normal size of the message
+   */
+  endsBefore(previous: Entry | undefined, next: Entry, isFull: boolean): boolean {
+    this.#isFull ||= isFull;
+    if (!this.#isFull) return false;
+    if (previous === undefined || !isSameBatch(previous, next)) return true;
+    this.#extraBytes += measureWrite(next);
+    return this.#extraBytes > MAX_BATCH_BYTES;
+  }
+}

@@ -1,0 +1,189 @@
+import { getOrCreate } from '../../model/base/collections.js';
+import type { OriginId } from '../../model/base/ids.js';
+import { count, type Intervals, NO_INTERVALS, subtract, union } from '../../model/vector/intervals.js';
+import type { VersionVector } from '../../model/vector/version-vector.js';
+import { MAX_GRAFT_DOTS } from '../../protocol/limits.js';
+import type { Link } from '../../protocol/link.js';
+import type { Have } from '../../protocol/messages.js';
+import type { BucketState } from '../core/bucket-state.js';
+import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
+import { hasTooManyGaps, mergeRemoteVector } from '../sync/remote-vectors.js';
+import { isReplicationPaused } from '../core/memory-pressure.js';
+import { findOverWriterLimit } from '../state/vector-limits.js';
+import { trySpend } from '../core/rate-limits.js';
+import type { Turn } from '../core/turn-context.js';
+import type { BroadcastStrategy } from './plumtree.js';
+import { getOrCreateVector } from './recent-writes.js';
+
+/** What was told is mostly under way: it is asked for after this and a round trip, milliseconds. What is large is not. */
+const GRACE_MS = 150;
+/** How long an answer is waited for, beside four round trips, milliseconds, and how often one link is asked for the same. */
+const SMALL = { answerMs: 350, tries: 2 };
+const LARGE = { answerMs: 5_000, tries: 1 };
+/** Who newly tells of something large that another one should have sent by now is asked for it after this, milliseconds. */
+const LATE_MS = 1_000;
+/** Origins of which something is remembered that one link has told. */
+const MAX_MISSING_PER_LINK = 1_024;
+
+/** What a message costs as such, in rows of it. */
+const HAVE_BASE_COST = 16;
+/** Rows beyond the bound that weigh as a misdeed: to read them all is work too. */
+const ROWS_PER_VIOLATION = 1_000;
+
+/** Writes of one origin, in one bucket. */
+interface WriteRange {
+  readonly bucket: BucketState;
+  readonly origin: OriginId;
+  set: Intervals;
+}
+
+/** What a link has told, and we lack. */
+interface Missing extends WriteRange {
+  readonly isLarge: boolean;
+  dueAt: number;
+  tries: number;
+}
+
+/** What a link was asked for. */
+interface PendingGraft extends WriteRange {
+  readonly link: Link;
+  readonly askedAt: number;
+  until: number;
+}
+
+/** What one link is asked for in one turn. */
+type GraftRequest = Map<BucketState, VersionVector>;
+
+const isSameSource = (a: WriteRange, b: WriteRange): boolean =>
+  a.bucket === b.bucket && a.origin === b.origin;
+
+/**
+ * Requests announced writes that have not arrived, from one neighbour at a time, and adds that link to the
+ * writer's tree. It tracks each link separately, so a false announcement does not block other sources.
+ */
+export class GraftRequester {
+  readonly #core: ReplicaCore;
+  readonly #broadcast: BroadcastStrategy;
+  readonly #missing = new Map<Link, Missing[]>();
+  #pending: PendingGraft[] = [];
+  /** Questions in a row that a link has left without an answer. */
+  readonly #unanswered = new WeakMap<Link, number>();
+  #dueAt = Infinity;
+
+  constructor(core: ReplicaCore, broadcast: BroadcastStrategy) {
+    this.#core = core;
+    this.#broadcast = broadcast;
+  }
+
+  /** The other side has these. @returns whether it may say so */
+  onHave(turn: Turn, link: Link, { buckets, onRequest: isLarge }: Have): boolean {
+    this.#core.counters.havesReceived++;
+    const rows = buckets.reduce((sum, [, vector]) => sum + vector.intervalCount(), HAVE_BASE_COST);
+    const isTooMuch = buckets.some(([, vector]) => hasTooManyGaps(vector));
+    if (isTooMuch || !trySpend(link.quotas.haves, turn.now, rows)) {
+      turn.reportViolation(link, 'endless announcements', 1 + Math.floor(rows / ROWS_PER_VIOLATION));
+      return false;
+    }
+    for (const [name, vector] of buckets) {
+      const bucket = getSharedBucket(this.#core, link, name);
+      if (!bucket) continue;
+      mergeRemoteVector(link, name, vector);
+      if (isReplicationPaused(this.#core, bucket)) continue;
+      const fresh = vector.minus(bucket.vector);
+      const missing = fresh.size === 0 ? fresh : fresh.minus(findOverWriterLimit(bucket.vector, fresh));
+      for (const [origin, set] of missing.entries())
+        this.#addMissing(turn, link, { bucket, origin, set, isLarge, dueAt: Infinity, tries: 0 });
+    }
+    return true;
+  }
+
+  #addMissing({ now }: Turn, link: Link, fresh: Missing): void {
+    const { rttMs } = link;
+    const all = getOrCreate(this.#missing, link, () => []);
+    let announced = all.find((one) => one.isLarge === fresh.isLarge && isSameSource(one, fresh));
+    if (announced) announced.set = union(announced.set, fresh.set);
+    else if (all.length < MAX_MISSING_PER_LINK) all.push((announced = fresh));
+    else return;
+    const graceMs = fresh.isLarge ? 0 : GRACE_MS + (rttMs ?? 0);
+    announced.dueAt = Math.min(announced.dueAt, now + graceMs);
+    this.#dueAt = Math.min(this.#dueAt, announced.dueAt);
+    for (const one of fresh.isLarge ? this.#pending : [])
+      if (isSameSource(one, fresh) && one.askedAt + LATE_MS + 4 * (rttMs ?? 0) <= now) one.until = now;
+  }
+
+  /** A push over this link has brought news. */
+  onPush(link: Link): void {
+    this.#unanswered.delete(link);
+  }
+
+  wake(turn: Turn): void {
+    if (turn.now < this.#dueAt) return;
+    this.#expireRequests(turn.now);
+    const links = activeLinks(this.#core);
+    // Another link to the same peer has taken its place.
+    for (const link of this.#missing.keys()) if (!links.includes(link)) this.#missing.delete(link);
+    for (const link of links.sort((a, b) => this.#rankLink(a) - this.#rankLink(b))) {
+      const eager: GraftRequest = new Map<BucketState, VersionVector>();
+      const once: GraftRequest = new Map<BucketState, VersionVector>();
+      const left = (this.#missing.get(link) ?? []).filter(
+        (announced) =>
+          announced.dueAt > turn.now ||
+          this.#requestMissing(turn, link, announced, announced.isLarge ? once : eager),
+      );
+      if (left.length > 0) this.#missing.set(link, left);
+      else this.#missing.delete(link);
+      this.#sendGraft(turn, link, eager, true);
+      this.#sendGraft(turn, link, once, false);
+    }
+    const dues = [...this.#missing.values()].flatMap((all) => all.map(({ dueAt }) => dueAt));
+    this.#dueAt = dues.reduce((least, dueAt) => Math.min(least, dueAt), Infinity);
+  }
+
+  #expireRequests(now: number): void {
+    for (const { bucket, origin, set, link, until } of this.#pending)
+      if (until <= now && subtract(set, bucket.vector.get(origin)).length > 0)
+        this.#unanswered.set(link, (this.#unanswered.get(link) ?? 0) + 1);
+    this.#pending = this.#pending.filter(({ until }) => until > now);
+  }
+
+  /** Who answers goes first, then who is near. */
+  #rankLink(link: Link): number {
+    return (this.#unanswered.get(link) ?? 0) * 1e6 + Math.min(link.rttMs ?? 1e5, 1e5);
+  }
+
+  /** @returns whether there is anything left to ask this link for later */
+  #requestMissing(turn: Turn, link: Link, announced: Missing, request: GraftRequest): boolean {
+    const { bucket, origin, isLarge } = announced;
+    const deferred = bucket.deferred.get(link.id)?.dots.get(origin) ?? NO_INTERVALS;
+    announced.set = subtract(subtract(announced.set, bucket.vector.get(origin)), deferred);
+    if (announced.set.length === 0) return false;
+    if (count(announced.set) > MAX_GRAFT_DOTS) {
+      turn.emit({ kind: 'mayFetch' });
+      return false;
+    }
+    const inFlight = this.#pending.filter((one) => isSameSource(one, announced) && !one.link.closing);
+    const free = inFlight.reduce((rest, { set }) => subtract(rest, set), announced.set);
+    const { answerMs, tries } = isLarge ? LARGE : SMALL;
+    const until = turn.now + answerMs + 4 * (link.rttMs ?? 0);
+    if (free.length > 0) {
+      getOrCreateVector(request, bucket).addAll(origin, free);
+      this.#pending.push({ bucket, origin, set: free, link, askedAt: turn.now, until });
+      announced.tries++;
+    }
+    announced.dueAt = inFlight.reduce((least, one) => Math.min(least, one.until), until);
+    return announced.tries < tries;
+  }
+
+  #sendGraft(turn: Turn, link: Link, request: GraftRequest, eager: boolean): void {
+    if (request.size === 0) return;
+    const buckets = [...request].map(([{ name }, vector]) => [name, vector] as const);
+    this.#core.counters.graftsSent++;
+    turn.send(link, { type: 'graft', buckets, eager });
+    for (const [, vector] of eager ? buckets : [])
+      for (const [origin] of vector.entries()) this.#broadcast.graft(origin, link.id);
+  }
+
+  nextWakeAt(): number {
+    return this.#dueAt;
+  }
+}

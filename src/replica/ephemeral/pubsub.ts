@@ -1,0 +1,31 @@
+import { isJson } from '../../model/base/is-json.js';
+import type { ReplicaCore } from '../core/shared-state.js';
+import type { MessageHandlers, InputHandlers, Component } from '../core/component.js';
+import type { EphemeralBroadcast } from './ephemeral-broadcast.js';
+
+/** Delivers topic messages to the current subscribers on all peers, at most once and without storing them. */
+export class PubSub implements Component {
+  readonly name = 'pubsub';
+  readonly handlers: MessageHandlers;
+  readonly inputs: InputHandlers;
+
+  constructor(core: ReplicaCore, ephemeral: EphemeralBroadcast) {
+    this.handlers = {
+      topic: (turn, link, message) => {
+        if (!ephemeral.accept(turn, link, message)) return;
+        if (!isJson(message.message)) {
+          turn.reportViolation(link, 'a message that is not JSON');
+          return;
+        }
+        turn.deliver({ topic: message.topic, message: message.message, from: message.peer });
+        ephemeral.forward(turn, message, link);
+      },
+    };
+    this.inputs = {
+      publish: (turn, { topic, message }) => {
+        turn.deliver({ topic, message, from: core.self.peer });
+        ephemeral.forward(turn, { type: 'topic', ...ephemeral.next(), topic, message });
+      },
+    };
+  }
+}

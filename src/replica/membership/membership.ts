@@ -1,0 +1,99 @@
+import { createStamp } from '../../model/timestamp.js';
+import { isBanned, type MemberRecord } from '../../protocol/member-records.js';
+import { getClockOffset } from '../core/clock-offset.js';
+import type { ReplicaCore } from '../core/shared-state.js';
+import {
+  type MessageHandlers,
+  type InputHandlers,
+  type EventListeners,
+  type Component,
+  withReply,
+} from '../core/component.js';
+import type { Turn } from '../core/turn-context.js';
+import { DurableWatermarkPublisher } from './durable-watermark-publisher.js';
+import { evict, ANNOUNCEMENTS_BEFORE_EVICTION, MemberTable } from './member-table.js';
+import { MembershipSync } from './membership-sync.js';
+import { TombstoneCollector } from './tombstone-collector.js';
+
+/** How often the age of announcements is looked at, at least, milliseconds. */
+const CHECK_MS = 60_000;
+
+/**
+ * The component for membership and tombstone collection. It keeps deletes until every member has them (rules
+ * 10 to 12).
+ */
+export class Membership implements Component {
+  readonly name = 'membership';
+  readonly members: MemberTable;
+  readonly #core: ReplicaCore;
+  readonly #sync: MembershipSync;
+  readonly #publisher: DurableWatermarkPublisher;
+  /** When the age of announcements is looked at next. */
+  #checkAt: number | undefined;
+  readonly #collector: TombstoneCollector;
+  readonly handlers: MessageHandlers;
+  readonly inputs: InputHandlers;
+  readonly on: EventListeners;
+
+  constructor(core: ReplicaCore, stored: readonly MemberRecord[]) {
+    const members = new MemberTable(core, stored, {
+      markedDown: (turn, record) => sync.publishVersion(turn, record),
+      contradicted: (turn) => publisher.refute(turn.now),
+    });
+    const sync = new MembershipSync(core, members);
+    const publisher = new DurableWatermarkPublisher(core, members, sync);
+    this.#core = core;
+    this.members = core.members = members;
+    this.#sync = sync;
+    this.#publisher = publisher;
+    this.#collector = new TombstoneCollector(core, members, sync, publisher);
+    this.handlers = {
+      roster: (turn, link, message) => sync.onRoster(turn, link, message),
+      members: (turn, link, message) => sync.onMembers(turn, link, message),
+    };
+    this.inputs = {
+      evict: withReply((turn, { target }) => sync.publish(turn, evict(core, members, turn, target))),
+      flushed: (turn, { mark }) => publisher.flushed(turn, mark),
+    };
+    this.on = {
+      linked: (turn, { link }) => sync.requestSync(turn, link),
+      unlinked: (turn, { link }) => sync.linkDown(turn, link.id),
+      membersDiffer: (turn, { link }) => sync.requestSync(turn, link),
+      down: (turn, { peer }) => members.markDown(turn, peer),
+      readmitted: (turn, { peer }) => {
+        const record = members.get(peer);
+        if (record && isBanned(record)) sync.publish(turn, members.setBanStamp(turn, record, 'readmittedAt'));
+      },
+    };
+  }
+
+  wake(turn: Turn): void {
+    this.#sync.wake(turn);
+    if (this.#core.isRecovered) this.#publisher.wake(turn);
+    this.#evictStale(turn);
+    if (this.#core.isRecovered) this.#collector.wake(turn);
+  }
+
+  /** Evicts members that have fallen silent for so long that they will not come back. */
+  #evictStale(turn: Turn): void {
+    const { evictAfterMs, maxClockDriftMs } = this.#core.options;
+    const intervalMs = evictAfterMs / ANNOUNCEMENTS_BEFORE_EVICTION;
+    // Who has only begun to listen cannot tell who is silent.
+    this.#checkAt ??= turn.now + intervalMs;
+    if (turn.now < this.#checkAt) return;
+    this.#checkAt = turn.now + Math.min(CHECK_MS, intervalMs);
+    // By a clock that is off, all others seem old.
+    if (Math.abs(getClockOffset(this.#core, turn)) > maxClockDriftMs) return;
+    const last = createStamp(turn.wall - evictAfterMs);
+    for (const record of this.members.listActive())
+      if (record.number <= last && !this.members.isSelfOrLinked(record.peer))
+        this.members.evict(turn, record);
+  }
+
+  nextWakeAt(now: number): number {
+    const checkAt = this.members.size > 0 ? (this.#checkAt ?? 0) : Infinity;
+    const first = Math.min(this.#sync.nextWakeAt(), checkAt);
+    if (!this.#core.isRecovered) return first;
+    return Math.min(first, this.#publisher.nextWakeAt(), this.#collector.nextWakeAt(now));
+  }
+}

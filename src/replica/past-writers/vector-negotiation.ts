@@ -1,0 +1,91 @@
+/*
+ * Lets the two sides of a new link agree on a table of retired writers, without sending the table.
+ *
+ * The table is the version vector of a bucket at the time of the `hello`, without the rows of the writers
+ * that either side has seen write recently. Both sides exchange those writers, then the hashes of the
+ * remaining rows. If the hashes differ, they repeat that with four times as many writers. The agreed table is
+ * the first base of the link's vector patches (`protocol/vector-patches.ts`). Without an agreement, the first
+ * vector is sent in full.
+ */
+import { equalBytes } from '../../model/base/bytes.js';
+import { getOrCreate } from '../../model/base/collections.js';
+import type { BucketName, OriginId } from '../../model/base/ids.js';
+import type { VersionVector } from '../../model/vector/version-vector.js';
+import type { Link } from '../../protocol/link.js';
+import { MalformedMessage } from '../../protocol/codec/fields.js';
+import type { Hello, PastWritersMessage } from '../../protocol/messages.js';
+import type { ReplicaCore } from '../core/shared-state.js';
+import type { MessageHandlers, EventListeners, Component } from '../core/component.js';
+import type { Turn } from '../core/turn-context.js';
+
+/** How many of its most recent writers each side has excluded after each round. */
+const EXCLUDED_PER_ROUND = [8, 32, 128, 512, 2048];
+
+interface Negotiation {
+  /** Rounds that were begun. */
+  rounds: number;
+  expects: 'writers' | 'hash';
+}
+
+export class PastWriters implements Component {
+  readonly name = 'past-writers';
+  readonly #core: ReplicaCore;
+  /** By the table under negotiation, which the link holds. */
+  readonly #negotiations = new WeakMap<VersionVector, Negotiation>();
+  readonly handlers: MessageHandlers = {
+    pastWriters: (turn, link, message) => this.#receive(turn, link, message),
+  };
+  readonly on: EventListeners = { linked: (turn, { link, hello }) => this.#begin(turn, link, hello) };
+
+  constructor(core: ReplicaCore) {
+    this.#core = core;
+  }
+
+  #begin(turn: Turn, link: Link, { buckets, large = [] }: Hello): void {
+    for (const [name, table] of link.patches?.pending ?? []) {
+      const theirs = large.includes(name) ? buckets.find(({ bucket }) => bucket === name) : undefined;
+      if (theirs) this.#compare(turn, link, name, table, theirs.vectorHash);
+      else finish(turn, link, name, undefined);
+    }
+  }
+
+  #receive(turn: Turn, link: Link, { bucket, hash, except }: PastWritersMessage): void {
+    const table = link.patches?.pending.get(bucket);
+    const negotiation = table && this.#negotiations.get(table);
+    if (!table || negotiation?.expects !== (hash ? 'hash' : 'writers'))
+      throw new MalformedMessage('a retired message out of order');
+    if (hash) return this.#compare(turn, link, bucket, table, hash);
+    exclude(table, except);
+    negotiation.expects = 'hash';
+    turn.send(link, { type: 'pastWriters', bucket, hash: table.hash(), except: [] });
+  }
+
+  /** Both sides compare the same two hashes, so both take the same decision. */
+  #compare(turn: Turn, link: Link, bucket: BucketName, table: VersionVector, hash: Uint8Array): void {
+    if (equalBytes(table.hash(), hash)) return finish(turn, link, bucket, table);
+    const negotiation = getOrCreate(this.#negotiations, table, (): Negotiation => ({
+      rounds: 0,
+      expects: 'hash',
+    }));
+    const count = EXCLUDED_PER_ROUND[negotiation.rounds++];
+    if (count === undefined) return finish(turn, link, bucket, undefined);
+    const recent = this.#core.buckets.get(bucket)?.recentWriters.newest(count) ?? [];
+    const except = recent.filter((origin) => table.get(origin).length > 0);
+    exclude(table, except);
+    negotiation.expects = 'writers';
+    turn.send(link, { type: 'pastWriters', bucket, hash: null, except });
+  }
+}
+
+function exclude(table: VersionVector, writers: readonly OriginId[]): void {
+  for (const origin of writers) table.removeAll(origin, table.get(origin));
+}
+
+function finish(turn: Turn, link: Link, bucket: BucketName, table: VersionVector | undefined): void {
+  if (!link.patches) return;
+  const { pending, sent, received } = link.patches;
+  pending.delete(bucket);
+  // A full queue may have sent a whole vector already. That vector is then the base.
+  for (const bases of [sent, received]) if (table && !bases.has(bucket)) bases.set(bucket, table);
+  turn.releaseQueue(link);
+}

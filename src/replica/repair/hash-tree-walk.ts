@@ -1,0 +1,236 @@
+import type { OriginId } from '../../model/base/ids.js';
+import { isLive, findByDot } from '../../model/cell.js';
+import type { Entry } from '../../model/entry.js';
+import { isIdempotencyRecordKey } from '../../model/idempotency.js';
+import { pairs } from '../../model/vector/intervals.js';
+import { getExpiry } from '../../model/ttl.js';
+import type { VersionVector } from '../../model/vector/version-vector.js';
+import { estimateSize } from '../../protocol/write-size.js';
+import type { CompareMessage, ListedEntry } from '../../protocol/messages.js';
+import type { BucketState } from '../core/bucket-state.js';
+import { RANGE_SHIFTS, type RangeBlock, type RangeLevel } from '../../protocol/hash-blocks.js';
+import type { StoreView } from '../state/store-interface.js';
+import { MAX_QUERY_BLOCKS, MAX_LISTING_ENTRIES, MAX_LISTING_BYTES } from './limits.js';
+import { createDotQuery, shortHash, EMPTY_BLOCK_HASH } from './supersession.js';
+
+type SummedBlock = CompareMessage['blocks'][number];
+
+/** Something that differs, or may: an origin, or a block of a level, and what of it is still to be looked into. */
+interface Span {
+  readonly origin: OriginId;
+  readonly level: RangeLevel | typeof WHOLE_ORIGIN;
+  /** Blocks of the next finer level; of the finest one seqs. */
+  readonly from: number;
+  readonly to: number;
+  /** Only values that end are listed, instead of live entries. */
+  readonly isExpiring?: true;
+}
+
+export type RepairQuery =
+  | { readonly kind: 'compare'; readonly blocks: readonly SummedBlock[] }
+  | { readonly kind: 'listing'; readonly items: readonly ListedEntry[]; readonly spans: readonly Span[] };
+
+const COARSEST: RangeLevel = 2;
+const WHOLE_ORIGIN = 3;
+const LAST_INDEX = 2 ** (53 - RANGE_SHIFTS[COARSEST]) - 1;
+const FAN_OUT = 64;
+/**
+ * Coarsest blocks without live entries that a thorough walk asks about: 2^30 dots that were deleted or overwritten. One
+ * lie about an origin would else be a walk of years.
+ */
+const MAX_EMPTY_BLOCKS = 2 ** 14;
+
+/**
+ * Generates the queries of a repair session: first the coarsest blocks, then depth first through the blocks
+ * that differ, which needs little memory. Only live entries count, and each query reads the store again.
+ *
+ * To find entries to purge, it is enough to list the local entries. A thorough walk also finds entries that
+ * only the other peer has: it visits empty blocks and queries each covered dot.
+ */
+export class HashTreeWalk {
+  readonly #view: StoreView;
+  readonly #bucket: BucketState;
+  readonly #isThorough: boolean;
+  /** What was not looked into yet, the next one last. */
+  readonly #stack: Span[];
+  /** Coarsest blocks without live entries that may still be asked about. */
+  #emptyLeft = MAX_EMPTY_BLOCKS;
+  #hasListedExpiring = false;
+  /** Entries of the next listing. */
+  #listingLimit = MAX_LISTING_ENTRIES;
+
+  constructor(view: StoreView, bucket: BucketState, isThorough: boolean) {
+    this.#view = view;
+    this.#bucket = bucket;
+    this.#isThorough = isThorough;
+    const origins = [...bucket.vector.entries()].map(([origin]) => origin).sort((a, b) => (a < b ? 1 : -1));
+    this.#stack = origins.map((origin) => ({ origin, level: WHOLE_ORIGIN, from: 0, to: LAST_INDEX }));
+  }
+
+  /** The next question, `undefined` when there is none. The store must show all that the turn knows. */
+  next(): RepairQuery | undefined {
+    for (let top = this.#stack.at(-1); top; top = this.#stack.at(-1)) {
+      if (top.level === 0) {
+        const listing = this.#list();
+        if (listing.items.length > 0) return listing;
+      } else {
+        const blocks = this.#open(top.level);
+        if (blocks.length > 0) return { kind: 'compare', blocks };
+      }
+    }
+    return undefined;
+  }
+
+  /**
+   * Lists the values with a TTL, at the end of the walk. They are not part of the sums, so a comparison
+   * misses those whose tombstones the other peer has collected. The range is the other peer's vector and not
+   * its floor, because a floor with gaps may cover a tombstone but not the value.
+   * @param covered the version vector of the other side
+   * @returns `undefined` if they were already listed
+   */
+  nextExpiring(covered: VersionVector): RepairQuery | undefined {
+    if (this.#hasListedExpiring) return undefined;
+    this.#hasListedExpiring = true;
+    for (const [origin, set] of covered.entries())
+      for (const [from, to] of pairs(set)) this.#stack.push({ origin, level: 0, from, to, isExpiring: true });
+    return this.next();
+  }
+
+  /** These blocks of a question differ. */
+  differ(blocks: readonly RangeBlock[]): void {
+    this.#push(blocks.map(toSpan));
+  }
+
+  /**
+   * The entries of a listing from the place `judged` on have not been answered. Each listing costs what it holds: whoever
+   * answers few of them is asked about few.
+   */
+  listAgain({ items, spans }: Extract<RepairQuery, { kind: 'listing' }>, answered: number): void {
+    const first = items[answered];
+    this.#listingLimit = Math.min(MAX_LISTING_ENTRIES, 2 * (first ? answered : this.#listingLimit));
+    if (!first) return;
+    const at = spans.findIndex(
+      ({ origin, from, to }) => origin === first.origin && from <= first.seq && first.seq <= to,
+    );
+    this.#push(spans.slice(at).map((span, i) => (i === 0 ? { ...span, from: first.seq } : span)));
+  }
+
+  #push(spans: readonly Span[]): void {
+    this.#stack.push(...spans.toReversed());
+  }
+
+  /** The blocks within the next ones of this level, as many as go into a question. */
+  #open(level: Exclude<Span['level'], 0>): SummedBlock[] {
+    const blocks: SummedBlock[] = [];
+    for (let top = this.#stack.at(-1); top?.level === level; top = this.#stack.at(-1)) {
+      this.#stack.pop();
+      for (const block of this.#blocks(top.origin, (level - 1) as RangeLevel, top.from, top.to)) {
+        if (blocks.length === MAX_QUERY_BLOCKS) {
+          this.#stack.push({ ...top, from: block.index });
+          return blocks;
+        }
+        blocks.push(block);
+      }
+    }
+    return blocks;
+  }
+
+  *#blocks(
+    origin: OriginId,
+    level: RangeLevel,
+    from: number,
+    to: number,
+  ): Generator<SummedBlock, undefined, undefined> {
+    let next = from;
+    for (const { index, sum } of this.#bucket.hashTree.blocks(origin, level, from, to)) {
+      if (this.#isThorough) yield* this.#emptyBlocks(origin, level, next, index - 1);
+      yield { origin, level, index, sum: shortHash(sum) };
+      next = index + 1;
+    }
+    if (this.#isThorough) yield* this.#emptyBlocks(origin, level, next, to);
+    return undefined;
+  }
+
+  /** Of blocks that all have no live entries: those with dots that are covered. */
+  *#emptyBlocks(
+    origin: OriginId,
+    level: RangeLevel,
+    from: number,
+    to: number,
+  ): Generator<SummedBlock, undefined, undefined> {
+    const size = 2 ** RANGE_SHIFTS[level];
+    const covered = this.#bucket.vector.get(origin);
+    let next = from;
+    for (let i = 0; i < covered.length && next <= to; i += 2) {
+      const first = Math.floor((covered[i] as number) / size);
+      const last = Math.min(to, Math.floor((covered[i + 1] as number) / size));
+      for (next = Math.max(next, first); next <= last; next++) {
+        if (level === COARSEST && --this.#emptyLeft < 0) return undefined;
+        yield { origin, level, index: next, sum: EMPTY_BLOCK_HASH };
+      }
+    }
+    return undefined;
+  }
+
+  /** The live entries of the next blocks of the finest level, and inquiries about the other dots. */
+  #list(): Extract<RepairQuery, { kind: 'listing' }> {
+    const items: ListedEntry[] = [];
+    const spans: Span[] = [];
+    let bytes = 0;
+    for (let top = this.#stack.at(-1); top?.level === 0; top = this.#stack.at(-1)) {
+      if (items.length >= this.#listingLimit || bytes >= MAX_LISTING_BYTES) break;
+      const { origin } = top;
+      this.#stack.pop();
+      let next = top.from;
+      for (const { seq, key } of this.#readEntries({ ...top, from: next })) {
+        if (items.length >= this.#listingLimit || bytes >= MAX_LISTING_BYTES) {
+          this.#stack.push({ ...top, from: next });
+          return { kind: 'listing', items, spans: [...spans, { ...top, to: next - 1 }] };
+        }
+        const cell = this.#view.get(this.#bucket.name, key);
+        const entry = findByDot(cell, { origin, seq });
+        const isListed =
+          entry !== undefined && (top.isExpiring ? getExpiry(entry) < Infinity : isLive(entry));
+        items.push(...this.#buildDotQueries(origin, next, isListed ? seq - 1 : seq));
+        if (isListed) items.push(toListedEntry(entry));
+        for (const one of cell) bytes += estimateSize(one);
+        next = seq + 1;
+      }
+      items.push(...this.#buildDotQueries(origin, next, top.to));
+      spans.push(top);
+    }
+    return { kind: 'listing', items, spans };
+  }
+
+  #readEntries({ origin, from, to, isExpiring }: Span): Entry[] {
+    const { name } = this.#bucket;
+    if (!isExpiring) return [...this.#view.dots(name, origin, from, to, 'rising')];
+    const entries: Entry[] = [];
+    // One more than is listed, so that the rest is come back to.
+    for (const entry of this.#view.tombstones(name, origin, from, to))
+      if (isIdempotencyRecordKey(entry.key) || getExpiry(entry) === Infinity) continue;
+      else if (entries.push(entry) > this.#listingLimit) break;
+    return entries;
+  }
+
+  /** About the dots that are covered, of those that have no live entry here. */
+  #buildDotQueries(origin: OriginId, from: number, to: number): ListedEntry[] {
+    const queries: ListedEntry[] = [];
+    for (let seq = from; this.#isThorough && seq <= to; seq++)
+      if (this.#bucket.vector.covers({ origin, seq })) queries.push(createDotQuery(origin, seq));
+    return queries;
+  }
+}
+
+function toSpan({ origin, level, index }: RangeBlock): Span {
+  const size = level === 0 ? 2 ** RANGE_SHIFTS[0] : FAN_OUT;
+  return { origin, level: level as RangeLevel, from: index * size, to: (index + 1) * size - 1 };
+}
+
+const toListedEntry = ({ origin, seq, stamp, key, check }: Entry): ListedEntry => ({
+  origin,
+  seq,
+  stamp,
+  key,
+  check,
+});

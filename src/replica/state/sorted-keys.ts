@@ -1,0 +1,80 @@
+import { compareUtf8 } from '../../model/base/bytes.js';
+import { lowerBound } from '../../model/base/collections.js';
+import { toKeyBounds, type KeyBounds, type IndexRange } from '../../model/key-range.js';
+
+/** Keys in a block at most. */
+const MAX_BLOCK_KEYS = 512;
+
+interface Block {
+  /** No key of the block is below it, and none of the next block's is. */
+  readonly from: string;
+  readonly keys: string[];
+  isSorted: boolean;
+}
+
+/**
+ * The keys of a bucket, sorted by their UTF-8 bytes. An insert only finds the key's block. A block is sorted
+ * when it is read or split.
+ */
+export class SortedKeys {
+  readonly #blocks: Block[] = [{ from: '', keys: [], isSorted: true }];
+  /** Where the last key belonged: others often do too. */
+  #last = 0;
+
+  /** @param key one that was not there */
+  add(key: string): void {
+    const at = this.#findBlock(key);
+    const block = this.#blocks[at] as Block;
+    block.isSorted = false;
+    if (block.keys.push(key) <= MAX_BLOCK_KEYS) return;
+    const keys = sortBlock(block).splice(MAX_BLOCK_KEYS >> 1);
+    this.#blocks.splice(at + 1, 0, { from: keys[0] as string, keys, isSorted: true });
+  }
+
+  /** @param key one that is there */
+  remove(key: string): void {
+    const at = this.#findBlock(key);
+    const { keys } = this.#blocks[at] as Block;
+    keys.splice(keys.indexOf(key), 1);
+    if (keys.length === 0 && at > 0) this.#blocks.splice(at, 1);
+  }
+
+  /** The keys of a range. Nothing may be added or removed meanwhile. */
+  *within(range: IndexRange): Generator<string, undefined, undefined> {
+    const { lower, isBeyond } = toKeyBounds(range);
+    if (range.reverse === true) return yield* this.#descend(lower, isBeyond);
+    for (let at = this.#findBlock(lower); at < this.#blocks.length; at++)
+      for (const key of sortBlock(this.#blocks[at] as Block)) {
+        if (isBeyond(key)) return undefined;
+        if (key !== range.after && compareUtf8(key, lower) >= 0) yield key;
+      }
+    return undefined;
+  }
+
+  *#descend(least: string, isBeyond: KeyBounds['isBeyond']): Generator<string, undefined, undefined> {
+    const end = lowerBound(this.#blocks.length, (at) => isBeyond((this.#blocks[at] as Block).from));
+    for (let at = end - 1; at >= 0; at--)
+      for (const key of sortBlock(this.#blocks[at] as Block).toReversed()) {
+        if (compareUtf8(key, least) < 0) return undefined;
+        if (!isBeyond(key)) yield key;
+      }
+    return undefined;
+  }
+
+  /** The last block that does not begin above the key. */
+  #findBlock(key: string): number {
+    const isBehind = (at: number): boolean => {
+      const block = this.#blocks[at];
+      return block === undefined || compareUtf8(block.from, key) > 0;
+    };
+    if (isBehind(this.#last) || !isBehind(this.#last + 1))
+      this.#last = lowerBound(this.#blocks.length, isBehind) - 1;
+    return this.#last;
+  }
+}
+
+function sortBlock(block: Block): string[] {
+  if (!block.isSorted) block.keys.sort(compareUtf8);
+  block.isSorted = true;
+  return block.keys;
+}

@@ -1,0 +1,86 @@
+import { decodeMessage } from '../../protocol/codec.js';
+import { ACK_EVERY_BYTES } from '../../protocol/limits.js';
+import type { Link } from '../../protocol/link.js';
+import { MalformedMessage } from '../../protocol/codec/fields.js';
+import type { Message } from '../../protocol/messages.js';
+import { expand, hasLargeVector, LinkPatches } from '../../protocol/vector-patches.js';
+import type { ReplicaCore } from '../core/shared-state.js';
+import { type ComponentHost, reportFailure } from '../core/component.js';
+import { chargeMessageQuota } from '../core/rate-limits.js';
+import type { ReceivedMessage, ChangeSource } from '../core/inputs-and-effects.js';
+import type { Turn } from '../core/turn-context.js';
+
+/** What it weighs as a misdeed to send what we stumble over: ten in a row are too many. */
+const HANDLER_ERROR_WEIGHT = 10;
+
+/** Messages with writes, and how these have come. */
+const DELIVERY_PATHS: Partial<Record<Message['type'], ChangeSource['via']>> = {
+  push: 'push',
+  append: 'push',
+  chunk: 'delta',
+  answer: 'repair',
+};
+
+/** Decodes incoming messages and dispatches them to the components. It reports protocol violations. */
+export class MessageReceiver {
+  readonly #core: ReplicaCore;
+  readonly #components: ComponentHost;
+
+  constructor(core: ReplicaCore, components: ComponentHost) {
+    this.#core = core;
+    this.#components = components;
+  }
+
+  receive(turn: Turn, { link: id, bytes }: ReceivedMessage): void {
+    const link = this.#core.links.get(id);
+    if (!link || link.closing) return;
+    link.heardAt = this.#core.pauses.toAwakeTime(turn.now);
+    this.#core.counters.bytesReceived += bytes.length;
+    let what = 'a message';
+    try {
+      const message = decodeMessage(bytes, this.#core.options.open);
+      what = message.type;
+      this.#dispatch(turn, link, this.#expand(link, message), bytes.length);
+    } catch (error) {
+      if (error instanceof MalformedMessage)
+        return turn.emit({ kind: 'malformed', link, why: error.message });
+      reportFailure(turn, what, error);
+      turn.reportViolation(link, `a ${what} that we stumbled over`, HANDLER_ERROR_WEIGHT);
+    } finally {
+      turn.source = undefined;
+    }
+  }
+
+  #expand(link: Link, message: Message): Message {
+    if (!hasLargeVector(message)) return message;
+    const { received } = (link.patches ??= new LinkPatches());
+    return expand(message, received, (bucket) => this.#core.buckets.has(bucket));
+  }
+
+  #dispatch(turn: Turn, link: Link, message: Message, size: number): void {
+    const { type } = message;
+    if (!link.hello && type !== 'hello' && type !== 'goodbye')
+      throw new MalformedMessage(`${type} before hello`);
+    acknowledge(turn, link, size);
+    if (!chargeMessageQuota(link, message, turn.now))
+      turn.reportViolation(link, `more ${type} than anybody needs`);
+    else if (type === 'ack')
+      link.flow.acknowledged = Math.max(link.flow.acknowledged, Math.min(message.bytes, link.flow.sent));
+    else {
+      const via = DELIVERY_PATHS[type];
+      if (via && link.hello) turn.source = { peer: link.hello.peer, via };
+      // Answers belong to a question of ours (rule 7).
+      if (!this.#components.message(turn, link, message, size))
+        turn.reportViolation(link, `${type} that nobody asked for`);
+    }
+  }
+}
+
+/** Gives the other side credit for what has come. */
+function acknowledge(turn: Turn, link: Link, bytes: number): void {
+  const { flow } = link;
+  flow.received += bytes;
+  if (flow.received - flow.receivedAcknowledged < ACK_EVERY_BYTES) return;
+  flow.receivedAcknowledged = flow.received;
+  turn.send(link, { type: 'ack', bytes: flow.received });
+}

@@ -1,0 +1,71 @@
+import type { Cell } from '../../model/cell.js';
+import { TRUST_BUCKET } from '../../model/base/ids.js';
+import type { TrustStore } from '../../model/security/trust-store.js';
+import type { BucketState } from '../core/bucket-state.js';
+import type { ReplicaCore } from '../core/shared-state.js';
+import type { Component } from '../core/component.js';
+import type { Turn } from '../core/turn-context.js';
+
+/** What could not be written, as the clock is off, is tried again after so long, milliseconds. */
+const RETRY_MS = 1_000;
+/** Records in one write. */
+const MAX_RECORDS_PER_WRITE = 500;
+
+/**
+ * Replicates the trust store through its system bucket, and has links to evicted peers closed in the turn in
+ * which the eviction arrives. The trust store outlives the data store, so missing records are written again.
+ */
+export class TrustReplication implements Component {
+  readonly name = 'trust';
+  readonly #core: ReplicaCore;
+  readonly #trustStore: TrustStore;
+  readonly #bucket: BucketState;
+  #hasBegun = false;
+  /** So many of the register's records are in the bucket; by so many the links were judged. */
+  #storedCount = 0;
+  #appliedCount = 0;
+  #writeAt = 0;
+
+  constructor(core: ReplicaCore, trustStore: TrustStore, bucket: BucketState) {
+    this.#core = core;
+    this.#trustStore = trustStore;
+    this.#bucket = bucket;
+  }
+
+  begin(): void {
+    if (this.#hasBegun) return;
+    const { view, options, self } = this.#core;
+    for (const cell of view.cells(TRUST_BUCKET, {})) this.#loadCell(cell);
+    // Without a disk it has another id at each start, and records stay for ever.
+    if (options.durable) this.#trustStore.declare({ kind: 'peer', subject: self.peer });
+    this.#hasBegun = true;
+  }
+
+  end(turn: Turn): void {
+    for (const { bucket, cell } of turn.changes) if (bucket === TRUST_BUCKET) this.#loadCell(cell);
+    if (this.#appliedCount === this.#trustStore.records.length) return;
+    this.#appliedCount = this.#trustStore.records.length;
+    turn.emit({ kind: 'trustChanged' });
+  }
+
+  #loadCell(cell: Cell): void {
+    for (const { value } of cell) if (value !== null) this.#trustStore.add(value);
+  }
+
+  wake(turn: Turn): void {
+    if (turn.now < this.nextWakeAt()) return;
+    const records = this.#trustStore.records.slice(
+      this.#storedCount,
+      this.#storedCount + MAX_RECORDS_PER_WRITE,
+    );
+    const isLacking = ({ id }: { id: string }): boolean => turn.get(this.#bucket, id).length === 0;
+    const ops = records.filter(isLacking).map(({ id, json }) => ({ key: id, value: json }));
+    if (ops.length > 0) turn.emit({ kind: 'internalWrite', write: { bucket: TRUST_BUCKET, ops } });
+    if (records.some(isLacking)) this.#writeAt = turn.now + RETRY_MS;
+    else this.#storedCount += records.length;
+  }
+
+  nextWakeAt(): number {
+    return this.#storedCount < this.#trustStore.records.length ? this.#writeAt : Infinity;
+  }
+}

@@ -1,0 +1,395 @@
+import { splitIntoBatches } from '../../model/atomic-batch.js';
+import { RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { getOrCreate } from '../../model/base/collections.js';
+import { type OriginId, isSystemBucket } from '../../model/base/ids.js';
+import { type Cell, EMPTY_CELL } from '../../model/cell.js';
+import { checkPrecondition, type LocalOp } from '../../model/write-op.js';
+import { type Entry, sealEntry } from '../../model/entry.js';
+import { isIdempotencyRecordKey } from '../../model/idempotency.js';
+import {
+  fromAscending,
+  highest,
+  type Intervals,
+  NO_INTERVALS,
+  subtract,
+} from '../../model/vector/intervals.js';
+import { filterVisible } from '../../model/ttl.js';
+import { counterValue } from '../../model/policies/counter.js';
+import type { WriteContent, WriterState } from '../../model/policies/policy.js';
+import type { Stamp } from '../../model/timestamp.js';
+import { checkBatchSize, type SizedWrite } from '../../protocol/write-size.js';
+import type { BucketState } from '../core/bucket-state.js';
+import { isExhausted } from '../core/hybrid-clock.js';
+import { getClockOffset, findClockError } from '../core/clock-offset.js';
+import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
+import { checkMemory } from '../core/memory-pressure.js';
+import { reportFailure } from '../core/component.js';
+import type { LocalWrite, OpResult, WriteOutcome } from '../core/inputs-and-effects.js';
+import type { Turn } from '../core/turn-context.js';
+import { writeIdempotent } from './idempotency.js';
+
+/** What an op finds, and what it makes of it: `undefined` when there is nothing to write. */
+interface Prepared {
+  readonly cell: Cell;
+  /** Whether the key has an unexpired value. */
+  readonly found: boolean;
+  readonly content: WriteContent | undefined;
+}
+
+/** An entry that a batch is about to write. */
+type Planned = SizedWrite & { readonly above: Stamp | undefined };
+
+/** Reserves the last entry of a write for its idempotency record. */
+interface RecordSlot {
+  /** The batch that the record must join. Absent if the ops wrote nothing. */
+  batch?: OpenBatch | undefined;
+}
+
+/** New entries, by bucket. */
+type NewEntries = Map<BucketState, Entry[]>;
+
+/** Executes local writes: assigns a dot and a timestamp to each, and emits them for broadcast. */
+export class LocalWriter {
+  readonly #core: ReplicaCore;
+  /**
+   * Writes that are to be made once go out when they are on the disk, with what they have come to: would others bring them back after a crash, nobody here
+   * knew that they had been made.
+   */
+  readonly #awaitingFlush: { readonly mark: number; readonly fresh: NewEntries }[] = [];
+
+  constructor(core: ReplicaCore) {
+    this.#core = core;
+    for (const bucket of core.buckets.values())
+      bucket.ownSeq = bucket.ownSeqAtOpen = highest(bucket.vector.get(core.origin));
+  }
+
+  /**
+   * Nobody is there whose clock would tell whether ours is behind or stamps ran ahead. Then ours is taken for the one that is
+   * behind, as that of a device without a battery is after each start: what is written comes just after the newest stamp seen.
+   */
+  get #isAlone(): boolean {
+    return this.#core.links.size === 0;
+  }
+
+  write(turn: Turn, writes: readonly LocalWrite[], isAwaited = true): void {
+    const fresh: NewEntries = new Map();
+    const delayed: NewEntries = new Map();
+    const rejection = findClockError(this.#core, turn);
+    // While it is our clock that is off, a last stamp in the future proves nothing.
+    const { clock } = this.#core;
+    if (!rejection && (!this.#isAlone || isExhausted(clock.last)) && clock.ranAhead(turn.wall)) {
+      this.#changeOrigin(turn, 'the wall clock ran ahead and was set right');
+    }
+    for (const write of writes) {
+      const isDelayed = write.ops[0]?.idempotencyKey !== undefined && activeLinks(this.#core).length > 0;
+      const written = this.#tryOne(turn, write, isDelayed ? delayed : fresh, rejection);
+      if (isAwaited) turn.addWriteOutcome(written);
+    }
+    for (const [bucket, entries] of fresh) publish(turn, bucket, entries);
+    if (delayed.size === 0) return;
+    for (const [bucket, entries] of delayed) cover(turn, bucket, entries);
+    this.#awaitingFlush.push({ mark: turn.requestFlush(this.#core), fresh: delayed });
+  }
+
+  /** All that was persisted up to the request with this mark is on the disk. */
+  flushed(turn: Turn, upTo: number): void {
+    while ((this.#awaitingFlush[0]?.mark ?? Infinity) <= upTo)
+      for (const [bucket, entries] of this.#awaitingFlush.shift()?.fresh ?? [])
+        turn.emit({ kind: 'wrote', bucket, entries, wasDelayed: true });
+  }
+
+  /** Also where a mistake of ours cuts it short, what has been written until then is covered and goes out. */
+  #tryOne(
+    turn: Turn,
+    write: LocalWrite,
+    fresh: NewEntries,
+    rejection: RumeurError | undefined,
+  ): WriteOutcome {
+    try {
+      const idempotencyKey = write.ops[0]?.idempotencyKey;
+      const bucket = idempotencyKey === undefined ? undefined : this.#core.buckets.get(write.bucket);
+      if (idempotencyKey === undefined || !bucket) return rejection ?? this.#writeOne(turn, write, fresh);
+      const slot: RecordSlot = {};
+      return writeIdempotent(this.#core, turn, {
+        bucket,
+        idempotencyKey,
+        ops: write.ops,
+        execute: () => rejection ?? this.#writeOne(turn, write, fresh, slot),
+        append: (key, content) => {
+          const record = this.#issue(turn, bucket, key, EMPTY_CELL, content, slot.batch);
+          getOrCreate(fresh, bucket, () => []).push(record);
+        },
+      });
+    } catch (error) {
+      reportFailure(turn, 'a write', error);
+      return toRumeurError(error);
+    }
+  }
+
+  /** All ops of a write or, with an error, none: what they are worth is found out before the first is applied. */
+  #writeOne(turn: Turn, write: LocalWrite, fresh: NewEntries, slot?: RecordSlot): WriteOutcome {
+    const bucket = this.#core.buckets.get(write.bucket);
+    if (!bucket) return new RumeurError('BUCKET_UNKNOWN', `there is no bucket '${write.bucket}'`);
+    const { ops } = write;
+    // Lists of their full length at once: one that grows takes room for many, and most writes have one op.
+    const prepared = new Array<Prepared | undefined>(ops.length);
+    let batch: OpenBatch | undefined;
+    try {
+      if (ops.length === 1 && !slot) prepared[0] = this.#validateOp(turn, bucket, ops[0] as LocalOp);
+      else batch = this.#validateBatch(turn, bucket, ops, prepared, slot ? [planRecord(ops.length)] : []);
+      if (slot) slot.batch = batch;
+    } catch (error) {
+      return toRumeurError(error);
+    }
+    let entries = fresh.get(bucket);
+    if (!entries) fresh.set(bucket, (entries = []));
+    const results = new Array<OpResult>(ops.length);
+    for (let i = 0; i < ops.length; i++) {
+      const op = ops[i] as LocalOp;
+      // Where one key has several ops, what the later ones meet is known when the earlier ones are written.
+      const { cell, found, content } = prepared[i] ?? this.#prepare(turn, bucket, op);
+      const entry = content && this.#issue(turn, bucket, op.key, cell, content, batch);
+      if (entry) entries.push(entry);
+      const result = entry ? { found, entry, cell: turn.get(bucket, op.key) } : { found, cell };
+      results[i] =
+        'increment' in op ? { ...result, sum: counterValue(this.#filterVisible(turn, result.cell)) } : result;
+    }
+    return results;
+  }
+
+  /** @throws RumeurError when it must be refused */
+  #validateOp(turn: Turn, bucket: BucketState, op: LocalOp): Prepared {
+    const prepared = this.#prepare(turn, bucket, op);
+    this.#checkHorizon(turn, op.key, prepared.content?.above);
+    return prepared;
+  }
+
+  /**
+   * Validates all ops of a batch and its size, and takes its stamp.
+   * @param prepared receives the result for each op, unless a key occurs twice
+   * @param planned the entries that the batch will have besides those of `ops`
+   * @returns `undefined` if the ops make fewer than two entries
+   * @throws RumeurError
+   */
+  #validateBatch(
+    turn: Turn,
+    bucket: BucketState,
+    ops: readonly LocalOp[],
+    prepared: (Prepared | undefined)[],
+    planned: Planned[],
+  ): OpenBatch | undefined {
+    if (hasKeyTwice(ops)) this.#validateInOrder(turn, bucket, ops, planned);
+    else
+      for (const [i, op] of ops.entries()) {
+        const { content } = (prepared[i] = this.#validateOp(turn, bucket, op));
+        if (content) planned.push(plan(op.key, content));
+      }
+    if (planned.length < 2) return undefined;
+    checkBatchSize(planned);
+    const first = bucket.ownSeq + 1;
+    return {
+      stamp: this.#core.clock.next(turn.wall, findGreatestAbove(planned)),
+      range: { first, last: first },
+    };
+  }
+
+  /** Goes through the ops as if each were written. @throws RumeurError of the first that must be refused */
+  #validateInOrder(turn: Turn, bucket: BucketState, ops: readonly LocalOp[], planned: Planned[]): void {
+    const { clock, origin } = this.#core;
+    const simulated = new Map<string, Cell>();
+    const simulatedStamps = new Map<string, Stamp>();
+    for (const [i, op] of ops.entries()) {
+      const { cell, content } = this.#prepare(turn, bucket, op, simulated.get(op.key));
+      if (!content) continue;
+      // What this write itself puts there may step over the horizon by a moment.
+      this.#checkHorizon(
+        turn,
+        op.key,
+        content.above === simulatedStamps.get(op.key) ? undefined : content.above,
+      );
+      planned.push(plan(op.key, content));
+      const seq = Number.MAX_SAFE_INTEGER - ops.length + i;
+      const stamp = ((content.above ?? clock.last) + 1n) as Stamp;
+      const entry = sealEntry({ origin, seq, stamp, key: op.key, ...content });
+      simulatedStamps.set(op.key, stamp);
+      simulated.set(op.key, bucket.policy.admit(cell, entry) ?? cell);
+    }
+  }
+
+  /** @throws RumeurError */
+  #prepare(turn: Turn, bucket: BucketState, op: LocalOp, cell = turn.get(bucket, op.key)): Prepared {
+    const visible = this.#filterVisible(turn, cell);
+    if ('ifVersion' in op) checkPrecondition(visible, op);
+    const content = bucket.policy.prepare(cell, op, this.#getWriterState(bucket), visible);
+    const found = visible.length > 0;
+    // An expired value cannot be renewed. It can be deleted, which wins against a renewal at another peer.
+    if ('touch' in op && !found) return { cell, found, content: undefined };
+    if (typeof content?.value === 'string' && !isSystemBucket(bucket.name))
+      checkMemory(this.#core.memory, cell);
+    return { cell, found, content };
+  }
+
+  #filterVisible(turn: Turn, cell: Cell): Cell {
+    return filterVisible(cell, () => turn.wall + getClockOffset(this.#core, turn));
+  }
+
+  #checkHorizon(turn: Turn, key: string, above: Stamp | undefined): void {
+    if (above === undefined || (this.#isAlone && !isExhausted(above))) return;
+    if (this.#core.clock.isBeyondHorizon(above, turn.wall)) throw createFutureStampError(key);
+  }
+
+  #getWriterState(bucket: BucketState): WriterState {
+    const { ownSeqAtOpen, vector, droppedUpTo } = bucket;
+    return { origin: this.#core.origin, firstSeq: ownSeqAtOpen + 1, vector, droppedUpTo };
+  }
+
+  /** The next write of our origin, where `cell` stands; who calls covers it. What it replaces was checked to lie within the horizon. */
+  #issue(
+    turn: Turn,
+    bucket: BucketState,
+    key: string,
+    cell: Cell,
+    content: WriteContent,
+    batch?: OpenBatch,
+    formerStamp?: Stamp,
+  ): Entry {
+    const { clock, origin, counters } = this.#core;
+    const { value, context, meta, above } = content;
+    const stamp = batch?.stamp ?? formerStamp ?? clock.next(turn.wall, above);
+    const seq = ++bucket.ownSeq;
+    if (batch && seq > batch.range.last) batch.range.last = seq;
+    const entry = sealEntry({ origin, seq, stamp, key, value, context, meta, batch: batch?.range });
+    turn.apply(bucket, entry, cell);
+    if (!isIdempotencyRecordKey(key)) counters.writes++;
+    return entry;
+  }
+
+  /**
+   * Goes on under a new origin and writes again under it what this store has written since it was opened: others
+   * take those dots for covered and have skipped them. What they know under those dots we in turn have skipped: the
+   * dots are uncovered, to be fetched.
+   */
+  replaceRetiredWriter(turn: Turn): void {
+    const { origin: former, writerRetiredReason } = this.#core;
+    if (writerRetiredReason === undefined) return;
+    const lost = [...this.#core.buckets.values()].map((bucket) => ({
+      bucket,
+      writer: this.#getWriterState(bucket),
+      ...this.#listWritesSinceOpen(turn, bucket, former),
+    }));
+    this.#changeOrigin(turn, writerRetiredReason);
+    this.#core.writerRetiredReason = undefined;
+    for (const { bucket, writer, entries, dots } of lost) {
+      const fresh = splitIntoBatches(entries).flatMap((group) => this.#reissue(turn, bucket, group, writer));
+      // This includes the seqs of overwritten writes of batches.
+      if (bucket.ownSeq > 0) turn.cover(bucket, this.#core.origin, [1, bucket.ownSeq]);
+      publish(turn, bucket, fresh);
+      if (dots.length > 0) turn.uncover(bucket, former, dots);
+    }
+  }
+
+  /**
+   * Writes a single entry, or the remaining entries of a batch, under the new origin. The batch keeps a seq
+   * for each overwritten write. Other peers then fetch it by a delta, which brings the overwriting writes
+   * first.
+   */
+  #reissue(turn: Turn, bucket: BucketState, entries: readonly Entry[], writer: WriterState): Entry[] {
+    const { stamp: formerStamp, batch: former } = entries[0] as Entry;
+    const contents = entries.map((entry): WriteContent =>
+      isIdempotencyRecordKey(entry.key)
+        ? { value: entry.value, meta: entry.meta }
+        : bucket.policy.rewrite(entry, writer, turn.get(bucket, entry.key)),
+    );
+    // Under first-writer-wins, a later stamp would make the write lose against writes that it had beaten.
+    const stamp =
+      bucket.policy.superseder === 'older'
+        ? formerStamp
+        : this.#core.clock.next(turn.wall, findGreatestAbove(contents));
+    const shift = former ? bucket.ownSeq + 1 - former.first : 0;
+    const batch = former && { stamp, range: { first: former.first + shift, last: former.last + shift } };
+    const fresh = entries.map((entry, i) => {
+      turn.remove(bucket, entry);
+      if (batch) bucket.ownSeq = entry.seq + shift - 1;
+      const cell = turn.get(bucket, entry.key);
+      return this.#issue(turn, bucket, entry.key, cell, contents[i] as WriteContent, batch, stamp);
+    });
+    if (batch) bucket.ownSeq = batch.range.last;
+    return fresh;
+  }
+
+  /**
+   * The dots that were given away since the opening, and what still stands of their writes, oldest first. What lies
+   * beyond the horizon is left out of both: it cannot be replaced yet.
+   */
+  #listWritesSinceOpen(
+    turn: Turn,
+    bucket: BucketState,
+    origin: OriginId,
+  ): { entries: Entry[]; dots: Intervals } {
+    const { view, clock } = this.#core;
+    const [first, last] = [bucket.ownSeqAtOpen + 1, bucket.ownSeq];
+    if (last < first) return { entries: [], dots: NO_INTERVALS };
+    const rows = [...view.dots(bucket.name, origin, first, last, 'rising')];
+    const future = rows.filter(({ stamp }) => clock.isBeyondHorizon(stamp, turn.wall)).map(({ seq }) => seq);
+    const entries = rows.filter(({ stamp }) => !clock.isBeyondHorizon(stamp, turn.wall));
+    return { entries, dots: subtract([first, last], fromAscending(future)) };
+  }
+
+  #changeOrigin(turn: Turn, reason: string): void {
+    const former = this.#core.origin;
+    this.#core.origin = this.#core.random.id() as OriginId;
+    if (this.#core.clock.ranAhead(turn.wall)) this.#core.clock.restart(turn.wall);
+    for (const bucket of this.#core.buckets.values()) bucket.ownSeq = bucket.ownSeqAtOpen = 0;
+    turn.log('warn', 'writer-id-changed', `writing under a new origin: ${reason}`, {
+      former,
+      origin: this.#core.origin,
+    });
+  }
+}
+
+const plan = (key: string, { value, context, meta, above }: WriteContent): Planned => ({
+  key,
+  value,
+  context,
+  meta,
+  above,
+});
+
+/** A placeholder that is at least as large as the idempotency record of `opCount` ops. */
+const planRecord = (opCount: number): Planned => plan('', { value: ' '.repeat(512 + 128 * opCount) });
+
+const hasKeyTwice = (ops: readonly LocalOp[]): boolean =>
+  ops.length > 1 && new Set(ops.map(({ key }) => key)).size < ops.length;
+
+/** Our own new writes follow each other. */
+function publish(turn: Turn, bucket: BucketState, entries: readonly Entry[]): void {
+  cover(turn, bucket, entries);
+  if (entries.length > 0) turn.emit({ kind: 'wrote', bucket, entries });
+}
+
+function cover(turn: Turn, bucket: BucketState, entries: readonly Entry[]): void {
+  const [first] = entries;
+  if (first) turn.cover(bucket, first.origin, fromAscending(entries.map(({ seq }) => seq)));
+}
+
+const createFutureStampError = (key: string): RumeurError =>
+  new RumeurError(
+    'CLOCK_DRIFT',
+    `what stands or was deleted under '${key}' may carry a stamp too far in the future to be replaced yet`,
+    { hint: 'it was written under a clock that ran ahead; write again when that time has come' },
+  );
+
+/** The atomic batch that the writer is issuing. All of its entries share this stamp and this range. */
+export interface OpenBatch {
+  readonly stamp: Stamp;
+  /** `last` grows with each entry, because operations that change nothing get no seq. */
+  readonly range: { readonly first: number; last: number };
+}
+
+/** Returns the greatest of the stamps that the writes of a batch must exceed. */
+function findGreatestAbove(writes: readonly { readonly above?: Stamp | undefined }[]): Stamp | undefined {
+  let greatest: Stamp | undefined;
+  for (const { above } of writes)
+    if (above !== undefined && (greatest === undefined || above > greatest)) greatest = above;
+  return greatest;
+}

@@ -1,0 +1,83 @@
+import type { Link } from '../../protocol/link.js';
+import { getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
+import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/component.js';
+import type { Turn } from '../core/turn-context.js';
+import { RollbackDetector } from './rollback-detector.js';
+import { RecordRetention } from './idempotency.js';
+import { SalvageReplay } from './salvage-replay.js';
+import { LocalWriter } from './local-writer.js';
+
+/** The component for local writes and the writer id. No dot may ever name two writes (invariant 3). */
+export class WritePath implements Component {
+  readonly name = 'writes';
+  readonly #core: ReplicaCore;
+  readonly #writer: LocalWriter;
+  readonly #salvage: SalvageReplay;
+  readonly #records: RecordRetention;
+  readonly handlers: MessageHandlers;
+  readonly inputs: InputHandlers;
+  readonly on: EventListeners;
+
+  constructor(core: ReplicaCore) {
+    const writer = new LocalWriter(core);
+    const rollbackDetector = new RollbackDetector(core);
+    const salvage = new SalvageReplay(core);
+    const check = (turn: Turn, link: Link): void => rollbackDetector.check(turn, link);
+    this.#core = core;
+    this.#writer = writer;
+    this.#salvage = salvage;
+    this.#records = new RecordRetention(core);
+    // Whatever tells what others cover may show writes of our origin that we never made.
+    this.handlers = {
+      push: (turn, link, { frame }) => {
+        if (frame.origin === core.origin) check(turn, link);
+      },
+      have: check,
+      vectors: check,
+      chunk: check,
+      differ: check,
+      answer: check,
+      graft: (_turn, _link, message) => rollbackDetector.onGraft(message),
+      deltaRequest: (turn, link, { bucket: name, vector }) => {
+        const bucket = getSharedBucket(core, link, name);
+        // From the answer on it covers what is ours.
+        if (bucket) rollbackDetector.onRemoteVector(turn, link, bucket, vector);
+      },
+    };
+    this.inputs = {
+      writes: (turn, { writes }) => writer.write(turn, writes),
+      flushed: (turn, { mark }) => writer.flushed(turn, mark),
+      restore: (turn, input) => salvage.enqueue(turn, input),
+      restored: () => void (core.isRecovered = true),
+    };
+    this.on = {
+      internalWrite: (turn, { write }) => writer.write(turn, [write], false),
+      wrote: (_turn, { bucket, entries, wasDelayed }) => {
+        if (!wasDelayed) rollbackDetector.onLocalWrite(bucket, entries);
+      },
+      recorded: (turn, { bucket, key, cell }) => this.#records.update(turn, bucket.name, key, cell),
+      remoteVector: (turn, { link, bucket, covered }) =>
+        rollbackDetector.onRemoteVector(turn, link, bucket, covered),
+      same: (_turn, { bucket }) => rollbackDetector.clearOfflineWrites(bucket),
+      repairEnded: (turn, { link, report }) => {
+        // The floor of the other side is ours too.
+        if (report.mode === 'purge' && report.outcome === 'done') check(turn, link);
+      },
+    };
+  }
+
+  begin(turn: Turn): void {
+    this.#records.load(turn);
+    this.#writer.replaceRetiredWriter(turn);
+  }
+
+  wake(turn: Turn): void {
+    this.#salvage.wake(turn);
+    this.#records.deleteExpired(turn);
+  }
+
+  nextWakeAt(now: number): number {
+    if (this.#core.writerRetiredReason !== undefined) return now;
+    return Math.min(this.#salvage.nextWakeAt(now), this.#core.idempotency.nextDeleteAt);
+  }
+}
