@@ -5,9 +5,9 @@ import { DAMAGE_MUTANTS } from './mutants/damage.js';
 import { DELTA_MUTANTS } from './mutants/deltas.js';
 import { IDEMPOTENCY_MUTANTS } from './mutants/idempotency.js';
 import type { Mutant } from './mutants/mutant.js';
-import { RECONCILIATION_MUTANTS } from './mutants/reconciliation.js';
+import { RECONCILIATION_MUTANTS } from './mutants/repair.js';
 import { REST_MUTANTS } from './mutants/rest.js';
-import { RETIRED_MUTANTS } from './mutants/retired.js';
+import { RETIRED_MUTANTS } from './mutants/past-writers.js';
 import { STORE_MUTANTS } from './mutants/stores.js';
 import { TOMBSTONE_MUTANTS } from './mutants/tombstones.js';
 

@@ -22,7 +22,7 @@ import { IdempotencyWatch } from './idempotency.js';
 import { isAbove, isSameDot, OpLog } from './op-log.js';
 import { setOf } from './per-peer.js';
 import { Promises } from './promises.js';
-import { PutBackWatch } from './put-back.js';
+import { PutBackWatch } from './salvage.js';
 import { RoundWatch } from './rounds.js';
 import { SessionWatch } from './sessions.js';
 import { checkStore } from './stores.js';

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import type { ReplicaInput, LogEvent } from '../../../../src/replica/core/inputs-and-effects.js';
 import { helloOf, Subject } from '../builders.js';
-import { madeUp, RARE_PINGS } from './crowd.js';
+import { madeUp, RARE_PINGS } from './partial-view-builders.js';
 
 /** A replica, and what it has said above `debug`, by event. */
 class Talker extends Subject {

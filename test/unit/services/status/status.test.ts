@@ -7,7 +7,7 @@ import { listPeers, describeOverlay } from '../../../../src/runtime/inspection/p
 import { NEW_LINK_MS } from '../../../../src/replica/overlay/link-eviction-policy.js';
 import { activeLinks } from '../../../../src/replica/core/shared-state.js';
 import { BUCKET, digestOf, EPOCH, op, peerId, push, Subject, vector } from '../../replica/builders.js';
-import { member, tell } from '../../replica/members.builders.js';
+import { member, tell } from '../../replica/membership/builders.js';
 
 /** Whether a peer takes itself for in sync, and how many writes each neighbour lacks as far as it knows. */
 function judged({ replica }: Subject): [boolean | undefined, number[]] {

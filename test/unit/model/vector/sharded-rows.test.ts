@@ -1,0 +1,71 @@
+import { describe, expect, test } from '@jest/globals';
+import fc from '../../../tools/properties.js';
+import { toHex } from '../../../../src/model/base/bytes.js';
+import type { OriginId } from '../../../../src/model/base/ids.js';
+import { MAX_SMALL_ORIGINS, VersionVector } from '../../../../src/model/vector/version-vector.js';
+
+const writer = (n: number): OriginId => String(n * 7919).padStart(21, 'w') as OriginId;
+/** Close to the limit, so that the changes cross it in both directions. */
+const WRITERS = MAX_SMALL_ORIGINS + 2;
+
+/** A vector beside the set of its dots. */
+interface Modelled {
+  readonly vector: VersionVector;
+  readonly dots: Set<string>;
+}
+
+const dotsOf = (vector: VersionVector): string[] =>
+  [...vector.entries()]
+    .flatMap(([origin]) => [1, 2].filter((seq) => vector.covers({ origin, seq })).map((seq) => origin + seq))
+    .sort();
+
+const change = fc.record({
+  kind: fc.constantFrom('add', 'remove', 'clone', 'merge', 'compare'),
+  a: fc.nat(2),
+  b: fc.nat(2),
+  origin: fc.integer({ min: WRITERS - 5, max: WRITERS + 2 }).map(writer),
+  seq: fc.integer({ min: 1, max: 2 }),
+});
+
+function compare(a: Modelled, b: Modelled): void {
+  const only = [...a.dots].filter((dot) => !b.dots.has(dot)).sort();
+  const isEqual = only.length === 0 && a.dots.size === b.dots.size;
+  expect(dotsOf(a.vector.minus(b.vector))).toEqual(only);
+  expect(a.vector.within(b.vector)).toBe(only.length === 0);
+  expect(a.vector.equals(b.vector)).toBe(isEqual);
+  expect(toHex(a.vector.hash()) === toHex(b.vector.hash())).toBe(isEqual);
+  expect(b.vector.patched(a.vector.diff(b.vector)).toText()).toBe(a.vector.toText());
+}
+
+describe('large version vectors', () => {
+  test('behave like sets of dots, although copies share their shards', () => {
+    fc.assert(
+      fc.property(fc.array(change, { minLength: 20, maxLength: 40 }), (changes) => {
+        const all = [0, 1, 2].map((): Modelled => {
+          const vector = new VersionVector(Array.from({ length: WRITERS }, (_, n) => [writer(n), [1, 1]]));
+          return { vector, dots: new Set(dotsOf(vector)) };
+        });
+        for (const { kind, a, b, origin, seq } of changes) {
+          const [one, other] = [all[a] as Modelled, all[b] as Modelled];
+          if (kind === 'clone') all[a] = { vector: other.vector.clone(), dots: new Set(other.dots) };
+          else if (kind === 'compare') compare(one, other);
+          else if (kind === 'merge') {
+            one.vector.merge(other.vector);
+            for (const dot of other.dots) one.dots.add(dot);
+          } else if (kind === 'add') {
+            one.vector.add(origin, seq, seq);
+            one.dots.add(origin + seq);
+          } else {
+            one.vector.removeAll(origin, [seq, seq]);
+            one.dots.delete(origin + seq);
+          }
+        }
+        for (const { vector, dots } of all) {
+          expect(dotsOf(vector)).toEqual([...dots].sort());
+          expect(toHex(vector.hash())).toBe(toHex(new VersionVector([...vector.entries()].reverse()).hash()));
+        }
+      }),
+      { numRuns: 40 },
+    );
+  });
+});

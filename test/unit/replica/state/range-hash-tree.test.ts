@@ -1,0 +1,67 @@
+import { describe, expect, test } from '@jest/globals';
+import fc from '../../../tools/properties.js';
+import { type Entry, sealEntry } from '../../../../src/model/entry.js';
+import { hashEntry, SetHash } from '../../../../src/model/state-hash.js';
+import { RANGE_SHIFTS, type RangeLevel } from '../../../../src/protocol/hash-blocks.js';
+import { RangeHashTree } from '../../../../src/replica/state/range-hash-tree.js';
+import { op, origin } from '../builders.js';
+
+const LEVELS = Object.keys(RANGE_SHIFTS).map(Number) as RangeLevel[];
+
+const sumOf = (entries: Iterable<Entry>): Uint8Array => {
+  const sum = new SetHash();
+  for (const entry of entries) sum.add(hashEntry(entry));
+  return sum.toBytes();
+};
+
+const blockOf = (seq: number, level: RangeLevel): number => Math.floor(seq / 2 ** RANGE_SHIFTS[level]);
+
+/** Seqs near each other, at the edges of blocks, and far out. */
+const seq = fc.oneof(
+  fc.integer({ min: 1, max: 40 }),
+  fc
+    .tuple(fc.constantFrom(16, 1024, 65_536, 2 ** 20, 2 ** 52), fc.integer({ min: -2, max: 2 }))
+    .map(([at, by]) => at + by),
+  fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }),
+);
+const dot = fc.tuple(fc.constantFrom('a', 'b'), seq);
+
+describe('the sums of a bucket', () => {
+  test('are those of what was added and not removed: in all, and of every block of every level', () => {
+    const steps = fc.array(dot, { maxLength: 40 });
+    fc.assert(
+      fc.property(steps, dot, dot, (dots, [, one], [, other]) => {
+        const sums = new RangeHashTree();
+        const held = new Map<string, Entry>();
+        // What comes a second time goes.
+        for (const [o, at] of dots) {
+          const [name, entry] = [`${o}${at}`, sealEntry(op(o, at, 1, `k${at}`))];
+          if (held.delete(name)) sums.remove(entry);
+          else {
+            held.set(name, entry);
+            sums.add(entry);
+          }
+        }
+        const all = [...held.values()];
+        expect(sums.total.toBytes()).toEqual(sumOf(all));
+        const [low, high] = [Math.min(one, other), Math.max(one, other)];
+        for (const level of LEVELS)
+          for (const o of ['a', 'b', 'c'])
+            for (const [from, to] of [
+              [0, Infinity],
+              [blockOf(low, level), blockOf(high, level)],
+            ] as const) {
+              const own = all.filter((entry) => entry.origin === origin(o));
+              const indexes = [...new Set(own.map((entry) => blockOf(entry.seq, level)))]
+                .filter((index) => index >= from && index <= to)
+                .sort((a, b) => a - b);
+              const expected = indexes.map((index) => ({
+                index,
+                sum: sumOf(own.filter((entry) => blockOf(entry.seq, level) === index)),
+              }));
+              expect([...sums.blocks(origin(o), level, from, to)]).toEqual(expected);
+            }
+      }),
+    );
+  });
+});

@@ -1,0 +1,32 @@
+import { expect, test } from '@jest/globals';
+import fc from 'fast-check';
+import { type Entry, sealEntry } from '../../../../src/model/entry.js';
+import { hashEntry, SetHash } from '../../../../src/model/state-hash.js';
+import { getExpiry } from '../../../../src/model/ttl.js';
+import { TtlHash } from '../../../../src/replica/state/ttl-hash.js';
+import { op } from '../builders.js';
+
+const step = fc.record({
+  expiresAt: fc.integer({ min: 1, max: 600_000 }),
+  removes: fc.boolean(),
+  cutoff: fc.nat(12),
+});
+
+test('the TTL hash covers exactly the stored values that expire after the cutoff', () => {
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 40, size: 'max' }), (steps) => {
+      const hash = new TtlHash();
+      const stored: Entry[] = [];
+      for (const [i, { expiresAt, removes, cutoff }] of steps.entries()) {
+        const removed = removes ? stored.shift() : undefined;
+        const entry = removed ?? sealEntry({ ...op('x', i + 1, i + 1, `k${i}`), meta: { expiresAt } });
+        hash.update(removed ? 'remove' : 'add', entry);
+        if (!removed) stored.push(entry);
+        const expected = new SetHash();
+        for (const value of stored) if (getExpiry(value) > cutoff * 60_000) expected.add(hashEntry(value));
+        expect(hash.read(cutoff)).toEqual(expected.toBytes());
+        expect(hash.isEmpty).toBe(stored.length === 0);
+      }
+    }),
+  );
+});
