@@ -211,7 +211,7 @@ describe('join', () => {
     expect(await said(cli(['--url', plain.url, 'status']))).not.toMatch(/fingerprint|insecure|encrypted/);
     const line = await invite();
     expect(await refusal(cli(['--url', plain.url, 'join', line]))).toContain('does not speak TLS');
-    expect(third.log).toContain('anybody comes in');
+    expect(third.log).toContain('callers need neither');
     await plain.kill();
     expect(await said(third.cli('join', line))).toMatch(/^member of "shop" with first/);
     await eventually('it knows all members', async () =>

@@ -40,7 +40,14 @@ export class Recorder {
   /** @returns what ends it */
   start(): () => void {
     const port = DiskFileSystem.prototype;
-    const names = ['trace', 'create', 'append', 'flush', 'flushNames', 'remove'] as const;
+    const names = [
+      'identify',
+      'create',
+      'append',
+      'flush',
+      'flushDirectory',
+      'remove',
+    ] as const satisfies (keyof FileSystem)[];
     const real = Object.fromEntries(
       names.map((name) => [name, Reflect.get(port, name)]),
     ) as unknown as FileSystem;
