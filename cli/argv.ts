@@ -93,7 +93,7 @@ function checkInvitation(argv: readonly string[], positions: readonly number[]):
 export function parseArgv(
   argv: readonly string[],
   defaultUrl: string | undefined,
-  hasUsualPeer = false,
+  hasDefaultPeer = false,
 ): Invocation {
   const { positions, options } = splitWords(argv);
   checkInvitation(argv, positions);
@@ -111,7 +111,8 @@ export function parseArgv(
   if (command !== undefined && STANDALONE.has(command)) {
     return { kind: 'run', config: undefined, command, rest: omitPositions(argv, [firstAt]) };
   }
-  const isNamed = options.has('--url') || ((defaultUrl !== undefined || hasUsualPeer) && command !== 'start');
+  const isNamed =
+    options.has('--url') || ((defaultUrl !== undefined || hasDefaultPeer) && command !== 'start');
   if (command !== undefined && (isNamed || commandAfterConfig === undefined)) {
     // All that `start` needs may stand in the environment, and `join` makes a config.
     const needsNone = command === 'join' || (command === 'start' && second === undefined);

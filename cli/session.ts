@@ -77,10 +77,10 @@ export class CliSession {
     if (this.#config !== undefined) return resolveConfigTarget(findConfig(this.#config));
     const url = this.options.url ?? this.#defaultUrl;
     if (url !== undefined) return resolveUrlTarget(url);
-    const usual = findDefaultConfig();
-    return usual === undefined
+    const defaultConfig = findDefaultConfig();
+    return defaultConfig === undefined
       ? toTarget(await this.config(), 'the environment')
-      : resolveConfigTarget(usual);
+      : resolveConfigTarget(defaultConfig);
   }
 
   /** The options of an event that works on a bucket. */
@@ -103,10 +103,10 @@ export class CliSession {
     const target = await this.target();
     const { openConnection } = await import('./client.js');
     try {
-      const proofs = resolveCredentials(target, this.options);
+      const credentials = resolveCredentials(target, this.options);
       const way =
-        hasSecret || needsTls(target, proofs)
-          ? (await import('./security/secure-endpoint.js')).buildSecureEndpoint(target, proofs)
+        hasSecret || needsTls(target, credentials)
+          ? (await import('./security/secure-endpoint.js')).buildSecureEndpoint(target, credentials)
           : target.url;
       this.#client = await openConnection(way, this.options.timeoutMs);
       return this.#client;

@@ -32,8 +32,8 @@ export function findConfig(name: string, cwd: string = process.cwd(), root: stri
   const tried = listCandidatePaths(name, cwd, root);
   const found = tried.find((path) => statSync(path, { throwIfNoEntry: false })?.isFile() === true);
   if (found !== undefined) return found;
-  const places = tried.map((path) => (isAbsolute(name) ? path : shortenPath(path, cwd))).join(', ');
-  throw new RumeurError('CONFIG_INVALID', `no config ${JSON.stringify(name)}; looked for ${places}`, {
+  const paths = tried.map((path) => (isAbsolute(name) ? path : shortenPath(path, cwd))).join(', ');
+  throw new RumeurError('CONFIG_INVALID', `no config ${JSON.stringify(name)}; looked for ${paths}`, {
     hint: 'write one, such as { "port": 3001 }, or name another',
   });
 }

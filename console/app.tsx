@@ -41,7 +41,7 @@ export function App(): VNode {
 
 function Pages({ onRefused }: { readonly onRefused: (refusal: RumeurError) => void }): VNode {
   const route = useRoute();
-  const { value: seen, error } = useClusterStatus(route.query['at']);
+  const { value: polled, error } = useClusterStatus(route.query['at']);
   const { id, title, Page } = PAGES.find((page) => page.id === route.path[0]) ?? PAGES[0];
   const [isHelping, setHelping] = useState(false);
   useShortcuts(id, () => setHelping(true));
@@ -53,7 +53,7 @@ function Pages({ onRefused }: { readonly onRefused: (refusal: RumeurError) => vo
     if (error instanceof RumeurError && ['UNAUTHENTICATED', 'FORBIDDEN'].includes(error.code))
       onRefused(error);
   }, [error]);
-  const isLost = error !== undefined && (id !== 'simulate' || !seen);
+  const isLost = error !== undefined && (id !== 'simulate' || !polled);
   return (
     <>
       <header class="top">
@@ -72,7 +72,7 @@ function Pages({ onRefused }: { readonly onRefused: (refusal: RumeurError) => vo
           ))}
         </nav>
         <div class="here">
-          {seen && <PeerSelector clusterStatus={seen.clusterStatus} />}
+          {polled && <PeerSelector clusterStatus={polled.clusterStatus} />}
           <LogOut />
           <ThemeSwitch chosen={route.query['theme']} />
           <button class="icon" aria-label="Keys" onClick={() => setHelping(true)}>
@@ -81,10 +81,10 @@ function Pages({ onRefused }: { readonly onRefused: (refusal: RumeurError) => vo
         </div>
       </header>
       <main>
-        {seen && !seen.clusterStatus.demo && <InsecureWarning client={seen.client} />}
+        {polled && !polled.clusterStatus.demo && <InsecureWarning client={polled.client} />}
         {isLost && <ConnectionLost why={error.message} />}
         {/* What was typed there is kept. */}
-        <div hidden={isLost}>{seen && <Page route={route} {...seen} />}</div>
+        <div hidden={isLost}>{polled && <Page route={route} {...polled} />}</div>
       </main>
       {isHelping && <Help onClose={() => setHelping(false)} />}
     </>

@@ -88,25 +88,25 @@ export class SimNetwork<Peer extends NetworkPeer> {
   }
 
   dial(from: Peer, url: string): void {
-    const { incarnation: life } = from;
+    const { incarnation } = from;
     this.dials++;
     this.#world.after(this.#drawDelay(this.#random, this.#options.delayMs), () => {
-      if (from.incarnation !== life) return;
+      if (from.incarnation !== incarnation) return;
       const to = this.#world.peerAt(url);
       const cut = to && (this.#getPartitionMode(from, to) ?? this.#getPartitionMode(to, from));
       if (!to || (!to.running && cut === undefined) || cut === 'drop') {
         from.take({ kind: 'dialFailed', url, reason: 'refused' });
       } else if (cut !== undefined) {
         this.#world.after(DIAL_TIMEOUT_MS, () => {
-          if (from.incarnation === life) from.take({ kind: 'dialFailed', url, reason: 'timeout' });
+          if (from.incarnation === incarnation) from.take({ kind: 'dialFailed', url, reason: 'timeout' });
         });
       } else this.#open(from, to, url);
     });
   }
 
   #open(from: Peer, to: Peer, url: string): void {
-    const proofOf = this.authenticate?.(from, to);
-    if (this.authenticate && !proofOf) return from.take({ kind: 'dialFailed', url, reason: 'no member' });
+    const getIdentity = this.authenticate?.(from, to);
+    if (this.authenticate && !getIdentity) return from.take({ kind: 'dialFailed', url, reason: 'no member' });
     const ends = [this.#end(from), this.#end(to)] as const;
     this.#links.add({ ends });
     from.take({
@@ -115,14 +115,14 @@ export class SimNetwork<Peer extends NetworkPeer> {
       direction: 'out',
       remote: url,
       url,
-      identity: proofOf?.(to),
+      identity: getIdentity?.(to),
     });
     to.take({
       kind: 'linkOpened',
       link: ends[1].link,
       direction: 'in',
       remote: from.url,
-      identity: proofOf?.(from),
+      identity: getIdentity?.(from),
     });
   }
 
@@ -237,11 +237,11 @@ export class SimNetwork<Peer extends NetworkPeer> {
     if (!pair) return;
     const [here, there] = pair;
     this.#notifyClosed(here, reason);
-    const tell = (): void => this.#notifyClosed(there, reason);
+    const notify = (): void => this.#notifyClosed(there, reason);
     const cut = this.#getPartitionMode(from, there.peer);
-    if (cut === 'hold') there.held.push(tell);
+    if (cut === 'hold') there.held.push(notify);
     // Who is not told finds out by its pings.
-    else if (cut === undefined && !there.hasLostMessage) this.#arrive(there, 1, tell);
+    else if (cut === undefined && !there.hasLostMessage) this.#arrive(there, 1, notify);
   }
 
   #notifyClosed(end: LinkEnd<Peer>, reason: string): void {

@@ -84,9 +84,9 @@ export class SimInbox {
   }
 
   #drainAt(at: number): void {
-    const life = this.#incarnation;
+    const incarnation = this.#incarnation;
     this.#time.at(at, () => {
-      if (this.#incarnation !== life) return;
+      if (this.#incarnation !== incarnation) return;
       // It may have been stopped for longer meanwhile.
       if (this.isAwake) this.#drain();
       else this.#drainAt(this.#stoppedUntil);
@@ -94,7 +94,7 @@ export class SimInbox {
   }
 
   #drain(): void {
-    const life = this.#incarnation;
-    for (const input of this.#waiting.takeAll()) if (this.#incarnation === life) this.#handle(input);
+    const incarnation = this.#incarnation;
+    for (const input of this.#waiting.takeAll()) if (this.#incarnation === incarnation) this.#handle(input);
   }
 }

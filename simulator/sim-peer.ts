@@ -193,18 +193,18 @@ export class SimPeer {
 
   /** In the middle of a step, perhaps. A store that can be written is opened anew at once, as a peer does it. */
   #failed(): void {
-    const { incarnation: life } = this;
+    const { incarnation } = this;
     this.#hasFailed = true;
     this.#world.after(0, () => {
-      if (this.incarnation !== life) return;
+      if (this.incarnation !== incarnation) return;
       this.crash({ kept: 1 });
       if (!this.disk.full) this.start();
     });
   }
 
   /** From now on other bytes are read at a place of its log than were written. @param place how far in all of it, of 1 */
-  damage(place: number, length: number): boolean {
-    const damage = this.disk.damage(place, length);
+  damage(position: number, length: number): boolean {
+    const damage = this.disk.damage(position, length);
     if (damage) this.#world.observer.damaged?.(this, damage);
     return damage !== undefined;
   }
@@ -347,7 +347,7 @@ export class SimPeer {
   /** Callers hear of their writes, and the replica of its marks, once all that was persisted so far is on the disk. */
   #acknowledge({ writeOutcomes: answers = [], flushMark }: Step, writes: readonly LocalWrite[]): void {
     const written = answers.flatMap((answer, i) => listAcknowledged(answer, writes[i]));
-    const tell = (): void => {
+    const notify = (): void => {
       if (written.length > 0 && this.options.durable) this.#world.observer.acknowledged?.(this, written);
       if (flushMark !== undefined) this.take({ kind: 'flushed', mark: flushMark });
     };
@@ -355,8 +355,8 @@ export class SimPeer {
       this.#world.observer.acknowledged?.(this, written);
       written.length = 0;
     }
-    if (this.sabotage.flushesInWords) this.#world.after(0, tell);
-    else if (written.length > 0 || flushMark !== undefined) this.store.whenFlushed(tell);
+    if (this.sabotage.flushesInWords) this.#world.after(0, notify);
+    else if (written.length > 0 || flushMark !== undefined) this.store.whenFlushed(notify);
   }
 
   /** Callers' writes; of one moment, they come in one input, as in a real peer. */

@@ -66,11 +66,11 @@ async function runPhase(options: ChurnOptions, from: number, to: number): Promis
       ),
     );
     if (from === 0) await load(peers, options);
-    let told = performance.now();
+    let reportedAt = performance.now();
     for (let sweep = from; sweep < to; sweep++) {
       await sweepOnce(peers, sweep, options);
-      if (performance.now() - told < PROGRESS_MS) continue;
-      told = performance.now();
+      if (performance.now() - reportedAt < PROGRESS_MS) continue;
+      reportedAt = performance.now();
       options.progress(`${sweep * options.keys} of ${options.rounds} rounds`);
     }
     await waitUntil('nothing is left of them', async () =>

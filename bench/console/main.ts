@@ -74,7 +74,7 @@ async function watch(browser: Browser, url: string, child: ChildProcess): Promis
       devtools.send('Runtime.getHeapUsage'),
       devtools.send('Memory.getDOMCounters'),
     ]);
-    const says = (await page.locator('.side h2 span').allTextContents()).join('; ');
+    const label = (await page.locator('.side h2 span').allTextContents()).join('; ');
     child.send('heap');
     const figures = [
       (row * minutes) / ROWS,
@@ -84,7 +84,7 @@ async function watch(browser: Browser, url: string, child: ChildProcess): Promis
       nodes,
       (await nextMessage<number>(child)) / 1e6,
     ];
-    console.log(`| ${figures.map((figure) => formatNumber(figure)).join(' | ')} | ${says} |`);
+    console.log(`| ${figures.map((figure) => formatNumber(figure)).join(' | ')} | ${label} |`);
   }
 }
 

@@ -1,10 +1,10 @@
-import type { BroadcastStrategy } from '../../simulator/experiment/cluster-setup.js';
+import type { BroadcastMode } from '../../simulator/experiment/cluster-setup.js';
 import { buildLossRates } from '../../simulator/experiment/cluster-setup.js';
 import { runCrash } from '../../simulator/experiment/mass-crash.js';
 import { runSteady, type SteadyOptions } from '../../simulator/experiment/steady-state.js';
 import type { RunMetrics, Metric, ExperimentRow, ExperimentRun, ExperimentTable } from './markdown-table.js';
 
-const BOTH: Readonly<Record<string, BroadcastStrategy>> = {
+const BOTH: Readonly<Record<string, BroadcastMode>> = {
   trees: { kind: 'tree' },
   flooding: { kind: 'flood' },
 };
@@ -29,8 +29,7 @@ const minMetric = (name: string, show: Metric['show']): Metric => ({ name, over:
 const NO_ROUND_MS = 60_000;
 
 /** Floods need not learn. */
-const countWarmUpWrites = ({ kind }: BroadcastStrategy, writes: number): number =>
-  kind === 'tree' ? writes : 0;
+const countWarmUpWrites = ({ kind }: BroadcastMode, writes: number): number => (kind === 'tree' ? writes : 0);
 
 /** @param quick smaller clusters: all within a minute */
 export const buildExperiments = (quick: boolean): readonly ExperimentTable[] => [
@@ -50,11 +49,11 @@ function redundancy(quick: boolean): ExperimentTable {
     run: (run) => {
       const warmUp = countWarmUpWrites(run.strategy, 5);
       const { steady } = runSteady({ ...run, peers, degree, writers: peers, warmUp, writes: 2 });
-      const { window: stretch, traffic } = steady;
+      const { window, traffic } = steady;
       return {
-        redundancy: stretch.redundancy,
-        'bytes of pushes / least': traffic.pushBytes / stretch.minBytes,
-        'all bytes / least': traffic.bytes / stretch.minBytes,
+        redundancy: window.redundancy,
+        'bytes of pushes / least': traffic.pushBytes / window.minBytes,
+        'all bytes / least': traffic.bytes / window.minBytes,
       };
     },
   });

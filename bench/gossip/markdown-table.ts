@@ -1,4 +1,4 @@
-import type { BroadcastStrategy } from '../../simulator/experiment/cluster-setup.js';
+import type { BroadcastMode } from '../../simulator/experiment/cluster-setup.js';
 
 /** What one run gave, by the names of the metrics; `null`: never. */
 export type RunMetrics = Readonly<Record<string, number | null>>;
@@ -12,7 +12,7 @@ export interface Metric {
 
 export interface ExperimentRun {
   readonly seed: number;
-  readonly strategy: BroadcastStrategy;
+  readonly strategy: BroadcastMode;
   /** Of 1: how much is done. */
   readonly progress: (share: number) => void;
 }
@@ -30,7 +30,7 @@ export interface ExperimentTable {
   readonly title: string;
   /** What was done, in a sentence or two. */
   readonly note: string;
-  readonly strategies: Readonly<Record<string, BroadcastStrategy>>;
+  readonly strategies: Readonly<Record<string, BroadcastMode>>;
   /** Where several strategies go; default: a column each for every metric. */
   readonly strategiesAre?: 'columns' | 'rows';
   readonly metrics: readonly Metric[];

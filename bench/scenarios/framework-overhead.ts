@@ -23,19 +23,19 @@ export interface Endpoint {
 }
 
 /** What a peer answers in a second, beside the framework alone, which answers the same body and does nothing. */
-export const compareWithFramework = (door: Endpoint): BenchScenario => ({
-  name: door.name,
+export const compareWithFramework = (endpoint: Endpoint): BenchScenario => ({
+  name: endpoint.name,
   // Together they take longer than a quick run of all others.
   isExtra: true,
   async run({ rounds, progress }): Promise<BenchRound[]> {
     const results: BenchRound[] = [];
     for (let round = 1; round <= rounds; round++) {
-      progress(`${door.name}, round ${round} of ${rounds}`);
-      results.push(await compare(door));
+      progress(`${endpoint.name}, round ${round} of ${rounds}`);
+      results.push(await compare(endpoint));
     }
     return results;
   },
-  judge: (rounds) => buildVerdict(door, rounds),
+  judge: (rounds) => buildVerdict(endpoint, rounds),
 });
 
 function buildVerdict({ name, least, clients }: Endpoint, rounds: readonly BenchRound[]): BenchVerdict {

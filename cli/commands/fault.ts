@@ -41,8 +41,8 @@ amiss afterwards.`,
     const delay = parseDelay(verb, getTextOption(context, 'by'));
     const client = await context.session.connect();
     const [peer, other] = await Promise.all(words.map((word) => resolvePeerName(client, word)));
-    const whom = isOfPeer ? { peer } : { links: await resolveLinks(client, peer, other) };
-    const demo = await injectFault(client, { do: verb, ...whom, ...delay });
+    const subject = isOfPeer ? { peer } : { links: await resolveLinks(client, peer, other) };
+    const demo = await injectFault(client, { do: verb, ...subject, ...delay });
     await print(`${context.session.json ? JSON.stringify(demo) : formatTopology(demo)}\n`);
     return undefined;
   },

@@ -181,7 +181,7 @@ class Import {
         const routed = isManifest(line) ? undefined : this.#route(line, progress);
         if (!routed) continue;
         if ((routed.entry.expiresAt ?? Infinity) <= Date.now()) this.#expired++;
-        else await this.#senderTo(routed, progress).add(routed.entry);
+        else await this.#getSender(routed, progress).add(routed.entry);
       }
       progress.update(position, this.#written);
     }
@@ -210,7 +210,7 @@ class Import {
     return isInvalidRecord(checked) ? checked : { entry, ...target };
   }
 
-  #senderTo({ bucket, policy }: Routed, progress: TransferProgress): BatchSender {
+  #getSender({ bucket, policy }: Routed, progress: TransferProgress): BatchSender {
     const { client, session } = this.#to;
     return getOrCreate(
       this.#senders,

@@ -36,12 +36,12 @@ least, as long as it runs.`,
 
 function formatTrace({ arrivals }: Trace, clusterStatus: ClusterStatus): string {
   const names = namesById(clusterStatus);
-  const nameOf = (id: string | null): string => (id === null ? '-' : (names.get(id) ?? id));
+  const getPeerName = (id: string | null): string => (id === null ? '-' : (names.get(id) ?? id));
   const rows = arrivals.map(({ peer, ms, via, from, hops }) => [
-    nameOf(peer),
+    getPeerName(peer),
     ms === null ? '-' : `${ms} ms`,
     via ?? 'has it',
-    nameOf(from),
+    getPeerName(from),
     String(hops ?? '-'),
   ]);
   const others = clusterStatus.peers

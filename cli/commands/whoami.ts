@@ -14,8 +14,10 @@ export const command: CommandModule = {
     const client = await session.connect();
     const { value } = await client.call('whoami', {});
     const { name, grants, expiresAt } = value as Identity;
-    const who = `${name ?? 'anybody, without a token'}${expiresAt === null ? '' : `, ${formatExpiry(expiresAt)}`}`;
-    await print(`${session.json ? JSON.stringify(value) : [who, ...grants].map(formatName).join('\n  ')}\n`);
+    const identity = `${name ?? 'anybody, without a token'}${expiresAt === null ? '' : `, ${formatExpiry(expiresAt)}`}`;
+    await print(
+      `${session.json ? JSON.stringify(value) : [identity, ...grants].map(formatName).join('\n  ')}\n`,
+    );
     return undefined;
   },
 };

@@ -26,11 +26,11 @@ export function formatGossipStats(counters: Readonly<Record<string, number>>): s
 type Counter = (name: string) => number;
 
 function formatReceived(of: Counter): string[] {
-  const [needless, byDeltas] = [of('pushesDuplicate'), of('deltaEntriesReceived')];
-  const needed = of('pushesReceived') - needless;
-  if (needed + needless + byDeltas === 0) return [];
-  const copies = `${formatCount(needless)} needless ${needless === 1 ? 'copy' : 'copies'}`;
-  const redundancy = (needless / Math.max(1, needed)).toFixed(2);
+  const [duplicates, byDeltas] = [of('pushesDuplicate'), of('deltaEntriesReceived')];
+  const needed = of('pushesReceived') - duplicates;
+  if (needed + duplicates + byDeltas === 0) return [];
+  const copies = `${formatCount(duplicates)} needless ${duplicates === 1 ? 'copy' : 'copies'}`;
+  const redundancy = (duplicates / Math.max(1, needed)).toFixed(2);
   const hops = of('hops') / of('hopsCounted');
   return [
     `received ${formatWrites(needed)} by push and ${formatCount(byDeltas)} by comparison; ${copies}, redundancy ${redundancy}`,

@@ -16,23 +16,28 @@ export function formatLeader({
   failureTolerance,
   warning,
 }: Leadership): string {
-  const who = leader ? `${formatName(leader.name)} leads` : pc.red('no leader');
+  const leaderName = leader ? `${formatName(leader.name)} leads` : pc.red('no leader');
   const linked = `${voters.filter((voter) => voter.linked).length} of ${voters.length} voters are linked`;
   const tolerance = failureTolerance < 0 ? pc.red('no quorum') : `${failureTolerance || 'no'} more may fail`;
   return [
-    `${who} in term ${term}; this peer is ${role}, ${linked}, ${tolerance}${uncommitted > 0 ? `; uncommitted writes: ${uncommitted}` : ''}`,
+    `${leaderName} in term ${term}; this peer is ${role}, ${linked}, ${tolerance}${uncommitted > 0 ? `; uncommitted writes: ${uncommitted}` : ''}`,
     ...(nextVoters ? [`the voters are about to be ${formatNames(nextVoters.map(({ name }) => name))}`] : []),
     ...(warning === undefined ? [] : [pc.yellow(formatName(warning))]),
   ].join('\n  ');
 }
 
 export function formatVoters(leadership: Leadership): string {
-  const stateOf = ({ id, linked, state }: VoterInfo): string => {
+  const getVoterState = ({ id, linked, state }: VoterInfo): string => {
     if (state === 'replaced') return 'replaced, cannot vote';
     if (id === leadership.leader?.id) return 'leader';
     return !linked ? 'not linked' : state === 'up' ? 'linked' : 'not responding';
   };
-  const rows = leadership.voters.map((voter) => [voter.name, voter.url ?? '', voter.id, stateOf(voter)]);
+  const rows = leadership.voters.map((voter) => [
+    voter.name,
+    voter.url ?? '',
+    voter.id,
+    getVoterState(voter),
+  ]);
   return `${formatLeader(leadership)}\n${rows.length === 0 ? '' : `\n${formatTable(['voter', 'url', 'id', 'state'], rows)}`}`;
 }
 

@@ -17,7 +17,7 @@ import { DEFAULT_CONFIG_FILE } from '../default-config.js';
 import { withKeyring } from './keyring.js';
 import { isSecure } from '../../src/config/security-mode.js';
 
-const [ANYWHERE, USUAL_PORT] = ['0.0.0.0', 3001];
+const [ANYWHERE, DEFAULT_PORT] = ['0.0.0.0', 3001];
 
 export interface Redemption {
   readonly joined: JoinResult;
@@ -94,7 +94,7 @@ async function draftConfig(url: string): Promise<ConfigInput> {
   return new EnvironmentOverrides(process.env, false).applyTo({
     name: /^[\w-]{1,64}/.exec(hostname())?.[0] ?? 'peer',
     host: ANYWHERE,
-    port: await findNextFreePort(theirs < 1024 ? USUAL_PORT : theirs, ANYWHERE),
+    port: await findNextFreePort(theirs < 1024 ? DEFAULT_PORT : theirs, ANYWHERE),
     // Not by the name: that may be changed, or be that of another config here.
     dataDir: '.rumeur/rumeur',
   }) as ConfigInput;

@@ -15,8 +15,8 @@ export const getFingerprint = ({ publicKey }: X509Certificate): string =>
   computeDigest(publicKey.export({ type: 'spki', format: 'der' }));
 
 function hasFingerprint(socket: TLSSocket, fingerprint: string): boolean {
-  const shown = socket.getPeerX509Certificate();
-  return shown !== undefined && getFingerprint(shown) === fingerprint;
+  const certificate = socket.getPeerX509Certificate();
+  return certificate !== undefined && getFingerprint(certificate) === fingerprint;
 }
 
 /** It never names the key that was found: people would copy it from here. */

@@ -60,12 +60,12 @@ function parseIntegerOption(
 }
 
 /** `500ms`, `30s`, `2m` */
-function parseDurationOption(written: RawOptions, name: string, mostMs: number): number | undefined {
+function parseDurationOption(written: RawOptions, name: string, maxMs: number): number | undefined {
   const text = written[name];
   if (text === undefined) return undefined;
   const millis = parseDuration(text);
-  if (millis !== undefined && millis <= mostMs) return millis;
-  const most = mostMs < 60_000 ? `${mostMs / 1000}s` : `${mostMs / 60_000}m`;
+  if (millis !== undefined && millis <= maxMs) return millis;
+  const most = maxMs < 60_000 ? `${maxMs / 1000}s` : `${maxMs / 60_000}m`;
   throw invalidOptionError(
     `--${name} ${JSON.stringify(text)} is not a time up to ${most}, such as ${EXAMPLES[name]}`,
   );

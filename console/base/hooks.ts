@@ -66,9 +66,9 @@ export function usePoll<T>(
         (error: unknown) => take({ error: error as Error }),
       );
     };
-    const take = (news: Partial<typeof state>): void => {
+    const take = (changes: Partial<typeof state>): void => {
       if (signal.aborted) return;
-      setState((former) => ({ ...former, ...news }));
+      setState((former) => ({ ...former, ...changes }));
       if (pauseMs < Infinity) setTimeout(poll, pauseMs);
     };
     poll();

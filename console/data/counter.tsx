@@ -6,7 +6,7 @@ import { Form } from './form.js';
 import { REFRESH_INTERVAL_MS } from './route-state.js';
 import { type KeyProps, formatWriter } from './key-state.js';
 
-export function CounterEditor({ client, bucket, name, seen, isBusy, write }: KeyProps): VNode {
+export function CounterEditor({ client, bucket, name, keyState, isBusy, write }: KeyProps): VNode {
   // The parts need not add up to it: one may have taken over others.
   const { value: sum, error } = usePoll(
     () => client.call<number | null>('get', name, { bucket }),
@@ -17,7 +17,9 @@ export function CounterEditor({ client, bucket, name, seen, isBusy, write }: Key
     <>
       <p class="counted">{sum === undefined ? '…' : formatNumber(sum ?? 0)}</p>
       <p class="soft">
-        {seen.values.map((part) => `${formatNumber(Number(part.value))} at ${formatWriter(part)}`).join(', ')}
+        {keyState.values
+          .map((part) => `${formatNumber(Number(part.value))} at ${formatWriter(part)}`)
+          .join(', ')}
       </p>
       <Form
         class="one-line"

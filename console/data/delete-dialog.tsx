@@ -9,12 +9,12 @@ const UNCONDITIONAL: Partial<Record<string, string>> = {
 };
 
 /** What the question shows is what goes, whatever comes while it is open. */
-export function DeleteDialog({ client, name, seen, write }: KeyProps): VNode {
+export function DeleteDialog({ client, name, keyState, write }: KeyProps): VNode {
   const [meant, setMeant] = useState<KeyState | undefined>(undefined);
   return (
     <>
-      {(seen.values.length > 0 || seen.more) && (
-        <button type="button" class="btn small" onClick={() => setMeant(seen)}>
+      {(keyState.values.length > 0 || keyState.more) && (
+        <button type="button" class="btn small" onClick={() => setMeant(keyState)}>
           Delete…
         </button>
       )}

@@ -15,7 +15,7 @@ export interface DraftContent {
 
 export interface EditorDraft extends DraftContent {
   /** What its writer had before the eyes: the condition. */
-  readonly seen: KeyState;
+  readonly keyState: KeyState;
   /** Of several values, the version of the one that it began with; none where they were joined. */
   readonly chosen?: string | undefined;
   /** As typed; until then it ends when the value that it replaces would have. */
@@ -42,10 +42,10 @@ export const mergeSiblings = ({ values }: KeyState): string | undefined =>
   values.length > 1 ? mergeJsonLists(values.map(({ value = '' }) => value)) : undefined;
 
 /** What is offered before anything is typed. */
-export function createDraft(seen: KeyState): EditorDraft {
-  const [union, last] = [mergeSiblings(seen), seen.values.at(-1)];
-  if (union !== undefined) return { seen, ...toEditable(union) };
-  return { seen, chosen: last?.version, ...(last ? toDraftContent(last) : EMPTY_DRAFT) };
+export function createDraft(keyState: KeyState): EditorDraft {
+  const [union, last] = [mergeSiblings(keyState), keyState.values.at(-1)];
+  if (union !== undefined) return { keyState, ...toEditable(union) };
+  return { keyState, chosen: last?.version, ...(last ? toDraftContent(last) : EMPTY_DRAFT) };
 }
 
 export const describeKind = ({ kind, text }: DraftContent): string =>
@@ -57,7 +57,7 @@ export const parseTags = ({ tags = '' }: EditorDraft): string[] =>
     .map((tag) => tag.trim())
     .filter(Boolean);
 
-export function getTtlMs({ seconds, seen: { endsAt } }: EditorDraft): number | undefined {
+export function getTtlMs({ seconds, keyState: { endsAt } }: EditorDraft): number | undefined {
   if (seconds === undefined) return endsAt && Math.max(1, endsAt - Date.now());
   return seconds === '' ? undefined : 1_000 * Number(seconds);
 }
@@ -71,12 +71,12 @@ function toJson(content: DraftContent): string {
 }
 
 /** @throws RumeurError */
-export async function save(place: DataRouteState, draft: EditorDraft): Promise<void> {
-  const { seen, unread } = draft;
-  const value = unread ? await fetchFullValue(place, seen, unread) : toJson(draft);
+export async function save(routeState: DataRouteState, draft: EditorDraft): Promise<void> {
+  const { keyState, unread } = draft;
+  const value = unread ? await fetchFullValue(routeState, keyState, unread) : toJson(draft);
   const tags = parseTags(draft);
-  await place.client.call('set', place.name, value, {
-    ...buildWriteCondition(seen),
+  await routeState.client.call('set', routeState.name, value, {
+    ...buildWriteCondition(keyState),
     raw: typeof value === 'string',
     ttlMs: getTtlMs(draft),
     ...(tags.length > 0 && { tags }),

@@ -37,12 +37,12 @@ function useUnsaved(
 
 /** It follows the key until something is changed in it; from then on only its writer moves the text, or the condition. */
 export function Editor(props: KeyProps): VNode {
-  const { seen, write, isBusy } = props;
+  const { keyState, write, isBusy } = props;
   const [own, setOwn] = useUnsaved(`${props.bucket}/${props.name}`);
-  const draft = useMemo(() => own ?? createDraft(seen), [own, seen]);
-  const change = (news: Partial<EditorDraft>): void =>
-    setOwn((former) => ({ ...(former ?? draft), ...news }));
-  const { values, policy } = draft.seen;
+  const draft = useMemo(() => own ?? createDraft(keyState), [own, keyState]);
+  const change = (changes: Partial<EditorDraft>): void =>
+    setOwn((former) => ({ ...(former ?? draft), ...changes }));
+  const { values, policy } = draft.keyState;
   const isFinal = policy === 'fww' && values.length > 0;
   const send = async (): Promise<void> => {
     await save(props, draft);
@@ -56,8 +56,8 @@ export function Editor(props: KeyProps): VNode {
       {draft.unread ? (
         <LazyValue
           key={draft.unread.version}
-          place={props}
-          seen={draft.seen}
+          routeState={props}
+          keyState={draft.keyState}
           value={draft.unread}
           isFinal={isFinal}
           change={change}
@@ -72,8 +72,8 @@ export function Editor(props: KeyProps): VNode {
           onInput={({ currentTarget }) => change({ text: currentTarget.value })}
         />
       )}
-      {!isBusy && getStateVersion(seen) !== getStateVersion(draft.seen) && (
-        <ConcurrentChange seen={seen} draft={draft} change={change} />
+      {!isBusy && getStateVersion(keyState) !== getStateVersion(draft.keyState) && (
+        <ConcurrentChange keyState={keyState} draft={draft} change={change} />
       )}
       {isFinal ? (
         <small>The first write stays: it can be neither changed nor deleted.</small>
@@ -100,32 +100,37 @@ export function Editor(props: KeyProps): VNode {
 }
 
 function getSaveLabel(draft: EditorDraft): string {
-  const { values } = draft.seen;
+  const { values } = draft.keyState;
   if (values.length > 1) return 'Save for everybody';
   const lost = (values[0]?.tags ?? 0) - parseTags(draft).length;
   return lost > 0 ? `Save and drop ${pluralize(lost, 'tag')}` : 'Save';
 }
 
-const ConcurrentChange = ({ seen, draft, change }: DraftProps & { readonly seen: KeyState }): VNode => (
+const ConcurrentChange = ({
+  keyState,
+  draft,
+  change,
+}: DraftProps & { readonly keyState: KeyState }): VNode => (
   <div class="meanwhile">
-    <b role="alert">{seen.values.length > 0 ? 'It has changed meanwhile' : 'It is gone meanwhile'}</b>
-    {seen.values.map((write) => (
+    <b role="alert">{keyState.values.length > 0 ? 'It has changed meanwhile' : 'It is gone meanwhile'}</b>
+    {keyState.values.map((write) => (
       <p key={write.version}>
         <code>{write.value ?? formatPreview(write)}</code> by {formatWriter(write)}
       </p>
     ))}
-    {seen.endsAt !== undefined && draft.seconds === undefined && (
+    {keyState.endsAt !== undefined && draft.seconds === undefined && (
       <p>
-        It ends in {formatElapsed(seen.endsAt - Date.now())}. So will yours, unless you say otherwise below.
+        It ends in {formatElapsed(keyState.endsAt - Date.now())}. So will yours, unless you say otherwise
+        below.
       </p>
     )}
-    {seen.policy !== 'fww' && !draft.unread && (
+    {keyState.policy !== 'fww' && !draft.unread && (
       <button
         type="button"
         class="btn small"
         onClick={({ currentTarget }) => {
           currentTarget.form?.querySelector('textarea')?.focus();
-          change({ seen });
+          change({ keyState });
         }}
       >
         Seen, go on with mine
@@ -136,7 +141,7 @@ const ConcurrentChange = ({ seen, draft, change }: DraftProps & { readonly seen:
 
 /** What is said beside the value. */
 function MetadataFields({ draft, change }: DraftProps): VNode {
-  const { policy, values } = draft.seen;
+  const { policy, values } = draft.keyState;
   const [ttlMs, tags] = [getTtlMs(draft), values[0]?.tags];
   // A field that counts down cannot be typed in.
   const [held, setHeld] = useState<string | undefined>(undefined);

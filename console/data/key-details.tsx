@@ -13,34 +13,34 @@ import { fetchKeyState } from './key-state.js';
 import { KeyHistory } from './key-history.js';
 
 /** A key, or the question for the name of a new one. It takes the focus, and gives it back. */
-export function KeyDetails(place: DataRouteState): VNode {
+export function KeyDetails(routeState: DataRouteState): VNode {
   const pane = useRef<HTMLElement>(null);
   useLayoutEffect(() => {
     const opener = document.activeElement as HTMLElement | null;
-    pane.current?.querySelector<HTMLElement>(place.name ? 'h2' : 'input')?.focus();
+    pane.current?.querySelector<HTMLElement>(routeState.name ? 'h2' : 'input')?.focus();
     // On a phone the list is not back before this has gone.
     return () => queueMicrotask(() => document.activeElement === document.body && opener?.focus());
   }, []);
   useWindowEvent('keydown', ({ key }) => {
     if (key === 'Escape' && !document.querySelector('dialog, .unsaved, #find:focus'))
-      location.assign(buildKeyLink(place, ''));
+      location.assign(buildKeyLink(routeState, ''));
   });
   return (
     <section ref={pane} class="open-key" aria-label="The open key">
       <header class="one-line">
-        <h2 tabIndex={-1}>{place.name || 'A new key'}</h2>
-        <a class="btn small" href={buildKeyLink(place, '')}>
+        <h2 tabIndex={-1}>{routeState.name || 'A new key'}</h2>
+        <a class="btn small" href={buildKeyLink(routeState, '')}>
           Close
         </a>
       </header>
-      {place.name ? (
-        <Contents {...place} />
+      {routeState.name ? (
+        <Contents {...routeState} />
       ) : (
-        <Form class="one-line" onSend={({ key = '' }) => location.replace(buildKeyLink(place, key))}>
+        <Form class="one-line" onSend={({ key = '' }) => location.replace(buildKeyLink(routeState, key))}>
           <input
             name="key"
             aria-label="Its name"
-            defaultValue={place.route.query['prefix'] ?? ''}
+            defaultValue={routeState.route.query['prefix'] ?? ''}
             required
             {...VERBATIM}
           />
@@ -51,44 +51,45 @@ export function KeyDetails(place: DataRouteState): VNode {
   );
 }
 
-function Contents(place: DataRouteState): VNode {
+function Contents(routeState: DataRouteState): VNode {
   const {
-    value: seen,
+    value: keyState,
     error,
     refresh,
-  } = usePoll(() => fetchKeyState(place), REFRESH_INTERVAL_MS, [place.client]);
+  } = usePoll(() => fetchKeyState(routeState), REFRESH_INTERVAL_MS, [routeState.client]);
   const action = useAction();
-  if (!seen) return <ErrorMessage error={error} />;
+  if (!keyState) return <ErrorMessage error={error} />;
   const write = (act: () => Promise<unknown>): void => action.run(() => act().finally(refresh));
-  const props = { ...place, seen, write, isBusy: action.isBusy };
-  const Kind = seen.policy === 'counter' ? CounterEditor : seen.policy === 'set' ? SetMembers : Editor;
+  const props = { ...routeState, keyState, write, isBusy: action.isBusy };
+  const Kind =
+    keyState.policy === 'counter' ? CounterEditor : keyState.policy === 'set' ? SetMembers : Editor;
   return (
     <>
       <ErrorMessage error={error} />
       <Kind {...props} />
-      <KeyError place={place} error={action.error} />
-      {seen.policy !== 'fww' && <DeleteDialog {...props} />}
-      <KeyHistory seen={seen} />
+      <KeyError routeState={routeState} error={action.error} />
+      {keyState.policy !== 'fww' && <DeleteDialog {...props} />}
+      <KeyHistory keyState={keyState} />
     </>
   );
 }
 
 /** Where only the leader would have taken it, with the way to who leads now. */
 function KeyError({
-  place,
+  routeState,
   error,
 }: {
-  readonly place: DataRouteState;
+  readonly routeState: DataRouteState;
   readonly error: Error | undefined;
 }): VNode {
-  const { clusterStatus, brief, name } = place;
+  const { clusterStatus, brief, name } = routeState;
   const leader = brief.leadership?.leader;
   if (!(error instanceof RumeurError) || error.code !== 'NOT_LEADER' || !leader)
     return <ErrorMessage error={error} />;
   // Its url is what another peer says.
   const there = clusterStatus.demo
-    ? buildKeyLink(place, name, { at: leader.name })
-    : leader.url?.startsWith('http') && `${leader.url}/${buildKeyLink(place, name)}`;
+    ? buildKeyLink(routeState, name, { at: leader.name })
+    : leader.url?.startsWith('http') && `${leader.url}/${buildKeyLink(routeState, name)}`;
   return (
     <p class="problem" role="alert">
       Nothing was written: only the leader takes writes, and that is{' '}

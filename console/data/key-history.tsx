@@ -10,8 +10,8 @@ const PREVIEW_BYTES = 200;
 const ARRIVAL_LABELS = { push: '', delta: ' in catching up', repair: ' in a repair' };
 
 /** The writes that this peer knows of a key, the last to come first. */
-export function KeyHistory({ seen }: { readonly seen: KeyState }): VNode | null {
-  const { bucket, policy, writes, replaced, values, more } = seen;
+export function KeyHistory({ keyState }: { readonly keyState: KeyState }): VNode | null {
+  const { bucket, policy, writes, replaced, values, more } = keyState;
   const steps = [...writes, ...replaced.map(asWrite)].sort(
     (a, b) => (b.received?.at ?? 0) - (a.received?.at ?? 0) || (a.timestamp < b.timestamp ? 1 : -1),
   );

@@ -22,10 +22,10 @@ interface Page {
   readonly after: string | undefined;
 }
 
-async function fetchPage(place: DataRouteState): Promise<Page> {
-  const { client, bucket, route } = place;
+async function fetchPage(routeState: DataRouteState): Promise<Page> {
+  const { client, bucket, route } = routeState;
   const { prefix, after: start, before: end, conflicts } = route.query;
-  const address = buildKeyLink(place, '');
+  const address = buildKeyLink(routeState, '');
   const options = {
     bucket,
     prefix,
@@ -45,18 +45,18 @@ async function fetchPage(place: DataRouteState): Promise<Page> {
 }
 
 /** One page of a bucket: no more of it is ever here. */
-export function KeyList(place: DataRouteState): VNode {
-  const { client, name, route } = place;
-  const address = buildKeyLink(place, '');
-  const { value: page, error } = usePoll(() => fetchPage(place), REFRESH_INTERVAL_MS, [client, address]);
+export function KeyList(routeState: DataRouteState): VNode {
+  const { client, name, route } = routeState;
+  const address = buildKeyLink(routeState, '');
+  const { value: page, error } = usePoll(() => fetchPage(routeState), REFRESH_INTERVAL_MS, [client, address]);
   const wanted = !name && route.query['conflicts'] === '1' && page?.address === address && page.rows[0]?.key;
   useLayoutEffect(() => {
-    if (wanted) location.replace(buildKeyLink(place, wanted));
+    if (wanted) location.replace(buildKeyLink(routeState, wanted));
   }, [wanted]);
   if (error !== undefined || !page) return <ErrorMessage error={error} />;
   const turn = (side: 'before' | 'after', text: string): VNode | false =>
     page[side] !== undefined && (
-      <a class="btn small" href={buildKeyLink(place, name, { ...FIRST_PAGE, [side]: page[side] })}>
+      <a class="btn small" href={buildKeyLink(routeState, name, { ...FIRST_PAGE, [side]: page[side] })}>
         {text}
       </a>
     );
@@ -64,7 +64,7 @@ export function KeyList(place: DataRouteState): VNode {
     <>
       {page.rows.length === 0 ? (
         <p class="soft" role="status">
-          {explainEmptyList(place, page)}
+          {explainEmptyList(routeState, page)}
         </p>
       ) : (
         <table>
@@ -77,7 +77,7 @@ export function KeyList(place: DataRouteState): VNode {
           </thead>
           <tbody>
             {page.rows.map((row) => (
-              <KeyRow key={row.key} place={place} row={row} />
+              <KeyRow key={row.key} routeState={routeState} row={row} />
             ))}
           </tbody>
         </table>
@@ -96,13 +96,13 @@ function explainEmptyList({ route: { query } }: DataRouteState, { before, after 
   return query['prefix'] ? 'No key begins so.' : 'There is nothing in this bucket.';
 }
 
-function KeyRow({ place, row }: { readonly place: DataRouteState; readonly row: Listed }): VNode {
+function KeyRow({ routeState, row }: { readonly routeState: DataRouteState; readonly row: Listed }): VNode {
   const { key, siblings, expiresAt, omitted, by } = row;
-  const isPart = place.brief.policy === 'set' && omitted !== undefined;
+  const isPart = routeState.brief.policy === 'set' && omitted !== undefined;
   return (
     <tr>
       <td>
-        <a class="code" href={buildKeyLink(place, key)} aria-current={key === place.name}>
+        <a class="code" href={buildKeyLink(routeState, key)} aria-current={key === routeState.name}>
           {escapeKey(key)}
         </a>
       </td>

@@ -27,7 +27,7 @@ export interface KeyState extends Explained {
 
 /** What each part of an open key gets. */
 export interface KeyProps extends DataRouteState {
-  readonly seen: KeyState;
+  readonly keyState: KeyState;
   readonly isBusy: boolean;
   /** Does it and looks again, or shows what came in the way. */
   readonly write: (act: () => Promise<unknown>) => void;
@@ -56,14 +56,14 @@ export function buildWriteCondition({ bucket, policy, values, context }: KeyStat
 /** All of one value: JSON text, or bytes. @throws RumeurError `PRECONDITION_FAILED` */
 export async function fetchFullValue(
   { client, bucket, name }: DataRouteState,
-  seen: KeyState,
+  keyState: KeyState,
   write: KeyWrite,
 ): Promise<string | ArrayBuffer> {
   type Whole = string | ArrayBuffer;
   const options = { bucket, raw: true };
-  if (seen.values.length > 1) {
+  if (keyState.values.length > 1) {
     const { value, context } = await client.ask<Whole[]>('get', name, { ...options, siblings: true });
-    if (context === seen.context) return value[seen.values.indexOf(write)] as Whole;
+    if (context === keyState.context) return value[keyState.values.indexOf(write)] as Whole;
   } else {
     const entry = await client.call<{ version: string; value: Whole } | null>('entry', name, options);
     if (entry?.version === write.version) return entry.value;

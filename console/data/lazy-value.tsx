@@ -12,15 +12,15 @@ const FIRST_CHARACTERS = 600;
 const FIRST_BYTES = 128;
 
 interface Props {
-  readonly place: DataRouteState;
-  readonly seen: KeyState;
+  readonly routeState: DataRouteState;
+  readonly keyState: KeyState;
   readonly value: KeyWrite;
   readonly isFinal: boolean;
   readonly change: (content: DraftContent) => void;
 }
 
 /** Bytes, or a large value: fetched when somebody asks, and not kept. */
-export function LazyValue({ place, seen, value, isFinal, change }: Props): VNode {
+export function LazyValue({ routeState, keyState, value, isFinal, change }: Props): VNode {
   const action = useAction();
   const [beginning, setBeginning] = useState('');
   const show = (whole: string | ArrayBuffer): void => {
@@ -33,12 +33,12 @@ export function LazyValue({ place, seen, value, isFinal, change }: Props): VNode
     const href = URL.createObjectURL(new Blob([whole], { type: 'application/octet-stream' }));
     Object.assign(document.createElement('a'), {
       href,
-      download: place.name + (typeof whole === 'string' ? '.json' : ''),
+      download: routeState.name + (typeof whole === 'string' ? '.json' : ''),
     }).click();
     URL.revokeObjectURL(href);
   };
   const fetching = (use: typeof show) => (): void =>
-    action.run(() => fetchFullValue(place, seen, value).then(use));
+    action.run(() => fetchFullValue(routeState, keyState, value).then(use));
   return (
     <div class="unread">
       <p>

@@ -27,25 +27,25 @@ export function DataPage(props: PageProps): VNode {
   const [, named = '', ...key] = route.path;
   const [bucket, name] = [named || 'default', key.join('/')];
   const brief = buckets.get(bucket);
-  const place = brief && { ...props, bucket, brief, name };
-  const isOpen = place && (name !== '' || route.query['new'] !== undefined);
+  const routeState = brief && { ...props, bucket, brief, name };
+  const isOpen = routeState && (name !== '' || route.query['new'] !== undefined);
   return (
     <div class={isOpen ? 'data with-key' : 'data'}>
       <header class="actions">
-        {place ? <Title {...place} /> : <h1>This peer has no bucket {bucket}</h1>}
+        {routeState ? <Title {...routeState} /> : <h1>This peer has no bucket {bucket}</h1>}
       </header>
       <nav aria-label="Buckets">
         {[...buckets].map(([one, its]) => (
           <Bucket key={one} name={one} brief={its} isCurrent={one === bucket} />
         ))}
       </nav>
-      {place && (
+      {routeState && (
         <section key={bucket} class="key-list" aria-label="Keys of the bucket">
-          <Search {...place} />
-          <KeyList {...place} />
+          <Search {...routeState} />
+          <KeyList {...routeState} />
         </section>
       )}
-      {isOpen && <KeyDetails key={`${bucket}/${name}`} {...place} />}
+      {isOpen && <KeyDetails key={`${bucket}/${name}`} {...routeState} />}
     </div>
   );
 }

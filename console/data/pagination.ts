@@ -17,7 +17,7 @@ export async function fetchNonEmptyPage<T>(
 
 /** The first few ways in which keys go on from `prefix`, up to a `:` or `/`. It leaps over the keys of each one that it has found. */
 export async function listPrefixes(client: Client, bucket: string, prefix: string): Promise<string[]> {
-  const prefixOf = (key: string): string | undefined => {
+  const getPrefix = (key: string): string | undefined => {
     const end = key.slice(prefix.length).search(/[:/]/);
     return end < 0 ? undefined : key.slice(0, prefix.length + end + 1);
   };
@@ -29,7 +29,7 @@ export async function listPrefixes(client: Client, bucket: string, prefix: strin
       limit: 100,
       ...rest,
     });
-    const prefixes = keys.map(prefixOf);
+    const prefixes = keys.map(getPrefix);
     for (const one of prefixes) if (one) found.add(one);
     if (after === undefined) break;
     const last = prefixes.at(-1);

@@ -8,8 +8,8 @@ import { FIRST_PAGE, buildKeyLink, type DataRouteState } from './route-state.js'
 
 const PREFIXES_MS = 5_000;
 
-export function Search(place: DataRouteState): VNode {
-  const { client, bucket, name, route } = place;
+export function Search(routeState: DataRouteState): VNode {
+  const { client, bucket, name, route } = routeState;
   const { prefix = '', conflicts } = route.query;
   const field = useRef<HTMLInputElement>(null);
   // Not at each rendering: the address follows the field a moment later.
@@ -19,7 +19,7 @@ export function Search(place: DataRouteState): VNode {
     PREFIXES_MS,
     [client, prefix, conflicts],
   );
-  const narrowed = (to: string): string => buildKeyLink(place, name, { ...FIRST_PAGE, prefix: to });
+  const narrowed = (to: string): string => buildKeyLink(routeState, name, { ...FIRST_PAGE, prefix: to });
   return (
     <>
       <div class="one-line">
@@ -32,7 +32,7 @@ export function Search(place: DataRouteState): VNode {
           {...VERBATIM}
           onInput={({ currentTarget }) => location.replace(narrowed(currentTarget.value))}
         />
-        <a class="btn" href={buildKeyLink(place, '', { new: '1' })}>
+        <a class="btn" href={buildKeyLink(routeState, '', { new: '1' })}>
           New key
         </a>
       </div>

@@ -11,8 +11,8 @@ import { formatPreview, type ValueContent, formatTime, formatWriter } from './ke
 
 /** The values that stand side by side, to begin with one of them. */
 export function SiblingPicker({ draft, change }: DraftProps): VNode {
-  const { values } = draft.seen;
-  const union = mergeSiblings(draft.seen);
+  const { values } = draft.keyState;
+  const union = mergeSiblings(draft.keyState);
   const choice = (
     chosen: string | undefined,
     held: ValueContent,

@@ -68,12 +68,12 @@ const checkFailedPeers: Check = ({ up }) => {
   const [first] = all;
   if (!first) return undefined;
   const areFull = all.every(({ status }) => status.failure?.code === 'DISK_FULL');
-  const who = formatList(listNames(all));
+  const names = formatList(listNames(all));
   return {
     state: 'fault',
     sentence: areFull
-      ? verb(all, `The disk of ${who} is full`, `The disks of ${who} are full`)
-      : `${who} ${verb(all, 'takes', 'take')} no writes`,
+      ? verb(all, `The disk of ${names} is full`, `The disks of ${names} are full`)
+      : `${names} ${verb(all, 'takes', 'take')} no writes`,
     detail: areFull
       ? 'Nothing can be written there. Make room: it goes on by itself.'
       : `${first.name} says: ${first.status.failure?.message}.`,
@@ -131,9 +131,9 @@ const checkUnresponsive: Check = ({ clusterStatus: { peers, demo } }) => {
 };
 
 const checkLeaders: Check = ({ clusterStatus, groups }) => {
-  const realm = listLeaderBuckets(clusterStatus, groups).find(({ leader }) => !leader);
-  if (!realm) return undefined;
-  const { bucket, latest, needed, sides } = realm;
+  const leaderBucket = listLeaderBuckets(clusterStatus, groups).find(({ leader }) => !leader);
+  if (!leaderBucket) return undefined;
+  const { bucket, latest, needed, sides } = leaderBucket;
   const most = Math.max(0, ...sides.map(({ length }) => length));
   const why =
     most >= needed

@@ -4,8 +4,8 @@ import { formatNumber, formatList, pluralize } from '../base/format.js';
 import type { LeaderBucketView } from './peer-conditions.js';
 
 /** A bucket with a leader: each voter as it sees itself, so that one who has not heard of its fall shows too. */
-export function LeaderStatus({ realm }: { readonly realm: LeaderBucketView }): VNode {
-  const { bucket, leader, latest, views, needed, sides, spare } = realm;
+export function LeaderStatus({ leaderBucket }: { readonly leaderBucket: LeaderBucketView }): VNode {
+  const { bucket, leader, latest, views, needed, sides, spare } = leaderBucket;
   const { voters, warning } = latest;
   const term = views.get(leader?.id ?? '')?.term;
   return (

@@ -13,11 +13,11 @@ export interface NamedLink extends MapLink {
 export function listLinks(clusterStatus: ClusterStatus): NamedLink[] {
   const names = namesById(clusterStatus);
   const links = new Map<string, NamedLink>();
-  const keyOf = (a: string, b: string): string => (a < b ? `${a} ${b}` : `${b} ${a}`);
+  const getLinkKey = (a: string, b: string): string => (a < b ? `${a} ${b}` : `${b} ${a}`);
   const put = (a: string, b: string, state: MapLink['state'], note: string): void => {
     const [one, other] = [names.get(a), names.get(b)];
     if (one === undefined || other === undefined) return;
-    links.set(keyOf(a, b), {
+    links.set(getLinkKey(a, b), {
       ends: [a, b],
       names: [one, other],
       state,
@@ -27,13 +27,13 @@ export function listLinks(clusterStatus: ClusterStatus): NamedLink[] {
   };
   for (const { id, status } of listRespondingPeers(clusterStatus))
     for (const { peer, rttMs } of status.links)
-      if (!links.has(keyOf(id, peer)))
+      if (!links.has(getLinkKey(id, peer)))
         put(id, peer, 'up', rttMs === null ? 'linked' : `${formatNumber(rttMs)} ms round trip`);
   for (const { ends, cut, delayMs } of clusterStatus.demo?.links ?? []) {
     const [a = '', b = ''] = ends.map((end) => clusterStatus.peers.find(({ name }) => name === end)?.id);
     if (cut) put(a, b, 'cut', 'cut');
     else if (delayMs > 0) put(a, b, 'slow', `slowed by ${formatDuration(delayMs)}`);
-    else if (!links.has(keyOf(a, b))) put(a, b, 'gone', 'not linked');
+    else if (!links.has(getLinkKey(a, b))) put(a, b, 'gone', 'not linked');
   }
   return [...links.values()];
 }

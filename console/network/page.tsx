@@ -27,7 +27,10 @@ export function NetworkPage(props: PageProps): VNode {
   const head = usePlayhead(PLAYBACK_MS);
   const { trace, arrivals, error, show } = useSelectedWrite(props, head);
   const action = useAction();
-  const { findings, peers, links, realms } = useMemo(() => buildMapView(clusterStatus), [clusterStatus]);
+  const { findings, peers, links, leaderBuckets } = useMemo(
+    () => buildMapView(clusterStatus),
+    [clusterStatus],
+  );
   const open = peers.find(({ name }) => name === route.query['peer']);
   const writer = namesById(clusterStatus).get(trace?.by ?? '');
   const injectFault = (fault: Fault): void =>
@@ -69,12 +72,12 @@ export function NetworkPage(props: PageProps): VNode {
           ) : (
             <p class="time-line soft">Here you will see when each peer gets a write, and from whom.</p>
           )}
-          {realms.map((realm) => (
-            <LeaderStatus key={realm.bucket} realm={realm} />
+          {leaderBuckets.map((leaderBucket) => (
+            <LeaderStatus key={leaderBucket.bucket} leaderBucket={leaderBucket} />
           ))}
         </div>
         <div class="side">
-          <RecentWrites {...props} shown={trace} onWritten={show} />
+          <RecentWrites {...props} selected={trace} onWritten={show} />
           <PeerList {...props} {...{ peers, links, arrivals, injectFault }} open={open?.id} />
           {clusterStatus.demo && <DemoChecklist clusterStatus={clusterStatus} demo={clusterStatus.demo} />}
         </div>
@@ -85,16 +88,16 @@ export function NetworkPage(props: PageProps): VNode {
 
 function buildMapView(clusterStatus: ClusterStatus) {
   const groups = findPartitions(clusterStatus);
-  const realms = listLeaderBuckets(clusterStatus, groups);
+  const leaderBuckets = listLeaderBuckets(clusterStatus, groups);
   const peers = clusterStatus.peers.map((peer) => {
-    const led = realms.filter(({ leader }) => leader === peer).map(({ bucket }) => bucket);
+    const led = leaderBuckets.filter(({ leader }) => leader === peer).map(({ bucket }) => bucket);
     return {
       ...peer,
       note: led.length > 0 ? `leads ${led.join(', ')}` : undefined,
       ...getPeerCondition(peer, clusterStatus, groups),
     };
   });
-  return { findings: runHealthChecks(clusterStatus), peers, links: listLinks(clusterStatus), realms };
+  return { findings: runHealthChecks(clusterStatus), peers, links: listLinks(clusterStatus), leaderBuckets };
 }
 
 /** A peer cannot tell that it has been stopped. */

@@ -21,10 +21,14 @@ export function PeerActions({
   const action = useAction();
   const [compared, setCompared] = useState<readonly BucketComparison[] | undefined>(undefined);
   const [isEvicting, setEvicting] = useState(false);
-  const actor = clusterStatus.demo?.peers.find((one) => one.name === name);
-  const faults = !actor ? [] : actor.state === 'running' ? (['stop', 'kill'] as const) : (['start'] as const);
+  const demoPeer = clusterStatus.demo?.peers.find((one) => one.name === name);
+  const faults = !demoPeer
+    ? []
+    : demoPeer.state === 'running'
+      ? (['stop', 'kill'] as const)
+      : (['start'] as const);
   // Data are compared over a link. Where the page can talk to the peer itself, over all of its links.
-  const itself = id === clusterStatus.self ? client : actor && Client.at(actor.url);
+  const itself = id === clusterStatus.self ? client : demoPeer && Client.at(demoPeer.url);
   const canCompare = status && (itself ?? status.links.some((link) => link.peer === clusterStatus.self));
   const compare = async (): Promise<void> =>
     setCompared(await (itself ?? client).call<BucketComparison[]>('verify', itself ? {} : { peer: id }));
@@ -42,7 +46,7 @@ export function PeerActions({
           </button>
         )}
         {status && !canCompare && <small>No link to it from here: its own console compares its data.</small>}
-        {!status && !actor && (
+        {!status && !demoPeer && (
           <button class="btn small" onClick={() => setEvicting(true)}>
             It will not come back…
           </button>
@@ -77,10 +81,10 @@ export function PeerActions({
 function formatComparisons(all: readonly BucketComparison[]): string[] {
   if (all.length === 0) return ['It has no link: there is nobody to compare with.'];
   const odd = all.filter(({ result }) => result !== 'equal');
-  const whom = formatList([...new Set(all.map(({ name, peer }) => name ?? peer))]);
+  const peerNames = formatList([...new Set(all.map(({ name, peer }) => name ?? peer))]);
   if (odd.length === 0)
     return [
-      `Equal with ${whom}, entry by entry, in ${pluralize(new Set(all.map(({ bucket }) => bucket)).size, 'bucket')}.`,
+      `Equal with ${peerNames}, entry by entry, in ${pluralize(new Set(all.map(({ bucket }) => bucket)).size, 'bucket')}.`,
     ];
   return odd.map(({ bucket, name, peer, result, reason, examples }) => {
     const what =

@@ -45,25 +45,25 @@ export function findPartitions(clusterStatus: ClusterStatus): RespondingPeer[][]
     (peer) => peer.status.links.length > 0 || !(peer.status.failure ?? isStarting(peer)),
   );
   const parents = new Map<string, string>();
-  const rootOf = (id: string): string => (parents.has(id) ? rootOf(parents.get(id) as string) : id);
+  const findRoot = (id: string): string => (parents.has(id) ? findRoot(parents.get(id) as string) : id);
   for (const { id, status } of all)
     for (const { peer } of status.links)
-      if (rootOf(peer) !== rootOf(id)) parents.set(rootOf(peer), rootOf(id));
+      if (findRoot(peer) !== findRoot(id)) parents.set(findRoot(peer), findRoot(id));
   const groups = new Map<string, RespondingPeer[]>();
-  for (const peer of all) getOrCreate(groups, rootOf(peer.id), () => []).push(peer);
+  for (const peer of all) getOrCreate(groups, findRoot(peer.id), () => []).push(peer);
   return [...groups.values()].sort((a, b) => b.length - a.length);
 }
 
 /** The same writes must make the same data. @returns a bucket in which this peer does not hold what most do who have all writes */
 export function findDivergedBucket(peer: ClusterPeer, { peers }: ClusterStatus): string | undefined {
-  const hashAt = ({ status, lag }: ClusterPeer, bucket: string): string | undefined => {
+  const getHash = ({ status, lag }: ClusterPeer, bucket: string): string | undefined => {
     const { policy, hash } = status?.buckets[bucket] ?? {};
     return policy !== peer.status?.buckets[bucket]?.policy || Object.hasOwn(lag, bucket)
       ? undefined
       : (hash ?? undefined);
   };
   return Object.keys(peer.status?.buckets ?? {}).find((bucket) => {
-    const [own, all] = [hashAt(peer, bucket), peers.flatMap((one) => hashAt(one, bucket) ?? [])];
+    const [own, all] = [getHash(peer, bucket), peers.flatMap((one) => getHash(one, bucket) ?? [])];
     return own !== undefined && 2 * all.filter((hash) => hash === own).length <= all.length;
   });
 }
@@ -127,26 +127,28 @@ export function listLeaderBuckets(
   const peers = listRespondingPeers(clusterStatus);
   const buckets = new Set(peers.flatMap(({ status }) => Object.keys(status.buckets)));
   return [...buckets].flatMap((bucket) => {
-    const said = peers
+    const reports = peers
       .flatMap((peer) => {
         const view = peer.status.buckets[bucket]?.leadership;
         return view ? { peer, view } : [];
       })
       .sort(({ view: a }, { view: b }) => b.term - a.term || b.commitIndex - a.commitIndex);
-    if (!said[0]) return [];
+    if (!reports[0]) return [];
     // A peer whose store has failed sees no voters at all.
-    const latest = (said.find(({ peer }) => !peer.status.failure) ?? said[0]).view;
+    const latest = (reports.find(({ peer }) => !peer.status.failure) ?? reports[0]).view;
     const needed = (latest.voters.length >> 1) + 1;
-    const spareAt = ({ voters }: Leadership): number =>
+    const countSpareVoters = ({ voters }: Leadership): number =>
       voters.filter(({ state, id }) => state === 'up' && peers.some((peer) => peer.id === id)).length -
       needed;
     const isOver = ({ term }: Leadership): boolean =>
-      said.filter(({ view }) => view.term > term).length >= needed;
-    const reign = said.find(({ view }) => view.role === 'leader' && spareAt(view) >= 0 && !isOver(view));
+      reports.filter(({ view }) => view.term > term).length >= needed;
+    const reign = reports.find(
+      ({ view }) => view.role === 'leader' && countSpareVoters(view) >= 0 && !isOver(view),
+    );
     const sides = groups.map((group) =>
       listNames(group.filter(({ id }) => latest.voters.some((voter) => voter.id === id))),
     );
-    const views = new Map(said.map(({ peer, view }) => [peer.id, view]));
+    const views = new Map(reports.map(({ peer, view }) => [peer.id, view]));
     return {
       bucket,
       views,
@@ -154,7 +156,7 @@ export function listLeaderBuckets(
       needed,
       sides: sides.filter((side) => side.length > 0),
       leader: reign?.peer,
-      spare: reign ? spareAt(reign.view) : 0,
+      spare: reign ? countSpareVoters(reign.view) : 0,
     };
   });
 }

@@ -7,7 +7,7 @@ import { href, type PageProps, updateQuery } from '../base/route.js';
 import { StatusIcon } from '../base/status-icon.js';
 import { formatElapsed, formatList, pluralize } from '../base/format.js';
 import { MAX_NAMED_PEERS } from '../visualization/peer-map.js';
-import type { WriteArrival, MapPeer } from '../visualization/types.js';
+import type { MapArrival, MapPeer } from '../visualization/types.js';
 import { explainAbsence, describeArrival } from '../visualization/timeline.js';
 import { listRespondingPeers, namesById } from './peer-conditions.js';
 import type { NamedLink } from './links.js';
@@ -17,7 +17,7 @@ import { formatWriteId } from './use-selected-write.js';
 interface Props extends PageProps {
   readonly peers: readonly (ClusterPeer & MapPeer)[];
   readonly links: readonly NamedLink[];
-  readonly arrivals: readonly WriteArrival[];
+  readonly arrivals: readonly MapArrival[];
   readonly open: string | undefined;
   readonly injectFault: (fault: Fault) => void;
 }
@@ -106,11 +106,11 @@ function PeerDetails(props: Props & { readonly peer: ClusterPeer }): VNode {
   return (
     <div class="opened" ref={box}>
       <dl class="terms">
-        {Object.entries(terms).map(([term, said]) =>
-          said ? (
+        {Object.entries(terms).map(([term, description]) =>
+          description ? (
             <>
               <dt>{term}</dt>
-              <dd>{said}</dd>
+              <dd>{description}</dd>
             </>
           ) : null,
         )}

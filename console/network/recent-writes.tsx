@@ -13,12 +13,12 @@ const MAX_LISTED_WRITES = 4;
 const VERBATIM = { spellcheck: false, autocapitalize: 'off' } as const;
 
 interface Props extends PageProps {
-  readonly shown: WriteId | undefined;
+  readonly selected: WriteId | undefined;
   readonly onWritten: (write: WriteId) => void;
 }
 
 export function RecentWrites(props: Props): VNode {
-  const { clusterStatus, route, shown } = props;
+  const { clusterStatus, route, selected } = props;
   const pinned = route.query['write'];
   // Nobody can choose from a list that runs away.
   const [held, setHeld] = useState<readonly Propagation[] | undefined>(undefined);
@@ -42,7 +42,7 @@ export function RecentWrites(props: Props): VNode {
           <li key={formatWriteId(write)}>
             <button
               class="row"
-              aria-pressed={shown !== undefined && formatWriteId(shown) === formatWriteId(write)}
+              aria-pressed={selected !== undefined && formatWriteId(selected) === formatWriteId(write)}
               onClick={() => updateQuery({ write: formatWriteId(write) })}
             >
               <code>{escapeKey(write.key ?? write.version)}</code>

@@ -2,7 +2,7 @@ import { useEffect, useState } from 'preact/hooks';
 import type { ClusterStatus, Trace, TracedArrival, WriteId } from '../../src/contract/types/diagnostics.js';
 import { useLatest, usePoll } from '../base/hooks.js';
 import { type PageProps, updateQuery } from '../base/route.js';
-import type { WriteArrival } from '../visualization/types.js';
+import type { MapArrival } from '../visualization/types.js';
 import { type Playhead, useAutoplay } from '../visualization/playhead.js';
 
 /** So long a write is shown at least before a newer one takes its place, milliseconds. */
@@ -15,7 +15,7 @@ const isEverywhere = ({ bucket, arrivals }: Trace, { peers }: ClusterStatus): bo
   peers.every(({ id, status }) => !status?.buckets[bucket] || arrivals.some(({ peer }) => peer === id));
 
 /** On one machine several hops fit into a millisecond. They are drawn one after the other, within what is rounded away. */
-const toArrival = ({ via, ms, ...arrival }: TracedArrival): WriteArrival => ({
+const toArrival = ({ via, ms, ...arrival }: TracedArrival): MapArrival => ({
   ...arrival,
   ms: ms === null ? null : ms + 0.49 * (1 - 0.6 ** (arrival.hops ?? 0)),
   isLate: via === 'delta' || via === 'repair',
@@ -23,7 +23,7 @@ const toArrival = ({ via, ms, ...arrival }: TracedArrival): WriteArrival => ({
 
 interface SelectedWrite {
   readonly trace: Trace | undefined;
-  readonly arrivals: readonly WriteArrival[];
+  readonly arrivals: readonly MapArrival[];
   readonly error: Error | undefined;
   /** Plays this one now, and goes on with those that come later. */
   readonly show: (write: WriteId) => void;
@@ -35,7 +35,7 @@ export function useSelectedWrite({ client, clusterStatus, route }: PageProps, he
   const [followed, setFollowed] = useState({ id: latest, since: performance.now() });
   useEffect(() => {
     const isOver =
-      followed.id === undefined || (head.place === 1 && performance.now() - followed.since > DWELL_MS);
+      followed.id === undefined || (head.position === 1 && performance.now() - followed.since > DWELL_MS);
     if (isOver && latest !== undefined && latest !== followed.id)
       setFollowed({ id: latest, since: performance.now() });
   }, [clusterStatus]);

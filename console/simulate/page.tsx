@@ -54,7 +54,7 @@ function summarizeResult({ scenario: { peers }, flood, tree }: BroadcastComparis
   sentence: string;
   detail: string;
 } {
-  const count = ({ needed, needless }: WriteSpread): number => needed.length + needless.length;
+  const count = ({ needed, duplicates }: WriteSpread): number => needed.length + duplicates.length;
   const time = ({ needed }: WriteSpread): string => formatDuration(needed.at(-1)?.ms ?? 0);
   return {
     sentence: `Trees reach all ${peers} peers with ${formatCopies(count(tree))} of a write, flooding takes ${count(flood)}`,

@@ -23,9 +23,9 @@ interface Props {
 
 export function SideBySide({ result, lanes }: Props): VNode {
   const view = useMemo(() => buildViewModel(result), [result]);
-  const { peers, places, healedMs } = view;
+  const { peers, layout, healedMs } = view;
   const head = usePlayhead(PLAYBACK_MS);
-  const isCut = (): boolean => head.place < head.scale.toPosition(healedMs);
+  const isCut = (): boolean => head.position < head.scale.toPosition(healedMs);
   // It listens before the handle is set to its start.
   usePlayheadPosition(head, isCut);
   useAutoplay(head, view, view.moments);
@@ -39,7 +39,7 @@ export function SideBySide({ result, lanes }: Props): VNode {
               {title} <small>{how}</small>
             </h2>
             <Tally side={view[kind]} of={peers.length} head={head} />
-            <PeerMap {...{ peers, links, places, head }} {...view[kind]} open={peers[0]?.id} />
+            <PeerMap {...{ peers, links, layout, head }} {...view[kind]} open={peers[0]?.id} />
           </section>
         ))}
       </div>
@@ -82,15 +82,15 @@ function Tally({
   readonly head: Playhead;
 }): VNode {
   const count = (): number[] => {
-    const now = head.scale.toTime(head.place);
-    return [side.arrivals, side.needless].map((all) => all.findLastIndex(({ ms }) => (ms ?? 0) <= now) + 1);
+    const now = head.scale.toTime(head.position);
+    return [side.arrivals, side.duplicates].map((all) => all.findLastIndex(({ ms }) => (ms ?? 0) <= now) + 1);
   };
   usePlayheadPosition(head, () => count().join());
-  const [reached = 1, needless = 0] = count();
+  const [reached = 1, duplicates = 0] = count();
   return (
     <p class="tally">
       <b>
-        {formatCopies(reached - 1 + needless)}, {needless} needless
+        {formatCopies(reached - 1 + duplicates)}, {duplicates} needless
       </b>{' '}
       <span class="soft">
         minimum {of - 1} · reached {reached} of {of}

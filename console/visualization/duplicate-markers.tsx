@@ -4,7 +4,7 @@ import type { Point } from './types.js';
 import { type Playhead, usePlayheadPosition } from './playhead.js';
 
 interface Props {
-  readonly legs: readonly HopSegment[];
+  readonly segments: readonly HopSegment[];
   readonly head: Playhead;
   readonly where: (id: string) => Point;
   /** Of a peer. */
@@ -12,15 +12,15 @@ interface Props {
 }
 
 /** Copies for who has the write stay at its door, where they can be counted. Hundreds of them are two paths. */
-export function DuplicateMarkers({ legs, head, where, radius }: Props): VNode {
+export function DuplicateMarkers({ segments, head, where, radius }: Props): VNode {
   usePlayheadPosition(head);
   const size = 2 + radius / 3;
   let [trails, dots] = ['', ''];
-  for (const { from, peer, left, came } of legs) {
-    if (head.place <= left) continue;
+  for (const { from, peer, left, came } of segments) {
+    if (head.position <= left) continue;
     const [[x0, y0], [x1, y1]] = [where(from ?? peer), where(peer)];
-    const door = Math.max(0.5, 1 - (radius + 2 + size) / Math.hypot(x1 - x0, y1 - y0));
-    const share = door * Math.min(1, (head.place - left) / (came - left));
+    const endFraction = Math.max(0.5, 1 - (radius + 2 + size) / Math.hypot(x1 - x0, y1 - y0));
+    const share = endFraction * Math.min(1, (head.position - left) / (came - left));
     const tip = `M${x0 + share * (x1 - x0)} ${y0 + share * (y1 - y0)}`;
     trails += `${tip}L${x0} ${y0}`;
     dots += `${tip}h0`;

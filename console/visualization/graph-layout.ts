@@ -1,5 +1,5 @@
 import { getOrCreate } from '../../src/model/base/collections.js';
-import type { WriteArrival, Point } from './types.js';
+import type { MapArrival, Point } from './types.js';
 
 /** Where peers are drawn, within a circle of radius 1; `rings`: the radius of each hop, where they are arranged so. */
 export interface GraphLayout {
@@ -26,7 +26,7 @@ export function layOutHalves(ids: readonly string[], half: number): GraphLayout 
 }
 
 /** The writer in the middle, each hop a ring further out, each branch in a wedge as wide as its leaves are many. Who is in no branch is outside. */
-export function layOutByHops(ids: readonly string[], arrivals: readonly WriteArrival[]): GraphLayout {
+export function layOutByHops(ids: readonly string[], arrivals: readonly MapArrival[]): GraphLayout {
   const root = arrivals.find(({ hops }) => hops === 0);
   if (!root) return layOutRing(ids);
   const children = new Map<string | null, string[]>();

@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { useWidth } from '../base/hooks.js';
 import { type HopSegment, buildHopSegments } from './time-scale.js';
-import type { WriteArrival, MapLink, MapPeer, Point } from './types.js';
+import type { MapArrival, MapLink, MapPeer, Point } from './types.js';
 import { DuplicateMarkers } from './duplicate-markers.js';
 import { layOutByHops, segmentsIntersect, layOutRing, type GraphLayout } from './graph-layout.js';
 import { type Playhead, usePlayheadPosition } from './playhead.js';
@@ -15,12 +15,12 @@ export const MAX_NUMBERED_PEERS = 40;
 interface Props {
   readonly peers: readonly MapPeer[];
   readonly links: readonly MapLink[];
-  readonly arrivals: readonly WriteArrival[];
+  readonly arrivals: readonly MapArrival[];
   readonly head: Playhead;
   /** Copies that came to who had the write. */
-  readonly needless?: readonly WriteArrival[];
+  readonly duplicates?: readonly MapArrival[];
   /** Default: a few on a ring, a crowd by hops. */
-  readonly places?: GraphLayout | undefined;
+  readonly layout?: GraphLayout | undefined;
   /** The id of the peer that is open. */
   readonly open?: string | undefined;
   readonly onPeer?: (peer: MapPeer) => void;
@@ -32,13 +32,13 @@ type Where = (id: string) => Point;
 
 /** Over which links a write goes. It is for eyes and mouse: the lists beside it say and do the same. */
 export function PeerMap(props: Props): VNode {
-  const { peers, links, arrivals, needless, head, open, onPeer, onLinks } = props;
+  const { peers, links, arrivals, duplicates, head, open, onPeer, onLinks } = props;
   const [box, width] = useWidth();
   const { isFew, isNarrow, height, radius, rx, ry } = computeSizes(peers.length, width);
   const ids = peers.map(({ id }) => id);
-  const places = props.places ?? (isFew ? layOutRing(ids) : layOutByHops(ids, arrivals));
+  const layout = props.layout ?? (isFew ? layOutRing(ids) : layOutByHops(ids, arrivals));
   const where: Where = (id) => {
-    const [x, y] = places.at.get(id) ?? [0, 0];
+    const [x, y] = layout.at.get(id) ?? [0, 0];
     return [width / 2 + x * rx, height / 2 + y * ry];
   };
   const line = ({ ends: [a, b] }: MapLink): string => `M${where(a).join()}L${where(b).join()}`;
@@ -49,12 +49,12 @@ export function PeerMap(props: Props): VNode {
       links.filter(({ ends: [a, b] }) => segmentsIntersect(from, to, where(a), where(b))),
       'line',
     );
-  const legs = buildHopSegments(arrivals, head.scale).filter(({ peer }) => places.at.has(peer));
+  const segments = buildHopSegments(arrivals, head.scale).filter(({ peer }) => layout.at.has(peer));
   return (
     <div ref={box} class={isFew ? 'map' : 'map crowd'} role="img" aria-label="Peers and their links">
       <svg height={height}>
         {onLinks && <CutGesture onCut={cut} />}
-        <HopRings rings={places.rings} middle={[width / 2, height / 2]} radii={[rx, ry]} />
+        <HopRings rings={layout.rings} middle={[width / 2, height / 2]} radii={[rx, ry]} />
         {(['up', 'slow', 'cut', 'gone'] as const).map((state) => (
           <path key={state} class={`wire is-${state}`} d={wires(state)} />
         ))}
@@ -82,7 +82,7 @@ export function PeerMap(props: Props): VNode {
             {isFew && (
               <Label
                 peer={peer}
-                outward={places.at.get(peer.id) ?? [0, 0]}
+                outward={layout.at.get(peer.id) ?? [0, 0]}
                 radius={radius}
                 room={!isNarrow ? 'wide' : peers.length > 4 ? 'tight' : 'narrow'}
               />
@@ -90,10 +90,10 @@ export function PeerMap(props: Props): VNode {
           </g>
         ))}
       </svg>
-      {needless && (
-        <DuplicateMarkers legs={buildHopSegments(needless, head.scale)} {...{ head, where, radius }} />
+      {duplicates && (
+        <DuplicateMarkers segments={buildHopSegments(duplicates, head.scale)} {...{ head, where, radius }} />
       )}
-      <WriteMarkers {...{ legs, peers, links, head, where, radius }} />
+      <WriteMarkers {...{ segments, peers, links, head, where, radius }} />
     </div>
   );
 }
@@ -167,42 +167,47 @@ function Label(props: {
 /** What moves lies on a sheet of its own, so that the rest is not painted again in each frame. */
 function WriteMarkers(
   props: Pick<Props, 'peers' | 'links' | 'head'> & {
-    readonly legs: readonly HopSegment[];
+    readonly segments: readonly HopSegment[];
     readonly where: Where;
     readonly radius: number;
   },
 ): VNode {
-  const { legs, peers, links, head, where, radius } = props;
+  const { segments, peers, links, head, where, radius } = props;
   usePlayheadPosition(head);
-  const { place } = head;
+  const { position } = head;
   // Once it is over, the way that a write went must not hide what has broken since.
   const down = new Set<string | null>(
-    place < 1 ? [] : peers.filter(({ state }) => state === 'down').map(({ id }) => id),
+    position < 1 ? [] : peers.filter(({ state }) => state === 'down').map(({ id }) => id),
   );
-  const cuts = place < 1 ? [] : links.filter(({ state }) => state === 'cut');
+  const cuts = position < 1 ? [] : links.filter(({ state }) => state === 'cut');
   const isBroken = ({ from, peer }: HopSegment): boolean =>
     down.has(from) || cuts.some(({ ends }) => ends.every((end) => end === from || end === peer));
-  const begun = legs
-    .filter(({ left, peer }) => left <= place && !down.has(peer))
-    .map((leg) => {
-      const share = leg.came <= place ? 1 : (place - leg.left) / (leg.came - leg.left);
-      const [[x0, y0], [x1, y1]] = [where(leg.from ?? leg.peer), where(leg.peer)];
-      return { leg, share, start: `${x0} ${y0}`, tip: `${x0 + share * (x1 - x0)} ${y0 + share * (y1 - y0)}` };
+  const begun = segments
+    .filter(({ left, peer }) => left <= position && !down.has(peer))
+    .map((segment) => {
+      const share = segment.came <= position ? 1 : (position - segment.left) / (segment.came - segment.left);
+      const [[x0, y0], [x1, y1]] = [where(segment.from ?? segment.peer), where(segment.peer)];
+      return {
+        segment,
+        share,
+        start: `${x0} ${y0}`,
+        tip: `${x0 + share * (x1 - x0)} ${y0 + share * (y1 - y0)}`,
+      };
     })
     .filter(({ share }) => share > 0);
   const ways = (isLate: boolean): string =>
     begun
-      .filter(({ leg }) => (leg.isLate ?? false) === isLate && !isBroken(leg))
+      .filter(({ segment }) => (segment.isLate ?? false) === isLate && !isBroken(segment))
       .map(({ start, tip }) => `M${start}L${tip}`)
       .join('');
   return (
     <svg class="sheet">
       <path class="way" d={ways(false)} />
       <path class="way late" d={ways(true)} />
-      {begun.map(({ leg, share, tip }) => (
-        <g key={leg.peer} class={share < 1 ? 'disc' : 'disc has'} transform={`translate(${tip})`}>
+      {begun.map(({ segment, share, tip }) => (
+        <g key={segment.peer} class={share < 1 ? 'disc' : 'disc has'} transform={`translate(${tip})`}>
           <circle r={share < 1 ? radius / 2.5 : radius - 1} />
-          {share === 1 && radius > 8 && <text dy=".35em">{leg.hops}</text>}
+          {share === 1 && radius > 8 && <text dy=".35em">{segment.hops}</text>}
         </g>
       ))}
     </svg>
@@ -212,7 +217,7 @@ function WriteMarkers(
 /** A finger scrolls instead. */
 function CutGesture({ onCut }: { readonly onCut: (from: Point, to: Point) => void }): VNode {
   const [stroke, setStroke] = useState<readonly [Point, Point] | undefined>(undefined);
-  const pointOf = ({ offsetX, offsetY }: PointerEvent): Point => [offsetX, offsetY];
+  const toPoint = ({ offsetX, offsetY }: PointerEvent): Point => [offsetX, offsetY];
   return (
     <>
       <rect
@@ -222,10 +227,10 @@ function CutGesture({ onCut }: { readonly onCut: (from: Point, to: Point) => voi
         onPointerDown={(event) => {
           if (event.pointerType === 'touch' || event.button !== 0) return;
           event.currentTarget.setPointerCapture(event.pointerId);
-          setStroke([pointOf(event), pointOf(event)]);
+          setStroke([toPoint(event), toPoint(event)]);
         }}
-        onPointerMove={(event) => stroke && setStroke([stroke[0], pointOf(event)])}
-        onPointerUp={(event) => stroke && onCut(stroke[0], pointOf(event))}
+        onPointerMove={(event) => stroke && setStroke([stroke[0], toPoint(event)])}
+        onPointerUp={(event) => stroke && onCut(stroke[0], toPoint(event))}
         onLostPointerCapture={() => setStroke(undefined)}
       />
       {stroke && <path class="knife" d={`M${stroke.join('L')}`} />}

@@ -7,7 +7,7 @@ export class Playhead {
   readonly lastsMs: number;
   scale = new TimeScale([]);
   /** From 0 to 1. */
-  place = 1;
+  position = 1;
   #frame: number | undefined;
   readonly #listeners = new Set<() => void>();
 
@@ -20,10 +20,10 @@ export class Playhead {
   }
 
   /** Stops there. */
-  seek(place: number): void {
+  seek(position: number): void {
     if (this.#frame !== undefined) cancelAnimationFrame(this.#frame);
     this.#frame = undefined;
-    this.#move(place);
+    this.#move(position);
   }
 
   /** Who wants no motion is shown the end, and steps. */
@@ -32,29 +32,29 @@ export class Playhead {
     this.seek(from);
     const begunAt = performance.now();
     const advance = (now: number): void => {
-      const place = Math.min(1, from + Math.max(0, now - begunAt) / this.lastsMs);
-      this.#frame = place < 1 ? requestAnimationFrame(advance) : undefined;
-      this.#move(place);
+      const position = Math.min(1, from + Math.max(0, now - begunAt) / this.lastsMs);
+      this.#frame = position < 1 ? requestAnimationFrame(advance) : undefined;
+      this.#move(position);
     };
     advance(begunAt);
   }
 
-  readonly toggle = (): void => (this.isPlaying ? this.seek(this.place) : this.play(this.place % 1));
+  readonly toggle = (): void => (this.isPlaying ? this.seek(this.position) : this.play(this.position % 1));
   readonly back = (): void =>
     this.seek(
       this.scale.positions.findLast(
-        (place) => place < Math.min(this.place, this.scale.positions.at(-1) ?? 1),
+        (position) => position < Math.min(this.position, this.scale.positions.at(-1) ?? 1),
       ) ?? 0,
     );
-  readonly on = (): void => this.seek(this.scale.positions.find((place) => place > this.place) ?? 1);
+  readonly on = (): void => this.seek(this.scale.positions.find((position) => position > this.position) ?? 1);
 
   listen(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  #move(place: number): void {
-    this.place = place;
+  #move(position: number): void {
+    this.position = position;
     for (const listener of this.#listeners) listener();
   }
 }
@@ -72,7 +72,7 @@ export function useAutoplay(head: Playhead, subject: unknown, moments: readonly 
 }
 
 /** Has a component drawn anew whenever the handle moves, or only when `watched` tells something else. */
-export function usePlayheadPosition(head: Playhead, watched: () => unknown = () => head.place): void {
-  const [, setSeen] = useState<unknown>(undefined);
-  useLayoutEffect(() => head.listen(() => setSeen(watched())));
+export function usePlayheadPosition(head: Playhead, watched: () => unknown = () => head.position): void {
+  const [, setWatched] = useState<unknown>(undefined);
+  useLayoutEffect(() => head.listen(() => setWatched(watched())));
 }

@@ -1,4 +1,4 @@
-import type { WriteArrival } from './types.js';
+import type { MapArrival } from './types.js';
 
 /** A silence is cut short where it is longer than this, milliseconds, and than twice all that came before it. */
 const MIN_GAP_MS = 300;
@@ -43,8 +43,8 @@ export class TimeScale {
     return ms === null ? 1 : interpolate(this.moments, this.positions, ms);
   }
 
-  toTime(place: number): number {
-    return interpolate(this.positions, this.moments, place);
+  toTime(position: number): number {
+    return interpolate(this.positions, this.moments, position);
   }
 }
 
@@ -56,12 +56,12 @@ function interpolate(xs: readonly number[], ys: readonly number[], x: number): n
 }
 
 /** An arrival, with the places on the time line where it left and where it came. */
-export interface HopSegment extends WriteArrival {
+export interface HopSegment extends MapArrival {
   readonly left: number;
   readonly came: number;
 }
 
-export function buildHopSegments(arrivals: readonly WriteArrival[], scale: TimeScale): HopSegment[] {
+export function buildHopSegments(arrivals: readonly MapArrival[], scale: TimeScale): HopSegment[] {
   const times = new Map<string | null, number | null>(arrivals.map(({ peer, ms }) => [peer, ms]));
   return arrivals.map((arrival) => {
     const { from, ms, sentMs = times.get(from) ?? ms } = arrival;

@@ -3,7 +3,7 @@ import { useKeys, useWidth } from '../base/hooks.js';
 import { formatDuration, formatNumber, pluralize } from '../base/format.js';
 import { buildHopSegments, type HopSegment, type TimeScale } from './time-scale.js';
 import { MAX_NAMED_PEERS, MAX_NUMBERED_PEERS } from './peer-map.js';
-import type { WriteArrival, MapPeer } from './types.js';
+import type { MapArrival, MapPeer } from './types.js';
 import { type Playhead, usePlayheadPosition } from './playhead.js';
 
 /** Between two labels of the axis, pixels. */
@@ -13,7 +13,7 @@ const HANDLE_STEPS = 1000;
 interface Props {
   readonly peers: readonly MapPeer[];
   /** In the order of time. */
-  readonly arrivals: readonly WriteArrival[];
+  readonly arrivals: readonly MapArrival[];
   readonly head: Playhead;
   /** Says which write it is. */
   readonly children?: ComponentChildren;
@@ -24,26 +24,26 @@ export function Timeline({ peers, arrivals, head, children }: Props): VNode {
   const [box, width] = useWidth();
   useKeys({ ' ': head.toggle, ArrowLeft: head.back, ArrowRight: head.on });
   const names = new Map(peers.map(({ id, name }) => [id, name]));
-  const legs = buildHopSegments(
+  const segments = buildHopSegments(
     arrivals.filter(({ peer }) => names.has(peer)),
     head.scale,
   );
-  const order = [...new Set([...legs.map(({ peer }) => peer), ...names.keys()])];
+  const order = [...new Set([...segments.map(({ peer }) => peer), ...names.keys()])];
   const isFew = order.length <= MAX_NAMED_PEERS;
   const lane = isFew ? (order.length > 8 ? 18 : 22) : 96 / order.length;
   const left = isFew ? Math.min(width / 3, 24 + 7 * Math.max(...peers.map(({ name }) => name.length))) : 8;
   const [length, bottom] = [Math.max(1, width - left - (isFew ? 56 : 8)), order.length * lane + 8];
-  const x = (place: number): number => left + place * length;
+  const x = (position: number): number => left + position * length;
   const y = (id: string): number => (order.indexOf(id) + 0.5) * lane;
   const way = ({ from, peer, left: sent, came }: HopSegment): string =>
     from !== null && names.has(from) ? `M${x(sent)} ${y(from)}L${x(came)} ${y(peer)}` : '';
   const ways = (areLate: boolean): string =>
-    legs.map((leg) => ((leg.isLate ?? false) === areLate ? way(leg) : '')).join('');
+    segments.map((segment) => ((segment.isLate ?? false) === areLate ? way(segment) : '')).join('');
   return (
     <div class={isFew ? 'time-line' : 'time-line crowd'}>
       <div class="caption">
         <p>
-          {children} <Count legs={legs} of={peers.length} head={head} />
+          {children} <Count segments={segments} of={peers.length} head={head} />
         </p>
         <small>{formatNote(head, peers.length)} </small>
         <Buttons head={head} />
@@ -55,7 +55,7 @@ export function Timeline({ peers, arrivals, head, children }: Props): VNode {
           <path
             class="held"
             stroke-width={Math.min(3, lane / 2)}
-            d={legs.map(({ peer, came }) => `M${x(came)} ${y(peer)}H${x(1)}`).join('')}
+            d={segments.map(({ peer, came }) => `M${x(came)} ${y(peer)}H${x(1)}`).join('')}
           />
           <path class="way" d={ways(false)} />
           <path class="way late" d={ways(true)} />
@@ -63,26 +63,26 @@ export function Timeline({ peers, arrivals, head, children }: Props): VNode {
             order.map((id, i) => (
               <g key={id} transform={`translate(0 ${y(id)})`}>
                 <text dy=".35em">{names.get(id)}</text>
-                <text class={legs[i] ? 'when' : 'when lacking'} x={width} dy=".35em">
-                  {legs[i] ? formatArrivalTime(legs[i]) : explainAbsence(id, peers)}
+                <text class={segments[i] ? 'when' : 'when lacking'} x={width} dy=".35em">
+                  {segments[i] ? formatArrivalTime(segments[i]) : explainAbsence(id, peers)}
                 </text>
-                {legs[i] && (
-                  <g class="disc" transform={`translate(${x(legs[i].came)})`}>
+                {segments[i] && (
+                  <g class="disc" transform={`translate(${x(segments[i].came)})`}>
                     <circle r="8" />
-                    <text dy=".35em">{legs[i].hops}</text>
+                    <text dy=".35em">{segments[i].hops}</text>
                   </g>
                 )}
               </g>
             ))}
         </svg>
         <div class="track" style={{ left: `${left}px`, width: `${length}px`, height: `${bottom}px` }}>
-          <Handle legs={legs} of={peers.length} head={head} />
+          <Handle segments={segments} of={peers.length} head={head} />
         </div>
       </div>
       <ol class="unseen" aria-label="Who had it when">
         {order.map((id, i) => (
           <li key={id}>
-            {names.get(id)}: {legs[i] ? describeArrival(legs[i], names) : explainAbsence(id, peers)}
+            {names.get(id)}: {segments[i] ? describeArrival(segments[i], names) : explainAbsence(id, peers)}
           </li>
         ))}
       </ol>
@@ -102,11 +102,11 @@ const formatNote = ({ lastsMs, scale }: Playhead, peers: number): string =>
 export const explainAbsence = (id: string, peers: readonly MapPeer[]): string =>
   peers.some((peer) => peer.id === id && peer.state === 'down') ? 'silent' : 'not yet';
 
-const formatArrivalTime = (leg: WriteArrival): string =>
-  leg.ms === null ? 'has it' : leg.from === null ? '' : formatDuration(leg.ms);
+const formatArrivalTime = (segment: MapArrival): string =>
+  segment.ms === null ? 'has it' : segment.from === null ? '' : formatDuration(segment.ms);
 
 /** How a write came to one peer, in words. */
-export function describeArrival(arrival: WriteArrival, names: ReadonlyMap<string, string>): string {
+export function describeArrival(arrival: MapArrival, names: ReadonlyMap<string, string>): string {
   const { from, hops, ms, isLate } = arrival;
   if (from === null) return hops === 0 ? 'written here' : 'has it, and does not remember how it came';
   const how = `${isLate ? 'fetched from' : 'from'} ${names.get(from) ?? 'a peer that is gone'}`;
@@ -119,16 +119,16 @@ function Axis({
   bottom,
 }: {
   readonly scale: TimeScale;
-  readonly x: (place: number) => number;
+  readonly x: (position: number) => number;
   readonly bottom: number;
 }): VNode {
   const labelled = [0];
-  for (const place of scale.positions)
+  for (const position of scale.positions)
     if (
-      x(place) - x(labelled.at(-1) ?? 0) >= LABEL_WIDTH &&
-      Math.round(scale.toTime(place)) !== Math.round(scale.toTime(labelled.at(-1) ?? 0))
+      x(position) - x(labelled.at(-1) ?? 0) >= LABEL_WIDTH &&
+      Math.round(scale.toTime(position)) !== Math.round(scale.toTime(labelled.at(-1) ?? 0))
     )
-      labelled.push(place);
+      labelled.push(position);
   return (
     <g class="axis">
       {scale.gaps.map(({ from, to, ms }) => (
@@ -141,9 +141,9 @@ function Axis({
           )}
         </g>
       ))}
-      {labelled.map((place) => (
-        <text key={place} x={Math.max(20, x(place))} y={bottom + 22}>
-          {place === 0 ? 'written' : `${formatNumber(Math.round(scale.toTime(place)))} ms`}
+      {labelled.map((position) => (
+        <text key={position} x={Math.max(20, x(position))} y={bottom + 22}>
+          {position === 0 ? 'written' : `${formatNumber(Math.round(scale.toTime(position)))} ms`}
         </text>
       ))}
     </g>
@@ -151,12 +151,13 @@ function Axis({
 }
 
 interface Moving {
-  readonly legs: readonly HopSegment[];
+  readonly segments: readonly HopSegment[];
   readonly of: number;
   readonly head: Playhead;
 }
 
-const listReached = ({ legs, head }: Moving): HopSegment[] => legs.filter(({ came }) => came <= head.place);
+const listReached = ({ segments, head }: Moving): HopSegment[] =>
+  segments.filter(({ came }) => came <= head.position);
 
 function Count(props: Moving): VNode {
   usePlayheadPosition(props.head, () => listReached(props).length);
@@ -177,14 +178,14 @@ function Handle(props: Moving): VNode {
   return (
     <>
       <div class="future">
-        <div style={{ transform: `translateX(${100 * head.place}%)` }} />
+        <div style={{ transform: `translateX(${100 * head.position}%)` }} />
       </div>
       <input
         type="range"
         max={HANDLE_STEPS}
-        value={Math.round(HANDLE_STEPS * head.place)}
+        value={Math.round(HANDLE_STEPS * head.position)}
         aria-label="Time since the write"
-        aria-valuetext={`${formatDuration(head.scale.toTime(head.place))} after the write: ${listReached(props).length} of ${of} peers have it`}
+        aria-valuetext={`${formatDuration(head.scale.toTime(head.position))} after the write: ${listReached(props).length} of ${of} peers have it`}
         onInput={({ currentTarget }) => head.seek(currentTarget.valueAsNumber / HANDLE_STEPS)}
       />
     </>

@@ -19,7 +19,7 @@ export interface MapLink {
 }
 
 /** Times are milliseconds since the write. */
-export interface WriteArrival {
+export interface MapArrival {
   readonly peer: string;
   /** `null` at the writer, and where that is not known. */
   readonly from: string | null;

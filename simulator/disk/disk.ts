@@ -131,9 +131,9 @@ export class SimDisk {
   }
 
   /** From now on other bytes are read at a place of the log than were written. @param place how far in all of it, of 1 */
-  damage(place: number, length: number): DiskDamage | undefined {
+  damage(position: number, length: number): DiskDamage | undefined {
     const logs = [...this.#files].filter(([name]) => name.endsWith('.log'));
-    let from = Math.floor(place * logs.reduce((sum, [, { flushed }]) => sum + flushed, 0));
+    let from = Math.floor(position * logs.reduce((sum, [, { flushed }]) => sum + flushed, 0));
     for (const [name, file] of logs) {
       if (from < file.flushed) {
         const to = Math.min(from + length, file.flushed);

@@ -14,7 +14,7 @@ export class SimFileSystem implements FileSystem {
   readonly #disk: SimDisk;
   readonly #schedule: DiskScheduler;
   /** What is under way, in its order. */
-  readonly #deeds = new Set<() => void>();
+  readonly #tasks = new Set<() => void>();
   #removed = new Map<string, SimFile>();
   #hasEnded = false;
 
@@ -23,26 +23,26 @@ export class SimFileSystem implements FileSystem {
     this.#schedule = schedule;
   }
 
-  #later(delayMs: number, deed: () => void): void {
+  #later(delayMs: number, task: () => void): void {
     if (this.#hasEnded) return;
-    this.#deeds.add(deed);
+    this.#tasks.add(task);
     this.#schedule.after(delayMs, () => {
-      if (this.#deeds.delete(deed)) deed();
+      if (this.#tasks.delete(task)) task();
     });
   }
 
   /** Finishes all that is under way, and what comes of it, without letting time pass. */
   settle(): void {
-    for (const deed of this.#deeds) {
-      this.#deeds.delete(deed);
-      deed();
+    for (const task of this.#tasks) {
+      this.#tasks.delete(task);
+      task();
     }
   }
 
   /** The process has ended: what is under way, or begun by timers of its own, comes to nothing. */
   end(): void {
     this.#hasEnded = true;
-    this.#deeds.clear();
+    this.#tasks.clear();
   }
 
   list(): readonly string[] {

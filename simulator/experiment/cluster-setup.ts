@@ -7,7 +7,7 @@ import { buildPeerUrl, type World } from '../world.js';
 import { FloodingStrategy } from './flooding.js';
 
 /** How news is carried: over trees, which links leave after so many frames without news, or to everybody. */
-export type BroadcastStrategy =
+export type BroadcastMode =
   { readonly kind: 'tree'; readonly pruneAfter?: number } | { readonly kind: 'flood' };
 
 /** As peers have it by default: the simulator's own tests want deltas of many small chunks. */
@@ -23,7 +23,7 @@ export const buildLossRates = (share: number): Partial<Record<Message['type'], n
   Object.fromEntries(BROADCAST.map((kind) => [kind, share]));
 
 /** Settings of peers that are measured. */
-export function buildMeasuredSettings(world: World, strategy: BroadcastStrategy): Partial<ReplicaSettings> {
+export function buildMeasuredSettings(world: World, strategy: BroadcastMode): Partial<ReplicaSettings> {
   return {
     open: world.frames.open,
     internRecord: world.announcements.held,
@@ -34,13 +34,13 @@ export function buildMeasuredSettings(world: World, strategy: BroadcastStrategy)
 }
 
 /** What a peer is made with, by its place. */
-type PeerOptionsFactory = (place: number) => Partial<SimPeerOptions>;
+type PeerOptionsFactory = (index: number) => Partial<SimPeerOptions>;
 
 /** A random graph: each peer names earlier ones, so that all are connected and have so many links on average. */
 export function addGraph(
   world: World,
   { peers, degree }: { readonly peers: number; readonly degree: number },
-  optionsOf: PeerOptionsFactory,
+  getPeerOptions: PeerOptionsFactory,
 ): void {
   let links = 0;
   for (let i = 0; i < peers; i++) {
@@ -48,7 +48,7 @@ export function addGraph(
     const friends = drawDistinct(world.random, i, Math.min(i, wanted));
     links += friends.length;
     world.addPeer({
-      ...optionsOf(i),
+      ...getPeerOptions(i),
       peers: friends.map(buildPeerUrl),
       discovery: false,
       links: Math.max(64, degree * 4),
@@ -57,10 +57,10 @@ export function addGraph(
 }
 
 /** A mesh: up to `gossip.fullMeshMaxPeers` and one more find each other. */
-export function addMesh(world: World, peers: number, optionsOf: PeerOptionsFactory): void {
+export function addMesh(world: World, peers: number, getPeerOptions: PeerOptionsFactory): void {
   for (let i = 0; i < peers; i++) {
     world.addPeer({
-      ...optionsOf(i),
+      ...getPeerOptions(i),
       peers: Array.from({ length: i }, (_, earlier) => buildPeerUrl(earlier)),
     });
   }

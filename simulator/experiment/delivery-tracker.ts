@@ -54,7 +54,7 @@ export class DeliveryTracker {
   #delivered(from: SimPeer, to: SimPeer, kind: string, bytes: Uint8Array): void {
     if (kind !== 'push' && kind !== 'chunk') return;
     const { size, writes } = this.#getPayload(bytes);
-    for (const write of writes) write.stretch.delivered(from, to, write, kind, bytes.length / size);
+    for (const write of writes) write.window.delivered(from, to, write, kind, bytes.length / size);
   }
 
   #getPayload(bytes: Uint8Array): MessagePayload {

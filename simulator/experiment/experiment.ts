@@ -39,7 +39,7 @@ export function runExperiment(
   });
   const trace = new DeliveryTracker(world);
   world.observer = trace.observer;
-  const tell =
+  const reportProgress =
     (stage: ExperimentProgress['stage'], share: () => number, holds = () => false) =>
     (): boolean => {
       progress({ stage, share: share(), virtualMs: world.now });
@@ -47,21 +47,21 @@ export function runExperiment(
     };
   const victims = drawDistinct(world.random, peers, Math.round((peers * options.crash) / 100));
   addPeers(world, options, new Set(victims));
-  const forming = tell('forming', () => (FORMED * world.now) / FORM_MS);
+  const forming = reportProgress('forming', () => (FORMED * world.now) / FORM_MS);
   world.run(FORM_MS, throttleCheck(world, forming));
   const links = world.network.size;
   const bytesBefore = world.peers.map(({ bytesSent }) => bytesSent);
   const sent = startTrafficMeter(world);
-  const stretch = trace.begin();
+  const window = trace.begin();
   const lastAt = injectFaults(world, options, victims);
-  const writing = tell(
+  const writing = reportProgress(
     'writing',
     () => FORMED + ((DISTURBED - FORMED) * (world.now - FORM_MS)) / (lastAt - FORM_MS),
   );
   world.run(lastAt, throttleCheck(world, writing));
-  const all = Math.max(1, stretch.writes * (peers - 1));
-  const arrived = (): number => Math.min(1, stretch.needed / all);
-  const settling = tell(
+  const all = Math.max(1, window.writes * (peers - 1));
+  const arrived = (): number => Math.min(1, window.needed / all);
+  const settling = reportProgress(
     'settling',
     () => DISTURBED + (1 - DISTURBED) * arrived(),
     () => world.isConverged,
@@ -71,7 +71,7 @@ export function runExperiment(
     options,
     links,
     convergenceMs: converged ? Math.round(world.now - lastAt) : null,
-    ...measure(world, stretch, sent()),
+    ...measure(world, window, sent()),
     bytesPerPeer: summarize(world.peers.map(({ bytesSent }, i) => bytesSent - (bytesBefore[i] ?? 0))),
   };
 }
@@ -82,13 +82,13 @@ export function runExperiment(
  */
 function addPeers(world: World, { peers, degree }: ExperimentOptions, victims: ReadonlySet<number>): void {
   const settings = buildMeasuredSettings(world, { kind: 'tree' });
-  const optionsOf = (place: number): Partial<SimPeerOptions> => ({
-    durable: victims.has(place),
+  const getPeerOptions = (index: number): Partial<SimPeerOptions> => ({
+    durable: victims.has(index),
     light: true,
     settings,
   });
-  if (degree === 'mesh') addMesh(world, peers, optionsOf);
-  else addGraph(world, { peers, degree }, optionsOf);
+  if (degree === 'mesh') addMesh(world, peers, getPeerOptions);
+  else addGraph(world, { peers, degree }, getPeerOptions);
 }
 
 /** Plans the writes, and what goes wrong meanwhile. @returns when the last of it happens */
@@ -101,8 +101,8 @@ function injectFaults(world: World, options: ExperimentOptions, victims: readonl
     last = Math.max(last, begin + afterMs);
     world.at(begin + afterMs, run);
   };
-  for (const place of victims) {
-    const peer = peers[place] as SimPeer;
+  for (const index of victims) {
+    const peer = peers[index] as SimPeer;
     const afterMs = random.float() * WRITE_MS;
     plan(afterMs, () => peer.crash());
     plan(afterMs + DOWN_MS, () => peer.start());
@@ -111,7 +111,7 @@ function injectFaults(world: World, options: ExperimentOptions, victims: readonl
     plan(WRITE_MS / 4, () => split(world));
     plan(WRITE_MS / 4 + partitionMs, () => world.network.heal());
   }
-  const writers = drawDistinct(random, peers.length, options.writers).map((place) => peers[place] as SimPeer);
+  const writers = drawDistinct(random, peers.length, options.writers).map((index) => peers[index] as SimPeer);
   for (let i = 0; i < writes; i++) {
     plan((WRITE_MS * i) / writes, () => {
       const running = writers.filter((writer) => writer.running);
@@ -124,7 +124,7 @@ function injectFaults(world: World, options: ExperimentOptions, victims: readonl
 /** Cuts the cluster into two random halves: connections between them break. */
 function split(world: World): void {
   const half = drawDistinct(world.random, world.peers.length, world.peers.length >> 1);
-  world.network.split(new Set(half.map((place) => world.peers[place] as SimPeer)));
+  world.network.split(new Set(half.map((index) => world.peers[index] as SimPeer)));
 }
 
 /** The condition is dear: looked at every ten milliseconds of virtual time only. */
@@ -139,24 +139,24 @@ function throttleCheck(world: World, holds: () => boolean): () => boolean {
 
 function measure(
   world: World,
-  stretch: MeasurementWindow,
+  window: MeasurementWindow,
   { messages, bytes }: Traffic,
 ): Omit<ExperimentResult, 'options' | 'links' | 'convergenceMs' | 'bytesPerPeer'> {
-  const { needed } = stretch;
+  const { needed } = window;
   return {
-    writes: stretch.writes,
-    hops: stretch.hops,
-    redundancy: stretch.redundancy,
-    grown: { writes: stretch.grown.writes, redundancy: stretch.grownRedundancy },
-    duplicates: stretch.received - needed,
+    writes: window.writes,
+    hops: window.hops,
+    redundancy: window.redundancy,
+    grown: { writes: window.grown.writes, redundancy: window.grownRedundancy },
+    duplicates: window.received - needed,
     grafts: messages['graft'] ?? 0,
     prunes: messages['prune'] ?? 0,
-    byDeltas: needed === 0 ? 0 : stretch.deltaNews / needed,
+    byDeltas: needed === 0 ? 0 : window.newByDelta / needed,
     bytes,
-    minBytes: Math.round(stretch.minBytes),
+    minBytes: Math.round(window.minBytes),
     messages,
-    lastPeer: stretch.lastPeer,
-    spread: buildChart(stretch.times, stretch.writes * (world.peers.length - 1)),
+    lastPeer: window.lastPeer,
+    spread: buildChart(window.times, window.writes * (world.peers.length - 1)),
     virtualMs: Math.round(world.now),
   };
 }

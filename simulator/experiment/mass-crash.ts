@@ -4,14 +4,14 @@ import {
   addPartialViewPeers,
   buildMeasuredSettings,
   drawDistinct,
-  type BroadcastStrategy,
+  type BroadcastMode,
 } from './cluster-setup.js';
 import type { MeasurementWindow } from './measurement-window.js';
 import { DeliveryTracker } from './delivery-tracker.js';
 
 export interface CrashOptions {
   readonly seed: number;
-  readonly strategy: BroadcastStrategy;
+  readonly strategy: BroadcastMode;
   readonly peers: number;
   /** Up to so many all are linked to all; default as peers have it. */
   readonly fullMeshMaxPeers?: number;
@@ -65,7 +65,7 @@ export function runCrash(options: CrashOptions): CrashResult {
     progress(Math.min(1, world.now / endAt));
   };
   while (world.now < formed) step();
-  const order = drawDistinct(world.random, peers, peers).map((place) => world.peers[place] as SimPeer);
+  const order = drawDistinct(world.random, peers, peers).map((index) => world.peers[index] as SimPeer);
   const victims = order.slice(0, Math.round(peers * options.crash));
   const survivors = order.slice(victims.length);
   const writers = survivors.slice(0, WRITERS);
@@ -75,14 +75,14 @@ export function runCrash(options: CrashOptions): CrashResult {
   }
   for (const victim of victims) victim.crash({ silent: options.silent });
   const crashed = trace.begin();
-  const seen = measureRecovery(world, crashed, () => write(writers, 'crash'), step);
+  const recovery = measureRecovery(world, crashed, () => write(writers, 'crash'), step);
   const healed = trace.begin();
   write(writers, 'healed');
   for (let until = world.now + AFTER_MS; world.now < until;) step();
-  const pushed = healed.pushedNews / Math.max(1, writers.length * (survivors.length - 1));
+  const pushed = healed.newByPush / Math.max(1, writers.length * (survivors.length - 1));
   return {
     survivors: survivors.length,
-    ...seen,
+    ...recovery,
     reachedInTheEnd: crashed.share,
     healed: { pushed, share: healed.share },
   };

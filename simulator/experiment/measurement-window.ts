@@ -3,7 +3,7 @@ import type { World } from '../world.js';
 
 /** Where a write has arrived. By the places of the peers, and in plain numbers: there may be millions of arrivals. */
 export interface TrackedWrite {
-  readonly stretch: MeasurementWindow;
+  readonly window: MeasurementWindow;
   readonly madeAt: number;
   /** Its origin had made enough writes before for its tree to have grown. */
   readonly isGrown: boolean;
@@ -42,8 +42,8 @@ export class MeasurementWindow {
   /** Operations that arrived in pushes and deltas. */
   received = 0;
   /** Those of them that were news, in pushes and in deltas. */
-  pushedNews = 0;
-  deltaNews = 0;
+  newByPush = 0;
+  newByDelta = 0;
   /** Of the messages that brought news, the bytes of just the news: the theoretical minimum of what is sent. */
   minBytes = 0;
   /** Of writes whose trees had grown: how many there are, operations that arrived, and those of them that were news. */
@@ -58,7 +58,7 @@ export class MeasurementWindow {
   }
 
   get needed(): number {
-    return this.pushedNews + this.deltaNews;
+    return this.newByPush + this.newByDelta;
   }
 
   /** Received operations over needed ones, minus 1. */
@@ -76,7 +76,7 @@ export class MeasurementWindow {
   made(writer: SimPeer, seq: number): TrackedWrite {
     const count = this.#world.peers.length;
     const traced = {
-      stretch: this,
+      window: this,
       madeAt: this.#world.now,
       isGrown: seq > TREE_WARM_UP_WRITES,
       hops: new Uint8Array(count),
@@ -103,8 +103,8 @@ export class MeasurementWindow {
     afterMs[to.index] = this.#world.now - madeAt;
     this.minBytes += bytes;
     if (isGrown) this.grown.needed++;
-    if (kind === 'push') this.pushedNews++;
-    else this.deltaNews++;
+    if (kind === 'push') this.newByPush++;
+    else this.newByDelta++;
   }
 
   get hops(): HopStats {
@@ -135,7 +135,7 @@ export class MeasurementWindow {
     const times = new Float32Array(this.needed);
     let at = 0;
     for (const { hops, afterMs } of this.#writes)
-      for (const [place, n] of hops.entries()) if (n > 1) times[at++] = afterMs[place] as number;
+      for (const [index, n] of hops.entries()) if (n > 1) times[at++] = afterMs[index] as number;
     return times.sort();
   }
 
@@ -144,10 +144,10 @@ export class MeasurementWindow {
     let [reached, all] = [0, 0];
     const { running } = this.#world;
     for (const { hops } of this.#writes)
-      for (const { index: place } of running) {
-        if (hops[place] === 1) continue;
+      for (const { index } of running) {
+        if (hops[index] === 1) continue;
         all++;
-        if (hops[place] !== 0) reached++;
+        if (hops[index] !== 0) reached++;
       }
     return all === 0 ? 1 : reached / all;
   }

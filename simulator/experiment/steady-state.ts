@@ -7,7 +7,7 @@ import {
   addMesh,
   buildMeasuredSettings,
   drawDistinct,
-  type BroadcastStrategy,
+  type BroadcastMode,
 } from './cluster-setup.js';
 import type { MeasurementWindow } from './measurement-window.js';
 import { DeliveryTracker } from './delivery-tracker.js';
@@ -15,7 +15,7 @@ import { type Traffic, startTrafficMeter } from './traffic.js';
 
 export interface SteadyOptions {
   readonly seed: number;
-  readonly strategy: BroadcastStrategy;
+  readonly strategy: BroadcastMode;
   readonly peers: number;
   /** Links of a peer, on average, in a random graph; `mesh`: all are linked to all. */
   readonly degree: number | 'mesh';
@@ -75,7 +75,7 @@ export function runSteady(options: SteadyOptions): SteadyResult {
   if (degree === 'mesh') addMesh(world, peers, peer);
   else addGraph(world, { peers, degree }, peer);
   const writers = drawDistinct(world.random, peers, options.writers).map(
-    (place) => world.peers[place] as SimPeer,
+    (index) => world.peers[index] as SimPeer,
   );
   const rounds = options.warmUp + options.writes;
   const endAt = FORM_MS + rounds * EVERY_MS + 2 * PAUSE_MS;
@@ -87,11 +87,11 @@ export function runSteady(options: SteadyOptions): SteadyResult {
   };
   runUntil(FORM_MS);
   const part = (count: number): PhaseResult => {
-    const stretch = trace.begin();
+    const window = trace.begin();
     const sent = startTrafficMeter(world);
     writeAll(world, writers, count, options.burst ?? 1);
     runUntil(world.now + count * EVERY_MS + PAUSE_MS);
-    return { window: stretch, traffic: sent(), reached: stretch.share };
+    return { window, traffic: sent(), reached: window.share };
   };
   const warmUp = part(options.warmUp);
   const steady = part(options.writes);

@@ -1,8 +1,4 @@
-import {
-  buildLossRates,
-  buildMeasuredSettings,
-  type BroadcastStrategy,
-} from '../experiment/cluster-setup.js';
+import { buildLossRates, buildMeasuredSettings, type BroadcastMode } from '../experiment/cluster-setup.js';
 import { TREE_WARM_UP_WRITES } from '../experiment/measurement-window.js';
 import { startTrafficMeter } from '../experiment/traffic.js';
 import { getMessageType } from '../network.js';
@@ -22,8 +18,7 @@ const TIMEOUT_MS = 600_000;
 const LEARNED = 0.7;
 
 /** The writer is peer 0. */
-export interface BroadcastComparison
-  extends PeerGraph, Readonly<Record<BroadcastStrategy['kind'], WriteSpread>> {
+export interface BroadcastComparison extends PeerGraph, Readonly<Record<BroadcastMode['kind'], WriteSpread>> {
   readonly scenario: BroadcastScenario;
 }
 
@@ -36,11 +31,11 @@ export function compareBroadcasts(
   progress: Progress = () => undefined,
 ): BroadcastComparison {
   const graph = buildRandomGraph(scenario);
-  const play = (kind: BroadcastStrategy['kind'], done: number): WriteSpread => {
+  const play = (kind: BroadcastMode['kind'], done: number): WriteSpread => {
     const world = createWorld(scenario, graph, { kind });
-    const tell: Progress = (share) => progress((done + share) / 2);
-    warmUp(world, (share) => tell(LEARNED * share));
-    return traceWrite(world, scenario, graph, (share) => tell(LEARNED + (1 - LEARNED) * share));
+    const reportProgress: Progress = (share) => progress((done + share) / 2);
+    warmUp(world, (share) => reportProgress(LEARNED * share));
+    return traceWrite(world, scenario, graph, (share) => reportProgress(LEARNED + (1 - LEARNED) * share));
   };
   return { scenario, ...graph, flood: play('flood', 0), tree: play('tree', 1) };
 }
@@ -48,12 +43,12 @@ export function compareBroadcasts(
 function createWorld(
   { peers, seed }: BroadcastScenario,
   { links }: PeerGraph,
-  strategy: BroadcastStrategy,
+  strategy: BroadcastMode,
 ): World {
   const world = new World(seed);
   const settings = buildMeasuredSettings(world, strategy);
-  for (let place = 0; place < peers; place++) {
-    const friends = links.filter(([, later]) => later === place).map(([earlier]) => buildPeerUrl(earlier));
+  for (let index = 0; index < peers; index++) {
+    const friends = links.filter(([, later]) => later === index).map(([earlier]) => buildPeerUrl(earlier));
     world.addPeer({ peers: friends, discovery: false, durable: false, light: true, settings });
   }
   return world;
@@ -68,10 +63,10 @@ function step(world: World): void {
 
 /** A flood learns nothing by it, but its rounds of anti-entropy are to be as far apart as those of the trees. */
 function warmUp(world: World, progress: Progress): void {
-  for (let lesson = 0; lesson < WARM_UP_WRITES; lesson++) {
+  for (let round = 0; round < WARM_UP_WRITES; round++) {
     step(world);
-    getWriter(world).set(`lesson-${lesson}`, '');
-    progress(lesson / WARM_UP_WRITES);
+    getWriter(world).set(`lesson-${round}`, '');
+    progress(round / WARM_UP_WRITES);
   }
   while (!world.isConverged) step(world);
   step(world);
@@ -85,15 +80,15 @@ function traceWrite(
 ): WriteSpread {
   const { network, now: writtenAt } = world;
   const since = (): number => Math.round(world.now - writtenAt);
-  const follower = new WriteTracer(getWriter(world).index);
+  const tracer = new WriteTracer(getWriter(world).index);
   const lost = buildLossRates(loss / 100);
   network.tamper = (from, to, bytes) => {
     if (world.random.float() < (lost[getMessageType(bytes)] ?? 0)) return undefined;
-    follower.sent(from.index, to.index, bytes, since());
+    tracer.sent(from.index, to.index, bytes, since());
     return bytes;
   };
   world.observer = {
-    delivered: (from, to, _, bytes) => follower.delivered(from.index, to.index, bytes, since()),
+    delivered: (from, to, _, bytes) => tracer.delivered(from.index, to.index, bytes, since()),
   };
   const cutMs = 1000 * cut;
   if (cutMs > 0) {
@@ -102,12 +97,12 @@ function traceWrite(
   }
   const sent = startTrafficMeter(world);
   getWriter(world).set('rumour', '');
-  const { needed, needless } = follower;
+  const { needed, duplicates } = tracer;
   while (needed.length < peers - 1) {
     step(world);
     progress(Math.min(1, since() / cutMs) * (needed.length / (peers - 1)));
   }
   // The last to get it pass it on, too.
   step(world);
-  return { needed, needless, announcements: sent().messages['have'] ?? 0 };
+  return { needed, duplicates, announcements: sent().messages['have'] ?? 0 };
 }

@@ -18,7 +18,7 @@ export interface WriteSpread {
   /** The first to come to each peer. */
   readonly needed: readonly WriteCopy[];
   /** Those that came to a peer that had it. */
-  readonly needless: readonly WriteCopy[];
+  readonly duplicates: readonly WriteCopy[];
   /** Messages sent that only say that there is such a write: what trees pay in place of copies. */
   readonly announcements: number;
 }
@@ -35,7 +35,7 @@ export class WriteTracer {
   readonly #hops: Map<number, number>;
   readonly #ways = new Map<string, Transit>();
   readonly needed: WriteCopy[] = [];
-  readonly needless: WriteCopy[] = [];
+  readonly duplicates: WriteCopy[] = [];
 
   constructor(writer: number) {
     this.#hops = new Map([[writer, 0]]);
@@ -54,7 +54,7 @@ export class WriteTracer {
     const [sent, before] = [this.#way(from, to).underWay.shift(), this.#hops.get(from)];
     if (!sent || before === undefined) throw new Error(`another write is under way from ${from} to ${to}`);
     const copy = { from, to, ...sent, ms, hops: before + 1 };
-    if (this.#hops.has(to)) this.needless.push(copy);
+    if (this.#hops.has(to)) this.duplicates.push(copy);
     else {
       this.needed.push(copy);
       this.#hops.set(to, copy.hops);

@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
-import { buildLossRates, type BroadcastStrategy } from '../../simulator/experiment/cluster-setup.js';
+import { buildLossRates, type BroadcastMode } from '../../simulator/experiment/cluster-setup.js';
 import { runCrash } from '../../simulator/experiment/mass-crash.js';
 import { runSteady } from '../../simulator/experiment/steady-state.js';
 import { isLong } from '../tools/long.js';
 
-const TREES: BroadcastStrategy = { kind: 'tree' };
+const TREES: BroadcastMode = { kind: 'tree' };
 /** The first round of anti-entropy is after half of this at the earliest: when all has been written. */
 const NO_ROUND_MS = 60_000;
 

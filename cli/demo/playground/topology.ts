@@ -20,18 +20,18 @@ export interface PlaygroundPlan {
   readonly pairs: readonly LinkEnds[];
 }
 
-const formatName = (place: number): string => `peer${place + 1}`;
+const formatName = (index: number): string => `peer${index + 1}`;
 
 /** A mesh of a few. Of more a ring, as the map draws them, with a chord or two for each: so a write takes several hops. */
 export function buildLinks(count: number): LinkEnds[] {
-  const places = Array.from({ length: count }, (_, i) => i);
+  const indexes = Array.from({ length: count }, (_, i) => i);
   // The first and the third have their chord, as voters need a link to each other.
-  const others = places.filter((place) => place !== 0 && place !== VOTERS - 1);
-  const across = new Map(others.map((place, i) => [place, others[i + (others.length >> 1)]]));
+  const others = indexes.filter((index) => index !== 0 && index !== VOTERS - 1);
+  const across = new Map(others.map((index, i) => [index, others[i + (others.length >> 1)]]));
   const isWired = (a: number, b: number): boolean =>
     count <= MAX_MESH_PEERS || b < VOTERS || b - a === 1 || b - a === count - 1 || across.get(a) === b;
-  return places.flatMap((a) =>
-    places.filter((b) => a < b && isWired(a, b)).map((b): LinkEnds => [formatName(a), formatName(b)]),
+  return indexes.flatMap((a) =>
+    indexes.filter((b) => a < b && isWired(a, b)).map((b): LinkEnds => [formatName(a), formatName(b)]),
   );
 }
 

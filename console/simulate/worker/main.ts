@@ -5,7 +5,7 @@ import type { BroadcastScenario } from '../../../simulator/flood-vs-tree/scenari
 /** How far it is, of 1, and at last the result. What is thrown comes to the page as the worker's `error`. */
 export type WorkerMessage = number | BroadcastComparison;
 
-const report = (news: WorkerMessage): void => postMessage(news);
+const report = (message: WorkerMessage): void => postMessage(message);
 
 addEventListener('message', ({ data }: MessageEvent<BroadcastScenario>) =>
   report(compareBroadcasts(data, report)),

@@ -33,8 +33,10 @@ inBrowser('the page Simulate', (visit) => {
 
     const spreads = [result.flood, result.tree];
     const expectAt = async (now: number): Promise<void> => {
-      const tallies = spreads.map(({ needed, needless }) => {
-        const [first = 0, again] = [needed, needless].map((all) => all.filter(({ ms }) => ms <= now).length);
+      const tallies = spreads.map(({ needed, duplicates }) => {
+        const [first = 0, again] = [needed, duplicates].map(
+          (all) => all.filter(({ ms }) => ms <= now).length,
+        );
         return expect.stringContaining(`, ${again} needless minimum 6 · reached ${first + 1} of 7`);
       });
       expect(await page.locator('.tally').allTextContents()).toEqual(tallies);
@@ -42,10 +44,12 @@ inBrowser('the page Simulate', (visit) => {
     };
     await expectAt(Infinity);
     const dots = await page.locator('.needless .dots').first().getAttribute('d');
-    expect(dots?.match(/M/g)).toHaveLength(result.flood.needless.length);
+    expect(dots?.match(/M/g)).toHaveLength(result.flood.duplicates.length);
     await tabTo(page.getByLabel('Time since the write'));
     await page.keyboard.press('Home');
-    const moments = spreads.flatMap(({ needed, needless }) => [...needed, ...needless].map(({ ms }) => ms));
+    const moments = spreads.flatMap(({ needed, duplicates }) =>
+      [...needed, ...duplicates].map(({ ms }) => ms),
+    );
     for (const ms of new Set([0, ...moments].filter((one) => one < 2000).sort((a, b) => a - b))) {
       await expectAt(ms);
       await page.keyboard.press('ArrowRight');

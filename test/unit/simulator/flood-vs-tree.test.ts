@@ -51,8 +51,8 @@ test('a graph has the links that were asked for, and is connected, as is each of
 test('a flood sends two needless copies over each link that a tree spares, trees announce there', () => {
   const { links, flood, tree } = compareBroadcasts(SMALL);
   const spare = links.length - 7;
-  expect([flood.needed.length, flood.needless.length]).toEqual([7, 2 * spare]);
-  expect([tree.needed.length, tree.needless.length]).toEqual([7, 0]);
+  expect([flood.needed.length, flood.duplicates.length]).toEqual([7, 2 * spare]);
+  expect([tree.needed.length, tree.duplicates.length]).toEqual([7, 0]);
   expect(tree.announcements).toBeGreaterThanOrEqual(spare);
   for (const { from, sentMs, hops, isLate } of tree.needed) {
     const sender = tree.needed.find(({ to }) => to === from) ?? { ms: 0, hops: 0 };
