@@ -69,6 +69,14 @@ export function PeerList(props: Props): VNode {
   );
 }
 
+type RecentWrite = NonNullable<ClusterPeer['status']>['writes'][number];
+
+const WriteLink = ({ peer, write }: { readonly peer: string; readonly write: RecentWrite }): VNode => (
+  <a class="link code" href={href(['network'], { peer, write: formatWriteId(write) })}>
+    {write.key}
+  </a>
+);
+
 function PeerDetails(props: Props & { readonly peer: ClusterPeer }): VNode {
   const { peer, clusterStatus, links, arrivals, injectFault } = props;
   const { id, name, url, status, lag } = peer;
@@ -78,13 +86,7 @@ function PeerDetails(props: Props & { readonly peer: ClusterPeer }): VNode {
   }, []);
   const lacking = Object.entries(lag).map(([bucket, count]) => `${pluralize(count, 'write')} in ${bucket}`);
   const writes = status?.writes.map((write) => (
-    <a
-      key={formatWriteId(write)}
-      class="link code"
-      href={href(['network'], { peer: name, write: formatWriteId(write) })}
-    >
-      {write.key}
-    </a>
+    <WriteLink key={formatWriteId(write)} peer={name} write={write} />
   ));
   const arrival = arrivals.find((one) => one.peer === id);
   const fingerprint = useFingerprint(props.client, id);

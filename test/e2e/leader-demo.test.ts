@@ -19,7 +19,7 @@ test('the demo tells who leads, lets a node go and come back, and ends all at Ct
   const says = (words: RegExp): Promise<boolean> => eventually(String(words), () => words.test(said));
   const seat = (port?: string, init?: RequestInit): Promise<Response> =>
     fetch(`http://127.0.0.1:${port}/key/seat`, init);
-  let ports: (string | undefined)[] = [];
+  let ports: (string | undefined)[];
   try {
     await says(/node1 \| this peer leads[^]*curl/);
     await eventually('all three nodes run', () => said.match(/runs on port/g)?.length === 3);
