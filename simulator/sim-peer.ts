@@ -147,7 +147,7 @@ export class SimPeer {
     this.#restoreMore();
   }
 
-  /** As in src/runtime/put-back.ts. */
+  /** As in src/runtime/replay-salvage.ts. */
   #restoreMore(): void {
     let next;
     try {

@@ -6,11 +6,11 @@ import { Keyring } from '../security/keyring.js';
 import { PeerAuthenticator } from '../security/peer-authenticator.js';
 import { Admissions } from '../services/cluster/admissions.js';
 import { SecureListener } from '../security/secure-listener.js';
-import { Audit } from '../services/auth/audit.js';
+import { AuditLog } from '../services/auth/audit-log.js';
 import { SocketAuthMiddleware } from '../server/socketio/auth-middleware.js';
 import { HttpAuthPlugin } from '../server/http/auth/auth-plugin.js';
 import { Tokens } from '../services/auth/tokens.js';
-import { Warden } from '../services/auth/authenticator.js';
+import { Authenticator } from '../services/auth/authenticator.js';
 import type { TableRegistry } from '../model/base/table-registry.js';
 
 /** What only a secure peer has. Others do not load it. */
@@ -32,11 +32,11 @@ export async function openSecurityModule(
   ownAddress: AdvertisedAddress,
   hooks: SecurityHooks,
 ): Promise<SecurityModule> {
-  const audit = new Audit(config, hooks);
+  const audit = new AuditLog(config, hooks);
   const keyring = await Keyring.open(config, {
     ...hooks,
     onLog: (note) => {
-      audit.noted(note);
+      audit.recordLogEvent(note);
       hooks.onLog(note);
     },
   });
@@ -44,21 +44,21 @@ export async function openSecurityModule(
   const peerAuthenticator = new PeerAuthenticator(keyring, secureListener, () =>
     ownAddress.advertisedUrl === null && ownAddress.port > 0 ? ownAddress.port : undefined,
   );
-  const warden = new Warden(keyring, secureListener, audit);
+  const authenticator = new Authenticator(keyring, secureListener, audit);
   return {
     keyring,
     secureListener,
     secureChannels: peerAuthenticator,
     admissions: new Admissions(keyring, ownAddress, peerAuthenticator),
     tokens: new Tokens(keyring),
-    httpAuth: new HttpAuthPlugin(warden),
-    socketAuth: new SocketAuthMiddleware(warden, config.limits.clients),
+    httpAuth: new HttpAuthPlugin(authenticator),
+    socketAuth: new SocketAuthMiddleware(authenticator, config.limits.clients),
     registerTables: (tables) => {
-      warden.logins.registerTables(tables);
+      authenticator.logins.registerTables(tables);
       secureListener.rateLimiter.registerTables(tables);
     },
     close: async () => {
-      warden.close();
+      authenticator.close();
       await Promise.all([keyring.close(), audit.close()]);
     },
   };

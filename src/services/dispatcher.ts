@@ -14,7 +14,7 @@ import { createUsageError, type Reply, type Signature } from '../contract/operat
 import type { Options } from '../contract/options.js';
 import { checkOption } from '../contract/parameters.js';
 import { didYouMean, quote } from '../contract/suggest.js';
-import { FREE_PASS } from './auth/allow-all.js';
+import { ALLOW_ALL } from './auth/allow-all.js';
 import { AUTH_OPERATIONS } from './auth/operations.js';
 import { CLUSTER_OPERATIONS } from './cluster/operations.js';
 import { CONSENSUS_OPERATIONS } from './consensus/operations.js';
@@ -30,7 +30,7 @@ import { WATCH_OPERATIONS } from './watch/operations.js';
 
 export { ConnectionWatches, type WatchListener } from './watch/connection-watches.js';
 export type { Services } from './services.js';
-export type { Caller, Operation, Pass, RowsReply } from './operation.js';
+export type { Caller, Operation, AuthContext, RowsReply } from './operation.js';
 
 /** All operations, in the order of the reference docs. */
 export const OPERATIONS: readonly Operation[] = [
@@ -93,7 +93,7 @@ export class Dispatcher {
       service,
       limits,
       codec: WIRE_CODEC,
-      pass: FREE_PASS,
+      auth: ALLOW_ALL,
       write: (bucket, ops, options) => service.kv.write(bucket, ops, options),
       underWay: (_bytes, write) => write(),
     };
@@ -102,12 +102,12 @@ export class Dispatcher {
   /** Runs an operation for a network client. @throws RumeurError, or rejects with one */
   dispatch(caller: Caller, operation: Operation, args: readonly unknown[], given?: unknown): Soon<Reply> {
     const options = validateOptions(operation, given);
-    return this.meter.run(operation.name, () => caller.pass.perform(operation, caller, args, options));
+    return this.meter.run(operation.name, () => caller.auth.perform(operation, caller, args, options));
   }
 
   /** Runs an operation for the embedded library. The request metrics do not count it. Errors as `dispatch`. */
   call(name: string, args: readonly unknown[], given?: unknown, caller = this.defaultCaller): Soon<Reply> {
     const operation = findOperation(name);
-    return caller.pass.perform(operation, caller, args, validateOptions(operation, given, caller.signal));
+    return caller.auth.perform(operation, caller, args, validateOptions(operation, given, caller.signal));
   }
 }

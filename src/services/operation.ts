@@ -13,7 +13,7 @@ import type { WriteOp } from '../model/write-op.js';
 import type { WriteResult } from '../contract/types/rows.js';
 
 /** The identity of a caller, and its permissions and quotas. */
-export interface Pass {
+export interface AuthContext {
   readonly identity: Identity;
   /**
    * Identifies the caller for fair shares: the id of its token, or one common id for anonymous clients.
@@ -21,15 +21,15 @@ export interface Pass {
    */
   readonly callerId?: string | undefined;
   /** Returns whether the caller has this access. Every permission check ends here. */
-  may(access: Access, bucket: string, keys: Keys): boolean;
+  isAllowed(access: Access, bucket: string, keys: Keys): boolean;
   /** Counts one request against the rate limit. @throws `RATE_LIMITED` */
-  count(): void;
+  countRequest(): void;
   /** Authorizes, runs and audits an operation. @throws `UNAUTHENTICATED`, `FORBIDDEN`, `RATE_LIMITED` */
   perform(operation: Operation, caller: Caller, args: readonly unknown[], options: Options): Soon<Reply>;
   /** Starts a watch within the caller's quota, and returns its stop function. @throws `RATE_LIMITED` */
   watch(begin: () => () => void, since?: string): () => void;
   /** Removes from an error what the caller must not see. */
-  told(error: RumeurError): RumeurError;
+  redactError(error: RumeurError): RumeurError;
 }
 
 /** The watches and subscriptions of one connection. The methods that start one return its id. */
@@ -44,7 +44,7 @@ export interface Subscriptions {
 /** What a handler knows about the client or program that calls it. */
 export interface Caller extends ParseContext {
   readonly service: Services;
-  readonly pass: Pass;
+  readonly auth: AuthContext;
   /** Only callers with a connection have them. */
   readonly watches?: Subscriptions;
   /** Cancels the call. Only the embedded library has one. */

@@ -12,8 +12,15 @@ import type { ValueLimits } from '../../contract/json.js';
 import { renderLine } from '../../contract/json-text.js';
 import type { Reply } from '../../contract/operation.js';
 import { getBucket } from '../../contract/options.js';
-import type { Caller, Dispatcher, Operation, RowsReply, Services, Pass } from '../../services/dispatcher.js';
-import { FREE_PASS } from '../../services/auth/allow-all.js';
+import type {
+  Caller,
+  Dispatcher,
+  Operation,
+  RowsReply,
+  Services,
+  AuthContext,
+} from '../../services/dispatcher.js';
+import { ALLOW_ALL } from '../../services/auth/allow-all.js';
 import { type Soon, soon } from '../../contract/maybe-promise.js';
 import { sendResult, sendError, type ResponseContext } from './response.js';
 import { sendChanges, NDJSON, sendTopics } from './streaming.js';
@@ -59,9 +66,11 @@ export async function openApp(dispatcher: Dispatcher, options: HttpOptions): Pro
   });
   app.decorate(
     'inflightBytes',
-    new InflightBytesLimiter(options.tables, ({ req }) => httpAuth?.passOf({ raw: req }).callerId),
+    new InflightBytesLimiter(options.tables, ({ req }) => httpAuth?.getAuthContext({ raw: req }).callerId),
   );
-  app.decorate('passOf', (request: FastifyRequest) => (httpAuth ? httpAuth.passOf(request) : FREE_PASS));
+  app.decorate('getAuthContext', (request: FastifyRequest) =>
+    httpAuth ? httpAuth.getAuthContext(request) : ALLOW_ALL,
+  );
   app.removeAllContentTypeParsers();
   app.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body));
   addMethodDiscovery(app);
@@ -81,7 +90,7 @@ export async function openApp(dispatcher: Dispatcher, options: HttpOptions): Pro
   app.setErrorHandler((thrown, request, reply) => {
     const error = normalizeError(thrown);
     if (error.code === 'INTERNAL') report(error, `${request.method} ${getPath(request)}`);
-    return sendError(reply, app.passOf(request).told(error));
+    return sendError(reply, app.getAuthContext(request).redactError(error));
   });
   app.setNotFoundHandler((request, reply) => sendNotFound(request, reply));
   for (const { method, url } of PATHS)
@@ -92,7 +101,11 @@ export async function openApp(dispatcher: Dispatcher, options: HttpOptions): Pro
       handler: (request, reply) =>
         serve(
           dispatcher,
-          { ...defaultCaller, pass: app.passOf(request), disconnectSignal: () => signalOnClose(reply) },
+          {
+            ...defaultCaller,
+            auth: app.getAuthContext(request),
+            disconnectSignal: () => signalOnClose(reply),
+          },
           request,
           reply,
         ),
@@ -227,11 +240,11 @@ export interface HttpAuthHook {
   receive(request: IncomingMessage, response: ServerResponse, next: (isAdmitted: boolean) => void): void;
   /** Puts itself before all routes that are added from now on. */
   guard(app: FastifyInstance, service: Services): void;
-  passOf(request: Pick<FastifyRequest, 'raw'>): Pass;
+  getAuthContext(request: Pick<FastifyRequest, 'raw'>): AuthContext;
 }
 
 declare module 'fastify' {
   interface FastifyInstance {
-    readonly passOf: (request: FastifyRequest) => Pass;
+    readonly getAuthContext: (request: FastifyRequest) => AuthContext;
   }
 }

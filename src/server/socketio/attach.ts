@@ -1,8 +1,8 @@
 import type { Server as HttpServer } from 'node:http';
 import { Server, type Socket } from 'socket.io';
 import { type RumeurError, toRumeurError } from '../../model/base/errors.js';
-import type { Dispatcher, Pass } from '../../services/dispatcher.js';
-import { FREE_PASS } from '../../services/auth/allow-all.js';
+import type { Dispatcher, AuthContext } from '../../services/dispatcher.js';
+import { ALLOW_ALL } from '../../services/auth/allow-all.js';
 import { ClientDecoder, ClientEncoder } from './codec.js';
 import { ClientConnection, type ServerState } from './connection.js';
 import { ConnectionTracker, waitAtMost } from './connection-tracker.js';
@@ -99,10 +99,10 @@ function acceptClients(io: Server, shared: ServerState, socketAuth: SocketAuthHo
     connectionLimiter.onConnection(connection);
     socketAuth?.onConnection(connection);
   });
-  const admit = (socket: Socket): Pass => {
+  const admit = (socket: Socket): AuthContext => {
     if (socketAuth) return socketAuth.admit(socket, () => connectionLimiter.enter(socket.conn));
     connectionLimiter.enter(socket.conn);
-    return FREE_PASS;
+    return ALLOW_ALL;
   };
   io.use((socket, next) => {
     try {
@@ -117,10 +117,10 @@ function acceptClients(io: Server, shared: ServerState, socketAuth: SocketAuthHo
     next();
   });
   io.on('connection', (socket) => {
-    const pass = socket.data as Pass;
+    const auth = socket.data as AuthContext;
     // Who has shown a token has said enough to keep his place.
-    if (pass.identity.name !== null) connectionLimiter.markActive(socket.conn);
-    new ClientConnection(socket, pass, shared);
+    if (auth.identity.name !== null) connectionLimiter.markActive(socket.conn);
+    new ClientConnection(socket, auth, shared);
     // There is but one namespace: without it a connection is of no use, and takes a place.
     socket.on('disconnect', () => socket.conn.close());
   });
@@ -133,5 +133,5 @@ export interface SocketAuthHook {
   /** A connection that is no client yet. */
   onConnection(connection: Socket['conn']): void;
   /** @param seat takes a place for who may come in. @throws `UNAUTHENTICATED`, `RATE_LIMITED`, `OVERLOADED` */
-  admit(client: Socket, takeSlot: () => void): Pass;
+  admit(client: Socket, takeSlot: () => void): AuthContext;
 }

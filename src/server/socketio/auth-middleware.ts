@@ -5,10 +5,10 @@ import type { WebSocket } from 'ws';
 import { RumeurError } from '../../model/base/errors.js';
 import { overloaded } from './limits.js';
 import type { SocketAuthHook } from './attach.js';
-import { type CheckedPass, unauthenticated } from '../../services/auth/authorizer.js';
+import { type Authorizer, unauthenticatedError } from '../../services/auth/authorizer.js';
 import { runAfter, getBodyBytes, charge } from '../http/auth/throttle.js';
 import { ThrottledSession } from './throttled-session.js';
-import type { Arrival, Warden } from '../../services/auth/authenticator.js';
+import type { AuthResult, Authenticator } from '../../services/auth/authenticator.js';
 
 /** Sessions that are not let in yet. They take no places of clients; for one more the oldest goes. */
 const MAX_UNAUTHENTICATED = 4096;
@@ -21,15 +21,15 @@ const isAmbiguous = (query: URLSearchParams, transport: string): boolean =>
 
 /** The Socket.IO door of a secure peer. A token comes within a session, so until then its address pays. */
 export class SocketAuthMiddleware implements SocketAuthHook {
-  readonly #warden: Warden;
+  readonly #authenticator: Authenticator;
   readonly #bySession = new Map<string, ThrottledSession>();
   readonly #byFirstRequest = new WeakMap<IncomingMessage, ThrottledSession>();
   readonly #unauthenticated = new Set<ThrottledSession>();
   /** Left for callers without a token: from however many addresses, they leave half of all to others. */
   #anonymousSlots: number;
 
-  constructor(warden: Warden, maxClients: number) {
-    this.#warden = warden;
+  constructor(authenticator: Authenticator, maxClients: number) {
+    this.#authenticator = authenticator;
     this.#anonymousSlots = Math.ceil(maxClients / 2);
   }
 
@@ -50,7 +50,7 @@ export class SocketAuthMiddleware implements SocketAuthHook {
   #request(inner: Server, request: IncomingMessage, response: ServerResponse): void {
     this.#throttle(request, 'polling', (session, isKnown) => {
       // A session pays for its packets; a file of the client, or an error, is paid for here.
-      charge(isKnown ? undefined : session.pass.holder.account, request, response);
+      charge(isKnown ? undefined : session.auth.principal.quota, request, response);
       // Socket.IO would compress its client anew each time, in the threads that the disk needs.
       delete request.headers['accept-encoding'];
       inner.emit('request', request, response);
@@ -66,17 +66,17 @@ export class SocketAuthMiddleware implements SocketAuthHook {
   ): void {
     const query = new URL(request.url ?? '', 'http://peer').searchParams;
     const known = this.#bySession.get(query.get('sid') ?? '');
-    const { pass } = known ?? this.#warden.identify(request);
+    const { auth } = known ?? this.#authenticator.identify(request);
     const bytes = getBodyBytes(request);
-    const waitMs = pass.holder.account ? pass.holder.account.queue() : 0;
+    const waitMs = auth.principal.quota ? auth.principal.quota.queue() : 0;
     if (waitMs === undefined || isAmbiguous(query, transport) || known?.canReceive(bytes) === false) {
-      this.#warden.secureListener.rateLimiter.recordFailure(pass.address);
+      this.#authenticator.secureListener.rateLimiter.recordFailure(auth.address);
       return void request.socket.destroy();
     }
     runAfter(waitMs, request.socket, () => {
-      const session = known ?? new ThrottledSession(pass);
+      const session = known ?? new ThrottledSession(auth);
       if (!known) this.#byFirstRequest.set(request, session);
-      this.#warden.secureListener.setUser(request.socket, session);
+      this.#authenticator.secureListener.setUser(request.socket, session);
       next(session, known !== undefined);
     });
   }
@@ -95,42 +95,46 @@ export class SocketAuthMiddleware implements SocketAuthHook {
     if (this.#unauthenticated.size > MAX_UNAUTHENTICATED) oldest?.terminate();
   }
 
-  admit(client: Socket, takeSlot: () => void): CheckedPass {
+  admit(client: Socket, takeSlot: () => void): Authorizer {
     const session = this.#getSession(client.conn);
     try {
       if (!session.isWaiting || client.conn.readyState !== 'open')
-        throw unauthenticated('a connection has one attempt');
-      const arrival = this.#warden.identify(client.request, client.handshake.auth, session.pass.address);
-      const { pass } = arrival;
+        throw unauthenticatedError('a connection has one attempt');
+      const authResult = this.#authenticator.identify(
+        client.request,
+        client.handshake.auth,
+        session.auth.address,
+      );
+      const { auth } = authResult;
       client.conn.once(
         'close',
-        this.#warden.admit(arrival, (why) => session.end(why)),
+        this.#authenticator.admit(authResult, (why) => session.end(why)),
       );
-      this.#checkAdmission(arrival, client);
+      this.#checkAdmission(authResult, client);
       takeSlot();
-      session.onAuthenticated(client, pass);
+      session.onAuthenticated(client, auth);
       this.#unauthenticated.delete(session);
-      if (!pass.isAnonymous) pass.record('logins', { act: 'connect' });
-      return pass;
+      if (!auth.isAnonymous) auth.record('logins', { act: 'connect' });
+      return auth;
     } catch (error) {
-      session.pass.holder.account?.turnedAway();
+      session.auth.principal.quota?.chargeRejectedConnection();
       session.end();
       throw error;
     }
   }
 
-  #checkAdmission({ pass }: Arrival, client: Socket): void {
-    const { grants, account } = pass.holder;
-    if (!account) return;
-    if (account.pauseMs > 1000) {
-      this.#warden.secureListener.rateLimiter.recordFailure(pass.address);
+  #checkAdmission({ auth }: AuthResult, client: Socket): void {
+    const { grants, quota } = auth.principal;
+    if (!quota) return;
+    if (quota.pauseMs > 1000) {
+      this.#authenticator.secureListener.rateLimiter.recordFailure(auth.address);
       throw new RumeurError('RATE_LIMITED', 'this caller has to pause', {
         hint: 'connect again in ten seconds',
       });
     }
-    if (!pass.isAnonymous) return;
+    if (!auth.isAnonymous) return;
     if (grants.length === 0)
-      throw pass.refuse({ act: 'connect' }, unauthenticated('this peer needs a token'));
+      throw auth.refuse({ act: 'connect' }, unauthenticatedError('this peer needs a token'));
     if (this.#anonymousSlots === 0)
       throw overloaded('all places for clients without a token are taken', 'use a token, or another peer');
     this.#anonymousSlots--;

@@ -6,7 +6,7 @@ import {
   type Caller,
   type Dispatcher,
   findOperation,
-  type Pass,
+  type AuthContext,
   ConnectionWatches,
 } from '../../services/dispatcher.js';
 import type { WriteResult } from '../../contract/types/rows.js';
@@ -41,7 +41,7 @@ export class ClientConnection implements Caller {
   readonly codec: ValueCodec;
   readonly service: Services;
   readonly limits: EventLimits;
-  readonly pass: Pass;
+  readonly auth: AuthContext;
   readonly watches: ConnectionWatches;
   readonly #shared: ServerState;
   readonly #socket: Socket;
@@ -50,8 +50,8 @@ export class ClientConnection implements Caller {
   #requests = 0;
   #bytes = 0;
 
-  constructor(socket: Socket, pass: Pass, shared: ServerState) {
-    this.pass = pass;
+  constructor(socket: Socket, auth: AuthContext, shared: ServerState) {
+    this.auth = auth;
     this.service = shared.dispatcher.defaultCaller.service;
     this.limits = shared.limits;
     this.#shared = shared;
@@ -60,7 +60,7 @@ export class ClientConnection implements Caller {
     this.codec = isLibrary ? STORED_CODEC : WIRE_CODEC;
     const outbox = new Outbox(socket.conn, shared.outboxes);
     this.#outbox = outbox;
-    this.watches = new ConnectionWatches(this.service, pass, this.limits, this.codec, {
+    this.watches = new ConnectionWatches(this.service, auth, this.limits, this.codec, {
       get backlog() {
         return outbox.size;
       },
@@ -123,7 +123,7 @@ export class ClientConnection implements Caller {
     const given = packet.slice(1, ack && -1);
     const name = typeof event === 'string' ? event.slice(0, 64) : String(event);
     try {
-      this.pass.count();
+      this.auth.countRequest();
       this.#admit();
       const operation = findOperation(event);
       const { args, options } = parseCall(operation, given);
@@ -176,7 +176,7 @@ export class ClientConnection implements Caller {
   #errorBody(thrown: unknown, event: string): ErrorBody {
     const error = toRumeurError(thrown);
     if (error.code === 'INTERNAL') this.#shared.report(error, event);
-    return this.pass.told(error).toBody();
+    return this.auth.redactError(error).toBody();
   }
 }
 

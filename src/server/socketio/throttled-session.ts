@@ -3,8 +3,8 @@ import type { Socket as TcpSocket } from 'node:net';
 import type { Socket } from 'socket.io';
 import type { WebSocket } from 'ws';
 import { RumeurError } from '../../model/base/errors.js';
-import { LONGEST_PAUSE_MS } from '../../services/auth/caller-quota.js';
-import type { CheckedPass } from '../../services/auth/authorizer.js';
+import { MAX_PAUSE_MS } from '../../services/auth/caller-quota.js';
+import type { Authorizer } from '../../services/auth/authorizer.js';
 
 /** All that a connection may send, and how long it may stay, before it is let in. */
 const [MAX_HANDSHAKE_BYTES, HANDSHAKE_TIMEOUT_MS] = [4096, 5_000];
@@ -18,10 +18,10 @@ const FLOOD = new RumeurError('RATE_LIMITED', 'this caller is far beyond its bou
   hint: 'heed refusals, and connect again in ten seconds',
 });
 
-/** One session of Engine.IO, over whichever transports: keeps it to the pace of its pass, and can end it against its will. */
+/** One session of Engine.IO, over whichever transports: keeps it within its quota, and can end it against its will. */
 export class ThrottledSession {
   /** That of its first request, until it is let in. */
-  pass: CheckedPass;
+  auth: Authorizer;
   readonly #websockets = new Set<WebSocket>();
   readonly #deadline = setTimeout(() => this.terminate(), HANDSHAKE_TIMEOUT_MS).unref();
   #connection: Socket['conn'] | undefined;
@@ -29,8 +29,8 @@ export class ThrottledSession {
   #bytesLeft = MAX_HANDSHAKE_BYTES;
   #isOver = false;
 
-  constructor(pass: CheckedPass) {
-    this.pass = pass;
+  constructor(auth: Authorizer) {
+    this.auth = auth;
   }
 
   /** Whether it has been neither let in nor turned away. */
@@ -39,7 +39,7 @@ export class ThrottledSession {
   }
 
   get isAnonymous(): boolean {
-    return this.pass.isAnonymous;
+    return this.auth.isAnonymous;
   }
 
   onOpen(connection: Socket['conn']): void {
@@ -60,10 +60,10 @@ export class ThrottledSession {
     tcpSocket.prependListener('data', ({ length }: Buffer) => this.#receiveBytes(length));
   }
 
-  onAuthenticated(client: Socket, pass: CheckedPass): void {
+  onAuthenticated(client: Socket, auth: Authorizer): void {
     clearTimeout(this.#deadline);
     this.#client = client;
-    this.pass = pass;
+    this.auth = auth;
   }
 
   /** Whether so many bytes more may come. */
@@ -76,10 +76,10 @@ export class ThrottledSession {
     let packets = 0;
     request.on('data', (chunk: Buffer | string) => {
       this.#receiveBytes(chunk.length);
-      const { account } = this.pass.holder;
-      if (!account) return;
+      const { quota } = this.auth.principal;
+      if (!quota) return;
       packets += String(chunk).split(PACKET_SEPARATOR).length - 1;
-      if (packets > account.mostPackets) request.destroy();
+      if (packets > quota.maxPackets) request.destroy();
     });
   }
 
@@ -90,11 +90,11 @@ export class ThrottledSession {
   }
 
   #spend(bytes: number): void {
-    const { account } = this.pass.holder;
-    if (!account) return;
-    account.spend(bytes);
-    const { pauseMs } = account;
-    if (pauseMs > LONGEST_PAUSE_MS) this.end(FLOOD);
+    const { quota } = this.auth.principal;
+    if (!quota) return;
+    quota.chargeBytes(bytes);
+    const { pauseMs } = quota;
+    if (pauseMs > MAX_PAUSE_MS) this.end(FLOOD);
     else if (pauseMs > 0) for (const websocket of this.#websockets) this.#pause(websocket);
   }
 
@@ -103,7 +103,7 @@ export class ThrottledSession {
     websocket.pause();
     const look = (): void => {
       if (this.#isOver) return;
-      const pauseMs = this.pass.holder.account?.pauseMs ?? 0;
+      const pauseMs = this.auth.principal.quota?.pauseMs ?? 0;
       if (pauseMs > 0) setTimeout(look, pauseMs).unref();
       else websocket.resume();
     };

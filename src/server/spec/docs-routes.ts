@@ -1,5 +1,5 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import { bucketsFor, seesCluster } from '../../services/auth/allow-all.js';
+import { listVisibleBuckets, canReadCluster } from '../../services/auth/allow-all.js';
 import type { Services } from '../../services/dispatcher.js';
 import { sendJson } from '../http/response.js';
 import { formatConnectCall } from './examples.js';
@@ -7,11 +7,11 @@ import { formatConnectCall } from './examples.js';
 /** What a peer tells of itself: to who comes by at `/`, to programs, and to people at `/docs`. @param name what people call it */
 export function addDocsRoutes(app: FastifyInstance, service: Services, name: string): void {
   const getName = (request: FastifyRequest): string =>
-    seesCluster(app.passOf(request)) ? name : '(withheld)';
+    canReadCluster(app.getAuthContext(request)) ? name : '(withheld)';
   const getExampleBucket =
     (request: FastifyRequest) =>
     (policy: string): string => {
-      const buckets = Object.entries(bucketsFor({ service, pass: app.passOf(request) }));
+      const buckets = Object.entries(listVisibleBuckets({ service, auth: app.getAuthContext(request) }));
       return buckets.find(([, bucket]) => bucket.policy === policy)?.[0] ?? policy;
     };
   app.get('/', (request, reply) =>

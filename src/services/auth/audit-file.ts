@@ -3,10 +3,10 @@ import { createStream, type RotatingFileStream } from 'rotating-file-stream';
 import type { Config } from '../../config/config.js';
 
 /** Lines of so many milliseconds go to the disk together. */
-const GATHER_MS = 20;
+const FLUSH_DELAY_MS = 20;
 /** After a failure the disk is left alone for so long, milliseconds. */
-const AGAIN_MS = 1_000;
-const MOST_WAITING_BYTES = 2 ** 23;
+const RETRY_MS = 1_000;
+const MAX_PENDING_BYTES = 2 ** 23;
 
 /** Lines on their way into a rotated file. A disk that fails or hangs costs lines, which the file then says, and never the peer. */
 export class AuditFile {
@@ -35,16 +35,16 @@ export class AuditFile {
 
   add(line: string): void {
     this.#lines.push(line);
-    this.#timer ??= setTimeout(() => this.#flush(), GATHER_MS);
+    this.#timer ??= setTimeout(() => this.#flush(), FLUSH_DELAY_MS);
   }
 
   #flush(): void {
     const [lines, lost] = [this.#lines, this.#lost];
     this.#lines = [];
     this.#timer = undefined;
-    const isStuck = (this.#stream?.writableLength ?? 0) > MOST_WAITING_BYTES;
+    const isStuck = (this.#stream?.writableLength ?? 0) > MAX_PENDING_BYTES;
     if (isStuck) this.#onLoss('the disk does not keep up');
-    if (isStuck || performance.now() - this.#failedAt < AGAIN_MS) {
+    if (isStuck || performance.now() - this.#failedAt < RETRY_MS) {
       this.#lost += lines.length;
       return;
     }

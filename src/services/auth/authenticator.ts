@@ -3,100 +3,106 @@ import type { RumeurError } from '../../model/base/errors.js';
 import { ALL_KEYS, EVERYWHERE } from '../../model/security/grant.js';
 import type { Keyring } from '../../security/keyring.js';
 import type { SecureListener } from '../../security/secure-listener.js';
-import type { Audit } from './audit.js';
-import { CheckedPass, unauthenticated } from './authorizer.js';
-import { type Holder, Holders } from './principal-store.js';
-import { Logins } from './logins.js';
+import type { AuditLog } from './audit-log.js';
+import { Authorizer, unauthenticatedError } from './authorizer.js';
+import { type Principal, PrincipalStore } from './principal-store.js';
+import { ConsoleLogins } from './console-logins.js';
 
 /** Between two looks at who has expired, milliseconds. A timer for each would miss a clock that is set. */
-const ROUND_MS = 250;
+const EXPIRY_CHECK_MS = 250;
 /** An administrator who revokes his own token has so long to hear the answer, milliseconds; he can begin nothing. */
-const LAST_ANSWER_MS = 300;
+const ADMIN_GRACE_MS = 300;
 
-/** Who has come. With a `failure` he is to be refused, and his pass is that of his address, which pays for it. */
-export interface Arrival {
-  readonly pass: CheckedPass;
+/**
+ * The result of authentication. After a `failure`, `auth` is the anonymous context of the address, which is
+ * charged for the attempt.
+ */
+export interface AuthResult {
+  readonly auth: Authorizer;
   readonly failure?: string;
 }
 
-interface Stay {
-  readonly pass: CheckedPass;
+interface ClientSession {
+  readonly auth: Authorizer;
   readonly end: (why: RumeurError) => void;
 }
 
 /** Other schemes are those of a proxy. */
-const bearerOf = ({ headers }: IncomingMessage): string | undefined =>
+const parseBearerToken = ({ headers }: IncomingMessage): string | undefined =>
   /^bearer\b(.*)/i.exec(headers.authorization ?? '')?.[1]?.trim();
 
-/** Hands out passes to the clients of a secure peer, and shows out whose pass has lapsed. */
-export class Warden {
+/** Authenticates clients, and disconnects them when their token expires or is revoked. */
+export class Authenticator {
   readonly secureListener: SecureListener;
-  readonly logins: Logins;
-  readonly #holders: Holders;
-  readonly #audit: Audit;
-  readonly #stays = new Set<Stay>();
-  readonly #rounds = setInterval(() => this.#goRound(), ROUND_MS).unref();
+  readonly logins: ConsoleLogins;
+  readonly #principals: PrincipalStore;
+  readonly #audit: AuditLog;
+  readonly #sessions = new Set<ClientSession>();
+  readonly #expiryTimer = setInterval(() => this.#endExpiredSessions(), EXPIRY_CHECK_MS).unref();
 
-  constructor(keyring: Keyring, secureListener: SecureListener, audit: Audit) {
+  constructor(keyring: Keyring, secureListener: SecureListener, audit: AuditLog) {
     this.secureListener = secureListener;
-    this.logins = new Logins(keyring.register.self, keyring.hooks.clock);
-    this.#holders = new Holders(keyring);
+    this.logins = new ConsoleLogins(keyring.register.self, keyring.hooks.clock);
+    this.#principals = new PrincipalStore(keyring);
     this.#audit = audit;
-    keyring.onChange(() => this.#goRound());
+    keyring.onChange(() => this.#endExpiredSessions());
   }
 
-  /** @param auth as a client of Socket.IO has sent it. @param address where the connection of `request` may be over by now */
+  /** @param handshakeAuth as a client of Socket.IO has sent it. @param address where the connection of `request` may be over by now */
   identify(
     request: IncomingMessage,
-    auth: Readonly<Record<string, unknown>> = {},
+    handshakeAuth: Readonly<Record<string, unknown>> = {},
     address = this.secureListener.resolveSource(request).address,
-  ): Arrival {
-    const [token, proof] = [auth['token'] ?? bearerOf(request), auth['proof']];
-    if (token === undefined && proof === undefined) return { pass: this.passAt(address) };
-    const holder =
+  ): AuthResult {
+    const [token, proof] = [handshakeAuth['token'] ?? parseBearerToken(request), handshakeAuth['proof']];
+    if (token === undefined && proof === undefined) return { auth: this.createAuthorizer(address) };
+    const principal =
       token === undefined
-        ? this.logins.holderOf(proof, request.headers.cookie)
-        : this.#holders.ofToken(token);
-    const failure = holder ? holder.lapse?.() : 'this token is not known here, or was revoked';
+        ? this.logins.findPrincipal(proof, request.headers.cookie)
+        : this.#principals.findByToken(token);
+    const failure = principal ? principal.getEndReason?.() : 'this token is not known here, or was revoked';
     return failure === undefined
-      ? { pass: this.passAt(address, holder) }
-      : { pass: this.passAt(address), failure };
+      ? { auth: this.createAuthorizer(address, principal) }
+      : { auth: this.createAuthorizer(address), failure };
   }
 
-  passAt(address: string, holder: Holder = this.#holders.ofAddress(address)): CheckedPass {
-    return new CheckedPass(holder, address, this.#audit);
+  createAuthorizer(
+    address: string,
+    principal: Principal = this.#principals.getAnonymous(address),
+  ): Authorizer {
+    return new Authorizer(principal, address, this.#audit);
   }
 
   /**
-   * Lets a client or a request in. @param end is called when its pass lapses
+   * Lets a client or a request in. @param end is called when its token or login ends
    * @returns what to call when it has left. @throws `UNAUTHENTICATED`, `RATE_LIMITED`
    */
-  admit({ pass, failure }: Arrival, end: Stay['end']): () => void {
+  admit({ auth, failure }: AuthResult, end: ClientSession['end']): () => void {
     if (failure !== undefined) {
-      this.secureListener.rateLimiter.recordFailure(pass.address);
-      throw pass.refuse({ act: 'login' }, unauthenticated(failure));
+      this.secureListener.rateLimiter.recordFailure(auth.address);
+      throw auth.refuse({ act: 'login' }, unauthenticatedError(failure));
     }
-    const [give, stay] = [pass.take('connections'), { pass, end }];
-    this.#stays.add(stay);
+    const [release, session] = [auth.acquire('connections'), { auth, end }];
+    this.#sessions.add(session);
     return () => {
-      this.#stays.delete(stay);
-      give();
+      this.#sessions.delete(session);
+      release();
     };
   }
 
-  #goRound(): void {
-    for (const stay of this.#stays) {
-      const { pass, end } = stay;
-      const lapse = pass.holder.lapse?.();
-      if (lapse === undefined) continue;
-      this.#stays.delete(stay);
-      const why = unauthenticated(lapse);
-      if (pass.may('admin', EVERYWHERE, ALL_KEYS)) setTimeout(end, LAST_ANSWER_MS, why).unref();
+  #endExpiredSessions(): void {
+    for (const session of this.#sessions) {
+      const { auth, end } = session;
+      const endReason = auth.principal.getEndReason?.();
+      if (endReason === undefined) continue;
+      this.#sessions.delete(session);
+      const why = unauthenticatedError(endReason);
+      if (auth.isAllowed('admin', EVERYWHERE, ALL_KEYS)) setTimeout(end, ADMIN_GRACE_MS, why).unref();
       else end(why);
     }
   }
 
   close(): void {
-    clearInterval(this.#rounds);
+    clearInterval(this.#expiryTimer);
   }
 }

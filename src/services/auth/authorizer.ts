@@ -3,106 +3,118 @@ import { scopeToCaller } from '../../model/idempotency.js';
 import { type Access, covers, type Keys, SOME_KEY } from '../../model/security/grant.js';
 import { timed } from '../meter.js';
 import type { Identity, Reply } from '../../contract/operation.js';
-import type { Caller, Operation, Pass } from '../operation.js';
+import type { Caller, Operation, AuthContext } from '../operation.js';
 import type { Options } from '../../contract/options.js';
-import { seesCluster } from './allow-all.js';
+import { canReadCluster } from './allow-all.js';
 import type { Services } from '../services.js';
 import type { Soon } from '../../contract/maybe-promise.js';
-import type { Held } from './caller-quota.js';
-import type { Audit, Deed, Kind } from './audit.js';
-import type { Holder } from './principal-store.js';
-import { isAboutTrust, type Need, RULES, type Wish } from './permissions.js';
+import type { QuotaResource } from './caller-quota.js';
+import type { AuditLog, AuditEvent, AuditCategory } from './audit-log.js';
+import type { Principal } from './principal-store.js';
+import { changesTrust, type Permission, PERMISSION_RULES, type AccessRequest } from './permissions.js';
 
-export const unauthenticated = (why: string): RumeurError =>
+export const unauthenticatedError = (why: string): RumeurError =>
   new RumeurError('UNAUTHENTICATED', why, {
     hint: 'rumeur token create makes one; send it as Authorization: Bearer, or with Socket.IO as auth: { token }',
   });
 
-const KINDS: Readonly<Record<Access, Kind>> = {
+const AUDIT_CATEGORIES: Readonly<Record<Access, AuditCategory>> = {
   read: 'reads',
   write: 'writes',
   admin: 'administration',
 };
 /** Their hints list buckets. */
-const NAMING_BUCKETS: readonly ErrorCode[] = ['BUCKET_UNKNOWN', 'UNSUPPORTED_BY_POLICY', 'INVALID_STATE'];
+const BUCKET_LISTING_CODES: readonly ErrorCode[] = [
+  'BUCKET_UNKNOWN',
+  'UNSUPPORTED_BY_POLICY',
+  'INVALID_STATE',
+];
 /** Their messages may have paths, or anything. */
-const OF_THE_MACHINE: readonly ErrorCode[] = ['DISK_FULL', 'DISK_FAILED', 'INTERNAL'];
+const HOST_ERROR_CODES: readonly ErrorCode[] = ['DISK_FULL', 'DISK_FAILED', 'INTERNAL'];
 /** They count as refusals: no sound client causes many. */
-const NONSENSE: readonly ErrorCode[] = ['EVENT_UNKNOWN', 'ARGUMENT_INVALID'];
+const MALFORMED_REQUEST_CODES: readonly ErrorCode[] = ['EVENT_UNKNOWN', 'ARGUMENT_INVALID'];
 /** So much of a cursor counts as one watch more: it is kept, and anybody can make up one of megabytes. */
 const CURSOR_CHARACTERS = 2048;
 
-/** The pass of a caller of a secure peer, at whichever door. */
-export class CheckedPass implements Pass {
-  readonly holder: Holder;
+/**
+ * The auth context of one client of a secure peer. It checks grants, charges the client's quota and writes
+ * the audit log.
+ */
+export class Authorizer implements AuthContext {
+  readonly principal: Principal;
   readonly address: string;
   /** Whether an operation has run with it, and so is on record. */
   hasPerformed = false;
-  readonly #audit: Audit;
+  readonly #audit: AuditLog;
 
-  constructor(holder: Holder, address: string, audit: Audit) {
-    this.holder = holder;
+  constructor(principal: Principal, address: string, audit: AuditLog) {
+    this.principal = principal;
     this.address = address;
     this.#audit = audit;
   }
 
   get identity(): Identity {
-    return this.holder.identity;
+    return this.principal.identity;
   }
 
   get callerId(): string | undefined {
-    return this.holder.account && (this.holder.id ?? 'anybody');
+    return this.principal.quota && (this.principal.id ?? 'anybody');
   }
 
   get isAnonymous(): boolean {
     return this.identity.name === null;
   }
 
-  may(access: Access, bucket: string, keys: Keys): boolean {
-    return this.holder.grants.some((grant) => covers(grant, access, bucket, keys));
+  isAllowed(access: Access, bucket: string, keys: Keys): boolean {
+    return this.principal.grants.some((grant) => covers(grant, access, bucket, keys));
   }
 
-  count(): void {
-    const refusal = this.holder.account?.count();
+  countRequest(): void {
+    const refusal = this.principal.quota?.countOperation();
     if (refusal) throw this.refuse({ act: 'request' }, refusal);
   }
 
   /** Looks at no data: a refusal is the same whatever exists. @throws `UNAUTHENTICATED`, `FORBIDDEN` */
-  check(wish: Wish, service: Services): readonly Need[] {
-    const needs = RULES[wish.act.resource].needs(wish, service);
-    const lacking = needs.find((need) => !this.may(...need));
-    const refusal = this.#refusalOf(wish, lacking);
-    if (refusal) throw this.refuse(deedOf(wish, lacking ? [lacking] : needs), refusal);
-    return needs;
+  check(request: AccessRequest, service: Services): readonly Permission[] {
+    const permissions = PERMISSION_RULES[request.act.resource].permissions(request, service);
+    const missing = permissions.find((permission) => !this.isAllowed(...permission));
+    const refusal = this.#findRejection(request, missing);
+    if (refusal) throw this.refuse(toAuditEvent(request, missing ? [missing] : permissions), refusal);
+    return permissions;
   }
 
-  #refusalOf(wish: Wish, lacking: Need | undefined): RumeurError | undefined {
-    const { name, resource } = wish.act;
-    const lapse = this.holder.lapse?.();
-    if (lapse !== undefined) return unauthenticated(lapse);
-    if (this.isAnonymous && (lacking || isAboutTrust(wish) || this.holder.grants.length === 0))
-      return unauthenticated(`${name} needs a token`);
-    if (!lacking) return undefined;
+  #findRejection(request: AccessRequest, missing: Permission | undefined): RumeurError | undefined {
+    const { name, resource } = request.act;
+    const endReason = this.principal.getEndReason?.();
+    if (endReason !== undefined) return unauthenticatedError(endReason);
+    if (this.isAnonymous && (missing || changesTrust(request) || this.principal.grants.length === 0))
+      return unauthenticatedError(`${name} needs a token`);
+    if (!missing) return undefined;
     const granted = this.identity.grants.map((grant) => `"${grant}"`).join(', ');
-    return new RumeurError('FORBIDDEN', `${name} needs the grant ${lacking[0]} on ${RULES[resource].on}`, {
-      hint: `the token ${this.identity.name} has ${granted}: name a bucket and a key or prefix within that, or use another token`,
-    });
+    return new RumeurError(
+      'FORBIDDEN',
+      `${name} needs the grant ${missing[0]} on ${PERMISSION_RULES[resource].on}`,
+      {
+        hint: `the token ${this.identity.name} has ${granted}: name a bucket and a key or prefix within that, or use another token`,
+      },
+    );
   }
 
   perform(act: Operation, caller: Caller, args: readonly unknown[], options: Options): Soon<Reply> {
-    const wish = { act, subject: args[0], options };
-    const needs = this.check(wish, caller.service);
+    const request = { act, subject: args[0], options };
+    const permissions = this.check(request, caller.service);
     this.hasPerformed = true;
-    const run = (): Soon<Reply> => this.#countPending(act, () => act.run(caller, args, this.#apart(options)));
-    if (!this.#audit.keeps(KINDS[act.access])) return run();
+    const run = (): Soon<Reply> =>
+      this.#countPending(act, () => act.run(caller, args, this.#scopeIdempotencyKey(options)));
+    if (!this.#audit.isEnabled(AUDIT_CATEGORIES[act.access])) return run();
     return timed(run, (outcome) => {
-      const deed = deedOf(wish, needs);
+      const event = toAuditEvent(request, permissions);
       // Only of what went well is it known that it is no secret in the wrong place.
-      const isTold = act.access === 'admin' && outcome === 'ok' && act.args[0]?.secret !== true;
+      const logsSubject = act.access === 'admin' && outcome === 'ok' && act.args[0]?.secret !== true;
       const { grants, ttlMs, evict } = options;
       this.record(
-        KINDS[act.access],
-        isTold ? { ...deed, subject: args[0], grants, ttlMs, evict } : deed,
+        AUDIT_CATEGORIES[act.access],
+        logsSubject ? { ...event, subject: args[0], grants, ttlMs, evict } : event,
         outcome,
         outcome === 'ok' && act.alwaysAudited,
       );
@@ -114,11 +126,11 @@ export class CheckedPass implements Pass {
    * @throws `RATE_LIMITED`
    */
   #countPending({ name, ignoresPendingLimit }: Operation, run: () => Soon<Reply>): Soon<Reply> {
-    const { account } = this.holder;
-    if (!account || ignoresPendingLimit) return run();
-    const refusal = account.take('pendingRequests', 1);
+    const { quota } = this.principal;
+    if (!quota || ignoresPendingLimit) return run();
+    const refusal = quota.acquire('pendingRequests', 1);
     if (refusal) throw this.refuse({ act: name }, refusal);
-    const release = (): void => account.give('pendingRequests', 1);
+    const release = (): void => quota.release('pendingRequests', 1);
     let reply: Soon<Reply> | undefined;
     try {
       return (reply = run());
@@ -129,7 +141,7 @@ export class CheckedPass implements Pass {
   }
 
   /** With the `idempotencyKey` of somebody else one would get his answer, or keep his write from being made. */
-  #apart(options: Options): Options {
+  #scopeIdempotencyKey(options: Options): Options {
     const id = this.callerId;
     return options.idempotencyKey === undefined || id === undefined
       ? options
@@ -137,36 +149,36 @@ export class CheckedPass implements Pass {
   }
 
   /** @returns the way to give it back. @throws `RATE_LIMITED` */
-  take(what: Held, count = 1): () => void {
-    const { account } = this.holder;
-    const refusal = account?.take(what, count);
+  acquire(what: QuotaResource, count = 1): () => void {
+    const { quota } = this.principal;
+    const refusal = quota?.acquire(what, count);
     if (refusal) throw this.refuse({ act: what === 'watches' ? 'watch' : 'connect' }, refusal);
-    return () => account?.give(what, count);
+    return () => quota?.release(what, count);
   }
 
   watch(begin: () => () => void, since = ''): () => void {
-    const give = this.take('watches', 1 + Math.floor(since.length / CURSOR_CHARACTERS));
+    const release = this.acquire('watches', 1 + Math.floor(since.length / CURSOR_CHARACTERS));
     try {
       const stop = begin();
       return () => {
-        give();
+        release();
         stop();
       };
     } catch (error) {
-      give();
+      release();
       throw error;
     }
   }
 
-  told(error: RumeurError): RumeurError {
+  redactError(error: RumeurError): RumeurError {
     const { code, message } = error;
-    if (NONSENSE.includes(code)) this.holder.account?.refused();
-    if (seesCluster(this)) return error;
-    if (NAMING_BUCKETS.includes(code))
+    if (MALFORMED_REQUEST_CODES.includes(code)) this.principal.quota?.chargeRejection();
+    if (canReadCluster(this)) return error;
+    if (BUCKET_LISTING_CODES.includes(code))
       return new RumeurError(code, message, {
         hint: 'buckets lists those that you may use, with their policies',
       });
-    if (OF_THE_MACHINE.includes(code))
+    if (HOST_ERROR_CODES.includes(code))
       return new RumeurError(code, 'this peer has a failure', {
         hint: 'ask another one; the log of this one tells more',
       });
@@ -174,20 +186,20 @@ export class CheckedPass implements Pass {
   }
 
   /** Books a refusal. @returns it */
-  refuse(deed: Deed, refusal: RumeurError): RumeurError {
-    this.holder.account?.refused();
-    this.record('refusals', deed, refusal.code);
+  refuse(event: AuditEvent, refusal: RumeurError): RumeurError {
+    this.principal.quota?.chargeRejection();
+    this.record('refusals', event, refusal.code);
     return refusal;
   }
 
-  record(kind: Kind, deed: Deed, outcome = 'ok', isForced = false): void {
+  record(kind: AuditCategory, event: AuditEvent, outcome = 'ok', isForced = false): void {
     this.#audit.record(
       kind,
       {
         who: this.identity.name,
-        id: this.holder.id,
+        id: this.principal.id,
         from: this.address,
-        ...deed,
+        ...event,
         outcome,
       },
       isForced,
@@ -196,12 +208,15 @@ export class CheckedPass implements Pass {
 }
 
 /** They come from outside, at any length. */
-const brief = (text: string): string => (text.length > 128 ? `${text.slice(0, 125)}...` : text);
+const truncate = (text: string): string => (text.length > 128 ? `${text.slice(0, 125)}...` : text);
 
 /** For the audit log. Of a batch: its last key, and how many it has. */
-export function deedOf({ act: { name: act }, subject }: Wish, needs: readonly Need[]): Deed {
-  const [, bucket, keys = SOME_KEY] = needs.at(-1) ?? [];
+export function toAuditEvent(
+  { act: { name: act }, subject }: AccessRequest,
+  permissions: readonly Permission[],
+): AuditEvent {
+  const [, bucket, keys = SOME_KEY] = permissions.at(-1) ?? [];
   if (bucket === undefined) return { act };
-  const key = keys === SOME_KEY ? undefined : brief(typeof keys === 'string' ? keys : `${keys.prefix}*`);
-  return { act, bucket: brief(bucket), key, count: Array.isArray(subject) ? subject.length : undefined };
+  const key = keys === SOME_KEY ? undefined : truncate(typeof keys === 'string' ? keys : `${keys.prefix}*`);
+  return { act, bucket: truncate(bucket), key, count: Array.isArray(subject) ? subject.length : undefined };
 }

@@ -53,6 +53,6 @@ export const AUTH_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'own',
     http: { method: 'GET', path: '/whoami' },
-    handler: ({ pass }) => ({ value: pass.identity }),
+    handler: ({ auth }) => ({ value: auth.identity }),
   }),
 ];

@@ -14,48 +14,48 @@ import { getBucket, type Options } from '../../contract/options.js';
 import { prefixIn } from '../../contract/pattern.js';
 import type { Services } from '../services.js';
 
-/** What somebody asks for. */
-export interface Wish {
+/** An operation that a caller wants to run. */
+export interface AccessRequest {
   readonly act: Action;
   /** The first argument, not checked yet. */
   readonly subject: unknown;
   readonly options: Options;
 }
 
-export type Need = readonly [access: Access, bucket: string, keys: Keys];
+export type Permission = readonly [access: Access, bucket: string, keys: Keys];
 
 interface Rule {
   /** On what the grant must be, for a refusal: in words that are the same whatever exists. */
   readonly on: string;
-  readonly needs: (wish: Wish, service: Services) => Need[];
+  readonly permissions: (request: AccessRequest, service: Services) => Permission[];
 }
 
 /** What is no key is refused later; until then it counts as all of them. */
-const keyIn = (given: unknown): Keys => (typeof given === 'string' ? given : ALL_KEYS);
+const toKeys = (given: unknown): Keys => (typeof given === 'string' ? given : ALL_KEYS);
 
-function ofKey({ act, options }: Wish, key: unknown, isTold: boolean): Need[] {
-  const accesses: Access[] = isTold ? [act.access, 'read'] : [act.access];
-  return accesses.map((access) => [access, getBucket(options), keyIn(key)]);
+function keyPermissions({ act, options }: AccessRequest, key: unknown, needsRead: boolean): Permission[] {
+  const accesses: Access[] = needsRead ? [act.access, 'read'] : [act.access];
+  return accesses.map((access) => [access, getBucket(options), toKeys(key)]);
 }
 
 /** An item is a key, a `[key, value]` pair, or a change. A condition reveals the version, so it needs `read`. */
-function ofItem(wish: Wish, item: unknown): Need[] {
-  if (typeof item !== 'object' || item === null) return ofKey(wish, item, false);
-  if (Array.isArray(item)) return ofKey(wish, item[0], false);
+function itemPermissions(request: AccessRequest, item: unknown): Permission[] {
+  if (typeof item !== 'object' || item === null) return keyPermissions(request, item, false);
+  if (Array.isArray(item)) return keyPermissions(request, item[0], false);
   const { key, ifVersion } = item as Readonly<Record<string, unknown>>;
-  return ofKey(wish, key, ifVersion !== undefined);
+  return keyPermissions(request, key, ifVersion !== undefined);
 }
 
 /** The first need is all that is known of a list that is empty, or still to come as a body. */
-function ofList(wish: Wish): Need[] {
-  const { act, subject = [], options } = wish;
-  if (!Array.isArray(subject)) return ofKey(wish, undefined, true);
-  const items = listOf(subject, 'keys').flatMap((item) => ofItem(wish, item));
+function listPermissions(request: AccessRequest): Permission[] {
+  const { act, subject = [], options } = request;
+  if (!Array.isArray(subject)) return keyPermissions(request, undefined, true);
+  const items = listOf(subject, 'keys').flatMap((item) => itemPermissions(request, item));
   return [[act.access, getBucket(options), SOME_KEY], ...items];
 }
 
 /** That none is the usual one is for him to hear who may know all of them. */
-function ledBucketOf({ bucket }: Options, service: Services): string {
+function resolveConsensusBucket({ bucket }: Options, service: Services): string {
   try {
     return bucket ?? service.consensus.bucket().name;
   } catch (error) {
@@ -64,28 +64,32 @@ function ledBucketOf({ bucket }: Options, service: Services): string {
   }
 }
 
-const topicsIn = (pattern: unknown): Keys =>
-  typeof pattern === 'string' && pattern.includes('*') ? { prefix: prefixIn({ pattern }) } : keyIn(pattern);
+const toTopicKeys = (pattern: unknown): Keys =>
+  typeof pattern === 'string' && pattern.includes('*') ? { prefix: prefixIn({ pattern }) } : toKeys(pattern);
 
-const whole = (bucket: string): Rule => ({
+const wholeBucketRule = (bucket: string): Rule => ({
   on: `${bucket}:*`,
-  needs: ({ act }) => [[act.access, bucket, ALL_KEYS]],
+  permissions: ({ act }) => [[act.access, bucket, ALL_KEYS]],
 });
 
 /** Which grants it takes to touch something. */
-export const RULES: Readonly<Record<Resource, Rule>> = {
+export const PERMISSION_RULES: Readonly<Record<Resource, Rule>> = {
   key: {
     on: 'this key of this bucket',
-    needs: (wish) => ofKey(wish, wish.subject, wish.options.ifVersion !== undefined),
+    permissions: (request) =>
+      keyPermissions(request, request.subject, request.options.ifVersion !== undefined),
   },
-  content: { on: 'this key of this bucket', needs: (wish) => ofKey(wish, wish.subject, true) },
+  content: {
+    on: 'this key of this bucket',
+    permissions: (request) => keyPermissions(request, request.subject, true),
+  },
   keyList: {
     on: 'each of these keys of this bucket',
-    needs: ofList,
+    permissions: listPermissions,
   },
   range: {
     on: 'all keys with the prefix that is named, without one on the whole bucket',
-    needs: ({ act, options }) => {
+    permissions: ({ act, options }) => {
       // Dry runs with longer and longer prefixes would list the keys, without changing anything.
       const accesses: Access[] = options.dryRun === true ? [act.access, 'read'] : [act.access];
       return accesses.map((access) => [access, getBucket(options), { prefix: prefixIn(options) }]);
@@ -93,28 +97,30 @@ export const RULES: Readonly<Record<Resource, Rule>> = {
   },
   topic: {
     on: `this topic of ${TOPICS}`,
-    needs: ({ act, subject }) => [[act.access, TOPICS, keyIn(subject)]],
+    permissions: ({ act, subject }) => [[act.access, TOPICS, toKeys(subject)]],
   },
   topics: {
     on: `all of ${TOPICS} that the pattern means`,
-    needs: ({ act, subject }) => [[act.access, TOPICS, topicsIn(subject)]],
+    permissions: ({ act, subject }) => [[act.access, TOPICS, toTopicKeys(subject)]],
   },
   lock: {
     on: 'the name of the lock, as a key of its bucket',
-    needs: ({ act, subject, options }, service) => [
-      [act.access, ledBucketOf(options, service), keyIn(subject)],
+    permissions: ({ act, subject, options }, service) => [
+      [act.access, resolveConsensusBucket(options, service), toKeys(subject)],
     ],
   },
   consensusBucket: {
     on: 'the whole bucket',
-    needs: ({ act, options }, service) => [[act.access, ledBucketOf(options, service), ALL_KEYS]],
+    permissions: ({ act, options }, service) => [
+      [act.access, resolveConsensusBucket(options, service), ALL_KEYS],
+    ],
   },
-  cluster: whole(CLUSTER),
-  everything: whole(EVERYWHERE),
-  trust: whole(EVERYWHERE),
-  own: { on: 'nothing', needs: () => [] },
+  cluster: wholeBucketRule(CLUSTER),
+  everything: wholeBucketRule(EVERYWHERE),
+  trust: wholeBucketRule(EVERYWHERE),
+  own: { on: 'nothing', permissions: () => [] },
 };
 
 /** Whether it is about who gets in, which outlasts permissive mode. */
-export const isAboutTrust = ({ act, options }: Wish): boolean =>
+export const changesTrust = ({ act, options }: AccessRequest): boolean =>
   act.resource === 'trust' || options.evict === true;

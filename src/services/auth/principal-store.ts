@@ -6,75 +6,78 @@ import type { TokenStatement } from '../../model/security/trust-state.js';
 import type { Keyring } from '../../security/keyring.js';
 import { toAddressKey } from '../../security/ip-rate-limiter.js';
 import type { Identity } from '../../contract/operation.js';
-import { FREE_PASS } from './allow-all.js';
-import { Account } from './caller-quota.js';
-import { idOf } from './tokens.js';
+import { ALLOW_ALL } from './allow-all.js';
+import { CallerQuota } from './caller-quota.js';
+import { getTokenId } from './tokens.js';
 import { allowsUnauthenticated } from '../../config/security-mode.js';
 
-/** All who have shown the same token, or none at one address. */
-export interface Holder {
+/** All clients with the same token, or all anonymous clients at one address. */
+export interface Principal {
   readonly identity: Identity;
   /** That of its token. Only the local administrator has a name and none. */
   readonly id?: string;
   /** Its own, and those of anybody. */
   readonly grants: readonly Grant[];
   /** None for the local administrator, and for anonymous clients in permissive mode: they have no quota. */
-  readonly account?: Account;
-  /** Why it counts no longer, if so. */
-  readonly lapse?: () => string | undefined;
+  readonly quota?: CallerQuota;
+  /** Returns why the token or login is no longer valid, or `undefined` while it is. */
+  readonly getEndReason?: () => string | undefined;
 }
 
 /** What only a later version can read grants nothing here. */
-const parsed = (grants: readonly string[]): Grant[] => grants.flatMap((text) => parseGrant(text) ?? []);
+const parseGrants = (grants: readonly string[]): Grant[] => grants.flatMap((text) => parseGrant(text) ?? []);
 
-const GUEST: Holder = { identity: FREE_PASS.identity, grants: parsed(FREE_PASS.identity.grants) };
-const ADMINISTRATOR: Holder = { ...GUEST, identity: { ...GUEST.identity, name: 'local administrator' } };
+const GUEST: Principal = { identity: ALLOW_ALL.identity, grants: parseGrants(ALLOW_ALL.identity.grants) };
+const ADMINISTRATOR: Principal = { ...GUEST, identity: { ...GUEST.identity, name: 'local administrator' } };
 
-/** Knows who is who. Only digests are compared: the time that it takes tells nothing of a token. */
-export class Holders {
+/**
+ * Resolves tokens and addresses to principals. It compares only digests, so timing reveals nothing about a
+ * token.
+ */
+export class PrincipalStore {
   readonly #keyring: Keyring;
   readonly #adminDigest: string;
   readonly #anonymousGrants: readonly Grant[];
-  readonly #byDigest = new Map<string, Holder>();
-  readonly #byQuarter = new LruMap<string, Holder>(16_384);
+  readonly #byDigest = new Map<string, Principal>();
+  readonly #byAddress = new LruMap<string, Principal>(16_384);
 
   constructor(keyring: Keyring) {
     this.#keyring = keyring;
     this.#adminDigest = computeDigest(keyring.adminToken);
-    this.#anonymousGrants = parsed(keyring.config.security.anonymousGrants);
+    this.#anonymousGrants = parseGrants(keyring.config.security.anonymousGrants);
   }
 
-  ofToken(secret: unknown): Holder | undefined {
+  findByToken(secret: unknown): Principal | undefined {
     if (typeof secret !== 'string') return undefined;
     // As it is read from a file, with the end of its line.
     const digest = computeDigest(secret.trim());
     if (digest === this.#adminDigest) return ADMINISTRATOR;
     const token = this.#keyring.register.state.tokens.get(digest);
-    return token && getOrCreate(this.#byDigest, digest, () => this.#holderOf(token));
+    return token && getOrCreate(this.#byDigest, digest, () => this.#createPrincipal(token));
   }
 
-  ofAddress(address: string): Holder {
+  getAnonymous(address: string): Principal {
     const { config } = this.#keyring;
     if (allowsUnauthenticated(config)) return GUEST;
-    const quarter = toAddressKey(address);
-    const holder = this.#byQuarter.get(quarter) ?? {
+    const addressKey = toAddressKey(address);
+    const principal = this.#byAddress.get(addressKey) ?? {
       identity: { name: null, grants: config.security.anonymousGrants, expiresAt: null },
       grants: this.#anonymousGrants,
-      account: new Account(config.limits.anonymous, 'anonymous'),
+      quota: new CallerQuota(config.limits.anonymous, 'anonymous'),
     };
-    this.#byQuarter.set(quarter, holder);
-    return holder;
+    this.#byAddress.set(addressKey, principal);
+    return principal;
   }
 
-  #holderOf(token: TokenStatement): Holder {
+  #createPrincipal(token: TokenStatement): Principal {
     const { config, register, hooks } = this.#keyring;
     const { subject, name, grants, expiresAt } = token;
     return {
       identity: { name, grants, expiresAt },
-      id: idOf(token),
-      grants: [...parsed(grants), ...this.#anonymousGrants],
-      account: new Account(config.limits.token, 'token'),
-      lapse: () => {
+      id: getTokenId(token),
+      grants: [...parseGrants(grants), ...this.#anonymousGrants],
+      quota: new CallerQuota(config.limits.token, 'token'),
+      getEndReason: () => {
         if (!register.state.tokens.has(subject)) return 'this token was revoked';
         return expiresAt !== null && hooks.clock() >= expiresAt ? 'this token has expired' : undefined;
       },

@@ -16,10 +16,10 @@ const GRANTS =
   'such as "read,write carts:*", "read carts:user7/*", "read default:motd", "write @topics:orders.*", "read @cluster:*" or "admin *:*"';
 
 /** 256 bits: nobody guesses them, so a fast hash keeps them as well as a slow one. */
-export const newSecret = (): string => randomBytes(32).toString('base64url');
+export const createSecret = (): string => randomBytes(32).toString('base64url');
 
 /** In hex: on a command line it must not begin with a dash. */
-export const idOf = ({ subject }: TokenStatement): string =>
+export const getTokenId = ({ subject }: TokenStatement): string =>
   Buffer.from(subject, 'base64url').toString('hex', 0, 8);
 
 /** Tokens as people ask for them: each is a statement in the register, which holds its digest. */
@@ -32,14 +32,14 @@ export class Tokens implements TokenService {
 
   async create(name: string, { grants = [], ttlMs }: Partial<TokenOptions>): Promise<NewToken> {
     if (!NAME.test(name))
-      throw invalid('that is no name for a token', 'take 1 to 40 letters, digits and _ . @ -');
-    if (grants.length === 0) throw invalid('a token needs grants', `give one or more, ${GRANTS}`);
+      throw invalidArgument('that is no name for a token', 'take 1 to 40 letters, digits and _ . @ -');
+    if (grants.length === 0) throw invalidArgument('a token needs grants', `give one or more, ${GRANTS}`);
     for (const grant of grants)
-      if (!parseGrant(grant)) throw invalid(`${quote(grant)} is no grant`, `write one ${GRANTS}`);
-    const token = PREFIX + newSecret();
+      if (!parseGrant(grant)) throw invalidArgument(`${quote(grant)} is no grant`, `write one ${GRANTS}`);
+    const token = PREFIX + createSecret();
     const createdAt = Math.floor(this.#keyring.hooks.clock());
     const expiresAt = ttlMs === undefined ? null : createdAt + ttlMs;
-    const said: TokenStatement = {
+    const statement: TokenStatement = {
       kind: 'token',
       subject: computeDigest(token),
       name,
@@ -47,34 +47,36 @@ export class Tokens implements TokenService {
       createdAt,
       expiresAt,
     };
-    await this.#keyring.declare(said);
-    return { token, ...infoOf(said) };
+    await this.#keyring.declare(statement);
+    return { token, ...toTokenInfo(statement) };
   }
 
   list(): TokenInfo[] {
-    return this.#standing.map(infoOf).sort((a, b) => a.createdAt - b.createdAt);
+    return this.#activeTokens.map(toTokenInfo).sort((a, b) => a.createdAt - b.createdAt);
   }
 
   async revoke(nameOrId: string): Promise<{ count: number }> {
-    const meant = this.#standing.filter((token) => token.name === nameOrId || idOf(token) === nameOrId);
+    const matches = this.#activeTokens.filter(
+      (token) => token.name === nameOrId || getTokenId(token) === nameOrId,
+    );
     // What was given is not repeated: it may be the token itself.
-    if (meant.length === 0)
+    if (matches.length === 0)
       throw new RumeurError('NOT_FOUND', 'no token has this name or id', {
         hint: 'look it up in the list of tokens',
       });
-    await Promise.all(meant.map(({ subject }) => this.#keyring.declare({ kind: 'revoke', subject })));
-    return { count: meant.length };
+    await Promise.all(matches.map(({ subject }) => this.#keyring.declare({ kind: 'revoke', subject })));
+    return { count: matches.length };
   }
 
-  get #standing(): TokenStatement[] {
+  get #activeTokens(): TokenStatement[] {
     return [...this.#keyring.register.state.tokens.values()];
   }
 }
 
-function infoOf(token: TokenStatement): TokenInfo {
+function toTokenInfo(token: TokenStatement): TokenInfo {
   const { name, grants, createdAt, expiresAt } = token;
-  return { id: idOf(token), name, grants: [...grants], createdAt, expiresAt };
+  return { id: getTokenId(token), name, grants: [...grants], createdAt, expiresAt };
 }
 
-const invalid = (what: string, hint: string): RumeurError =>
+const invalidArgument = (what: string, hint: string): RumeurError =>
   new RumeurError('ARGUMENT_INVALID', what, { hint });

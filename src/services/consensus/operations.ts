@@ -70,7 +70,7 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
     http: { method: 'POST', path: '/locks/{name}' },
     handler: async (caller, [name], options) => {
       const { id = randomUUID(), mode = 'exclusive', ttlMs = LOCK_TTL_MS, timeoutMs = 0 } = options;
-      const { callerId } = caller.pass;
+      const { callerId } = caller.auth;
       const request = {
         name,
         id: parseLockIdentifier(id, 'id'),

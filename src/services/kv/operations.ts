@@ -19,7 +19,7 @@ import { DEFAULT_PAGE_ROWS, MAX_PAGE_BYTES } from '../../contract/limits.js';
 import { soon } from '../../contract/maybe-promise.js';
 import type { Reply } from '../../contract/operation.js';
 import { getBucket, type Options, pickOptions } from '../../contract/options.js';
-import { bucketsFor } from '../auth/allow-all.js';
+import { listVisibleBuckets } from '../auth/allow-all.js';
 import { readWithConsistency } from '../consensus/linearizable-read.js';
 import { type Caller, defineOperation, type Operation, type RowsReply } from '../operation.js';
 import type { Page, Row, WriteResult } from '../../contract/types/rows.js';
@@ -188,8 +188,8 @@ export const KV_OPERATIONS: readonly Operation[] = [
     resource: 'range',
     policies: ['lww', 'leader'],
     http: { method: 'POST', path: '/invalidate' },
-    handler: async ({ service, pass }, _args, options) => ({
-      value: { count: await runInvalidate(service, getBucket(options), options, pass.callerId) },
+    handler: async ({ service, auth }, _args, options) => ({
+      value: { count: await runInvalidate(service, getBucket(options), options, auth.callerId) },
     }),
   }),
   defineCounterOperation('incr', 'counts up, and tells the sum', 1),
@@ -254,7 +254,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'own',
     http: { method: 'GET', path: '/buckets' },
-    handler: (caller) => ({ value: bucketsFor(caller) }),
+    handler: (caller) => ({ value: listVisibleBuckets(caller) }),
   }),
 ];
 

@@ -34,9 +34,9 @@ export const STATUS_OPERATIONS: readonly Operation[] = [
           keys: z.array(z.string()).describe('the first 1,000 keys of the bucket, if the caller can read it'),
         }),
     },
-    httpHandler: async ({ service, pass }, _args, options) => {
+    httpHandler: async ({ service, auth }, _args, options) => {
       const listed = getBucket(options);
-      const keys = pass.may('read', listed, ALL_KEYS) ? await listKeys(service, listed) : [];
+      const keys = auth.isAllowed('read', listed, ALL_KEYS) ? await listKeys(service, listed) : [];
       const status = filterByBucket(service.status.status(), options.bucket);
       const buckets = Object.values(status.buckets);
       const group = [status.buckets[DEFAULT_BUCKET], ...buckets].find((one) => one?.leadership)?.leadership;

@@ -7,7 +7,7 @@ import type { RowChange, Told } from '../../contract/types/events.js';
 import { createWatchEndedError } from './watchers.js';
 import { formatChangeContent, type ValueCodec } from '../../contract/json-text.js';
 import { createOverflowError } from '../../contract/stream-buffer.js';
-import type { Pass } from '../operation.js';
+import type { AuthContext } from '../operation.js';
 
 /** Between two looks whether a slow client has read, milliseconds. */
 const BACKLOG_POLL_MS = 50;
@@ -32,7 +32,7 @@ export interface WatchListener {
 /** The watches and subscriptions of one connection. Each receives a change once, even if prefixes overlap. */
 export class ConnectionWatches {
   readonly #service: Services;
-  readonly #pass: Pass;
+  readonly #auth: AuthContext;
   readonly #limits: WatchLimits;
   readonly #codec: ValueCodec;
   readonly #listener: WatchListener;
@@ -42,14 +42,14 @@ export class ConnectionWatches {
 
   constructor(
     service: Services,
-    pass: Pass,
+    auth: AuthContext,
     limits: WatchLimits,
     codec: ValueCodec,
     listener: WatchListener,
   ) {
     this.#codec = codec;
     this.#service = service;
-    this.#pass = pass;
+    this.#auth = auth;
     this.#limits = limits;
     this.#listener = listener;
   }
@@ -62,7 +62,7 @@ export class ConnectionWatches {
         bucket,
         prefix,
         (change) => this.#deliver(id, change, raw),
-        (error) => this.#end(id, this.#pass.told(createWatchEndedError(error)).toBody()),
+        (error) => this.#end(id, this.#auth.redactError(createWatchEndedError(error)).toBody()),
       ),
     );
     this.#bookmarks.set(id, bookmark);
@@ -77,7 +77,7 @@ export class ConnectionWatches {
       this.#sendFeed(id, feed, raw).catch((thrown: unknown) => {
         const error = toRumeurError(thrown);
         if (error.code === 'INTERNAL') this.#listener.broken(error, 'watch', id);
-        else this.#end(id, this.#pass.told(error).toBody());
+        else this.#end(id, this.#auth.redactError(error).toBody());
       });
       return () => ending.abort();
     }, since);
@@ -119,7 +119,7 @@ export class ConnectionWatches {
     const id = nanoid();
     this.#stops.set(
       id,
-      this.#pass.watch(() => begin(id), since),
+      this.#auth.watch(() => begin(id), since),
     );
     return id;
   }

@@ -6,57 +6,57 @@ import { sendJson } from '../response.js';
 import type { HttpAuthHook } from '../app.js';
 import { normalizeMethod } from '../routes.js';
 import type { Services } from '../../../services/dispatcher.js';
-import { LONGEST_PAUSE_MS } from '../../../services/auth/caller-quota.js';
-import { type CheckedPass, deedOf, unauthenticated } from '../../../services/auth/authorizer.js';
+import { MAX_PAUSE_MS } from '../../../services/auth/caller-quota.js';
+import { type Authorizer, toAuditEvent, unauthenticatedError } from '../../../services/auth/authorizer.js';
 import { SPEC_ROUTES, ROUTE_PERMISSIONS } from './route-permissions.js';
 import { runAfter, getBodyBytes, charge, throttle } from './throttle.js';
-import type { Warden } from '../../../services/auth/authenticator.js';
+import type { Authenticator } from '../../../services/auth/authenticator.js';
 
 interface RequestState {
-  readonly pass: CheckedPass;
+  readonly auth: Authorizer;
   /** The framework tells it, with the headers that let a page read it. */
   refusal?: RumeurError;
 }
 
 /** The HTTP door of a secure peer: who asks, whether he may, and what it costs him. */
 export class HttpAuthPlugin implements HttpAuthHook {
-  readonly #warden: Warden;
+  readonly #authenticator: Authenticator;
   readonly #states = new WeakMap<IncomingMessage, RequestState>();
 
-  constructor(warden: Warden) {
-    this.#warden = warden;
+  constructor(authenticator: Authenticator) {
+    this.#authenticator = authenticator;
   }
 
   receive(request: IncomingMessage, response: ServerResponse, next: (isAdmitted: boolean) => void): void {
-    const arrival = this.#warden.identify(request);
-    const { pass } = arrival;
-    const { account } = pass.holder;
-    const state: RequestState = { pass };
+    const authResult = this.#authenticator.identify(request);
+    const { auth } = authResult;
+    const { quota } = auth.principal;
+    const state: RequestState = { auth };
     this.#states.set(request, state);
-    this.#warden.secureListener.setUser(request.socket, pass);
+    this.#authenticator.secureListener.setUser(request.socket, auth);
     // Ours, beside the many that a stream has.
     response.setMaxListeners(response.getMaxListeners() + 4);
-    charge(account, request, response);
+    charge(quota, request, response);
     // It is not booked, so that a debt is paid soon after a flood has ended.
-    if ((account?.pauseMs ?? 0) > LONGEST_PAUSE_MS) {
+    if ((quota?.pauseMs ?? 0) > MAX_PAUSE_MS) {
       state.refusal = OVER_QUOTA;
-      return runAfter(LONGEST_PAUSE_MS, request.socket, () => next(false));
+      return runAfter(MAX_PAUSE_MS, request.socket, () => next(false));
     }
     try {
       response.once(
         'close',
-        this.#warden.admit(arrival, () => response.destroy()),
+        this.#authenticator.admit(authResult, () => response.destroy()),
       );
-      pass.count();
+      auth.countRequest();
     } catch (thrown) {
       state.refusal = toRumeurError(thrown);
     }
-    runAfter(account?.pauseMs ?? 0, request.socket, () => next(!state.refusal));
+    runAfter(quota?.pauseMs ?? 0, request.socket, () => next(!state.refusal));
   }
 
-  passOf({ raw }: Pick<FastifyRequest, 'raw'>): CheckedPass {
+  getAuthContext({ raw }: Pick<FastifyRequest, 'raw'>): Authorizer {
     const state = this.#states.get(raw);
-    if (state) return state.pass;
+    if (state) return state.auth;
     throw new RumeurError('INTERNAL', 'a request has come past the reception');
   }
 
@@ -70,11 +70,11 @@ export class HttpAuthPlugin implements HttpAuthHook {
       done();
     });
     app.addHook('onSend', (request, _reply, payload, done) => {
-      const { account } = this.passOf(request).holder;
-      if (account && payload instanceof Readable)
-        return done(null, throttle(payload, account, request.socket));
+      const { quota } = this.getAuthContext(request).principal;
+      if (quota && payload instanceof Readable) return done(null, throttle(payload, quota, request.socket));
       // It crosses no connection, and was made all the same.
-      if (request.method === 'HEAD') account?.spend((payload as string | Buffer | undefined)?.length ?? 0);
+      if (request.method === 'HEAD')
+        quota?.chargeBytes((payload as string | Buffer | undefined)?.length ?? 0);
       done(null, payload);
     });
     app.post('/login', (request, reply) => this.#login(request, reply));
@@ -85,44 +85,51 @@ export class HttpAuthPlugin implements HttpAuthHook {
   #check(request: FastifyRequest, reply: FastifyReply, service: Services): void {
     const refusal = this.#states.get(request.raw)?.refusal;
     if (refusal) throw refusal;
-    const [pass, method] = [this.passOf(request), normalizeMethod(request.method)];
+    const [auth, method] = [this.getAuthContext(request), normalizeMethod(request.method)];
     const route = `${method} ${request.routeOptions.url}`;
-    const wish = ROUTE_PERMISSIONS[route]?.(request, method);
-    if (!wish) {
+    const accessRequest = ROUTE_PERMISSIONS[route]?.(request, method);
+    if (!accessRequest) {
       if (getBodyBytes(request.raw) > MAX_UNROUTED_BODY_BYTES) throw UNEXPECTED_BODY;
-      if (pass.isAnonymous && SPEC_ROUTES.includes(route)) pass.holder.account?.described();
+      if (auth.isAnonymous && SPEC_ROUTES.includes(route)) auth.principal.quota?.chargeApiDescription();
       return;
     }
-    const needs = pass.check(wish, service);
+    const permissions = auth.check(accessRequest, service);
     // It has left while the framework was loaded, and would never give back what it takes.
     if (reply.raw.destroyed) return void reply.hijack();
-    if ('httpStream' in wish.act) reply.raw.once('close', pass.take('watches'));
+    if ('httpStream' in accessRequest.act) reply.raw.once('close', auth.acquire('watches'));
     // Endless streams and metrics do not pass through the dispatcher, so they are audited here.
     if (method === 'GET')
       reply.raw.once('close', () => {
         const { statusCode } = reply.raw;
-        if (!pass.hasPerformed)
-          pass.record('reads', deedOf(wish, needs), statusCode < 400 ? 'ok' : String(statusCode));
+        if (!auth.hasPerformed)
+          auth.record(
+            'reads',
+            toAuditEvent(accessRequest, permissions),
+            statusCode < 400 ? 'ok' : String(statusCode),
+          );
       });
   }
 
   #login(request: FastifyRequest, reply: FastifyReply): FastifyReply {
-    const pass = this.passOf(request);
-    if (pass.isAnonymous) throw pass.refuse({ act: 'login' }, unauthenticated('login needs a token'));
-    const { proof, cookie } = this.#warden.logins.begin(pass.holder);
-    pass.record('logins', { act: 'login' });
+    const auth = this.getAuthContext(request);
+    if (auth.isAnonymous) throw auth.refuse({ act: 'login' }, unauthenticatedError('login needs a token'));
+    const { proof, cookie } = this.#authenticator.logins.begin(auth.principal);
+    auth.record('logins', { act: 'login' });
     return sendJson(this.#withCookie(reply, cookie), { proof });
   }
 
   /** The body is the proof. */
   #logout(request: FastifyRequest, reply: FastifyReply): FastifyReply {
-    const holder = this.#warden.logins.end(String(request.body));
-    if (holder) this.#warden.passAt(this.passOf(request).address, holder).record('logins', { act: 'logout' });
-    return sendJson(holder ? this.#withCookie(reply, '') : reply, { success: true });
+    const principal = this.#authenticator.logins.end(String(request.body));
+    if (principal)
+      this.#authenticator
+        .createAuthorizer(this.getAuthContext(request).address, principal)
+        .record('logins', { act: 'logout' });
+    return sendJson(principal ? this.#withCookie(reply, '') : reply, { success: true });
   }
 
   #withCookie(reply: FastifyReply, cookie: string): FastifyReply {
-    const { logins, secureListener } = this.#warden;
+    const { logins, secureListener } = this.#authenticator;
     const isSecure = secureListener.resolveSource(reply.request.raw).scheme === 'https';
     return reply.header('cache-control', 'no-store').header('set-cookie', logins.header(cookie, isSecure));
   }

@@ -3,10 +3,10 @@ import type { OperationSpec } from '../../../contract/operation.js';
 import { type RequestParts, parseQuery, parsePathArgument } from '../request.js';
 import { findRoute, getPath, PATHS, STREAMS } from '../routes.js';
 import { getTopicPattern } from '../streaming.js';
-import type { Wish } from '../../../services/auth/permissions.js';
+import type { AccessRequest } from '../../../services/auth/permissions.js';
 
 /** What a request asks for, as far as its head tells. `undefined`: nothing that takes a grant. */
-type RouteRule = (request: FastifyRequest, method: string) => Wish | undefined;
+type RouteRule = (request: FastifyRequest, method: string) => AccessRequest | undefined;
 
 const forOperation: RouteRule = (request, method) => {
   const found = findRoute(method, getPath(request));

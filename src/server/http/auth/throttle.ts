@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { pipeline, type Readable, Transform } from 'node:stream';
 import type { Socket } from 'node:net';
 import { toRumeurError } from '../../../model/base/errors.js';
-import type { Account } from '../../../services/auth/caller-quota.js';
+import type { CallerQuota } from '../../../services/auth/caller-quota.js';
 
 /** So much of a body that nobody wants is read, to keep its connection. */
 const MAX_DRAINED_BYTES = 2 ** 16;
@@ -29,16 +29,16 @@ export function runAfter(ms: number, socket: Socket, next: () => void): void {
  * large body has arrived.
  */
 export function charge(
-  account: Account | undefined,
+  quota: CallerQuota | undefined,
   request: IncomingMessage,
   response: ServerResponse,
 ): void {
   const { socket } = request;
-  response.once('close', () => account?.settle(socket));
+  response.once('close', () => quota?.chargeSocketTraffic(socket));
   if (getBodyBytes(request) <= MAX_DRAINED_BYTES) return;
   // The caller also pays for what is discarded after an early response.
   response.once('finish', () => {
-    if (!request.complete) socket.once('close', () => account?.settle(socket));
+    if (!request.complete) socket.once('close', () => quota?.chargeSocketTraffic(socket));
   });
   if (!response.shouldKeepAlive) return;
   response.shouldKeepAlive = false;
@@ -46,11 +46,11 @@ export function charge(
 }
 
 /** The same stream, no faster than it is paid for. */
-export function throttle(stream: Readable, account: Account, socket: Socket): Readable {
+export function throttle(stream: Readable, quota: CallerQuota, socket: Socket): Readable {
   const throttled = new Transform({
     transform: (chunk, _encoding, done) => {
-      account.settle(socket);
-      runAfter(account.pauseMs, socket, () => done(null, chunk));
+      quota.chargeSocketTraffic(socket);
+      runAfter(quota.pauseMs, socket, () => done(null, chunk));
     },
   });
   // A failure reaches whoever reads the brake.

@@ -1,6 +1,6 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Health } from '../../../contract/types/health.js';
-import { seesCluster } from '../../../services/auth/allow-all.js';
+import { canReadCluster } from '../../../services/auth/allow-all.js';
 import type { Services } from '../../../services/dispatcher.js';
 
 /** What each probe of an orchestrator asks about. */
@@ -34,7 +34,7 @@ function sendProbe(
   const warning = isReadiness && !needsWrites ? health.writes : undefined;
   const isHealthy = checks.every((check) => health[check] === undefined);
   const isVerbose = !isHealthy || warning !== undefined || 'verbose' in (request.query as object);
-  const showsReasons = seesCluster(request.server.passOf(request));
+  const showsReasons = canReadCluster(request.server.getAuthContext(request));
   const lines = checks.map((check) => {
     const problem = health[check];
     return problem === undefined

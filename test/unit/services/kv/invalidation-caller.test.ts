@@ -10,8 +10,8 @@ async function findChargedCaller(callerId: string | undefined): Promise<unknown>
       return Promise.resolve(0);
     },
   };
-  const pass = { identity: { name: null }, callerId };
-  await findOperation('invalidate').run({ service, pass } as unknown as Caller, [], { tag: 'user:7' });
+  const auth = { identity: { name: null }, callerId };
+  await findOperation('invalidate').run({ service, auth } as unknown as Caller, [], { tag: 'user:7' });
   return charged;
 }
 

@@ -9,36 +9,36 @@ import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
 import { AuditFile } from './audit-file.js';
 
 /** Each has files of its own: no flood of one rotates another away. */
-export type Kind = 'administration' | 'logins' | 'refusals' | 'writes' | 'reads';
+export type AuditCategory = 'administration' | 'logins' | 'refusals' | 'writes' | 'reads';
 
-const LEAST: readonly Kind[] = ['administration', 'logins', 'refusals'];
-const KEPT: Readonly<Record<Config['audit']['level'], readonly Kind[]>> = {
+const BASE_CATEGORIES: readonly AuditCategory[] = ['administration', 'logins', 'refusals'];
+const CATEGORIES_BY_LEVEL: Readonly<Record<Config['audit']['level'], readonly AuditCategory[]>> = {
   off: [],
-  administration: LEAST,
-  writes: [...LEAST, 'writes'],
-  reads: [...LEAST, 'writes', 'reads'],
+  administration: BASE_CATEGORIES,
+  writes: [...BASE_CATEGORIES, 'writes'],
+  reads: [...BASE_CATEGORIES, 'writes', 'reads'],
 };
 
 /** Lines of one caller at one address, of what costs him nothing. Further ones are counted in his next. */
-const CHEAP_LINES = { burst: 60, perMs: 1 / 1000 };
+const BASE_CATEGORY_RATE = { burst: 60, perMs: 1 / 1000 };
 
-/** What was done, and to what. Never a value, nor a secret. */
-export interface Deed {
+/** An action and its target. It never contains a value or a secret. */
+export interface AuditEvent {
   readonly act: string;
   readonly [detail: string]: unknown;
 }
 
-interface Line extends Deed {
+interface AuditRecord extends AuditEvent {
   readonly who: string | null;
   readonly id?: string | undefined;
   readonly from: string;
   readonly outcome: string;
 }
 
-/** Who has done what at this peer, and from where: a line of JSON for each act. */
-export class Audit {
-  readonly #files = new Map<Kind, AuditFile>();
-  readonly #shares = new LruMap<string, { readonly lines: TokenBucket; skipped: number }>(16_384);
+/** Records the clients' actions at this peer, one JSON line each. */
+export class AuditLog {
+  readonly #files = new Map<AuditCategory, AuditFile>();
+  readonly #rateLimits = new LruMap<string, { readonly lines: TokenBucket; skipped: number }>(16_384);
   readonly #clock: () => number;
 
   constructor({ audit, dataDir }: Config, { clock, onLog }: SecurityHooks) {
@@ -50,27 +50,30 @@ export class Audit {
         event: 'audit-failed',
         message: `lines of the audit log are lost: ${why}`,
       });
-    for (const kind of KEPT[audit.level])
+    for (const kind of CATEGORIES_BY_LEVEL[audit.level])
       this.#files.set(kind, new AuditFile(join(dataDir, 'audit'), `${kind}.ndjson`, audit, onLoss));
   }
 
-  keeps(kind: Kind): boolean {
+  isEnabled(kind: AuditCategory): boolean {
     return this.#files.has(kind);
   }
 
   /** @param isForced skips the rate limit. Only for actions that add a record to the trust store, which is bounded. */
-  record(kind: Kind, line: Line, isForced = false): void {
-    const kept = LEAST.includes(kind) && !isForced ? this.#withinShare(kind, line) : line;
+  record(kind: AuditCategory, line: AuditRecord, isForced = false): void {
+    const kept = BASE_CATEGORIES.includes(kind) && !isForced ? this.#applyRateLimit(kind, line) : line;
     if (kept) this.#files.get(kind)?.add(JSON.stringify({ time: Math.floor(this.#clock()), ...kept }));
   }
 
-  #withinShare(kind: Kind, line: Line): Line | undefined {
+  #applyRateLimit(kind: AuditCategory, line: AuditRecord): AuditRecord | undefined {
     const [now, caller] = [
       performance.now(),
       `${kind === 'administration' ? line.act : kind} ${line.id} ${toAddressKey(line.from)}`,
     ];
-    const share = this.#shares.get(caller) ?? { lines: new TokenBucket(now, CHEAP_LINES), skipped: 0 };
-    this.#shares.set(caller, share);
+    const share = this.#rateLimits.get(caller) ?? {
+      lines: new TokenBucket(now, BASE_CATEGORY_RATE),
+      skipped: 0,
+    };
+    this.#rateLimits.set(caller, share);
     const skipped = share.skipped++;
     if (share.lines.readyAt(now) > now) return undefined;
     share.lines.spend(now, 1);
@@ -79,7 +82,7 @@ export class Audit {
   }
 
   /** Of what happens between peers, who came in and who failed to. */
-  noted({ event, fields = {} }: LogEvent): void {
+  recordLogEvent({ event, fields = {} }: LogEvent): void {
     const { fingerprint, by, from } = fields;
     const where = { who: null, from: String(from) };
     if (event === 'member-added')

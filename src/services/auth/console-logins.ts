@@ -1,0 +1,77 @@
+import { parse, serialize } from 'cookie';
+import { computeDigest } from '../../model/security/keys.js';
+import { CLIENTS_PATH } from '../../net/paths.js';
+import type { Principal } from './principal-store.js';
+import { createSecret } from './tokens.js';
+import { findLargest, type TableRegistry } from '../../model/base/table-registry.js';
+
+const LOGIN_MS = 12 * 3_600_000;
+/** Of one token; for one more its oldest ends. */
+const MAX_LOGINS = 32;
+
+/**
+ * The login sessions of the console. A login has two secrets, and neither is the token: a cookie that scripts
+ * cannot read, and a proof that the page stores for its own origin. The cookie alone grants nothing, because
+ * browsers send it to every port of a host.
+ */
+export class ConsoleLogins {
+  /** Each peer of a host needs its own. */
+  readonly #cookieName: string;
+  readonly #clock: () => number;
+  /** By the digest of the proof, the oldest first. */
+  readonly #open = new Map<string, { readonly cookie: string; readonly principal: Principal }>();
+
+  constructor(fingerprint: string, clock: () => number) {
+    this.#cookieName = `rumeur-${fingerprint.slice(0, 8)}`;
+    this.#clock = clock;
+  }
+
+  registerTables(tables: TableRegistry): void {
+    tables.register('logins', MAX_LOGINS, () => {
+      const counts = new Map<string | undefined, number>();
+      for (const { principal } of this.#open.values())
+        counts.set(principal.id, (counts.get(principal.id) ?? 0) + 1);
+      return findLargest(counts.values(), (count) => count);
+    });
+  }
+
+  begin(principal: Principal): { proof: string; cookie: string } {
+    for (const [key, login] of this.#open) if (login.principal.getEndReason?.()) this.#open.delete(key);
+    const own = [...this.#open].filter(([, login]) => login.principal.id === principal.id);
+    for (const [key] of own.slice(0, 1 - MAX_LOGINS)) this.#open.delete(key);
+    const [proof, cookie, endsAt] = [createSecret(), createSecret(), this.#clock() + LOGIN_MS];
+    const key = computeDigest(proof);
+    const getEndReason = (): string | undefined =>
+      this.#open.has(key) && this.#clock() < endsAt ? principal.getEndReason?.() : 'this login has ended';
+    this.#open.set(key, { cookie: computeDigest(cookie), principal: { ...principal, getEndReason } });
+    return { proof, cookie };
+  }
+
+  /** @param cookies as in the header */
+  findPrincipal(proof: unknown, cookies = ''): Principal | undefined {
+    const login = typeof proof === 'string' ? this.#open.get(computeDigest(proof)) : undefined;
+    return login?.cookie === computeDigest(parse(cookies)[this.#cookieName] ?? '')
+      ? login.principal
+      : undefined;
+  }
+
+  /** @returns whose it was */
+  end(proof: string): Principal | undefined {
+    const key = computeDigest(proof);
+    const login = this.#open.get(key);
+    this.#open.delete(key);
+    return login?.principal;
+  }
+
+  /** For `Set-Cookie`; an empty one removes it. The program that shares a server with us never gets it. */
+  header(cookie: string, secure: boolean): string {
+    const maxAge = cookie === '' ? 0 : LOGIN_MS / 1000;
+    return serialize(this.#cookieName, cookie, {
+      path: CLIENTS_PATH,
+      httpOnly: true,
+      sameSite: 'strict',
+      secure,
+      maxAge,
+    });
+  }
+}
