@@ -3,29 +3,60 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import ts from 'typescript';
+import { POLICIES } from '../../src/model/policies/policy.js';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const SRC = join(ROOT, 'src');
 
-/** The rooms of src/, in order: a room imports only from itself and from rooms before it. */
-const ROOMS = [
-  'model',
-  'protocol',
-  'replica',
-  'storage',
-  'config',
-  'net',
-  'security',
-  'runtime',
-  'contract',
-  'client',
-  'services',
-  'server',
-  'node',
-];
-/** Rooms without I/O, timers, promises, clocks, chance and environment. */
+const ENGINE_LAYERS = ['model', 'protocol', 'replica', 'storage', 'config', 'net', 'security', 'runtime'];
+
+/**
+ * What each folder of src/ may import besides its own files. An entry is a folder, or the path of a file without
+ * its extension. docs/ARCHITECTURE.md explains the layers.
+ */
+const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
+  model: [],
+  protocol: ['model'],
+  replica: ['model', 'protocol'],
+  storage: ['model', 'protocol', 'replica'],
+  config: ['model', 'protocol'],
+  net: ['model', 'protocol', 'config'],
+  security: [
+    'model',
+    'protocol',
+    'storage',
+    'config',
+    'net',
+    'replica/core/inputs-and-effects',
+    'replica/core/rate-limits',
+  ],
+  runtime: ['model', 'protocol', 'replica', 'storage', 'config', 'net', 'contract'],
+  contract: ['model'],
+  client: ['model', 'contract'],
+  services: [
+    ...['model', 'protocol', 'config', 'net', 'security', 'contract'],
+    'runtime/engine',
+    // Data types and pure helpers. None of them gives access to the replica or its core.
+    'replica/anti-entropy/delta-source',
+    'replica/consensus/raft-log',
+    'replica/core/bucket-state',
+    'replica/core/clock-offset',
+    'replica/core/inputs-and-effects',
+    'replica/core/rate-limits',
+    'replica/core/repair-result',
+    'replica/state/recent-tombstones',
+    'replica/state/sorted-keys',
+    'replica/state/store-interface',
+    'runtime/js-heap',
+    'storage/log/file-system',
+  ],
+  server: ['model', 'net', 'contract', 'services/dispatcher', 'services/auth'],
+  node: [...ENGINE_LAYERS, 'contract', 'client', 'services', 'server'],
+};
+const MAX_FILES_PER_FOLDER = 20;
+/** Layers without I/O, timers, promises, clocks, randomness and environment. */
 const PURE = ['model', 'protocol', 'replica'];
-/** What pure rooms may import from outside: deterministic functions of their arguments. */
+/** What pure layers may import from outside: deterministic functions of their arguments. */
 const PURE_PACKAGES = [
   'node:buffer',
   'node:crypto',
@@ -35,7 +66,7 @@ const PURE_PACKAGES = [
   'zod',
   'fastest-levenshtein',
 ];
-/** Of these packages, only these names: the rest of them does I/O or draws chance. */
+/** Of these packages, only these names: the rest of them does I/O or is random. */
 const PURE_NAMES: Readonly<Record<string, readonly string[]>> = {
   'node:crypto': ['hash'],
   'node:zlib': ['crc32'],
@@ -51,7 +82,7 @@ interface Import {
 
 interface Source {
   readonly path: string;
-  readonly room: string;
+  readonly layer: string;
   readonly imports: readonly Import[];
   readonly tree: ts.SourceFile;
 }
@@ -69,7 +100,7 @@ function readSources(): Source[] {
       ts.ScriptTarget.Latest,
       true,
     );
-    return { path, room: path.split(/[\\/]/)[0] ?? '', imports: importsOf(tree), tree };
+    return { path, layer: path.split(/[\\/]/)[0] ?? '', imports: importsOf(tree), tree };
   });
 }
 
@@ -94,28 +125,57 @@ function importsOf(tree: ts.SourceFile): Import[] {
   return imports;
 }
 
-/** The room that an import leads to, if it stays in src/. */
-function roomOf(source: Source, specifier: string): string | undefined {
+/** Returns the path in src/ that a relative import names, with forward slashes and without its extension. */
+function resolveImport({ path }: Source, specifier: string): string | undefined {
   if (!specifier.startsWith('.')) return undefined;
-  return relative(SRC, resolve(SRC, dirname(source.path), specifier)).split(/[\\/]/)[0];
+  const target = relative(SRC, resolve(SRC, dirname(path), specifier));
+  return target.replaceAll('\\', '/').replace(/\.c?js$/, '');
 }
 
-describe('the rooms', () => {
+const isWithin = (path: string, entry: string): boolean => path === entry || path.startsWith(`${entry}/`);
+
+describe('the layers', () => {
   test('are those of the design', () => {
-    const rooms = readdirSync(SRC, { withFileTypes: true }).filter((entry) => entry.isDirectory());
-    expect(rooms.map(({ name }) => name).sort()).toEqual([...ROOMS].sort());
+    const folders = readdirSync(SRC, { withFileTypes: true }).filter((entry) => entry.isDirectory());
+    expect(folders.map(({ name }) => name).sort()).toEqual(Object.keys(ALLOWED_IMPORTS).sort());
   });
 
-  test('import only from rooms before them', () => {
-    const wrong = sources.flatMap((source) =>
-      source.imports.flatMap(({ specifier }) => {
-        const room = roomOf(source, specifier);
-        const own = ROOMS.indexOf(source.room);
-        if (room === undefined || own < 0) return [];
-        return ROOMS.indexOf(room) > own || !ROOMS.includes(room) ? [`${source.path} -> ${specifier}`] : [];
-      }),
-    );
+  test('import only what their rules allow', () => {
+    const wrong = sources.flatMap((source) => {
+      const allowed = ALLOWED_IMPORTS[source.layer];
+      // The entry points at the top of src/ export from any layer.
+      if (!allowed) return [];
+      return source.imports
+        .flatMap(({ specifier }) => resolveImport(source, specifier) ?? [])
+        .filter((target) => ![source.layer, ...allowed].some((entry) => isWithin(target, entry)))
+        .map((target) => `${source.path} -> ${target}`);
+    });
     expect(wrong).toEqual([]);
+  });
+
+  test('have rules without a cycle', () => {
+    const toLayer = (entry: string): string => entry.split('/')[0] ?? '';
+    const graph = Object.entries(ALLOWED_IMPORTS).map(([layer, all]) => [layer, all.map(toLayer)] as const);
+    expect(findCycles(new Map(graph))).toEqual([]);
+  });
+
+  test(`have at most ${MAX_FILES_PER_FOLDER} files directly in a folder`, () => {
+    const files = readdirSync(SRC, { recursive: true, withFileTypes: true }).filter((one) => one.isFile());
+    const folders = files.map(({ parentPath }) => relative(ROOT, parentPath));
+    const crowded = [...new Set(folders)].filter(
+      (folder) => folders.filter((other) => other === folder).length > MAX_FILES_PER_FOLDER,
+    );
+    expect(crowded).toEqual([]);
+  });
+
+  test('compare no policy names outside the policies', () => {
+    // `set` also names an operation and `leader` a role, so the other operand must mention a policy.
+    const name = `'(?:${POLICIES.join('|')})'`;
+    const comparison = new RegExp(`policy\\S* [=!]== ${name}|${name} [=!]== \\S*policy`, 'i');
+    const wrong = sources.filter(
+      ({ path, tree }) => !path.includes('policies') && comparison.test(tree.text),
+    );
+    expect(wrong.map(({ path }) => path)).toEqual([]);
   });
 
   test('hold parts of the replica that know no other part', () => {
@@ -132,7 +192,7 @@ describe('the rooms', () => {
     expect(wrong).toEqual([]);
   });
 
-  test('have no circles between files', () => {
+  test('have no import cycles', () => {
     const graph = new Map(
       sources.map((source) => [
         source.path,
@@ -143,12 +203,12 @@ describe('the rooms', () => {
           ),
       ]),
     );
-    expect(circlesIn(graph)).toEqual([]);
+    expect(findCycles(graph)).toEqual([]);
   });
 
   test('that are pure import nothing that is not', () => {
     const wrong = sources
-      .filter(({ room }) => PURE.includes(room))
+      .filter(({ layer }) => PURE.includes(layer))
       .flatMap(({ path, imports }) =>
         imports
           .filter(({ specifier }) => !specifier.startsWith('.'))
@@ -164,8 +224,8 @@ describe('the rooms', () => {
     expect(wrong).toEqual([]);
   });
 
-  test('that are pure use no clock, timer, chance, promise or environment', () => {
-    const wrong = sources.filter(({ room }) => PURE.includes(room)).flatMap(impuritiesOf);
+  test('that are pure use no clock, timer, randomness, promise or environment', () => {
+    const wrong = sources.filter(({ layer }) => PURE.includes(layer)).flatMap(impuritiesOf);
     expect(wrong).toEqual([]);
   });
 });
@@ -193,16 +253,16 @@ function impuritiesOf({ path, tree }: Source): string[] {
   return found;
 }
 
-function circlesIn(graph: ReadonlyMap<string, readonly string[]>): string[] {
-  const circles: string[] = [];
+function findCycles(graph: ReadonlyMap<string, readonly string[]>): string[] {
+  const cycles: string[] = [];
   const done = new Set<string>();
   const walk = (path: string, trail: readonly string[]): void => {
     const at = trail.indexOf(path);
-    if (at >= 0) circles.push([...trail.slice(at), path].join(' -> '));
+    if (at >= 0) cycles.push([...trail.slice(at), path].join(' -> '));
     if (at >= 0 || done.has(path)) return;
     for (const next of graph.get(path) ?? []) walk(next, [...trail, path]);
     done.add(path);
   };
   for (const path of graph.keys()) walk(path, []);
-  return circles;
+  return cycles;
 }
