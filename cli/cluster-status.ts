@@ -8,7 +8,8 @@ import {
   namesById,
 } from '../console/network/peer-conditions.js';
 import { runHealthChecks } from '../console/network/health-checks.js';
-import { type ClusterStatus, LAG_THRESHOLD_MS } from '../src/contract/types/diagnostics.js';
+import type { ClusterStatus } from '../src/contract/schemas/diagnostics.js';
+import { LAG_THRESHOLD_MS } from '../src/contract/limits.js';
 import type { Connection } from '../src/client/connection.js';
 import { formatName } from './output.js';
 import { formatTable } from './format/table.js';

@@ -1,5 +1,4 @@
-import type { BucketComparison, DifferentWrite } from '../src/contract/types/comparison.js';
-import type { PeerInfo } from '../src/contract/types/status.js';
+import type { BucketComparison, DifferentWrite, PeerInfo } from '../src/contract/schemas/status.js';
 import { RumeurError } from '../src/model/base/errors.js';
 import type { Connection } from '../src/client/connection.js';
 import { pc } from './format/colors.js';

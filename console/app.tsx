@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
-import type { ClusterStatus } from '../src/contract/types/diagnostics.js';
+import type { ClusterStatus } from '../src/contract/schemas/diagnostics.js';
 import { LoginPage, LogOut } from './auth/login.js';
 import { InsecureWarning } from './auth/security-status.js';
 import { RumeurError } from '../src/model/base/errors.js';

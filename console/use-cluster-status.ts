@@ -1,5 +1,5 @@
 import { useRef, useState } from 'preact/hooks';
-import type { ClusterStatus } from '../src/contract/types/diagnostics.js';
+import type { ClusterStatus } from '../src/contract/schemas/diagnostics.js';
 import { Client } from './base/client.js';
 import { type PollResult, usePoll } from './base/hooks.js';
 

@@ -20,19 +20,32 @@ export type {
   PeerSync,
   Status,
   SyncCheck,
-} from './contract/types/status.js';
-export type { LatencyStats, Percentiles } from './contract/types/latency.js';
+} from './contract/schemas/status.js';
+export type { LatencyStats, Percentiles } from './contract/schemas/status.js';
+export type { ExplainedArrival, ExplainedWrite, ReplacedWrite } from './contract/schemas/data.js';
+export type { PeerRef } from './contract/schemas/common.js';
+export type { BucketComparison, DifferentWrite } from './contract/schemas/status.js';
+export type { VerifyOptions } from './contract/types/comparison.js';
 export type {
-  ExplainedArrival,
-  ExplainedWrite,
-  PeerRef,
-  ReplacedWrite,
-} from './contract/types/explanation.js';
-export type { BucketComparison, DifferentWrite, VerifyOptions } from './contract/types/comparison.js';
-export type * from './contract/types/diagnostics.js';
+  BucketSummary,
+  ClusterPeer,
+  ClusterStatus,
+  LatencySummary,
+  LinkSummary,
+  MetricsSample,
+  NodeSummary,
+  PeerSummary,
+  Propagation,
+  RecentMetrics,
+  RecentWrite,
+  Trace,
+  TracedArrival,
+  WriteArrival,
+  WriteId,
+} from './contract/schemas/diagnostics.js';
 export type { InvalidateFilter } from './contract/pattern.js';
 export type { BucketPolicy } from './contract/types/bucket-policy.js';
-export type { ReplacedMember, WriteError } from './contract/types/health.js';
+export type { ReplacedMember, WriteError } from './contract/schemas/common.js';
 export type {
   LeaderInfo,
   Leadership,
@@ -49,6 +62,8 @@ export type { LinkDirection } from './net/transport.js';
 export type { AddressSource } from './protocol/address-book.js';
 export type { ConfigInput } from './config/config.js';
 
-export type { InviteResult, InviteOptions, JoinResult } from './contract/types/admission.js';
-export type { NewToken, TokenInfo, TokenOptions } from './contract/types/tokens.js';
+export type { InviteResult } from './contract/schemas/admin.js';
+export type { InviteOptions, JoinResult } from './contract/types/admission.js';
+export type { NewToken, TokenInfo } from './contract/schemas/admin.js';
+export type { TokenOptions } from './contract/types/tokens.js';
 export type { MemoryState, MemoryStatus } from './model/memory-state.js';

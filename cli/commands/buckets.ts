@@ -1,4 +1,4 @@
-import type { BucketInfo } from '../../src/contract/types/status.js';
+import type { BucketInfo } from '../../src/contract/schemas/status.js';
 import type { CommandModule } from '../command.js';
 import { formatKeyCount } from '../format/units.js';
 import { print } from '../output.js';

@@ -1,5 +1,6 @@
 import { RumeurError } from '../../src/model/base/errors.js';
-import type { ExplainedWrite, PeerRef, ReplacedWrite } from '../../src/contract/types/explanation.js';
+import type { ExplainedWrite, ReplacedWrite } from '../../src/contract/schemas/data.js';
+import type { PeerRef } from '../../src/contract/schemas/common.js';
 import { CONSISTENCY, getArgument, type CommandModule } from '../command.js';
 import { print, formatName } from '../output.js';
 

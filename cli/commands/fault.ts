@@ -1,5 +1,5 @@
-import { MAX_DELAY_MS, type DemoTopology, type DemoLink } from '../../src/contract/types/demo-topology.js';
-import type { ClusterStatus } from '../../src/contract/types/diagnostics.js';
+import { MAX_DELAY_MS } from '../../src/contract/limits.js';
+import type { DemoTopology, DemoLink, ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { Connection } from '../../src/client/connection.js';
 import { type CommandModule, usageError, getArgument, getRestArguments, getTextOption } from '../command.js';

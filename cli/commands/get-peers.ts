@@ -1,4 +1,4 @@
-import type { PeerInfo } from '../../src/contract/types/status.js';
+import type { PeerInfo } from '../../src/contract/schemas/status.js';
 import type { CommandModule } from '../command.js';
 import { print } from '../output.js';
 import { formatPeerState, formatTable } from '../format/table.js';

@@ -1,5 +1,5 @@
 import { pc } from '../format/colors.js';
-import type { PeerInfo, Status } from '../../src/contract/types/status.js';
+import type { PeerInfo, Status } from '../../src/contract/schemas/status.js';
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/memory-state.js';
 import { describeReplacedMember, formatWriteError } from '../../src/contract/types/health.js';
 import { type CommandModule, usageError } from '../command.js';

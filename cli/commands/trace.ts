@@ -1,6 +1,6 @@
 import { namesById } from '../../console/network/peer-conditions.js';
 import type { Explanation } from '../../src/contract/types/explanation.js';
-import type { ClusterStatus, Trace } from '../../src/contract/types/diagnostics.js';
+import type { ClusterStatus, Trace } from '../../src/contract/schemas/diagnostics.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { type CommandModule, getArgument } from '../command.js';
 import { print } from '../output.js';

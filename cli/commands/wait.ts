@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Status, SyncCheck } from '../../src/contract/types/status.js';
+import type { Status, SyncCheck } from '../../src/contract/schemas/status.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { Connection } from '../../src/client/connection.js';
 import type { CommandModule } from '../command.js';

@@ -1,4 +1,4 @@
-import type { PeerInfo } from '../../src/contract/types/status.js';
+import type { PeerInfo } from '../../src/contract/schemas/status.js';
 import { toRumeurError } from '../../src/model/base/errors.js';
 import { openConnection } from '../client.js';
 import { pc } from '../format/colors.js';

@@ -1,4 +1,4 @@
-import type { LatencyStats, Percentiles } from '../../src/contract/types/latency.js';
+import type { LatencyStats, Percentiles } from '../../src/contract/schemas/status.js';
 import { pc } from './colors.js';
 import { formatDuration } from './units.js';
 import { type TableCell, formatTable } from './table.js';

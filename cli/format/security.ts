@@ -1,4 +1,4 @@
-import type { PeerInfo, Status } from '../../src/contract/types/status.js';
+import type { PeerInfo, Status } from '../../src/contract/schemas/status.js';
 import { pc } from './colors.js';
 import { formatDuration } from './units.js';
 import { formatName } from '../output.js';

@@ -1,4 +1,4 @@
-import type { BucketLag, PeerSync, Status } from '../../src/contract/types/status.js';
+import type { BucketLag, PeerSync, Status } from '../../src/contract/schemas/status.js';
 import { TRUST_BUCKET, WRITERS_BUCKET } from '../../src/model/base/ids.js';
 import { pc } from './colors.js';
 import { formatDuration } from './units.js';

@@ -1,6 +1,6 @@
 import Table from 'cli-table3';
 import { pc } from './colors.js';
-import type { PeerState } from '../../src/contract/types/status.js';
+import type { PeerState } from '../../src/contract/schemas/status.js';
 import { formatName } from '../output.js';
 
 const BORDERLESS = Object.fromEntries(

@@ -1,4 +1,4 @@
-import type { BucketInfo } from '../../src/contract/types/status.js';
+import type { BucketInfo } from '../../src/contract/schemas/status.js';
 
 const DURATION_UNITS: Readonly<Record<string, number>> = {
   ms: 1,

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { PeerInfo, Status } from '../../src/contract/types/status.js';
+import type { PeerInfo, Status } from '../../src/contract/schemas/status.js';
 import type { Client } from '../base/client.js';
 import { usePoll } from '../base/hooks.js';
 

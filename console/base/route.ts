@@ -1,6 +1,6 @@
 import { useMemo, useState } from 'preact/hooks';
 import { useWindowEvent } from './hooks.js';
-import type { ClusterStatus } from '../../src/contract/types/diagnostics.js';
+import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
 import type { Client } from './client.js';
 
 /** What the address says: `#/data/carts/panier:219?at=peer2`. */

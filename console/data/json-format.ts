@@ -1,4 +1,4 @@
-import { partsOf } from '../../src/contract/json-parts.js';
+import { splitJson } from '../../src/contract/json-parts.js';
 
 /* JSON stays text here: JavaScript would round its numbers. All of it is known to be valid. */
 
@@ -27,7 +27,7 @@ export function mergeJsonLists(values: readonly string[]): string | undefined {
   if (!values.every((json) => json.startsWith('['))) return undefined;
   const items = values.reduce<string[]>((all, json) => {
     const known = new Set(all);
-    return all.concat(partsOf(compactJson(json)).filter((item) => !known.has(item)));
+    return all.concat(splitJson(compactJson(json)).filter((item) => !known.has(item)));
   }, []);
   return `[${items.join(',')}]`;
 }

@@ -1,4 +1,5 @@
-import type { ExplainedWrite, Explanation } from '../../src/contract/types/explanation.js';
+import type { ExplainedWrite } from '../../src/contract/schemas/data.js';
+import type { Explanation } from '../../src/contract/types/explanation.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { formatSize } from '../base/format.js';
 import type { DataRouteState } from './route-state.js';

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import type { BucketPolicy } from '../../src/contract/types/bucket-policy.js';
-import type { BucketSummary } from '../../src/contract/types/diagnostics.js';
+import type { BucketSummary } from '../../src/contract/schemas/diagnostics.js';
 import { href, type PageProps } from '../base/route.js';
 import { StatusIcon } from '../base/status-icon.js';
 import { formatNumber, pluralize } from '../base/format.js';

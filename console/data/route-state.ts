@@ -1,4 +1,4 @@
-import type { BucketSummary } from '../../src/contract/types/diagnostics.js';
+import type { BucketSummary } from '../../src/contract/schemas/diagnostics.js';
 import { type ConsoleRoute, href, type PageProps } from '../base/route.js';
 
 /** What is shown is asked for again so often, milliseconds: the work does not grow with the rate of writes, as that of a watch would. */

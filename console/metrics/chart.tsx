@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { MetricsSample } from '../../src/contract/types/diagnostics.js';
+import type { MetricsSample } from '../../src/contract/schemas/diagnostics.js';
 
 const HEIGHT = 84;
 const LANE = 16;

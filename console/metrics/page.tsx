@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { MetricsSample, RecentMetrics } from '../../src/contract/types/diagnostics.js';
+import type { MetricsSample, RecentMetrics } from '../../src/contract/schemas/diagnostics.js';
 import { useState } from 'preact/hooks';
 import { ErrorMessage } from '../base/use-action.js';
 import { usePoll, useWidth } from '../base/hooks.js';

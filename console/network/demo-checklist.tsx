@@ -1,6 +1,5 @@
 import type { VNode } from 'preact';
-import type { DemoTopology } from '../../src/contract/types/demo-topology.js';
-import type { ClusterStatus } from '../../src/contract/types/diagnostics.js';
+import type { DemoTopology, ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
 
 interface Props {
   readonly clusterStatus: ClusterStatus;

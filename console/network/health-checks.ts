@@ -1,5 +1,5 @@
 import { describeReplacedMember } from '../../src/contract/types/health.js';
-import type { ClusterStatus, ClusterPeer } from '../../src/contract/types/diagnostics.js';
+import type { ClusterStatus, ClusterPeer } from '../../src/contract/schemas/diagnostics.js';
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/memory-state.js';
 import type { HealthState } from '../base/health-state.js';
 import { formatDuration, formatNumber, formatElapsed, formatList, pluralize, sum } from '../base/format.js';

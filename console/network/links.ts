@@ -1,4 +1,4 @@
-import type { ClusterStatus } from '../../src/contract/types/diagnostics.js';
+import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
 import { formatDuration, formatNumber } from '../base/format.js';
 import type { MapLink } from '../visualization/types.js';
 import { listRespondingPeers, namesById } from './peer-conditions.js';

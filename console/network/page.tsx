@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
-import type { Fault } from '../../src/contract/types/demo-topology.js';
-import type { ClusterStatus } from '../../src/contract/types/diagnostics.js';
+import type { Fault } from '../../src/contract/fault.js';
+import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
 import { ErrorMessage, useAction } from '../base/use-action.js';
 import { Client } from '../base/client.js';
 import { useKeys } from '../base/hooks.js';

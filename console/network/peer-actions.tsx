@@ -1,8 +1,8 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { BucketComparison } from '../../src/contract/types/comparison.js';
-import type { Fault } from '../../src/contract/types/demo-topology.js';
-import type { ClusterPeer } from '../../src/contract/types/diagnostics.js';
+import type { BucketComparison } from '../../src/contract/schemas/status.js';
+import type { Fault } from '../../src/contract/fault.js';
+import type { ClusterPeer } from '../../src/contract/schemas/diagnostics.js';
 import { ErrorMessage, useAction } from '../base/use-action.js';
 import { Client } from '../base/client.js';
 import { Dialog } from '../base/dialog.js';

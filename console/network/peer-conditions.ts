@@ -1,10 +1,6 @@
 import { DIAL_FAILURES } from '../../src/net/disconnect-reasons.js';
-import {
-  type PeerSummary,
-  type ClusterStatus,
-  type ClusterPeer,
-  LAG_THRESHOLD_MS,
-} from '../../src/contract/types/diagnostics.js';
+import type { PeerSummary, ClusterStatus, ClusterPeer } from '../../src/contract/schemas/diagnostics.js';
+import { LAG_THRESHOLD_MS } from '../../src/contract/limits.js';
 import { getOrCreate } from '../../src/model/base/collections.js';
 import type { Leadership } from '../../src/model/consensus/leadership.js';
 import type { HealthState } from '../base/health-state.js';

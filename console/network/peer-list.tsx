@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { Fault } from '../../src/contract/types/demo-topology.js';
-import type { ClusterPeer } from '../../src/contract/types/diagnostics.js';
+import type { Fault } from '../../src/contract/fault.js';
+import type { ClusterPeer } from '../../src/contract/schemas/diagnostics.js';
 import { useFingerprint } from '../auth/security-status.js';
 import { href, type PageProps, updateQuery } from '../base/route.js';
 import { StatusIcon } from '../base/status-icon.js';

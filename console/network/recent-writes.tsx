@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Propagation, WriteId } from '../../src/contract/types/diagnostics.js';
+import type { Propagation, WriteId } from '../../src/contract/schemas/diagnostics.js';
 import { isJson } from '../../src/model/base/is-json.js';
 import { ErrorMessage, useAction } from '../base/use-action.js';
 import { Client } from '../base/client.js';

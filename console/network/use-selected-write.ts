@@ -1,5 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { ClusterStatus, Trace, TracedArrival, WriteId } from '../../src/contract/types/diagnostics.js';
+import type { ClusterStatus, Trace, TracedArrival, WriteId } from '../../src/contract/schemas/diagnostics.js';
 import { useLatest, usePoll } from '../base/hooks.js';
 import { type PageProps, updateQuery } from '../base/route.js';
 import type { MapArrival } from '../visualization/types.js';

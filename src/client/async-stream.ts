@@ -1,6 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { AsyncStream } from '../contract/database.js';
-import type { Soon } from '../contract/maybe-promise.js';
+import type { MaybePromise } from '../contract/maybe-promise.js';
 import { toRumeurError } from '../model/base/errors.js';
 import { signalIn, unlessAborted, whenAborted } from '../contract/abort.js';
 
@@ -13,7 +13,7 @@ import { signalIn, unlessAborted, whenAborted } from '../contract/abort.js';
 export function createStream<S, T>(
   open: () => AsyncIterator<S, unknown>,
   options: unknown,
-  toItem: (item: S) => Soon<T>,
+  toItem: (item: S) => MaybePromise<T>,
 ): AsyncStream<T> {
   let signal: AbortSignal | undefined;
   let source: AsyncIterator<S, unknown>;

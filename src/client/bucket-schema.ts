@@ -1,6 +1,6 @@
 import { RumeurError } from '../model/base/errors.js';
 import { describe, memberPath } from '../contract/json.js';
-import { soon } from '../contract/maybe-promise.js';
+import { andThen } from '../contract/maybe-promise.js';
 import type { SchemaIssue, StandardSchema } from '../contract/types/standard-schema.js';
 
 /** A long list may have an issue for each item. */
@@ -20,7 +20,7 @@ export function checkSchema(schema: unknown): void {
  * @throws `VALUE_INVALID`, with `hint`, if the value does not match
  */
 export function applySchema(schema: StandardSchema, key: unknown, value: unknown, hint?: string): unknown {
-  return soon(schema['~standard'].validate(value), (result) => {
+  return andThen(schema['~standard'].validate(value), (result) => {
     if (!result.issues) return result.value;
     const message = `the value of ${JSON.stringify(String(key).slice(0, 64))} does not fit the schema`;
     throw new RumeurError(

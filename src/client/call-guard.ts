@@ -4,7 +4,7 @@
  */
 import type { AsyncStream } from '../contract/database.js';
 import type { CallKind, Invoker, StreamItem, StreamSource } from '../contract/invoker.js';
-import type { Soon } from '../contract/maybe-promise.js';
+import type { MaybePromise } from '../contract/maybe-promise.js';
 import type { Reply } from '../contract/operation.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import { signalIn, unlessAborted } from '../contract/abort.js';
@@ -20,7 +20,7 @@ export const LONG_WRITE: CallKind = { isWrite: true, isLong: true };
 const RESERVED_OPTIONS = new Set(['raw', 'siblings', 'conflicts', 'maxValueBytes', 'id', 'waitedMs']);
 
 /** The arguments of a call. Use a function if building them can fail or has to wait. */
-type Args = readonly unknown[] | (() => Soon<readonly unknown[]>);
+type Args = readonly unknown[] | (() => MaybePromise<readonly unknown[]>);
 
 /** Whether a database is open, and what ends when it closes. */
 export class Lifetime {
@@ -68,7 +68,7 @@ export class CallGuard {
     name: string,
     args: Args,
     options: unknown,
-    toResult = getValue as (reply: Reply) => Soon<R>,
+    toResult = getValue as (reply: Reply) => MaybePromise<R>,
     ownOptions?: object,
   ): Promise<R> {
     return this.run(options, (signal) => {
@@ -86,7 +86,7 @@ export class CallGuard {
   }
 
   /** Runs `action` unless the database is closed or the signal in `options` is aborted. */
-  run<R>(options: unknown, action: (signal?: AbortSignal) => Soon<R>): Promise<R> {
+  run<R>(options: unknown, action: (signal?: AbortSignal) => MaybePromise<R>): Promise<R> {
     try {
       const signal = signalIn(options);
       return signal ? unlessAborted(signal, () => this.#start(action, signal)) : this.#start(action);
@@ -95,7 +95,7 @@ export class CallGuard {
     }
   }
 
-  #start<R>(action: (signal?: AbortSignal) => Soon<R>, signal?: AbortSignal): Promise<R> {
+  #start<R>(action: (signal?: AbortSignal) => MaybePromise<R>, signal?: AbortSignal): Promise<R> {
     try {
       this.lifetime.check();
       return Promise.resolve(action(signal));
@@ -109,7 +109,7 @@ export class CallGuard {
     name: 'watch' | 'subscribe',
     args: readonly unknown[],
     options: unknown,
-    toItem: (item: StreamItem) => Soon<T>,
+    toItem: (item: StreamItem) => MaybePromise<T>,
     ownOptions?: object,
   ): AsyncStream<T> {
     const open = (): AsyncIterator<StreamItem, unknown> => {
@@ -152,8 +152,10 @@ export class CallGuard {
 
 const getValue = ({ value }: Reply): unknown => value;
 
-const settle = <R>(reply: Soon<Reply>, toResult: (reply: Reply) => Soon<R>): Soon<R> =>
-  reply instanceof Promise ? reply.then(toResult, rethrow) : toResult(reply);
+const settle = <R>(
+  reply: MaybePromise<Reply>,
+  toResult: (reply: Reply) => MaybePromise<R>,
+): MaybePromise<R> => (reply instanceof Promise ? reply.then(toResult, rethrow) : toResult(reply));
 
 function rethrow(thrown: unknown): never {
   throw toRumeurError(thrown);

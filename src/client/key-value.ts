@@ -6,7 +6,7 @@
  */
 import type { AsyncStream, KeyReader, KeyValueStore } from '../contract/database.js';
 import type { StreamItem } from '../contract/invoker.js';
-import { type Soon, soon } from '../contract/maybe-promise.js';
+import { type MaybePromise, andThen } from '../contract/maybe-promise.js';
 import type { Reply } from '../contract/operation.js';
 import type { MutationResult, SetResult } from '../contract/types/options.js';
 import type { StandardSchema } from '../contract/types/standard-schema.js';
@@ -29,20 +29,29 @@ type Row = Readonly<Record<string, unknown>> & { readonly key?: string; readonly
 
 const READ_HINT = 'another program may have written it; read it without the schema';
 
-const waitForAll = <T>(items: Soon<T>[]): Soon<T[]> =>
+const waitForAll = <T>(items: MaybePromise<T>[]): MaybePromise<T[]> =>
   items.some((item) => item instanceof Promise) ? Promise.all(items) : (items as T[]);
 
 function decode(schema: StandardSchema | undefined, key: unknown, text: string): unknown {
   return schema ? applySchema(schema, key, decodeValue(text), READ_HINT) : decodeValue(text);
 }
 
-function decodeRow(schema: StandardSchema | undefined, row: Row, key: unknown = row.key): Soon<object> {
+function decodeRow(
+  schema: StandardSchema | undefined,
+  row: Row,
+  key: unknown = row.key,
+): MaybePromise<object> {
   if (row.value === undefined) return row;
-  return soon(decode(schema, key, row.value), (value) => ({ ...row, value }));
+  return andThen(decode(schema, key, row.value), (value) => ({ ...row, value }));
 }
 
 export function createKeyReader(guard: CallGuard, schema?: StandardSchema): KeyReader {
-  const list = <R, T>(name: string, args: unknown[], options: unknown, toItem: (row: R) => Soon<T>) => {
+  const list = <R, T>(
+    name: string,
+    args: unknown[],
+    options: unknown,
+    toItem: (row: R) => MaybePromise<T>,
+  ) => {
     const request = (page: object) => guard.call(READ, name, args, options, (reply) => reply, page);
     const open = () => readRows<R>(request, isRecord(options) ? options['limit'] : undefined);
     return createStream(open, options, toItem);
@@ -69,10 +78,10 @@ export function createKeyReader(guard: CallGuard, schema?: StandardSchema): KeyR
 }
 
 export function createKeyValueStore(guard: CallGuard, schema?: StandardSchema): KeyValueStore {
-  const toChange = (item: StreamItem): Soon<object> => decodeRow(schema, item);
-  const toSiblings = (key: unknown, { value, context }: Reply): Soon<object> => {
+  const toChange = (item: StreamItem): MaybePromise<object> => decodeRow(schema, item);
+  const toSiblings = (key: unknown, { value, context }: Reply): MaybePromise<object> => {
     const rows = (value as { values: Row[] }).values.map((row) => decodeRow(schema, row, key));
-    return soon(waitForAll(rows), (values) => ({ values, context: context ?? undefined }));
+    return andThen(waitForAll(rows), (values) => ({ values, context: context ?? undefined }));
   };
   const others: Untyped<Pick<KeyValueStore, 'siblings' | 'explain' | 'watch' | 'changes'>> = {
     siblings: (key, options) =>
@@ -97,25 +106,25 @@ function createWriter(guard: CallGuard, schema: StandardSchema | undefined): Unt
   const validate = (key: unknown, value: unknown): unknown =>
     schema ? applySchema(schema, key, value) : value;
   const encode = (value: unknown): string => encodeValue(value, guard.invoker.limits);
-  const encodeSet = (key: unknown, value: unknown): Soon<unknown[]> =>
-    schema ? soon(validate(key, value), (valid) => [key, encode(valid)]) : [key, encode(value)];
+  const encodeSet = (key: unknown, value: unknown): MaybePromise<unknown[]> =>
+    schema ? andThen(validate(key, value), (valid) => [key, encode(valid)]) : [key, encode(value)];
   // The operation rejects the malformed items, which these two pass on.
   const encodePair = (pair: unknown, i: number): unknown => {
     if (!Array.isArray(pair) || pair.length !== 2) return pair;
-    return soon(validate(pair[0], pair[1]), (valid): unknown[] => [
+    return andThen(validate(pair[0], pair[1]), (valid): unknown[] => [
       pair[0],
       inItem('pair', i, () => encode(valid)),
     ]);
   };
   const encodeChange = (change: unknown, i: number): unknown => {
     if (!isRecord(change) || change['value'] === undefined) return change;
-    return soon(validate(change['key'], change['value']), (valid) => ({
+    return andThen(validate(change['key'], change['value']), (valid) => ({
       ...change,
       value: inItem('change', i, () => encode(valid)),
     }));
   };
   const encodeList = (items: unknown, what: string, encodeItem: typeof encodePair) => () =>
-    soon(waitForAll(listOf(items, what).map(encodeItem)), (list) => [list]);
+    andThen(waitForAll(listOf(items, what).map(encodeItem)), (list) => [list]);
   const toMemberArgs = (key: unknown, members: unknown) => () => [
     key,
     typeof members === 'object' ? listOf(members, 'members') : members,

@@ -59,7 +59,7 @@ export const PAIRS: Argument<PutOp[]> = {
   description: 'keys, each with its value',
   example: [['Ville', 'Lyon']],
   schema: () => z.array(z.array(z.unknown()).length(2)).max(MAX_LIST),
-  parse: (given, context, options) => pairOps(given, (key, value) => toPut(key, value, context, options)),
+  parse: (given, context, options) => parsePairs(given, (key, value) => toPut(key, value, context, options)),
 };
 
 const CHANGE_OPTIONS = pickOptions('ifVersion', 'ttlMs', 'expiresAt', 'tags');
@@ -86,7 +86,7 @@ export const CHANGES: Argument<PutOp[]> = {
   },
   httpBody: 'changes',
   parse: (given, context, options) =>
-    changeOps(given, (key, value) =>
+    parseChangeList(given, (key, value) =>
       value === undefined
         ? { key: KEY.parse(key, context, options), value: null }
         : toPut(key, value, context, options),
@@ -99,12 +99,12 @@ export const MEMBERS: Argument<string[]> = {
   example: ['ville', 'histoire'],
   schema: () =>
     z.union([z.string().max(MAX_KEY_BYTES), z.array(z.string().max(MAX_KEY_BYTES)).max(MAX_LIST)]),
-  parse: (given) => membersOf(given),
+  parse: (given) => parseMembers(given),
 };
 
 export const NEW_MEMBERS: Argument<string[]> = {
   ...MEMBERS,
-  parse: (given, { limits }) => membersOf(given, limits),
+  parse: (given, { limits }) => parseMembers(given, limits),
 };
 
 export const AMOUNT = defineArgument({
@@ -129,7 +129,7 @@ export const PEER = defineArgument({
 type Range = Pick<Options, 'prefix' | 'from' | 'to' | 'after' | 'reverse'>;
 
 /** Returns the key range that the options select. @throws `ARGUMENT_INVALID`, `KEY_INVALID`, `KEY_TOO_LONG` */
-export function rangeIn({ prefix, from, to, after, reverse }: Given<Range>): Range {
+export function parseRange({ prefix, from, to, after, reverse }: Given<Range>): Range {
   if (prefix !== undefined) checkKeyPart(prefix, 'the prefix');
   if (from !== undefined) checkKeyPart(from, 'the first key');
   if (to !== undefined) checkKeyPart(to, 'the key below which to end');
@@ -152,7 +152,7 @@ export function checkMember(member: unknown, limits?: KeyLimits): asserts member
 }
 
 /** A member, or a list of up to 1,000, as a list. @throws `ARGUMENT_INVALID` and those of `checkMember` */
-export function membersOf(given: unknown, limits?: KeyLimits): string[] {
+export function parseMembers(given: unknown, limits?: KeyLimits): string[] {
   const list = typeof given === 'object' ? listOf(given, 'members') : [given];
   return list.map((member) => {
     checkMember(member, limits);
@@ -164,8 +164,8 @@ export function membersOf(given: unknown, limits?: KeyLimits): string[] {
  * What one `setMany` writes.
  * @param opOf checks a key and its value. @throws `ARGUMENT_INVALID` for what is no list of up to 1,000 pairs, and what `opOf` does
  */
-export const pairOps = <T>(given: unknown, opOf: (key: unknown, value: unknown) => T): T[] =>
-  opsOf(given, '[key, value] pairs', 'pair', (pair) => {
+export const parsePairs = <T>(given: unknown, opOf: (key: unknown, value: unknown) => T): T[] =>
+  parseItems(given, '[key, value] pairs', 'pair', (pair) => {
     if (Array.isArray(pair) && pair.length === 2) return () => opOf(pair[0], pair[1]);
     return `is ${Array.isArray(pair) ? `an array of ${pair.length}` : describe(pair)}, not [key, value]`;
   });
@@ -174,11 +174,11 @@ export const pairOps = <T>(given: unknown, opOf: (key: unknown, value: unknown) 
  * What one `batch` does.
  * @param opOf checks a key and its value, `undefined` where the key is to be deleted. @throws as `pairOps`
  */
-export const changeOps = <T extends object>(
+export const parseChangeList = <T extends object>(
   given: unknown,
   opOf: (key: unknown, value: unknown) => T,
 ): (T & Pick<Terms, 'ifVersion' | 'ttlMs' | 'expiresAt' | 'tags'>)[] =>
-  opsOf(given, 'changes', 'change', (change) => {
+  parseItems(given, 'changes', 'change', (change) => {
     const wanted = 'not { key, value } or { key, deleted: true }';
     if (typeof change !== 'object' || change === null) return `is ${describe(change)}, ${wanted}`;
     const { key, value, deleted, ...terms } = change as Record<string, unknown>;
@@ -189,7 +189,7 @@ export const changeOps = <T extends object>(
     return () => {
       for (const [name, term] of Object.entries(terms))
         if (term !== undefined) checkOption(CHANGE_OPTIONS, name, term);
-      return { ...opOf(key, value), ...termsIn(terms) };
+      return { ...opOf(key, value), ...parseWriteOptions(terms) };
     };
   });
 
@@ -197,7 +197,7 @@ export const changeOps = <T extends object>(
  * @param what the list is of. @param one names its items in errors, with their place
  * @param read says how the op of an item is made, or what is wrong with the item
  */
-function opsOf<T>(
+function parseItems<T>(
   given: unknown,
   what: string,
   one: string,
@@ -231,21 +231,21 @@ export const withIdempotencyKey = <T extends object>(
  * What the writer has seen, how long it is for, and the condition of its write, where its options say so.
  * @throws `ARGUMENT_INVALID` for a context that is none of ours, and for what is no version
  */
-export function termsIn(
+export function parseWriteOptions(
   terms: Given<Terms>,
 ): { context?: WriteContext; ifVersion?: string | null } & Pick<
   Terms,
   'ttlMs' | 'expiresAt' | 'idempotencyKey' | 'tags'
 > {
   const { context, ttlMs, expiresAt, idempotencyKey, tags } = terms;
-  if ((context ?? ttlMs ?? expiresAt ?? idempotencyKey ?? tags) === undefined) return conditionIn(terms);
+  if ((context ?? ttlMs ?? expiresAt ?? idempotencyKey ?? tags) === undefined) return parseCondition(terms);
   return {
     ...(idempotencyKey === undefined ? {} : { idempotencyKey }),
     ...(tags === undefined ? {} : { tags }),
     ...(context === undefined ? {} : { context: contextFromText(context) }),
     ...(ttlMs === undefined ? {} : { ttlMs }),
     ...(expiresAt === undefined ? {} : { expiresAt }),
-    ...conditionIn(terms),
+    ...parseCondition(terms),
   };
 }
 
@@ -266,7 +266,7 @@ export function resolveExpiry(
 /** Most writes have none: nothing is made for them. */
 const NO_CONDITION = Object.freeze({});
 
-function conditionIn({ ifVersion }: { readonly ifVersion?: unknown }): { ifVersion?: string | null } {
+function parseCondition({ ifVersion }: { readonly ifVersion?: unknown }): { ifVersion?: string | null } {
   if (ifVersion === undefined) return NO_CONDITION;
   if (ifVersion === null || (typeof ifVersion === 'string' && (ifVersion === '*' || isDot(ifVersion))))
     return { ifVersion };

@@ -3,9 +3,11 @@
 import type { Leadership, QuorumRecoveryResult } from '../model/consensus/leadership.js';
 import type { LockInfo } from '../model/consensus/proposal.js';
 import type { InvalidateFilter } from './pattern.js';
-import type { InviteOptions, InviteResult, JoinResult } from './types/admission.js';
-import type { BucketComparison, VerifyOptions } from './types/comparison.js';
-import type { ClusterStatus, RecentMetrics, Trace } from './types/diagnostics.js';
+import type { InviteOptions, JoinResult } from './types/admission.js';
+import type { InviteResult, NewToken, TokenInfo } from './schemas/admin.js';
+import type { BucketComparison, BucketInfo, PeerInfo, Status, SyncCheck } from './schemas/status.js';
+import type { VerifyOptions } from './types/comparison.js';
+import type { ClusterStatus, RecentMetrics, Trace } from './schemas/diagnostics.js';
 import type { LeaderOption, Lock, LockOptions, LockState } from './types/locks.js';
 import type {
   AbortOption,
@@ -32,8 +34,7 @@ import type {
   WriteOptions,
 } from './types/options.js';
 import type { InputOf, OutputOf, StandardSchema } from './types/standard-schema.js';
-import type { BucketInfo, PeerInfo, Status, SyncCheck } from './types/status.js';
-import type { NewToken, TokenInfo, TokenOptions } from './types/tokens.js';
+import type { TokenOptions } from './types/tokens.js';
 
 /**
  * Items to read with `for await`. The stream ends when the loop is left, or at the end of an `await using`

@@ -6,7 +6,7 @@
  * stored text (`encodeValue`), so an embedded call serialises nothing else.
  */
 import type { ValueLimits } from './json.js';
-import type { Soon } from './maybe-promise.js';
+import type { MaybePromise } from './maybe-promise.js';
 import type { Reply } from './operation.js';
 
 /** What a remote invoker must know about a call that gets no reply. */
@@ -35,7 +35,7 @@ export interface Invoker {
     options: unknown,
     kind: CallKind,
     signal?: AbortSignal,
-  ): Soon<Reply>;
+  ): MaybePromise<Reply>;
   /** Starts a watch or a subscription. It is active for every later call. It may throw synchronously. */
   stream(name: 'watch' | 'subscribe', args: readonly unknown[], options: unknown): StreamSource;
   close(): Promise<void>;

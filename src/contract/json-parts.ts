@@ -2,7 +2,7 @@
  * The items of an array, or the members of an object, each as its text: cut where they end and not read, so nothing of them changes.
  * @param json known to be the text of an array or an object
  */
-export function partsOf(json: string): string[] {
+export function splitJson(json: string): string[] {
   const parts: string[] = [];
   let [depth, begin] = [0, 0];
   for (let i = 0; i < json.length; i++) {
@@ -21,7 +21,7 @@ export function partsOf(json: string): string[] {
 
 /** The text of a member of an object; the last one where several have the name. @param json known to be that of an object */
 export function memberText(json: string, name: string): string | undefined {
-  for (const part of partsOf(json).reverse()) {
+  for (const part of splitJson(json).reverse()) {
     const begin = part.indexOf('"');
     const end = endOfString(part, begin) + 1;
     if (JSON.parse(part.slice(begin, end)) === name) return part.slice(part.indexOf(':', end) + 1);

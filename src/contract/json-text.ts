@@ -12,7 +12,7 @@ export class JsonText {
 }
 
 /** A stored value as it is answered. @throws `INTERNAL` for what is no JSON */
-export function valueFor(
+export function toWireValue(
   text: string,
   { raw }: { readonly raw?: boolean } = {},
 ): JsonText | string | Uint8Array {
@@ -21,8 +21,8 @@ export function valueFor(
 }
 
 /** The same in a list, where of bytes only their number is told: all of them may be much. */
-export const listedValue = (text: string, options: { readonly raw?: boolean }): object =>
-  areBytes(text) ? { bytes: sizeOfBytes(text) } : { value: valueFor(text, options) };
+export const toListedValue = (text: string, options: { readonly raw?: boolean }): object =>
+  areBytes(text) ? { bytes: sizeOfBytes(text) } : { value: toWireValue(text, options) };
 
 export interface RawOption {
   /** Values are JSON text. */
@@ -41,8 +41,8 @@ export interface ValueCodec {
 /** The codec of HTTP and Socket.IO. */
 export const WIRE_CODEC: ValueCodec = {
   encode: (value, limits, { raw }) => (raw === true ? encodeRaw(value, limits) : encodeValue(value, limits)),
-  decode: valueFor,
-  decodeListed: listedValue,
+  decode: toWireValue,
+  decodeListed: toListedValue,
 };
 
 /** The codec of the library's facade, which converts values itself. It sends and receives stored text. */
@@ -74,19 +74,19 @@ export function renderJson(value: unknown, attached: Uint8Array[] = []): string 
   for (const name of Object.keys(value)) {
     const member = (value as Record<string, unknown>)[name];
     if (member !== undefined)
-      text += `${text === '' ? '' : ','}${labelOf(name)}${renderJson(member, attached)}`;
+      text += `${text === '' ? '' : ','}${getLabel(name)}${renderJson(member, attached)}`;
   }
   return `{${text}}`;
 }
 
 /** The names of members are mostly the same few; but ids of peers are among them. */
 const labels = new Map<string, string>();
-const MOST_LABELS = 1000;
+const MAX_LABELS = 1000;
 
-function labelOf(name: string): string {
+function getLabel(name: string): string {
   let label = labels.get(name);
   if (label !== undefined) return label;
-  if (labels.size >= MOST_LABELS) labels.clear();
+  if (labels.size >= MAX_LABELS) labels.clear();
   labels.set(name, (label = `${JSON.stringify(name)}:`));
   return label;
 }

@@ -25,14 +25,6 @@ export interface Action {
   readonly resource: Resource;
 }
 
-/** The result of `whoami`. */
-export interface Identity {
-  /** The name of the token; `null` without a token. */
-  readonly name: string | null;
-  readonly grants: readonly string[];
-  readonly expiresAt: number | null;
-}
-
 /** The result of an operation. Socket.IO sends it with `ok: true` added. */
 export interface Reply {
   readonly value: unknown;

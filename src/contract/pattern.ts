@@ -6,7 +6,7 @@ export interface InvalidateFilter {
 }
 
 /** With which characters all keys begin that are meant. What stands before the first star is a prefix too. */
-export function prefixIn({ prefix = '', pattern = '*' }: InvalidateFilter): string {
+export function getCommonPrefix({ prefix = '', pattern = '*' }: InvalidateFilter): string {
   const [first = ''] = pattern.split('*', 1);
   return prefix.startsWith(first) ? prefix : first;
 }
@@ -15,7 +15,7 @@ export function prefixIn({ prefix = '', pattern = '*' }: InvalidateFilter): stri
  * Tells which texts a pattern means: `*` stands for any characters, none included, and everything else for itself. In linear time for each
  * text, whatever the pattern.
  */
-export function matcherOf(pattern: string): (text: string) => boolean {
+export function createMatcher(pattern: string): (text: string) => boolean {
   const [first = '', ...parts] = pattern.split('*');
   const last = parts.pop();
   if (last === undefined) return (text) => text === pattern;

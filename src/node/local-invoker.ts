@@ -5,7 +5,7 @@
 import type { Invoker, StreamItem, StreamSource } from '../contract/invoker.js';
 import { formatChangeContent, STORED_CODEC } from '../contract/json-text.js';
 import { StreamBuffer } from '../contract/stream-buffer.js';
-import type { RowChange, Told } from '../contract/types/events.js';
+import type { RowChange, FeedBatch } from '../contract/types/events.js';
 import type { Caller, Dispatcher } from '../services/dispatcher.js';
 import type { Services } from '../services/services.js';
 import { Bookmark } from '../services/watch/bookmark.js';
@@ -79,7 +79,7 @@ function openFeed({ watch }: Services, bucket: string, prefix: string, since: st
   };
 }
 
-async function* flattenFeed(feed: AsyncIterable<Told>): AsyncGenerator<StreamItem, undefined> {
+async function* flattenFeed(feed: AsyncIterable<FeedBatch>): AsyncGenerator<StreamItem, undefined> {
   for await (const { rows, cursor, isUpToDate } of feed) {
     for (const [i, row] of rows.entries())
       yield i < rows.length - 1 ? toItem(row) : { ...toItem(row), cursor };

@@ -24,7 +24,7 @@ import { Meter } from './meter.js';
 import type { Caller, Operation } from './operation.js';
 import { PUBSUB_OPERATIONS } from './pubsub/operations.js';
 import type { Services } from './services.js';
-import type { Soon } from '../contract/maybe-promise.js';
+import type { MaybePromise } from '../contract/maybe-promise.js';
 import { STATUS_OPERATIONS } from './status/operations.js';
 import { WATCH_OPERATIONS } from './watch/operations.js';
 
@@ -100,13 +100,23 @@ export class Dispatcher {
   }
 
   /** Runs an operation for a network client. @throws RumeurError, or rejects with one */
-  dispatch(caller: Caller, operation: Operation, args: readonly unknown[], given?: unknown): Soon<Reply> {
+  dispatch(
+    caller: Caller,
+    operation: Operation,
+    args: readonly unknown[],
+    given?: unknown,
+  ): MaybePromise<Reply> {
     const options = validateOptions(operation, given);
     return this.meter.run(operation.name, () => caller.auth.perform(operation, caller, args, options));
   }
 
   /** Runs an operation for the embedded library. The request metrics do not count it. Errors as `dispatch`. */
-  call(name: string, args: readonly unknown[], given?: unknown, caller = this.defaultCaller): Soon<Reply> {
+  call(
+    name: string,
+    args: readonly unknown[],
+    given?: unknown,
+    caller = this.defaultCaller,
+  ): MaybePromise<Reply> {
     const operation = findOperation(name);
     return caller.auth.perform(operation, caller, args, validateOptions(operation, given, caller.signal));
   }

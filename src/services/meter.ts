@@ -1,5 +1,5 @@
 import { type ErrorCode, toRumeurError } from '../model/base/errors.js';
-import type { Soon } from '../contract/maybe-promise.js';
+import type { MaybePromise } from '../contract/maybe-promise.js';
 
 type Outcome = 'ok' | ErrorCode;
 
@@ -10,7 +10,7 @@ export type Observer = (operation: string, outcome: Outcome, seconds: number) =>
 export class Meter {
   observer: Observer | undefined;
 
-  run<T>(operation: string, act: () => Soon<T>): Soon<T> {
+  run<T>(operation: string, act: () => MaybePromise<T>): MaybePromise<T> {
     const { observer } = this;
     if (!observer) return act();
     return timed(act, (outcome, seconds) => observer(operation, outcome, seconds));
@@ -22,8 +22,14 @@ export function timed<T>(
   act: () => Promise<T>,
   tell: (outcome: Outcome, seconds: number) => void,
 ): Promise<T>;
-export function timed<T>(act: () => Soon<T>, tell: (outcome: Outcome, seconds: number) => void): Soon<T>;
-export function timed<T>(act: () => Soon<T>, tell: (outcome: Outcome, seconds: number) => void): Soon<T> {
+export function timed<T>(
+  act: () => MaybePromise<T>,
+  tell: (outcome: Outcome, seconds: number) => void,
+): MaybePromise<T>;
+export function timed<T>(
+  act: () => MaybePromise<T>,
+  tell: (outcome: Outcome, seconds: number) => void,
+): MaybePromise<T> {
   const begun = performance.now();
   const done = (outcome: Outcome): void => tell(outcome, (performance.now() - begun) / 1000);
   const failed = (thrown: unknown): never => {

@@ -4,11 +4,12 @@
  */
 import type { RumeurError } from '../model/base/errors.js';
 import type { Access, Keys } from '../model/security/grant.js';
-import type { Identity, OperationSpec, Reply } from '../contract/operation.js';
+import type { Identity } from '../contract/schemas/admin.js';
+import type { OperationSpec, Reply } from '../contract/operation.js';
 import type { Options } from '../contract/options.js';
 import type { Argument, InferOptions, OptionSet, ParseContext } from '../contract/parameters.js';
 import type { Services } from './services.js';
-import type { Soon } from '../contract/maybe-promise.js';
+import type { MaybePromise } from '../contract/maybe-promise.js';
 import type { WriteOp } from '../model/write-op.js';
 import type { WriteResult } from '../contract/types/rows.js';
 
@@ -25,7 +26,12 @@ export interface AuthContext {
   /** Counts one request against the rate limit. @throws `RATE_LIMITED` */
   countRequest(): void;
   /** Authorizes, runs and audits an operation. @throws `UNAUTHENTICATED`, `FORBIDDEN`, `RATE_LIMITED` */
-  perform(operation: Operation, caller: Caller, args: readonly unknown[], options: Options): Soon<Reply>;
+  perform(
+    operation: Operation,
+    caller: Caller,
+    args: readonly unknown[],
+    options: Options,
+  ): MaybePromise<Reply>;
   /** Starts a watch within the caller's quota, and returns its stop function. @throws `RATE_LIMITED` */
   watch(begin: () => () => void, since?: string): () => void;
   /** Removes from an error what the caller must not see. */
@@ -61,7 +67,7 @@ export interface Caller extends ParseContext {
 
 export interface Operation extends OperationSpec {
   /** Parses the arguments and calls the handler. The options must be valid. */
-  readonly run: (caller: Caller, args: readonly unknown[], options: Options) => Soon<Reply>;
+  readonly run: (caller: Caller, args: readonly unknown[], options: Options) => MaybePromise<Reply>;
   /** The same operation with its `httpHandler`, or its `ndjsonHandler`. */
   readonly httpVariant?: Operation;
   readonly ndjsonVariant?: Operation;
@@ -71,7 +77,7 @@ type Handler<A extends readonly Argument[], O extends OptionSet, R = Reply> = (
   caller: Caller,
   args: { readonly [I in keyof A]: A[I] extends Argument<infer T> ? T : never },
   options: InferOptions<O>,
-) => Soon<R>;
+) => MaybePromise<R>;
 
 /** The reply of an `ndjsonHandler`: pages of rows. */
 export interface RowsReply {

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { explanation, listedRow, syncCheck } from '../../src/contract/schemas/responses.js';
+import { explanation, listedRow } from '../../src/contract/schemas/data.js';
+import { syncCheck } from '../../src/contract/schemas/status.js';
 import { eventually } from '../tools/eventually.js';
 import { cli, Cluster, type PeerProcess } from '../tools/peer-process.js';
 

@@ -6,6 +6,7 @@ import { getExitCode } from '../../cli/exit-codes.js';
 import { listCommands } from '../../cli/command-registry.js';
 import { ERROR_CODES } from '../../src/model/base/errors.js';
 import { parseConfig } from '../../src/config/config.js';
+import { bucketStatus, peerInfo, peerSync, status } from '../../src/contract/schemas/status.js';
 import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../src/protocol/limits.js';
 import { createCounters } from '../../src/replica/core/shared-state.js';
 import { blocksOf, proseOf, readPage, readPages, ROOT, rowsOf, type Page } from '../tools/markdown.js';
@@ -109,12 +110,10 @@ describe('docs/OPERATIONS.md', () => {
   });
 
   test('lists every field of status and getPeers, and every counter', () => {
-    const fields = [
-      ...['Status', 'BucketStatus', 'PeerSync', 'PeerInfo'].flatMap((name) =>
-        membersOf('contract/types/status.ts', name),
-      ),
-      ...['LatencyStats', 'Percentiles'].flatMap((name) => membersOf('contract/types/latency.ts', name)),
-    ];
+    const writes = status.shape.latency.shape.writes.unwrap();
+    const fields = [status, bucketStatus, peerSync, peerInfo, status.shape.latency, writes].flatMap(
+      ({ shape }) => Object.keys(shape),
+    );
     expect(fields).toEqual(expect.arrayContaining(['inSync', 'rttMs', 'behind', 'successRate']));
     expect([...fields, ...Object.keys(createCounters())].filter((name) => !isNamed(name))).toEqual([]);
   });

@@ -1,11 +1,17 @@
 import { compareUtf8 } from '../../src/model/base/bytes.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { PutOp, WriteOp } from '../../src/model/write-op.js';
-import type { BucketComparison, VerifyOptions } from '../../src/contract/types/comparison.js';
+import type {
+  BucketComparison,
+  BucketInfo,
+  PeerInfo,
+  Status,
+  SyncCheck,
+} from '../../src/contract/schemas/status.js';
+import type { VerifyOptions } from '../../src/contract/types/comparison.js';
 import type { Health } from '../../src/contract/types/health.js';
 import type { QuorumOutcome } from '../../src/services/kv/writes/write-quorum.js';
 import type { Explanation } from '../../src/contract/types/explanation.js';
-import type { BucketInfo, PeerInfo, Status, SyncCheck } from '../../src/contract/types/status.js';
 import type { Page, Row, ScanRange, WriteResult } from '../../src/contract/types/rows.js';
 import type { RowChange } from '../../src/contract/types/events.js';
 import type { Services } from '../../src/services/services.js';

@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import type { NodeSummary } from '../../../src/contract/types/diagnostics.js';
-import type { Fault, DemoTopology, DemoLink } from '../../../src/contract/types/demo-topology.js';
+import type { NodeSummary, DemoTopology, DemoLink } from '../../../src/contract/schemas/diagnostics.js';
+import type { Fault } from '../../../src/contract/fault.js';
 import { RumeurError } from '../../../src/model/base/errors.js';
 import type { TracedWrite } from '../../../src/protocol/messages.js';
 import type { DemoCluster } from '../cluster.js';

@@ -1,5 +1,5 @@
 import type { ChildProcess } from 'node:child_process';
-import type { DemoPeer } from '../../../src/contract/types/demo-topology.js';
+import type { DemoPeer } from '../../../src/contract/schemas/diagnostics.js';
 import { toRumeurError } from '../../../src/model/base/errors.js';
 import type { TracedWrite } from '../../../src/protocol/messages.js';
 import { printDiagnostic } from '../../output.js';

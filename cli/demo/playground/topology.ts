@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import type { DemoPeer, DemoLink } from '../../../src/contract/types/demo-topology.js';
+import type { DemoPeer, DemoLink } from '../../../src/contract/schemas/diagnostics.js';
 import type { ConfigInput } from '../../../src/config/config.js';
 
 export const MAX_DEMO_PEERS = 12;

@@ -1,4 +1,4 @@
-import type { Status } from '../../../src/contract/types/status.js';
+import type { Status } from '../../../src/contract/schemas/status.js';
 import type { Connection } from '../../../src/client/connection.js';
 import { formatTable } from '../../format/table.js';
 import type { DemoCluster } from '../cluster.js';

@@ -1,51 +1,75 @@
+/**
+ * The results of `clusterStatus`, `nodeSummary`, `trace`, `recentMetrics` and `fault`.
+ * `nodeSummary` also parses the responses of other peers, so these objects drop unknown fields.
+ */
 import * as z from 'zod';
 import { isBucketName, isId, type OriginId } from '../../model/base/ids.js';
-import { isDotText } from '../../model/vector/dot.js';
-import { code, count, leadership, policy, replacedMembers, writeError } from './shared.js';
-import type { DemoTopology } from '../types/demo-topology.js';
-import {
-  type PeerSummary,
-  type RecentMetrics,
-  type ClusterStatus,
-  type Trace,
-  MAX_LISTED_PEERS,
-  type NodeSummary,
-} from '../types/diagnostics.js';
 import { MEMORY_STATES } from '../../model/memory-state.js';
-
-/* Other peers' reports are read by these too: fields that are unknown here are left aside. */
+import { isDotText } from '../../model/vector/dot.js';
+import { MAX_LISTED_PEERS } from '../limits.js';
+import { code, count, type Infer, leadership, policy, replacedMember, writeError } from './common.js';
 
 const [text, number] = [z.string(), z.number()];
 const id = text.refine((one): boolean => isId(one));
 const url = text.refine((one) => one === '' || (/^https?:/.test(one) && URL.canParse(one)));
 const bucket = text.refine((name): boolean => isBucketName(name));
-const name = { bucket, version: text.refine(isDotText) };
-const via = ['push', 'delta', 'repair'] as const;
+const VIA = ['push', 'delta', 'repair'] as const;
+
+const bucketSummary = z.object({
+  policy,
+  keys: count,
+  /** Keys with several values; absent if there are none. */
+  conflicts: count.exactOptional(),
+  /** As in `status`: equal at peers with the same data. `null` while it is not comparable. */
+  hash: text.nullable(),
+  leadership: z.object(leadership.shape).exactOptional(),
+  /** As in `status`. */
+  writeError: writeError.exactOptional(),
+});
+/** The state of a bucket at one peer. @interface */
+export type BucketSummary = Infer<typeof bucketSummary>;
+
+const linkSummary = z.object({
+  /** The id of the other end. */
+  peer: text,
+  rttMs: number.nullable(),
+  /** Buckets that are not replicated over the link, and why; absent if there are none. */
+  refused: z.record(text, text).exactOptional(),
+});
+/** A link, as one of its ends sees it. @interface */
+export type LinkSummary = Infer<typeof linkSummary>;
+
+const writeId = z.object({ bucket, version: text.refine(isDotText) });
+/** Identifies a write. A version is unique only within its bucket. @interface */
+export type WriteId = Infer<typeof writeId>;
+
+const recentWrite = writeId.extend({
+  key: text,
+  /** Milliseconds since 1970, by the writer's clock. */
+  at: number,
+});
+/** A write, as its writer reports it. @interface */
+export type RecentWrite = Infer<typeof recentWrite>;
 
 const peerSummary = z.object({
   version: text,
   uptimeMs: number,
+  /** Why the peer rejects all writes; absent if it does not. */
   failure: z.object({ code, message: text }).exactOptional(),
+  /** How full its heap is; absent in the state `ok`. */
   memory: z.enum(MEMORY_STATES).exactOptional(),
-  buckets: z.record(
-    bucket,
-    z.object({
-      policy,
-      keys: count,
-      conflicts: count.exactOptional(),
-      hash: text.nullable(),
-      leadership: z.object(leadership.shape).exactOptional(),
-      writeError: writeError.exactOptional(),
-    }),
-  ),
-  replacedMembers: replacedMembers.exactOptional(),
-  links: z.array(
-    z.object({ peer: text, rttMs: number.nullable(), refused: z.record(text, text).exactOptional() }),
-  ),
-  writes: z.array(z.object({ ...name, key: text, at: number })).max(16),
-}) satisfies z.ZodType<PeerSummary>;
+  buckets: z.record(bucket, bucketSummary),
+  /** As in `status`. */
+  replacedMembers: z.array(replacedMember).exactOptional(),
+  /** The links whose other end responds. */
+  links: z.array(linkSummary),
+  /** Its latest writes that are still current, newest first. */
+  writes: z.array(recentWrite).max(16),
+});
+/** The part of a peer's `status` that does not grow with the cluster. @interface */
+export type PeerSummary = Infer<typeof peerSummary>;
 
-/** Each begins beyond the one before, with a gap. */
+/** Ascending intervals that do not touch, as `[lo, hi, lo, hi, ...]`. */
 const intervals = z
   .array(z.int().min(1))
   .max(2 ** 16)
@@ -54,96 +78,158 @@ const intervals = z
       ends.length % 2 === 0 && ends.every((end, i) => end >= (ends[i - 1] ?? -1) + (i % 2 === 0 ? 2 : 0)),
   );
 
+const writeArrival = z.object({
+  at: number,
+  from: z.object({ peer: text, via: z.enum(VIA) }).optional(),
+  key: text.optional(),
+});
+/** When a write reached a peer, by its clock, and from where. The writer reports the key instead. @interface */
+export type WriteArrival = Infer<typeof writeArrival>;
+
 export const nodeSummary = z.object({
   id,
   name: text.max(256),
   url,
+  /** Peers that it knows and cannot reach. The querying peer may not know them. */
   unreachable: z.array(z.object({ id, name: text.nullable(), url: url.nullable() })).max(MAX_LISTED_PEERS),
   cluster: text,
+  /** Milliseconds since 1970. */
   clock: z.int(),
   status: peerSummary,
+  /** The version vector of each bucket. */
   vectors: z.record(bucket, z.array(z.tuple([id as unknown as z.ZodType<OriginId>, intervals]))),
-  arrivals: z.array(
-    z
-      .object({
-        at: number,
-        from: z.object({ peer: text, via: z.enum(via) }).optional(),
-        key: text.optional(),
-      })
-      .nullable(),
-  ),
-}) satisfies z.ZodType<NodeSummary>;
+  /** One for each write that the request names. */
+  arrivals: z.array(writeArrival.nullable()),
+});
+/** A peer's response to a cluster status query. @interface */
+export type NodeSummary = Infer<typeof nodeSummary>;
 
-export const demo = z.object({
-  peers: z.array(
-    z.object({ name: text, url: text, state: z.enum(['starting', 'running', 'stopped', 'killed']) }),
-  ),
-  links: z.array(
-    z.object({
-      ends: z.array(text).length(2) as unknown as z.ZodType<[string, string]>,
-      cut: z.boolean(),
-      delayMs: count,
-    }),
-  ),
-}) satisfies z.ZodType<DemoTopology>;
+const demoPeer = z.object({
+  name: text,
+  url: text,
+  /** `stopped` is an orderly shutdown. `killed` is any other exit, such as `kill -9`. */
+  state: z.enum(['starting', 'running', 'stopped', 'killed']),
+});
+/** A process of a demo. */
+export type DemoPeer = Infer<typeof demoPeer>;
 
-const propagation = z.object({
-  ...name,
+const demoLink = z.object({
+  /** The names of the two peers. */
+  ends: z.array(text).length(2) as unknown as z.ZodType<[string, string]>,
+  cut: z.boolean(),
+  /** The delay added to each message, in both directions. */
+  delayMs: count,
+});
+/** Two peers of a demo that may link to each other. */
+export type DemoLink = Infer<typeof demoLink>;
+
+export const demo = z.object({ peers: z.array(demoPeer), links: z.array(demoLink) });
+/** The peers and links of a demo, with their injected faults. */
+export type DemoTopology = Infer<typeof demo>;
+
+const propagation = writeId.extend({
+  /** `null` if the write was replaced and no peer remembers its key. */
   key: text.nullable(),
+  /** The id of the writer, if that peer remembers the write. */
   by: text.nullable(),
+  /** How many peers have the write. */
   replicas: count,
+  /** Milliseconds until the last of them had it; `null` if unknown. */
   ms: number.nullable(),
 });
+/** How far a write has spread. @interface */
+export type Propagation = Infer<typeof propagation>;
+
+const clusterPeer = z.object({
+  /** For a peer that was never reached, its url. */
+  id: text,
+  /** Followed by the start of its id, if two peers have the same name. */
+  name: text,
+  url: text.nullable(),
+  /** `null` if it did not respond. */
+  status: peerSummary.nullable().describe('null: it did not respond'),
+  /** Why a direct request to its address failed; absent if none was tried. */
+  lastError: text.exactOptional(),
+  /** A lower limit of how long it has not responded. */
+  unresponsiveMs: count,
+  /** By bucket, the writes that it lacks and another peer has. Without a response, from its last one. */
+  lag: z.record(text, number).describe('writes that another peer has, by bucket'),
+  /** How long ago a query first saw a write that it still lacks; 0 if all may still be in flight. */
+  behindMs: count.describe('how long ago a status query first saw a write that it still lacks'),
+  /** A lower limit of how far its clock is ahead of the median; negative if it is behind. */
+  clockAheadMs: number,
+});
+/** One peer in a cluster status. @interface */
+export type ClusterPeer = Infer<typeof clusterPeer>;
 
 export const clusterStatus = z.object({
+  /** The id of the peer that queried the others. */
   self: text,
-  peers: z.array(
-    z.object({
-      id: text,
-      name: text,
-      url: text.nullable(),
-      status: peerSummary.nullable().describe('null: it has not answered'),
-      lastError: text.exactOptional(),
-      unresponsiveMs: count,
-      lag: z.record(text, number).describe('writes that another peer has, by bucket'),
-      behindMs: count.describe('how long ago a status query first saw a write that it still lacks'),
-      clockAheadMs: number,
-    }),
-  ),
+  /** Sorted by name. */
+  peers: z.array(clusterPeer),
+  /** The latest writes, newest first; a sample, if there were more than 8 between two queries. */
   writes: z.array(propagation),
   writesPerSecond: number,
+  /** Only in a demo. */
   demo: demo.exactOptional().describe('only in a demo'),
-}) satisfies z.ZodType<ClusterStatus>;
+});
+/** All peers at about one moment. @interface */
+export type ClusterStatus = Infer<typeof clusterStatus>;
+
+const tracedArrival = z.object({
+  peer: text,
+  /** The id of the sender; `null` at the writer. */
+  from: text.nullable(),
+  via: z.enum(['written', ...VIA]).nullable(),
+  /** The links that the write has crossed. */
+  hops: count.nullable(),
+  /** Whole milliseconds from the write until it was readable there, which is before it was on disk. */
+  ms: number.nullable(),
+});
+/** How a write reached one peer. If the peer does not remember, all but `peer` is `null`. @interface */
+export type TracedArrival = Infer<typeof tracedArrival>;
 
 export const trace = propagation.extend({
-  arrivals: z.array(
-    z.object({
-      peer: text,
-      from: text.nullable(),
-      via: z.enum(['written', ...via]).nullable(),
-      hops: count.nullable(),
-      ms: number.nullable(),
-    }),
-  ),
-}) satisfies z.ZodType<Trace>;
+  /** In the order of time. */
+  arrivals: z.array(tracedArrival),
+});
+/** The path of one write through the cluster. @interface */
+export type Trace = Infer<typeof trace>;
 
-const latencySummary = z.object({ count, p50Ms: number, p99Ms: number }).nullable();
+const latencySummary = z.object({ count, p50Ms: number, p99Ms: number });
+/** The p50 and p99 of `count` measured writes. @interface */
+export type LatencySummary = Infer<typeof latencySummary>;
+
+const metricsSample = z.object({
+  /** The end of the interval, in milliseconds since 1970. */
+  at: number,
+  /** Local and received writes that changed something. */
+  writesPerSecond: number,
+  /** From the writers to this peer; `null` if no write arrived. */
+  replicationLatency: latencySummary.nullable(),
+  /** To the last responding peer; `null` if no write was traced. Only status queries trace writes. */
+  convergenceLatency: latencySummary.nullable(),
+  /** How often each write arrived here; 1 is ideal. `null` if none arrived. */
+  redundancy: number.nullable(),
+  links: count,
+  /** Writes that up to 16 peers lack, by name. Without status queries, only what this peer knows itself. */
+  behind: z.record(text, number),
+  /** The names of up to 16 unreachable peers. */
+  unreachable: z.array(text),
+  /** The resident memory of the process. */
+  memoryBytes: count,
+  /** The size of the store's files; `null` if it has none. */
+  diskBytes: count.nullable(),
+});
+/** The metrics of two seconds. @interface */
+export type MetricsSample = Infer<typeof metricsSample>;
 
 export const recentMetrics = z.object({
   intervalMs: count,
-  points: z.array(
-    z.object({
-      at: number,
-      writesPerSecond: number,
-      replicationLatency: latencySummary,
-      convergenceLatency: latencySummary,
-      redundancy: number.nullable(),
-      links: count,
-      behind: z.record(text, number),
-      unreachable: z.array(text),
-      memoryBytes: count,
-      diskBytes: count.nullable(),
-    }),
-  ),
-  convergenceLatency: latencySummary,
-}) satisfies z.ZodType<RecentMetrics>;
+  /** Oldest first. */
+  points: z.array(metricsSample),
+  /** Over the whole period. */
+  convergenceLatency: latencySummary.nullable(),
+});
+/** The last ten minutes, or the time since the peer started. @interface */
+export type RecentMetrics = Infer<typeof recentMetrics>;

@@ -1,4 +1,9 @@
-/* The shared output schemas. Building them takes time: import this module lazily, or only its types. */
+/**
+ * The output schemas, and the types that derive from them. Building the schemas takes time and loads Zod:
+ * use `import type` for this folder, or import it lazily.
+ */
+export * from './admin.js';
+export * from './common.js';
+export * from './data.js';
 export * from './diagnostics.js';
-export * from './responses.js';
-export * from './shared.js';
+export * from './status.js';

@@ -7,11 +7,3 @@ export interface InviteOptions {
   /** Where the new one reaches this peer. Default: `advertise`, else `host`, else the first address of this machine. */
   readonly url?: string | undefined;
 }
-
-/** Whoever has it can become a member, once. */
-export interface InviteResult {
-  /** `rumeur://host:port/#...`: address, fingerprint and secret. */
-  invitation: string;
-  /** Milliseconds since 1970. */
-  expiresAt: number;
-}

@@ -1,4 +1,4 @@
-import type { PeerRef } from './explanation.js';
+import type { PeerRef } from '../schemas/common.js';
 
 /** A change of what a key holds, with the version and timestamp of the write that made it. */
 export interface RowChange {
@@ -19,7 +19,7 @@ export interface RowChange {
 }
 
 /** What a reader is told at a time. */
-export interface Told {
+export interface FeedBatch {
   readonly rows: readonly RowChange[];
   /** Where to go on after them, at any peer. */
   readonly cursor: string;

@@ -1,21 +1,4 @@
-import type { ErrorCode } from '../../model/base/errors.js';
-import type { PeerId } from '../../model/base/ids.js';
-
-/** The error that a write would get now. `hint` says what to do. */
-export interface WriteError {
-  readonly code: ErrorCode;
-  readonly message: string;
-  readonly hint?: string;
-}
-
-/**
- * The former identity of a peer that came back with an empty or copied data directory. Until it is evicted,
- * `acks` counts it and tombstones wait for it.
- */
-export interface ReplacedMember {
-  readonly id: PeerId;
-  readonly name: string;
-}
+import type { ReplacedMember, WriteError } from '../schemas/common.js';
 
 /** Formats a write error as one line. */
 export const formatWriteError = ({ code, message, hint }: WriteError): string =>

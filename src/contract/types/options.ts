@@ -1,5 +1,6 @@
 import type { BucketPolicy } from './bucket-policy.js';
-import type { ExplainedWrite, PeerRef, ReplacedWrite } from './explanation.js';
+import type { ExplainedWrite, ReplacedWrite } from '../schemas/data.js';
+import type { PeerRef } from '../schemas/common.js';
 
 /** JSON: what a value may be. */
 export type Json = null | boolean | number | string | Json[] | { [member: string]: Json };

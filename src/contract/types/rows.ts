@@ -1,5 +1,5 @@
 import type { IndexRange } from '../../model/key-range.js';
-import type { Soon } from '../maybe-promise.js';
+import type { MaybePromise } from '../maybe-promise.js';
 
 /**
  * A key with what it holds: the value; of concurrent values the greatest; of a counter the sum; of a set the sorted array
@@ -72,17 +72,17 @@ export interface Reads {
    * The JSON text of what a key holds (see `Row`), `undefined` when there is nothing.
    * @throws `VALUE_TOO_LARGE`, `OVERLOADED`, both for sets only
    */
-  read(bucket: string, key: string): Soon<string | undefined>;
+  read(bucket: string, key: string): MaybePromise<string | undefined>;
   /** The same with the version and timestamp of the write that it came from. */
-  entry(bucket: string, key: string): Soon<Row | undefined>;
+  entry(bucket: string, key: string): MaybePromise<Row | undefined>;
   /** What several keys hold, read in one turn: of a transaction all is seen, or nothing. */
-  readMany(bucket: string, keys: readonly string[]): Soon<(string | undefined)[]>;
+  readMany(bucket: string, keys: readonly string[]): MaybePromise<(string | undefined)[]>;
   /** Reads from then on show all that the bucket's leader has acknowledged so far. @throws `UNSUPPORTED_BY_POLICY`, `NOT_LEADER`, `TIMEOUT` */
   readBarrier(bucket: string): Promise<unknown>;
   /** The members of a set in the order of their UTF-8 bytes. */
-  members(bucket: string, key: string, range: MemberRange): Soon<Page<string>>;
+  members(bucket: string, key: string, range: MemberRange): MaybePromise<Page<string>>;
   /** The keys of a bucket in the order of their UTF-8 bytes. @throws `VALUE_TOO_LARGE`, `OVERLOADED`, both for sets only */
-  scan(bucket: string, range: ScanRange): Soon<Page<Row>>;
+  scan(bucket: string, range: ScanRange): MaybePromise<Page<Row>>;
 }
 
 /** What was here at one moment, for as long as somebody reads it. */

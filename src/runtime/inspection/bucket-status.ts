@@ -7,7 +7,7 @@ import type { ReplicaCore } from '../../replica/core/shared-state.js';
 import type { MemberTable } from '../../replica/membership/member-table.js';
 import type { StoreView } from '../../replica/state/store-interface.js';
 import { isInSync } from './replication-lag.js';
-import type { BucketInfo, BucketStatus, GcBlocker } from '../../contract/types/status.js';
+import type { BucketInfo, BucketStatus, GcBlocker } from '../../contract/schemas/status.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { stampMillis } from '../../model/timestamp.js';
 

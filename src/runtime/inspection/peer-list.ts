@@ -5,7 +5,7 @@ import type { ReplicaCore } from '../../replica/core/shared-state.js';
 import type { Liveness } from '../../replica/overlay/failure-detector.js';
 import type { MemberTable } from '../../replica/membership/member-table.js';
 import { isReplaced } from '../../protocol/member-records.js';
-import type { PeerInfo, PeerState, Status } from '../../contract/types/status.js';
+import type { PeerInfo, PeerState, Status } from '../../contract/schemas/status.js';
 
 /** Attempts that may fail before a peer counts as down. */
 const MAX_DIAL_FAILURES = 3;

@@ -1,7 +1,6 @@
-import type { LinkSummary } from '../../contract/types/diagnostics.js';
-import type { PeerRef } from '../../contract/types/explanation.js';
-import type { WriteError } from '../../contract/types/health.js';
-import type { BucketInfo, PeerInfo, Status } from '../../contract/types/status.js';
+import type { LinkSummary } from '../../contract/schemas/diagnostics.js';
+import type { PeerRef, WriteError } from '../../contract/schemas/common.js';
+import type { BucketInfo, PeerInfo, Status } from '../../contract/schemas/status.js';
 import { type OriginId, type PeerId, TRUST_BUCKET } from '../../model/base/ids.js';
 import type { TableUsage } from '../../model/base/table-registry.js';
 import type { Leadership } from '../../model/consensus/leadership.js';

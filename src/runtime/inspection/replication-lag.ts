@@ -8,7 +8,7 @@ import type { VersionVector } from '../../model/vector/version-vector.js';
 import { isEvicted } from '../../protocol/member-records.js';
 import type { Replica } from '../../replica/replica.js';
 import type { DeliveryStats } from '../../replica/stats/delivery-stats.js';
-import type { BucketLag, PeerInfo, PeerSync } from '../../contract/types/status.js';
+import type { BucketLag, PeerInfo, PeerSync } from '../../contract/schemas/status.js';
 import { type MembershipView, listPeers } from './peer-list.js';
 
 /** Operations that the other side of a link is known to have and we have not. */

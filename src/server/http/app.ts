@@ -21,7 +21,7 @@ import type {
   AuthContext,
 } from '../../services/dispatcher.js';
 import { ALLOW_ALL } from '../../services/auth/allow-all.js';
-import { type Soon, soon } from '../../contract/maybe-promise.js';
+import { type MaybePromise, andThen } from '../../contract/maybe-promise.js';
 import { sendResult, sendError, type ResponseContext } from './response.js';
 import { sendChanges, NDJSON, sendTopics } from './streaming.js';
 import { type RequestParts, parseRequest, type HttpCall } from './request.js';
@@ -157,7 +157,7 @@ function respond(
   caller: Caller,
   request: FastifyRequest,
   reply: FastifyReply,
-): Soon<unknown> {
+): MaybePromise<unknown> {
   const found = findRoute(normalizeMethod(request.method), getPath(request));
   if (!found) return sendNotFound(request, reply);
   const { operation } = found;
@@ -171,11 +171,16 @@ function respond(
   // First, as a bucket may be unknown: nobody would hear what becomes of something that has begun.
   const context = buildResponseContext(caller.service, operation, call);
   const result = execute(dispatcher, caller, operation.httpVariant ?? operation, call);
-  return soon(result, (response) => void sendResult(request, reply, operation, context, response));
+  return andThen(result, (response) => void sendResult(request, reply, operation, context, response));
 }
 
 /** Performs the operation. With an `If-Match` list, it tries each version in turn; each attempt is atomic. */
-function execute(dispatcher: Dispatcher, caller: Caller, operation: Operation, call: HttpCall): Soon<Reply> {
+function execute(
+  dispatcher: Dispatcher,
+  caller: Caller,
+  operation: Operation,
+  call: HttpCall,
+): MaybePromise<Reply> {
   const result = dispatcher.dispatch(caller, operation, call.args, call.options);
   if (call.otherVersions === undefined) return result;
   const [ifVersion, ...otherVersions] = call.otherVersions;

@@ -1,6 +1,6 @@
 import { Buffer, isUtf8 } from 'node:buffer';
 import { RumeurError } from '../../model/base/errors.js';
-import { memberText, partsOf } from '../../contract/json-parts.js';
+import { memberText, splitJson } from '../../contract/json-parts.js';
 import { MAX_TTL_MS } from '../../contract/limits.js';
 import type { OperationSpec } from '../../contract/operation.js';
 import { getBucket, type OptionName, type Options } from '../../contract/options.js';
@@ -188,7 +188,7 @@ function readBodyValue(request: RequestParts): string | Uint8Array {
 function parseChanges(text: string): unknown {
   const changes: unknown = text === '' ? undefined : JSON.parse(text);
   if (!Array.isArray(changes)) return changes;
-  const texts = partsOf(text);
+  const texts = splitJson(text);
   return changes.map((change: unknown, i) =>
     typeof change === 'object' && change !== null && 'value' in change
       ? { ...change, value: memberText(texts[i] ?? '', 'value') }

@@ -2,10 +2,10 @@ import accepts from 'accepts';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Readable } from 'node:stream';
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
-import { formatChangeContent, listedValue, renderLine } from '../../contract/json-text.js';
+import { formatChangeContent, toListedValue, renderLine } from '../../contract/json-text.js';
 import type { OperationSpec } from '../../contract/operation.js';
 import type { Services } from '../../services/dispatcher.js';
-import type { RowChange, Told } from '../../contract/types/events.js';
+import type { RowChange, FeedBatch } from '../../contract/types/events.js';
 import { checkKeyPart, checkKey } from '../../contract/values.js';
 import { type RequestParts, parseQuery } from './request.js';
 import { normalizeError, toHttpError } from './errors.js';
@@ -39,7 +39,7 @@ export async function sendChanges(
   checkKeyPart(prefix, 'the prefix');
   const ending = new AbortController();
   reply.raw.once('close', () => ending.abort());
-  const from = (start: string): AsyncIterable<Told> =>
+  const from = (start: string): AsyncIterable<FeedBatch> =>
     service.watch.changes(bucket, prefix, start, ending.signal);
   const last = headers['last-event-id'];
   const text = isSse
@@ -54,7 +54,7 @@ export async function sendChanges(
   return sendStream(reply, isSse, all());
 }
 
-async function* toNdjson(feed: AsyncIterable<Told>): AsyncGenerator<string> {
+async function* toNdjson(feed: AsyncIterable<FeedBatch>): AsyncGenerator<string> {
   let hasBegun = false;
   try {
     for await (const { rows, cursor, isUpToDate } of feed) {
@@ -77,7 +77,7 @@ const RESET = 'event: reset\ndata: {}\n\n';
 
 /** A browser asks again by itself with the last id that it got. An error would silence it for good: it is told to forget all, and goes on. */
 async function* toServerSentEvents(
-  from: (since: string) => AsyncIterable<Told>,
+  from: (since: string) => AsyncIterable<FeedBatch>,
   since: string,
 ): AsyncGenerator<string> {
   let feed = from(since);
@@ -103,7 +103,9 @@ async function* toServerSentEvents(
 const formatChange = ({ bucket, key, version, timestamp, ...content }: RowChange): object => ({
   bucket,
   key,
-  ...formatChangeContent({ bucket, key, version, timestamp, ...content }, (value) => listedValue(value, {})),
+  ...formatChangeContent({ bucket, key, version, timestamp, ...content }, (value) =>
+    toListedValue(value, {}),
+  ),
   version,
   timestamp,
 });
@@ -146,7 +148,7 @@ export function sendTopics(
 }
 
 const formatMessage = (json: string): object => {
-  const { value, ...rest } = listedValue(json, {}) as { value?: unknown };
+  const { value, ...rest } = toListedValue(json, {}) as { value?: unknown };
   return value === undefined ? rest : { message: value };
 };
 

@@ -8,7 +8,7 @@ import type { Signature } from '../../contract/operation.js';
 import { toJsonSchema } from '../../contract/parameters.js';
 import { OPERATIONS, type WatchListener } from '../../services/dispatcher.js';
 
-const { change, code, peerName } = shared;
+const { change, code, peerRef } = shared;
 
 const error = z.strictObject({
   code,
@@ -29,7 +29,7 @@ const SERVER_EVENTS = {
     ])
     .describe('a change that a watch tells of; with `since` also where to go on, at any peer'),
   message: z
-    .strictObject({ id: z.string(), topic: z.string(), message: z.unknown(), from: peerName })
+    .strictObject({ id: z.string(), topic: z.string(), message: z.unknown(), from: peerRef })
     .describe('what was published to a topic'),
   failed: z
     .strictObject({ event: z.string(), id: z.string().exactOptional(), error })

@@ -1,5 +1,20 @@
 import * as z from 'zod';
-import { NAMED } from '../../contract/schemas/responses.js';
+import * as shared from '../../contract/schemas/index.js';
+
+/** The schemas that the descriptions refer to by name. */
+const NAMED = {
+  Row: shared.row,
+  ListedRow: shared.listedRow,
+  Siblings: shared.siblings,
+  BucketInfo: shared.bucketInfo,
+  BucketStatus: shared.bucketStatus,
+  Leadership: shared.leadership,
+  PeerInfo: shared.peerInfo,
+  PeerSync: shared.peerSync,
+  DiskStatus: shared.diskStatus,
+  Comparison: shared.comparison,
+  Explanation: shared.explanation,
+};
 
 export type Components = Readonly<Record<string, object>>;
 

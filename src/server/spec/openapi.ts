@@ -11,7 +11,7 @@ import { getBodyArgument, getBodyMemberName, getQueryOptions, getPathArgumentNam
 import { NDJSON } from '../http/streaming.js';
 import type { HttpError } from '../http/errors.js';
 
-const { change, code, held, nodeRole, role, row } = shared;
+const { change, code, valueFields, nodeRole, role, row } = shared;
 
 /** What is no operation on data or peers. */
 const PROBES = {
@@ -213,7 +213,7 @@ function buildResponseSchema(operation: Operation): z.ZodType {
     ...done,
     ...(called === 'key' ? { leaderId } : {}),
   });
-  return http?.echoesValue ? all.extend(held) : all;
+  return http?.echoesValue ? all.extend(valueFields) : all;
 }
 
 const cursor = z.string().exactOptional().describe('where to go on later, at any peer');

@@ -1,5 +1,5 @@
 import { ALL_KEYS, CLUSTER, SOME_KEY } from '../../model/security/grant.js';
-import type { BucketInfo } from '../../contract/types/status.js';
+import type { BucketInfo } from '../../contract/schemas/status.js';
 import type { Caller, AuthContext } from '../operation.js';
 
 /** The auth context of the embedded library, and of every client of a peer with security off. */

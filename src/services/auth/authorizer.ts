@@ -2,12 +2,13 @@ import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import { scopeToCaller } from '../../model/idempotency.js';
 import { type Access, covers, type Keys, SOME_KEY } from '../../model/security/grant.js';
 import { timed } from '../meter.js';
-import type { Identity, Reply } from '../../contract/operation.js';
+import type { Identity } from '../../contract/schemas/admin.js';
+import type { Reply } from '../../contract/operation.js';
 import type { Caller, Operation, AuthContext } from '../operation.js';
 import type { Options } from '../../contract/options.js';
 import { canReadCluster } from './allow-all.js';
 import type { Services } from '../services.js';
-import type { Soon } from '../../contract/maybe-promise.js';
+import type { MaybePromise } from '../../contract/maybe-promise.js';
 import type { QuotaResource } from './caller-quota.js';
 import type { AuditLog, AuditEvent, AuditCategory } from './audit-log.js';
 import type { Principal } from './principal-store.js';
@@ -100,11 +101,11 @@ export class Authorizer implements AuthContext {
     );
   }
 
-  perform(act: Operation, caller: Caller, args: readonly unknown[], options: Options): Soon<Reply> {
+  perform(act: Operation, caller: Caller, args: readonly unknown[], options: Options): MaybePromise<Reply> {
     const request = { act, subject: args[0], options };
     const permissions = this.check(request, caller.service);
     this.hasPerformed = true;
-    const run = (): Soon<Reply> =>
+    const run = (): MaybePromise<Reply> =>
       this.#countPending(act, () => act.run(caller, args, this.#scopeIdempotencyKey(options)));
     if (!this.#audit.isEnabled(AUDIT_CATEGORIES[act.access])) return run();
     return timed(run, (outcome) => {
@@ -125,13 +126,16 @@ export class Authorizer implements AuthContext {
    * Counts an operation against `pendingRequests` until it ends, even if its client has disconnected.
    * @throws `RATE_LIMITED`
    */
-  #countPending({ name, ignoresPendingLimit }: Operation, run: () => Soon<Reply>): Soon<Reply> {
+  #countPending(
+    { name, ignoresPendingLimit }: Operation,
+    run: () => MaybePromise<Reply>,
+  ): MaybePromise<Reply> {
     const { quota } = this.principal;
     if (!quota || ignoresPendingLimit) return run();
     const refusal = quota.acquire('pendingRequests', 1);
     if (refusal) throw this.refuse({ act: name }, refusal);
     const release = (): void => quota.release('pendingRequests', 1);
-    let reply: Soon<Reply> | undefined;
+    let reply: MaybePromise<Reply> | undefined;
     try {
       return (reply = run());
     } finally {

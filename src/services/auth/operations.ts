@@ -16,8 +16,7 @@ export const AUTH_OPERATIONS: readonly Operation[] = [
     summary: 'makes a token for clients, good at all peers, and tells it this once',
     args: [TOKEN_NAME],
     options: pickOptions('grants', 'ttlMs'),
-    output: ({ reply, tokenInfo }) =>
-      reply(tokenInfo.extend({ token: z.string().describe('the secret, which only this reply contains') })),
+    output: ({ reply, newToken }) => reply(newToken),
     access: 'admin',
     resource: 'trust',
     alwaysAudited: true,

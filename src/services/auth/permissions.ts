@@ -11,7 +11,7 @@ import {
 import { listOf } from '../../contract/values.js';
 import type { Action, Resource } from '../../contract/operation.js';
 import { getBucket, type Options } from '../../contract/options.js';
-import { prefixIn } from '../../contract/pattern.js';
+import { getCommonPrefix } from '../../contract/pattern.js';
 import type { Services } from '../services.js';
 
 /** An operation that a caller wants to run. */
@@ -65,7 +65,9 @@ function resolveConsensusBucket({ bucket }: Options, service: Services): string 
 }
 
 const toTopicKeys = (pattern: unknown): Keys =>
-  typeof pattern === 'string' && pattern.includes('*') ? { prefix: prefixIn({ pattern }) } : toKeys(pattern);
+  typeof pattern === 'string' && pattern.includes('*')
+    ? { prefix: getCommonPrefix({ pattern }) }
+    : toKeys(pattern);
 
 const wholeBucketRule = (bucket: string): Rule => ({
   on: `${bucket}:*`,
@@ -92,7 +94,7 @@ export const PERMISSION_RULES: Readonly<Record<Resource, Rule>> = {
     permissions: ({ act, options }) => {
       // Dry runs with longer and longer prefixes would list the keys, without changing anything.
       const accesses: Access[] = options.dryRun === true ? [act.access, 'read'] : [act.access];
-      return accesses.map((access) => [access, getBucket(options), { prefix: prefixIn(options) }]);
+      return accesses.map((access) => [access, getBucket(options), { prefix: getCommonPrefix(options) }]);
     },
   },
   topic: {

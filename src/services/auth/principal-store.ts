@@ -5,7 +5,7 @@ import { computeDigest } from '../../model/security/keys.js';
 import type { TokenStatement } from '../../model/security/trust-state.js';
 import type { Keyring } from '../../security/keyring.js';
 import { toAddressKey } from '../../security/ip-rate-limiter.js';
-import type { Identity } from '../../contract/operation.js';
+import type { Identity } from '../../contract/schemas/admin.js';
 import { ALLOW_ALL } from './allow-all.js';
 import { CallerQuota } from './caller-quota.js';
 import { getTokenId } from './tokens.js';

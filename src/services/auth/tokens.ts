@@ -6,7 +6,8 @@ import { computeDigest } from '../../model/security/keys.js';
 import type { TokenStatement } from '../../model/security/trust-state.js';
 import type { Keyring } from '../../security/keyring.js';
 import { quote } from '../../contract/suggest.js';
-import type { NewToken, TokenInfo, TokenOptions, TokenService } from '../../contract/types/tokens.js';
+import type { NewToken, TokenInfo } from '../../contract/schemas/admin.js';
+import type { TokenOptions, TokenService } from '../../contract/types/tokens.js';
 
 /** By which people, and scanners of repositories, know one. */
 const PREFIX = 'rumeur_';

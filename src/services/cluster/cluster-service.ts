@@ -1,7 +1,8 @@
 import { quote } from '../../contract/suggest.js';
-import type { InviteOptions, InviteResult } from '../../contract/types/admission.js';
-import type { BucketComparison, VerifyOptions } from '../../contract/types/comparison.js';
-import type { PeerInfo, SyncCheck } from '../../contract/types/status.js';
+import type { InviteOptions } from '../../contract/types/admission.js';
+import type { InviteResult } from '../../contract/schemas/admin.js';
+import type { BucketComparison, PeerInfo, SyncCheck } from '../../contract/schemas/status.js';
+import type { VerifyOptions } from '../../contract/types/comparison.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { isId, type PeerId } from '../../model/base/ids.js';
 import { isSameAddress, parsePeerUrl } from '../../model/base/addresses.js';

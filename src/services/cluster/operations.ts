@@ -85,7 +85,7 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
         'where the invited peer reaches this one; default: the advertised url, else an address of this machine',
       ),
     },
-    output: ({ reply }) => reply(z.strictObject({ invitation: z.string(), expiresAt: z.number() })),
+    output: ({ reply, inviteResult }) => reply(inviteResult),
     access: 'admin',
     resource: 'trust',
     http: { method: 'POST', path: '/invitations' },

@@ -1,7 +1,7 @@
 import { RumeurError } from '../../model/base/errors.js';
 import { isId, type PeerId } from '../../model/base/ids.js';
 import { isSameAddress, parsePeerUrl } from '../../model/base/addresses.js';
-import type { PeerInfo } from '../../contract/types/status.js';
+import type { PeerInfo } from '../../contract/schemas/status.js';
 import { quote } from '../../contract/suggest.js';
 
 /**

@@ -1,9 +1,8 @@
 import { dotToText } from '../../model/vector/dot.js';
 import { splitMemberKey } from '../../model/policies/set.js';
 import type { VerifyResult, EntryDifference, RepairReport } from '../../replica/core/repair-result.js';
-import type { BucketComparison, DifferentWrite } from '../../contract/types/comparison.js';
-import type { PeerRef } from '../../contract/types/explanation.js';
-import type { PeerInfo } from '../../contract/types/status.js';
+import type { BucketComparison, DifferentWrite, PeerInfo } from '../../contract/schemas/status.js';
+import type { PeerRef } from '../../contract/schemas/common.js';
 import type { Policy } from '../../model/policies/policy.js';
 
 /** A comparison for people and programs. @param peers the rows of `getPeers` */

@@ -2,7 +2,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { LeaderCommand, CommandResult } from '../../model/consensus/proposal.js';
 import type { Leadership, QuorumRecoveryResult, Role } from '../../model/consensus/leadership.js';
-import type { Soon } from '../../contract/maybe-promise.js';
+import type { MaybePromise } from '../../contract/maybe-promise.js';
 import { BucketLocks } from './bucket-locks.js';
 import type { ConsensusState, Engine } from '../../runtime/engine.js';
 
@@ -64,13 +64,13 @@ export class ConsensusBucket {
   }
 
   /** Runs `read` when the bucket is consistent, which is usually at once. @throws `CATCHING_UP` */
-  whenReadable<T>(read: () => Soon<T>, timeoutMs = this.defaultTimeoutMs): Soon<T> {
+  whenReadable<T>(read: () => MaybePromise<T>, timeoutMs = this.defaultTimeoutMs): MaybePromise<T> {
     const error = this.#engine.state.error;
     if (error) throw error;
     return this.#state.isReadable ? read() : this.#readAfterCatchUp(read, performance.now() + timeoutMs);
   }
 
-  async #readAfterCatchUp<T>(read: () => Soon<T>, deadline: number): Promise<T> {
+  async #readAfterCatchUp<T>(read: () => MaybePromise<T>, deadline: number): Promise<T> {
     for (;;) {
       await this.#engine.request({
         kind: 'catchUp',

@@ -1,6 +1,6 @@
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
 import type { Reads } from '../../contract/types/rows.js';
-import type { Soon } from '../../contract/maybe-promise.js';
+import type { MaybePromise } from '../../contract/maybe-promise.js';
 
 interface ConsistencyOptions {
   readonly bucket?: string | undefined;
@@ -11,5 +11,5 @@ interface ConsistencyOptions {
 export const readWithConsistency = <T>(
   service: Reads,
   { consistency, bucket = DEFAULT_BUCKET }: ConsistencyOptions,
-  read: () => Soon<T>,
-): Soon<T> => (consistency === undefined ? read() : service.readBarrier(bucket).then(read));
+  read: () => MaybePromise<T>,
+): MaybePromise<T> => (consistency === undefined ? read() : service.readBarrier(bucket).then(read));

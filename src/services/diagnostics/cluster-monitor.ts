@@ -3,10 +3,16 @@ import type { ReplicaInput } from '../../replica/core/inputs-and-effects.js';
 import type { TracedWrite, StatusResponse, StatusRequest } from '../../protocol/messages.js';
 import { listExpectedPeers, readLocalMetrics, type LocalState, buildNodeSummary } from './node-summary.js';
 import { SAMPLE_INTERVAL_MS, type MetricsRecorder } from './metrics-recorder.js';
-import type { Fault, DemoTopology } from '../../contract/types/demo-topology.js';
+import type { Fault } from '../../contract/fault.js';
+import type {
+  DemoTopology,
+  RecentMetrics,
+  ClusterStatus,
+  Trace,
+  WriteId,
+} from '../../contract/schemas/diagnostics.js';
 import type { FaultInjector } from './fault-injector.js';
 import type { ClusterQuery } from './cluster-query.js';
-import type { RecentMetrics, ClusterStatus, Trace, WriteId } from '../../contract/types/diagnostics.js';
 import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
 
 export interface MonitorContext {

@@ -7,9 +7,14 @@ import { ResponseCollector, type PeerResponse } from './response-collector.js';
 import type { MetricsRecorder } from './metrics-recorder.js';
 import { type ExpectedPeer, findMissing, LagTable } from './lag-table.js';
 import { toWriteKey, TraceSampler, TraceBuilder } from './write-tracing.js';
-import type { DemoTopology } from '../../contract/types/demo-topology.js';
+import type {
+  DemoTopology,
+  ClusterStatus,
+  Trace,
+  WriteId,
+  NodeSummary,
+} from '../../contract/schemas/diagnostics.js';
 import type { FaultInjector } from './fault-injector.js';
-import type { ClusterStatus, Trace, WriteId, NodeSummary } from '../../contract/types/diagnostics.js';
 import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
 import { once } from 'node:events';
 import { PEERS_PATH } from '../../net/paths.js';

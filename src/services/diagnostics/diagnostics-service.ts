@@ -1,4 +1,4 @@
-import type { Soon } from '../../contract/maybe-promise.js';
+import type { MaybePromise } from '../../contract/maybe-promise.js';
 import type { Explanation } from '../../contract/types/explanation.js';
 import type { OriginId } from '../../model/base/ids.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
@@ -53,7 +53,7 @@ export class DiagnosticsService implements EngineListener {
   }
 
   /** Returns the current and the replaced writes of a key, and how each reached this peer. */
-  explain(name: string, key: string, maxValueBytes?: number): Soon<Explanation> {
+  explain(name: string, key: string, maxValueBytes?: number): MaybePromise<Explanation> {
     const { engine, kv, reads } = this.#dependencies;
     const bucket = engine.bucket(name);
     return kv.whenReadable(bucket, () => {

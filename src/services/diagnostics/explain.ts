@@ -7,13 +7,8 @@ import { memberKey } from '../../model/policies/set.js';
 import { stampMillis } from '../../model/timestamp.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import { decodeWriteValue, formatWriteId, measureOversizedValue } from '../kv/reads/rows.js';
-import type {
-  ExplainedArrival,
-  ExplainedWrite,
-  Explanation,
-  ReplacedWrite,
-  CurrentWrite,
-} from '../../contract/types/explanation.js';
+import type { ExplainedArrival, ExplainedWrite, ReplacedWrite } from '../../contract/schemas/data.js';
+import type { Explanation, CurrentWrite } from '../../contract/types/explanation.js';
 import type { Arrival, ProvenanceLog, ReplacedEntry } from './provenance-log.js';
 import { encodeReadContext, type Reader } from '../kv/reads/reader.js';
 import type { Engine } from '../../runtime/engine.js';

@@ -1,5 +1,6 @@
 import type { TracedWrite } from '../../protocol/messages.js';
-import type { Fault, DemoTopology } from '../../contract/types/demo-topology.js';
+import type { Fault } from '../../contract/fault.js';
+import type { DemoTopology } from '../../contract/schemas/diagnostics.js';
 
 /** Controls the peers of a demo. Only the program that opens a peer can supply one, never a config. */
 export interface FaultInjector {

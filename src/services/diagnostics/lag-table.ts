@@ -3,7 +3,7 @@ import { VersionVector } from '../../model/vector/version-vector.js';
 import { computeMedianOffset } from '../../replica/core/clock-offset.js';
 import { INDEXES_PER_EPOCH } from '../../replica/consensus/raft-log.js';
 import type { PeerResponse } from './response-collector.js';
-import type { ClusterPeer } from '../../contract/types/diagnostics.js';
+import type { ClusterPeer } from '../../contract/schemas/diagnostics.js';
 
 /** Status queries that are remembered for a peer that has not caught up with them: the first, and the last ones. */
 const MAX_WATERMARKS = 8;

@@ -1,11 +1,10 @@
-import {
-  LAG_THRESHOLD_MS,
-  MAX_LISTED_PEERS,
-  type LatencySummary,
-  type MetricsSample,
-  type RecentMetrics,
-  type ClusterPeer,
-} from '../../contract/types/diagnostics.js';
+import { LAG_THRESHOLD_MS, MAX_LISTED_PEERS } from '../../contract/limits.js';
+import type {
+  LatencySummary,
+  MetricsSample,
+  RecentMetrics,
+  ClusterPeer,
+} from '../../contract/schemas/diagnostics.js';
 
 export const SAMPLE_INTERVAL_MS = 2_000;
 const MAX_SAMPLES = 300;

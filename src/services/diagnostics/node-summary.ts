@@ -5,13 +5,13 @@ import { hasUncoveredDeletes } from '../../replica/core/bucket-state.js';
 import type { TracedWrite } from '../../protocol/messages.js';
 import type { ProvenanceLog } from './provenance-log.js';
 import type { LocalMetrics } from './metrics-recorder.js';
-import {
-  MAX_LISTED_PEERS,
-  type NodeSummary,
-  type PeerSummary,
-  type BucketSummary,
-  type RecentWrite,
-} from '../../contract/types/diagnostics.js';
+import { MAX_LISTED_PEERS } from '../../contract/limits.js';
+import type {
+  NodeSummary,
+  PeerSummary,
+  BucketSummary,
+  RecentWrite,
+} from '../../contract/schemas/diagnostics.js';
 import type { Engine } from '../../runtime/engine.js';
 import type { ExpectedPeer } from './lag-table.js';
 

@@ -1,10 +1,10 @@
 import * as z from 'zod';
 import { isDotText } from '../../model/vector/dot.js';
 import { KEY } from '../../contract/arguments.js';
-import { soon } from '../../contract/maybe-promise.js';
+import { andThen } from '../../contract/maybe-promise.js';
 import { getBucket, pickOptions } from '../../contract/options.js';
 import { defineArgument } from '../../contract/parameters.js';
-import { MAX_DELAY_MS, type Fault } from '../../contract/types/demo-topology.js';
+import { FAULT } from '../../contract/fault.js';
 import type { CurrentWrite } from '../../contract/types/explanation.js';
 import { readWithConsistency } from '../consensus/linearizable-read.js';
 import { defineOperation, type Operation } from '../operation.js';
@@ -16,25 +16,6 @@ const VERSION = defineArgument({
   schema: () => z.string().refine(isDotText),
   expected: 'the identity of a write',
   hint: 'set, entries and explain return it',
-});
-
-const FAULT = defineArgument({
-  name: 'fault',
-  description:
-    '`cut`, `heal` or `slow` (by `delayMs`) these `links`, without them all; `stop`, `kill` or `start` this `peer`',
-  example: { do: 'cut', links: [['peer1', 'peer2']] },
-  // The objects are strict: with a misspelt `links`, all links would be cut.
-  schema: (): z.ZodType<Fault> => {
-    const ends = z.array(z.string()).length(2) as unknown as z.ZodType<[string, string]>;
-    const links = z.array(ends).exactOptional();
-    return z.discriminatedUnion('do', [
-      z.strictObject({ do: z.enum(['cut', 'heal']), links }),
-      z.strictObject({ do: z.enum(['slow']), links, delayMs: z.int().min(0).max(MAX_DELAY_MS) }),
-      z.strictObject({ do: z.enum(['stop', 'kill', 'start']), peer: z.string() }),
-    ]);
-  },
-  expected: 'a valid fault',
-  hint: `do is cut, heal or slow, with links such as [["peer1", "peer2"]] or without, slow with delayMs up to ${MAX_DELAY_MS}; or stop, kill or start, with peer`,
 });
 
 export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
@@ -52,7 +33,7 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
         value === null
           ? { deleted: true, ...rest }
           : { ...(rest.omitted === undefined && codec.decodeListed(value, options)), ...rest };
-      return soon(
+      return andThen(
         readWithConsistency(service.kv, options, () =>
           service.diagnostics.explain(getBucket(options), key, options.maxValueBytes),
         ),

@@ -1,6 +1,5 @@
 import { VersionVector } from '../../model/vector/version-vector.js';
-import type { NodeSummary } from '../../contract/types/diagnostics.js';
-import { nodeSummary } from '../../contract/schemas/diagnostics.js';
+import { type NodeSummary, nodeSummary } from '../../contract/schemas/diagnostics.js';
 import { isJson } from '../../model/base/is-json.js';
 import { MAX_MEMBERS } from '../../protocol/limits.js';
 

@@ -8,7 +8,7 @@ import type {
   TracedArrival,
   WriteId,
   WriteArrival,
-} from '../../contract/types/diagnostics.js';
+} from '../../contract/schemas/diagnostics.js';
 
 /** Assembles the propagation of one write from the arrivals that the peers report. */
 export class TraceBuilder {

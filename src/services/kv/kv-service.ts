@@ -1,5 +1,5 @@
 import { resolveExpiry, withIdempotencyKey } from '../../contract/arguments.js';
-import type { Soon } from '../../contract/maybe-promise.js';
+import type { MaybePromise } from '../../contract/maybe-promise.js';
 import type { InvalidateFilter } from '../../contract/pattern.js';
 import type { CommitOptions, IncrementOptions, IncrementResult } from '../../contract/types/options.js';
 import type {
@@ -12,7 +12,7 @@ import type {
   Siblings,
   WriteResult,
 } from '../../contract/types/rows.js';
-import type { BucketInfo } from '../../contract/types/status.js';
+import type { BucketInfo } from '../../contract/schemas/status.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { SetMembersOp } from '../../model/consensus/proposal.js';
@@ -93,38 +93,38 @@ export class KvService implements Reads, EngineListener {
     );
   }
 
-  read(name: string, key: string): Soon<string | undefined> {
+  read(name: string, key: string): MaybePromise<string | undefined> {
     const bucket = this.#engine.bucket(name);
     return this.whenReadable(bucket, () => this.#reads.reader.read(bucket, key));
   }
 
-  readMany(name: string, keys: readonly string[]): Soon<(string | undefined)[]> {
+  readMany(name: string, keys: readonly string[]): MaybePromise<(string | undefined)[]> {
     const bucket = this.#engine.bucket(name);
     return this.whenReadable(bucket, () => this.#reads.reader.readMany(bucket, keys));
   }
 
-  entry(name: string, key: string): Soon<Row | undefined> {
+  entry(name: string, key: string): MaybePromise<Row | undefined> {
     const bucket = this.#engine.bucket(name);
     return this.whenReadable(bucket, () => this.#reads.reader.entry(bucket, key));
   }
 
-  siblings(name: string, key: string): Soon<Siblings> {
+  siblings(name: string, key: string): MaybePromise<Siblings> {
     const bucket = requireFeature(this.#engine, name, 'siblings', USE_PLAIN_GET);
     return this.whenReadable(bucket, () => this.#reads.reader.siblings(bucket, key));
   }
 
-  members(name: string, key: string, range: MemberRange): Soon<Page<string>> {
+  members(name: string, key: string, range: MemberRange): MaybePromise<Page<string>> {
     const bucket = requireFeature(this.#engine, name, 'sets', USE_PLAIN_GET);
     return this.whenReadable(bucket, () => this.#reads.reader.members(bucket, key, range));
   }
 
-  scan(name: string, range: ScanRange): Soon<Page<Row>> {
+  scan(name: string, range: ScanRange): MaybePromise<Page<Row>> {
     const bucket = this.#engine.bucket(name);
     return this.whenReadable(bucket, () => this.#reads.reader.scan(bucket, range));
   }
 
   /** Runs `read` when the earlier writes to the bucket are readable. */
-  whenReadable<T>(bucket: BucketState, read: () => Soon<T>): Soon<T> {
+  whenReadable<T>(bucket: BucketState, read: () => MaybePromise<T>): MaybePromise<T> {
     return this.#getBucketEngine(bucket).whenReadable(read);
   }
 
@@ -301,7 +301,7 @@ class GossipEngine implements BucketEngine {
     this.#latency = latency;
   }
 
-  whenReadable<T>(read: () => Soon<T>): Soon<T> {
+  whenReadable<T>(read: () => MaybePromise<T>): MaybePromise<T> {
     const applied = this.#engine.whenApplied();
     return applied ? applied.then(read) : read();
   }

@@ -10,20 +10,20 @@ import {
   NEW_KEY,
   NEW_MEMBERS,
   PAIRS,
-  rangeIn,
-  termsIn,
+  parseRange,
+  parseWriteOptions,
   VALUE,
   withIdempotencyKey,
 } from '../../contract/arguments.js';
 import { DEFAULT_PAGE_ROWS, MAX_PAGE_BYTES } from '../../contract/limits.js';
-import { soon } from '../../contract/maybe-promise.js';
+import { andThen } from '../../contract/maybe-promise.js';
 import type { Reply } from '../../contract/operation.js';
 import { getBucket, type Options, pickOptions } from '../../contract/options.js';
 import { listVisibleBuckets } from '../auth/allow-all.js';
 import { readWithConsistency } from '../consensus/linearizable-read.js';
 import { type Caller, defineOperation, type Operation, type RowsReply } from '../operation.js';
 import type { Page, Row, WriteResult } from '../../contract/types/rows.js';
-import type { Soon } from '../../contract/maybe-promise.js';
+import type { MaybePromise } from '../../contract/maybe-promise.js';
 import type { WriteOp } from '../../model/write-op.js';
 import { runInvalidate } from './writes/bulk-delete.js';
 import { clearRange } from './writes/clear.js';
@@ -77,7 +77,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     resource: 'key',
     http: { method: 'PUT', path: '/key/{key}', echoesValue: true },
     handler: (caller, [key, value], options) =>
-      writeOne(caller, { key, value, ...termsIn(options) }, options, toWritten),
+      writeOne(caller, { key, value, ...parseWriteOptions(options) }, options, toWritten),
   }),
   defineOperation({
     name: 'delete',
@@ -88,7 +88,8 @@ export const KV_OPERATIONS: readonly Operation[] = [
     access: 'write',
     resource: 'key',
     http: { method: 'DELETE', path: '/key/{key}' },
-    handler: (caller, [key], options) => writeOne(caller, { key, value: null, ...termsIn(options) }, options),
+    handler: (caller, [key], options) =>
+      writeOne(caller, { key, value: null, ...parseWriteOptions(options) }, options),
   }),
   defineOperation({
     name: 'touch',
@@ -99,7 +100,8 @@ export const KV_OPERATIONS: readonly Operation[] = [
     access: 'write',
     resource: 'content',
     http: { method: 'POST', path: '/key/{key}/touch' },
-    handler: (caller, [key], options) => writeOne(caller, { key, touch: true, ...termsIn(options) }, options),
+    handler: (caller, [key], options) =>
+      writeOne(caller, { key, touch: true, ...parseWriteOptions(options) }, options),
   }),
   defineOperation({
     name: 'entry',
@@ -174,7 +176,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     http: { method: 'DELETE', path: '/keys' },
     handler: async ({ service, signal }, _args, options) => ({
       value: {
-        count: await clearRange(service.kv, getBucket(options), rangeIn(options), { ...options, signal }),
+        count: await clearRange(service.kv, getBucket(options), parseRange(options), { ...options, signal }),
       },
     }),
   }),
@@ -243,7 +245,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
       const page = readWithConsistency(service.kv, options, () =>
         service.kv.members(getBucket(options), key, range),
       );
-      return soon(page, (found) => toPageReply(found, (member) => member));
+      return andThen(page, (found) => toPageReply(found, (member) => member));
     },
   }),
   defineOperation({
@@ -261,13 +263,13 @@ export const KV_OPERATIONS: readonly Operation[] = [
 /** Socket.IO clients accept no more binary attachments in one message. */
 const MAX_ATTACHMENTS = 10;
 
-function readValue({ service, codec }: Caller, key: string, options: Options): Soon<Reply> {
+function readValue({ service, codec }: Caller, key: string, options: Options): MaybePromise<Reply> {
   if (options.siblings !== true) {
-    return soon(service.kv.read(getBucket(options), key), (text) =>
+    return andThen(service.kv.read(getBucket(options), key), (text) =>
       text === undefined ? NOT_FOUND : { value: codec.decode(text, options), found: true },
     );
   }
-  return soon(service.kv.siblings(getBucket(options), key), ({ values, context }) => {
+  return andThen(service.kv.siblings(getBucket(options), key), ({ values, context }) => {
     const value = values.map((sibling) => codec.decode(sibling.value, options));
     if (value.filter((one) => one instanceof Uint8Array).length > MAX_ATTACHMENTS) {
       throw new RumeurError('VALUE_TOO_LARGE', `the key has more than ${MAX_ATTACHMENTS} binary siblings`, {
@@ -278,15 +280,15 @@ function readValue({ service, codec }: Caller, key: string, options: Options): S
   });
 }
 
-function readEntry({ service, codec }: Caller, key: string, options: Options): Soon<Reply> {
+function readEntry({ service, codec }: Caller, key: string, options: Options): MaybePromise<Reply> {
   if (options.siblings !== true) {
-    return soon(service.kv.entry(getBucket(options), key), (row) =>
+    return andThen(service.kv.entry(getBucket(options), key), (row) =>
       row === undefined
         ? NOT_FOUND
         : { value: { ...row, value: codec.decode(row.value, options) }, found: true },
     );
   }
-  return soon(service.kv.siblings(getBucket(options), key), ({ values, context }) => ({
+  return andThen(service.kv.siblings(getBucket(options), key), ({ values, context }) => ({
     value: {
       key,
       values: values.map(({ value, ...rest }) => ({ ...codec.decodeListed(value, options), ...rest })),
@@ -324,11 +326,11 @@ function readPage(
   { service, maxPageBytes = MAX_PAGE_BYTES }: Caller,
   options: Options,
   { keysOnly, format }: RowFormat,
-): Soon<Reply> {
+): MaybePromise<Reply> {
   const { limit = DEFAULT_PAGE_ROWS, conflicts, maxValueBytes } = options;
-  const range = { ...rangeIn(options), limit, maxBytes: maxPageBytes, keysOnly, conflicts, maxValueBytes };
+  const range = { ...parseRange(options), limit, maxBytes: maxPageBytes, keysOnly, conflicts, maxValueBytes };
   const page = readWithConsistency(service.kv, options, () => service.kv.scan(getBucket(options), range));
-  return soon(page, (found) => toPageReply(found, format));
+  return andThen(page, (found) => toPageReply(found, format));
 }
 
 function toPageReply<T>({ rows, after }: Page<T>, format: (row: T) => unknown): Reply {
@@ -346,9 +348,15 @@ async function readAllPages(
   { keysOnly, format }: RowFormat,
 ): Promise<RowsReply> {
   const { conflicts, maxValueBytes } = options;
-  const range = { ...rangeIn(options), keysOnly, conflicts, maxValueBytes, maxBytes: MAX_STREAM_PAGE_BYTES };
+  const range = {
+    ...parseRange(options),
+    keysOnly,
+    conflicts,
+    maxValueBytes,
+    maxBytes: MAX_STREAM_PAGE_BYTES,
+  };
   let remaining = options.limit ?? Infinity;
-  const read = (after?: string): Soon<Page<Row>> =>
+  const read = (after?: string): MaybePromise<Page<Row>> =>
     service.kv.scan(getBucket(options), {
       ...range,
       ...(after !== undefined && { after }),
@@ -382,7 +390,7 @@ function writeOne(
     if (result === undefined) throw new RumeurError('INTERNAL', 'the write returned no result');
     const value = show ? show(result) : result;
     if (options.acks === undefined) return { value };
-    return soon(awaitQuorum(caller.service.kv, bucket, op.key, value, options), (acked) => ({
+    return andThen(awaitQuorum(caller.service.kv, bucket, op.key, value, options), (acked) => ({
       value: acked,
     }));
   });

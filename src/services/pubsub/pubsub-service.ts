@@ -1,4 +1,4 @@
-import { matcherOf } from '../../contract/pattern.js';
+import { createMatcher } from '../../contract/pattern.js';
 import type { TopicMessage } from '../../contract/types/events.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { Delivery } from '../../replica/core/inputs-and-effects.js';
@@ -34,7 +34,7 @@ export class PubSubService implements EngineListener {
    */
   subscribe(pattern: string, listener: (message: TopicMessage) => void): () => void {
     checkWatchCount(this.#subscribers.size);
-    const subscriber = { matches: matcherOf(pattern), listener };
+    const subscriber = { matches: createMatcher(pattern), listener };
     this.#subscribers.add(subscriber);
     return () => this.#subscribers.delete(subscriber);
   }

@@ -1,5 +1,5 @@
 import { type Stamp, stampMillis } from '../../model/timestamp.js';
-import type { LatencyStats, Percentiles } from '../../contract/types/latency.js';
+import type { LatencyStats, Percentiles } from '../../contract/schemas/status.js';
 import { type ErrorCode, toRumeurError } from '../../model/base/errors.js';
 
 /** Errors that lower the success rate. Client errors and `NOT_LEADER` do not. */

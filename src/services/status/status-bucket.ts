@@ -1,5 +1,5 @@
 import { RumeurError } from '../../model/base/errors.js';
-import type { PeerSync, Status } from '../../contract/types/status.js';
+import type { PeerSync, Status } from '../../contract/schemas/status.js';
 
 /** What a status says of one bucket, if one is named. @throws RumeurError `BUCKET_UNKNOWN` */
 export function filterByBucket(full: Status, bucket: string | undefined): Status {

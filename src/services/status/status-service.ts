@@ -1,7 +1,7 @@
 import type { Config } from '../../config/config.js';
 import { allowsUnauthenticated } from '../../config/security-mode.js';
 import { formatWriteError, type Health } from '../../contract/types/health.js';
-import type { BucketStatus, Status } from '../../contract/types/status.js';
+import type { BucketStatus, Status } from '../../contract/schemas/status.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import type { Engine } from '../../runtime/engine.js';
@@ -52,9 +52,8 @@ export class StatusService {
     const replication = engine.inspector.replication();
     for (const [name, bucket] of Object.entries(replication.buckets)) {
       const expiring = ttl.count(name as BucketName);
-      bucket.keys += expiring;
-      bucket.tombstones -= expiring;
-      Object.assign(bucket, this.checkBucket(name));
+      const counts = { keys: bucket.keys + expiring, tombstones: bucket.tombstones - expiring };
+      Object.assign(bucket, counts, this.checkBucket(name));
     }
     return {
       id: engine.peerId,

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { toRumeurError } from '../../model/base/errors.js';
-import type { Told } from '../../contract/types/events.js';
+import type { FeedBatch } from '../../contract/types/events.js';
 import { DirtyKeyBuffer, type StartWatch } from './dirty-key-buffer.js';
 import { createCursorExpiredError, type FeedState, type FeedPage, type FeedReader } from './feed-reader.js';
 
@@ -30,7 +30,7 @@ export async function* streamChanges(
   reader: FeedReader,
   signal: AbortSignal,
   catchUpTimeoutMs = MAX_CATCH_UP_MS,
-): AsyncGenerator<Told> {
+): AsyncGenerator<FeedBatch> {
   const buffer = new DirtyKeyBuffer(source.watch);
   // Who has given up may never ask for the next one.
   signal.addEventListener('abort', buffer.close);
@@ -48,7 +48,7 @@ async function* streamPages(
   buffer: DirtyKeyBuffer,
   signal: AbortSignal,
   catchUpTimeoutMs: number,
-): AsyncGenerator<Told> {
+): AsyncGenerator<FeedBatch> {
   let isBehind = true;
   let sentAt = performance.now();
   let aheadSince: number | undefined;

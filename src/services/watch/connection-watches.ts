@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type ErrorBody, RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { Bookmark } from './bookmark.js';
 import type { Services } from '../services.js';
-import type { RowChange, Told } from '../../contract/types/events.js';
+import type { RowChange, FeedBatch } from '../../contract/types/events.js';
 import { createWatchEndedError } from './watchers.js';
 import { formatChangeContent, type ValueCodec } from '../../contract/json-text.js';
 import { createOverflowError } from '../../contract/stream-buffer.js';
@@ -83,7 +83,7 @@ export class ConnectionWatches {
     }, since);
   }
 
-  async #sendFeed(id: string, feed: AsyncIterable<Told>, raw: boolean): Promise<void> {
+  async #sendFeed(id: string, feed: AsyncIterable<FeedBatch>, raw: boolean): Promise<void> {
     for await (const { rows, cursor, isUpToDate } of feed) {
       rows.forEach((row, i) => this.#send(id, row, raw, i === rows.length - 1 ? { cursor } : {}));
       if (isUpToDate) this.#listener.change({ id, upToDate: true, cursor });

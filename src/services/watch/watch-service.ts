@@ -10,7 +10,7 @@ import type { WallClock } from '../../model/ttl.js';
 import type { KvDependencies } from '../kv/engines/bucket-engine.js';
 import { WRITERS_BUCKET } from '../../model/base/ids.js';
 import { formatWriteId } from '../kv/reads/rows.js';
-import type { RowChange, Told } from '../../contract/types/events.js';
+import type { RowChange, FeedBatch } from '../../contract/types/events.js';
 import type { RumeurError } from '../../model/base/errors.js';
 import type { CellUpdate } from '../../replica/core/inputs-and-effects.js';
 
@@ -74,7 +74,7 @@ export class WatchService implements EngineListener {
    * aborts.
    * @throws `BUCKET_UNKNOWN`, `ARGUMENT_INVALID`; the iterator throws `CURSOR_EXPIRED`
    */
-  changes(bucket: string, prefix: string, since: string, signal: AbortSignal): AsyncIterable<Told> {
+  changes(bucket: string, prefix: string, since: string, signal: AbortSignal): AsyncIterable<FeedBatch> {
     const reader = new FeedReader(this.#engine.bucket(bucket), prefix, since, this.#writerTables);
     const source: FeedSource = {
       readState: () => this.#readFeedState(bucket),

@@ -14,7 +14,7 @@ import { formatSeconds } from '../../../cli/import-export/progress.js';
 import { detectFormat } from '../../../cli/import-export/files.js';
 import type { PeerId } from '../../../src/model/base/ids.js';
 import { OPERATIONS } from '../../../src/services/dispatcher.js';
-import type { Status } from '../../../src/contract/types/status.js';
+import type { Status } from '../../../src/contract/schemas/status.js';
 
 describe('help', () => {
   test('lists every command with its aliases, and with what it or its operation does', async () => {

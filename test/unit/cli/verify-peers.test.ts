@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { formatComparisons } from '../../../cli/verify-peers.js';
-import type { BucketComparison } from '../../../src/contract/types/comparison.js';
+import type { BucketComparison } from '../../../src/contract/schemas/status.js';
 import type { PeerId } from '../../../src/model/base/ids.js';
 
 const EQUAL: BucketComparison = {

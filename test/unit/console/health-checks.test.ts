@@ -5,7 +5,7 @@ import type {
   BucketSummary,
   ClusterStatus,
   ClusterPeer,
-} from '../../../src/contract/types/diagnostics.js';
+} from '../../../src/contract/schemas/diagnostics.js';
 import type { PeerId } from '../../../src/model/base/ids.js';
 import { DIAL_FAILURES } from '../../../src/net/disconnect-reasons.js';
 

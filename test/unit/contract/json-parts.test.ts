@@ -1,16 +1,16 @@
 import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { memberText, partsOf } from '../../../src/contract/json-parts.js';
+import { memberText, splitJson } from '../../../src/contract/json-parts.js';
 
 const anyJson = fc.json({ maxDepth: 4 }).map((text) => text.replace(/([,:])/g, '$1 '));
 
 test('the items of an array are cut as they stand', () => {
   fc.assert(
     fc.property(fc.array(anyJson), (items) => {
-      expect(partsOf(`[${items.join(',')}]`)).toEqual(items);
+      expect(splitJson(`[${items.join(',')}]`)).toEqual(items);
     }),
   );
-  expect(partsOf(' [ ] ')).toEqual([]);
+  expect(splitJson(' [ ] ')).toEqual([]);
 });
 
 test('the text of a member is found, the last one of its name', () => {

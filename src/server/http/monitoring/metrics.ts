@@ -5,8 +5,7 @@ import type { TableUsage } from '../../../model/base/table-registry.js';
 import type { Leadership } from '../../../model/consensus/leadership.js';
 import { MEMORY_STATES } from '../../../model/memory-state.js';
 import type { Dispatcher, Services } from '../../../services/dispatcher.js';
-import type { PeerInfo, PeerSync, Status } from '../../../contract/types/status.js';
-import type { Percentiles } from '../../../contract/types/latency.js';
+import type { PeerInfo, PeerSync, Status, Percentiles } from '../../../contract/schemas/status.js';
 
 /** From a read in memory to a disk that takes its time, seconds. */
 const DURATIONS = [0.0001, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 5];

@@ -1,5 +1,5 @@
 import type { Config } from '../../../config/config.js';
-import type { Soon } from '../../../contract/maybe-promise.js';
+import type { MaybePromise } from '../../../contract/maybe-promise.js';
 import type { CommitOptions, IncrementResult } from '../../../contract/types/options.js';
 import type { WriteResult } from '../../../contract/types/rows.js';
 import { RumeurError } from '../../../model/base/errors.js';
@@ -20,7 +20,7 @@ import type { ReadContext } from '../reads/read-context.js';
  */
 export interface BucketEngine {
   /** Runs `read` when earlier writes are readable. It runs synchronously if no write is pending. */
-  whenReadable<T>(read: () => Soon<T>): Soon<T>;
+  whenReadable<T>(read: () => MaybePromise<T>): MaybePromise<T>;
   /** Writes one commit, and returns one result for each op. */
   write(ops: readonly WriteOp[], options?: CommitOptions): Promise<WriteResult[]>;
   /** Required for the feature `counters`. */

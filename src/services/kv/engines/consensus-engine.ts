@@ -1,5 +1,5 @@
 import { withIdempotencyKey } from '../../../contract/arguments.js';
-import type { Soon } from '../../../contract/maybe-promise.js';
+import type { MaybePromise } from '../../../contract/maybe-promise.js';
 import type { CommitOptions, IncrementResult } from '../../../contract/types/options.js';
 import type { WriteResult } from '../../../contract/types/rows.js';
 import type {
@@ -27,7 +27,7 @@ export class ConsensusEngine implements BucketEngine {
     this.#latency = latency;
   }
 
-  whenReadable<T>(read: () => Soon<T>): Soon<T> {
+  whenReadable<T>(read: () => MaybePromise<T>): MaybePromise<T> {
     return this.#bucket.whenReadable(read);
   }
 

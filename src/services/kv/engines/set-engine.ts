@@ -1,5 +1,5 @@
 import { withIdempotencyKey } from '../../../contract/arguments.js';
-import type { Soon } from '../../../contract/maybe-promise.js';
+import type { MaybePromise } from '../../../contract/maybe-promise.js';
 import type { WriteResult, MemberRange, Page } from '../../../contract/types/rows.js';
 import { checkKeyPart } from '../../../contract/values.js';
 import type { SetMembersOp } from '../../../model/consensus/proposal.js';
@@ -32,7 +32,7 @@ export class SetEngine implements BucketEngine {
     this.#dependencies = dependencies;
   }
 
-  whenReadable<T>(read: () => Soon<T>): Soon<T> {
+  whenReadable<T>(read: () => MaybePromise<T>): MaybePromise<T> {
     return this.#afterDeletes(() => this.#gossip.whenReadable(read));
   }
 
@@ -56,7 +56,7 @@ export class SetEngine implements BucketEngine {
     return results.filter(({ found }) => found !== areIn).length;
   }
 
-  #afterDeletes<T>(run: () => Soon<T>): Soon<T> {
+  #afterDeletes<T>(run: () => MaybePromise<T>): MaybePromise<T> {
     return this.#lastDelete ? this.#lastDelete.then(run) : run();
   }
 
@@ -103,7 +103,7 @@ const MEMBERS_PER_COMMIT = 1000;
  * @throws what `remove` does; where that was not the first commit, the message says how many are gone
  */
 export async function deleteSet(
-  membersOf: (range: MemberRange) => Page<string>,
+  parseMembers: (range: MemberRange) => Page<string>,
   remove: (members: readonly string[]) => Promise<readonly OpResult[]>,
 ): Promise<WriteResult> {
   let last: WriteResult = { found: false };
@@ -112,7 +112,7 @@ export async function deleteSet(
   let after: string | undefined;
   do {
     const limit = MEMBERS_PER_COMMIT - batch.length;
-    const page = membersOf(after === undefined ? { limit } : { limit, after });
+    const page = parseMembers(after === undefined ? { limit } : { limit, after });
     batch.push(...page.rows);
     ({ after } = page);
     if (batch.length < MEMBERS_PER_COMMIT && after !== undefined) {

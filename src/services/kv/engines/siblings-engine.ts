@@ -1,4 +1,4 @@
-import type { Soon } from '../../../contract/maybe-promise.js';
+import type { MaybePromise } from '../../../contract/maybe-promise.js';
 import type { WriteResult } from '../../../contract/types/rows.js';
 import type { Cell } from '../../../model/cell.js';
 import type { WriteOp, LocalOp, WriteContext } from '../../../model/write-op.js';
@@ -28,7 +28,7 @@ export class SiblingsEngine implements BucketEngine {
     this.#limit = new SiblingLimiter(limits.siblings, (_bucket, key) => this.#readCell(key));
   }
 
-  whenReadable<T>(read: () => Soon<T>): Soon<T> {
+  whenReadable<T>(read: () => MaybePromise<T>): MaybePromise<T> {
     return this.#gossip.whenReadable(read);
   }
 

@@ -21,7 +21,7 @@ import {
 } from './rows.js';
 import { PageBuilder } from './page-builder.js';
 import type { MemberRange, Page, Row, ScanRange, Siblings } from '../../../contract/types/rows.js';
-import { type Soon, soon } from '../../../contract/maybe-promise.js';
+import { type MaybePromise, andThen } from '../../../contract/maybe-promise.js';
 import { SetReader, type SlicedRead, SlicedReadRunner } from './set-reader.js';
 import { SnapshotView } from '../snapshots/snapshot-view.js';
 import type { Policy } from '../../../model/policies/policy.js';
@@ -72,8 +72,8 @@ export class Reader {
     return [...this.#getView().cells(name, { prefix: toRecordId(idempotencyKey) })].flat();
   }
 
-  read(bucket: BucketState, key: string): Soon<string | undefined> {
-    if (bucket.policy.storesMembers) return soon(this.#readSet(bucket, key), (row) => row?.value);
+  read(bucket: BucketState, key: string): MaybePromise<string | undefined> {
+    if (bucket.policy.storesMembers) return andThen(this.#readSet(bucket, key), (row) => row?.value);
     return this.#readVisible(bucket, key)?.value;
   }
 
@@ -82,13 +82,13 @@ export class Reader {
   }
 
   /** A value with its version and timestamp. */
-  entry(bucket: BucketState, key: string): Soon<Row | undefined> {
+  entry(bucket: BucketState, key: string): MaybePromise<Row | undefined> {
     if (bucket.policy.storesMembers) return this.#readSet(bucket, key);
     const visible = this.#readVisible(bucket, key);
     return visible && addTags(toVisibleRow(key, visible), visible.entry);
   }
 
-  #readSet(bucket: BucketState, key: string): Soon<Row | undefined> {
+  #readSet(bucket: BucketState, key: string): MaybePromise<Row | undefined> {
     return this.#checkComplete().#slicedReads.run(
       this.#readAtOneMoment(bucket, (sets) => sets.entry(bucket, key)),
     );
@@ -162,7 +162,7 @@ export class Reader {
     return this.#sets.memberCells(bucket, key, after);
   }
 
-  scan(bucket: BucketState, range: ScanRange): Soon<Page<Row>> {
+  scan(bucket: BucketState, range: ScanRange): MaybePromise<Page<Row>> {
     this.#checkComplete();
     const { firstKey, storesMembers } = bucket.policy;
     if ((range.from ?? '') < firstKey) return this.#scanValues(bucket, { ...range, from: firstKey });

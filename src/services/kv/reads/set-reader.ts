@@ -9,7 +9,7 @@ import { PageBuilder } from './page-builder.js';
 import { toRow } from './rows.js';
 import type { MemberRange, Page, Row, ScanRange } from '../../../contract/types/rows.js';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { Soon } from '../../../contract/maybe-promise.js';
+import type { MaybePromise } from '../../../contract/maybe-promise.js';
 
 /** The members of a set that are shown as one value, or on one page: bytes of their JSON text. */
 const MAX_SET_BYTES = 8 * 2 ** 20;
@@ -200,7 +200,7 @@ export class SlicedReadRunner {
    * completes synchronously.
    * @throws `OVERLOADED`
    */
-  run<T>(work: Generator<undefined, T, undefined>): Soon<T> {
+  run<T>(work: Generator<undefined, T, undefined>): MaybePromise<T> {
     const first = work.next();
     if (first.done === true) return first.value;
     if (this.#running < MAX_SLICED_READS) return this.#resume(work);

@@ -5,7 +5,7 @@ import type { BucketName } from '../../../model/base/ids.js';
 import type { Stamp } from '../../../model/timestamp.js';
 import { processHeap } from '../../../runtime/js-heap.js';
 import { PrefixIndex } from '../../../model/base/prefix-index.js';
-import { type InvalidateFilter, matcherOf, prefixIn } from '../../../contract/pattern.js';
+import { type InvalidateFilter, createMatcher, getCommonPrefix } from '../../../contract/pattern.js';
 
 /** How long a rule applies to arriving writes, in milliseconds. */
 export const RULE_LIFETIME_MS = 60_000;
@@ -23,7 +23,7 @@ const MATCHING_FACTOR = 50;
 export type Selector = (key: string, tags: readonly string[]) => boolean;
 
 export function buildSelector({ tag, prefix = '', pattern = '*' }: InvalidateFilter): Selector {
-  const matches = matcherOf(pattern);
+  const matches = createMatcher(pattern);
   return (key, tags) => key.startsWith(prefix) && matches(key) && (tag === undefined || tags.includes(tag));
 }
 
@@ -90,7 +90,7 @@ export class InvalidationRules {
       caller,
       bytes,
       table: filter.tag === undefined ? tables.byKey : tables.byTag,
-      prefix: filter.tag ?? prefixIn(filter),
+      prefix: filter.tag ?? getCommonPrefix(filter),
       selects: buildSelector(filter),
       before,
       expiresAt: this.#clock() + RULE_LIFETIME_MS,

@@ -7,7 +7,7 @@ import { type WallClock, getExpiry, hasValue } from '../../../model/ttl.js';
 import { createStamp } from '../../../model/timestamp.js';
 import type { CellUpdate } from '../../../replica/core/inputs-and-effects.js';
 import type { StoreView } from '../../../replica/state/store-interface.js';
-import { type InvalidateFilter, prefixIn } from '../../../contract/pattern.js';
+import { type InvalidateFilter, getCommonPrefix } from '../../../contract/pattern.js';
 import type { WriteOp } from '../../../model/write-op.js';
 import type { Reads, WriteResult } from '../../../contract/types/rows.js';
 import { writeInParts } from '../writes/split-batch.js';
@@ -123,7 +123,12 @@ export class Invalidations {
       for (let i = 0; i < tagged.length; i += KEYS_PER_COMMIT) yield tagged.slice(i, i + KEYS_PER_COMMIT);
       return;
     }
-    const range = { prefix: prefixIn(filter), limit: KEYS_PER_COMMIT, keysOnly: true, withExpired: true };
+    const range = {
+      prefix: getCommonPrefix(filter),
+      limit: KEYS_PER_COMMIT,
+      keysOnly: true,
+      withExpired: true,
+    };
     for (let after: string | undefined, more = true; more; more = after !== undefined) {
       const page = await this.#store.scan(bucket, after === undefined ? range : { ...range, after });
       yield page.rows.map(({ key }) => key);

@@ -1,7 +1,7 @@
 import { RumeurError } from '../../../model/base/errors.js';
 import type { Quorum } from '../../../model/quorum.js';
 import type { Given } from '../../../contract/arguments.js';
-import type { PeerRef } from '../../../contract/types/explanation.js';
+import type { PeerRef } from '../../../contract/schemas/common.js';
 import type { PolicyCapabilities } from '../../../model/policies/policy.js';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { OriginId } from '../../../model/base/ids.js';

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { resolvePeerTarget } from '../../../../src/services/cluster/peer-target.js';
 import { isSameAddress } from '../../../../src/model/base/addresses.js';
-import type { PeerInfo } from '../../../../src/contract/types/status.js';
+import type { PeerInfo } from '../../../../src/contract/schemas/status.js';
 import type { PeerId } from '../../../../src/model/base/ids.js';
 
 const ID = 'self-0000000000000000' as PeerId;

@@ -7,7 +7,7 @@ import {
   createRepairStats,
   type RepairReport,
 } from '../../../../src/replica/core/repair-result.js';
-import type { BucketComparison } from '../../../../src/contract/types/comparison.js';
+import type { BucketComparison } from '../../../../src/contract/schemas/status.js';
 import { toBucketComparison } from '../../../../src/services/cluster/verify.js';
 import { getPolicy } from '../../../../src/model/policies/registry.js';
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import type { LinkId } from '../../../../src/model/base/ids.js';
-import type { PeerState, PeerSync } from '../../../../src/contract/types/status.js';
+import type { PeerState, PeerSync } from '../../../../src/contract/schemas/status.js';
 import { listPeerLags } from '../../../../src/runtime/inspection/replication-lag.js';
 import { buildBucketStatuses } from '../../../../src/runtime/inspection/bucket-status.js';
 import { listPeers, describeOverlay } from '../../../../src/runtime/inspection/peer-list.js';

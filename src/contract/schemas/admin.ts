@@ -1,0 +1,60 @@
+/* The replies about locks, quorum recovery, invitations and tokens. */
+import * as z from 'zod';
+import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
+import { count, type Infer } from './common.js';
+
+export const lockGrant = z.strictObject({
+  fencingToken: count.describe(
+    'only rises: the guarded resource should reject one below the highest it has seen',
+  ),
+  ttlMs: count.describe('how long the lock is held, counted from before the request'),
+});
+export const lockWaiter = z.strictObject({
+  name: z.string(),
+  mode: z.enum(['exclusive', 'shared']),
+  by: z.string(),
+});
+export const lockHolder = lockWaiter.extend({ fencingToken: count });
+
+export const quorumRecovery = z.strictObject({
+  commitIndex: count,
+  uncommitted: count,
+  complete: z.boolean(),
+  missing: z.array(z.string()),
+}) satisfies z.ZodType<QuorumRecoveryResult>;
+
+export const inviteResult = z.strictObject({
+  /** `rumeur://host:port/#...`: address, fingerprint and secret. */
+  invitation: z.string(),
+  /** Milliseconds since 1970. */
+  expiresAt: z.number(),
+});
+/** An invitation, with which one peer can become a member. @interface */
+export type InviteResult = Infer<typeof inviteResult>;
+
+export const identity = z.strictObject({
+  /** The name of the token; `null` without a token. */
+  name: z.string().nullable(),
+  grants: z.array(z.string()),
+  expiresAt: z.number().nullable(),
+});
+/** The result of `whoami`. @interface */
+export type Identity = Infer<typeof identity>;
+
+export const tokenInfo = z.strictObject({
+  /** Distinguishes tokens of the same name. It is not a secret. */
+  id: z.string(),
+  name: z.string(),
+  createdAt: z.number(),
+  grants: z.array(z.string()),
+  expiresAt: z.number().nullable(),
+});
+/** What all peers know about a token. Times are milliseconds since 1970. @interface */
+export type TokenInfo = Infer<typeof tokenInfo>;
+
+export const newToken = tokenInfo.extend({
+  /** The secret. No peer stores it, so only this result contains it. */
+  token: z.string().describe('the secret, which only this reply contains'),
+});
+/** A token that was just created. @interface */
+export type NewToken = Infer<typeof newToken>;

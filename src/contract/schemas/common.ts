@@ -1,0 +1,63 @@
+/* The building blocks of the output schemas. */
+import * as z from 'zod';
+import { ERROR_CODES } from '../../model/base/errors.js';
+import type { PeerId } from '../../model/base/ids.js';
+import { type Leadership, VOTER_STATES } from '../../model/consensus/leadership.js';
+import { POLICIES } from '../../model/policies/policy.js';
+
+/** The read-only type of the values that a schema accepts. */
+export type Infer<S extends z.ZodType> = ReadonlyDeep<z.output<S>>;
+
+/** A branded id is a string that also extends `object`. */
+type ReadonlyDeep<T> = T extends string
+  ? T
+  : T extends object
+    ? { readonly [K in keyof T]: ReadonlyDeep<T[K]> }
+    : T;
+
+export const count = z.int().min(0);
+export const peerId = z.string() as unknown as z.ZodType<PeerId>;
+export const policy = z.enum(POLICIES);
+export const code = z.enum(ERROR_CODES);
+
+export const reply = <T extends z.ZodType>(value: T): z.ZodObject<{ value: T }> => z.strictObject({ value });
+
+export const peerRef = z.strictObject({
+  id: peerId,
+  /** `null` if the name is not known. */
+  name: z.string().nullable(),
+});
+/** The id and the name of a peer. @interface */
+export type PeerRef = Infer<typeof peerRef>;
+
+export const writeError = z.object({ code, message: z.string(), hint: z.string().exactOptional() });
+/** The error that a write would get now. `hint` says what to do. @interface */
+export type WriteError = Infer<typeof writeError>;
+
+export const replacedMember = z.object({ id: peerId, name: z.string() });
+/**
+ * The former identity of a peer that came back with an empty or copied data directory. Until it is evicted,
+ * `acks` counts it and tombstones wait for it.
+ * @interface
+ */
+export type ReplacedMember = Infer<typeof replacedMember>;
+
+export const role = z.enum(['leader', 'follower', 'candidate']);
+export const nodeRole = role.exactOptional().describe('of this peer, in a bucket with a leader');
+
+const leader = z.strictObject({ id: peerId, name: z.string(), url: z.string().nullable() });
+const voters = z.array(leader.extend({ linked: z.boolean(), state: z.enum(VOTER_STATES) }));
+/** The replica builds this value, and may not import the contract. So the type is in the model. */
+export const leadership = z.strictObject({
+  role,
+  term: count,
+  leader: leader.nullable(),
+  voters,
+  failureTolerance: z.int().describe('how many more voters may fail; negative without a quorum'),
+  nextVoters: voters.exactOptional(),
+  votedFor: z.string().exactOptional(),
+  election: z.strictObject({ preVote: z.boolean(), votes: z.array(z.string()) }).exactOptional(),
+  commitIndex: count,
+  uncommitted: count,
+  warning: z.string().exactOptional(),
+}) satisfies z.ZodType<Leadership>;

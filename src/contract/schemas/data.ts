@@ -1,0 +1,125 @@
+/* The replies about keys, as they travel on the wire. The library decodes their values. */
+import * as z from 'zod';
+import { count, type Infer, peerRef, policy, reply } from './common.js';
+
+const key = z.string();
+const tags = z.array(z.string()).exactOptional();
+const found = z.boolean().describe('whether there is a value');
+const omitted = count.exactOptional().describe('instead of a value beyond `maxValueBytes`: its bytes');
+
+export const value = z.unknown().describe('any JSON');
+/** A JSON value, or the size of a binary one. */
+export const valueFields = { value: value.optional(), bytes: count.exactOptional() };
+
+export const written = {
+  version: z.string().describe('the identity of the write'),
+  timestamp: z.string().describe('its hybrid logical clock, 16 hex digits'),
+};
+export const changed = {
+  found,
+  version: written.version.exactOptional(),
+  timestamp: written.timestamp.exactOptional(),
+};
+export const ackedBy = z
+  .array(peerRef)
+  .exactOptional()
+  .describe('with `acks`: the peers that have it on disk');
+
+export const row = z.strictObject({
+  key,
+  ...valueFields,
+  ...written,
+  siblings: count.exactOptional(),
+  expiresAt: z.number().exactOptional(),
+  tags,
+});
+export const listedRow = row.extend({
+  by: z.string().exactOptional().describe('the name of the peer that wrote it, if that is known'),
+  omitted,
+});
+export const siblings = z.strictObject({
+  key,
+  values: z.array(z.strictObject({ ...valueFields, ...written })),
+});
+
+export const change = z.strictObject({
+  bucket: z.string(),
+  ...row.shape,
+  deleted: z.literal(true).exactOptional().describe('nothing is left under the key'),
+  member: z.string().exactOptional().describe('in a set: the member that was added or removed'),
+  added: z.boolean().exactOptional(),
+});
+
+/** The reply of a read of one key. */
+export const lookup = <T extends z.ZodType>(shown: T): z.ZodObject<{ value: T }> =>
+  reply(shown).extend({
+    found,
+    context: z.string().nullable().exactOptional().describe('with `siblings`: a write with it replaces them'),
+  });
+
+/** The reply of a paged read. */
+export const page = <T extends z.ZodType>(shown: T): z.ZodObject<{ value: z.ZodArray<T> }> =>
+  reply(z.array(shown)).extend({
+    more: z.literal(true).exactOptional().describe('there may be more'),
+    after: z.string().exactOptional().describe('with `more`: where the next page begins'),
+  });
+
+const explainedArrival = z.strictObject({
+  /** Milliseconds since 1970. */
+  at: z.number(),
+  /**
+   * `written` here, `committed` by the voters of its bucket, or sent by `peer`: by gossip (`push`), by
+   * anti-entropy (`delta`) or by `repair`.
+   */
+  via: z.enum(['written', 'committed', 'push', 'delta', 'repair']),
+  peer: peerRef.exactOptional(),
+});
+/** When and how a write reached this peer. @interface */
+export type ExplainedArrival = Infer<typeof explainedArrival>;
+
+const explainedWrite = z.strictObject({
+  ...written,
+  /** In a set: the member that it added or removed. */
+  member: z.string().exactOptional(),
+  /** When the value expires, in milliseconds since 1970. */
+  expiresAt: z.number().exactOptional(),
+  /** The remaining TTL of a current write; 0 once it has expired. */
+  ttlMs: count.exactOptional(),
+  /** The number of tags of a current write, if it has any. */
+  tags: count.exactOptional(),
+  /** The time in the timestamp, in milliseconds since 1970. `null` in a leader bucket, which numbers writes. */
+  time: z.number().nullable(),
+  writerId: z.string(),
+  /** The peer that uses, or used, this writer id; `null` if unknown. */
+  peer: peerRef.nullable(),
+  /** `null` if it arrived before this peer started, or too long ago. */
+  received: explainedArrival.nullable(),
+});
+/** A write, as `explain` reports it. @interface */
+export type ExplainedWrite = Infer<typeof explainedWrite>;
+
+const replacedWrite = explainedWrite.extend({
+  /**
+   * The first 200 bytes of the JSON text; `null` for a delete. Empty when the peer no longer has the text.
+   * The peer erases the previews of a key when the key is deleted or gets a TTL.
+   */
+  preview: z.string().nullable(),
+  /** Bytes of the whole text; 0 without a preview. */
+  bytes: count,
+  /** Milliseconds since 1970. */
+  replacedAt: z.number(),
+});
+/** A write that a later one replaced at this peer. @interface */
+export type ReplacedWrite = Infer<typeof replacedWrite>;
+
+export const explanation = z.strictObject({
+  bucket: z.string(),
+  key,
+  policy,
+  writes: z.array(
+    explainedWrite.extend({ ...valueFields, omitted, deleted: z.literal(true).exactOptional() }),
+  ),
+  replaced: z.array(replacedWrite),
+  context: z.string().exactOptional(),
+  more: z.boolean(),
+});
