@@ -66,8 +66,11 @@ export function createKeyReader(guard: CallGuard, schema?: StandardSchema): KeyR
         found === true ? decodeRow(schema, value as Row) : undefined,
       ),
     has: (key, options) => guard.call(READ, 'entry', [key], options, ({ found }) => found),
-    getMany: (keys, options) =>
-      guard.run(options, () => Promise.all(listOf(keys, 'keys').map((key) => reader.get(key, options)))),
+    getMany(keys, options) {
+      const decodeAll = ({ value: rows }: Reply): MaybePromise<unknown[]> =>
+        waitForAll((rows as Row[]).map(({ key, value }) => value && decode(schema, key, value)));
+      return guard.call(READ, 'getMany', () => [listOf(keys, 'keys')], options, decodeAll);
+    },
     smembers: (key, options) => list('smembers', [key], options, (member) => member),
     keys: (range) => list('keys', [], range, (key) => key),
     // The name of the writer (`by`) is not part of a `KeyValue`.

@@ -78,6 +78,8 @@ const MATRIX: readonly Row[] = [
   ['bk', ['decr', 'me/1', carts], 'POST /key/me/1/decr?bucket=carts'],
   ['bk', ['sadd', 'me/1', 'x', sets], 'POST /key/me/1/members?bucket=sets', ['x']],
   ['bk', ['srem', 'me/1', 'x', sets], 'POST /key/me/1/members/remove?bucket=sets', ['x']],
+  ['rbkR', ['getMany', ['me/1'], carts], 'POST /get-many?bucket=carts', ['me/1']],
+  ['R', ['getMany', ['me/1', 'you/1'], carts], 'POST /get-many?bucket=carts', ['me/1', 'you/1']],
   ['rbkR', ['smembers', 'me/1', sets], 'GET /members/me/1?bucket=sets'],
   ['tW', ['publish', 'me/1', 1], 'POST /topics/me/1', 1],
   ['tR', ['subscribe', 'me/*'], 'GET /topics/me/*'],

@@ -15,10 +15,12 @@ import {
   VALUE,
   withIdempotencyKey,
 } from '../../contract/arguments.js';
-import { DEFAULT_PAGE_ROWS, MAX_PAGE_BYTES } from '../../contract/limits.js';
+import { DEFAULT_PAGE_ROWS, MAX_LIST, MAX_PAGE_BYTES } from '../../contract/limits.js';
 import { andThen } from '../../contract/maybe-promise.js';
 import type { Reply } from '../../contract/operation.js';
 import { getBucket, type Options, pickOptions } from '../../contract/options.js';
+import type { Argument } from '../../contract/parameters.js';
+import { listOf } from '../../contract/values.js';
 import { listVisibleBuckets } from '../auth/allow-all.js';
 import { readWithConsistency } from '../consensus/linearizable-read.js';
 import { type Caller, defineOperation, type Operation, type RowsReply } from '../operation.js';
@@ -28,6 +30,14 @@ import type { WriteOp } from '../../model/write-op.js';
 import { runInvalidate } from './writes/bulk-delete.js';
 import { clearRange } from './writes/clear.js';
 import { awaitBatchQuorum, awaitQuorum } from './writes/write-quorum.js';
+
+const KEYS: Argument<string[]> = {
+  name: '[keys]',
+  description: `at most ${MAX_LIST} keys`,
+  example: ['Ville', 'Pays'],
+  schema: () => z.array(KEY.schema()).max(MAX_LIST),
+  parse: (given, context, options) => listOf(given, 'keys').map((key) => KEY.parse(key, context, options)),
+};
 
 const RANGE = ['prefix', 'from', 'to'] as const;
 const PAGE = [...RANGE, 'after', 'reverse', 'limit'] as const;
@@ -119,6 +129,28 @@ export const KV_OPERATIONS: readonly Operation[] = [
     },
     handler: (caller, [key], options) =>
       readWithConsistency(caller.service.kv, options, () => readEntry(caller, key, options)),
+  }),
+  defineOperation({
+    name: 'getMany',
+    summary: 'reads up to 1,000 values at one moment',
+    args: [KEYS],
+    options: pickOptions('bucket', 'raw', 'consistency'),
+    output: ({ reply, valueFields }) =>
+      reply(z.array(z.strictObject({ key: z.string(), found: z.boolean(), ...valueFields }))),
+    access: 'read',
+    resource: 'keyList',
+    http: { method: 'POST', path: '/get-many', list: 'values' },
+    handler: ({ service: { kv }, codec }, [keys], options) =>
+      andThen(
+        readWithConsistency(kv, options, () => kv.readMany(getBucket(options), keys)),
+        (texts) => ({
+          value: texts.map((text, i) => ({
+            key: keys[i],
+            found: text !== undefined,
+            ...(text !== undefined && codec.decodeListed(text, options)),
+          })),
+        }),
+      ),
   }),
   defineOperation({
     name: 'setMany',

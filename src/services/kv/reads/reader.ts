@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { compareUtf8 } from '../../../model/base/bytes.js';
-import type { RumeurError } from '../../../model/base/errors.js';
+import { MAX_PAGE_BYTES } from '../../../contract/limits.js';
+import { RumeurError } from '../../../model/base/errors.js';
 import { type Cell, getCellKey } from '../../../model/cell.js';
 import type { Entry } from '../../../model/entry.js';
 import { excludeIdempotencyRecords, toRecordId } from '../../../model/idempotency.js';
@@ -77,8 +78,16 @@ export class Reader {
     return this.#readVisible(bucket, key)?.value;
   }
 
+  /** @throws `BATCH_TOO_LARGE` if the values have more than `MAX_PAGE_BYTES`; the rest is not read then */
   readMany(bucket: BucketState, keys: readonly string[]): Promise<(string | undefined)[]> {
-    return Promise.all(keys.map(async (key) => this.read(bucket, key)));
+    let size = 0;
+    const count = (text: string | undefined): string | undefined => {
+      if ((size += text?.length ?? 0) <= MAX_PAGE_BYTES) return text;
+      throw new RumeurError('BATCH_TOO_LARGE', `the values have more than ${MAX_PAGE_BYTES} bytes together`, {
+        hint: 'read fewer keys at once',
+      });
+    };
+    return Promise.all(keys.map(async (key) => andThen(size > MAX_PAGE_BYTES ? undefined : this.read(bucket, key), count)));
   }
 
   /** A value with its version and timestamp. */
