@@ -55,10 +55,10 @@ export class Client {
   async askWithin<T>(ms: number | undefined, event: string, ...args: unknown[]): Promise<Answer<T>> {
     const message = `${new URL(this.url).host} does not answer`;
     if (!this.#connection.isOpen) await this.#open(message);
-    return this.#connection.callWithin<T>(ms ?? REPLY_TIMEOUT_MS, event, ...args).catch((error: unknown) => {
+    return this.#connection.callWithin(ms ?? REPLY_TIMEOUT_MS, event, ...args).catch((error: unknown) => {
       const hint = 'a write may still be made, so look before you repeat it';
       throw isUnanswered(error) ? new RumeurError('OUTCOME_UNKNOWN', message, { hint }) : error;
-    });
+    }) as Promise<Answer<T>>;
   }
 
   async #open(unreachableMessage: string): Promise<void> {

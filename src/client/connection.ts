@@ -98,16 +98,12 @@ export class Connection {
    * @throws the peer's error; `TIMEOUT` without a reply; `PEER_UNREACHABLE` without a connection. The last two
    * have `details.sent` if the peer may have received the event.
    */
-  call<T = unknown>(event: string, ...args: readonly unknown[]): Promise<Reply & { readonly value: T }> {
+  call(event: string, ...args: readonly unknown[]): Promise<Reply> {
     return this.callWithin(this.#options.timeoutMs, event, ...args);
   }
 
   /** Like `call`, with its own time limit in milliseconds. A disconnect also ends a wait of `Infinity`. */
-  async callWithin<T = unknown>(
-    timeoutMs: number,
-    event: string,
-    ...args: readonly unknown[]
-  ): Promise<Reply & { readonly value: T }> {
+  async callWithin(timeoutMs: number, event: string, ...args: readonly unknown[]): Promise<Reply> {
     if (!this.isOpen) throw this.#buildDisconnectError(event, false);
     const reply: unknown = await this.socket
       .timeout(Math.min(timeoutMs, MAX_TIMER_MS))
@@ -120,7 +116,7 @@ export class Connection {
           details: { sent: true },
         });
       });
-    if (isRecord(reply) && reply['ok'] === true && 'value' in reply) return reply as { value: T };
+    if (isRecord(reply) && reply['ok'] === true && 'value' in reply) return reply as { value: unknown };
     if (isRecord(reply) && reply['ok'] === false) throw this.parseError(reply['error']);
     throw new RumeurError('INTERNAL', `${this.url} sent an invalid reply to ${event}`, {
       hint: 'check that it is a Rumeur peer of this version',

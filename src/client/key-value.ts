@@ -46,14 +46,14 @@ function decodeRow(
 }
 
 export function createKeyReader(guard: CallGuard, schema?: StandardSchema): KeyReader {
-  const list = <R, T>(
+  const list = <T>(
     name: string,
     args: unknown[],
     options: unknown,
-    toItem: (row: R) => MaybePromise<T>,
+    toItem: (row: never) => MaybePromise<T>,
   ) => {
     const request = (page: object) => guard.call(READ, name, args, options, (reply) => reply, page);
-    const open = () => readRows<R>(request, isRecord(options) ? options['limit'] : undefined);
+    const open = () => readRows<never>(request, isRecord(options) ? options['limit'] : undefined);
     return createStream(open, options, toItem);
   };
   const reader: Untyped<KeyReader> = {

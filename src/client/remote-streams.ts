@@ -56,8 +56,8 @@ export class RemoteStreams {
       this.#buffers.delete(buffer);
       stop();
     };
-    const buffer: StreamBuffer<StreamItem> = new StreamBuffer((given) => ((push = given), onEnd), {
-      getCursor: () => this.#startCursors.get(buffer),
+    const buffer = new StreamBuffer<StreamItem>((given) => ((push = given), onEnd), {
+      getCursor: (): string | undefined => this.#startCursors.get(buffer),
     });
     const receive = (item: StreamItem): void => {
       if ('error' in item) return buffer.fail(this.#connection.parseError(item['error']));

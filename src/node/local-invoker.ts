@@ -51,8 +51,8 @@ function toItem(change: RowChange): StreamItem {
 
 function openWatch({ watch }: Services, bucket: string, prefix: string): StreamSource {
   const bookmark = new Bookmark(() => watch.cursor(bucket, prefix));
-  const buffer: StreamBuffer<StreamItem> = new StreamBuffer(
-    (push) => {
+  const buffer = new StreamBuffer<StreamItem>(
+    (push): (() => void) => {
       const onChange = (change: RowChange): void => {
         bookmark.told();
         push(toItem(change), change.key.length + (change.value?.length ?? 0));

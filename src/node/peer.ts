@@ -110,7 +110,10 @@ function createPeer(node: PeerNode): Peer {
       run('snapshot', [], options, async () => {
         const { reads, end } = await services.kv.snapshot();
         // The operations of a `KeyReader` use only the `Reads` of the key-value service.
-        const invoker = createLocalInvoker(dispatcher, close, { ...services, kv: reads as Services['kv'] });
+        const invoker = createLocalInvoker(dispatcher, close, {
+          ...services,
+          kv: reads,
+        } as unknown as Services);
         return {
           ...createKeyReader(new CallGuard(invoker, guard.lifetime)),
           close: end,

@@ -211,7 +211,10 @@ describe('many keys', () => {
   test('are read at one moment, and null differs from a missing key', async () => {
     await ask('POST', '/batch', [{ key: 'g/1', value: null }]);
     expect((await ask('POST', '/get-many', ['g/1', 'g/2'])).body).toEqual({
-      values: [{ key: 'g/1', found: true, value: null }, { key: 'g/2', found: false }],
+      values: [
+        { key: 'g/1', found: true, value: null },
+        { key: 'g/2', found: false },
+      ],
     });
     await ask('DELETE', '/key/g/1');
   });

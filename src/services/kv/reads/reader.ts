@@ -87,7 +87,9 @@ export class Reader {
         hint: 'read fewer keys at once',
       });
     };
-    return Promise.all(keys.map(async (key) => andThen(size > MAX_PAGE_BYTES ? undefined : this.read(bucket, key), count)));
+    return Promise.all(
+      keys.map(async (key) => andThen(size > MAX_PAGE_BYTES ? undefined : this.read(bucket, key), count)),
+    );
   }
 
   /** A value with its version and timestamp. */
