@@ -3,7 +3,7 @@ import prettier from 'eslint-config-prettier';
 import tseslint from 'typescript-eslint';
 
 export default tseslint.config(
-  { ignores: ['dist/', 'node_modules/', 'coverage/', 'docs/api/'] },
+  { ignores: ['dist/', 'node_modules/', 'coverage/', 'docs/api/', 'docs/.vitepress/{cache,dist,.temp}/'] },
   js.configs.recommended,
   {
     files: ['**/*.{ts,tsx}'],

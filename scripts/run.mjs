@@ -29,6 +29,7 @@ const PROGRAMS = {
   },
   generate: {
     'api-docs': ['node_modules/typedoc/bin/typedoc', 'the API reference, in docs/api'],
+    reference: ['scripts/reference.mjs', 'the generated sections of docs/reference'],
     'config-schema': ['scripts/config-schema.mjs', 'docs/config.schema.json'],
     pictures: ['scripts/pictures.mjs', 'the screenshots in docs/console'],
     sbom: ['scripts/supply-chain/sbom.mjs', 'the software bill of materials, in CycloneDX on stdout'],

@@ -43,7 +43,7 @@ function isBuilt() {
 }
 
 /** Sends the output to stderr, because `npm start -- --json` prints its result on stdout. */
-function runOrExit(step, command, args, options = {}) {
+export function runOrExit(step, command, args, options = {}) {
   // After Ctrl-C, npm removes what it has unpacked. Wait for that, or it would damage the next install.
   const ignoreSignal = () => undefined;
   process.on('SIGINT', ignoreSignal);
@@ -56,18 +56,19 @@ function runOrExit(step, command, args, options = {}) {
   process.exit(status ?? 1);
 }
 
-function install() {
+export function installDependencies(folder = '.') {
+  const cwd = join(ROOT, folder);
   console.error('Installing the dependencies with npm ci.');
   // The build needs the development dependencies, which NODE_ENV=production would omit.
   const args = ['ci', '--include=dev', '--include=optional', '--ignore-scripts', '--no-audit'];
   const npm = process.env.npm_execpath;
-  if (npm?.endsWith('npm-cli.js')) runOrExit('npm ci', process.execPath, [npm, ...args]);
-  else runOrExit('npm ci', 'npm', args, { shell: process.platform === 'win32' });
+  if (npm?.endsWith('npm-cli.js')) runOrExit('npm ci', process.execPath, [npm, ...args], { cwd });
+  else runOrExit('npm ci', 'npm', args, { cwd, shell: process.platform === 'win32' });
 }
 
 /** Installs and builds as needed. Exits the process if a step fails. */
 export function installAndBuild() {
   const needsInstall = !isInstalled();
-  if (needsInstall) install();
+  if (needsInstall) installDependencies();
   if (needsInstall || !isBuilt()) runOrExit('The build', process.execPath, ['scripts/build.mjs']);
 }

@@ -143,7 +143,7 @@ groups:
         annotations:
           summary: 'The heap of {{ $labels.instance }} is filling up, and it will soon reject new keys'
           action: Delete keys, or restart the peers one by one with a larger --max-old-space-size.
-          runbook: docs/LIMITS.md#when-the-heap-is-full
+          runbook: docs/reference/limits.md#when-the-heap-is-full
 
       - alert: RumeurMemoryFull
         expr: rumeur_memory_state >= 2
@@ -152,4 +152,4 @@ groups:
         annotations:
           summary: 'The heap of {{ $labels.instance }} is full, and it rejects new keys'
           action: Delete keys, or restart the peers one by one with a larger --max-old-space-size.
-          runbook: docs/LIMITS.md#when-the-heap-is-full
+          runbook: docs/reference/limits.md#when-the-heap-is-full

@@ -85,7 +85,7 @@ function describeUnknownField(name: string, known: readonly string[]): string {
   return near ? `unknown field; did you mean ${nearest}?` : `unknown field; known are ${known.join(', ')}`;
 }
 
-const HINT = 'docs/CONFIG.md lists every field';
+const HINT = 'docs/reference/config.md lists every field';
 
 /**
  * All problems as one error; several stand one a line below the first line of the message.

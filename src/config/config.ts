@@ -23,7 +23,7 @@ type Fields = ReadonlyDeep<z.output<typeof configSchema>>;
 export type Durability = NonNullable<Fields['durability']>;
 export type LogConfig = Fields['log'];
 
-/** A checked config with every default filled in; `docs/CONFIG.md` tells what each field is. */
+/** A checked config with every default filled in; `docs/reference/config.md` tells what each field is. */
 export interface Config extends Omit<Fields, '$schema' | 'peers' | 'buckets' | 'cluster'> {
   readonly cluster: ClusterConfig;
   /** Voters are canonical URLs. */

@@ -27,7 +27,7 @@ export async function loadConfig(
 }
 
 /**
- * A config made of environment variables alone, as `rumeur start` uses it without a file: `RUMEUR_*`, `PORT`, `NODE_ID` and `PEERS`. `docs/CONFIG.md` tells
+ * A config made of environment variables alone, as `rumeur start` uses it without a file: `RUMEUR_*`, `PORT`, `NODE_ID` and `PEERS`. `docs/reference/config.md` tells
  * their names.
  * @param variables default `process.env`
  * @param warn receives a message for each unknown variable that looks like a typo; default

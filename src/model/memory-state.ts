@@ -7,7 +7,7 @@
  */
 export const MEMORY_STATES = ['ok', 'warning', 'full', 'critical'] as const;
 
-/** How full the JavaScript heap of a peer is. docs/LIMITS.md describes each state. */
+/** How full the JavaScript heap of a peer is. docs/reference/limits.md describes each state. */
 export type MemoryState = (typeof MEMORY_STATES)[number];
 
 /** What a peer does in each state other than `ok`. Logs, errors, the CLI and the console use these texts. */

@@ -97,6 +97,9 @@ describe('the package', () => {
     expect(top(packed)).toEqual(
       [
         'CHANGELOG.md',
+        'CONTRIBUTING.md',
+        'deploy',
+        'examples',
         'LICENSE',
         'README.md',
         'SECURITY.md',
@@ -114,7 +117,7 @@ describe('the package', () => {
     expect(inDist).toEqual(
       expect.arrayContaining(['console/worker.js.gz', 'console/LICENSES.txt', 'bin/LICENSES.txt']),
     );
-    expect(packed.filter((path) => /test|\.tsbuildinfo|bench|\.rumeur/.test(path))).toEqual([]);
+    expect(packed.filter((path) => /test|\.tsbuildinfo|bench\/|\.vitepress|\.rumeur/.test(path))).toEqual([]);
   });
 
   test('stays within its limits of files and bytes', () => {

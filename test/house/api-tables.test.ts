@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { formatUsage } from '../../src/contract/operation.js';
 import { OPERATIONS } from '../../src/services/dispatcher.js';
-import { type CallForm, buildEntries } from '../../src/server/spec/reference-page/entries.js';
+import { buildEntries } from '../../src/server/spec/reference-page/entries.js';
 import { ROOT } from '../tools/markdown.js';
 
 const entries = buildEntries('http://localhost:3001', String);
@@ -18,11 +18,6 @@ const table = (head: readonly string[], rows: readonly (readonly string[])[]): s
     .map((line) => `${line.replaceAll('|  |', '| |').replaceAll('|  |', '| |')}\n`)
     .join('');
 
-const formsOf = (transport: CallForm['name']): string[][] =>
-  entries.flatMap(({ forms }) =>
-    forms.filter(({ name }) => name === transport).map(({ form, answer }) => [code(form), code(answer)]),
-  );
-
 /** What can be done, as briefly as it can be said. */
 const operations = ['read', 'write', 'admin', 'monitor'].flatMap((tag) =>
   entries
@@ -34,34 +29,24 @@ const operations = ['read', 'write', 'admin', 'monitor'].flatMap((tag) =>
     }),
 );
 
-/** Arguments, options and parameters: what has the same name and text is the same everywhere. */
-const details = new Map<string, string[]>();
-for (const { name, text, transport } of entries.flatMap((entry) => entry.details)) {
-  const former = details.get(name + text)?.[2] ?? '';
-  details.set(name + text, [code(name), text, transport ?? former]);
-}
-
 /** The tables of the docs that are made of the table of operations, by the name in the comment above each. */
 const TABLES = {
   operations: table(['', 'over HTTP', 'event'], operations),
-  requests: table(['request', 'answer'], formsOf('HTTP')),
-  events: table(['event', '`value` in the answer'], formsOf('event')),
-  details: table(['name', 'is', 'only'], [...details.values()]),
 };
 
 /** With RUMEUR_WRITE_FIGURES=1 pages are brought up to date instead of compared. */
-test.each([
-  ['README.md', ['operations']],
-  ['docs/API.md', ['requests', 'events', 'details']],
-] as const)('the tables of operations in %s are up to date', (path, names) => {
-  const file = join(ROOT, path);
-  const page = readFileSync(file, 'utf8');
-  let made = page;
-  for (const name of names) {
-    const shown = new RegExp(`(?<=<!-- made of the table of operations: ${name} -->\\n\\n)(\\|.*\\n)*`);
-    expect(page).toMatch(shown);
-    made = made.replace(shown, () => TABLES[name]);
-  }
-  if (process.env['RUMEUR_WRITE_FIGURES'] === '1') writeFileSync(file, made);
-  else expect(page).toBe(made);
-});
+test.each([['README.md', ['operations']]] as const)(
+  'the tables of operations in %s are up to date',
+  (path, names) => {
+    const file = join(ROOT, path);
+    const page = readFileSync(file, 'utf8');
+    let made = page;
+    for (const name of names) {
+      const shown = new RegExp(`(?<=<!-- made of the table of operations: ${name} -->\\n\\n)(\\|.*\\n)*`);
+      expect(page).toMatch(shown);
+      made = made.replace(shown, () => TABLES[name]);
+    }
+    if (process.env['RUMEUR_WRITE_FIGURES'] === '1') writeFileSync(file, made);
+    else expect(page).toBe(made);
+  },
+);

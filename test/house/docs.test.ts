@@ -2,7 +2,6 @@ import { describe, expect, test } from '@jest/globals';
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
-import { getExitCode } from '../../cli/exit-codes.js';
 import { listCommands } from '../../cli/command-registry.js';
 import { ERROR_CODES } from '../../src/model/base/errors.js';
 import { parseConfig } from '../../src/config/config.js';
@@ -14,7 +13,6 @@ import { longTest } from '../tools/long.js';
 import ts from 'typescript';
 
 const pages = readPages();
-const operations = readPage('docs/OPERATIONS.md');
 const readme = readPage('README.md');
 
 describe('links', () => {
@@ -27,12 +25,33 @@ describe('links', () => {
     expect(broken).toEqual([]);
   });
 
+  longTest(
+    'of the published pages lead to published files',
+    () => {
+      const args = ['pack', '--dry-run', '--ignore-scripts', '--json'];
+      const output = execFileSync('npm', args, { cwd: ROOT, encoding: 'utf8', stdio: 'pipe' });
+      const [{ files }] = JSON.parse(output) as [{ files: { path: string }[] }];
+      const paths = files.map(({ path }) => path);
+      const isPublished = (target: string): boolean =>
+        paths.some((path) => path === target || path.startsWith(posix.join(target, '/')));
+      const broken = paths
+        .filter((path) => path.endsWith('.md'))
+        .flatMap((path) =>
+          linksOf({ path, text: readFileSync(join(ROOT, path), 'utf8') })
+            .filter((link) => !isPublished(posix.join(dirname(path), link.replace(/#.*/, ''))))
+            .map((link) => `${path}: ${link}`),
+        );
+      expect(paths).toContain('docs/reference/config.md');
+      expect(broken).toEqual([]);
+    },
+    120_000,
+  );
+
   test('are found at all', () => {
-    expect(linksOf(readme)).toEqual(
-      expect.arrayContaining(['docs/overview.svg', 'docs/OPERATIONS.md#status']),
-    );
-    expect(anchorsOf(readme)).toContain('socketio-events');
-    expect(leadsSomewhere(readme, 'docs/OPERATIONS.md#no-such-heading')).toBe(false);
+    const errors = readPage('docs/reference/errors.md');
+    expect(linksOf(errors)).toContain('limits.md#when-the-heap-is-full');
+    expect(leadsSomewhere(errors, 'limits.md#when-the-heap-is-full')).toBe(true);
+    expect(leadsSomewhere(errors, 'limits.md#no-such-heading')).toBe(false);
   });
 });
 
@@ -83,30 +102,22 @@ describe('config examples', () => {
   }
 });
 
-describe('docs/OPERATIONS.md', () => {
-  const isNamed = (name: string): boolean => proseOf(operations).includes(`\`${name}\``);
+describe('docs/reference', () => {
+  const findMissing = (page: string, names: readonly string[]): string[] => {
+    const text = proseOf(readPage(`docs/reference/${page}.md`));
+    return names.filter((name) => !text.includes(`\`${name}\``));
+  };
 
-  test('lists every error code with its exit code and what to do', () => {
-    const rows = rowsOf(operations, 3).filter(
-      ([code = '', exit = '']) => /^`[A-Z_]+`$/.test(code) && /^\d$/.test(exit),
-    );
-    expect(rows.map(([code = '', exit]) => [code.slice(1, -1), Number(exit)])).toEqual(
-      ERROR_CODES.map((code) => [code, getExitCode(code)]),
-    );
-    expect(rows.filter(([, , advice = '']) => advice.length < 10)).toEqual([]);
-  });
-
-  test('lists every metric', () => {
-    const source = readFileSync(join(ROOT, 'src/server/http/monitoring/metrics.ts'), 'utf8');
-    const names = [...source.matchAll(/\[\s*'(\w+)',\s*'[A-Z]/g)].map(([, name = '']) => `rumeur_${name}`);
-    expect(names.length).toBeGreaterThan(15);
-    expect(names.filter((name) => !operations.text.includes(`\`${name}`))).toEqual([]);
+  test('gives a remedy for every error code', () => {
+    const rows = rowsOf(readPage('docs/reference/errors.md'), 5);
+    expect(rows.map(([code = '']) => code.slice(1, -1))).toEqual(ERROR_CODES);
+    expect(rows.filter((cells) => (cells.at(-1) ?? '').length < 10)).toEqual([]);
   });
 
   test('lists every event of the log', () => {
     const events = logEvents();
     expect(events).toEqual(expect.arrayContaining(['connected', 'divergence', 'remote-close']));
-    expect(events.filter((event) => !isNamed(event))).toEqual([]);
+    expect(findMissing('logs', events)).toEqual([]);
   });
 
   test('lists every field of status and getPeers, and every counter', () => {
@@ -115,7 +126,7 @@ describe('docs/OPERATIONS.md', () => {
       ({ shape }) => Object.keys(shape),
     );
     expect(fields).toEqual(expect.arrayContaining(['inSync', 'rttMs', 'behind', 'successRate']));
-    expect([...fields, ...Object.keys(createCounters())].filter((name) => !isNamed(name))).toEqual([]);
+    expect(findMissing('status', [...fields, ...Object.keys(createCounters())])).toEqual([]);
   });
 });
 
@@ -129,13 +140,12 @@ test('docs/SIMULATOR.md lists every field of simulate --json', () => {
   expect(fields.filter((name) => !text.includes(`\`${name}\``))).toEqual([]);
 });
 
-test('the protocol that this version speaks is told wherever somebody upgrades', () => {
-  const [unreleased = ''] = /## \[Unreleased\][^]*?(?=\n## )/.exec(readPage('CHANGELOG.md').text) ?? [];
+test('the changelog names the protocol version', () => {
+  const [unreleased = ''] = /## \[Unreleased\][^]*?(?=\n## |$)/.exec(readPage('CHANGELOG.md').text) ?? [];
   const told = (text: string): string[] =>
     [...text.matchAll(/protocol(?: version)? (\d+)/gi)].map(([, version = '']) => version);
   expect(new Set(told(unreleased))).toEqual(new Set([String(PROTOCOL_MAX)]));
   expect(PROTOCOL_MIN).toBe(PROTOCOL_MAX);
-  expect(told(operations.text)).toEqual(['1', String(PROTOCOL_MAX)]);
 });
 
 describe('README.md', () => {

@@ -4,14 +4,16 @@ import { join } from 'node:path';
 import { SecurePeers } from '../tools/secure-peers.js';
 import { readPage, ROOT } from '../tools/markdown.js';
 
-/** The text of each row in docs/LIMITS.md that names a table. */
+/** The text of each row in docs/reference/limits.md that names a table. */
 const rows = new Map(
-  [...(readPage('docs/LIMITS.md').text.split('\n## Tables')[1] ?? '').matchAll(/^\| `(\w+)` \|(.*)$/gm)].map(
-    ([, name = '', text = '']) => [name, text],
-  ),
+  [
+    ...(readPage('docs/reference/limits.md').text.split('\n## Tables')[1] ?? '').matchAll(
+      /^\| `(\w+)` \|(.*)$/gm,
+    ),
+  ].map(([, name = '', text = '']) => [name, text]),
 );
 
-test('docs/LIMITS.md lists exactly the tables that the code registers', () => {
+test('docs/reference/limits.md lists exactly the tables that the code registers', () => {
   const names = readdirSync(join(ROOT, 'src'), { recursive: true, encoding: 'utf8' })
     .filter((file) => file.endsWith('.ts'))
     .flatMap((file) => [

@@ -17,9 +17,16 @@ export interface Block {
   readonly heading: string;
 }
 
-/** Our own Markdown files: those of the root, of docs/ and of docs/monitoring/. */
+const listFolders = (folder: string): string[] => [
+  folder,
+  ...readdirSync(join(ROOT, folder), { withFileTypes: true })
+    .filter((entry) => entry.isDirectory() && !/^(\.|api$)/.test(entry.name))
+    .flatMap((entry) => listFolders(`${folder}/${entry.name}`)),
+];
+
+/** The Markdown files in the root and in all folders of docs/, without build output. */
 export function readPages(): Page[] {
-  return ['.', 'docs', 'docs/monitoring'].flatMap((folder) =>
+  return ['.', ...listFolders('docs')].flatMap((folder) =>
     readdirSync(join(ROOT, folder))
       .filter((name) => name.endsWith('.md'))
       .map((name) => {

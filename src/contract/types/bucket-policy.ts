@@ -1,2 +1,2 @@
-/** What a bucket does with concurrent writes of a key: see docs/CONFIG.md. */
+/** What a bucket does with concurrent writes of a key: see docs/reference/config.md. */
 export type BucketPolicy = 'lww' | 'fww' | 'siblings' | 'counter' | 'set' | 'leader';

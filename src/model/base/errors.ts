@@ -48,7 +48,7 @@ export const ERROR_CODES = [
   'INTERNAL',
 ] as const;
 
-/** A stable code; docs/OPERATIONS.md says what to do about each. */
+/** A stable code; docs/reference/errors.md says what to do about each. */
 export type ErrorCode = (typeof ERROR_CODES)[number];
 
 /** What may go well when it is tried again later, as it is: nothing is wrong with what was asked. */
@@ -80,7 +80,7 @@ export interface ErrorBody {
 export class RumeurError extends Error {
   readonly code: ErrorCode;
   readonly hint: string | undefined;
-  /** Structured data with stable field names. docs/OPERATIONS.md lists the fields of each code. */
+  /** Structured data with stable field names. docs/reference/errors.md lists the fields of each code. */
   readonly details: ErrorBody['details'];
 
   constructor(

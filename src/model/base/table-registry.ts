@@ -10,7 +10,7 @@ export interface TableUsage {
  *
  * The owner of a table registers it once: with `core.tables` in the replica, with the node's `tables` elsewhere.
  * The owner enforces the limit; the registry only reads the size during a scrape. Every registered name needs
- * a row in docs/LIMITS.md.
+ * a row in docs/reference/limits.md.
  */
 export class TableRegistry {
   readonly #tables = new Map<string, { readonly limit: number; readonly readSize: () => number }>();

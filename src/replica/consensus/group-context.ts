@@ -5,7 +5,7 @@ import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Link } from '../../protocol/link.js';
 import type { VoterHello } from '../../protocol/messages.js';
 
-/** How a bucket with a leader is configured: docs/CONFIG.md tells what each does. */
+/** How a bucket with a leader is configured: docs/reference/config.md tells what each does. */
 export interface ConsensusOptions {
   /** Canonical urls of those who found it. */
   readonly initialVoters: readonly string[];

@@ -14,7 +14,7 @@ import type { StoreView } from '../state/store-interface.js';
 import type { TrustStore } from '../../model/security/trust-store.js';
 import type { MemoryState } from '../../model/memory-state.js';
 
-/** What the replica is configured with; every number in milliseconds or bytes as its name says. docs/CONFIG.md tells what the first of them do. */
+/** What the replica is configured with; every number in milliseconds or bytes as its name says. docs/reference/config.md tells what the first of them do. */
 export interface ReplicaOptions {
   readonly discovery: boolean;
   readonly lazyPushIntervalMs: number;

@@ -23,8 +23,8 @@ describe('the documents', () => {
     expect(JSON.parse(await docs('config.schema.json'))).toEqual(configJsonSchema());
   });
 
-  test('every field has a description and a row in docs/CONFIG.md with its default', async () => {
-    const rows = (await docs('CONFIG.md')).split('\n').filter((line) => line.startsWith('| `'));
+  test('every field has a description and a row in docs/reference/config.md with its default', async () => {
+    const rows = (await docs('reference/config.md')).split('\n').filter((line) => line.startsWith('| `'));
     for (const [path, field] of fields(configJsonSchema())) {
       const row = rows.find((line) => line.startsWith(`| \`${path}\` |`));
       expect([path, field.description, row]).toEqual([path, expect.any(String), expect.any(String)]);

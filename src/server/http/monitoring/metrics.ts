@@ -30,7 +30,7 @@ interface Scrape extends Status {
 type Sample = readonly [value: number, ...labels: string[]];
 
 /** Read when somebody asks: what each is called, what it means, where it stands, and its label. */
-const GAUGES: readonly (readonly [
+export const GAUGES: readonly (readonly [
   name: string,
   help: string,
   read: (scrape: Scrape) => readonly Sample[],
@@ -178,7 +178,7 @@ const GAUGES: readonly (readonly [
 ];
 
 /** Of the counters since the start: what each is called here, and what it means. */
-const COUNTERS: Readonly<Record<string, readonly [name: string, help: string]>> = {
+export const COUNTERS: Readonly<Record<string, readonly [name: string, help: string]>> = {
   writes: ['writes_total', 'Writes that were made here.'],
   conflicts: [
     'conflicts_total',

@@ -1,0 +1,23 @@
+import { expect, test } from '@jest/globals';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { readPage, ROOT } from '../tools/markdown.js';
+import { SECTIONS } from '../tools/reference-sections.js';
+
+// With RUMEUR_WRITE_FIGURES=1, this test rewrites the pages instead of comparing them.
+test.each(Object.entries(SECTIONS))(
+  'docs/reference/%s.md is up to date (else: npm run generate -- reference)',
+  async (name, sections) => {
+    const page = readPage(`docs/reference/${name}.md`);
+    let expected = page.text;
+    for (const [section, render] of Object.entries(sections)) {
+      const body = new RegExp(`(?<=<!-- generated: ${section} -->\\n)[^]*?(?=<!-- end -->)`);
+      expect(expected).toMatch(body);
+      const text = await render(page);
+      expected = expected.replace(body, () => `\n${text}\n\n`);
+    }
+    if (process.env['RUMEUR_WRITE_FIGURES'] === '1') writeFileSync(join(ROOT, page.path), expected);
+    else expect(page.text).toBe(expected);
+  },
+  60_000,
+);

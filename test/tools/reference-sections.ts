@@ -1,0 +1,287 @@
+/* Renders the generated sections of docs/reference as Markdown. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
+import ts from 'typescript';
+import { listCommands } from '../../cli/command-registry.js';
+import { getExitCode } from '../../cli/exit-codes.js';
+import { buildHelp } from '../../cli/help-and-options.js';
+import { PROGRAM_NAME } from '../../cli/program-name.js';
+import { configJsonSchema } from '../../src/config/config.js';
+import type { Resource } from '../../src/contract/operation.js';
+import { ERROR_CODES, RumeurError } from '../../src/model/base/errors.js';
+import { STATUSES } from '../../src/server/http/errors.js';
+import { COUNTERS, GAUGES } from '../../src/server/http/monitoring/metrics.js';
+import { buildEntries, type CallForm } from '../../src/server/spec/reference-page/entries.js';
+import { OPERATIONS } from '../../src/services/dispatcher.js';
+import { type Page, ROOT, rowsOf } from './markdown.js';
+
+const code = (text: string): string => (text === '' ? '' : `\`${text}\``);
+const fence = (language: string, text: string): string => `\`\`\`${language}\n${text.trim()}\n\`\`\``;
+const toSentence = (text: string): string =>
+  text.replace(/^./, (first) => first.toUpperCase()).replace(/\.?$/, '.');
+
+/** Escapes `<` and `*` outside of code, where Markdown would read them as a tag or as emphasis. */
+const escapeProse = (text: string): string =>
+  text.replace(/```[^]*?```|`[^`]*`|\*\*|[<*]/g, (match) => (match.length === 1 ? `\\${match}` : match));
+
+function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
+  const line = (cells: readonly string[]): string =>
+    `| ${cells.map((cell) => cell.replaceAll('|', '\\|').replaceAll('\n', ' ')).join(' | ')} |`;
+  return [line(head), `|${'---|'.repeat(head.length)}`, ...rows.map(line)].join('\n');
+}
+
+async function renderCommands(): Promise<string> {
+  const parts: string[] = [];
+  // Commander wraps the help at the width of the terminal. The page must not depend on that.
+  const { isTTY } = process.stdout;
+  process.stdout.isTTY = false;
+  try {
+    for (const name of [undefined, ...listCommands().map(([listed]) => listed)]) {
+      const help = stripVTControlCharacters(await buildHelp(name)).replaceAll(PROGRAM_NAME, 'rumeur');
+      parts.push(...(name ? [`### ${name}`] : []), fence('text', help));
+    }
+  } finally {
+    process.stdout.isTTY = isTTY;
+  }
+  return parts.join('\n\n');
+}
+
+interface Field {
+  readonly description?: string;
+  readonly default?: unknown;
+  readonly type?: string;
+  readonly enum?: readonly unknown[];
+  readonly minimum?: number;
+  readonly maximum?: number;
+  readonly anyOf?: readonly Field[];
+  readonly properties?: Readonly<Record<string, Field>>;
+  readonly additionalProperties?: Field | false;
+}
+
+function describeType({ enum: values, anyOf, type = '', minimum, maximum }: Field): string {
+  if (values) return values.map((value) => code(JSON.stringify(value))).join(', ');
+  if (anyOf) return anyOf.map(describeType).join(' or ');
+  if (minimum === undefined || maximum === undefined) return type;
+  const [min, max] = [minimum.toLocaleString('en-US'), maximum.toLocaleString('en-US')];
+  return maximum === Number.MAX_SAFE_INTEGER ? `at least ${min}` : `${min} to ${max}`;
+}
+
+function listFields(path: string, field: Field): string[][] {
+  const showsDefault = field.default !== undefined && !field.properties && !field.additionalProperties;
+  const shown = showsDefault ? code(JSON.stringify(field.default).replaceAll(',', ', ')) : '';
+  const children = [field, ...(field.anyOf ?? [])].flatMap(({ properties = {} }) =>
+    Object.entries(properties),
+  );
+  const perName = field.additionalProperties
+    ? Object.entries(field.additionalProperties.properties ?? {})
+    : [];
+  return [
+    [code(path), shown, describeType(field), escapeProse(field.description ?? '')],
+    ...children.flatMap(([name, child]) => listFields(`${path}.${name}`, child)),
+    ...perName.flatMap(([name, child]) => listFields(`${path}.<name>.${name}`, child)),
+  ];
+}
+
+function renderConfig(): string {
+  const head = ['Field', 'Default', 'Values', 'Description'];
+  const fields = Object.entries((configJsonSchema() as Field).properties ?? {}).map(([name, field]) => ({
+    name,
+    rows: listFields(name, field),
+  }));
+  const simple = fields.filter(({ rows }) => rows.length === 1).flatMap(({ rows }) => rows);
+  const sections = fields.filter(({ rows }) => rows.length > 1);
+  return [
+    table(head, simple),
+    ...sections.flatMap(({ name, rows }) => [`### ${name}`, table(head, rows)]),
+  ].join('\n\n');
+}
+
+const entries = buildEntries('http://localhost:3001', String);
+
+/** One section per operation. Parameters are described once, by `renderParameters`. */
+const renderCalls = (transport: CallForm['name']): string =>
+  entries
+    .flatMap(({ name, summary, forms, details }) =>
+      forms
+        .filter((form) => form.name === transport)
+        .flatMap(({ form, answer, example }) => {
+          const names = details
+            .filter((one) => (one.transport ?? transport) === transport)
+            .map((one) => code(one.name));
+          const isHttp = transport === 'HTTP';
+          return [
+            `### ${isHttp ? code(form) : name}`,
+            escapeProse(toSentence(summary)),
+            fence(isHttp ? 'sh' : 'js', example),
+            [
+              ...(isHttp ? [] : [`- Signature: ${code(form)}`]),
+              ...(isHttp && names.length > 0 ? [`- [Parameters](#parameters): ${names.join(', ')}`] : []),
+              `- Returns: ${code(answer)}`,
+            ].join('\n'),
+          ];
+        }),
+    )
+    .join('\n\n');
+
+function renderParameters(transport: CallForm['name']): string {
+  const rows = entries
+    .filter(({ forms }) => forms.some(({ name }) => name === transport))
+    .flatMap(({ details }) => details.filter((one) => (one.transport ?? transport) === transport))
+    .map(({ name, text }) => [code(name), escapeProse(text)]);
+  const unique = [...new Map(rows.map((row) => [row.join(), row])).values()];
+  return table(
+    ['Name', 'Description'],
+    unique.sort(([a = ''], [b = '']) => a.localeCompare(b, 'en')),
+  );
+}
+
+/** Keeps the last column, which is written by hand in the page. */
+function renderErrors(page: Page): string {
+  const advice = new Map(rowsOf(page, 2).map((cells) => [cells[0], cells.at(-1)]));
+  return table(
+    ['Code', 'HTTP', 'Exit', 'Retryable', 'Cause and remedy'],
+    ERROR_CODES.map((name) => [
+      code(name),
+      String(STATUSES[name]),
+      String(getExitCode(name)),
+      new RumeurError(name, '').retryable ? 'yes' : 'no',
+      advice.get(code(name)) ?? '',
+    ]),
+  );
+}
+
+const renderGauges = (): string =>
+  table(
+    ['Metric', 'Labels', 'Description'],
+    GAUGES.map(([name, help, , ...labels]) => [
+      code(`rumeur_${name}`),
+      labels.map(code).join(', '),
+      escapeProse(help),
+    ]),
+  );
+
+const renderCounters = (): string =>
+  table(
+    ['Metric', 'Description'],
+    Object.values(COUNTERS).map(([name, help]) => [code(`rumeur_${name}`), escapeProse(help)]),
+  );
+
+/** What a grant must cover, by the `resource` of the operation. */
+const SCOPES: Readonly<Record<Resource, string>> = {
+  key: 'the key',
+  content: 'the key',
+  keyList: 'every key in the list',
+  range: 'the prefix; without one, the whole bucket',
+  topic: 'the topic, in `@topics`',
+  topics: 'every topic that the pattern matches, in `@topics`',
+  lock: 'the lock name, as a key of its bucket',
+  consensusBucket: 'the whole bucket',
+  cluster: '`@cluster:*`',
+  everything: '`*:*`',
+  trust: '`*:*`',
+  own: 'no grant is needed',
+};
+
+const renderPermissions = (): string =>
+  table(
+    ['Operation', 'Access', 'The grant must cover'],
+    OPERATIONS.map(({ name, access, resource }) => [
+      code(name),
+      resource === 'own' ? '' : code(resource === 'content' ? `read,${access}` : access),
+      SCOPES[resource],
+    ]),
+  );
+
+function readDocstring(node: ts.Node): string {
+  const comment = ts.getJSDocCommentsAndTags(node).filter(ts.isJSDoc).at(-1)?.getText() ?? '';
+  const text = comment
+    .replace(/^\/\*\*\s*|\s*\*\/$/g, '')
+    .replace(/^ *\* ?/gm, '')
+    .replace(/\{@link ([^}]+)\}/g, '`$1`')
+    .replace(/\s*@param (\w+)/g, '\n\n`$1`:')
+    .replace(
+      /\s*@(throws|returns|example)/g,
+      (_match, tag: string) => `\n\n${toSentence(tag).slice(0, -1)}:`,
+    );
+  return escapeProse(text.trim());
+}
+
+/** The declaration without its body or initialiser. */
+function readSignature(node: ts.Node): string {
+  const { body, initializer } = node as { body?: ts.Node; initializer?: ts.Node };
+  const text = node
+    .getText()
+    .slice(0, ((body ?? initializer)?.getStart() ?? node.getEnd()) - node.getStart());
+  return text
+    .replace(/^export |\basync /g, '')
+    .replace(/\n {2}/g, '\n')
+    .replace(/[\s;=]+$/, '');
+}
+
+const isPublic = (member: ts.ClassElement | ts.TypeElement): boolean =>
+  member.name !== undefined &&
+  !ts.isPrivateIdentifier(member.name) &&
+  !(ts.getCombinedModifierFlags(member) & ts.ModifierFlags.NonPublicAccessibilityModifier) &&
+  !ts.getJSDocTags(member).some(({ tagName }) => tagName.text === 'internal');
+
+function renderDeclaration(node: ts.Statement): string[] {
+  const isExported = node.getText().startsWith('export ');
+  if (isExported && (ts.isFunctionDeclaration(node) || ts.isTypeAliasDeclaration(node)))
+    return [`### ${node.name?.text ?? ''}`, readDocstring(node), fence('ts', readSignature(node))];
+  if (!isExported || !(ts.isInterfaceDeclaration(node) || ts.isClassDeclaration(node))) return [];
+  const members = [...node.members].filter(isPublic);
+  const heritage = (node.heritageClauses ?? []).map((clause) => code(clause.getText().replace(/\s+/g, ' ')));
+  const head = [`### ${node.name?.text ?? ''}`, heritage.join(' '), readDocstring(node)];
+  if (members.length === 0) return head;
+  if (members.every(ts.isPropertySignature)) {
+    const rows = members.map((member) => [
+      code(
+        readSignature(member)
+          .replace(/^readonly | \| undefined$/g, '')
+          .replace(/\s+/g, ' '),
+      ),
+      readDocstring(member),
+    ]);
+    return [...head, table(['Field', 'Description'], rows)];
+  }
+  return [
+    ...head,
+    ...members.flatMap((member, i) => {
+      const name = member.name?.getText() ?? '';
+      const isOverload = members[i - 1]?.name?.getText() === name;
+      return [
+        isOverload ? '' : `#### ${code(name)}`,
+        fence('ts', readSignature(member)),
+        readDocstring(member),
+      ];
+    }),
+  ];
+}
+
+const renderModules = (...files: string[]): string =>
+  files
+    .map((file) => readFileSync(join(ROOT, 'src', file), 'utf8'))
+    .flatMap((text) => [...ts.createSourceFile('module.ts', text, ts.ScriptTarget.Latest, true).statements])
+    .flatMap(renderDeclaration)
+    .filter((part) => part !== '')
+    .join('\n\n');
+
+type Renderer = (page: Page) => string | Promise<string>;
+
+/** By page, and by the name in the comment `<!-- generated: name -->`. */
+export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Renderer>>>> = {
+  cli: { commands: renderCommands },
+  config: { fields: renderConfig },
+  library: {
+    peer: () => renderModules('node/peer.ts'),
+    client: () => renderModules('client/remote.ts'),
+    database: () => renderModules('contract/database.ts'),
+    options: () => renderModules('contract/types/options.ts', 'contract/types/locks.ts'),
+  },
+  http: { routes: () => renderCalls('HTTP'), parameters: () => renderParameters('HTTP') },
+  events: { events: () => renderCalls('event'), parameters: () => renderParameters('event') },
+  errors: { codes: renderErrors },
+  metrics: { gauges: renderGauges, counters: renderCounters },
+  permissions: { operations: renderPermissions },
+};
