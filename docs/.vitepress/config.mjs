@@ -44,6 +44,17 @@ function adaptLinks({ tokens, env }) {
   }
 }
 
+/** A markdown-it rule. It copies the column heading to each cell, for the stacked tables on a phone. */
+function labelCells({ tokens }) {
+  let [headings, column] = [[], 0];
+  for (const [index, token] of tokens.entries()) {
+    if (token.type === 'table_open') headings = [];
+    else if (token.type === 'tr_open') column = 0;
+    else if (token.type === 'th_open') headings.push(tokens[index + 1].content.replaceAll('`', ''));
+    else if (token.type === 'td_open') token.attrSet('data-label', headings[column++]);
+  }
+}
+
 export default {
   title: 'Rumeur',
   description: 'A peer-to-peer key-value database for Node.js',
@@ -62,7 +73,9 @@ export default {
     },
     // `{ key }` is text in these pages, not a list of attributes.
     attrs: { disable: true },
-    config: (md) => md.core.ruler.push('adapt-links', adaptLinks),
+    // Shiki has no grammar for these, and would warn at every block.
+    languages: ['hex', 'haproxy'].map((name) => ({ name, scopeName: `source.${name}`, patterns: [] })),
+    config(md) { md.core.ruler.push('adapt-links', adaptLinks); md.core.ruler.push('label-cells', labelCells); },
   },
   themeConfig: {
     search: { provider: 'local' },
