@@ -75,7 +75,10 @@ export default {
     attrs: { disable: true },
     // Shiki has no grammar for these, and would warn at every block.
     languages: ['hex', 'haproxy'].map((name) => ({ name, scopeName: `source.${name}`, patterns: [] })),
-    config(md) { md.core.ruler.push('adapt-links', adaptLinks); md.core.ruler.push('label-cells', labelCells); },
+    config(md) {
+      md.core.ruler.push('adapt-links', adaptLinks);
+      md.core.ruler.push('label-cells', labelCells);
+    },
   },
   themeConfig: {
     search: { provider: 'local' },

@@ -38,6 +38,7 @@ describe('links', () => {
         .filter((path) => path.endsWith('.md'))
         .flatMap((path) =>
           linksOf({ path, text: readFileSync(join(ROOT, path), 'utf8') })
+            .filter((link) => !link.startsWith('#'))
             .filter((link) => !isPublished(posix.join(dirname(path), link.replace(/#.*/, ''))))
             .map((link) => `${path}: ${link}`),
         );

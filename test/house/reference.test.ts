@@ -6,9 +6,9 @@ import { SECTIONS } from '../tools/reference-sections.js';
 
 // With RUMEUR_WRITE_FIGURES=1, this test rewrites the pages instead of comparing them.
 test.each(Object.entries(SECTIONS))(
-  'docs/reference/%s.md is up to date (else: npm run generate -- reference)',
+  'docs/%s.md is up to date (else: npm run generate -- reference)',
   async (name, sections) => {
-    const page = readPage(`docs/reference/${name}.md`);
+    const page = readPage(`docs/${name}.md`);
     let expected = page.text;
     for (const [section, render] of Object.entries(sections)) {
       const body = new RegExp(`(?<=<!-- generated: ${section} -->\\n)[^]*?(?=<!-- end -->)`);

@@ -14,7 +14,7 @@ import { STATUSES } from '../../src/server/http/errors.js';
 import { COUNTERS, GAUGES } from '../../src/server/http/monitoring/metrics.js';
 import { buildEntries, type CallForm } from '../../src/server/spec/reference-page/entries.js';
 import { OPERATIONS } from '../../src/services/dispatcher.js';
-import { type Page, ROOT, rowsOf } from './markdown.js';
+import { type Page, readPages, ROOT, rowsOf } from './markdown.js';
 
 const code = (text: string): string => (text === '' ? '' : `\`${text}\``);
 const fence = (language: string, text: string): string => `\`\`\`${language}\n${text.trim()}\n\`\`\``;
@@ -267,21 +267,37 @@ const renderModules = (...files: string[]): string =>
     .filter((part) => part !== '')
     .join('\n\n');
 
+const FOLDERS = { 'Start here': '', Guides: 'guides/', Reference: 'reference/', Internals: 'internals/' };
+
+/** Lists every page of docs/ by its title. */
+function renderContents(): string {
+  const pages = readPages().filter(({ path }) => path !== 'docs/index.md');
+  return Object.entries(FOLDERS)
+    .flatMap(([heading, folder]) => {
+      const links = pages
+        .filter(({ path }) => path.replace(/[^/]+$/, '') === `docs/${folder}`)
+        .map(({ path, text }) => `- [${/^# (.*)$/m.exec(text)?.[1] ?? path}](${path.slice('docs/'.length)})`);
+      return links.length === 0 ? [] : [`## ${heading}`, links.sort().join('\n')];
+    })
+    .join('\n\n');
+}
+
 type Renderer = (page: Page) => string | Promise<string>;
 
 /** By page, and by the name in the comment `<!-- generated: name -->`. */
 export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Renderer>>>> = {
-  cli: { commands: renderCommands },
-  config: { fields: renderConfig },
-  library: {
+  index: { contents: renderContents },
+  'reference/cli': { commands: renderCommands },
+  'reference/config': { fields: renderConfig },
+  'reference/library': {
     peer: () => renderModules('node/peer.ts'),
     client: () => renderModules('client/remote.ts'),
     database: () => renderModules('contract/database.ts'),
     options: () => renderModules('contract/types/options.ts', 'contract/types/locks.ts'),
   },
-  http: { routes: () => renderCalls('HTTP'), parameters: () => renderParameters('HTTP') },
-  events: { events: () => renderCalls('event'), parameters: () => renderParameters('event') },
-  errors: { codes: renderErrors },
-  metrics: { gauges: renderGauges, counters: renderCounters },
-  permissions: { operations: renderPermissions },
+  'reference/http': { routes: () => renderCalls('HTTP'), parameters: () => renderParameters('HTTP') },
+  'reference/events': { events: () => renderCalls('event'), parameters: () => renderParameters('event') },
+  'reference/errors': { codes: renderErrors },
+  'reference/metrics': { gauges: renderGauges, counters: renderCounters },
+  'reference/permissions': { operations: renderPermissions },
 };
