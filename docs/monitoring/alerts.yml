@@ -9,7 +9,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} is down, or cannot be reached from here'
           action: Look at its log and start it again. The other peers go on meanwhile, and it catches up by itself.
-          runbook: docs/OPERATIONS.md#start-and-stop
+          runbook: docs/guides/troubleshooting.md#a-peer-is-unreachable
 
       - alert: RumeurPeerNotReady
         expr: rumeur_ready == 0
@@ -18,7 +18,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} runs, but cannot be read'
           action: Ask it for /readyz?verbose, which says why. Mostly its disk has failed or its store is being put back.
-          runbook: docs/OPERATIONS.md#a-disk-that-fails
+          runbook: docs/guides/troubleshooting.md#the-disk-fails
 
       - alert: RumeurReadOnly
         expr: rumeur_read_only == 1
@@ -27,7 +27,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} takes no writes: its disk is full or has failed'
           action: Make room, or look at the disk. It goes on by itself then; meanwhile write to another peer.
-          runbook: docs/OPERATIONS.md#a-full-disk
+          runbook: docs/guides/troubleshooting.md#the-disk-is-full
 
       - alert: RumeurDiskFilling
         expr: rumeur_disk_available_bytes / rumeur_disk_size_bytes < 0.1
@@ -36,7 +36,7 @@ groups:
         annotations:
           summary: '{{ $value | humanizePercentage }} of the disk of {{ $labels.instance }} is left'
           action: Make room, or give it a larger disk, before it is full and nothing can be written.
-          runbook: docs/OPERATIONS.md#a-full-disk
+          runbook: docs/guides/troubleshooting.md#the-disk-is-full
 
       - alert: RumeurPeersApart
         expr: max by (job) (rumeur_peers{state="down"}) > 0
@@ -45,7 +45,7 @@ groups:
         annotations:
           summary: A peer cannot be reached by others, so that writes do not get there, nor from there
           action: getPeers tells which one. Start it, or mend the network; if it is gone for good, or began anew without its data, removePeer <id> --evict.
-          runbook: docs/OPERATIONS.md#deletes-and-members
+          runbook: docs/guides/troubleshooting.md#deleted-keys-still-use-space
 
       - alert: RumeurOutOfSync
         expr: rumeur_in_sync == 0
@@ -54,7 +54,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has not had the same writes as its neighbours for 10 minutes'
           action: status tells who lacks what, and since when.
-          runbook: docs/OPERATIONS.md#status
+          runbook: docs/reference/status.md
 
       - alert: RumeurLagging
         expr: rumeur_replication_delay_seconds{quantile="0.95"} > 10
@@ -63,7 +63,7 @@ groups:
         annotations:
           summary: Writes of other peers take {{ $value | humanizeDuration }} until they are at {{ $labels.instance }}
           action: Look at the network, at the load of this peer, and whether all clocks are right.
-          runbook: docs/OPERATIONS.md#clocks
+          runbook: docs/guides/troubleshooting.md#writes-fail-with-clock_drift
 
       - alert: RumeurWritesFail
         expr: rumeur_write_success_ratio < 0.99
@@ -72,7 +72,7 @@ groups:
         annotations:
           summary: Only {{ $value | humanizePercentage }} of the writes at {{ $labels.instance }} go well
           action: Clients get an error with a code, which says what to do.
-          runbook: docs/OPERATIONS.md#error-codes
+          runbook: docs/reference/errors.md
 
       - alert: RumeurWritesSlow
         expr: rumeur_write_duration_seconds{quantile="0.99"} > 1
@@ -81,7 +81,7 @@ groups:
         annotations:
           summary: One write in a hundred at {{ $labels.instance }} takes {{ $value | humanizeDuration }} or more
           action: Mostly the disk is slow to flush. Look at its load, or at what durability is needed.
-          runbook: docs/OPERATIONS.md#durability
+          runbook: docs/guides/cluster.md#choose-the-durability
 
       - alert: RumeurDiverged
         expr: increase(rumeur_divergences_total[1h]) > 0
@@ -89,7 +89,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} and a neighbour had the same writes and other data'
           action: They repair that by themselves. It should never happen, so please report it with both logs.
-          runbook: docs/OPERATIONS.md#repair
+          runbook: docs/guides/troubleshooting.md#peers-return-different-values
 
       - alert: RumeurNoLeader
         expr: rumeur_has_leader == 0
@@ -98,7 +98,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} knows of no leader of the bucket {{ $labels.bucket }}'
           action: Writes and locks fail there. Run `rumeur <config> voters <bucket>`, which names the missing voters and the command that helps.
-          runbook: docs/OPERATIONS.md#voters
+          runbook: docs/guides/troubleshooting.md#a-bucket-has-no-leader
 
       - alert: RumeurVoterMissing
         expr: rumeur_voters_missing > 0 and rumeur_voter_failure_tolerance > 0
@@ -107,7 +107,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} sees {{ $value }} voters of the bucket {{ $labels.bucket }} that cannot vote'
           action: Run `rumeur <config> voters <bucket>`, which names the missing voters and the command that helps.
-          runbook: docs/OPERATIONS.md#replacing-a-voter
+          runbook: docs/guides/replace-peer.md#replace-a-voter
 
       - alert: RumeurNoVoterToSpare
         expr: rumeur_voters_missing > 0 and rumeur_voter_failure_tolerance == 0
@@ -116,7 +116,7 @@ groups:
         annotations:
           summary: One more voter failure stops writes to the bucket {{ $labels.bucket }}
           action: Do not restart another voter. Run `rumeur <config> voters <bucket>`, which names the command that helps.
-          runbook: docs/OPERATIONS.md#replacing-a-voter
+          runbook: docs/guides/replace-peer.md#replace-a-voter
 
       - alert: RumeurNotWritable
         expr: rumeur_writable == 0 unless rumeur_has_leader == 0 unless on (job, instance) (rumeur_read_only == 1 or rumeur_memory_state >= 2)
@@ -125,7 +125,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} rejects writes to the bucket {{ $labels.bucket }}'
           action: Run `rumeur <config> status`, which prints the error and what to do.
-          runbook: docs/OPERATIONS.md#health-and-metrics
+          runbook: docs/guides/monitoring.md
 
       - alert: RumeurReplacedMember
         expr: max by (job) (rumeur_replaced_members) > 0
@@ -134,7 +134,7 @@ groups:
         annotations:
           summary: A peer came back with a new identity, and write quorums still count the old one
           action: Run `rumeur <config> status`, which prints the removePeer command.
-          runbook: docs/OPERATIONS.md#backup-and-restore
+          runbook: docs/guides/backup.md
 
       - alert: RumeurMemoryLow
         expr: rumeur_memory_state == 1

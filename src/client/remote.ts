@@ -54,7 +54,7 @@ export interface TlsOptions {
  * ```
  *
  * If the connection drops, writes in flight reject with `OUTCOME_UNKNOWN`; reads and streams reject with
- * `PEER_UNREACHABLE`. The next call reconnects. The client never repeats a call. See docs/CLIENT.md.
+ * `PEER_UNREACHABLE`. The next call reconnects. The client never repeats a call. See docs/guides/client.md.
  *
  * @param url `https://host:port`, `http://host:port`, or `host:port`. The last form uses TLS if `tls` is given,
  * or if a token goes to another machine.

@@ -90,8 +90,8 @@ export interface KeyValueStore extends KeyReader {
   set<T>(key: string, value: T & AsValue<T>, options?: WriteOptions): Promise<SetResult>;
   /**
    * Writes up to 1,000 values in one commit, and returns one result for each. The batch is atomic at every
-   * peer (docs/BATCHES.md).
-   * @throws those of `set`, and `BATCH_TOO_LARGE` above about 8 MiB (remote: see docs/CLIENT.md)
+   * peer (docs/guides/batches.md).
+   * @throws those of `set`, and `BATCH_TOO_LARGE` above about 8 MiB (remote: see docs/guides/client.md)
    */
   setMany<R extends readonly [key: string, value: unknown]>(
     rows: Iterable<R & readonly [key: string, value: AsValue<R[1]>]>,
@@ -99,7 +99,7 @@ export interface KeyValueStore extends KeyReader {
   ): Promise<SetResult[]>;
   /**
    * Writes and deletes up to 1,000 keys in one commit, and returns one result for each. If one condition
-   * fails, nothing is written. The batch is atomic at every peer (docs/BATCHES.md), except for deletes of
+   * fails, nothing is written. The batch is atomic at every peer (docs/guides/batches.md), except for deletes of
    * whole sets. Errors as `setMany`.
    */
   batch<C extends KeyChange>(

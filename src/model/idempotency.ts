@@ -3,7 +3,7 @@
  *
  * The outcome of a write with an idempotency key is stored as one more entry of the write's bucket, in the
  * same commit. That entry, the record, replicates like any other, and no user write can supersede it. Its
- * store key starts with a reserved prefix that sorts after all user keys. See docs/IDEMPOTENCY.md.
+ * store key starts with a reserved prefix that sorts after all user keys. See docs/guides/idempotency.md.
  */
 import { compareUtf8, digest128, utf8 } from './base/bytes.js';
 import { isIdempotencyRecordKey, RECORD_PREFIX } from './base/reserved-keys.js';

@@ -92,7 +92,7 @@ const UPGRADE_ERRORS: Readonly<Record<number, readonly [message: string, hint: s
 function upgradeError(status: number): RumeurError {
   const [message, hint] = UPGRADE_ERRORS[status] ?? [
     `no peer of a secure cluster answers there (HTTP ${status})`,
-    `check the port; a proxy has to pass ${PEERS_PATH} on; if security is off at that peer, turn it on first (docs/MEMBERS.md)`,
+    `check the port; a proxy has to pass ${PEERS_PATH} on; if security is off at that peer, turn it on first (docs/guides/security.md)`,
   ];
   const isTransient = status === 429 || status >= 500;
   return new RumeurError('PEER_UNREACHABLE', message, {

@@ -4,8 +4,8 @@ import { Cluster } from '../tools/peer-process.js';
 import { findFreePorts } from '../tools/ports.js';
 import { launchChromium } from './chromium.js';
 
-/** The script that README.md shows. */
-const script = blocksOf(readPage('README.md'))
+/** The script that docs/guides/changes.md shows. */
+const script = blocksOf(readPage('docs/guides/changes.md'))
   .map(({ text }) => /<script>([^]*EventSource[^]*)<\/script>/.exec(text)?.[1])
   .find((text) => text !== undefined);
 

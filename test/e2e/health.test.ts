@@ -89,7 +89,7 @@ test('a voter that lost its disk is reported, and the recommended commands repai
   expect((await one.set('seat', 'Eve', { acks: 'all' })).ackedBy).toHaveLength(3);
 });
 
-/** Steps 1 and 2 of "Restoring the whole cluster" in docs/OPERATIONS.md. */
+/** Steps 1 and 2 of "Restoring the whole cluster" in docs/guides/backup.md. */
 async function restoreFiles(peers: readonly Peer[]): Promise<void> {
   await Promise.all(peers.map((peer) => peer.close()));
   cpSync(join(folder, 'node1'), join(folder, 'backup'), { recursive: true });

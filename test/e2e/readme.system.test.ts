@@ -1,48 +1,48 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { eventually } from '../tools/eventually.js';
-import { readPage } from '../tools/markdown.js';
+import { blocksOf, readPage, readPages } from '../tools/markdown.js';
 import { Clipboard, isAsShown, type Step, stepsOf } from '../tools/steps.js';
 import { requireProgram } from '../tools/programs.js';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const NODE = process.env['RUMEUR_NODE'] ?? process.execPath;
-const README = readFileSync(join(ROOT, 'README.md'), 'utf8');
+const PAGES = readPages().filter(({ path }) =>
+  /^(README|docs\/(getting-started|tour|guides\/.*))\.md$/.test(path),
+);
 
-/** Commands that are only looked up: each is run elsewhere. */
-const NOT_RUN: Readonly<Record<string, string>> = {
-  'npm test': 'that is us',
-  'npm run demo': 'it takes minutes, and judges itself by its exit code',
-  'node cli.js simulate --peers 12 --loss 2 --partition 5s --seed 7':
-    'what it prints is compared, line by line, with what the README shows',
-  'npm run bench': 'it takes minutes and wants a quiet machine; it promises figures, not a result',
+/** Blocks that need a special setup: the page, the block's language, and the test that runs the block. */
+const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
+  'docs/guides/client.md js': 'test/smoke/remote-client.test.ts',
+  'docs/guides/changes.md html': 'test/browser/feed.test.ts',
+  'docs/guides/proxies.md nginx': 'test/e2e/proxies.system.test.ts',
+  'docs/guides/proxies.md haproxy': 'test/e2e/proxies.system.test.ts',
 };
 
 /** Commands that go on until they are interrupted, and what they print when they are ready, unless the page says it. */
 const ENDLESS: readonly (readonly [command: RegExp, ready: string])[] = [
   [/^npm start( -- \d+)?$/, '3 peers are running…'],
   [/^npm start -- /, 'all 3 peers are connected…'],
-  [/^node cli\.js config\d(\.json)? start$/, 'ready config…'],
-  [/^node cli\.js policies start$/, 'ready policies …'],
-  [/node cli\.js (host1|secure) start$|^node cli\.js start$/, 'ready …'],
-  [/^PORT=3006 .* node cli\.js start$/, 'ready shop …'],
+  [/node cli\.js (\S+ )?start$/, 'ready …'],
 ];
 
 /** The ports of the shipped configs and of the README's further peers. */
-const PORTS = [3001, 3002, 3003, 3004, 3005, 3006, 3011, 3021, 3022, 3023, 3031, 3032];
+const PORTS = [3001, 3002, 3003, 3004, 3005, 3006, 3011, 3021, 3022, 3023, 3024, 3031, 3032];
 
 /** A folder as a fresh clone has it after `npm ci`: what the README writes does not end up in somebody's data. */
 const clone = mkdtempSync(join(tmpdir(), 'rumeur-readme-'));
 const clipboard = new Clipboard();
 const running: ChildProcess[] = [];
 /** Those of them that wait for Ctrl-C. */
-const terminals: ChildProcess[] = [];
+const terminals = new Map<string, ChildProcess>();
+/** The files of the clone before any page has run. */
+let pristine: string[] = [];
 
 /** Without what npm has told us about the checkout: the npm that is started here must find its own. */
 const env: NodeJS.ProcessEnv = Object.fromEntries(
@@ -59,6 +59,7 @@ beforeAll(async () => {
     ) && !path.endsWith(join('src', 'api'));
   cpSync(ROOT, clone, { recursive: true, preserveTimestamps: true, filter: (path) => !isLeftOut(path) });
   symlinkSync(join(ROOT, 'node_modules'), join(clone, 'node_modules'), 'junction');
+  pristine = readdirSync(clone);
 }, 60_000);
 
 afterAll(() => {
@@ -115,7 +116,7 @@ async function finish(command: string, isToFail = false): Promise<string> {
 
 async function begin(command: string, ready: string): Promise<void> {
   const { child, output } = run(command);
-  terminals.push(child);
+  terminals.set(command, child);
   const isReady = await eventually(
     `it prints '${ready}'`,
     () => isAsShown(output.stdout, `…${ready}`) || (child.exitCode !== null && 'ended'),
@@ -135,16 +136,36 @@ async function printsIt(command: string, expected: string): Promise<void> {
 }
 
 async function interruptAll(): Promise<void> {
-  const open = terminals.splice(0);
-  expect(open.map(({ exitCode, signalCode }) => exitCode ?? signalCode)).toEqual(open.map(() => null));
-  const ends = open.map((child) => once(child, 'close'));
-  for (const child of open) signal(child, 'SIGINT');
+  const open = [...terminals.values()];
+  terminals.clear();
+  const alive = open.filter(({ exitCode, signalCode }) => (exitCode ?? signalCode) === null);
+  const ends = alive.map((child) => once(child, 'close'));
+  for (const child of alive) signal(child, 'SIGINT');
   await Promise.all(ends);
+  expect(alive).toHaveLength(open.length);
   for (const port of PORTS) await assertFree(port);
 }
 
+async function interruptPeer(name: string): Promise<void> {
+  const command = `node cli.js ${name} start`;
+  const child = terminals.get(command);
+  if (child === undefined) throw new Error(`${name} is not running`);
+  terminals.delete(command);
+  const closed = once(child, 'close');
+  signal(child, 'SIGINT');
+  await closed;
+}
+
+/** Deletes the files that a page has created, so that each page starts from a fresh clone. */
+function resetClone(): void {
+  const created = readdirSync(clone).filter((name) => !pristine.includes(name));
+  for (const name of [...created, 'configs/.rumeur'])
+    rmSync(join(clone, name), { recursive: true, force: true });
+}
+
 async function perform({ kind, text, line, prints }: Step): Promise<void> {
-  if (kind === 'interrupt') return interruptAll();
+  if (kind === 'interrupt')
+    return text === 'Ctrl-C' ? interruptAll() : interruptPeer(text.slice('Ctrl-C '.length));
   if (kind === 'program') {
     const file = `readme-${line}.mjs`;
     writeFileSync(join(clone, file), text);
@@ -157,58 +178,41 @@ async function perform({ kind, text, line, prints }: Step): Promise<void> {
   else await finish(text);
 }
 
-/** The script that an npm command names, with the file that it runs. */
-function assertScript(command: string): void {
-  if (!command.startsWith('npm')) return;
-  const { scripts } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as {
-    scripts: Record<string, string>;
-  };
-  const name = command.split(' ').at(-1) ?? '';
-  const file = /^node (\S+)/.exec(scripts[name] ?? '')?.[1];
-  expect(scripts).toHaveProperty(name);
-  if (file !== undefined && !existsSync(join(ROOT, file)))
-    throw new Error(`${command} runs ${file}, which is missing`);
-}
+describe.each(PAGES)('$path', (page) => {
+  const runsPrograms = !(`${page.path} js` in RUN_ELSEWHERE);
+  const steps = stepsOf(page.text).filter(({ kind }) => kind !== 'program' || runsPrograms);
+  beforeAll(resetClone);
 
-describe('the README, line by line', () => {
-  const steps = stepsOf(README);
-
-  test('has something to run, and no exception for what is not in it', () => {
-    const commands = steps.map(({ text }) => text);
-    expect(steps.filter(({ kind }) => kind === 'program').length).toBeGreaterThanOrEqual(2);
-    expect(commands).toEqual(expect.arrayContaining([...Object.keys(NOT_RUN), 'npm start']));
-    expect(README).not.toMatch(/^```(shell|bash|console|javascript|ts)$/m);
+  test('has no block that no test runs', () => {
+    const blocks = blocksOf(page);
+    const untested = blocks.filter(({ language, text }, i) => {
+      if (language === 'sh' || (language === 'js' && runsPrograms)) return false;
+      if (language === 'text')
+        return blocks[i - 1]?.language !== 'sh' || !steps.some(({ prints }) => prints === text);
+      // test/house/docs.test.ts parses every config.
+      if (language === 'json') return !text.includes('"port"');
+      const file = RUN_ELSEWHERE[`${page.path} ${language}`];
+      return file === undefined || !readFileSync(join(ROOT, file), 'utf8').includes(page.path);
+    });
+    expect(untested).toEqual([]);
+    expect(page.text).not.toMatch(/^([ >]+```|~~~)/m);
   });
 
-  for (const step of steps) {
-    const why = step.kind === 'command' ? NOT_RUN[step.text] : undefined;
-    const shown = step.kind === 'program' ? 'the program' : step.text;
-    if (why === undefined) test(`line ${step.line}: ${shown}`, () => perform(step), 90_000);
-    else test(`line ${step.line}: ${shown} exists; not run, as ${why}`, () => assertScript(step.text));
-  }
+  // `npm test` would run the test suite inside itself.
+  for (const step of steps.filter(({ text }) => text !== 'npm test'))
+    test(
+      `line ${step.line}: ${step.kind === 'program' ? 'the program' : step.text}`,
+      () => perform(step),
+      90_000,
+    );
 
-  test('Ctrl-C ends what it has started', interruptAll);
+  test('Ctrl-C stops every process and frees the ports', interruptAll);
 });
 
-// In this file, as it needs the same ports.
-describe('the tour, line by line', () => {
-  const steps = stepsOf(readPage('docs/TOUR.md').text);
-  beforeAll(() => rmSync(join(clone, 'configs', '.rumeur'), { recursive: true, force: true }));
-
-  test('shows the answer to each command, and the same in French', () => {
-    const wording = ({ text, prints }: Step): unknown => [text, prints];
-    expect(steps.filter(({ prints }) => prints === undefined)).toMatchObject([{ kind: 'interrupt' }]);
-    expect(stepsOf(readPage('docs/TOUR.fr.md').text).map(wording)).toEqual(steps.map(wording));
-  });
-
-  for (const step of steps) test(`line ${step.line}: ${step.text}`, () => perform(step), 90_000);
-
-  test('Ctrl-C ends what it has started', interruptAll);
-});
-
-describe('the caching guide, line by line', () => {
-  for (const step of stepsOf(readPage('docs/CACHING.md').text))
-    test(`line ${step.line}: ${step.text}`, () => perform(step), 90_000);
-
-  test('Ctrl-C ends what it has started', interruptAll);
+test('the tour shows the output of each command, and the French tour has the same commands', () => {
+  const readSteps = (path: string) =>
+    stepsOf(readPage(path).text).map(({ kind, text, prints }) => ({ kind, text, prints }));
+  const steps = readSteps('docs/tour.md');
+  expect(steps.filter(({ prints }) => prints === undefined)).toMatchObject([{ kind: 'interrupt' }]);
+  expect(readSteps('docs/tour.fr.md')).toEqual(steps);
 });

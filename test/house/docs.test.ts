@@ -2,7 +2,6 @@ import { describe, expect, test } from '@jest/globals';
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
-import { listCommands } from '../../cli/command-registry.js';
 import { ERROR_CODES } from '../../src/model/base/errors.js';
 import { parseConfig } from '../../src/config/config.js';
 import { bucketStatus, peerInfo, peerSync, status } from '../../src/contract/schemas/status.js';
@@ -149,12 +148,9 @@ test('the changelog names the protocol version', () => {
   expect(PROTOCOL_MIN).toBe(PROTOCOL_MAX);
 });
 
-describe('README.md', () => {
-  test('lists every command with its aliases', () => {
-    const table = proseOf(readme);
-    const names = listCommands().flatMap(([name, { aliases }]) => [name, ...aliases]);
-    expect(names.filter((name) => !new RegExp(`\`${name}[\` ]`).test(table))).toEqual([]);
-  });
+test('the README has at most 170 lines and 1,200 words', () => {
+  expect(readme.text.trimEnd().split('\n').length).toBeLessThanOrEqual(170);
+  expect(readme.text.trim().split(/\s+/).length).toBeLessThanOrEqual(1200);
 });
 
 describe('the API reference', () => {

@@ -42,7 +42,7 @@ type Row = readonly [
   body?: unknown,
 ];
 
-/** Who may, beside A: written by hand, from docs/ACCESS.md. */
+/** Who may, beside A: written by hand, from docs/guides/security.md. */
 // prettier-ignore
 const MATRIX: readonly Row[] = [
   ['wbkW', ['set', 'me/1', 1, carts], 'PUT /key/me/1?bucket=carts', 1],

@@ -157,13 +157,13 @@ test('the browser bundle has no engine code, and at most 30 kB gzipped', async (
   expect(gzipSync(outputFiles[0]?.contents ?? '').length).toBeLessThanOrEqual(30_000);
 });
 
-test('the code of docs/CLIENT.md runs, prints what its comments say, and lets the process exit', async () => {
+test('the code of docs/guides/client.md runs, prints what its comments say, and lets the process exit', async () => {
   const peer = await openPeer();
   const peers = track(new SecurePeers());
   const secure = await peers.open('a');
   peers.write('host1.pem', peers.read(secure, 'certificate'));
   const { token } = await secure.createToken('web', { grants: ['read default:*'] });
-  const guide = readFileSync(`${ROOT}docs/CLIENT.md`, 'utf8');
+  const guide = readFileSync(`${ROOT}docs/guides/client.md`, 'utf8');
   const code = [...guide.matchAll(/^```js\n(.*?)^```/gms)].map(([, block]) => block).join('');
   const contents = code
     .replaceAll('localhost:3001', `localhost:${peer.port}`)

@@ -1,6 +1,6 @@
 /** Something that a page tells its reader to do. */
 export interface Step {
-  /** `interrupt`: Ctrl-C in every terminal, where the page has `<!-- Ctrl-C -->`. */
+  /** `interrupt`: Ctrl-C in every terminal, where the page has `<!-- Ctrl-C -->`; `<!-- Ctrl-C name -->` stops one peer. */
   readonly kind: 'command' | 'program' | 'interrupt';
   readonly line: number;
   /** One command line, or a whole program. */
@@ -9,14 +9,15 @@ export interface Step {
   readonly prints: string | undefined;
 }
 
-const STEPS = /^```(sh|js)\n(.*?)^```$(?:\n\n```text\n(.*?)\n```$)?|<!-- Ctrl-C -->/gms;
+const STEPS = /^```(sh|js)\n(.*?)^```$(?:\n\n```text\n(.*?)\n```$)?|<!-- Ctrl-C(?: (\w+))? -->/gms;
 
 /** Everything in a page that a reader can run, in order. */
 export function stepsOf(page: string): Step[] {
   return [...page.matchAll(STEPS)].flatMap((block): Step[] => {
-    const [, language, code, below] = block;
+    const [, language, code, below, peer = ''] = block;
     const line = linesOf(page.slice(0, block.index));
-    if (code === undefined) return [{ kind: 'interrupt', line, text: 'Ctrl-C', prints: undefined }];
+    if (code === undefined)
+      return [{ kind: 'interrupt', line, text: `Ctrl-C ${peer}`.trim(), prints: undefined }];
     if (language === 'js') return [{ kind: 'program', line: line + 1, text: code, prints: printedBy(code) }];
     // A backslash continues a line.
     return [...code.matchAll(/(?:\\\n|.)+/g)].map(({ 0: written, index }) => {

@@ -104,7 +104,7 @@ export interface CommitOptions {
    * retry with the first outcome, even a rejection or a no-op, and writes nothing. A peer that does not have
    * the write yet cannot know the key and executes the retry, except in a leader bucket.
    * Fails with `ARGUMENT_INVALID` if the key was used for a different request, and with `IDEMPOTENCY_LIMIT`
-   * if the caller has too many keys. See docs/IDEMPOTENCY.md.
+   * if the caller has too many keys. See docs/guides/idempotency.md.
    */
   readonly idempotencyKey?: string | undefined;
   /**

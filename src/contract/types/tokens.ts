@@ -2,7 +2,7 @@ import type { NewToken, TokenInfo } from '../schemas/admin.js';
 
 /** How a token is to be. */
 export interface TokenOptions {
-  /** What it may do, 1 to 64 of such as `read,write carts:*`: see docs/ACCESS.md. */
+  /** What it may do, 1 to 64 of such as `read,write carts:*`: see docs/guides/security.md. */
   readonly grants: readonly string[];
   /** How long it holds, in milliseconds. Default: until it is revoked. */
   readonly ttlMs?: number | undefined;

@@ -8,9 +8,11 @@ import { Clipboard, isAsShown, type Step, stepsOf } from '../../tools/steps.js';
 import { NamespaceNetwork } from '../chaos/namespaces.js';
 import { Machine } from './machine.js';
 
-const [SECTION = ''] = /^## Over several machines$.*?^## /ms.exec(readPage('README.md').text) ?? [];
+const [SECTION = ''] = /^## Start and join$.*?^## /ms.exec(readPage('docs/guides/cluster.md').text) ?? [];
 const [FIRST = [], FURTHER = [], CLIENTS = []] = (SECTION.match(/^```sh$.*?^```$/gms) ?? []).map(stepsOf);
-const FORWARDING = blocksOf(readPage('docs/MEMBERS.md')).find(({ language }) => language === 'nginx')?.text;
+const FORWARDING = blocksOf(readPage('docs/guides/proxies.md')).findLast(
+  ({ language }) => language === 'nginx',
+)?.text;
 
 /** A web site, a proxy as one writes it first, and the one of the docs. */
 const NGINX = `daemon off; pid nginx.pid; error_log stderr notice; events {}
@@ -81,7 +83,7 @@ jest.setTimeout(180_000);
     process.stderr.write(transcript.join(''));
   });
 
-  test('has a secure cluster of three within two minutes, by the README', async () => {
+  test('has a secure cluster of three within two minutes, by the cluster guide', async () => {
     const begun = performance.now();
     await follow(host1, FIRST);
     await follow(host2, FURTHER);
@@ -100,14 +102,12 @@ jest.setTimeout(180_000);
     copyFileSync(join(host1.home, 'web.token'), join(host4.home, 'web.token'));
     chmodSync(join(host4.home, 'web.token'), 0o644);
     await follow(host4, CLIENTS.slice(2, 3));
-    expect(await answer(host4, `node cli.js --url ${host1.address}:3031 get Ville`)).toMatch(
+    expect(await answer(host4, `node cli.js --url ${host1.address}:3031 get city`)).toMatch(
       /requires security.*--token-file/,
     );
-    expect(await answer(host1, 'node cli.js host1 get Ville', host4.user)).toContain(
-      'only the user of host1',
-    );
-    expect(await answer(host2, 'node cli.js get Ville', host4.user)).toContain('that of another user');
-    expect(await answer(host1, `RUMEUR_HOST=${host2.address} node cli.js host1 get Ville`)).toContain(
+    expect(await answer(host1, 'node cli.js host1 get city', host4.user)).toContain('only the user of host1');
+    expect(await answer(host2, 'node cli.js get city', host4.user)).toContain('that of another user');
+    expect(await answer(host1, `RUMEUR_HOST=${host2.address} node cli.js host1 get city`)).toContain(
       'on another machine',
     );
   });
@@ -133,20 +133,20 @@ jest.setTimeout(180_000);
     expect(existsSync(join(host4.home, 'rumeur.json'))).toBe(false);
     expect(await answer(host4, joinAt(8002))).toMatch(/^member of "rumeur" with host1, host\d, host\d\n/);
     await host4.type('node cli.js start').shows('ready ');
-    await until(host4, 'node cli.js get Ville', /^Lyon/);
+    await until(host4, 'node cli.js get city', /^London/);
   });
 
   test('is answered by polling where a proxy passes no WebSocket', async () => {
     const afar = `--url ${host1.address}:8443 --fingerprint <fingerprint> --token-file web.token`;
-    expect(await answer(host4, clipboard.pasteInto(`node cli.js ${afar} get Ville`))).toBe('Lyon\n');
+    expect(await answer(host4, clipboard.pasteInto(`node cli.js ${afar} get city`))).toBe('London\n');
   });
 
   test('loses the first machine, and the others go on, over a restart too', async () => {
     await Promise.all([host1.powerOff(), host4.powerOff()]);
-    expect(await answer(host2, 'node cli.js set Ville Nantes --acks 2')).toMatch(/^OK/);
+    expect(await answer(host2, 'node cli.js set city Nantes --acks 2')).toMatch(/^OK/);
     await host3.powerOff();
-    await answer(host2, 'node cli.js set Ville Brest');
+    await answer(host2, 'node cli.js set city Brest');
     await host3.type('node cli.js start').shows('ready ');
-    await until(host3, 'node cli.js get Ville', /^Brest/);
+    await until(host3, 'node cli.js get city', /^Brest/);
   });
 });

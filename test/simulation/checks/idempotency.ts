@@ -41,7 +41,7 @@ interface Attempt {
 }
 
 /**
- * Checks the rules of docs/IDEMPOTENCY.md. A peer that covers an idempotent write holds its record for ten
+ * Checks the rules of docs/guides/idempotency.md. A peer that covers an idempotent write holds its record for ten
  * minutes, and answers a retry with the recorded outcome. The limit refuses only a caller beyond its share.
  */
 export class IdempotencyWatch {

@@ -83,7 +83,7 @@ const FLOOD = story(
 
 const withRetries = { retries: 0.3 };
 
-/** The rules of docs/IDEMPOTENCY.md. */
+/** The rules of docs/guides/idempotency.md. */
 export const IDEMPOTENCY_MUTANTS: readonly Mutant[] = [
   {
     name: 'idempotency: a peer ignores the records of other peers',
