@@ -61,6 +61,8 @@ export default {
   srcDir: '..',
   srcExclude: ['docs/api/**', '{bench,cli,console,coverage,examples,scripts,simulator,src,test}/**'],
   rewrites: { 'README.md': 'index.md' },
+  // These links lead to the reader's own peer.
+  ignoreDeadLinks: 'localhostLinks',
   head: [['link', { rel: 'icon', href: 'data:,' }]],
   markdown: {
     // The same anchors as on GitHub, so that a link works in both places.
