@@ -46,7 +46,7 @@ interface LinkQueue {
 }
 
 /** How to make the other side of a link wait. */
-export type FlowControl = Pick<Transport, 'pause' | 'resume'>;
+export type LinkBackpressure = Pick<Transport, 'pause' | 'resume'>;
 
 /**
  * What waits to be handled, in the order in which it came. Inputs of one kind that come in a row become one. A link that
@@ -62,9 +62,9 @@ export class Inbox {
   readonly #waiting = new Map<LinkId, LinkQueue>();
   /** Links with something behind the queue. */
   readonly #overflowing = new Set<LinkId>();
-  readonly #flow: FlowControl;
+  readonly #flow: LinkBackpressure;
 
-  constructor(flow: FlowControl) {
+  constructor(flow: LinkBackpressure) {
     this.#flow = flow;
   }
 

@@ -12,7 +12,7 @@ const DEAD_CODES = new Set(['ECONNREFUSED', 'ENOENT']);
 const BUSY_CODES = new Set(['EAGAIN', 'EBUSY', 'ECONNRESET', 'EPIPE']);
 
 /** Whether a process listens on a liveness socket, and its pid if it sent one. */
-export interface Liveness {
+export interface LockHolderStatus {
   readonly isAlive: boolean;
   readonly pid?: number | undefined;
 }
@@ -34,7 +34,7 @@ export async function closeLivenessSocket(server: Server): Promise<void> {
 }
 
 /** @throws the system's error when it does not say whether somebody is there, for want of rights for one */
-export function probeLiveness(path: string): Promise<Liveness> {
+export function probeLiveness(path: string): Promise<LockHolderStatus> {
   return new Promise((resolve, reject) => {
     let answer = '';
     const socket = connect({ path });

@@ -6,7 +6,7 @@ import { getErrorCode } from '../disk-errors.js';
 import {
   closeLivenessSocket,
   inUseError,
-  type Liveness,
+  type LockHolderStatus,
   openLivenessSocket,
   probeLiveness,
 } from './liveness-socket.js';
@@ -63,7 +63,7 @@ export async function createLockSocket(
 }
 
 /** Removes the signs of the dead on its way. */
-async function findHolder(directory: string, shortPath: string): Promise<Liveness> {
+async function findHolder(directory: string, shortPath: string): Promise<LockHolderStatus> {
   for (const id of await listFolder(join(directory, LOCK_FOLDER))) {
     const liveness = await probeLiveness(join(shortPath, LOCK_FOLDER, id));
     if (liveness.isAlive) return liveness;

@@ -27,7 +27,7 @@ export const DEFAULT_LOG_LIMITS: LogLimits = {
 };
 const SEGMENT_SHARE = 1 / 8;
 
-export interface LogEvents {
+export interface LogCallbacks {
   /**
    * Nothing is written any more. @param isUnreliable what is in the log must not be built upon
    * @returns what callers get to see from now on
@@ -46,7 +46,7 @@ export class Log {
   readonly #fs: FileSystem;
   readonly #writer: LogWriter;
   readonly #compactor: Compactor;
-  readonly #events: LogEvents;
+  readonly #events: LogCallbacks;
   readonly #segmentBytes: number;
   /** The number of the segment into which goes what is queued now, and the bytes of it. */
   #segment: number;
@@ -64,7 +64,7 @@ export class Log {
     fs: FileSystem,
     replayed: LogContents,
     ids: { readonly peer: PeerId; readonly origin: OriginId },
-    events: LogEvents,
+    events: LogCallbacks,
     ready: () => void,
     limits = DEFAULT_LOG_LIMITS,
   ) {

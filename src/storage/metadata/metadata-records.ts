@@ -13,14 +13,14 @@ import type { RaftLogChange, StoredRaftLog } from '../../replica/core/hard-state
 export type VectorRows = readonly (readonly [OriginId, Intervals])[];
 
 /** A large vector as a patch of the version vector that its bucket has at this place of the log. */
-export interface VectorPatch {
+export interface EncodedVectorPatch {
   /** How many dots the vector of the bucket covers. It differs if records before this one were damaged. */
   readonly base: number;
   readonly rows: VectorRows;
   readonly removed: readonly OriginId[];
 }
 
-export type EncodedVector = VectorRows | VectorPatch;
+export type EncodedVector = VectorRows | EncodedVectorPatch;
 type BucketRow = readonly [bucket: BucketName, origin: OriginId, seqs: Intervals];
 
 /** The JSON part of a change record. An absent field means no change of that kind. */
