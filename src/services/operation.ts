@@ -100,7 +100,7 @@ interface Definition<A extends readonly Argument[], O extends OptionSet> extends
 
 export function defineOperation<
   const A extends readonly Argument[] = readonly [],
-  O extends OptionSet = Record<never, never>,
+  O extends OptionSet = Readonly<Record<string, never>>,
 >({ handler, httpHandler, ndjsonHandler, ...definition }: Definition<A, O>): Operation {
   const spec: OperationSpec = { args: [], options: {}, ...definition };
   const bind = (handle: Handler<A, O>): Operation => ({
