@@ -35,7 +35,7 @@ const ENDLESS: readonly (readonly [command: RegExp, ready: string])[] = [
 /** The ports of the shipped configs and of the README's further peers. */
 const PORTS = [3001, 3002, 3003, 3004, 3005, 3006, 3011, 3021, 3022, 3023, 3024, 3031, 3032];
 
-/** A folder as a fresh clone has it after `npm ci`: what the README writes does not end up in somebody's data. */
+/** A copy of the checkout, so that the pages do not write into the developer's data. */
 const clone = mkdtempSync(join(tmpdir(), 'rumeur-readme-'));
 const clipboard = new Clipboard();
 const running: ChildProcess[] = [];
@@ -44,7 +44,7 @@ const terminals = new Map<string, ChildProcess>();
 /** The files of the clone before any page has run. */
 let pristine: string[] = [];
 
-/** Without what npm has told us about the checkout: the npm that is started here must find its own. */
+/** Omits the variables of the outer npm, which point at the original checkout. */
 const env: NodeJS.ProcessEnv = Object.fromEntries(
   Object.entries(process.env).filter(([name]) => !name.startsWith('npm_') && name !== 'RUMEUR_URL'),
 );

@@ -1,4 +1,4 @@
-/** Something that a page tells its reader to do. */
+/** One instruction of a page. */
 export interface Step {
   /** `interrupt`: Ctrl-C in every terminal, where the page has `<!-- Ctrl-C -->`; `<!-- Ctrl-C name -->` stops one peer. */
   readonly kind: 'command' | 'program' | 'interrupt';
@@ -34,6 +34,8 @@ export class Clipboard {
   copy(command: string, printed: string): void {
     if (command.endsWith(' invite')) this.#copied.set('<invitation>', printed.trim());
     if (command.endsWith(' fingerprint')) this.#copied.set('<fingerprint>', printed.trim());
+    const [, deadVoter] = /(\S+) +not linked/.exec(command.endsWith(' voters') ? printed : '') ?? [];
+    if (deadVoter !== undefined) this.#copied.set('<id>', deadVoter);
   }
 
   pasteInto(command: string): string {
@@ -47,7 +49,7 @@ const linesOf = (text: string): number => text.split('\n').length;
 const printedBy = (code: string): string =>
   [...code.matchAll(/console\.log\(.*\); \/\/ (.*)$/gm)].map(([, text]) => text).join('\n');
 
-/** Whether this is what a page shows, where `…` stands for anything. */
+/** Compares output with the text in a page, where `…` matches anything. */
 export function isAsShown(printed: string, shown: string): boolean {
   const parts = shown.split('…').map((part) => part.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'));
   return new RegExp(`^${parts.join('.*')}$`, 's').test(printed.trimEnd());
