@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { ResultRow } from './result-table.js';
 
-const PAGE = fileURLToPath(new URL('../../docs/BENCHMARKS.md', import.meta.url));
+const PAGE = fileURLToPath(new URL('../../docs/internals/benchmarks.md', import.meta.url));
 const MAX_RATIO = 10;
 const [BEGIN, END] = ['<!-- bench:results -->', '<!-- /bench:results -->'];
 

@@ -14,7 +14,7 @@ export interface BenchOptions {
   /** Compares with `bench/budget.json`, or keeps what was reached there. */
   readonly check: boolean;
   readonly keep: boolean;
-  /** Writes what was measured into docs/BENCHMARKS.md. */
+  /** Writes what was measured into docs/internals/benchmarks.md. */
   readonly report: boolean;
 }
 
@@ -26,7 +26,7 @@ Measures Rumeur beside a plain flooding peer on this machine, and what the machi
   --rounds <n>      rounds of each scenario (default 3; quick 1)
   --check           exit code 1 if anything has become slower than bench/budget.json says, beside the plain peer
   --keep            writes the ratios of this run there
-  --report          writes the table and a chart into docs/BENCHMARKS.md
+  --report          writes the table and a chart into docs/internals/benchmarks.md
   --only <names>    of write, latency, catch-up, cli-get, limits; separated by commas. Only when they are named run http and
                     events, each beside its bare framework, and churn: what sets and deletes leave behind in a log
   --keys <n>        sets in write, keys in catch-up and rounds of churn (default 50000, 100000 and 1000000)

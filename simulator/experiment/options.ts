@@ -28,7 +28,7 @@ export interface ExperimentProgress {
   readonly virtualMs: number;
 }
 
-/** Each field is told in docs/SIMULATOR.md. */
+/** Each field is told in docs/internals/simulator.md. */
 export interface ExperimentResult {
   readonly options: ExperimentOptions;
   /** Links when the cluster had formed. */

@@ -12,7 +12,7 @@ import { type Stamp, stampFromText, stampToText } from './timestamp.js';
  *
  * An amendment competes with the stamp of the version that it amends, not with its own. It therefore loses
  * against every set or delete that wins against that version. See "Renewals and invalidations" in
- * docs/REPLICATION.md.
+ * docs/internals/replication.md.
  */
 
 /** Identifies one set or delete, and its place in the order of writes. */

@@ -2,7 +2,7 @@
  * An atomic batch is a local write with several operations. Its entries have consecutive seqs and share one
  * stamp, so they are adjacent in the total order of writes, and each of them carries the batch's range of
  * seqs. Senders do not cut a message inside a batch, and receivers do not apply an incomplete one.
- * See "Atomic batches" in docs/REPLICATION.md.
+ * See "Atomic batches" in docs/internals/replication.md.
  */
 import type { OriginId } from './base/ids.js';
 import { type Intervals, subtract } from './vector/intervals.js';

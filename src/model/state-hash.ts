@@ -6,7 +6,7 @@ import type { Entry } from './entry.js';
 
 /*
  * What an entry adds to the hash of its bucket, in four words: MurmurHash3 (Appleby, 2010; the one of 32 bits) of its seq,
- * its check and its key, with the words of its origin's hash as seeds. docs/PROTOCOL.md, "State hashes", has the layout.
+ * its check and its key, with the words of its origin's hash as seeds. docs/internals/protocol.md, "State hashes", has the layout.
  */
 
 /** Four words of 32 bits, as signed numbers. */

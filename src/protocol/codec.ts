@@ -6,7 +6,7 @@ import { MAX_HOPS, MAX_MESSAGE_BYTES } from './limits.js';
 import { type Message, type PackedMessage, MESSAGE_TABLE } from './messages.js';
 import { decodePush, encodePush, listFrames } from './push.js';
 
-/** A message is one MessagePack array: its type's number, then its fields in order. See docs/PROTOCOL.md. */
+/** A message is one MessagePack array: its type's number, then its fields in order. See docs/internals/protocol.md. */
 export function encodeMessage(message: Message): Uint8Array {
   if (message.type === 'push') return encodePush(listFrames(message), message.hops);
   const [number, fields] = MESSAGE_TABLE[message.type];

@@ -69,7 +69,7 @@ export interface PendingPing {
   readonly writeCount: number;
 }
 
-/** Byte credits in both directions: see ACK in docs/PROTOCOL.md. */
+/** Byte credits in both directions: see ACK in docs/internals/protocol.md. */
 export interface FlowControl {
   sent: number;
   acknowledged: number;

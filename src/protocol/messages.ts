@@ -176,7 +176,7 @@ const reported = checked(content, (json) => {
 });
 
 /**
- * All messages but `push`: their numbers on the wire, and their fields in their order. docs/PROTOCOL.md says what each means. Numbers
+ * All messages but `push`: their numbers on the wire, and their fields in their order. docs/internals/protocol.md says what each means. Numbers
  * are never used again for something else; 3 was one.
  */
 export const MESSAGE_TABLE = {

@@ -102,7 +102,7 @@ export interface InvitationRedeemer {
 /** Yields a line to say, or `undefined` to be given the next one that was heard. @throws RumeurError */
 export type HandshakeSteps<T = HandshakeResult> = Generator<string | undefined, T, string>;
 
-/** Each proves its key; each shows why it belongs; only then each says who it is. docs/PROTOCOL.md has the lines. */
+/** Each proves its key; each shows why it belongs; only then each says who it is. docs/internals/protocol.md has the lines. */
 export function* dial(side: HandshakeContext, invited?: HeldInvitation): HandshakeSteps {
   const { key, clock } = yield* prove(side, 'dialer', 'listener');
   if (invited && key !== invited.key) return yield* refuse('impostor');

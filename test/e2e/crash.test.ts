@@ -18,7 +18,7 @@ describe('crashes and lost, restored and copied stores', () => {
   });
   afterEach(() => cluster.stop());
 
-  test(`${DEATHS} deaths under load, as in docs/TORTURE.md: each disk and in the end each peer has what was acknowledged`, async () => {
+  test(`${DEATHS} deaths under load, as in docs/internals/torture.md: each disk and in the end each peer has what was acknowledged`, async () => {
     const results = await runSmall(
       (context) => kill.open(context, DEATHS),
       (cases) => cases,

@@ -6,7 +6,7 @@ import type { Part } from '../torture/run/part.js';
 import { runSmall, skipOf, unexpectedIn } from '../torture/small.js';
 import { isLong, longTest } from '../tools/long.js';
 
-/** Small forms of `npm run torture`; see docs/TORTURE.md. */
+/** Small forms of `npm run torture`; see docs/internals/torture.md. */
 const testOf = (part: Part): typeof test.skip => (skipOf(part) === undefined ? test : test.skip);
 
 describe('a disk that fails', () => {

@@ -130,13 +130,13 @@ describe('docs/reference', () => {
   });
 });
 
-test('docs/SIMULATOR.md lists every field of simulate --json', () => {
+test('docs/internals/simulator.md lists every field of simulate --json', () => {
   const fields = ['ExperimentOptions', 'ExperimentResult', 'HopStats'].flatMap((name) => [
     ...membersOf('../simulator/experiment/options.ts', name),
     ...membersOf('../simulator/experiment/measurement-window.ts', name),
   ]);
   expect(fields).toEqual(expect.arrayContaining(['partitionMs', 'byDeltas', 'afterMs', 'mean']));
-  const text = proseOf(readPage('docs/SIMULATOR.md'));
+  const text = proseOf(readPage('docs/internals/simulator.md'));
   expect(fields.filter((name) => !text.includes(`\`${name}\``))).toEqual([]);
 });
 

@@ -15,7 +15,7 @@ const SHOWN = /node cli\.js simulate( [^\n`|]+)\n```\n(?:(?!```)[^])*?```text\n(
  * The same seed gives the same figures as long as the core is the same. With RUMEUR_WRITE_FIGURES=1 pages are brought up to
  * date instead of compared.
  */
-test.each(['docs/SIMULATOR.md'])('what `simulate` prints is what %s shows', (path) => {
+test.each(['docs/internals/simulator.md'])('what `simulate` prints is what %s shows', (path) => {
   const file = join(ROOT, path);
   const page = readFileSync(file, 'utf8');
   const shown = [...page.matchAll(SHOWN)];

@@ -12,7 +12,7 @@ const ENGINE_LAYERS = ['model', 'protocol', 'replica', 'storage', 'config', 'net
 
 /**
  * What each folder of src/ may import besides its own files. An entry is a folder, or the path of a file without
- * its extension. docs/ARCHITECTURE.md explains the layers.
+ * its extension. docs/internals/architecture.md explains the layers.
  */
 const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   model: [],

@@ -71,7 +71,7 @@ const TYPES: Readonly<Record<Message['type'], number | undefined>> = {
   pastWriters: 43,
 };
 
-const page = readPage('docs/PROTOCOL.md');
+const page = readPage('docs/internals/protocol.md');
 const blocks = blocksOf(page);
 const under = (heading: string, language: string): string[] =>
   blocks.filter((block) => block.heading === heading && block.language === language).map(({ text }) => text);
@@ -83,7 +83,7 @@ const hexOf = (bytes: Uint8Array): string =>
     .replaceAll(/(.{2})(?=.)/g, '$1 ')
     .replaceAll(/((?:\S\S ){31}\S\S) /g, '$1\n');
 
-describe('docs/PROTOCOL.md', () => {
+describe('docs/internals/protocol.md', () => {
   for (const [type, number] of Object.entries(TYPES)) {
     const heading = number === undefined ? `\`${type}\`` : `\`${type}\` (${number})`;
 

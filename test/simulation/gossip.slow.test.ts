@@ -8,7 +8,7 @@ const TREES: BroadcastMode = { kind: 'tree' };
 /** The first round of anti-entropy is after half of this at the earliest: when all has been written. */
 const NO_ROUND_MS = 60_000;
 
-/** The goals of docs/GOSSIP.md, in clusters that are small enough for every run of the tests. */
+/** The goals of docs/internals/gossip.md, in clusters that are small enough for every run of the tests. */
 describe('broadcast trees', () => {
   test('in a mesh of 12 each write crosses each peer once after the first', () => {
     const mesh = {

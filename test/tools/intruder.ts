@@ -34,7 +34,7 @@ export function statusOf(socket: Socket, request: string): Promise<number> {
   });
 }
 
-/** The lines of a handshake, said by hand as docs/PROTOCOL.md has them. */
+/** The lines of a handshake, said by hand as docs/internals/protocol.md has them. */
 export class Channel {
   readonly socket: TLSSocket;
   readonly #role: HandshakeRole;

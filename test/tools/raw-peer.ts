@@ -11,7 +11,7 @@ import { eventually } from './eventually.js';
 
 /**
  * The other end of a link without a peer behind it: it says what the test wants, in whatever order, and keeps what it
- * hears. Raw WebSocket below, as docs/PROTOCOL.md describes it.
+ * hears. Raw WebSocket below, as docs/internals/protocol.md describes it.
  */
 export class RawPeer {
   /** What has arrived, in order. */

@@ -42,7 +42,7 @@ export function parseOptions(
       ...raw,
       workers,
       cases: cases?.split(','),
-      report: report === true ? 'docs/TORTURE.md' : report,
+      report: report === true ? 'docs/internals/torture.md' : report,
       parts: chosen(parts, command, only),
     };
   } catch (thrown) {
@@ -61,7 +61,7 @@ function commandFor(parts: readonly Part[], write: (text: string) => void): Comm
     .option('--case <ids>', 'only these cases of what would be run, with commas, as the report names them')
     .option('--again', 'also cases that this very code has been through before', false)
     .option('--allow-skips', 'a part whose tools are missing is no failure', false)
-    .option('--report [file]', 'write the tables into this file; default docs/TORTURE.md')
+    .option('--report [file]', 'write the tables into this file; default docs/internals/torture.md')
     .option('--json', 'print the results as JSON, a line for each part', false)
     .option('--journal <folder>', 'where what was run is kept, one JSON document a line', '.rumeur/torture')
     .exitOverride()

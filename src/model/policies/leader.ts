@@ -8,7 +8,7 @@ export const RESERVED_PREFIX = '\u0000';
 /** No key of a user lies below this. */
 export const FIRST_USER_KEY = '\u0001';
 
-/** A leader has put all writes into one order, so the later one stands. How it does that: docs/LEADER.md. */
+/** A leader has put all writes into one order, so the later one stands. How it does that: docs/internals/consensus.md. */
 export const leader: Policy = {
   ...lww,
   name: 'leader',

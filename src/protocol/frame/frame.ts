@@ -41,7 +41,7 @@ const MAX_LOADED_BYTES = 2 ** 18;
 
 /**
  * Writes of one bucket and origin, encoded once: the same bytes on every link and in every peer's log. The layout is in
- * docs/PROTOCOL.md. The head tells everything but the values and has a checksum; the values have theirs in the head.
+ * docs/internals/protocol.md. The head tells everything but the values and has a checksum; the values have theirs in the head.
  */
 export class Frame {
   readonly bucket: BucketName;

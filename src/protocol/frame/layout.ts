@@ -3,7 +3,7 @@ import { crc32 } from 'node:zlib';
 import { MalformedMessage } from '../codec/fields.js';
 
 /*
- * How the bytes of a frame are laid out: docs/PROTOCOL.md has the table.
+ * How the bytes of a frame are laid out: docs/internals/protocol.md has the table.
  */
 
 /** The first byte of a frame. All other messages are MessagePack lists, which begin otherwise. */

@@ -27,7 +27,7 @@ export interface BroadcastStrategy {
 
 /**
  * So many frames that were no news, more than those that were, and a link leaves the tree of their origin. At the first one
- * already, chance would decide where two ways are about as long; see docs/GOSSIP.md for what each number costs.
+ * already, chance would decide where two ways are about as long; see docs/internals/gossip.md for what each number costs.
  */
 const PRUNE_AFTER = 2;
 /** Frames with news in a row over links that left the tree: they were not told, or have nobody else to tell them. */

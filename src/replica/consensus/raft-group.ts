@@ -23,7 +23,7 @@ import { PinnedLinks } from './pinned-links.js';
 /** No peer has missed so many elections: who says so would use up the terms. */
 const MAX_TERMS_AHEAD = 2 ** 32;
 
-/** The Raft role state machine of one consensus bucket on this peer. docs/LEADER.md has the rules. */
+/** The Raft role state machine of one consensus bucket on this peer. docs/internals/consensus.md has the rules. */
 export class RaftGroup {
   readonly context: GroupContext;
   readonly bootstrapper: Bootstrapper;

@@ -3,7 +3,7 @@ import type { BootstrapConfig } from '../../protocol/bootstrap-config.js';
 
 /**
  * The Raft state of a consensus bucket that must survive a crash. It is stored as JSON, so the field names
- * are part of the log format (docs/LOG.md).
+ * are part of the log format (docs/internals/log-format.md).
  */
 export interface HardState {
   /** The voter id of this peer; see `Voter.seat`. `null` if it was lost with a damaged store. */

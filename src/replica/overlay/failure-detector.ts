@@ -52,7 +52,7 @@ interface Suspicion {
 
 /**
  * Detects failed peers with suspicion and indirect probes, after SWIM (Das, Gupta and Motivala, 2002), over
- * links instead of datagrams. docs/PROTOCOL.md#suspicions has the rules.
+ * links instead of datagrams. docs/internals/protocol.md#suspicions has the rules.
  *
  * A neighbour without a link to the suspect confirms nothing: in a partial view most have none. A peer that
  * reaches no other peer does not report failures, because it may itself be partitioned.

@@ -17,7 +17,7 @@ export interface ViewLimits {
 }
 
 /**
- * Chooses which link to drop from a partial view (docs/PROTOCOL.md#views). An attacker can connect without
+ * Chooses which link to drop from a partial view (docs/internals/protocol.md#views). An attacker can connect without
  * limit and forward nothing. The policy therefore protects old links, as Bitcoin Core does, and gives little
  * weight to peers that cannot be dialled, although it reserves some slots for them.
  */

@@ -11,7 +11,7 @@ const HYSTERESIS = 0.8;
 const TRIM_MS = 1_000;
 /**
  * Decides between a full mesh and a partial view, and sizes the latter: an *active view* of a few links and a
- * *passive view* of addresses (docs/PROTOCOL.md#views). In HyParView (Leitão, Pereira and Rodrigues, 2007)
+ * *passive view* of addresses (docs/internals/protocol.md#views). In HyParView (Leitão, Pereira and Rodrigues, 2007)
  * views are always full and each join evicts a link. Here most joins evict none.
  */
 export class PartialView {

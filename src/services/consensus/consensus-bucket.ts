@@ -56,7 +56,7 @@ export class ConsensusBucket {
     return (await this.#engine.request({ kind: 'recoverQuorum', bucket: this.name })).result;
   }
 
-  /** Why the bucket must not be read in this turn. See the rule on consistent reads in docs/LEADER.md. */
+  /** Why the bucket must not be read in this turn. See the rule on consistent reads in docs/internals/consensus.md. */
   get readError(): RumeurError | undefined {
     return (
       this.#engine.state.error ?? (this.#state.isConsistent ? undefined : createCatchingUpError(this.name))

@@ -17,7 +17,7 @@ const COMPACTION_RATIO = 4;
 /**
  * Copies what stands in the oldest segment to the end of the log, a piece at a time. Only that one: nothing is older, so what was dropped
  * there needs no memory of it (Rosenblum and Ousterhout, "The Design and Implementation of a Log-Structured File System", 1992, has the
- * idea; docs/LOG.md why the choice of the segment is not theirs).
+ * idea; docs/internals/log-format.md why the choice of the segment is not theirs).
  */
 export class Compactor {
   readonly #index: LogIndex;

@@ -37,7 +37,7 @@ export interface LogCallbacks {
 
 /**
  * The store: a log of frames, and in memory where each key's writes lie in it. Deterministic but for what the port does; the rules that it
- * keeps, each with what breaks without it, are in docs/LOG.md.
+ * keeps, each with what breaks without it, are in docs/internals/log-format.md.
  */
 export class Log {
   readonly index: LogIndex;

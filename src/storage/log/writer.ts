@@ -27,7 +27,7 @@ export type OnWriteFailed = (error: unknown, isUnreliable: boolean) => void;
 
 /**
  * The only one that writes. What is queued is written in groups, each flushed before the next begins, and in its order: so every
- * record tells how much before it is on the disk. The rules are in docs/LOG.md.
+ * record tells how much before it is on the disk. The rules are in docs/internals/log-format.md.
  */
 export class LogWriter {
   readonly #fs: FileSystem;

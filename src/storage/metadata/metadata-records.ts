@@ -7,7 +7,7 @@ import { type MemberRecord, STATUS_FIELDS, type StatusStamps } from '../../proto
 import type { RaftLogChange, StoredRaftLog } from '../../replica/core/hard-state.js';
 
 /*
- * What records say beside their frames, as JSON: so that anybody can read a log. docs/LOG.md explains each field.
+ * What records say beside their frames, as JSON: so that anybody can read a log. docs/internals/log-format.md explains each field.
  */
 
 export type VectorRows = readonly (readonly [OriginId, Intervals])[];
@@ -72,7 +72,7 @@ export interface EncodedBucket {
 }
 
 /**
- * The first record of a segment (its "head" in docs/LOG.md): all metadata at this position of the log, and
+ * The first record of a segment (its "head" in docs/internals/log-format.md): all metadata at this position of the log, and
  * the list of live segments.
  */
 export interface Checkpoint {

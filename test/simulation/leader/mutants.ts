@@ -1,4 +1,4 @@
-/** A rule of docs/LEADER.md taken out of the product's own source: a seed must fail, for the reason that the rule is there for. */
+/** A rule of docs/internals/consensus.md taken out of the product's own source: a seed must fail, for the reason that the rule is there for. */
 export interface Mutant {
   readonly name: string;
   /** In `src/replica/consensus`; each text stands there exactly once. */

@@ -95,7 +95,7 @@ const OVERWRITTEN_FROM_THE_FUTURE: readonly Action[] = [
   { at: 45_000, do: 'heal' },
 ];
 
-/** The rules under "Atomic batches" in docs/REPLICATION.md. */
+/** The rules under "Atomic batches" in docs/internals/replication.md. */
 export const BATCH_MUTANTS: readonly Mutant[] = [
   {
     name: 'batches: the writer does not mark a batch',

@@ -49,7 +49,7 @@ function assumeEqualTables(message: Message, from: SimPeer, to: SimPeer): Messag
   return { ...message, patches: message.patches.map((patch) => ({ ...patch, base: own.hash() })) };
 }
 
-/** Retired writers and vector patches (docs/REPLICATION.md, "Past writers"). */
+/** Retired writers and vector patches (docs/internals/replication.md, "Past writers"). */
 export const RETIRED_MUTANTS: readonly Mutant[] = [
   {
     name: 'past writers: a patch is applied to a table that was not compared',

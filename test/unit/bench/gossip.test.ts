@@ -48,8 +48,8 @@ describe('the tables of npm run bench -- gossip', () => {
   });
 
   // All of them take minutes; the first row tells whether somebody has looked since the core changed.
-  test('are in docs/GOSSIP.md as they would be printed, and so are the figures of the first row', () => {
-    const text = proseOf(readPage('docs/GOSSIP.md'));
+  test('are in docs/internals/gossip.md as they would be printed, and so are the figures of the first row', () => {
+    const text = proseOf(readPage('docs/internals/gossip.md'));
     for (const table of buildExperiments(false).filter(({ name }) => name !== 'speed'))
       expect(text).toContain(formatMarkdownTable(table, []).trimEnd());
     const [table] = buildExperiments(false);

@@ -124,7 +124,7 @@ describe('a mark', () => {
     expect(mergeStatusStamps(record, base)).toBe(record);
   });
 
-  test('has the digest that docs/PROTOCOL.md describes, another one for each other mark', () => {
+  test('has the digest that docs/internals/protocol.md describes, another one for each other mark', () => {
     const text = [P, '0000000000020000', ...Array<string>(4).fill('0000000000000000')].join(':');
     expect(toHex(hashMemberVersion(base))).toBe(createHash('sha256').update(text).digest('hex').slice(0, 32));
     const changes = [

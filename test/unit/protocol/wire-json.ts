@@ -11,7 +11,7 @@ import type { Message } from '../../../src/protocol/messages.js';
 import { STATUS_FIELDS } from '../../../src/protocol/member-records.js';
 
 /*
- * Messages as docs/PROTOCOL.md writes them: JSON with hashes in hex, stamps as 16 hex digits, values as text, version
+ * Messages as docs/internals/protocol.md writes them: JSON with hashes in hex, stamps as 16 hex digits, values as text, version
  * vectors (contexts too) as { origin: "1-3,5-7" }, and frames as their writes.
  */
 

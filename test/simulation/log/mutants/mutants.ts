@@ -4,7 +4,7 @@ import { Play, type Sabotage } from '../play.js';
 import * as patches from './patches.js';
 import * as ports from './ports.js';
 
-/** A rule of docs/LOG.md taken out. */
+/** A rule of docs/internals/log-format.md taken out. */
 export interface LogMutant extends Sabotage {
   readonly name: string;
   readonly patch?: patches.Patch;

@@ -45,7 +45,7 @@ const numbers = (size: 4 | 8, list: readonly (number | bigint)[]): Buffer => {
   return bytes;
 };
 
-/** A frame by docs/PROTOCOL.md alone, with a right checksum over whatever its head says. */
+/** A frame by docs/internals/protocol.md alone, with a right checksum over whatever its head says. */
 export function forge(change: Partial<Parts> = {}): Buffer {
   const { bucket, origin, first, stamp, listed, keys, contexts, ...parts } = { ...SOUND, ...change };
   const values = parts.values.map((value) => Buffer.from(value ?? ''));
