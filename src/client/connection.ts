@@ -6,7 +6,7 @@
  * itself. Every failure is a `RumeurError`, and every call settles.
  */
 import type { ManagerOptions, Socket, SocketOptions, io } from 'socket.io-client';
-import { CLIENTS_PATH } from '../contract/endpoint.js';
+import { CLIENTS_PATH } from '../contract/client-handshake.js';
 import type { Reply } from '../contract/operation.js';
 import { RumeurError } from '../model/base/errors.js';
 import { type Hints, isRecord, parseErrorBody, toConnectError, unanswered } from './connection-errors.js';

@@ -4,7 +4,7 @@
  * A call reconnects if the connection is down, and is sent at most once. A write without a reply fails with
  * `OUTCOME_UNKNOWN`; a read fails with `PEER_UNREACHABLE` or `TIMEOUT`.
  */
-import { type LibraryLimits, LIMITS_EVENT } from '../contract/endpoint.js';
+import { type LibraryLimits, LIMITS_EVENT } from '../contract/client-handshake.js';
 import type { CallKind, Invoker, StreamSource } from '../contract/invoker.js';
 import { describe } from '../contract/json.js';
 import type { Reply } from '../contract/operation.js';

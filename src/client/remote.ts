@@ -5,7 +5,7 @@
  */
 import { io } from 'socket.io-client';
 import type { Database } from '../contract/database.js';
-import { LIBRARY_HANDSHAKE, LIMITS_EVENT, parsePeerUrl } from '../contract/endpoint.js';
+import { LIBRARY_HANDSHAKE, LIMITS_EVENT, parsePeerUrl } from '../contract/client-handshake.js';
 import { checkString } from '../contract/values.js';
 import { RumeurError } from '../model/base/errors.js';
 import { CallGuard, Lifetime } from './call-guard.js';

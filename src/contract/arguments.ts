@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { RumeurError } from '../model/base/errors.js';
 import type { PutOp, WriteContext } from '../model/write-op.js';
-import { contextFromText } from '../model/policies/read-context.js';
+import { contextFromText } from '../model/policies/causal-context.js';
 import { MAX_KEY_BYTES } from '../model/base/ids.js';
 import { describe } from './json.js';
 import type { RawOption } from './json-text.js';

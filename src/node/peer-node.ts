@@ -19,7 +19,7 @@ import type { RumeurError } from '../model/base/errors.js';
 import { attachHttp } from '../server/http/attach.js';
 import { attachSocketIo, type SocketIoServer } from '../server/socketio/attach.js';
 import { Dispatcher } from '../services/dispatcher.js';
-import { registerInstance } from './instance-registry.js';
+import { registerInstance } from './double-open-guard.js';
 import type { FaultInjector } from '../services/diagnostics/fault-injector.js';
 import type { SecurityModule } from './security-module.js';
 import type { LogEvent } from '../replica/core/inputs-and-effects.js';

@@ -1,7 +1,7 @@
 import type { PeerId } from '../model/base/ids.js';
 import type { Random } from '../model/base/random.js';
 import { isCanonicalUrl } from '../model/base/addresses.js';
-import type { Voter } from './bootstrap-config.js';
+import type { Voter } from './raft-bootstrap-config.js';
 
 /** How an address came to us: the config's `peers`, an `addPeer`, or another peer's word. */
 export type AddressSource = 'config' | 'added' | 'gossip';

@@ -55,7 +55,7 @@ import { count } from '../model/vector/intervals.js';
 import { blockList } from './hash-blocks.js';
 import type { MemberRecord } from './member-records.js';
 import { command, commandResponse } from './proposal-codec.js';
-import { bootstrapConfig } from './bootstrap-config.js';
+import { bootstrapConfig } from './raft-bootstrap-config.js';
 import type { VersionVector } from '../model/vector/version-vector.js';
 
 /** Frames in the bytes in which they travel alone. Of each origin the seqs rise from frame to frame, so that no dot comes twice. */

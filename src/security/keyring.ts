@@ -6,7 +6,7 @@ import { toDiskError } from '../storage/disk-errors.js';
 import type { Config } from '../config/config.js';
 import { writeGitignore } from '../storage/open-store.js';
 import { Credentials, type SecurityHooks } from './credentials.js';
-import { Invitations } from './invitations.js';
+import { Invitations } from './invitation-store.js';
 import { getKeyFilePaths, readOrCreate } from './key-files.js';
 import { KeyPair, generateKey } from './key-pair.js';
 import { TrustStoreFile } from './trust-store-file.js';

@@ -7,7 +7,7 @@ import type { PutOp, WriteContext } from '../write-op.js';
 import type { WriteContent, WriterState } from './policy.js';
 import { type Stamp, STAMP_ZERO } from '../timestamp.js';
 import { VersionVector } from '../vector/version-vector.js';
-import { greatestStamp, resolveContext } from './read-context.js';
+import { greatestStamp, resolveContext } from './causal-context.js';
 
 /** Intervals, over all origins, in the context of one write: what peers take. */
 export const MAX_CAUSAL_INTERVALS = 4096;

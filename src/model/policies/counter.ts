@@ -22,7 +22,7 @@ import {
   includesContext,
   rewriteCausalEntry,
 } from './causal.js';
-import { greatestStamp } from './read-context.js';
+import { greatestStamp } from './causal-context.js';
 
 /**
  * What one write of a counter says. As JSON: `[total, base]`, with a third item when something was taken over:

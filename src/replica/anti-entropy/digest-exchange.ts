@@ -10,7 +10,7 @@ import type { Turn } from '../core/turn-context.js';
 import type { PullScheduler } from './pull-scheduler.js';
 import type { DigestRounds } from './digest-rounds.js';
 import { differsInTtlValues } from './ttl-digest.js';
-import { VectorExchange } from './vector-exchange.js';
+import { VectorExchange } from './link-vector-tracker.js';
 
 /** Pushes that are under way get this long to arrive before what they carry is asked for, milliseconds. */
 const GRACE_MS = 50;

@@ -1,6 +1,6 @@
 import type { OriginId, PeerId } from '../../model/base/ids.js';
 import { highest } from '../../model/vector/intervals.js';
-import type { BootstrapConfig, Voter } from '../../protocol/bootstrap-config.js';
+import type { BootstrapConfig, Voter } from '../../protocol/raft-bootstrap-config.js';
 import type { Frame } from '../../protocol/frame/frame.js';
 import type { Link } from '../../protocol/link.js';
 import type { VoterHello } from '../../protocol/messages.js';

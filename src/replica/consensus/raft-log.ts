@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import type { Voter, BootstrapConfig } from '../../protocol/bootstrap-config.js';
+import type { Voter, BootstrapConfig } from '../../protocol/raft-bootstrap-config.js';
 import type { OriginId } from '../../model/base/ids.js';
 import { has, highest, type Intervals, NO_INTERVALS, prefix } from '../../model/vector/intervals.js';
 import { endsTransaction } from '../../model/policies/leader.js';

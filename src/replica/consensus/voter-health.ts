@@ -3,7 +3,7 @@
  * Status, probes, metrics and error hints use this. Elections and commits never do.
  */
 import type { VoterInfo, VoterState } from '../../model/consensus/leadership.js';
-import type { Voter } from '../../protocol/bootstrap-config.js';
+import type { Voter } from '../../protocol/raft-bootstrap-config.js';
 import { activeLinks } from '../core/shared-state.js';
 import { isReplaced } from '../../protocol/member-records.js';
 import type { GroupContext } from './group-context.js';

@@ -8,7 +8,7 @@ import type { StoredBucket } from '../state/store-interface.js';
 import { ConflictIndex } from '../state/conflict-index.js';
 import { RecentTombstones } from '../state/recent-tombstones.js';
 import { type ActiveSync, PeerBackoff } from '../sync/sync-fairness.js';
-import { RangeHashTree } from '../state/range-hash-tree.js';
+import { RangeHashTree } from '../state/dot-hash-tree.js';
 
 /** Writes from the future that we know of and do not take yet (rule 8). */
 export interface DeferredWrites {

@@ -1,5 +1,5 @@
 import type { BucketName } from '../../model/base/ids.js';
-import type { BootstrapConfig } from '../../protocol/bootstrap-config.js';
+import type { BootstrapConfig } from '../../protocol/raft-bootstrap-config.js';
 
 /**
  * The Raft state of a consensus bucket that must survive a crash. It is stored as JSON, so the field names

@@ -10,7 +10,7 @@ import type { Turn } from '../core/turn-context.js';
 import { getRemoteHost } from './ban-list.js';
 import { trySpend } from '../core/rate-limits.js';
 import type { Liveness } from './failure-detector.js';
-import type { PartialView } from './partial-view.js';
+import type { PartialView } from './view-sizing.js';
 
 /** In a crowd a new neighbour is told of so many peers: enough to find a few links among them. */
 const SHARED_ADDRESSES = 16;

@@ -6,7 +6,7 @@ import { LogThrottle } from '../core/rate-limits.js';
 import { activeLinks, type ReplicaCore, buildDigest } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
 import type { BanList } from './ban-list.js';
-import type { PartialView } from './partial-view.js';
+import type { PartialView } from './view-sizing.js';
 import { TRUST_BUCKET, WRITERS_BUCKET } from '../../model/base/ids.js';
 
 /** Why a link ends before it carries anything. */

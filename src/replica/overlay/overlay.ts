@@ -22,7 +22,7 @@ import { getRemoteHost, BanList } from './ban-list.js';
 import { Shuffles } from './shuffles.js';
 import { Heartbeat } from './heartbeat.js';
 import { FailureDetector } from './failure-detector.js';
-import { PartialView } from './partial-view.js';
+import { PartialView } from './view-sizing.js';
 import type { Turn } from '../core/turn-context.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';

@@ -4,7 +4,7 @@ import type { Shuffle, Shuffled } from '../../protocol/messages.js';
 import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
 import { type Discovery, toAddresses } from './discovery.js';
-import type { PartialView } from './partial-view.js';
+import type { PartialView } from './view-sizing.js';
 
 /** About so often a peer in a crowd sends a shuffle, milliseconds. */
 const SHUFFLE_MS = 10_000;

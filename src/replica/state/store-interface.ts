@@ -8,7 +8,7 @@ import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { AddressRecord } from '../../protocol/address-book.js';
 import type { Frame } from '../../protocol/frame/frame.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
-import type { RangeHashTree } from './range-hash-tree.js';
+import type { RangeHashTree } from './dot-hash-tree.js';
 import type { RaftLogChange, StoredRaftLog } from '../core/hard-state.js';
 
 export type DotOrder = 'falling' | 'rising';

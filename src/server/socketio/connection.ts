@@ -11,7 +11,7 @@ import {
 } from '../../services/dispatcher.js';
 import type { WriteResult } from '../../contract/types/rows.js';
 import { parseCall } from './arguments.js';
-import { LIBRARY_HANDSHAKE, type LibraryLimits, LIMITS_EVENT } from '../../contract/endpoint.js';
+import { LIBRARY_HANDSHAKE, type LibraryLimits, LIMITS_EVENT } from '../../contract/client-handshake.js';
 import { STORED_CODEC, type ValueCodec, WIRE_CODEC } from '../../contract/json-text.js';
 import type { Reply } from '../../contract/operation.js';
 import type { Options } from '../../contract/options.js';

@@ -12,7 +12,7 @@ import type { JoinResult } from '../../model/security/join-result.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { Admissions } from './admissions.js';
 import { getPeerTarget, resolvePeerTarget } from './peer-target.js';
-import { toBucketComparison } from './verify.js';
+import { toBucketComparison } from './comparison-report.js';
 
 /** Rounds of one `checkSync`. It needs more than one only while writes are in transit. */
 const MAX_SYNC_CHECK_ROUNDS = 3;

@@ -27,7 +27,7 @@ import { type Caller, defineOperation, type Operation, type RowsReply } from '..
 import type { Page, Row, WriteResult } from '../../contract/types/rows.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import type { WriteOp } from '../../model/write-op.js';
-import { runInvalidate } from './writes/bulk-delete.js';
+import { runInvalidate } from './writes/bulk-delete-checks.js';
 import { clearRange } from './writes/clear.js';
 import { awaitBatchQuorum, awaitQuorum } from './writes/write-quorum.js';
 

@@ -1,6 +1,6 @@
 import { RumeurError } from '../../model/base/errors.js';
 import type { OriginId, PeerId } from '../../model/base/ids.js';
-import { LogIndex } from '../index/log-index.js';
+import { LogIndex } from '../index/key-index.js';
 import { LOG_FORMAT, type Checkpoint } from '../metadata/metadata-records.js';
 import { StoreMetadata } from '../metadata/store-metadata.js';
 import { applyChange } from './change-records.js';

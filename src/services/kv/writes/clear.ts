@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { IndexRange } from '../../../model/key-range.js';
 import type { AbortOption, BulkDeleteOptions } from '../../../contract/types/options.js';
-import { checkSelectors } from './bulk-delete.js';
+import { checkSelectors } from './bulk-delete-checks.js';
 import type { WriteOp } from '../../../model/write-op.js';
 import type { WriteResult } from '../../../contract/types/rows.js';
 import { writeInParts } from './split-batch.js';

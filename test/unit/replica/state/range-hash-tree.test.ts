@@ -3,7 +3,7 @@ import fc from '../../../tools/properties.js';
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import { hashEntry, SetHash } from '../../../../src/model/state-hash.js';
 import { RANGE_SHIFTS, type RangeLevel } from '../../../../src/protocol/hash-blocks.js';
-import { RangeHashTree } from '../../../../src/replica/state/range-hash-tree.js';
+import { RangeHashTree } from '../../../../src/replica/state/dot-hash-tree.js';
 import { op, origin } from '../builders.js';
 
 const LEVELS = Object.keys(RANGE_SHIFTS).map(Number) as RangeLevel[];
