@@ -1,8 +1,8 @@
 import { MAX_CAUSAL_INTERVALS } from '../model/policies/causal.js';
 
 /** The protocol versions that this build speaks, lowest and highest. */
-export const PROTOCOL_MIN = 5;
-export const PROTOCOL_MAX = 5;
+export const PROTOCOL_MIN = 6;
+export const PROTOCOL_MAX = 6;
 
 /** Bounds of everything that comes from another peer. A peer's own `limits` only ever lower what it writes itself. */
 export const MAX_MESSAGE_BYTES = 17 * 2 ** 20;

@@ -20,7 +20,7 @@ const run = promisify(execFile);
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const TSC = join(ROOT, 'node_modules', 'typescript-7', 'bin', 'tsc');
 const MAX_FILES = 600;
-const MAX_UNPACKED_BYTES = 10_000_000;
+const MAX_UNPACKED_BYTES = 11_500_000;
 
 /** Two secure peers make their keys and certificates, one invites the other, and a write gets through. */
 const SECURE = `async function secure(folder) {

@@ -3,6 +3,7 @@ import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import * as limits from '../../src/protocol/limits.js';
+import { MAX_KEY_BYTES } from '../../src/model/base/ids.js';
 import { toHex } from '../../src/model/base/bytes.js';
 import { sealEntry, type UnsealedEntry } from '../../src/model/entry.js';
 import { hashEntry as termOfEntry, readHash128, SetHash } from '../../src/model/state-hash.js';
@@ -170,7 +171,7 @@ describe('docs/internals/protocol.md', () => {
   test('the table of limits', () => {
     const rows = rowsOf(page, 3).filter(([, value]) => /^\d+$/.test(value ?? ''));
     const written = rows.map(([name = '', value]) => [name.slice(1, -1), Number(value)] as const);
-    expect(Object.fromEntries(written)).toEqual({ ...limits });
+    expect(Object.fromEntries(written)).toEqual({ ...limits, MAX_KEY_BYTES });
   });
 
   test('the example of an error', () => {

@@ -92,7 +92,7 @@ export interface Checkpoint {
   readonly aside?: readonly (readonly [number: number, length: number])[];
 }
 
-export const LOG_FORMAT = 2;
+export const LOG_FORMAT = 3;
 
 export const toVectorRows = (vector: VersionVector): VectorRows => [...vector.entries()];
 

@@ -175,7 +175,9 @@ describe('bounds', () => {
       hint: expect.any(String),
       details: { cursor: 'start' },
     };
-    expect(await failures).toEqual(ids.map((watch) => ({ event: 'watch', ...(watch as object), error })));
+    expect(await failures).toEqual(
+      ids.map((watch) => ({ event: 'watch', id: (watch as { id: string }).id, error })),
+    );
     expect(await call(slow, 'watch')).toMatchObject({ ok: true });
   });
 

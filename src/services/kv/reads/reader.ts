@@ -27,6 +27,9 @@ import { SetReader, type SlicedRead, SlicedReadRunner } from './set-reader.js';
 import { SnapshotView } from '../snapshots/snapshot-view.js';
 import type { Policy } from '../../../model/policies/policy.js';
 
+/** `readMany` pauses for other work after it has read this many bytes of sets. */
+const MAX_SET_BYTES_PER_TURN = 16 * 1024;
+
 type FindError = () => RumeurError | undefined;
 
 /** Reads the store in the words of each bucket's policy. */
@@ -79,17 +82,28 @@ export class Reader {
   }
 
   /** @throws `BATCH_TOO_LARGE` if the values have more than `MAX_PAGE_BYTES`; the rest is not read then */
-  readMany(bucket: BucketState, keys: readonly string[]): Promise<(string | undefined)[]> {
+  async readMany(bucket: BucketState, keys: readonly string[]): Promise<(string | undefined)[]> {
     let size = 0;
     const count = (text: string | undefined): string | undefined => {
-      if ((size += text?.length ?? 0) <= MAX_PAGE_BYTES) return text;
+      if ((size += Buffer.byteLength(text ?? '')) <= MAX_PAGE_BYTES) return text;
       throw new RumeurError('BATCH_TOO_LARGE', `the values have more than ${MAX_PAGE_BYTES} bytes together`, {
         hint: 'read fewer keys at once',
       });
     };
-    return Promise.all(
-      keys.map(async (key) => andThen(size > MAX_PAGE_BYTES ? undefined : this.read(bucket, key), count)),
-    );
+    if (!bucket.policy.storesMembers) return keys.map((key) => count(this.#readVisible(bucket, key)?.value));
+    function* readSets(sets: SetReader): SlicedRead<(string | undefined)[]> {
+      const values: (string | undefined)[] = [];
+      let sizeAtPause = 0;
+      for (const key of keys) {
+        if (size - sizeAtPause > MAX_SET_BYTES_PER_TURN) {
+          sizeAtPause = size;
+          yield;
+        }
+        values.push(count((yield* sets.entry(bucket, key))?.value));
+      }
+      return values;
+    }
+    return this.#checkComplete().#slicedReads.run(this.#readAtOneMoment(bucket, readSets));
   }
 
   /** A value with its version and timestamp. */

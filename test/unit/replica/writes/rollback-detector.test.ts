@@ -7,7 +7,7 @@ const hasFault = (subject: Subject, link: LinkId): boolean =>
   subject.replica.core.links.get(link)?.violationBudget.isFull(subject.now) === false;
 
 describe('writes of our origin that we never made', () => {
-  test.each(['vectors', 'floors'] as const)('in our own stored %s: nobody is to blame', (which) => {
+  test.each(['vectors', 'gcWatermarks'] as const)('in our own stored %s: nobody is to blame', (which) => {
     const before = new TestStore();
     const row = { bucket: BUCKET, origin: origin('m'), intervals: [1, 5] };
     before.commit({ ...NOTHING, [which]: [row] });
