@@ -113,7 +113,7 @@ describe('a peer of another protocol version', () => {
     const raw = await RawPeer.join(peer.url, { protocol: [9, 9] });
     expect(await raw.hears('goodbye')).toMatchObject({
       code: 'PROTOCOL_MISMATCH',
-      reason: expect.stringMatching(/9 to 9.*5 to 5/),
+      reason: expect.stringMatching(/9 to 9.*6 to 6/),
     });
     await raw.ends();
     expect(peer.log).toContain('PROTOCOL_MISMATCH');
