@@ -79,7 +79,7 @@ function saysTheAbsentAreDown(message: Message, { replica }: SimPeer): Message {
 
 function forgetsTheDown({ members }: Replica): void {
   const truly = members.listActive.bind(members);
-  Object.assign(members, { counted: () => truly().filter((record) => !isDown(record)) });
+  members.listActive = () => truly().filter((record) => !isDown(record));
 }
 
 /** Peer 0 writes and deletes, half of which arrives, and crashes with all of it: what is left of its origins has holes. */
