@@ -109,7 +109,7 @@ export class PeerDriver {
     for (let index = from; index < from + count; index += step) {
       const value = JSON.stringify(await this.#opened.get(buildKey(prefix, index)));
       if (value !== JSON.stringify(buildValue(index))) {
-        throw new Error(`${buildKey(prefix, index)} holds ${value}, which nobody wrote`);
+        throw new Error(`${buildKey(prefix, index)} holds ${value}, which the benchmark never wrote`);
       }
     }
   }

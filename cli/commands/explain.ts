@@ -90,7 +90,7 @@ const formatOrigins = ({
     : []),
   time === null
     ? '  written    by the leader, which numbers writes and keeps no time'
-    : `  written    ${formatTime(time)} by ${peer ? formatPeer(peer) : `a peer that nobody has named (writer id ${writerId})`}`,
+    : `  written    ${formatTime(time)} by ${peer ? formatPeer(peer) : `an unknown peer (writer id ${writerId})`}`,
   `  came       ${received ? `${formatTime(received.at)} ${ARRIVAL_LABELS[received.via]}${received.peer ? formatPeer(received.peer) : ''}` : 'before this peer was started, or too long ago'}`,
   `  version    ${version}`,
   `  timestamp  ${timestamp}`,

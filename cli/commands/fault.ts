@@ -68,7 +68,7 @@ async function resolvePeerName(client: Connection, word: string): Promise<string
   const { peers, demo } = (await client.call('clusterStatus', {})).value as ClusterStatus;
   const leader = peers.find(({ status }) => status?.buckets[LEADER_BUCKET]?.leadership?.role === 'leader');
   if (leader || !demo) return leader?.name ?? word;
-  throw new RumeurError('NOT_FOUND', `nobody leads ${LEADER_BUCKET} now`, {
+  throw new RumeurError('NOT_FOUND', `bucket ${LEADER_BUCKET} has no leader`, {
     hint: 'name a peer, or try again',
   });
 }

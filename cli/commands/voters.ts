@@ -14,7 +14,7 @@ export const command: CommandModule = {
     options: [
       [
         '--recover-quorum',
-        'most voters are lost for good: tell what it would cost to go on from this peer alone',
+        'after a permanent loss of quorum: show what a recovery from this peer would lose',
       ],
       ['--accept-data-loss', 'with --recover-quorum: do it'],
     ],

@@ -277,7 +277,7 @@ describe('an explanation', () => {
       '  version    o.2',
       'replaced since this peer was started:',
       '"abc...',
-      '  written    1970-01-01T00:00:00.000Z by a peer that nobody has named (writer id o)',
+      '  written    1970-01-01T00:00:00.000Z by an unknown peer (writer id o)',
       '  came       before this peer was started, or too long ago',
       '  replaced   1970-01-01T00:00:02.000Z',
       'deleted',
